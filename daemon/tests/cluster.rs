@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use raftbank_ledger::{AccountState, Block};
-use raftbank_wire::api::{ApiError, MemberPart, NodeReply, NodeRequest, WatchEvent, When, WriteOutcome, Written};
+use raftbank_wire::api::{
+    ApiError, Interest, MemberPart, NodeReply, NodeRequest, WatchEvent, When, WriteOutcome, Written,
+};
 use tokio::time::timeout;
 
 use crate::common::{Bank, ended_with, text, transfer, write};
@@ -49,7 +51,7 @@ async fn a_transfer_is_there_everywhere_and_after_a_clean_stop() {
 /// Of five more transfers.
 async fn events_and_blocks_are_streamed(bank: &Bank) {
     let client = bank.client(1).await;
-    let mut events = client.stream(&NodeRequest::Watch).await;
+    let mut events = client.stream(&NodeRequest::Watch(Interest::Balances)).await;
     for number in 0..5 {
         bank.pay(2, &format!("b-{number}")).await;
     }

@@ -68,7 +68,7 @@ impl App {
             stopping: watch::Sender::new(false),
             limits: Limits::new(config.http.token_requests_per_second),
             metrics: Metrics::new(),
-            events: Feed::new(bank.clone()),
+            events: Feed::new(&config.bank.nodes),
             known: RwLock::default(),
             bank,
             config,

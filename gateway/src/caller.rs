@@ -60,11 +60,6 @@ impl Caller {
         self.app.bank.on_behalf_of(self.token.name.as_str())
     }
 
-    /// The token still stands, with the same rights.
-    pub fn still_stands(&self) -> bool {
-        self.app.tokens.borrow().have(&self.token)
-    }
-
     /// It may have a report made: a place among those of this token, to be kept until it is there.
     ///
     /// # Errors

@@ -3,7 +3,7 @@
 //! - [`args`], [`config`], [`program`]: the command line, the configuration, and the program's life.
 //! - [`listen`], [`limits`]: connections, with or without TLS, and what bounds them.
 //! - [`tokens`], [`rights`], [`caller`]: who asks, and who may do what.
-//! - [`api`], [`events`], [`feed`]: what programs ask below `/v1`; [`problem`]: how they are told that something is wrong.
+//! - [`api`], [`events`]: what programs ask below `/v1`; [`problem`]: how they are told that something is wrong.
 //! - [`metrics`]: what Prometheus reads; [`page`]: what people look at.
 //!
 //! The gateway keeps nothing but the file of its tokens. It asks the nodes on their Unix sockets as `bankctl` does, through
@@ -18,7 +18,6 @@ pub mod args;
 pub mod caller;
 pub mod config;
 pub mod events;
-pub mod feed;
 pub mod limits;
 pub mod listen;
 pub mod metrics;

@@ -126,7 +126,7 @@ impl Gateway {
             () = self.until_stopped(&mut signals) => {}
             () = listen::serve(Arc::clone(&self.app), listener, tls, api::router(&self.app)) => {}
             () = self.look_at_tokens() => {}
-            () = Arc::clone(&self.app.events).follow() => {}
+            () = self.app.events.follow() => {}
         }
         notify::stopping();
         self.app.stopping.send_replace(true);

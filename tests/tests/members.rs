@@ -11,7 +11,7 @@ use raftbank_tests::history::{self, History};
 use raftbank_tests::load::{Load, LoadPlan};
 use raftbank_tests::{long, members};
 use raftbank_wire::admission::{Answer, Hello, Place, Roster, Secret, ask};
-use raftbank_wire::api::WatchEvent;
+use raftbank_wire::api::{Interest, WatchEvent};
 use raftbank_wire::faults::Faults;
 use tokio::net::TcpStream;
 
@@ -62,7 +62,7 @@ async fn relays_die_one_after_the_other_and_no_transfer_fails() {
     let load = load(&cluster, "relays");
     let terms = cluster.status(0).await.unwrap().term;
     // Whoever watches a node hears of it.
-    let mut events = cluster.node(0).watch().await.unwrap();
+    let mut events = cluster.node(0).watch(Interest::Balances).await.unwrap();
     cluster.kill_relay_at(1).unwrap();
     let lost = async { while !matches!(events.next().await, Ok(Some(WatchEvent::Relay { connected: false, .. }))) {} };
     tokio::time::timeout(PATIENCE, lost).await.unwrap();

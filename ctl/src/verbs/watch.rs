@@ -2,7 +2,7 @@
 
 use raftbank_client::{account_state, when};
 use raftbank_ledger::Asset;
-use raftbank_wire::api::WatchEvent;
+use raftbank_wire::api::{Interest, WatchEvent};
 use serde_json::{Value, json};
 
 use crate::context::Context;
@@ -10,7 +10,7 @@ use crate::failure::Failure;
 use crate::output::{hex, note, reader_has_gone};
 
 pub async fn run(context: &mut Context) -> Result<(), Failure> {
-    let mut events = context.node.watch().await?;
+    let mut events = context.node.watch(Interest::Balances).await?;
     let mut interrupted = std::pin::pin!(tokio::signal::ctrl_c());
     while !reader_has_gone() {
         let event = tokio::select! {

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use raftbank_client::Events;
 use raftbank_client::api::{
-    Finding, LinkCommand, LinkReply, NodeRole, PartitionCommand, PartitionReply, StatusReply, WatchEvent,
+    Finding, Interest, LinkCommand, LinkReply, NodeRole, PartitionCommand, PartitionReply, StatusReply, WatchEvent,
 };
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -228,7 +228,7 @@ impl Count {
         };
         if self.events.as_ref().is_none_or(|(node, _)| *node != at) {
             self.height = self.height.max(height);
-            let events = timeout(PATIENCE, app.nodes[at].1.watch()).await;
+            let events = timeout(PATIENCE, app.nodes[at].1.watch(Interest::Blocks)).await;
             self.events = events.ok().and_then(Result::ok).map(|events| (at, events));
         }
     }

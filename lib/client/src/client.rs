@@ -230,6 +230,9 @@ impl<Q: Question> Client<Q> {
 
     /// Asks for several answers. They are not asked for again if the connection is lost.
     ///
+    /// Answers that nobody takes hold up all who share the connection. So read a stream to its end, or drop it, before you
+    /// wait for anything else.
+    ///
     /// # Errors
     /// Nobody answers.
     pub async fn stream(&self, request: Q) -> Result<Stream<Q>, ApiError> {

@@ -2,8 +2,8 @@
 
 use raftbank_ledger::{Block, Hash, Request};
 use raftbank_wire::api::{
-    ApiError, Diagnosis, FailKind, KeysReply, Many, NodeReply, NodeRequest, QueueReply, StatusReply, ValueReply,
-    VerifiedReply, WatchEvent, When, WriteResult, Written,
+    ApiError, Diagnosis, FailKind, Interest, KeysReply, Many, NodeReply, NodeRequest, QueueReply, StatusReply,
+    ValueReply, VerifiedReply, WatchEvent, When, WriteResult, Written,
 };
 
 use crate::accounts::{self, AccountAfter};
@@ -91,13 +91,8 @@ impl NodeClient {
     }
 
     /// What happens at the node, from now on.
-    pub async fn watch(&self) -> Result<Events, ApiError> {
-        Ok(Events(self.stream(NodeRequest::Watch).await?))
-    }
-
-    /// The same without blocks and balances; with `messages`, also what the node says to the others.
-    pub async fn watch_node(&self, messages: bool) -> Result<Events, ApiError> {
-        Ok(Events(self.stream(NodeRequest::WatchNode { messages }).await?))
+    pub async fn watch(&self, interest: Interest) -> Result<Events, ApiError> {
+        Ok(Events(self.stream(NodeRequest::Watch(interest)).await?))
     }
 
     /// Where a request stands in the chain: height and index.

@@ -158,6 +158,8 @@ impl NodeClient {
                 page.extend(postings);
             }
         }
+        // The rest of it would stand before the next answer.
+        drop(stream);
         self.fill_in_returned(asset, &mut page).await?;
         Ok((page, next))
     }

@@ -9,7 +9,6 @@ use super::answers::failed;
 use super::calls::{CallId, Origin, Served};
 use super::kind::{Asked, Kind, Read};
 use super::message::CallName;
-use super::watchers::Interest;
 
 const IS_STOPPING: &str = "this node is stopping; ask another one";
 const IS_OVERLOADED: &str = "too many requests are in flight at this node; ask again in a moment";
@@ -19,9 +18,7 @@ impl<E: Engine> Node<E> {
     pub(super) fn api(&mut self, token: u64, request: NodeRequest) {
         let reply = match request {
             _ if self.office.is_stopping() && !request.writes() => failed(FailKind::NotExecuted, STOPPING, IS_STOPPING),
-            NodeRequest::Watch => return self.watch(token, Interest::Bank),
-            NodeRequest::WatchNode { messages: true } => return self.watch(token, Interest::Messages),
-            NodeRequest::WatchNode { messages: false } => return self.watch(token, Interest::Node),
+            NodeRequest::Watch(interest) => return self.watch(token, interest),
             NodeRequest::Checkpoint { size_min, timeout_ms } => {
                 return self.heads.ask(token, size_min, timeout_ms, self.has_leader(), &mut self.cx);
             }

@@ -3,13 +3,12 @@
 use raftbank_consensus::{Engine, NodeId, Role};
 use raftbank_ledger::{Member, MemberRole};
 use raftbank_wire::api::{
-    Diagnosis, Dropped, MemberDiagnosis, MemberPart, MemberStatus, NodeReply, NodeRole, Refused, RelayConnection,
-    StatusReply, WatchEvent,
+    Diagnosis, Dropped, Interest, MemberDiagnosis, MemberPart, MemberStatus, NodeReply, NodeRole, Refused,
+    RelayConnection, StatusReply, WatchEvent,
 };
 
 use super::Node;
 use super::peers::Refusal;
-use super::watchers::Interest;
 
 /// How the connection to a relay stands.
 pub(super) fn relay_event(RelayConnection { address, connected, .. }: &RelayConnection) -> WatchEvent {

@@ -2,24 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_wire::api::{FailKind, NodeReply, WatchEvent};
+use raftbank_wire::api::{FailKind, Interest, NodeReply, WatchEvent};
 
 use super::context::Context;
 use super::{Action, Notice};
 
 /// Most watchers of one node.
 const WATCHERS_MAX: usize = 64;
-
-/// What a watcher is told beside changes of role, and relays that come and go.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Interest {
-    /// Blocks and balances.
-    Bank,
-    /// What this node says to the others.
-    Messages,
-    /// Nothing else.
-    Node,
-}
 
 #[derive(Debug, Default)]
 pub(super) struct Watchers {
@@ -48,20 +37,22 @@ impl Watchers {
 
     /// Somebody wants to know which balances a block has changed.
     pub fn want_balances(&self) -> bool {
-        self.has(Interest::Bank)
+        self.has(Interest::Balances)
     }
 
     /// A block was applied.
     pub fn committed(&self, block: &Notice, cx: &mut Context) {
         let Notice::Committed { height, hash, requests, balances } = block else { return };
-        if !self.has(Interest::Bank) {
+        let (height, requests) = (*height, u32::try_from(*requests).unwrap_or(u32::MAX));
+        let block = WatchEvent::Block { height, hash: hash.0, requests };
+        self.tell_those(Interest::Blocks, &block, cx);
+        if !self.want_balances() {
             return;
         }
-        let (height, requests) = (*height, u32::try_from(*requests).unwrap_or(u32::MAX));
-        self.tell_those(Interest::Bank, &WatchEvent::Block { height, hash: hash.0, requests }, cx);
+        self.tell_those(Interest::Balances, &block, cx);
         for (account, _, after) in balances {
             let account = account.as_str().to_owned();
-            self.tell_those(Interest::Bank, &WatchEvent::Balance { account, state: after.encode(), height }, cx);
+            self.tell_those(Interest::Balances, &WatchEvent::Balance { account, state: after.encode(), height }, cx);
         }
     }
 

@@ -25,9 +25,9 @@ pub use finding::{Finding, Level};
 pub use held::{HELD_ROWS_MAX, HeldReply, HeldRow};
 pub use many::{MANY_BYTES_MAX, MANY_REQUESTS_MAX, Many, ManyError, unpack};
 pub use node::{
-    ASSETS_ASKED_MAX, AccountsReply, BalanceAfter, BalanceAtReply, BalanceReply, KEYS_ROWS_MAX, KeysReply, MemberPart,
-    MemberStatus, MovedReply, MovementRow, NodeReply, NodeRequest, NodeRole, StatusReply, ValueReply, VerifiedReply,
-    WatchEvent, When, WriteOutcome, WriteResult, Written,
+    ASSETS_ASKED_MAX, AccountsReply, BalanceAfter, BalanceAtReply, BalanceReply, Interest, KEYS_ROWS_MAX, KeysReply,
+    MemberPart, MemberStatus, MovedReply, MovementRow, NodeReply, NodeRequest, NodeRole, StatusReply, ValueReply,
+    VerifiedReply, WatchEvent, When, WriteOutcome, WriteResult, Written,
 };
 pub use queue::{QUEUE_ROWS_MAX, QueuePlace, QueueReply, QueueRow};
 pub use relay::{

@@ -2,7 +2,7 @@
 
 use raftbank_consensus::NodeId;
 use raftbank_store::{Store, StoreError};
-use raftbank_wire::api::NodeRequest;
+use raftbank_wire::api::{Interest, NodeRequest};
 
 use super::event::Event;
 use super::machine::TICK_MS;
@@ -152,7 +152,16 @@ impl World {
             self.later(connect_us, Event::Connect { node, epoch, relay });
         }
         if self.kernel.dice.chance(200) {
-            self.later(1_000, Event::Api { node, epoch, client: usize::MAX, copy: 0, request: NodeRequest::Watch });
+            self.later(
+                1_000,
+                Event::Api {
+                    node,
+                    epoch,
+                    client: usize::MAX,
+                    copy: 0,
+                    request: NodeRequest::Watch(Interest::Balances),
+                },
+            );
         }
         self.turn(node)
     }

@@ -291,7 +291,7 @@ impl World {
             Event::Api { client, copy, request, .. } => {
                 let token = self.next_token;
                 self.next_token += 1;
-                if matches!(request, NodeRequest::Watch) {
+                if matches!(request, NodeRequest::Watch(_)) {
                     process.watcher = Some(token);
                 } else {
                     process.tokens.insert(token, client);

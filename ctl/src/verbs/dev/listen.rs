@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use raftbank_client::{NodeClient, when};
-use raftbank_wire::api::WatchEvent;
+use raftbank_wire::api::{Interest, WatchEvent};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -62,7 +62,7 @@ fn listen(dir: PathBuf, messages: bool) -> mpsc::Receiver<WatchEvent> {
 async fn listen_to(name: String, socket: PathBuf, messages: bool, out: mpsc::Sender<WatchEvent>) {
     let node = NodeClient::new(socket, LIMIT);
     loop {
-        if let Ok(mut events) = node.watch_node(messages).await {
+        if let Ok(mut events) = node.watch(if messages { Interest::Messages } else { Interest::Node }).await {
             loop {
                 match events.next().await {
                     Ok(Some(event)) => _ = out.send(event).await, // who listens ends this task

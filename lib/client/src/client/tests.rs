@@ -275,3 +275,25 @@ async fn movements_come_one_by_one_and_then_what_lies_around_them() {
     drop(stream);
     assert_eq!(progress, [(1, 2)]);
 }
+
+#[tokio::test]
+async fn what_is_behind_a_page_of_history_does_not_block_the_connection() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("node.sock");
+    let (_server, mut requests) = listen(&path).await;
+    let alice = Account::parse("alice").unwrap();
+    let credit =
+        Operation::Credit { account: alice.clone(), amount: Amount::new(1).unwrap().into(), memo: String::new() };
+    let request = Request::new(RequestId::parse("c").unwrap(), credit).unwrap();
+    let entry = Entry { request, outcome: Outcome::Committed }.encode();
+    tokio::spawn(async move {
+        let movements = requests.recv().await.unwrap().responder;
+        for height in 1..1_000 {
+            let rows = vec![MovementRow { height, index: 0, time_ms: 0, entry: entry.clone(), hold: None }];
+            movements.send(&NodeReply::Movements { rows });
+        }
+        requests.recv().await.unwrap().responder.finish(&NodeReply::Returned { rows: vec![None] });
+    });
+    let (page, next) = NodeClient::new(path, PATIENCE).history(&alice, Asset::NONE, None, 1).await.unwrap();
+    assert_eq!((page.len(), next), (1, Some((1, 0))));
+}

@@ -254,8 +254,7 @@ impl Machine {
 
     /// Everybody who asked was answered, but for watchers.
     pub fn assert_nobody_waits(&self) {
-        let waiting =
-            self.asked.values().find(|request| !matches!(request, NodeRequest::Watch | NodeRequest::WatchNode { .. }));
+        let waiting = self.asked.values().find(|request| !matches!(request, NodeRequest::Watch(_)));
         assert!(waiting.is_none(), "n{} never answered {waiting:?}", self.id + 1);
     }
 }

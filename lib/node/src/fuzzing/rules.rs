@@ -6,8 +6,8 @@ use raftbank_ledger::{
 };
 use raftbank_proofs::Checkpoint;
 use raftbank_wire::api::{
-    ApiError, BalanceAfter, BalanceReply, FailKind, HELD_ROWS_MAX, HeldReply, HeldRow, KeysReply, Many, NodeReply,
-    NodeRequest, QueueReply, SOFTWARE_BYTES_MAX, ValueReply, WatchEvent, unpack,
+    ApiError, BalanceAfter, BalanceReply, FailKind, HELD_ROWS_MAX, HeldReply, HeldRow, Interest, KeysReply, Many,
+    NodeReply, NodeRequest, QueueReply, SOFTWARE_BYTES_MAX, ValueReply, WatchEvent, unpack,
 };
 
 use super::Program;
@@ -148,8 +148,12 @@ pub(super) fn request(program: &mut Program<'_>) -> NodeRequest {
         5 => NodeRequest::Accounts { local, timeout_ms },
         6 => NodeRequest::Get { key: vec![program.byte() % 4], local, timeout_ms },
         7 if local => NodeRequest::Status,
-        7 if kind & 32 != 0 => NodeRequest::WatchNode { messages: kind & 128 != 0 },
-        7 => NodeRequest::Watch,
+        7 => NodeRequest::Watch(match (kind & 32, kind & 128) {
+            (0, 0) => Interest::Balances,
+            (0, _) => Interest::Blocks,
+            (_, 0) => Interest::Node,
+            _ => Interest::Messages,
+        }),
         8 => NodeRequest::Find { id: id(program).to_string() },
         9 => NodeRequest::Checkpoint { size_min: program.near(2), timeout_ms },
         10 => NodeRequest::Diagnose,
@@ -196,10 +200,7 @@ fn is_bounded(account: &str, state: &[u8], held: Balance) -> bool {
 /// # Panics
 /// If the reply does not belong to the request.
 pub(super) fn check_reply(request: &NodeRequest, reply: &NodeReply, last: bool) {
-    assert!(
-        last || matches!(request, NodeRequest::Watch | NodeRequest::WatchNode { .. }),
-        "{request:?} got more than one reply"
-    );
+    assert!(last || matches!(request, NodeRequest::Watch(_)), "{request:?} got more than one reply");
     if let NodeReply::Failed(ApiError { kind, code, message }) = reply {
         assert!(!code.is_empty() && !message.is_empty());
         let malformed = match request {
@@ -215,8 +216,7 @@ pub(super) fn check_reply(request: &NodeRequest, reply: &NodeReply, last: bool) 
             | NodeRequest::Keys { .. }
             | NodeRequest::Queue
             | NodeRequest::Status
-            | NodeRequest::Watch
-            | NodeRequest::WatchNode { .. }
+            | NodeRequest::Watch(_)
             | NodeRequest::Checkpoint { .. }
             | NodeRequest::Diagnose
             | NodeRequest::Held { .. }
@@ -265,10 +265,11 @@ pub(super) fn check_reply(request: &NodeRequest, reply: &NodeReply, last: bool) 
         (NodeRequest::Lead { node, .. }, NodeReply::Leads { node: answered, .. }) => node == answered,
         (NodeRequest::Queue, NodeReply::Queue(QueueReply { total, rows, .. })) => rows.len() as u64 <= *total,
         (NodeRequest::Status, NodeReply::Status(_)) => true,
-        (NodeRequest::Watch, NodeReply::Event(event)) => !last && !matches!(event, WatchEvent::Message { .. }),
-        (NodeRequest::WatchNode { messages }, NodeReply::Event(event)) => match event {
-            WatchEvent::Message { .. } => *messages && !last,
-            event => !last && !matches!(event, WatchEvent::Block { .. } | WatchEvent::Balance { .. }),
+        (NodeRequest::Watch(interest), NodeReply::Event(event)) if !last => match event {
+            WatchEvent::Message { .. } => *interest == Interest::Messages,
+            WatchEvent::Balance { .. } => *interest == Interest::Balances,
+            WatchEvent::Block { .. } => matches!(interest, Interest::Blocks | Interest::Balances),
+            _ => true,
         },
         (NodeRequest::Find { .. }, NodeReply::Found { height, .. }) => *height > 0,
         (NodeRequest::Checkpoint { size_min, .. }, NodeReply::Checkpoint { note }) => {

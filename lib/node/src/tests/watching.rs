@@ -1,6 +1,6 @@
 //! Clients that are told what happens at a node, each what it wants to know.
 
-use raftbank_wire::api::{NodeRequest, NodeRole, WatchEvent};
+use raftbank_wire::api::{Interest, NodeRequest, NodeRole, WatchEvent};
 
 use super::bank::{Bank, balance_of, credit, is_committed};
 use crate::Event;
@@ -16,9 +16,9 @@ fn says(event: &WatchEvent) -> Option<(&str, &str)> {
 fn who_listens_can_follow_an_election_and_nobody_else_is_told() {
     let (mut bank, old) = Bank::led(3);
     let others = [(old + 1) % 3, (old + 2) % 3];
-    let listen = |bank: &mut Bank, messages| others.map(|at| bank.ask(at, NodeRequest::WatchNode { messages }));
-    let (roles, listeners) = (listen(&mut bank, false), listen(&mut bank, true));
-    let all = bank.ask(others[0], NodeRequest::Watch);
+    let listen = |bank: &mut Bank, interest| others.map(|at| bank.ask(at, NodeRequest::Watch(interest)));
+    let (roles, listeners) = (listen(&mut bank, Interest::Node), listen(&mut bank, Interest::Messages));
+    let [all, blocks] = [Interest::Balances, Interest::Blocks].map(|of| bank.ask(others[0], NodeRequest::Watch(of)));
     bank.isolate(old);
     bank.run_ms(3_000);
     let new = others.into_iter().position(|at| bank.nodes[at].role().1.map(|id| id.place()) == Some(at)).unwrap();
@@ -44,6 +44,8 @@ fn who_listens_can_follow_an_election_and_nobody_else_is_told() {
     let has_five = |event: &WatchEvent| matches!(event, WatchEvent::Balance { state, .. } if balance_of(state) == 5);
     assert!(bank.events[&all].iter().any(has_five));
     assert!(bank.events[&all].iter().all(|event| says(event).is_none()));
+    let but_balances = bank.events[&all].iter().filter(|event| !matches!(event, WatchEvent::Balance { .. }));
+    assert!(but_balances.eq(&bank.events[&blocks]));
 
     bank.event(others[new], Event::ApiGone { token: listeners[new] });
     let before = bank.events[&listeners[new]].len();

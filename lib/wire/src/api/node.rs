@@ -86,7 +86,7 @@ pub enum NodeRequest {
     /// The node's health. Answered by `Diagnosis`.
     Diagnose,
     /// A stream of `Event` without end.
-    Watch,
+    Watch(Interest),
     /// Where a request stands in the chain. Answered by `Found`, or `Failed` with the code `unknown_request`.
     Find {
         /// Its id.
@@ -159,11 +159,6 @@ pub enum NodeRequest {
         by: String,
         /// How long the answer may take, in milliseconds.
         timeout_ms: u32,
-    },
-    /// As `Watch`, without blocks and balances.
-    WatchNode {
-        /// Also what the node says to the others.
-        messages: bool,
     },
     /// This member shall lead. Answered by `Leads` once it does, or with the reason why it does not. For the same people as
     /// `ChangeMembers`.
@@ -702,7 +697,20 @@ pub enum MemberPart {
     Learner,
 }
 
-/// What a watcher is told. At the start of a stream come the present role and the present head.
+/// What a watcher is told beside changes of role, and relays that come and go.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Interest {
+    /// Nothing else.
+    Node,
+    /// Each new block.
+    Blocks,
+    /// Each new block, and each balance that it has changed.
+    Balances,
+    /// What the node says to the others.
+    Messages,
+}
+
+/// What a watcher is told. At the start of a stream come the present role and the relays.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WatchEvent {
     /// Role, leader or term changed.

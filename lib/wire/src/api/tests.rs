@@ -79,12 +79,13 @@ fn requests() {
     check(NodeRequest::Accounts { local: false, timeout_ms: 7 }, variant(3).byte(0).short(7));
     check(NodeRequest::Get { key: b"k".to_vec(), local: false, timeout_ms: 7 }, variant(4).text("k").byte(0).short(7));
     check(NodeRequest::Status, variant(8));
-    check(NodeRequest::Watch, variant(10));
+    for (number, interest) in (0..).zip([Interest::Node, Interest::Blocks, Interest::Balances, Interest::Messages]) {
+        check(NodeRequest::Watch(interest), variant(10).short(number));
+    }
     check(
         NodeRequest::WriteWithBalances { request: b"ab".to_vec(), by: "u".into(), timeout_ms: 7 },
         variant(21).text("ab").text("u").short(7),
     );
-    check(NodeRequest::WatchNode { messages: true }, variant(22).byte(1));
     check(NodeRequest::Block { height: 9 }, variant(12).long(9));
     check(NodeRequest::Blocks { from: When::Height(1), to: None }, variant(13).short(0).long(1).byte(0));
     check(
@@ -413,7 +414,7 @@ fn what_is_held() {
     let held = NodeRequest::Held { account: Some("a".into()), after: Some((7, "p".into())) };
     check(held, Golden::variant(6).byte(1).text("a").byte(1).long(7).text("p"));
     check(NodeRequest::HeldById { ids: vec!["p".into()] }, Golden::variant(7).long(1).text("p"));
-    check(NodeRequest::Expired { after: (7, "p".into()), until_ms: 8 }, Golden::variant(30).long(7).text("p").long(8));
+    check(NodeRequest::Expired { after: (7, "p".into()), until_ms: 8 }, Golden::variant(29).long(7).text("p").long(8));
     let row = HeldRow { id: "p".into(), pending: vec![4, 5] };
     let golden = Golden::variant(7).long(1).long(2).long(1).text("p").long(2).raw(&[4, 5]);
     let reply = NodeReply::Held(HeldReply { height: 1, time_ms: 2, rows: vec![row], next: Some((6, "p".into())) });
@@ -423,10 +424,10 @@ fn what_is_held() {
 #[test]
 fn leaders_queues_and_keys() {
     let variant = Golden::variant;
-    check(NodeRequest::Lead { node: "n2".into(), timeout_ms: 7 }, variant(23).text("n2").short(7));
+    check(NodeRequest::Lead { node: "n2".into(), timeout_ms: 7 }, variant(22).text("n2").short(7));
     check(NodeReply::Leads { node: "n2".into(), term: 7 }, variant(21).text("n2").long(7));
 
-    check(NodeRequest::Queue, variant(24));
+    check(NodeRequest::Queue, variant(23));
     let row = |place| QueueRow { request: NodeRequest::Status, asked_at: "n3".into(), place, waited_ms: 5 };
     let places = [
         (QueuePlace::Waiting, Golden::default().short(0)),
@@ -441,8 +442,8 @@ fn leaders_queues_and_keys() {
     }
 
     let keys = |after| NodeRequest::Keys { prefix: b"k".to_vec(), after, local: true, timeout_ms: 7 };
-    check(keys(None), variant(25).text("k").byte(0).byte(1).short(7));
-    check(keys(Some(b"k1".to_vec())), variant(25).text("k").byte(1).text("k1").byte(1).short(7));
+    check(keys(None), variant(24).text("k").byte(0).byte(1).short(7));
+    check(keys(Some(b"k1".to_vec())), variant(24).text("k").byte(1).text("k1").byte(1).short(7));
     let reply = KeysReply { height: 9, keys: vec![(b"k1".to_vec(), 3)], next: Some(b"k1".to_vec()) };
     check(NodeReply::Keys(reply), variant(23).long(9).long(1).text("k1").long(3).byte(1).text("k1"));
 }
@@ -450,7 +451,7 @@ fn leaders_queues_and_keys() {
 #[test]
 fn assets_and_movements() {
     let variant = Golden::variant;
-    check(NodeRequest::Assets { accounts: vec!["a".into()] }, variant(26).long(1).text("a"));
+    check(NodeRequest::Assets { accounts: vec!["a".into()] }, variant(25).long(1).text("a"));
     let assets = NodeReply::Assets { assets: vec![7, 8], of: vec![Some("EUR".into()), None] };
     check(assets, variant(27).long(2).raw(&[7, 8]).long(2).byte(1).text("EUR").byte(0));
 
@@ -458,7 +459,7 @@ fn assets_and_movements() {
     let movements = NodeRequest::Movements { account: Some("a".into()), from, to, after: Some((7, 6)) };
     check(
         movements,
-        variant(27).byte(1).text("a").byte(1).short(2).short(9).byte(1).short(0).long(8).byte(1).long(7).short(6),
+        variant(26).byte(1).text("a").byte(1).short(2).short(9).byte(1).short(0).long(8).byte(1).long(7).short(6),
     );
     let row = |hold| MovementRow { height: 1, index: 2, time_ms: 3, entry: vec![7, 8], hold };
     let rows = vec![row(None), row(Some((vec![9], "m".into())))];
@@ -470,8 +471,8 @@ fn assets_and_movements() {
     check(moved(None), golden().byte(0));
     check(moved(Some(vec![7, 8])), golden().byte(1).long(2).raw(&[7, 8]));
 
-    check(NodeRequest::AccountsAt { account: None, at: When::Time(7) }, variant(28).byte(0).short(1).long(7));
-    check(NodeRequest::Returned { ids: vec!["p".into()] }, variant(29).long(1).text("p"));
+    check(NodeRequest::AccountsAt { account: None, at: When::Time(7) }, variant(27).byte(0).short(1).long(7));
+    check(NodeRequest::Returned { ids: vec!["p".into()] }, variant(28).long(1).text("p"));
     let returned = NodeReply::Returned { rows: vec![None, Some((5, "q".into()))] };
     check(returned, variant(26).long(2).byte(0).byte(1).long(5).text("q"));
 }

@@ -5,10 +5,11 @@ use proptest::option;
 use proptest::prelude::*;
 
 use crate::api::{
-    AccountsReply, ApiError, BalanceAfter, BalanceReply, FailKind, HeldReply, HeldRow, KeysReply, LinkCommand, LinkCut,
-    LinkReply, MemberPart, MemberStatus, MovedReply, MovementRow, NodeReply, NodeRequest, NodeRole, PartitionCommand,
-    PartitionReply, QueuePlace, QueueReply, QueueRow, RelayCounters, RelayDiagnosis, RelayMember, RelayReply,
-    RelayRequest, RelayStatusReply, StatusReply, ValueReply, VerifiedReply, WatchEvent, When, WriteOutcome, Written,
+    AccountsReply, ApiError, BalanceAfter, BalanceReply, FailKind, HeldReply, HeldRow, Interest, KeysReply,
+    LinkCommand, LinkCut, LinkReply, MemberPart, MemberStatus, MovedReply, MovementRow, NodeReply, NodeRequest,
+    NodeRole, PartitionCommand, PartitionReply, QueuePlace, QueueReply, QueueRow, RelayCounters, RelayDiagnosis,
+    RelayMember, RelayReply, RelayRequest, RelayStatusReply, StatusReply, ValueReply, VerifiedReply, WatchEvent, When,
+    WriteOutcome, Written,
 };
 
 mod health;
@@ -57,8 +58,8 @@ pub fn request() -> impl Strategy<Value = NodeRequest> {
             timeout_ms
         }),
         Just(NodeRequest::Status),
-        Just(NodeRequest::Watch),
-        any::<bool>().prop_map(|messages| NodeRequest::WatchNode { messages }),
+        proptest::sample::select(&[Interest::Node, Interest::Blocks, Interest::Balances, Interest::Messages][..])
+            .prop_map(NodeRequest::Watch),
         (bytes(), text(), any::<u32>()).prop_map(|(request, by, timeout_ms)| NodeRequest::WriteWithBalances {
             request,
             by,

@@ -8,7 +8,7 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
-use crate::api::{BalanceReply, NodeReply, NodeRequest, RelayRequest, When};
+use crate::api::{BalanceReply, Interest, NodeReply, NodeRequest, RelayRequest, When};
 use crate::client::{ClientError, Connection, NodeConnection};
 use crate::envelope::parse_reply;
 use crate::frame::read_frame;
@@ -56,7 +56,7 @@ async fn work(mut requests: mpsc::Receiver<Incoming<NodeRequest>>) -> usize {
                     responder.finish(&NodeReply::End { count: to });
                 });
             }
-            NodeRequest::Watch => {
+            NodeRequest::Watch(_) => {
                 streams.spawn(async move {
                     while responder.send_wait(&NodeReply::Progress { done: 0, total: 0 }).await {
                         sleep(Duration::from_millis(1)).await;
@@ -171,7 +171,7 @@ async fn streams_wait_for_their_taker_and_end() {
     assert_eq!(blocks.recv().await.unwrap(), NodeReply::End { count: 500 });
     assert_eq!(blocks.recv().await, None);
 
-    let mut watch = client.stream(&NodeRequest::Watch).await;
+    let mut watch = client.stream(&NodeRequest::Watch(Interest::Node)).await;
     assert!(matches!(watch.recv().await.unwrap(), NodeReply::Progress { .. }));
     drop(watch);
     works(&client).await;
@@ -215,7 +215,7 @@ async fn a_connection_that_breaks_is_told() {
         let client = client.clone();
         tokio::spawn(async move { client.call(&never(), LIMIT).await })
     };
-    let mut watch = client.stream(&NodeRequest::Watch).await;
+    let mut watch = client.stream(&NodeRequest::Watch(Interest::Node)).await;
     watch.recv().await.unwrap();
     works(&client).await;
     drop(bank.server);

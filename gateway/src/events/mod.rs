@@ -3,6 +3,9 @@
 //! An event's id is its place in the chain. So whoever was away goes on where it was, from any gateway, and gets each event
 //! once. Nothing is kept for that: what a listener has missed is read from the blocks again.
 
+mod block;
+mod feed;
+
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,12 +18,13 @@ use axum::response::{IntoResponse, Response};
 use futures_util::stream::unfold;
 use serde::Deserialize;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, timeout_at};
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-pub use crate::feed::{EventBody, Feed};
+pub use block::EventBody;
+pub use feed::Feed;
 
 use crate::api::paging::Place;
 use crate::api::{Checked, Problems};
@@ -99,40 +103,35 @@ struct Listener {
 impl Listener {
     /// What is sent next; `None`: that was all, for the token was revoked or the gateway ends.
     async fn hear(&mut self) -> Option<Bytes> {
-        let heartbeat = Instant::now() + HEARTBEAT;
-        loop {
-            if *self.stopping.borrow() || !self.caller.still_stands() {
-                return None;
-            }
-            if self.next.height <= *self.head.borrow_and_update() {
-                match self.feed.from(self.next.height).await {
-                    Ok(blocks) => {
-                        let (rights, first) = (&self.caller.token.rights, self.next.index as usize);
-                        let behind = self.next.height.saturating_add(blocks.len() as u64);
-                        self.next = Place { height: behind, index: 0 };
-                        let parts = blocks.iter().enumerate();
-                        let parts = parts.map(|(at, events)| events.seen_by(rights, if at == 0 { first } else { 0 }));
-                        let part: String = parts.collect();
+        let Self { feed, caller, next, head, tokens, stopping } = self;
+        let part = async {
+            let heartbeat = Instant::now() + HEARTBEAT;
+            // Also while it reads through blocks that have nothing for it.
+            while Instant::now() < heartbeat {
+                if timeout_at(heartbeat, head.wait_for(|head| *head >= next.height)).await.is_err() {
+                    break;
+                }
+                match feed.block(next.height).await {
+                    Ok(events) => {
+                        let part;
+                        (part, *next) = events.part(&caller.token.rights, next.index);
                         if !part.is_empty() {
-                            return Some(part.into());
+                            return part.into();
                         }
-                        continue;
                     }
                     Err(error) => {
                         tracing::debug!("events wait for the bank: {error}");
                         sleep(PAUSE).await;
-                        if Instant::now() < heartbeat {
-                            continue;
-                        }
                     }
                 }
             }
-            tokio::select! {
-                _ = self.head.changed() => {}
-                _ = self.tokens.changed() => {}
-                _ = self.stopping.changed() => {}
-                () = sleep_until(heartbeat) => return Some(Bytes::from_static(b":\n\n")),
-            }
+            Bytes::from_static(b":\n\n")
+        };
+        tokio::select! {
+            biased;
+            () = async { _ = stopping.wait_for(|stopping| *stopping).await } => None,
+            () = async { _ = tokens.wait_for(|tokens| !tokens.have(&caller.token)).await } => None,
+            part = part => Some(part),
         }
     }
 }

@@ -1,0 +1,199 @@
+//! What happened in a block, as events.
+
+use std::collections::{BTreeSet, HashMap};
+
+use raftbank_client::api::{FailKind, HELD_ROWS_MAX};
+use raftbank_client::bodies::{EntryBody, HoldBody, LegBody};
+use raftbank_client::ledger::{
+    Account, Block, Entry, Movement, Operation, Outcome, Pending, PendingStatus, RequestId, accounts_named, movements,
+};
+use raftbank_client::{ApiError, NodeClient};
+use serde::Serialize;
+use serde_json::json;
+use utoipa::ToSchema;
+
+use crate::api::paging::Place;
+use crate::rights::Rights;
+
+/// A listener is handed about so many bytes at a time: one that does not read keeps no more.
+const PART_BYTES: usize = 64 << 10;
+
+/// Something that happened.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+pub struct EventBody {
+    /// The request. If a hold has expired, its id and the verb `expire`.
+    #[serde(flatten)]
+    pub entry: EntryBody,
+    /// Height of its block.
+    pub height: u64,
+    /// Time of the block, in Unix milliseconds.
+    pub time_ms: u64,
+    /// All money that it has moved.
+    pub movements: Vec<LegBody>,
+    /// The hold that it has made, posted or voided, or that has expired.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hold: Option<HoldBody>,
+}
+
+/// What happened in a block.
+#[derive(Debug)]
+pub struct Events {
+    /// Of the block.
+    pub height: u64,
+    /// Of the block, in Unix milliseconds.
+    pub time_ms: u64,
+    all: Vec<Event>,
+}
+
+#[derive(Debug)]
+struct Event {
+    /// As it is sent.
+    text: String,
+    accounts: Vec<Account>,
+}
+
+/// By their ids, each with its memo if a post needs that.
+type Holds = HashMap<RequestId, (Pending, String)>;
+
+impl Events {
+    /// Asks one node for a block, and for the holds that it is about. `before_ms` is the time of the block before, if known.
+    pub async fn read(node: &NodeClient, height: u64, before_ms: Option<u64>) -> Result<Self, ApiError> {
+        let block = node.block(height).await?;
+        let before_ms = match before_ms {
+            Some(time_ms) => time_ms,
+            None => node.block(height.saturating_sub(1)).await?.header.time_ms,
+        };
+        let expired = expired(node, before_ms, block.header.time_ms).await?;
+        Ok(events(&block, &expired, &holds(node, &block).await?))
+    }
+
+    /// The next ones that somebody may hear, from this index on, and the place behind them.
+    pub fn part(&self, rights: &Rights, first: u32) -> (String, Place) {
+        let mut part = String::new();
+        for (index, event) in (0..).zip(&self.all).skip(first as usize) {
+            if part.len() >= PART_BYTES {
+                return (part, Place { height: self.height, index });
+            }
+            if rights.sees_all() || event.accounts.iter().any(|account| rights.sees(account)) {
+                part += &event.text;
+            }
+        }
+        (part, Place { height: self.height + 1, index: 0 })
+    }
+
+    /// About how much memory they take.
+    pub fn bytes(&self) -> usize {
+        let each = |event: &Event| size_of::<Event>() + event.text.capacity() + size_of_val(&*event.accounts);
+        size_of::<Self>() + self.all.iter().map(each).sum::<usize>()
+    }
+
+    /// One event of so many bytes.
+    #[cfg(test)]
+    pub fn of_bytes(height: u64, bytes: usize) -> Self {
+        Self { height, time_ms: 0, all: vec![Event { text: "x".repeat(bytes), accounts: Vec::new() }] }
+    }
+}
+
+/// The holds whose time ran out between two blocks, in that order.
+async fn expired(node: &NodeClient, before_ms: u64, until_ms: u64) -> Result<Vec<(RequestId, Pending)>, ApiError> {
+    let (mut all, mut after) = (Vec::new(), (before_ms < until_ms).then(|| (before_ms, String::new())));
+    while let Some(place) = after {
+        let held = node.expired(place, until_ms).await?;
+        if held.time_ms < until_ms {
+            return Err(behind());
+        }
+        all.extend(held.rows);
+        after = held.next;
+    }
+    Ok(all)
+}
+
+/// The id of the hold that a request has made, posted or voided.
+fn hold_of(entry: &Entry) -> Option<&RequestId> {
+    match &entry.request.operation {
+        _ if entry.outcome != Outcome::Committed => None,
+        Operation::Post { pending, .. } | Operation::Void { pending } => Some(pending),
+        Operation::Pending { .. } => Some(&entry.request.id),
+        _ => None,
+    }
+}
+
+/// The holds that a block has made, posted or voided.
+async fn holds(node: &NodeClient, block: &Block) -> Result<Holds, ApiError> {
+    let ids = Vec::from_iter(block.entries.iter().filter_map(hold_of).collect::<BTreeSet<_>>());
+    let mut holds = Holds::new();
+    for part in ids.chunks(HELD_ROWS_MAX) {
+        let found = node.held_by_id(part.iter().map(ToString::to_string).collect()).await?;
+        // It was started again meanwhile.
+        if found.height < block.header.height {
+            return Err(behind());
+        }
+        holds.extend(found.rows.into_iter().map(|(id, pending)| (id, (pending, String::new()))));
+    }
+    for entry in &block.entries {
+        if let Operation::Post { pending, memo, .. } = &entry.request.operation
+            && memo.is_empty()
+            && let Some((_, kept)) = holds.get_mut(pending)
+            && let Operation::Pending { memo, .. } = node.look_up(pending).await?.entry.request.operation
+        {
+            *kept = memo;
+        }
+    }
+    Ok(holds)
+}
+
+fn behind() -> ApiError {
+    ApiError::new(FailKind::NotExecuted, "behind", "the node that answers has not got so far yet")
+}
+
+/// First what its time alone did, then its requests.
+fn events(block: &Block, expired: &[(RequestId, Pending)], holds: &Holds) -> Events {
+    let (height, time_ms) = (block.header.height, block.header.time_ms);
+    let mut events = Vec::with_capacity(expired.len() + block.entries.len());
+    let mut push = |body: EventBody, accounts| {
+        let place = Place { height, index: u32::try_from(events.len()).unwrap_or(u32::MAX) };
+        let data = serde_json::to_string(&body).unwrap_or_default();
+        events.push(Event { text: format!("id: {place}\ndata: {data}\n\n"), accounts });
+    };
+    for (id, hold) in expired {
+        let entry = json!({ "id": id.as_str(), "by": "", "outcome": "committed", "verb": "expire" });
+        let entry = serde_json::from_value(entry).expect("it has these fields");
+        let body = EventBody { entry, height, time_ms, movements: Vec::new(), hold: Some(HoldBody::new(id, hold)) };
+        push(body, vec![hold.from.clone(), hold.to.clone()]);
+    }
+    for entry in &block.entries {
+        let (id, hold) = hold_of(entry).and_then(|id| holds.get_key_value(id)).unzip();
+        let mut accounts = Vec::new();
+        accounts_named(&entry.request.operation, hold.map(|(pending, _)| pending), |account| {
+            accounts.push(account.clone())
+        });
+        let movements = moved(entry, hold);
+        // As it was after this request, whatever became of it since.
+        let status = match &entry.request.operation {
+            Operation::Post { .. } => PendingStatus::Posted,
+            Operation::Void { .. } => PendingStatus::Voided,
+            _ => PendingStatus::Pending,
+        };
+        let hold = id.zip(hold).map(|(id, (pending, _))| HoldBody::new(id, &Pending { status, ..pending.clone() }));
+        push(EventBody { entry: EntryBody::from(entry), height, time_ms, movements, hold }, accounts);
+    }
+    Events { height, time_ms, all: events }
+}
+
+fn moved(entry: &Entry, hold: Option<&(Pending, String)>) -> Vec<LegBody> {
+    let mut legs = Vec::new();
+    if entry.outcome == Outcome::Committed {
+        movements(&entry.request.operation, hold.map(|(pending, _)| pending), |Movement { from, to, amount, memo }| {
+            // A post that says nothing has the memo of what it posts.
+            let kept = hold.map_or("", |(_, memo)| memo);
+            legs.push(LegBody {
+                from: from.to_string(),
+                to: to.to_string(),
+                amount: amount.number(),
+                memo: if memo.is_empty() { kept } else { memo }.to_owned(),
+                asset: (!amount.asset.is_none()).then(|| amount.asset.to_string()),
+            });
+        });
+    }
+    legs
+}

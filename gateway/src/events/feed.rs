@@ -1,0 +1,176 @@
+//! Where events come from. All nodes are watched, so one that is cut off or hangs holds up nothing. A block is read when a
+//! listener needs it, and kept a while for the others.
+//!
+//! The feed has connections of its own: no payment waits behind a block that is read.
+
+use std::collections::{HashMap, VecDeque};
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use raftbank_client::api::{Interest, WatchEvent};
+use raftbank_client::{ApiError, NodeClient};
+use tokio::sync::{Notify, watch};
+use tokio::time::sleep;
+
+use super::block::Events;
+
+/// Memory for the events that are kept.
+const KEPT_BYTES_MAX: usize = 32 << 20;
+/// A block counts as new until so many have followed it.
+const NEW_BLOCKS: u64 = 64;
+/// For an answer of a node. Then the next one is asked.
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// Between two tries to watch a node.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// What happens in the bank. It is followed as long as somebody listens.
+#[derive(Debug)]
+pub struct Feed {
+    nodes: Vec<NodeClient>,
+    /// Which of them blocks are read from: the first that had the newest one.
+    asked: AtomicUsize,
+    head: watch::Sender<u64>,
+    wanted: Notify,
+    kept: Mutex<Kept>,
+    /// One new block is read at a time, and one old one: whoever reads the past does not delay the present.
+    reading_new: tokio::sync::Mutex<()>,
+    reading_old: tokio::sync::Mutex<()>,
+}
+
+impl Feed {
+    /// Of the nodes at these sockets. Nobody listens yet.
+    pub fn new(sockets: &[PathBuf]) -> Arc<Self> {
+        Arc::new(Self {
+            nodes: sockets.iter().map(|socket| NodeClient::new(socket, TIMEOUT)).collect(),
+            asked: AtomicUsize::new(0),
+            head: watch::Sender::new(0),
+            wanted: Notify::new(),
+            kept: Mutex::default(),
+            reading_new: tokio::sync::Mutex::default(),
+            reading_old: tokio::sync::Mutex::default(),
+        })
+    }
+
+    /// How many listen.
+    pub fn listeners(&self) -> usize {
+        self.head.receiver_count()
+    }
+
+    /// Follows the bank for ever.
+    pub async fn follow(&self) {
+        let follow_node = async |at| {
+            loop {
+                if let Err(error) = self.watch(at).await {
+                    tracing::debug!("a node is not watched: {error}");
+                }
+                sleep(PAUSE).await;
+            }
+        };
+        loop {
+            self.wanted.notified().await;
+            tokio::select! {
+                _ = join_all((0..self.nodes.len()).map(&follow_node)) => {}
+                () = self.head.closed() => {}
+            }
+        }
+    }
+
+    /// The height of the last block that some node has, as it changes.
+    pub(super) fn listen(&self) -> watch::Receiver<u64> {
+        let head = self.head.subscribe();
+        self.wanted.notify_one();
+        head
+    }
+
+    /// What happened in the block at this height. After an error the next node is asked.
+    pub(super) async fn block(&self, height: u64) -> Result<Arc<Events>, ApiError> {
+        if let Some(events) = self.kept().get(height) {
+            return Ok(events);
+        }
+        let is_new = self.head.borrow().saturating_sub(height) < NEW_BLOCKS;
+        let _turn = if is_new { &self.reading_new } else { &self.reading_old }.lock().await;
+        // Who had the turn before may have read it.
+        if let Some(events) = self.kept().get(height) {
+            return Ok(events);
+        }
+        let before_ms = height.checked_sub(1).and_then(|before| self.kept().get(before)).map(|before| before.time_ms);
+        let at = self.asked.load(Ordering::Relaxed);
+        let events = Events::read(&self.nodes[at], height, before_ms).await;
+        let events = events.inspect_err(|_| self.asked.store((at + 1) % self.nodes.len(), Ordering::Relaxed))?;
+        Ok(self.kept().keep(events))
+    }
+
+    async fn watch(&self, at: usize) -> Result<(), ApiError> {
+        // A connection for the watch alone: events that wait in it must not stand before the answer below.
+        let mut events = NodeClient::new(self.nodes[at].socket().await, TIMEOUT).watch(Interest::Blocks).await?;
+        // The first event shows that the watch has begun. It tells of new blocks only.
+        events.next().await?;
+        self.reached(at, self.nodes[at].status().await?.height);
+        while let Some(event) = events.next().await? {
+            if let WatchEvent::Block { height, .. } = event {
+                self.reached(at, height);
+            }
+        }
+        Ok(())
+    }
+
+    /// This node has the chain up to this height.
+    fn reached(&self, at: usize, height: u64) {
+        if height > *self.head.borrow() {
+            self.asked.store(at, Ordering::Relaxed);
+            self.head.send_replace(height);
+        }
+    }
+
+    fn kept(&self) -> MutexGuard<'_, Kept> {
+        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The blocks that were read last.
+#[derive(Debug, Default)]
+struct Kept {
+    blocks: HashMap<u64, Arc<Events>>,
+    /// Height and bytes of each, in the order in which they were read.
+    order: VecDeque<(u64, usize)>,
+    bytes: usize,
+}
+
+impl Kept {
+    fn get(&self, height: u64) -> Option<Arc<Events>> {
+        self.blocks.get(&height).cloned()
+    }
+
+    fn keep(&mut self, events: Events) -> Arc<Events> {
+        let (height, bytes) = (events.height, events.bytes());
+        self.bytes += bytes;
+        while self.bytes > KEPT_BYTES_MAX
+            && let Some((height, bytes)) = self.order.pop_front()
+        {
+            self.blocks.remove(&height);
+            self.bytes -= bytes;
+        }
+        self.order.push_back((height, bytes));
+        Arc::clone(self.blocks.entry(height).or_insert(Arc::new(events)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Events, KEPT_BYTES_MAX, Kept};
+
+    #[test]
+    fn what_is_kept_is_bounded_in_bytes_and_the_last_block_is_always_there() {
+        let mut kept = Kept::default();
+        let heights = |kept: &Kept| Vec::from_iter((0..10).filter(|height| kept.get(*height).is_some()));
+        for height in [5, 6, 7, 8, 0] {
+            kept.keep(Events::of_bytes(height, KEPT_BYTES_MAX / 4));
+        }
+        assert_eq!(heights(&kept), [0, 7, 8]);
+        kept.keep(Events::of_bytes(9, KEPT_BYTES_MAX));
+        assert_eq!(heights(&kept), [9]);
+    }
+}
