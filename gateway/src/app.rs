@@ -1,14 +1,15 @@
 //! What all requests share: the ways to the bank, the tokens, and what is counted.
 
-use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
-use raftbank_client::ledger::{Account, Asset, Assets};
-use raftbank_client::{ApiError, NodeClient, RelayClient};
+use raftbank_client::api::FailKind;
+use raftbank_client::{ApiError, NodeClient, RelayClient, TrialBalance};
 use tokio::sync::watch;
+use tokio::time::timeout;
 
+use crate::assets::KnownAssets;
 use crate::config::Config;
 use crate::events::Feed;
 use crate::limits::Limits;
@@ -17,8 +18,6 @@ use crate::tokens::Tokens;
 
 /// How long the bank may take for an answer. It may say itself that it takes longer.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// Accounts whose assets are remembered. Then they are all forgotten, and asked for again.
-const ACCOUNTS_KNOWN_MAX: usize = 100_000;
 
 /// The gateway, as its requests see it.
 #[derive(Debug)]
@@ -43,15 +42,10 @@ pub struct App {
     pub metrics: Metrics,
     /// What happens in the bank.
     pub events: Arc<Feed>,
-    known: RwLock<Known>,
-}
-
-/// What accounts count, which never changes.
-#[derive(Debug, Default)]
-struct Known {
-    /// The bank has no assets, and never will.
-    whole_units: bool,
-    accounts: HashMap<Account, Asset>,
+    /// What accounts count.
+    pub assets: KnownAssets,
+    /// All accounts, as they were listed last.
+    listed: tokio::sync::Mutex<Option<Arc<TrialBalance>>>,
 }
 
 impl App {
@@ -69,7 +63,8 @@ impl App {
             limits: Limits::new(config.http.token_requests_per_second),
             metrics: Metrics::new(),
             events: Feed::new(&config.bank.nodes),
-            known: RwLock::default(),
+            assets: KnownAssets::new(bank.clone()),
+            listed: tokio::sync::Mutex::default(),
             bank,
             config,
         })
@@ -90,50 +85,21 @@ impl App {
         }
     }
 
-    /// What the first of these accounts counts that is known.
-    ///
-    /// # Errors
-    /// There is none of them, or nobody answers.
-    pub async fn asset_of(&self, accounts: &[&Account]) -> Result<Asset, ApiError> {
-        if let Some(asset) = self.known(accounts) {
-            return Ok(asset);
-        }
-        self.learn(accounts).await?;
-        match self.known(accounts) {
-            Some(asset) => Ok(asset),
-            // The node may be behind: a majority knows.
-            None => Ok(self.bank.balance(accounts[0].as_str(), false).await?.state.asset),
-        }
-    }
-
-    fn known(&self, accounts: &[&Account]) -> Option<Asset> {
-        let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
-        let found = accounts.iter().find_map(|account| known.accounts.get(*account)).copied();
-        found.or(known.whole_units.then_some(Asset::NONE))
-    }
-
-    /// Asks what those of these accounts count that are not known yet, all at once.
+    /// All accounts in order of their names, with all that was confirmed by now. A node does nothing else while it lists them:
+    /// so it is asked for one list at a time, and all who wait share that.
     ///
     /// # Errors
     /// Nobody answers.
-    pub async fn learn(&self, accounts: &[&Account]) -> Result<(), ApiError> {
-        let unknown: BTreeSet<&Account> = {
-            let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
-            let is_unknown = |account: &&&Account| !known.whole_units && !known.accounts.contains_key(**account);
-            accounts.iter().filter(is_unknown).copied().collect()
+    pub async fn accounts(&self) -> Result<Arc<TrialBalance>, ApiError> {
+        let height = self.bank.newest_height().await?;
+        let Ok(mut listed) = timeout(self.bank.timeout(), self.listed.lock()).await else {
+            return Err(ApiError::new(FailKind::NotExecuted, "timeout", "the accounts were not listed in time"));
         };
-        if unknown.is_empty() {
-            return Ok(());
+        if let Some(all) = listed.as_ref().filter(|all| all.height >= height) {
+            return Ok(Arc::clone(all));
         }
-        let unknown: Vec<&Account> = unknown.into_iter().collect();
-        let (assets, found) = self.bank.assets(&unknown).await?;
-        let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
-        known.whole_units = assets == Assets::default();
-        if known.accounts.len() + found.len() > ACCOUNTS_KNOWN_MAX {
-            known.accounts.clear();
-        }
-        let there = unknown.into_iter().zip(found).filter_map(|(account, asset)| Some((account.clone(), asset?)));
-        known.accounts.extend(there);
-        Ok(())
+        let mut all = self.bank.trial_balance(self.bank.accounts(false).await?).await?;
+        all.rows.sort_by(|(one, _), (other, _)| one.cmp(other));
+        Ok(Arc::clone(listed.insert(Arc::new(all))))
     }
 }

@@ -69,6 +69,15 @@ impl Caller {
         place.ok_or_else(|| too_many("your token has several reports under way: wait for them"))
     }
 
+    /// It may begin a batch: a place among those of this token, to be kept until it is answered.
+    ///
+    /// # Errors
+    /// Too many others of this token are under way.
+    pub fn batch(&self) -> Result<Place<Author>, Problem> {
+        let place = self.app.limits.batch(&self.token.name);
+        place.ok_or_else(|| too_many("your token has many batches under way: wait for them"))
+    }
+
     /// It may send a batch of so many payments.
     ///
     /// # Errors

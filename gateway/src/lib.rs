@@ -4,6 +4,7 @@
 //! - [`listen`], [`limits`]: connections, with or without TLS, and what bounds them.
 //! - [`tokens`], [`rights`], [`caller`]: who asks, and who may do what.
 //! - [`api`], [`events`]: what programs ask below `/v1`; [`problem`]: how they are told that something is wrong.
+//! - [`app`]: what all requests share; [`assets`]: what accounts count.
 //! - [`metrics`]: what Prometheus reads; [`page`]: what people look at.
 //!
 //! The gateway keeps nothing but the file of its tokens. It asks the nodes on their Unix sockets as `bankctl` does, through
@@ -15,6 +16,7 @@
 pub mod api;
 pub mod app;
 pub mod args;
+pub mod assets;
 pub mod caller;
 pub mod config;
 pub mod events;

@@ -15,6 +15,8 @@ const CONNECTIONS_PER_ADDRESS_MAX: usize = 2_048;
 const UNDER_WAY_PER_TOKEN_MAX: usize = 512;
 /// Reports under way of one token. A node makes one at a time, and reads the whole chain for it.
 const REPORTS_PER_TOKEN_MAX: usize = 4;
+/// Batches under way of one token: each can take megabytes.
+const BATCHES_PER_TOKEN_MAX: usize = 64;
 /// Wrong secrets that one address can try a second.
 const WRONG_PER_SECOND: u32 = 10;
 const SECOND: Duration = Duration::from_secs(1);
@@ -25,6 +27,7 @@ pub struct Limits {
     connections: Arc<Places<IpAddr>>,
     under_way: Arc<Places<Author>>,
     reports: Arc<Places<Author>>,
+    batches: Arc<Places<Author>>,
     wrong: Rate<IpAddr>,
     requests: Rate<Author>,
 }
@@ -37,6 +40,7 @@ impl Limits {
             connections: Places::new(CONNECTIONS_PER_ADDRESS_MAX, CONNECTIONS_MAX),
             under_way: Places::new(UNDER_WAY_PER_TOKEN_MAX, usize::MAX),
             reports: Places::new(REPORTS_PER_TOKEN_MAX, usize::MAX),
+            batches: Places::new(BATCHES_PER_TOKEN_MAX, usize::MAX),
             wrong: Rate::new(WRONG_PER_SECOND),
             requests: Rate::new(requests_max),
         }
@@ -65,6 +69,11 @@ impl Limits {
     /// A report for this token, while the place is kept.
     pub fn report(&self, token: &Author) -> Option<Place<Author>> {
         self.reports.take(token.clone())
+    }
+
+    /// A batch of this token, while the place is kept.
+    pub fn batch(&self, token: &Author) -> Option<Place<Author>> {
+        self.batches.take(token.clone())
     }
 
     /// Counts a wrong secret. False: that was one too many.

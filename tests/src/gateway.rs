@@ -183,7 +183,10 @@ impl Listener {
     /// # Errors
     /// None comes in time, or it is no event.
     pub fn hear(&mut self) -> Result<Option<Value>> {
+        // Heartbeats keep the connection from giving up.
+        let deadline = Instant::now() + PATIENCE;
         loop {
+            ensure!(Instant::now() < deadline, "no event comes behind {:?}", self.id);
             let mut line = String::new();
             if self.lines.read_line(&mut line)? == 0 {
                 return Ok(None);

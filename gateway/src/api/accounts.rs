@@ -1,5 +1,6 @@
 //! Accounts: opened, looked at, and proven.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::Json;
@@ -7,7 +8,7 @@ use axum::extract::{Path, Query, State};
 use axum::response::{IntoResponse, Response};
 use raftbank_client::bodies::{AccountsBody, BalanceBody, BalanceProofBody, PostingBody, StatementBody};
 use raftbank_client::ledger::{Account, Operation};
-use raftbank_client::{Report, Span, account, money, when};
+use raftbank_client::{Report, Span, TrialBalance, account, money, when};
 use serde::{Deserialize, Serialize};
 use tokio::task::block_in_place;
 use utoipa::{IntoParams, ToSchema};
@@ -118,21 +119,20 @@ async fn open(caller: Caller, Key(id): Key, Body(body): Body<NewAccount>) -> Res
 /// List accounts with their balances.
 #[utoipa::path(get, path = "/v1/accounts", tag = "accounts", params(Accounts),
     responses((status = 200, description = "In order of their names.", body = AccountsPage), Problems))]
-async fn list(caller: Caller, Checked(Query(query)): Checked<Query<Accounts>>) -> Result<Json<AccountsPage>, Problem> {
+async fn list(
+    State(app): State<Arc<App>>,
+    caller: Caller,
+    Checked(Query(query)): Checked<Query<Accounts>>,
+) -> Result<Json<AccountsPage>, Problem> {
     let limit = limit(query.limit, ROWS, ROWS_MAX)?;
     let after = query.after.as_deref().map(account).transpose()?;
-    let bank = caller.bank();
-    let mut all = bank.trial_balance(bank.accounts(false).await?).await?;
-    all.rows.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
-    let rights = &caller.token.rights;
-    all.rows.retain(|(name, _)| after.as_ref().is_none_or(|after| name > after) && rights.sees(name));
-    let has_more = all.rows.len() > limit;
-    all.rows.truncate(limit);
-    if !rights.sees_all() {
-        all.sums.clear();
-    }
-    let next = all.rows.last().filter(|_| has_more).map(|(name, _)| name.to_string());
-    Ok(Json(AccountsPage { page: AccountsBody::from(&all), next }))
+    let (all, rights) = (app.accounts().await?, &caller.token.rights);
+    let first = all.rows.partition_point(|(name, _)| Some(name) <= after.as_ref());
+    let mut seen = all.rows[first..].iter().filter(|(name, _)| rights.sees(name));
+    let rows: Vec<_> = seen.by_ref().take(limit).cloned().collect();
+    let next = seen.next().and(rows.last()).map(|(name, _)| name.to_string());
+    let sums = if rights.sees_all() { all.sums.clone() } else { BTreeMap::new() };
+    Ok(Json(AccountsPage { page: AccountsBody::from(&TrialBalance { height: all.height, rows, sums }), next }))
 }
 
 /// Look at an account.
@@ -153,7 +153,6 @@ async fn balance(caller: Caller, Checked(Path(name)): Checked<Path<String>>) -> 
     params(("account" = String, Path, description = "Its name."), Postings),
     responses((status = 200, description = "The oldest first.", body = HistoryPage), Lookups))]
 async fn history(
-    State(app): State<Arc<App>>,
     caller: Caller,
     Checked(Path(name)): Checked<Path<String>>,
     Checked(Query(query)): Checked<Query<Postings>>,
@@ -166,7 +165,7 @@ async fn history(
     let lookup = |error| Problem::from(error).of_lookup();
     let bank = caller.bank();
     bank.catch_up().await?;
-    let asset = app.asset_of(&[&account]).await.map_err(lookup)?;
+    let asset = bank.balance(account.as_str(), true).await.map_err(lookup)?.state.asset;
     let page = bank.history(&account, asset, after.map(|place| (place.height, place.index)), limit).await;
     let (postings, next) = page.map_err(lookup)?;
     let postings = postings.iter().map(|posting| PostingBody::new(posting, asset)).collect();

@@ -7,7 +7,7 @@ use axum::extract::{Path, Query, State};
 use raftbank_client::api::When;
 use raftbank_client::bodies::{AssetsBody, BlockBody, CheckpointBody, KeysBody, ReceiptBody, RequestBody, StatusBody};
 use raftbank_client::ledger::{Operation, RequestId, accounts_named};
-use raftbank_client::{Found, Shown, keys_of, request_id};
+use raftbank_client::{Found, NodeClient, Shown, keys_of, request_id};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
@@ -70,7 +70,7 @@ async fn blocks(caller: Caller, Checked(Query(query)): Checked<Query<Blocks>>) -
     let limit = limit(query.limit, BLOCKS, BLOCKS_MAX)?;
     let (from, bank) = (query.from.unwrap_or(0), caller.bank());
     let last = from.saturating_add(limit as u64 - 1);
-    let head = bank.status().await?.height;
+    let head = reach(&bank, last.saturating_add(1)).await?;
     let (mut page, mut requests) = (BlocksPage { blocks: Vec::new(), next: None }, 0);
     if from > head {
         return Ok(Json(page));
@@ -93,8 +93,18 @@ async fn blocks(caller: Caller, Checked(Query(query)): Checked<Query<Blocks>>) -
     responses((status = 200, description = "With its requests.", body = BlockBody), Lookups))]
 async fn block(caller: Caller, Checked(Path(height)): Checked<Path<u64>>) -> Result<Json<BlockBody>, Problem> {
     caller.see_all()?;
-    let block = caller.bank().block(height).await;
+    let bank = caller.bank();
+    reach(&bank, height).await?;
+    let block = bank.block(height).await;
     Ok(Json(BlockBody::from(&block.map_err(|error| Problem::from(error).of_lookup())?)))
+}
+
+/// The node's height. If that is less than `wanted`, so is the bank's: a node that is behind does not say where the chain ends.
+async fn reach(bank: &NodeClient, wanted: u64) -> Result<u64, Problem> {
+    if bank.status().await?.height < wanted {
+        bank.catch_up().await?;
+    }
+    Ok(bank.status().await?.height)
 }
 
 /// Look a request up.

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use axum::body::Bytes;
 use axum::extract::{FromRequest, FromRequestParts, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
@@ -22,6 +23,21 @@ const BODY_TIME_MAX: Duration = Duration::from_secs(30);
 /// The header that has the id of a write.
 pub const KEY: &str = "idempotency-key";
 
+/// A body that has come in time.
+pub struct Whole(pub Bytes);
+
+impl<S: Send + Sync> FromRequest<S> for Whole {
+    type Rejection = Problem;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self, Problem> {
+        let Ok(bytes) = timeout(BODY_TIME_MAX, Bytes::from_request(request, state)).await else {
+            let why = format!("the body did not come within {} seconds", BODY_TIME_MAX.as_secs());
+            return Err(Problem::new(StatusCode::REQUEST_TIMEOUT, "slow_body", why));
+        };
+        bytes.map(Self).map_err(|error| Problem::new(error.status(), "bad_body", error.body_text()))
+    }
+}
+
 /// A JSON body, whatever its content type says.
 pub struct Body<T>(pub T);
 
@@ -29,11 +45,7 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
     type Rejection = Problem;
 
     async fn from_request(request: Request, state: &S) -> Result<Self, Problem> {
-        let Ok(bytes) = timeout(BODY_TIME_MAX, axum::body::Bytes::from_request(request, state)).await else {
-            let why = format!("the body did not come within {} seconds", BODY_TIME_MAX.as_secs());
-            return Err(Problem::new(StatusCode::REQUEST_TIMEOUT, "slow_body", why));
-        };
-        let bytes = bytes.map_err(|error| Problem::new(error.status(), "bad_body", error.body_text()))?;
+        let Whole(bytes) = Whole::from_request(request, state).await?;
         // A verb whose members may all be left out needs no body.
         let bytes = if bytes.is_empty() { b"{}" } else { &*bytes };
         let body = serde_json::from_slice(bytes);

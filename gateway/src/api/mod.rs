@@ -28,7 +28,6 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use tower_http::catch_panic::CatchPanicLayer;
 use tower_http::set_header::SetResponseHeaderLayer;
-use tower_http::timeout::RequestBodyTimeoutLayer;
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
 use utoipa::{Modify, OpenApi};
 use utoipa_axum::router::OpenApiRouter;
@@ -37,10 +36,8 @@ use crate::app::App;
 use crate::problem::Problem;
 use crate::{events, metrics, page};
 
-/// Longest body, in bytes: a batch of long transfers.
-const BODY_BYTES_MAX: usize = 8 << 20;
-/// Within this time the next part of a body has to come.
-const BODY_PAUSE_MAX: Duration = Duration::from_secs(10);
+/// Longest body but that of a batch, in bytes: linked transfers with long memos.
+const BODY_BYTES_MAX: usize = 256 << 10;
 /// For the read that shows that the bank works.
 const READY_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -110,7 +107,6 @@ pub fn router(app: &Arc<App>) -> Router {
             CatchPanicLayer::custom(panicked),
             no_sniff,
             no_store,
-            RequestBodyTimeoutLayer::new(BODY_PAUSE_MAX),
             DefaultBodyLimit::max(BODY_BYTES_MAX),
         ))
         .with_state(Arc::clone(app))

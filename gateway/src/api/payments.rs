@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::{self, DefaultBodyLimit, FromRequest, Path, State};
 use raftbank_client::ApiError;
 use raftbank_client::api::{FailKind, Many, WriteResult};
 use raftbank_client::bodies::WrittenBody;
 use raftbank_client::ledger::{Account, LEGS_MAX, Leg, Money, Operation, Request};
-use raftbank_client::{account, money, request_id};
+use raftbank_client::request_id;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
@@ -18,11 +18,14 @@ use super::answers::{IdHeader, Problems, Writes};
 use super::input::{Amount, Body, Checked, Key, day};
 use super::write::{self, Done};
 use crate::app::App;
+use crate::assets::AssetsOf;
 use crate::caller::Caller;
 use crate::problem::Problem;
 
 /// Most transfers of a batch.
 const BATCH_MAX: usize = 8_192;
+/// Longest body of a batch, in bytes.
+const BATCH_BYTES_MAX: usize = 8 << 20;
 
 /// All of this file.
 pub fn routes() -> OpenApiRouter<Arc<App>> {
@@ -179,10 +182,7 @@ pub async fn money_between(
     to: &str,
     amount: &Amount,
 ) -> Result<(Account, Account, Money), Problem> {
-    let (from, to) = (account(from)?, account(to)?);
-    money::check(&amount.0)?;
-    let asset = app.asset_of(&[&from, &to]).await.map_err(|error| Problem::from(error).of_lookup())?;
-    Ok((from, to, money::read(&amount.0, asset)?))
+    app.assets.of([[from, to]]).await?.money_between(from, to, &amount.0)
 }
 
 /// Pay.
@@ -208,19 +208,24 @@ async fn transfer(
 /// Each payment has an id and an outcome of its own. 503 and 504 speak of the whole batch: send it again as it is.
 #[utoipa::path(post, path = "/v1/transfers/batch", tag = "payments", request_body = Batch,
     responses((status = 200, description = "What became of each of them.", body = Results), Problems))]
-async fn batch(State(app): State<Arc<App>>, caller: Caller, Body(body): Body<Batch>) -> Result<Json<Results>, Problem> {
-    let rows = body.transfers;
+async fn batch(
+    State(app): State<Arc<App>>,
+    caller: Caller,
+    mut body: extract::Request,
+) -> Result<Json<Results>, Problem> {
+    // The place first, then the memory.
+    let _place = caller.batch()?;
+    DefaultBodyLimit::max(BATCH_BYTES_MAX).apply(&mut body);
+    let Body(Batch { transfers: rows }) = Body::from_request(body, &app).await?;
     if !(1..=BATCH_MAX).contains(&rows.len()) {
         let why = format!("a batch has 1 to {BATCH_MAX} transfers, and this one has {}", rows.len());
         return Err(Problem::usage("bad_batch", why));
     }
     caller.send_many(rows.len())?;
-    let names = rows.iter().flat_map(|row| [&row.from, &row.to]);
-    let accounts: Vec<Account> = names.filter_map(|name| account(name).ok()).collect();
-    app.learn(&accounts.iter().collect::<Vec<_>>()).await?;
+    let assets = app.assets.of(rows.iter().map(|row| [&*row.from, &*row.to])).await?;
     let (mut parts, mut problems) = (vec![Many::default()], Vec::with_capacity(rows.len()));
     for row in &rows {
-        let request = row.request(&app, &caller).await.map(|request| request.encode());
+        let request = row.request(&assets, &caller).map(|request| request.encode());
         if let Ok(request) = &request
             && !parts.last_mut().is_some_and(|part| part.push(request))
         {
@@ -294,9 +299,9 @@ fn outcome(id: &str, result: WriteResult) -> Result<WrittenBody, Problem> {
 }
 
 impl Row {
-    async fn request(&self, app: &App, caller: &Caller) -> Result<Request, Problem> {
+    fn request(&self, assets: &AssetsOf, caller: &Caller) -> Result<Request, Problem> {
         let (id, date) = (request_id(&self.id)?, day(self.date.as_deref())?);
-        let (from, to, amount) = money_between(app, &self.from, &self.to, &self.amount).await?;
+        let (from, to, amount) = assets.money_between(&self.from, &self.to, &self.amount.0)?;
         write::request(caller, id, date, Operation::Transfer { from, to, amount, memo: self.memo.clone() }, None)
     }
 }
@@ -314,9 +319,10 @@ async fn linked(
     if body.transfers.len() > LEGS_MAX {
         return Err(Problem::usage("bad_argument", format!("at most {LEGS_MAX} transfers can be linked")));
     }
+    let assets = app.assets.of(body.transfers.iter().map(|leg| [&*leg.from, &*leg.to])).await?;
     let mut legs = Vec::with_capacity(body.transfers.len());
     for LinkedLeg { from, to, amount, memo } in body.transfers {
-        let (from, to, amount) = money_between(&app, &from, &to, &amount).await?;
+        let (from, to, amount) = assets.money_between(&from, &to, &amount.0)?;
         legs.push(Leg { from, to, amount, memo });
     }
     write::send(&caller, id, date, Operation::Linked { legs }, None).await
@@ -348,10 +354,8 @@ async fn debit(
 
 impl Cash {
     async fn read(&self, app: &App) -> Result<(Account, Money), Problem> {
-        let account = account(&self.account)?;
-        money::check(&self.amount.0)?;
-        let asset = app.asset_of(&[&account]).await.map_err(|error| Problem::from(error).of_lookup())?;
-        Ok((account, money::read(&self.amount.0, asset)?))
+        let (account, _, amount) = money_between(app, &self.account, &self.account, &self.amount).await?;
+        Ok((account, amount))
     }
 }
 

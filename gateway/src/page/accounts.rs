@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::Query;
+use axum::extract::{Query, State};
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
@@ -60,18 +60,18 @@ pub fn router() -> Router<Arc<App>> {
         .route("/open", post(open))
 }
 
-async fn all(visitor: Visitor, Query(Which { find, after }): Query<Which>) -> Result<Markup, Trouble> {
-    let bank = visitor.caller.bank();
-    let mut found = bank.trial_balance(bank.accounts(false).await?).await?;
-    found.rows.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
-    let rights = &visitor.caller.token.rights;
-    found.rows.retain(|(name, _)| {
+async fn all(
+    State(app): State<Arc<App>>,
+    visitor: Visitor,
+    Query(Which { find, after }): Query<Which>,
+) -> Result<Markup, Trouble> {
+    let (found, rights) = (app.accounts().await?, &visitor.caller.token.rights);
+    let mut wanted = found.rows.iter().filter(|(name, _)| {
         let name_is = name.as_str();
         name_is > after.as_str() && name_is.contains(find.trim()) && rights.sees(name)
     });
-    let more = found.rows.len().saturating_sub(ROWS_MAX);
-    found.rows.truncate(ROWS_MAX);
-    let rows: Vec<AccountBody> = found.rows.iter().map(|(name, state)| AccountBody::new(name, state)).collect();
+    let rows = Vec::from_iter(wanted.by_ref().take(ROWS_MAX).map(|(name, state)| AccountBody::new(name, state)));
+    let more = wanted.count();
     let body = html! {
         section.card {
             form.search role="search" {

@@ -4,7 +4,6 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use axum::body::Bytes;
 use axum::extract::{FromRequest, FromRequestParts, Query, Request, State};
 use axum::http::header::{COOKIE, HeaderMap, LOCATION, SET_COOKIE};
 use axum::http::request::Parts;
@@ -18,6 +17,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::frame::{Trouble, bare, says_bad};
+use crate::api::input::Whole;
 use crate::app::App;
 use crate::caller::{Caller, Peer};
 use crate::problem::Problem;
@@ -90,8 +90,8 @@ impl<T: DeserializeOwned> FromRequest<Arc<App>> for Sent<T> {
     async fn from_request(request: Request, app: &Arc<App>) -> Result<Self, Response> {
         let (mut parts, body) = request.into_parts();
         let visitor = Visitor::from_request_parts(&mut parts, app).await?;
-        let body = Bytes::from_request(Request::from_parts(parts, body), app).await;
-        let body = body.map_err(IntoResponse::into_response)?;
+        let body = Whole::from_request(Request::from_parts(parts, body), app).await;
+        let Whole(body) = body.map_err(|problem| Trouble(problem).into_response())?;
         // Their hashes are compared: how long that takes says nothing about them.
         let given = form::<Guard>(&body).map_or(Hash::ZERO, |form| Hash::of(&[form.guard.as_bytes()]));
         if given != Hash::of(&[visitor.guard.as_bytes()]) {
@@ -152,7 +152,7 @@ async fn log_in(
     State(app): State<Arc<App>>,
     peer: Option<Extension<Peer>>,
     headers: HeaderMap,
-    body: Bytes,
+    Whole(body): Whole,
 ) -> Response {
     let LogIn { token, to } = match form(&body) {
         Ok(form) => form,

@@ -20,6 +20,8 @@ pub struct Plan {
     pub difficulty: u8,
     /// Accounts `a0`, `a1`, … of the genesis file, each with [`Plan::balance`].
     pub accounts: usize,
+    /// Codes of assets with two decimals, which the accounts count in turn; none: whole units.
+    pub assets: &'static [&'static str],
     /// What each account begins with.
     pub balance: u64,
     /// Heartbeat, shortest and longest election timeout in milliseconds, if not the defaults.
@@ -43,6 +45,7 @@ impl Plan {
             engine: Engine::Raft,
             difficulty: 8,
             accounts: 4,
+            assets: &[],
             balance: 1_000_000,
             timers: None,
             salt: "a test".to_owned(),
@@ -59,8 +62,14 @@ impl Plan {
             "name = \"test\"\nsalt = \"{salt}\"\nengine = \"{engine}\"\ndifficulty = {difficulty}\ntime_ms = 1\n{}",
             members::table(self.nodes)
         );
+        if !self.assets.is_empty() {
+            text += "\n[assets]\n";
+            text.extend(self.assets.iter().map(|code| format!("{code} = 2\n")));
+        }
+        let mut assets = self.assets.iter().cycle();
         for account in 0..self.accounts {
             let _ = write!(text, "\n[[accounts]]\nname = \"a{account}\"\nbalance = {}\n", self.balance);
+            text.extend(assets.next().map(|code| format!("asset = \"{code}\"\n")));
         }
         text
     }
