@@ -30,25 +30,9 @@ pub fn program(name: &str) -> Result<PathBuf> {
     if PROGRAMS.iter().any(|program| changed(&folder.join(program)) < newest) {
         eprintln!("first the programs are built: their sources are newer");
         // All that `cargo build` builds, so that nothing is compiled a second time with other features.
-        cargo_build(&folder, &[])?;
+        cargo_build(&folder)?;
     }
     Ok(known.insert(folder).join(name))
-}
-
-/// `hunt` with all planted bugs compiled in, built into a folder of its own so that nothing else ever runs it; and nodes
-/// beside it.
-///
-/// # Errors
-/// It cannot be built.
-pub fn hunter(with_nodes: bool) -> Result<PathBuf> {
-    let own = folder()?;
-    let profile = own.file_name().context("the profile's folder")?;
-    let folder = own.with_file_name("planted-bugs").join(profile);
-    cargo_build(&folder, &["-p", "raftbank-tests", "--features", "planted-bugs", "--bin", "hunt"])?;
-    if with_nodes {
-        cargo_build(&folder, &["--features", "raftbankd/planted-bugs,raftbank-relayd/planted-bugs"])?;
-    }
-    Ok(folder.join("hunt"))
 }
 
 /// The workspace's root.
@@ -80,15 +64,15 @@ fn newest(dir: &Path) -> Option<SystemTime> {
 }
 
 /// Builds into `folder`, which is `TARGET/PROFILE`.
-fn cargo_build(folder: &Path, what: &[&str]) -> Result<()> {
+fn cargo_build(folder: &Path) -> Result<()> {
     let target = folder.parent().context("the target folder")?;
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    command.current_dir(workspace()).args(["build", "--quiet", "--target-dir"]).arg(target).args(what);
+    command.current_dir(workspace()).args(["build", "--quiet", "--target-dir"]).arg(target);
     if folder.ends_with("release") {
         command.arg("--release");
     }
     let status = command.status().context("cargo build")?;
-    ensure!(status.success(), "`cargo build {}` failed", what.join(" "));
+    ensure!(status.success(), "`cargo build` failed");
     // Cargo leaves a program that needs no change as old as it was.
     for file in PROGRAMS.iter().filter_map(|program| fs::File::open(folder.join(program)).ok()) {
         file.set_modified(SystemTime::now())?;
