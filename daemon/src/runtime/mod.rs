@@ -45,9 +45,6 @@ use raftbank_node::{Event, LinkChange, Node, Notice, Now};
 const EVENTS_MAX: usize = 256;
 /// Reads of old records for peers at a time; the engine asks for one chunk for each peer.
 pub const LOADS_MAX: usize = 6;
-/// How long the next block waits for clients that were answered ([`Action::Gather`]). The runtime's timers count
-/// milliseconds, so it is one or two in fact.
-const LOOK_AFTER: Duration = Duration::from_micros(500);
 /// How often clients that have gone away are looked for.
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
 /// A frame is known in the log by so many bytes of its end, which no other has.
@@ -217,8 +214,8 @@ impl Ports for Runtime {
         self.miner.cancel(job);
     }
 
-    fn gather(&mut self, turn: u64) {
-        self.look = Some((turn, Instant::now() + LOOK_AFTER));
+    fn gather(&mut self, turn: u64, wait_us: u64) {
+        self.look = Some((turn, Instant::now() + Duration::from_micros(wait_us)));
     }
 
     fn notice(&mut self, notice: Notice) {

@@ -148,11 +148,12 @@ pub enum Action {
         batch: Batch,
     },
     /// Answer with [`Event::Gathered`] a moment later: long enough that clients which were answered just now may have asked
-    /// again. Asked for once more in the same turn if some have. Needs no answer once another turn is asked for, or
-    /// [`Node::gathering`](super::Node::gathering) names none.
+    /// again. Needs no answer once another turn is asked for, or [`Node::gathering`](super::Node::gathering) names none.
     Gather {
         /// To be repeated in the answer.
         turn: u64,
+        /// How long, in microseconds.
+        wait_us: u64,
     },
     /// Read records from the store and answer with [`Event::Loaded`].
     Load {

@@ -262,7 +262,7 @@ impl Batcher {
             return;
         }
         if let Some(turn) = self.gathering.begin(answered, waiting, cx.config().batch_requests_max) {
-            cx.act(Action::Gather { turn });
+            cx.act(Action::Gather { turn, wait_us: self.gathering.wait_us() });
         }
     }
 

@@ -11,6 +11,10 @@ pub const GATHER_CALLS_MIN: usize = 2;
 
 /// A share is counted in so many parts of the whole.
 const ALL: usize = 16;
+/// A turn lasts so long for each client that it waits for: behind a gateway they come back one after the other.
+const WAIT_EACH_US: u64 = 80;
+const WAIT_US_MIN: u64 = 500;
+const WAIT_US_MAX: u64 = 5_000;
 /// Turns from one that waits for everybody in vain to the next that does.
 const TRY_EVERY: u32 = 8;
 
@@ -67,6 +71,12 @@ impl Gathering {
         self.turn.map(|turn| turn.number)
     }
 
+    /// How long the turn under way may last, in microseconds.
+    pub(super) fn wait_us(&self) -> u64 {
+        let missing = self.turn.map_or(0, |turn| turn.enough - turn.waiting);
+        (missing as u64 * WAIT_EACH_US).clamp(WAIT_US_MIN, WAIT_US_MAX)
+    }
+
     /// Whether the next block waits for more calls than these.
     pub(super) fn waits(&self, waiting: usize) -> bool {
         self.turn.is_some_and(|turn| waiting < turn.enough)
@@ -92,6 +102,16 @@ mod tests {
     use super::{Gathering, TRY_EVERY};
 
     const MAX: usize = 1_000;
+
+    #[test]
+    fn many_clients_get_more_time_than_few_but_not_much() {
+        let wait_us = |answered| {
+            let mut gathering = Gathering::default();
+            gathering.begin(answered, 2, MAX).expect("a turn");
+            gathering.wait_us()
+        };
+        assert_eq!([2, 25, 900].map(wait_us), [500, 2_000, 5_000]);
+    }
 
     #[test]
     fn everybody_is_waited_for_until_the_moment_is_over() {
