@@ -77,7 +77,8 @@ async fn pay(load: &Load, names: &[String], run: &str, begun: Instant, until: In
         };
         let asked = Instant::now();
         let (status, answer) = client.ask(what, &header, &body).await?;
-        ensure!(matches!(status, 200 | 201), "{what}: {status} {answer}");
+        // A row of a batch that was not paid has a status of its own.
+        ensure!(matches!(status, 200 | 201) && !answer.contains("\"status\""), "{what}: {status} {answer:.300}");
         if asked >= begun && asked < until {
             times.push(asked.elapsed());
         }
