@@ -24,7 +24,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 pub struct App {
     /// As it was at the start; what SIGHUP changes is not in it.
     pub config: Config,
-    /// The way to the first node that answers.
+    /// The way to the leader, or else to any node that answers.
     pub bank: NodeClient,
     /// Each node on its own, with its socket.
     pub nodes: Vec<(PathBuf, NodeClient)>,

@@ -48,7 +48,7 @@ pub struct Http {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Bank {
-    /// Unix sockets of nodes. The first that answers is asked.
+    /// Unix sockets of nodes. The leader is asked, or any that answers.
     #[serde(deserialize_with = "paths")]
     pub nodes: Vec<PathBuf>,
     /// Unix sockets of relays, for the picture and the switchboard.

@@ -4,7 +4,7 @@
 //! - [`listen`], [`limits`]: connections, with or without TLS, and what bounds them.
 //! - [`tokens`], [`rights`], [`caller`]: who asks, and who may do what.
 //! - [`api`], [`events`]: what programs ask below `/v1`; [`problem`]: how they are told that something is wrong.
-//! - [`app`]: what all requests share; [`assets`]: what accounts count.
+//! - [`app`]: what all requests share; [`assets`]: what accounts count; [`leader`]: which node is asked.
 //! - [`metrics`]: what Prometheus reads; [`page`]: what people look at.
 //!
 //! The gateway keeps nothing but the file of its tokens. It asks the nodes on their Unix sockets as `bankctl` does, through
@@ -20,6 +20,7 @@ pub mod assets;
 pub mod caller;
 pub mod config;
 pub mod events;
+pub mod leader;
 pub mod limits;
 pub mod listen;
 pub mod metrics;

@@ -17,6 +17,7 @@ use crate::api;
 use crate::app::App;
 use crate::args::{Args, Command, TokenCommand};
 use crate::config::Config;
+use crate::leader;
 use crate::listen::{self, Tls};
 use crate::tokens::{self, Tokens};
 
@@ -127,6 +128,7 @@ impl Gateway {
             () = listen::serve(Arc::clone(&self.app), listener, tls, api::router(&self.app)) => {}
             () = self.look_at_tokens() => {}
             () = self.app.events.follow() => {}
+            () = leader::follow(&self.app.bank, &self.app.config.bank.nodes) => {}
         }
         notify::stopping();
         self.app.stopping.send_replace(true);

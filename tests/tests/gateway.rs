@@ -279,26 +279,32 @@ async fn an_amount_counts_what_the_payer_does_whatever_was_asked_before() {
 
 #[tokio::test]
 async fn a_node_that_is_cut_off_does_not_say_where_the_chain_ends() {
-    let (mut cluster, gateway) = bank_of(Plan::new(3)).await;
+    let (cluster, gateway) = bank_of(Plan::new(3)).await;
     let token = &tokens(&gateway, &[("eye", &["--role", "read"])])[0];
-    let ask = |what: &str| {
-        let mut answers = (0..10).map(|_| gateway.ask(token, what, &[], None).unwrap());
-        answers.find(|answer| answer.status != 503).unwrap().json
-    };
-    assert_eq!(ask("GET /v1/accounts")["accounts"][0]["balance"], "1000000");
-    let asked = ask("GET /v1/status");
-    let (away, others): (Vec<_>, Vec<_>) = (0..3).partition(|node| asked["node"] == name(*node));
-    partition(&cluster, &[&away, &others]).await.unwrap();
-    let (leader, payment) = (cluster.leader_among(&others).await.unwrap(), load::transfer("t", "a0", "a1", 1).unwrap());
-    let height = cluster.node(leader).within(PATIENCE).write(&payment).await.unwrap().height;
-    assert_eq!(ask(&format!("GET /v1/blocks/{height}"))["requests"][0]["id"], "t");
-    assert_eq!(ask("GET /v1/accounts")["accounts"][0]["balance"], "999999");
+    partition(&cluster, &[&[0], &[1], &[2]]).await.unwrap();
+    let status = |height| gateway.ask(token, &format!("GET /v1/blocks/{height}"), &[], None).unwrap().status;
+    assert_eq!([0, 1].map(status), [200, 503]);
+}
+
+#[tokio::test]
+async fn the_gateway_turns_to_each_new_leader() {
+    let (cluster, gateway) = bank_of(Plan { timers: Some([100, 1_000, 2_000]), ..Plan::new(3) }).await;
+    let token = &tokens(&gateway, &[("eye", &["--role", "read"])])[0];
+    for node in [2, 1, 0] {
+        let deadline = Instant::now() + PATIENCE;
+        while gateway.ask(token, "GET /v1/status", &[], None).unwrap().json["node"] != name(node) {
+            let leads = cluster.node(node).lead(name(node)).await;
+            assert!(Instant::now() < deadline, "{} is not asked: {leads:?}", name(node));
+        }
+    }
 }
 
 #[tokio::test]
 async fn pages_lead_through_everything_once() {
     let (_cluster, gateway) = bank().await;
     let token = &tokens(&gateway, &[("dev", &["--role", "pay"])])[0];
+    let listed = || gateway.ask(token, "GET /v1/accounts", &[], None).unwrap().json["accounts"][0]["balance"].clone();
+    assert_eq!(listed(), "1000000");
     let rows: Vec<Value> = (0..25)
         .map(|at| {
             let mut row = transfer("a0", "a1", at + 1);
@@ -332,6 +338,7 @@ async fn pages_lead_through_everything_once() {
     let paid: Vec<&Value> = history.iter().filter(|row| row["verb"] == "transfer").map(|row| &row["id"]).collect();
     assert_eq!(paid, (0..25).map(|at| json!(format!("r{at}"))).collect::<Vec<_>>().iter().collect::<Vec<_>>());
     assert_eq!(history.last().unwrap()["balance"], (1_000_000 - 25 * 26 / 2).to_string());
+    assert_eq!(listed(), history.last().unwrap()["balance"]);
     let names: Vec<Value> =
         pages("/v1/accounts", "accounts", "after").into_iter().map(|row| row["account"].clone()).collect();
     assert_eq!(names, ["a0", "a1", "a2", "a3", "world"]);

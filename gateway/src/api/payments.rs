@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use axum::Json;
 use axum::extract::{self, DefaultBodyLimit, FromRequest, Path, State};
+use axum::http::StatusCode;
+use axum::response::Response;
 use raftbank_client::ApiError;
 use raftbank_client::api::{FailKind, Many, WriteResult};
 use raftbank_client::bodies::WrittenBody;
@@ -208,11 +209,7 @@ async fn transfer(
 /// Each payment has an id and an outcome of its own. 503 and 504 speak of the whole batch: send it again as it is.
 #[utoipa::path(post, path = "/v1/transfers/batch", tag = "payments", request_body = Batch,
     responses((status = 200, description = "What became of each of them.", body = Results), Problems))]
-async fn batch(
-    State(app): State<Arc<App>>,
-    caller: Caller,
-    mut body: extract::Request,
-) -> Result<Json<Results>, Problem> {
+async fn batch(State(app): State<Arc<App>>, caller: Caller, mut body: extract::Request) -> Result<Response, Problem> {
     // The place first, then the memory.
     let _place = caller.batch()?;
     DefaultBodyLimit::max(BATCH_BYTES_MAX).apply(&mut body);
@@ -247,7 +244,7 @@ async fn batch(
         results.push(outcome.map_or_else(|problem| RowResult::Problem(problem.of(&row.id)), RowResult::Done));
     }
     app.metrics.batch(results.iter().map(RowResult::status));
-    Ok(Json(Results { results }))
+    Ok(write::json(StatusCode::OK, &Results { results }))
 }
 
 /// Sends the parts of a batch, one after the other. Behind one that fails no other is sent.

@@ -1,7 +1,7 @@
 //! The way to a daemon: connect, ask, and ask again on a new connection while there is time.
 
 use std::fmt::Debug;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -108,6 +108,15 @@ impl<Q: Question> Client<Q> {
             let _ = self.connect().await; // whoever asks next hears why
         }
         self.socket().await
+    }
+
+    /// Of several daemons, this one is asked first from now on. What another one was asked stays under way.
+    pub async fn prefer(&self, socket: &Path) {
+        let mut way = self.way.lock().await;
+        if let Some(at @ 1..) = way.sockets.iter().position(|known| known == socket) {
+            way.sockets.rotate_left(at);
+            way.connection = None;
+        }
     }
 
     /// Connects, if that was not done yet.

@@ -253,12 +253,7 @@ impl Batcher {
     /// A block was committed, and so many of this node's clients were answered: the next one may wait for them a moment.
     pub fn gather(&mut self, answered: usize, calls: &Calls, cx: &mut Context) {
         let waiting = self.queue.len();
-        // If more wait than were answered, they are worth a block of their own.
-        if answered < waiting
-            || answered + waiting < cx.config().gather_calls_min
-            || self.ahead.is_some()
-            || self.fills_a_block(calls, cx)
-        {
+        if answered + waiting < cx.config().gather_calls_min || self.ahead.is_some() || self.fills_a_block(calls, cx) {
             return;
         }
         if let Some(turn) = self.gathering.begin(answered, waiting, cx.config().batch_requests_max) {

@@ -244,12 +244,15 @@ fn clients_that_were_answered_together_are_waited_for_and_not_for_ever() {
     let height = |bank: &Bank| bank.nodes[leader].state().tip().height;
     bank.hold(0..3);
     bank.gathers = Some(Vec::new());
-    // Ten clients, one of whom comes first. Once it is answered, the others go on without it: they are more.
-    for number in 0..10 {
+    // Nine clients, one of whom comes first. Once it is answered, the others wait for it.
+    for number in 0..9 {
         bank.write(leader, &format!("first-{number}"), credit("alice", 1));
     }
     release(&mut bank);
-    assert_eq!((height(&bank), bank.gathers.as_ref().unwrap().len()), (3, 1), "a block of one, and one of nine");
+    assert_eq!(height(&bank), 2, "a block of one");
+    bank.write(leader, "first-again", credit("alice", 1));
+    release(&mut bank);
+    assert_eq!(height(&bank), 3, "a block of nine, though no time is over");
     // Now all nine are waited for, and they come.
     for number in 0..9 {
         bank.write(leader, &format!("second-{number}"), credit("alice", 1));
