@@ -69,13 +69,13 @@ impl Caller {
         place.ok_or_else(|| too_many("your token has several reports under way: wait for them"))
     }
 
-    /// It may begin a batch: a place among those of this token, to be kept until it is answered.
+    /// It may send a batch, or read blocks: a place among those of this token, to be kept until the answer is sent.
     ///
     /// # Errors
     /// Too many others of this token are under way.
-    pub fn batch(&self) -> Result<Place<Author>, Problem> {
-        let place = self.app.limits.batch(&self.token.name);
-        place.ok_or_else(|| too_many("your token has many batches under way: wait for them"))
+    pub fn large(&self) -> Result<Place<Author>, Problem> {
+        let place = self.app.limits.large(&self.token.name);
+        place.ok_or_else(|| too_many("your token has many batches or blocks under way: wait for them"))
     }
 
     /// It may send a batch of so many payments.
@@ -120,7 +120,12 @@ impl Caller {
     /// It may not.
     pub fn may(&self, id: &RequestId, operation: &Operation, hold: Option<&Pending>) -> Result<(), Problem> {
         let id = self.app.tokens.borrow().check_id(&self.token, id);
-        self.told(id.and_then(|()| self.token.rights.check(operation, hold)))
+        let by_id = matches!(operation, Operation::Post { .. } | Operation::Void { .. } | Operation::Reverse { .. });
+        self.told(match id.and_then(|()| self.token.rights.check(operation, hold)) {
+            // Whoever guesses an id does not learn whose payment it is.
+            Err(Denied::Account(_)) if by_id => Err(Denied::Foreign),
+            allowed => allowed,
+        })
     }
 
     /// What is not allowed stands in the journal.

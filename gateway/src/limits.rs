@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use axum::body::Bytes;
 use raftbank_client::ledger::Author;
 
 /// Connections in all, and of one address.
@@ -15,8 +16,8 @@ const CONNECTIONS_PER_ADDRESS_MAX: usize = 2_048;
 const UNDER_WAY_PER_TOKEN_MAX: usize = 512;
 /// Reports under way of one token. A node makes one at a time, and reads the whole chain for it.
 const REPORTS_PER_TOKEN_MAX: usize = 4;
-/// Batches under way of one token: each can take megabytes.
-const BATCHES_PER_TOKEN_MAX: usize = 64;
+/// Batches and reads of blocks under way of one token: each can take megabytes.
+const LARGE_PER_TOKEN_MAX: usize = 64;
 /// Wrong secrets that one address can try a second.
 const WRONG_PER_SECOND: u32 = 10;
 const SECOND: Duration = Duration::from_secs(1);
@@ -27,7 +28,7 @@ pub struct Limits {
     connections: Arc<Places<IpAddr>>,
     under_way: Arc<Places<Author>>,
     reports: Arc<Places<Author>>,
-    batches: Arc<Places<Author>>,
+    large: Arc<Places<Author>>,
     wrong: Rate<IpAddr>,
     requests: Rate<Author>,
 }
@@ -40,7 +41,7 @@ impl Limits {
             connections: Places::new(CONNECTIONS_PER_ADDRESS_MAX, CONNECTIONS_MAX),
             under_way: Places::new(UNDER_WAY_PER_TOKEN_MAX, usize::MAX),
             reports: Places::new(REPORTS_PER_TOKEN_MAX, usize::MAX),
-            batches: Places::new(BATCHES_PER_TOKEN_MAX, usize::MAX),
+            large: Places::new(LARGE_PER_TOKEN_MAX, usize::MAX),
             wrong: Rate::new(WRONG_PER_SECOND),
             requests: Rate::new(requests_max),
         }
@@ -71,9 +72,9 @@ impl Limits {
         self.reports.take(token.clone())
     }
 
-    /// A batch of this token, while the place is kept.
-    pub fn batch(&self, token: &Author) -> Option<Place<Author>> {
-        self.batches.take(token.clone())
+    /// A batch or a read of blocks of this token, while the place is kept.
+    pub fn large(&self, token: &Author) -> Option<Place<Author>> {
+        self.large.take(token.clone())
     }
 
     /// Counts a wrong secret. False: that was one too many.
@@ -112,6 +113,22 @@ impl<K: Eq + Hash + Clone> Places<K> {
         each.insert(key.clone(), mine + 1);
         *all += 1;
         Some(Place { key, of: Arc::clone(self) })
+    }
+}
+
+impl Place<Author> {
+    /// An answer that keeps this place until its last byte is sent: one that nobody reads still takes memory.
+    pub fn until_sent(self, answer: Vec<u8>) -> Bytes {
+        struct Unsent {
+            answer: Vec<u8>,
+            _place: Place<Author>,
+        }
+        impl AsRef<[u8]> for Unsent {
+            fn as_ref(&self) -> &[u8] {
+                &self.answer
+            }
+        }
+        Bytes::from_owner(Unsent { answer, _place: self })
     }
 }
 
@@ -169,6 +186,15 @@ mod tests {
         assert!(places.take("b").is_some() && places.take("a").is_some());
         drop(other);
         assert_eq!(*places.taken.lock().unwrap(), (HashMap::new(), 0));
+    }
+
+    #[test]
+    fn an_answer_keeps_its_place_while_a_part_of_it_is_left() {
+        let (places, token) = (Places::new(1, 1), Author::parse("a").unwrap());
+        let rest = places.take(token.clone()).unwrap().until_sent(vec![1, 2]).split_off(1);
+        assert!(places.take(token.clone()).is_none());
+        drop(rest);
+        assert!(places.take(token).is_some());
     }
 
     #[test]

@@ -133,8 +133,11 @@ pub enum Denied {
     /// The account is somebody else's business.
     #[error("your token is limited to other accounts than {0}")]
     Account(Account),
+    /// The same, of an account that the request does not name.
+    #[error("this would move money of an account that your token is not for")]
+    Foreign,
     /// Too much for one payment.
-    #[error("{0} is more than your token may move at once: hold it for four eyes, and let somebody else post it")]
+    #[error("{0} is more than your token may move at once: ask somebody who may. A transfer can be held for four eyes")]
     Limit(Money),
     /// An id that is meant for somebody else.
     #[error("{0}")]
@@ -152,7 +155,7 @@ impl Denied {
     pub fn code(&self) -> &'static str {
         match self {
             Self::Role(_) | Self::Never(_) => "not_permitted",
-            Self::Account(_) => "account_not_permitted",
+            Self::Account(_) | Self::Foreign => "account_not_permitted",
             Self::Limit(_) => "above_limit",
             Self::Id(_) => "id_not_permitted",
             Self::Revoked => "unauthorized",

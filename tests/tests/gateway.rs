@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{Read, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::time::{Duration, Instant};
 
 use raftbank_tests::ask::{heal, partition};
@@ -195,7 +195,8 @@ async fn a_limited_token_sees_and_pays_from_its_accounts_alone() {
     // A refund debits whoever was paid: a0 paid a1 here.
     let back =
         |token: &str, id: &str, body: Value| gateway.write(token, "/v1/requests/paid/reverse", id, &body).unwrap();
-    assert_eq!(back(other, "x5", json!({ "amount": 5 })).status, 403);
+    let foreign = back(other, "x5", json!({ "amount": 5 }));
+    assert!(foreign.status == 403 && !foreign.text.contains("a1"), "a guessed id tells no names: {foreign:?}");
     assert_eq!(back(shop, "shop:5", json!({ "amount": 5 })).status, 201);
     assert_eq!(back(shop, "shop:6", json!({ "amount": 6 })).status, 201);
     assert_eq!(back(shop, "shop:7", json!({})).code(), "above_limit", "89 are left");
@@ -249,6 +250,7 @@ async fn a_write_is_done_once_and_says_how_it_ended() {
     // What is left goes back, and the same id stands for the same refund.
     let back = |id: &str, body: Value| gateway.write(token, "/v1/requests/o-1/reverse", id, &body).unwrap();
     assert_eq!(back("b-1", json!({ "amount": 2 })).status, 201);
+    assert_eq!(back("b-1", json!({})).code(), "id_reused", "a part is not the rest");
     let rest = [back("b-2", json!({})), back("b-2", json!({})), back("b-3", json!({}))];
     assert_eq!(rest.each_ref().map(|answer| answer.status), [201, 200, 422], "{rest:?}");
     assert_eq!(rest[2].code(), "exceeds_original");
@@ -394,6 +396,19 @@ async fn a_listener_misses_nothing_and_hears_nothing_twice() {
     let revoked = Instant::now();
     while live.hear().unwrap().is_some() {}
     eprintln!("a stream ends {:?} after its token", revoked.elapsed());
+}
+
+#[tokio::test]
+async fn a_listener_that_is_cut_off_before_its_first_event_misses_nothing() {
+    let (_cluster, gateway) = bank().await;
+    let token = &tokens(&gateway, &[("dev", &["--role", "pay"])])[0];
+    let mut stream = gateway.connect().unwrap();
+    write!(stream, "GET /v1/events HTTP/1.0\r\nauthorization: Bearer {token}\r\n\r\n").unwrap();
+    let mut greeting = BufReader::new(stream).lines().map(Result::unwrap).take_while(|line| line != ":");
+    let id = greeting.find_map(|line| Some(line.strip_prefix("id: ")?.to_owned())).unwrap();
+    drop(greeting);
+    gateway.write(token, "/v1/transfers", "meanwhile", &transfer("a0", "a1", 1)).unwrap();
+    assert_eq!(gateway.listen(token, 0, Some(&id)).unwrap().hear().unwrap().unwrap()["id"], "meanwhile");
 }
 
 #[tokio::test]

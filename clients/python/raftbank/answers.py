@@ -1,12 +1,14 @@
 """What the bank answers. Amounts are decimals; what does not apply is None, or empty."""
 import dataclasses
+import functools
 import typing
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from decimal import Decimal
 from typing import Any, Optional, TypeVar
 
 T = TypeVar("T")
+_hints: Callable[[Any], dict[str, Any]] = functools.cache(typing.get_type_hints)  # slow, and needed for each event
 
 
 @dataclass(frozen=True)
@@ -138,7 +140,7 @@ class Status:
 
 def read(kind: type[T], body: Mapping[str, Any]) -> T:
     """Makes a dataclass of a JSON object. What it has no field for is left out: a newer gateway may send more."""
-    hints = typing.get_type_hints(kind)
+    hints = _hints(kind)
     values: dict[str, Any] = {}
     for each in dataclasses.fields(typing.cast(Any, kind)):
         value = body.get(each.name.rstrip("_"))

@@ -34,7 +34,8 @@ class Unknown(BankError):
 class WrongUsage(BankError):
     """Nothing happened in this call, and it has to be corrected: a bad amount, say, or a token that may not do this.
 
-    Or there is no such account, hold or payment (yet). Once that is mended, the same id can be used again.
+    Or the gateway can't find what it is about, such as the hold. Once that is mended, the same id can be used again.
+    An unknown account can also be `Refused`, which is for ever.
     """
 
 

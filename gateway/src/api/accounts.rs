@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, Query, State};
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use raftbank_client::bodies::{AccountsBody, BalanceBody, BalanceProofBody, PostingBody, StatementBody};
-use raftbank_client::ledger::{Account, Operation};
+use raftbank_client::ledger::{Account, Author, Operation};
 use raftbank_client::{Report, Span, TrialBalance, account, money, when};
 use serde::{Deserialize, Serialize};
 use tokio::task::block_in_place;
@@ -17,10 +17,12 @@ use utoipa_axum::routes;
 
 use super::answers::{IdHeader, Lookups, Problems, Writes};
 use super::input::{Body, Checked, Key};
+use super::json;
 use super::paging::{Place, limit};
 use super::write::{self, Done};
 use crate::app::App;
 use crate::caller::Caller;
+use crate::limits;
 use crate::problem::Problem;
 
 /// Accounts, or postings, of a page: if nobody says so, and at most.
@@ -188,21 +190,22 @@ async fn statement(
         text.map(when::when).transpose().map_err(wrong)
     };
     let span = Span { from: moment(query.from.as_deref())?, to: moment(query.to.as_deref())? };
-    let report = report(&caller, account, span).await?;
+    let (report, place) = report(&caller, account, span).await?;
     // It can be long: others are served meanwhile.
-    Ok(block_in_place(|| Json(StatementBody::from(&report)).into_response()))
+    Ok(block_in_place(|| json(&StatementBody::from(&report), Some(place))))
 }
 
-/// Reads what happened to an account, if the caller may see it.
+/// Reads what happened to an account, if the caller may see it. The place is to be kept as long as the report.
 ///
 /// # Errors
 /// It may not, it has too many reports under way, there is no such account, or nobody answers.
-pub async fn report(caller: &Caller, account: Account, span: Span) -> Result<Report, Problem> {
+pub async fn report(caller: &Caller, account: Account, span: Span) -> Result<(Report, limits::Place<Author>), Problem> {
     caller.see(&account)?;
-    let _place = caller.report()?;
+    let place = caller.report()?;
     let bank = caller.bank();
     bank.catch_up().await?;
-    bank.report(account, span, |_, _| {}).await.map_err(|error| Problem::from(error).of_lookup())
+    let report = bank.report(account, span, |_, _| {}).await.map_err(|error| Problem::from(error).of_lookup())?;
+    Ok((report, place))
 }
 
 /// Prove what an account has.

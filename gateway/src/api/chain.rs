@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, Query, State};
+use axum::response::Response;
 use raftbank_client::api::When;
 use raftbank_client::bodies::{AssetsBody, BlockBody, CheckpointBody, KeysBody, ReceiptBody, RequestBody, StatusBody};
 use raftbank_client::ledger::{Operation, RequestId, accounts_named};
@@ -16,6 +17,7 @@ use utoipa_axum::routes;
 use super::answers::{Lookups, Problems};
 use super::holds::held;
 use super::input::Checked;
+use super::json;
 use super::paging::limit;
 use crate::app::App;
 use crate::caller::Caller;
@@ -65,15 +67,16 @@ pub struct BlocksPage {
 /// Read blocks.
 #[utoipa::path(get, path = "/v1/blocks", tag = "chain", params(Blocks),
     responses((status = 200, description = "In the order of the chain.", body = BlocksPage), Problems))]
-async fn blocks(caller: Caller, Checked(Query(query)): Checked<Query<Blocks>>) -> Result<Json<BlocksPage>, Problem> {
+async fn blocks(caller: Caller, Checked(Query(query)): Checked<Query<Blocks>>) -> Result<Response, Problem> {
     caller.see_all()?;
+    let place = caller.large()?;
     let limit = limit(query.limit, BLOCKS, BLOCKS_MAX)?;
     let (from, bank) = (query.from.unwrap_or(0), caller.bank());
     let last = from.saturating_add(limit as u64 - 1);
     let head = reach(&bank, last.saturating_add(1)).await?;
     let (mut page, mut requests) = (BlocksPage { blocks: Vec::new(), next: None }, 0);
     if from > head {
-        return Ok(Json(page));
+        return Ok(json(&page, Some(place)));
     }
     let mut blocks = bank.blocks(from, Some(When::Height(last.min(head)))).await?;
     while let Some(block) = blocks.next().await? {
@@ -84,19 +87,20 @@ async fn blocks(caller: Caller, Checked(Query(query)): Checked<Query<Blocks>>) -
         }
     }
     page.next = page.blocks.last().map(|block| block.height + 1).filter(|next| *next <= head);
-    Ok(Json(page))
+    Ok(json(&page, Some(place)))
 }
 
 /// Read one block.
 #[utoipa::path(get, path = "/v1/blocks/{height}", tag = "chain",
     params(("height" = u64, Path, description = "Its height; 0 is the first.")),
     responses((status = 200, description = "With its requests.", body = BlockBody), Lookups))]
-async fn block(caller: Caller, Checked(Path(height)): Checked<Path<u64>>) -> Result<Json<BlockBody>, Problem> {
+async fn block(caller: Caller, Checked(Path(height)): Checked<Path<u64>>) -> Result<Response, Problem> {
     caller.see_all()?;
+    let place = caller.large()?;
     let bank = caller.bank();
     reach(&bank, height).await?;
     let block = bank.block(height).await;
-    Ok(Json(BlockBody::from(&block.map_err(|error| Problem::from(error).of_lookup())?)))
+    Ok(json(&BlockBody::from(&block.map_err(|error| Problem::from(error).of_lookup())?), Some(place)))
 }
 
 /// The node's height. If that is less than `wanted`, so is the bank's: a node that is behind does not say where the chain ends.

@@ -21,11 +21,13 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, State};
-use axum::http::header::{CACHE_CONTROL, X_CONTENT_TYPE_OPTIONS};
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 use axum::http::{HeaderValue, StatusCode};
 use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use raftbank_client::ledger::Author;
+use serde::Serialize;
 use tower_http::catch_panic::CatchPanicLayer;
 use tower_http::set_header::SetResponseHeaderLayer;
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
@@ -33,6 +35,7 @@ use utoipa::{Modify, OpenApi};
 use utoipa_axum::router::OpenApiRouter;
 
 use crate::app::App;
+use crate::limits::Place;
 use crate::problem::Problem;
 use crate::{events, metrics, page};
 
@@ -110,6 +113,17 @@ pub fn router(app: &Arc<App>) -> Router {
             DefaultBodyLimit::max(BODY_BYTES_MAX),
         ))
         .with_state(Arc::clone(app))
+}
+
+/// As `axum::Json`, but faster. A large answer keeps its place until it is sent.
+fn json(body: &impl Serialize, place: Option<Place<Author>>) -> Response {
+    let bytes = serde_json::to_vec(body).expect("answers are JSON");
+    let mut response = Response::new(match place {
+        Some(place) => place.until_sent(bytes).into(),
+        None => bytes.into(),
+    });
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    response
 }
 
 /// The bank answers with what a majority knows.

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use axum::extract::{self, DefaultBodyLimit, FromRequest, Path, State};
-use axum::http::StatusCode;
 use axum::response::Response;
 use raftbank_client::ApiError;
 use raftbank_client::api::{FailKind, Many, WriteResult};
@@ -17,6 +16,7 @@ use utoipa_axum::routes;
 
 use super::answers::{IdHeader, Problems, Writes};
 use super::input::{Amount, Body, Checked, Key, day};
+use super::json;
 use super::write::{self, Done};
 use crate::app::App;
 use crate::assets::AssetsOf;
@@ -189,8 +189,8 @@ pub async fn money_between(
 /// Pay.
 ///
 /// The header `Idempotency-Key` is the payment's id for ever. Sent again with the same content it is not executed again, and
-/// answered as before. After a 503 this attempt did nothing. After a 504 nobody knows yet: send it again with the same id until
-/// the answer is 200, 201, 409 or 422.
+/// answered as before, but with the balances of now. After a 503 this attempt did nothing. After a 504 nobody knows yet:
+/// send it again with the same id until the answer is 200, 201, 409 or 422.
 #[utoipa::path(post, path = "/v1/transfers", tag = "payments", request_body = Transfer, params(IdHeader),
     responses(Writes))]
 async fn transfer(
@@ -211,7 +211,7 @@ async fn transfer(
     responses((status = 200, description = "What became of each of them.", body = Results), Problems))]
 async fn batch(State(app): State<Arc<App>>, caller: Caller, mut body: extract::Request) -> Result<Response, Problem> {
     // The place first, then the memory.
-    let _place = caller.batch()?;
+    let place = caller.large()?;
     DefaultBodyLimit::max(BATCH_BYTES_MAX).apply(&mut body);
     let Body(Batch { transfers: rows }) = Body::from_request(body, &app).await?;
     if !(1..=BATCH_MAX).contains(&rows.len()) {
@@ -244,7 +244,7 @@ async fn batch(State(app): State<Arc<App>>, caller: Caller, mut body: extract::R
         results.push(outcome.map_or_else(|problem| RowResult::Problem(problem.of(&row.id)), RowResult::Done));
     }
     app.metrics.batch(results.iter().map(RowResult::status));
-    Ok(write::json(StatusCode::OK, &Results { results }))
+    Ok(json(&Results { results }, Some(place)))
 }
 
 /// Sends the parts of a batch, one after the other. Behind one that fails no other is sent.

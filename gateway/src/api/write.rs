@@ -1,12 +1,11 @@
 //! The one way on which a write goes to the bank: judged by what it does, sent under its id, answered with its outcome.
 
-use axum::http::header::CONTENT_TYPE;
-use axum::http::{HeaderValue, StatusCode};
+use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use raftbank_client::bodies::WrittenBody;
 use raftbank_client::ledger::{Day, Operation, Pending, Request, RequestId};
-use serde::Serialize;
 
+use super::json;
 use crate::caller::Caller;
 use crate::problem::Problem;
 
@@ -16,16 +15,8 @@ pub struct Done(pub WrittenBody);
 impl IntoResponse for Done {
     fn into_response(self) -> Response {
         let status = if self.0.duplicate { StatusCode::OK } else { StatusCode::CREATED };
-        json(status, &self.0)
+        (status, json(&self.0, None)).into_response()
     }
-}
-
-/// The answer to payments. `axum::Json` does the same, but takes a tenth of the gateway's time for it.
-pub(super) fn json(status: StatusCode, body: &impl Serialize) -> Response {
-    let mut response = Response::new(serde_json::to_vec(body).expect("answers are JSON").into());
-    *response.status_mut() = status;
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-    response
 }
 
 /// Makes a request, if the caller may ask for it. `hold` is the pending transfer that a post or a void is about.

@@ -37,8 +37,8 @@ use crate::tokens::Tokens;
 const HEARTBEAT: Duration = Duration::from_secs(10);
 /// Before the bank is asked again that did not answer.
 const PAUSE: Duration = Duration::from_millis(200);
-/// The first that a listener hears: how soon to come back, in milliseconds.
-const GREETING: &str = "retry: 1000\n\n";
+/// How soon a listener comes back that has lost its connection.
+const RETRY_MS: u32 = 1_000;
 
 /// All of this file.
 pub fn routes() -> OpenApiRouter<Arc<App>> {
@@ -68,10 +68,16 @@ async fn events(
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
     let last = headers.get("last-event-id").map(|id| id.to_str().unwrap_or("?").parse::<Place>()).transpose()?;
+    let mut greeting = format!("retry: {RETRY_MS}\n");
     let next = match (last, query.from) {
         (Some(Place { height, index }), _) => Place { height, index: index.saturating_add(1) },
         (None, Some(height)) => Place { height, index: 0 },
-        (None, None) => Place { height: caller.bank().newest_height().await?.saturating_add(1), index: 0 },
+        (None, None) => {
+            // Where "now" was, in case the connection breaks before the first event: behind all of the newest block.
+            let height = caller.bank().newest_height().await?;
+            greeting += &format!("id: {}\n", Place { height, index: u32::MAX });
+            Place { height: height.saturating_add(1), index: 0 }
+        }
     };
     let listener = Listener {
         head: app.events.listen(),
@@ -81,7 +87,7 @@ async fn events(
         caller,
         next,
     };
-    let greeting = futures_util::stream::once(async { Ok::<_, Infallible>(Bytes::from_static(GREETING.as_bytes())) });
+    let greeting = futures_util::stream::once(async { Ok::<_, Infallible>(Bytes::from(greeting + "\n")) });
     let events = unfold(listener, |mut listener| async {
         let part = listener.hear().await?;
         Some((Ok(part), listener))

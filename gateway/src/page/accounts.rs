@@ -9,7 +9,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use maud::{Markup, html};
 use raftbank_client::bodies::{AccountBody, BalanceBody, PostingBody, StatementBody, cell};
-use raftbank_client::ledger::{Day, Operation};
+use raftbank_client::ledger::{Author, Day, Operation};
 use raftbank_client::{Posting, Report, account as name, when};
 use serde::Deserialize;
 use tokio::task::block_in_place;
@@ -21,6 +21,7 @@ use super::pay::fresh_id;
 use super::session::{Sent, Visitor};
 use crate::api::{accounts, write};
 use crate::app::App;
+use crate::limits::Place;
 use crate::problem::Problem;
 use crate::rights::Role;
 
@@ -127,19 +128,22 @@ async fn open(Sent(visitor, New { id, account, asset }): Sent<New>) -> Result<Re
 }
 
 /// A month of an account that the visitor may see.
-async fn report(visitor: &Visitor, One { name: account, month }: &One) -> Result<(Report, Month), Trouble> {
+async fn report(
+    visitor: &Visitor,
+    One { name: account, month }: &One,
+) -> Result<(Report, Month, Place<Author>), Trouble> {
     let month = match month.as_str() {
         "" => Month::now(),
         text => Month::parse(text)
             .ok_or_else(|| Problem::usage("bad_range", format!("{text:?} is no month, such as 2026-11")))?,
     };
-    let mut report = accounts::report(&visitor.caller, name(account)?, month.span()).await?;
+    let (mut report, place) = accounts::report(&visitor.caller, name(account)?, month.span()).await?;
     report.postings.retain(|posting| posting.change != 0);
-    Ok((report, month))
+    Ok((report, month, place))
 }
 
 async fn one(visitor: Visitor, Query(which): Query<One>) -> Result<Markup, Trouble> {
-    let (mut report, month) = report(&visitor, &which).await?;
+    let (mut report, month, _place) = report(&visitor, &which).await?;
     let now = visitor.caller.bank().balance(which.name.as_str(), false).await.map_err(Trouble::of_lookup)?;
     // A month can be long: others are served meanwhile.
     let (holds, now, curve) = (now.held != 0, BalanceBody::from(&now), block_in_place(|| curve(&report)));
@@ -231,8 +235,8 @@ fn curve(report: &Report) -> Markup {
 }
 
 async fn csv(visitor: Visitor, Query(which): Query<One>) -> Result<Response, Trouble> {
-    let (report, month) = report(&visitor, &which).await?;
-    let text = block_in_place(|| spreadsheet(&report));
+    let (report, month, place) = report(&visitor, &which).await?;
+    let text = place.until_sent(block_in_place(|| spreadsheet(&report)));
     let file = format!("attachment; filename=\"{}-{month}.csv\"", which.name);
     Ok(([(CONTENT_TYPE, "text/csv; charset=utf-8".to_owned()), (CONTENT_DISPOSITION, file)], text).into_response())
 }

@@ -108,7 +108,7 @@ impl NodeClient {
     /// posted, either of its two ids will do. `under` is the id that it will have: asked again, it is the same as before.
     ///
     /// # Errors
-    /// `not_reversible`, `unknown_request`, `bad_amount`. As [`Client::ask`](crate::Client::ask).
+    /// `not_reversible`, `unknown_request`, `bad_amount`, `id_reused`. As [`Client::ask`](crate::Client::ask).
     pub async fn reversal(
         &self,
         under: Option<&RequestId>,
@@ -138,18 +138,23 @@ impl NodeClient {
     /// What is left to give back of a payment that moved so much.
     async fn rest(&self, under: Option<&RequestId>, payment: &RequestId, whole: Money) -> Result<Money, ApiError> {
         self.catch_up().await?;
-        let returned =
-            self.returned(std::slice::from_ref(payment)).await?.pop().flatten().map_or(0, |(units, _)| units);
+        let returned = async || Ok::<_, ApiError>(self.returned(std::slice::from_ref(payment)).await?.pop().flatten());
+        let so_far = returned().await?.map_or(0, |(units, _)| units);
         // Asked for after that: if it was done meanwhile, it is found.
         if let Some(id) = under
             && let Ok(before) = self.look_up(id).await
             && let Operation::Reverse { original, amount: Some(amount), .. } = before.entry.request.operation
             && original.id == *payment
         {
-            return Ok(amount);
+            let was_the_rest = returned().await? == Some((whole.amount.get(), id.to_string()));
+            if was_the_rest || before.entry.outcome != Outcome::Committed {
+                return Ok(amount);
+            }
+            let message = format!("the id {id} gave back only {amount} of {payment}; the rest needs an id of its own");
+            return Err(ApiError::new(FailKind::Refused, "id_reused", message));
         }
         // If nothing is left, the bank says so.
-        let rest = Amount::new(whole.amount.get().saturating_sub(returned)).unwrap_or(whole.amount);
+        let rest = Amount::new(whole.amount.get().saturating_sub(so_far)).unwrap_or(whole.amount);
         Ok(Money { amount: rest, ..whole })
     }
 
