@@ -320,6 +320,16 @@ async fn attempt(
     let queue = Queue::new(config.queue_frames_max, config.queue_bytes_max);
     let seal = queue.seal_control(seal);
     *sender.queue() = Some(Arc::clone(&queue));
+    {
+        // During the handshake there was no connection to tell of a change. The lock keeps a newer one behind this.
+        let now = introduction.lock().unwrap_or_else(PoisonError::into_inner);
+        if now.hello.roster != hello.roster {
+            sender.tell(&Control::Members(now.hello.roster.clone()));
+        }
+        if now.hello.faults.version != hello.faults.version {
+            sender.tell(&Control::Faults(now.hello().faults));
+        }
+    }
     let arrivals = [LinkEvent::Connected].into_iter().chain(connected.into_iter().map(LinkEvent::PeerUp));
     let (reader, mut writer) = stream.split();
     let reading = async {

@@ -22,8 +22,8 @@ fn config(address: &str) -> LinkConfig {
     LinkConfig { backoff: quick, refused_backoff: quick, ..LinkConfig::new(address, secret(), vec![[4; 32]]) }
 }
 
-fn spawn(config: LinkConfig) -> (LinkSender, Receiver<(usize, LinkEvent)>) {
-    let hello = Hello {
+fn introduction() -> Arc<Mutex<Introduction>> {
+    Introduction::new(Hello {
         cluster_id: [1; 32],
         number: 1,
         node: "n1".into(),
@@ -31,9 +31,12 @@ fn spawn(config: LinkConfig) -> (LinkSender, Receiver<(usize, LinkEvent)>) {
         software: "test".into(),
         roster: Roster::default(),
         faults: Faults::default(),
-    };
+    })
+}
+
+fn spawn(config: LinkConfig) -> (LinkSender, Receiver<(usize, LinkEvent)>) {
     let (sender, events) = mpsc::channel(config.events_max);
-    (spawn_link(config, Introduction::new(hello), 7, sender), events)
+    (spawn_link(config, introduction(), 7, sender), events)
 }
 
 async fn listen() -> (TcpListener, String) {
@@ -98,6 +101,22 @@ async fn frames_go_both_ways_and_peers_come_and_go() {
     assert_eq!(told(&mut relay, &seal).await, Some(Control::Members(Roster::default())));
     relay.write_all(&sealed(&seal, &Control::Ping).into_bytes()).await.unwrap();
     assert_eq!(told(&mut relay, &seal).await, Some(Control::Pong));
+}
+
+#[tokio::test]
+async fn members_and_faults_that_change_during_the_handshake_are_told_after_it() {
+    let (listener, address) = listen().await;
+    let (introduction, (sender, _events)) = (introduction(), mpsc::channel(8));
+    spawn_link(config(&address), Arc::clone(&introduction), 7, sender);
+    let (mut relay, _) = listener.accept().await.unwrap();
+    let seal = admission::listen(&mut relay, &secret(), LIMIT).await.unwrap().seal;
+    let roster = Roster { version: 2, ..Roster::default() };
+    introduction.lock().unwrap().set_members(roster.clone());
+    let faults = Faults { version: 3, ..Faults::default() };
+    assert!(introduction.lock().unwrap().heard(&faults));
+    admission::answer(&mut relay, &seal, &welcome(&[]), LIMIT).await.unwrap();
+    assert_eq!(told(&mut relay, &seal).await, Some(Control::Members(roster)));
+    assert_eq!(told(&mut relay, &seal).await, Some(Control::Faults(faults)));
 }
 
 #[tokio::test]
