@@ -63,7 +63,10 @@ impl Hunter {
 /// The tests cannot be built or run.
 pub fn run(bugs: &[Bug], seeds: u64) -> Result<bool> {
     println!("building the tests with all bugs in them");
-    let programs = build()?;
+    let mut used: Vec<Hunter> = bugs.iter().flat_map(|bug| hunters(*bug)).copied().collect();
+    used.sort_unstable();
+    used.dedup();
+    let programs = build(&used)?;
     let look = |hunter: Hunter, bug: Option<Bug>, seeds: u64| -> Result<Option<String>> {
         let (folder, filter) = hunter.tests();
         for program in programs.get(folder).with_context(|| format!("no tests of {folder} were built"))? {
@@ -74,9 +77,6 @@ pub fn run(bugs: &[Bug], seeds: u64) -> Result<bool> {
         }
         Ok(None)
     };
-    let mut used: Vec<Hunter> = bugs.iter().flat_map(|bug| hunters(*bug)).copied().collect();
-    used.sort_unstable();
-    used.dedup();
     for hunter in used {
         let wrong = look(hunter, None, seeds.min(1_000))?;
         ensure!(wrong.is_none(), "without any bug, {} says: {}", hunter.name(), wrong.unwrap_or_default());
@@ -106,15 +106,22 @@ pub fn run(bugs: &[Bug], seeds: u64) -> Result<bool> {
 }
 
 /// Whose unit tests look, and whose other tests do as well: those that need none of our programs.
-const CRATES: [(&str, &[&str]); 2] = [
-    ("--lib", &["raftbank-ledger", "raftbank-node", "raftbank-relayd", "raftbank-wire", "raftbankd", "raftbank-tests"]),
-    ("--tests", &["raftbank-consensus", "raftbank-store"]),
-];
+const CRATES: [(&str, &[&str]); 2] =
+    [("--lib", &["ledger", "node", "relay", "wire", "daemon", "tests"]), ("--tests", &["consensus", "store"])];
 
-/// The tests with the bugs compiled in, by the folders of their crates.
-fn build() -> Result<BTreeMap<String, Vec<PathBuf>>> {
+/// The tests of these hunters with the bugs compiled in, by the folders of their crates.
+fn build(used: &[Hunter]) -> Result<BTreeMap<String, Vec<PathBuf>>> {
     let mut built: BTreeMap<String, Vec<PathBuf>> = BTreeMap::new();
-    for (kind, crates) in CRATES {
+    for (kind, folders) in CRATES {
+        let wanted = folders.iter().filter(|folder| used.iter().any(|hunter| hunter.tests().0 == **folder));
+        let crates = Vec::from_iter(wanted.map(|folder| match *folder {
+            "daemon" => "raftbankd".to_owned(),
+            "relay" => "raftbank-relayd".to_owned(),
+            folder => format!("raftbank-{folder}"),
+        }));
+        if crates.is_empty() {
+            continue;
+        }
         let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
         command.current_dir(workspace()).args(["test", "--quiet", "--no-run", "--message-format=json", kind]);
         command.args(["--features", "raftbank-planted/planted-bugs", "-p", "raftbank-planted"]);

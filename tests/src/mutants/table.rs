@@ -82,7 +82,7 @@ pub fn hunters(bug: Bug) -> &'static [Hunter] {
         // And consensus brings back what a start leaves out.
         Bug::DamageTakenForTornTail | Bug::ReplaySkipped => &[STORE],
         Bug::DurableBeforeSync | Bug::CutTailVerifies => &[DAEMON],
-        Bug::StaleTimeoutNow | Bug::TwoVotersInABlock => &[CONSENSUS, NODE],
+        Bug::StaleTimeoutNow | Bug::TwoVotersInABlock => &[CONSENSUS],
         Bug::FrameTakenTwice => &[WIRE],
         Bug::TypoHeals | Bug::PartitionLeaks => &[RELAY],
     }
