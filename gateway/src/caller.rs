@@ -36,16 +36,13 @@ impl Caller {
     /// # Errors
     /// No token has it, or too many of its requests are under way.
     pub fn with_secret(app: &Arc<App>, secret: &str, peer: IpAddr) -> Result<Self, Problem> {
-        let mut token = app.tokens.borrow().find(secret);
-        if token.is_none() {
+        // It may just have been made, or revoked.
+        app.look_at_tokens();
+        let token = app.tokens.borrow().find(secret);
+        let Some(token) = token else {
             if !app.limits.wrong_secret(peer) {
                 return Err(too_many("too many wrong tokens came from your address"));
             }
-            // It may just have been made.
-            app.look_at_tokens();
-            token = app.tokens.borrow().find(secret);
-        }
-        let Some(token) = token else {
             tracing::warn!(%peer, "refused: a token that nobody has");
             let why = "no token has this secret: it was revoked, or is not complete";
             return Err(Problem::new(StatusCode::UNAUTHORIZED, "unauthorized", why));

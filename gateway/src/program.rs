@@ -25,7 +25,7 @@ use crate::tokens::{self, Tokens};
 pub const SOFTWARE: &str = concat!("raftbank-httpd/", env!("CARGO_PKG_VERSION"));
 /// Signals that wait.
 const SIGNALS_MAX: usize = 16;
-/// How often the file of the tokens is looked at: a token that was revoked ends within that time.
+/// How often the file of the tokens is looked at while nobody asks: the streams of a revoked token end within that time.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// For the answers under way when the gateway stops.
 const STOP_GRACE: Duration = Duration::from_secs(6);

@@ -396,6 +396,8 @@ async fn a_listener_misses_nothing_and_hears_nothing_twice() {
     let revoked = Instant::now();
     while live.hear().unwrap().is_some() {}
     eprintln!("a stream ends {:?} after its token", revoked.elapsed());
+    gateway.token(&["revoke", "dev"]).unwrap();
+    assert_eq!(gateway.ask(token, "GET /v1/status", &[], None).unwrap().status, 401, "at once");
 }
 
 #[tokio::test]
