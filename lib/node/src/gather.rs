@@ -5,16 +5,23 @@
 //! Not all clients come back in time: some are done, some ask when they please, and some have a long way. So a turn lasts a
 //! moment at most, and the next ones wait for as many as came back this time. If it was the first that failed, they wait for
 //! half of them at least: a busy machine may have held them up. Every [`TRY_EVERY`]th turn waits for all of them again.
+//!
+//! Behind a gateway clients come back one after the other, and need more than a moment. That time is only well spent if they
+//! are in step: hardly anybody asked while the last block was under way. So only then a turn is long, and when all are waited
+//! for again, which brings them into step. Clients that ask when they please never get there.
 
 /// What [`NodeConfig::gather_calls_min`](super::NodeConfig) should be: one client alone shares a block with nobody.
 pub const GATHER_CALLS_MIN: usize = 2;
 
 /// A share is counted in so many parts of the whole.
 const ALL: usize = 16;
-/// A turn lasts so long for each client that it waits for: behind a gateway they come back one after the other.
-const WAIT_EACH_US: u64 = 80;
+/// How long a short turn lasts.
 const WAIT_US_MIN: u64 = 500;
-const WAIT_US_MAX: u64 = 5_000;
+/// A long turn lasts so long for each client that it waits for.
+const WAIT_EACH_US: u64 = 250;
+const WAIT_US_MAX: u64 = 12_000;
+/// Clients are in step if so many were answered for each that waits.
+const IN_STEP: usize = 8;
 /// Turns from one that waits for everybody in vain to the next that does.
 const TRY_EVERY: u32 = 8;
 
@@ -38,6 +45,7 @@ struct Turn {
     waiting: usize,
     /// It is over when so many wait.
     enough: usize,
+    is_long: bool,
 }
 
 impl Default for Gathering {
@@ -50,10 +58,12 @@ impl Gathering {
     /// So many clients were answered, and so many calls wait, of which `max` can share a block. Returns the turn that
     /// begins, if one does.
     pub(super) fn begin(&mut self, answered: usize, waiting: usize, max: usize) -> Option<u64> {
+        let mut is_long = self.share == ALL && waiting * IN_STEP <= answered;
         if self.share < ALL {
             self.since += 1;
             if self.since == TRY_EVERY {
                 self.share = ALL;
+                is_long = true;
             }
         }
         let enough = (waiting + (answered * self.share).div_ceil(ALL)).min(max);
@@ -62,7 +72,7 @@ impl Gathering {
         }
         let number = self.next;
         self.next += 1;
-        self.turn = Some(Turn { number, answered, waiting, enough });
+        self.turn = Some(Turn { number, answered, waiting, enough, is_long });
         Some(number)
     }
 
@@ -73,7 +83,7 @@ impl Gathering {
 
     /// How long the turn under way may last, in microseconds.
     pub(super) fn wait_us(&self) -> u64 {
-        let missing = self.turn.map_or(0, |turn| turn.enough - turn.waiting);
+        let missing = self.turn.filter(|turn| turn.is_long).map_or(0, |turn| turn.enough - turn.waiting);
         (missing as u64 * WAIT_EACH_US).clamp(WAIT_US_MIN, WAIT_US_MAX)
     }
 
@@ -107,10 +117,28 @@ mod tests {
     fn many_clients_get_more_time_than_few_but_not_much() {
         let wait_us = |answered| {
             let mut gathering = Gathering::default();
-            gathering.begin(answered, 2, MAX).expect("a turn");
+            gathering.begin(answered, 0, MAX).expect("a turn");
             gathering.wait_us()
         };
-        assert_eq!([2, 25, 900].map(wait_us), [500, 2_000, 5_000]);
+        assert_eq!([2, 25, 900].map(wait_us), [500, 6_250, 12_000]);
+    }
+
+    #[test]
+    fn clients_that_are_out_of_step_seldom_get_more_than_a_moment() {
+        let mut gathering = Gathering::default();
+        let turn = gathering.begin(32, 32, MAX).expect("a turn");
+        assert_eq!(gathering.wait_us(), 500);
+        gathering.over(turn, 48);
+        let mut wait_us = |answered, waiting| {
+            gathering.begin(answered, waiting, MAX).expect("a turn");
+            gathering.wait_us()
+        };
+        for _ in 1..TRY_EVERY {
+            assert_eq!(wait_us(32, 32), 500);
+        }
+        assert_eq!(wait_us(32, 32), 8_000, "a chance to get into step");
+        assert_eq!(wait_us(64, 0), 12_000, "they took it");
+        assert_eq!(wait_us(64, 32), 500, "others ask meanwhile");
     }
 
     #[test]
