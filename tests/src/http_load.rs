@@ -1,5 +1,6 @@
 //! Load over HTTP: programs that keep their connections, each with one request under way.
 
+use std::fmt::Write;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
@@ -61,19 +62,29 @@ pub async fn run(load: Load) -> Result<Value> {
 
 async fn pay(load: &Load, names: &[String], run: &str, begun: Instant, until: Instant) -> Result<Vec<Duration>> {
     let (mut client, mut times) = (Client::connect(load).await?, Vec::new());
+    // The load shares the processors with the bank: it allocates nothing for a row.
+    let mut body = String::new();
+    let end_row = |body: &mut String| {
+        let mut rng = rand::rng();
+        let from = rng.random_range(0..names.len());
+        let to = (from + rng.random_range(1..names.len())) % names.len();
+        body.extend([r#""from":""#, &names[from], r#"","to":""#, &names[to], r#"","amount":"1"}"#]);
+    };
     for turn in 0_u64.. {
-        let row = |id: Option<String>| {
-            let from = rand::rng().random_range(0..names.len());
-            let to = (from + rand::rng().random_range(1..names.len())) % names.len();
-            let id = id.map(|id| format!("\"id\":\"{id}\",")).unwrap_or_default();
-            format!("{{{id}\"from\":\"{}\",\"to\":\"{}\",\"amount\":\"1\"}}", names[from], names[to])
-        };
         let id = format!("{run}:{turn}");
-        let (what, header, body) = if load.batch == 1 {
-            ("POST /v1/transfers", format!("idempotency-key: {id}\r\n"), row(None))
+        body.clear();
+        let (what, header) = if load.batch == 1 {
+            body.push('{');
+            end_row(&mut body);
+            ("POST /v1/transfers", format!("idempotency-key: {id}\r\n"))
         } else {
-            let rows: Vec<String> = (0..load.batch).map(|at| row(Some(format!("{id}:{at}")))).collect();
-            ("POST /v1/transfers/batch", String::new(), format!("{{\"transfers\":[{}]}}", rows.join(",")))
+            for at in 0..load.batch {
+                body.push_str(if at == 0 { r#"{"transfers":["# } else { "," });
+                write!(body, r#"{{"id":"{id}:{at}","#)?;
+                end_row(&mut body);
+            }
+            body.push_str("]}");
+            ("POST /v1/transfers/batch", String::new())
         };
         let asked = Instant::now();
         let (status, answer) = client.ask(what, &header, &body).await?;
