@@ -162,6 +162,7 @@ async fn another_standard_error_gets_lines_as_before() {
     bank.client(1).await;
     bank.stop(1).await;
     assert!(bank.log(1).contains("INFO raftbankd::server: raftbankd/"), "{}", bank.log(1));
+    assert!(bank.log(1).contains("INFO raftbank_service::log: stopped as asked"), "{}", bank.log(1));
     place.socket.set_nonblocking(true).expect("set");
     assert!(place.socket.recv(&mut [0; 64]).is_err(), "the journal got something");
 }

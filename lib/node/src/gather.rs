@@ -6,9 +6,9 @@
 //! moment at most, and the next ones wait for as many as came back this time. If it was the first that failed, they wait for
 //! half of them at least: a busy machine may have held them up. Every [`TRY_EVERY`]th turn waits for all of them again.
 //!
-//! Behind a gateway clients come back one after the other, and need more than a moment. That time is only well spent if they
-//! are in step: hardly anybody asked while the last block was under way. So only then a turn is long, and when all are waited
-//! for again, which brings them into step. Clients that ask when they please never get there.
+//! Behind a gateway clients come back one after the other, and need a long turn. That pays only if they are in step: hardly
+//! anybody asked while the last block was under way. So a turn is long while they are in step and all come back. The turn
+//! that waits for all of them again is long too: it can bring them into step.
 
 /// What [`NodeConfig::gather_calls_min`](super::NodeConfig) should be: one client alone shares a block with nobody.
 pub const GATHER_CALLS_MIN: usize = 2;
@@ -133,7 +133,8 @@ mod tests {
             gathering.begin(answered, waiting, MAX).expect("a turn");
             gathering.wait_us()
         };
-        for _ in 1..TRY_EVERY {
+        assert_eq!(wait_us(64, 0), 500, "nobody else asks, but not all came back");
+        for _ in 2..TRY_EVERY {
             assert_eq!(wait_us(32, 32), 500);
         }
         assert_eq!(wait_us(32, 32), 8_000, "a chance to get into step");
