@@ -411,7 +411,8 @@ proptest! {
             let author = Author::parse(["kim", "lee", "max"][usize::from(author)]).unwrap();
             let what = request(&format!("r{number}"), operation).by(Some(author));
             made.push(what.clone());
-            let before: BTreeMap<Account, AccountState> = state.accounts().map(|(name, state)| (name.clone(), state)).collect();
+            let before: BTreeMap<Account, (Balance, Balance)> =
+                state.accounts().map(|(name, now)| (name.clone(), (now.balance, state.pendings().held(name)))).collect();
             let (block, decisions) = push_at(&mut state, 2_000 + 10 * number as u64, vec![what.clone()]);
             verifier.push(&block.encode()).unwrap();
             replay.push(&block).unwrap();
@@ -431,8 +432,11 @@ proptest! {
             for (name, now) in state.accounts().filter(|(name, _)| !name.is_world()) {
                 let (held, limit) = (state.pendings().held(name), limits.get(name.as_str()).copied());
                 let limit = limit.unwrap_or(if name.as_str() == "kim" { BALANCE_MAX } else { 0 });
-                let was = before.get(name).map_or(0, |state| state.balance);
-                prop_assert!(now.balance - held >= -limit || now.balance >= was, "{name} was taken below its limit");
+                // Below a limit that was lowered nothing more is spent or held. What was held before can still be posted.
+                let (was, was_held) = before.get(name).copied().unwrap_or_default();
+                let posted = done && matches!(what.operation, Operation::Post { .. });
+                let no_worse = now.balance - held >= was - was_held && (now.balance >= was || posted);
+                prop_assert!(now.balance - held >= -limit || no_worse, "{name} was taken below its limit");
                 prop_assert!(!now.is_closed() || now.balance == 0);
             }
         }
