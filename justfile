@@ -1,15 +1,31 @@
-# The lines of .ci/run, one by one. Any of them can be typed by hand without just.
+# Shortcuts. Every line also works without just; docs/internals/testing.md explains the suites.
 
-# Everything that CI runs
+# The checks that every change must pass
 ci:
-    bash .ci/run
+    .ci/run
 
-# Build all programs and take the tour
+# The long checks, all or some: `just extended seeds mutants`
+extended *parts:
+    .ci/extended {{parts}}
+
+# Build all programs and run the demo
 demo:
     cargo build --release && target/release/bankctl demo
 
+# The README's test command
 test:
     cargo test --workspace
+
+# Formatting, clippy, rustdoc, and the Python, shell and JavaScript linters
+lint:
+    cargo fmt --all --check
+    cargo clippy --workspace --all-targets -- -D warnings
+    RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps
+    .ci/lint
+
+# Licences, sources and advisories of the dependencies
+deny:
+    cargo deny check
 
 # The verifier in Python: known answers, and every published vector
 verifier:
@@ -23,17 +39,9 @@ python:
 browser *arguments:
     tests/browser/run {{arguments}}
 
-lint:
-    cargo fmt --all --check
-    cargo clippy --workspace --all-targets -- -D warnings
-    RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps
-
 # Ask a real gateway what its description allows, and what it does not (schemathesis)
 openapi seconds="60":
     tests/openapi/run --seconds {{seconds}}
-
-deny:
-    cargo deny check
 
 # Simulate whole banks: `just sim 100000`
 sim seeds="2000":

@@ -1,0 +1,124 @@
+# shellcheck shell=bash
+# The step runner and the tool installers shared by .ci/run and .ci/extended. Source it from the repository root.
+#
+# A failed step does not stop the run. On exit, a summary lists every step with its time and repeats the relevant lines
+# of each failure, because CI systems often keep only the tail of a log.
+
+export CARGO_TERM_COLOR=never CARGO_INCREMENTAL=0
+export TARGET=${CARGO_TARGET_DIR:-$PWD/target}
+export RELEASE=$TARGET/release TOOLS=$TARGET/tools
+export PATH=$PATH:$TOOLS/cargo-deny/bin:$TOOLS/schemathesis/bin
+LOGS=$TARGET/ci/$(basename "$0")
+# A hung step must leave time for the others and for the summary.
+STEP_TIMEOUT_S=${STEP_TIMEOUT_S:-1800}
+
+steps=()
+declare -A running=()
+
+rm -rf "$LOGS"
+mkdir -p "$LOGS"
+
+# launch NAME COMMAND...: starts a step, which may be a shell function. It leaves NAME.log and NAME.result
+# ("STATUS SECONDS") in $LOGS.
+launch() {
+  local name=$1
+  shift
+  steps+=("$name")
+  : >"$LOGS/$name.log"
+  (
+    began=$SECONDS status=0
+    # A new shell, because `set -e` has no effect inside a function whose status is being tested.
+    timeout --kill-after=60 "$STEP_TIMEOUT_S" bash -euo pipefail -c "$(declare -f); \"\$@\"" "$name" "$@" \
+      </dev/null >>"$LOGS/$name.log" 2>&1 &
+    trap 'kill "$!"; wait "$!"; exit 143' TERM
+    wait "$!" || status=$?
+    [ "$status" != 124 ] || echo "FAILED: timed out after $STEP_TIMEOUT_S s" >>"$LOGS/$name.log"
+    echo "$status $((SECONDS - began))" >"$LOGS/$name.result"
+  ) &
+  running[$name]=$!
+}
+
+# await NAME: streams the output of a launched step until it ends.
+await() {
+  printf '\n== %s (at %d s)\n' "$1" "$SECONDS"
+  tail --lines=+1 --follow --sleep-interval=0.2 --pid="${running[$1]}" "$LOGS/$1.log" &
+  wait "${running[$1]}" "$!" || true
+  unset "running[$1]"
+}
+
+# step NAME COMMAND...: runs a step in the foreground.
+step() {
+  launch "$@"
+  await "$1"
+}
+
+passed() { grep -qs '^0 ' "$LOGS/$1.result"; }
+
+# Prints the lines of a log that name a failure, then its last lines.
+excerpt() {
+  {
+    grep -aE -A3 '^(FAILED|FAIL:|ERROR:|Error:|error(\[|:)|Diff in )|panicked at' "$1" | head -n 30 || true
+    echo "..."
+    tail -n 12 "$1"
+  } | cut -c1-300
+}
+
+summarize() {
+  local code=$? name status seconds failed=()
+  trap - EXIT
+  for name in "${!running[@]}"; do
+    kill "${running[$name]}" 2>/dev/null || true
+    wait "${running[$name]}" || true
+  done
+  printf '\n== summary: %d min %d s in total (some steps overlap)\n' $((SECONDS / 60)) $((SECONDS % 60))
+  for name in "${steps[@]}"; do
+    status=interrupted seconds=0
+    [ ! -e "$LOGS/$name.result" ] || read -r status seconds <"$LOGS/$name.result"
+    case $status in
+    0) status=ok ;;
+    interrupted) failed+=("$name") ;;
+    *) status=FAILED failed+=("$name") ;;
+    esac
+    printf '%-11s %5d s  %s\n' "$status" "$seconds" "$name"
+    grep -a '^skipped: ' "$LOGS/$name.log" | sort -u | sed 's/^/                       /' || true
+  done
+  for name in "${failed[@]}"; do
+    printf '\n== FAILED: %s (full log: %s)\n' "$name" "${LOGS#"$PWD"/}/$name.log"
+    excerpt "$LOGS/$name.log"
+  done
+  [ -z "${SEED:-}" ] || printf '\nTo repeat this run, set SEED=%s.\n' "$SEED"
+  [ ${#failed[@]} = 0 ] || printf '\nFailed steps: %s\n' "${failed[*]}"
+  echo "steps: $((${#steps[@]} - ${#failed[@]})) passed, ${#failed[@]} failed"
+  [ ${#failed[@]} = 0 ] || code=1
+  exit "$code"
+}
+trap summarize EXIT
+trap 'exit 130' INT TERM HUP
+
+# install_packages PACKAGE...: installs the missing Debian packages. Without root, suites skip what they cannot run.
+install_packages() {
+  local package missing=()
+  if [ "$(id -u)" != 0 ] || [ -n "${SKIP_INSTALL:-}" ]; then
+    echo "skipped: installing Debian packages (not root, or SKIP_INSTALL is set)"
+    return
+  fi
+  for package in "$@"; do
+    [ "$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || missing+=("$package")
+  done
+  [ ${#missing[@]} -gt 0 ] || return 0
+  echo "installing ${missing[*]}"
+  local apt=(apt-get -qq -o Acquire::Retries=3 -o DPkg::Lock::Timeout=300)
+  "${apt[@]}" update
+  DEBIAN_FRONTEND=noninteractive "${apt[@]}" install -y --no-install-recommends "${missing[@]}" >/dev/null
+}
+
+# Optional for `cargo test`: the tests that need one of these return early without it.
+# shellcheck disable=SC2034 # used by the scripts that source this file
+TEST_PACKAGES=(strace e2fsprogs hledger beancount)
+# shellcheck disable=SC2034
+SYSTEMD_PACKAGES=(debootstrap systemd-container iproute2 procps e2fsprogs debhelper lintian libfaketime curl openssl)
+
+# Builds the root file system of the systemd hosts ahead of time; it mostly waits for downloads.
+host_image() {
+  [ -n "$(tests/systemd/host missing)" ] || tests/systemd/host image
+}
