@@ -23,6 +23,7 @@ mod planted;
 mod powercut;
 mod proofs;
 mod receipts;
+mod released;
 mod syscalls;
 mod teller;
 mod vectors;

@@ -1,0 +1,184 @@
+"""The history of the recorded clusters: every verb, refusals, holds, refunds, member changes and a crash."""
+
+import json
+import shlex
+from dataclasses import dataclass
+from pathlib import Path
+
+from cluster import GATEWAY, Cluster, Failure, succeeded, wait_for
+
+# Block time never decreases. A chain that starts in 2100 therefore stands still, and its holds stay open on any test
+# machine. The third chain uses the real clock, so that it can contain an expired hold; it leaves none open.
+YEAR_2100_MS = 4_102_444_800_000
+
+
+@dataclass(frozen=True)
+class Bank:
+    """One recorded cluster."""
+
+    name: str
+    engine: str | None  # None leaves every optional key out of the genesis file
+    has_assets: bool
+    clock_runs: bool
+
+    def genesis(self) -> str:
+        """The genesis file without its members."""
+        text = f'name = "{self.name}"\nsalt = "fixture"\n'
+        text += f"time_ms = {1_767_225_600_000 if self.clock_runs else YEAR_2100_MS}\n"
+        if self.engine:
+            text += f'engine = "{self.engine}"\ndifficulty = 6\n'
+        asset = 'asset = "EUR"\n' if self.has_assets else ""
+        if self.has_assets:
+            text += "\n[assets]\nEUR = 2\nJPY = 0\n"
+        text += f'\n[[accounts]]\nname = "alice"\n{asset}balance = "1000"\n'
+        text += f'\n[[accounts]]\nname = "fees"\n{asset}overdraft = "unlimited"\n'
+        return text + '\n[[transfers]]\nfrom = "alice"\nto = "fees"\namount = "2"\n'
+
+
+BANKS = [
+    Bank("raft", "raft", has_assets=True, clock_runs=False),
+    Bank("paxos", "paxos", has_assets=True, clock_runs=False),
+    Bank("no-assets", None, has_assets=False, clock_runs=True),
+]
+
+# A command, then `!CODE` if the ledger must refuse it. {asset} is the flag that `open` needs in a bank with assets.
+PAYMENTS = """
+open bob {asset} --id open-bob
+open shop {asset} --overdraft 50 --id open-shop
+open temp {asset} --id open-temp
+credit bob 200 --memo cash --id credit-1
+debit bob 20 --date 2026-01-31 --id debit-1
+transfer alice shop 100 --memo 'order 1: café' --date 2026-02-01 --by kim --id order-1
+reverse order-1 30 --memo damaged --id refund-1
+reverse order-1 71 --id refund-too-much !exceeds_original
+transfer bob shop 5000 --id declined !insufficient_funds
+transfer bob nobody 1 --id misdirected !unknown_account
+linked linked.csv --id split-1
+linked linked.csv --id split-2
+reverse split-2 --id refund-split
+transfer --batch batch.csv
+overdraft bob 25 --id overdraft-1
+close temp --id close-1
+close bob --id close-2 !not_empty
+put motd hello --id put-1
+transfer alice shop 40 --pending 1h --memo hotel --id hold-posted
+post hold-posted --amount 35 --id post-1
+reverse post-1 5 --id refund-post
+transfer alice shop 10 --pending 1h --id hold-voided
+void hold-voided --id void-1
+post hold-voided --id post-late !already_voided
+"""
+# Later releases store the feature level under this key. A user's attempt to write it must replay as a refusal for ever.
+RESERVED_KEY = """
+put raftbank/level 2 --id level-1 !reserved_key
+put raftbank/level 2 --by root --id level-2 !reserved_key
+"""
+ASSETS = """
+asset add GOLD --decimals 3 --id asset-1
+open vault --asset GOLD --id open-vault
+credit vault 1.250 --id credit-gold
+"""
+OPEN_HOLDS = """
+transfer alice shop 60 --pending 30d --memo deposit --id hold-open
+transfer bob shop 15 --pending 366d --four-eyes --by kim --id hold-four-eyes
+"""
+AFTER_CRASH = """
+transfer alice bob 7 --id after-crash-1
+transfer bob alice 3 --id after-crash-2
+"""
+
+
+def play(cluster: Cluster, bank: Bank, out: Path) -> None:
+    """Runs the history and saves the proofs in `out`. Leaves n1 and n4 stopped cleanly, and n2 killed and behind."""
+    cluster.create(bank.genesis())
+    (cluster.dir / "linked.csv").write_text("alice,shop,20,sale\nshop,fees,1,fee\n")
+    (cluster.dir / "batch.csv").write_text("alice,bob,1,row-1\nbob,shop,2,row-2,second row\n")
+    write(cluster, bank, PAYMENTS + RESERVED_KEY + (ASSETS if bank.has_assets else ""))
+    if bank.clock_runs:
+        write(cluster, bank, "transfer alice shop 9 --pending 1ms --id hold-expired")
+        wait_for("the hold to expire", lambda: not cluster.ctl("pending")["pending"])
+    else:
+        write(cluster, bank, OPEN_HOLDS)
+    save(cluster, "keys-first.txt", "keys")
+    save(cluster, "checkpoint-first.txt", "checkpoint", "--min-height", str(cluster.converge()))
+    change_members(cluster)
+    pay_over_http(cluster)
+    # The witness stays behind the final head, so that a later build has a newer one to sign.
+    save(cluster, "keys.txt", "keys", "--since", "keys-first.txt")
+    save(cluster, "checkpoint-cosigned.txt", "witness", "--state", "witness.state", "--keys", "keys.txt")
+    witness = succeeded(cluster.bankctl("witness", "--state", "witness.state", "--print-key"))
+    (cluster.dir / "keys-witness.txt").write_text((cluster.dir / "keys.txt").read_text() + witness)
+
+    cluster.ctl("lead", "n1")
+    cluster.converge()
+    cluster.kill("n2")
+    write(cluster, bank, AFTER_CRASH)
+    save_proofs(cluster)
+    for proof in [*cluster.dir.glob("*.txt"), cluster.dir / "export.jsonl"]:
+        proof.rename(out / proof.name)
+    for name in ("n4", "n1", "relay"):
+        cluster.stop(name)
+
+
+def write(cluster: Cluster, bank: Bank, commands: str) -> None:
+    """Sends each command and checks its outcome."""
+    for line in commands.strip().splitlines():
+        if not line:
+            continue
+        command, _, refusal = line.format(asset="--asset EUR" if bank.has_assets else "").partition(" !")
+        result = cluster.bankctl(*shlex.split(command), "-o", "json", at="n1")
+        if not refusal:
+            succeeded(result)
+        elif json.loads(result.stdout).get("error", {}).get("code") != refusal:
+            raise Failure(f"{command}: expected {refusal}, got {result.stdout}")
+
+
+def change_members(cluster: Cluster) -> None:
+    """Adds and promotes n4, removes n3, and gives n2 a new key."""
+    cluster.add_member("n4")
+    cluster.ctl("lead", "n1")
+    cluster.remove_member("n3")
+    key = cluster.output("raftbankd", "--config", "n2.toml", "--new-key").strip()
+    cluster.stop("n2")
+    cluster.start_nodes(["n2"])
+    cluster.ctl("member", "rekey", "n2", key)
+    # The voters sign each change in a block of its own, which `keys --since` needs.
+    wait_for("the change to be signed", lambda: cluster.bankctl("keys", "--since", "keys-first.txt").returncode == 0)
+    cluster.converge()
+
+
+def pay_over_http(cluster: Cluster) -> None:
+    """Creates tokens of each kind, and one payment whose author is a token."""
+    cluster.configure_gateway()
+    secrets = {
+        "admin": cluster.token("add", "admin", "--role", "read,pay,cash,approve,audit,operate"),
+        "till": cluster.token("add", "till", "--role", "pay", "--account", "alice", "--up-to", "50", "--ids", "till:"),
+        "revoked": cluster.token("add", "gone", "--role", "audit"),
+        "renewed": cluster.token("renew", "till"),
+    }
+    cluster.token("revoke", "gone")
+    (cluster.dir / "secrets.json").write_text(json.dumps(secrets))
+    cluster.start(GATEWAY)
+    connection = cluster.connect()
+    headers = {"Authorization": f"Bearer {secrets['till']}", "Idempotency-Key": "till:1"}
+    connection.request("POST", "/v1/transfers", '{"from":"alice","to":"shop","amount":"4"}', headers)
+    if (answer := connection.getresponse()).status != 201:
+        raise Failure(f"the payment over HTTP failed: {answer.read()!r}")
+    connection.close()
+    cluster.stop(GATEWAY)
+
+
+def save_proofs(cluster: Cluster) -> None:
+    """Saves the export, and one proof of each kind."""
+    save(cluster, "checkpoint.txt", "checkpoint", "--min-height", str(cluster.converge()))
+    save(cluster, "consistency.txt", "consistency", "checkpoint-first.txt", "checkpoint.txt")
+    save(cluster, "export.jsonl", "export")
+    for request in ("order-1", "refund-1", "declined", "split-1", "post-1", "level-1"):
+        save(cluster, f"receipt-{request}.txt", "receipt", request, "--checkpoint", "checkpoint.txt")
+    for account in ("alice", "nobody"):
+        save(cluster, f"balance-{account}.txt", "balance", account, "--proof", "--checkpoint", "checkpoint.txt")
+
+
+def save(cluster: Cluster, name: str, *arguments: str) -> None:
+    """Writes a command's output to a file in the cluster's directory."""
+    (cluster.dir / name).write_text(succeeded(cluster.bankctl(*arguments, at="n1")))

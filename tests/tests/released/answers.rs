@@ -1,0 +1,98 @@
+//! `bankctl` and the gateway answer as the release did: exit codes, JSON, CSV, HTTP statuses and events.
+
+use std::io::BufRead;
+use std::path::Path;
+use std::time::Instant;
+
+use anyhow::{Context, Result, ensure};
+use raftbank_tests::cluster::PATIENCE;
+use serde_json::{Map, Value, json};
+
+use super::cluster::Restored;
+use super::compare::{Match, compatible};
+use super::fixtures::{each_release, json_lines, list, parse_lines, text};
+
+#[test]
+fn of_a_raft_cluster() -> Result<()> {
+    each_release(|release| replay(&release.join("raft")))
+}
+
+#[test]
+fn of_a_paxos_cluster() -> Result<()> {
+    each_release(|release| replay(&release.join("paxos")))
+}
+
+#[test]
+fn of_a_cluster_without_assets() -> Result<()> {
+    each_release(|release| replay(&release.join("no-assets")))
+}
+
+fn replay(bank: &Path) -> Result<()> {
+    let mut cluster = Restored::unpack(bank)?;
+    cluster.start()?;
+    cluster.start_gateway()?;
+    let events = json_lines(&bank.join("events.jsonl"))?;
+    compatible(&json!(events), &json!(read_events(&cluster, events.len())?), Match::Values).context("events")?;
+
+    for case in json_lines(&bank.join("answers.jsonl"))? {
+        let mut released = case["answer"].clone();
+        let (question, today) = match case.get("bankctl") {
+            Some(arguments) => (arguments, ask_bankctl(&cluster, arguments, &mut released)?),
+            None => (&case["http"], ask_gateway(&cluster, &case)?),
+        };
+        let context = || format!("{question} answers {today}");
+        for outcome in ["exit", "status", "content_type"] {
+            compatible(&released[outcome], &today[outcome], Match::Values).context(outcome).with_context(context)?;
+        }
+        let mode = if case["exact"] == true { Match::Values } else { Match::Types };
+        compatible(&released, &today, mode).with_context(context)?;
+    }
+    Ok(())
+}
+
+/// CSV, today's and the released one, becomes rows keyed by column, so that a new column counts as a new field.
+fn ask_bankctl(cluster: &Restored, arguments: &Value, released: &mut Value) -> Result<Value> {
+    let arguments = list(arguments)?.iter().map(text).collect::<Result<Vec<_>>>()?;
+    let result = cluster.ctl("n1").command(&arguments)?.env("TZ", "UTC").output()?;
+    let stdout = String::from_utf8(result.stdout)?;
+    let output = match released["output"].as_str() {
+        Some(csv) => {
+            released["output"] = json!(rows(csv)?);
+            rows(&stdout)?
+        }
+        None => parse_lines(&stdout)?,
+    };
+    Ok(json!({"exit": result.status.code(), "output": output, "stderr": String::from_utf8_lossy(&result.stderr)}))
+}
+
+fn rows(csv: &str) -> Result<Vec<Value>> {
+    let mut reader = csv::Reader::from_reader(csv.as_bytes());
+    let columns = reader.headers()?.clone();
+    let row = |record: csv::StringRecord| -> Map<_, _> {
+        columns.iter().zip(&record).map(|(column, cell)| (column.to_owned(), json!(cell))).collect()
+    };
+    reader.records().map(|record| Ok(row(record?).into())).collect()
+}
+
+fn ask_gateway(cluster: &Restored, case: &Value) -> Result<Value> {
+    let headers = case["id"].as_str().map(|id| format!("idempotency-key: {id}\r\n")).unwrap_or_default();
+    let body = if case["body"].is_null() { String::new() } else { case["body"].to_string() };
+    cluster.ask(text(&case["http"])?, text(&case["token"])?, &headers, &body)
+}
+
+/// The first events of the chain with their cursors, which clients store across upgrades.
+fn read_events(cluster: &Restored, count: usize) -> Result<Vec<Value>> {
+    let (_, stream) = cluster.send("GET /v1/events?from=0", "admin", "", "")?;
+    let (mut lines, mut events, mut cursor) = (stream.lines(), Vec::new(), String::new());
+    // Heartbeats keep a stalled stream from timing out.
+    let deadline = Instant::now() + PATIENCE;
+    while events.len() < count {
+        ensure!(Instant::now() < deadline, "the event stream stalled after {cursor:?}");
+        match lines.next().context("the event stream ended")??.split_once(": ") {
+            Some(("id", id)) => id.clone_into(&mut cursor),
+            Some(("data", data)) => events.push(json!({"cursor": cursor, "event": data.parse::<Value>()?})),
+            _ => {}
+        }
+    }
+    Ok(events)
+}

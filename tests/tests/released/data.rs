@@ -1,0 +1,123 @@
+//! Released data directories, genesis files, join files and exports still open, and mean what they meant.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use raftbank_tests::ask::TIMEOUT;
+use raftbank_wire::api::{NodeReply, NodeRequest};
+use raftbank_wire::client::NodeConnection;
+
+use super::cluster::{NODES, Restored, succeed};
+use super::fixtures::{BANKS, each_release};
+
+#[test]
+fn a_raft_cluster_carries_on() -> Result<()> {
+    each_release(|release| carries_on(&release.join("raft"), holds_are_open))
+}
+
+#[test]
+fn a_paxos_cluster_carries_on() -> Result<()> {
+    each_release(|release| carries_on(&release.join("paxos"), holds_are_open))
+}
+
+#[test]
+fn a_cluster_without_assets_carries_on() -> Result<()> {
+    each_release(|release| {
+        carries_on(&release.join("no-assets"), |cluster| {
+            assert_eq!(cluster.ctl("n2").fails(3, &["post", "hold-expired"])?, "pending_expired");
+            Ok(())
+        })
+    })
+}
+
+fn carries_on(bank: &Path, check_holds: fn(&Restored) -> Result<()>) -> Result<()> {
+    let mut cluster = Restored::unpack(bank)?;
+    let height = cluster.recorded_height()?;
+    for node in NODES {
+        let verified = cluster.ctl(node).json(&["verify", "--data-dir", &format!("{node}.data")])?;
+        assert_eq!(verified["height"] == height, node != "n2", "only the killed node is behind: {node}: {verified}");
+    }
+
+    cluster.start()?;
+    let export = fs::read_to_string(bank.join("export.jsonl"))?;
+    for node in NODES {
+        ensure!(cluster.ctl(node).text(&["export"])? == export, "the export of {node} differs from the released one");
+    }
+
+    // Through the node that was killed.
+    let ctl = cluster.ctl("n2");
+    assert_eq!(ctl.json(&["transfer", "alice", "bob", "7", "--id", "after-crash-1"])?["duplicate"], true);
+    assert_eq!(ctl.fails(3, &["transfer", "alice", "bob", "8", "--id", "after-crash-1"])?, "id_reused");
+    ctl.json(&["credit", "bob", "5000"])?;
+    assert_eq!(ctl.fails(3, &["transfer", "bob", "shop", "5000", "--id", "declined"])?, "insufficient_funds");
+    assert_eq!(ctl.json(&["transfer", "bob", "shop", "5000", "--id", "new"])?["duplicate"], false);
+    // 30 of 100 were refunded before.
+    assert_eq!(ctl.fails(3, &["reverse", "order-1", "71"])?, "exceeds_original");
+    ctl.json(&["reverse", "order-1", "70"])?;
+    assert_eq!(ctl.fails(3, &["post", "hold-voided"])?, "already_voided");
+    check_holds(&cluster)?;
+
+    // The witness signs only a head that extends the one in its state file.
+    let newest = ctl.json(&["accounts"])?["height"].to_string();
+    ctl.json(&["checkpoint", "--min-height", &newest])?;
+    ctl.save("cosigned.txt", &["witness", "--state", "witness.state", "--keys", "keys.txt"])?;
+    let cosigned = ctl.json(&["verify-receipt", "cosigned.txt", "--keys", "keys-witness.txt"])?;
+    assert_eq!(cosigned["height"].to_string(), newest);
+    for node in NODES {
+        let verified = cluster.ctl(node).json(&["verify", "--checkpoint", "checkpoint.txt", "--keys", "keys.txt"])?;
+        assert_eq!(verified["ok"], true);
+    }
+    Ok(())
+}
+
+fn holds_are_open(cluster: &Restored) -> Result<()> {
+    let ctl = cluster.ctl("n2");
+    assert_eq!(ctl.json(&["balance", "alice"])?["held"], "60.00");
+    assert_eq!(ctl.fails(3, &["post", "hold-open", "--amount", "61"])?, "exceeds_pending");
+    ctl.json(&["post", "hold-open", "--amount", "45"])?;
+    assert_eq!(ctl.json(&["balance", "alice"])?["held"], "0.00");
+    assert_eq!(ctl.fails(3, &["post", "hold-four-eyes", "--by", "kim"])?, "same_author");
+    ctl.json(&["post", "hold-four-eyes", "--by", "lee"])?;
+    Ok(())
+}
+
+#[test]
+fn a_genesis_file_gives_the_same_block_0() -> Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    each_release(|release| {
+        for bank in BANKS {
+            let mut cluster = Restored::unpack(&release.join(bank))?;
+            fs::remove_dir_all(cluster.file("n1.data"))?;
+            succeed(cluster.daemon("raftbankd", "n1")?.arg("--init"))?;
+            cluster.start_relay()?;
+            cluster.start_node("n1")?;
+            cluster.wait_for("n1 to answer", |cluster| cluster.ctl("n1").json(&["block", "0"]).ok())?;
+            let reply = runtime.block_on(async {
+                let node = NodeConnection::connect(cluster.file("n1.sock"), TIMEOUT).await?;
+                anyhow::Ok(node.call(&NodeRequest::Block { height: 0 }, TIMEOUT).await?)
+            })?;
+            assert_eq!(reply, NodeReply::Block { bytes: fs::read(cluster.file("block0.bin"))? }, "{bank}");
+        }
+        Ok(())
+    })
+}
+
+#[test]
+fn a_join_file_and_an_export_make_data_directories() -> Result<()> {
+    each_release(|release| {
+        let cluster = Restored::unpack(&release.join("raft"))?;
+        let sources = [
+            ("n4", &["--init", "--join", "n4.join"][..], 0),
+            ("n1", &["--import", "export.jsonl"], cluster.recorded_height()?),
+        ];
+        for (node, arguments, height) in sources {
+            let data = format!("{node}.data");
+            fs::remove_dir_all(cluster.file(&data))?;
+            succeed(cluster.daemon("raftbankd", node)?.args(arguments))?;
+            let verified = cluster.ctl(node).json(&["verify", "--data-dir", &data]).context(node)?;
+            assert_eq!(verified["height"], height, "{node}");
+        }
+        Ok(())
+    })
+}

@@ -1,0 +1,45 @@
+//! Finds and reads the recorded files.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, ensure};
+use raftbank_tests::binaries::workspace;
+use serde_json::Value;
+
+/// The recorded clusters of each release.
+pub const BANKS: [&str; 3] = ["raft", "paxos", "no-assets"];
+
+/// Runs a check on the directory of each release.
+pub fn each_release(check: impl Fn(&Path) -> Result<()>) -> Result<()> {
+    let entries = fs::read_dir(workspace().join("tests/releases"))?;
+    let mut releases = entries.map(|entry| Ok(entry?.path())).collect::<Result<Vec<PathBuf>>>()?;
+    releases.retain(|path| path.join("messages.jsonl").exists());
+    ensure!(!releases.is_empty(), "tests/releases has no fixtures");
+    releases.iter().try_for_each(|release| check(release).with_context(|| release.display().to_string()))
+}
+
+/// The objects of a JSON Lines file, which must not be empty.
+pub fn json_lines(path: &Path) -> Result<Vec<Value>> {
+    let lines = parse_lines(&fs::read_to_string(path).with_context(|| path.display().to_string())?)?;
+    ensure!(!lines.is_empty(), "{} is empty", path.display());
+    Ok(lines)
+}
+
+pub fn parse_lines(text: &str) -> Result<Vec<Value>> {
+    text.lines().map(|line| serde_json::from_str(line).with_context(|| format!("not JSON: {line}"))).collect()
+}
+
+pub fn text(value: &Value) -> Result<&str> {
+    value.as_str().with_context(|| format!("{value} is not a string"))
+}
+
+pub fn list(value: &Value) -> Result<&[Value]> {
+    Ok(value.as_array().with_context(|| format!("{value} is not an array"))?)
+}
+
+/// Decodes a hexadecimal string.
+pub fn bytes(value: &Value) -> Result<Vec<u8>> {
+    let pairs = text(value)?.as_bytes().chunks(2);
+    pairs.map(|pair| Ok(u8::from_str_radix(str::from_utf8(pair)?, 16)?)).collect()
+}

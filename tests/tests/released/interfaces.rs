@@ -1,0 +1,85 @@
+//! Every released route, schema, metric, command and flag still exists.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use raftbank_tests::binaries::program;
+use serde_json::Value;
+
+use super::cluster::{Restored, succeed};
+use super::compare::{Match, compatible};
+use super::fixtures::{each_release, text};
+
+#[test]
+fn openapi_and_metrics_have_only_grown() -> Result<()> {
+    each_release(|release| {
+        let mut cluster = Restored::unpack(&release.join("raft"))?;
+        cluster.start()?;
+        cluster.start_gateway()?;
+
+        let mut released: Value = fs::read_to_string(release.join("openapi.json"))?.parse()?;
+        let today = &cluster.get("/openapi.json")?["body"];
+        released["info"]["version"] = today["info"]["version"].clone();
+        compatible(&released, today, Match::Superset).context("openapi.json")?;
+        let added: Vec<_> =
+            required_inputs(today, &released).difference(&required_inputs(&released, &released)).cloned().collect();
+        ensure!(added.is_empty(), "released clients do not send {added:?}");
+
+        // Request metrics exist only after a request.
+        cluster.get("/v1/accounts")?;
+        let metrics = cluster.get("/metrics")?;
+        let metrics = text(&metrics["body"])?;
+        for line in fs::read_to_string(release.join("metrics.txt"))?.lines() {
+            ensure!(has_metric(metrics, line), "/metrics no longer has `{line}`");
+        }
+        Ok(())
+    })
+}
+
+/// The parameters and top-level body fields that `description` requires, for each operation that was released.
+fn required_inputs(description: &Value, released: &Value) -> BTreeSet<String> {
+    let mut inputs = BTreeSet::new();
+    for (path, methods) in released["paths"].as_object().into_iter().flatten() {
+        for (method, _) in methods.as_object().into_iter().flatten() {
+            let operation = &description["paths"][path][method];
+            let parameters = operation["parameters"].as_array().into_iter().flatten();
+            let parameters = parameters.filter(|each| each["required"] == true).map(|each| &each["name"]);
+            let reference = operation["requestBody"]["content"]["application/json"]["schema"]["$ref"].as_str();
+            let schema = reference.and_then(|reference| description.pointer(reference.trim_start_matches('#')));
+            let fields = schema.and_then(|schema| schema["required"].as_array()).into_iter().flatten();
+            inputs.extend(parameters.chain(fields).map(|name| format!("{name} in {method} {path}")));
+        }
+    }
+    assert!(!inputs.is_empty());
+    inputs
+}
+
+/// `recorded` is a `# TYPE` line, or a series name and one of its labels.
+fn has_metric(metrics: &str, recorded: &str) -> bool {
+    let (series, label) = recorded.split_once(' ').unwrap_or_default();
+    let has_label = |labels: &str| labels.split(['{', ',']).any(|pair| pair.starts_with(&format!("{label}=")));
+    metrics.lines().any(|line| {
+        line == recorded || line.strip_prefix(series).is_some_and(|rest| rest.starts_with('{') && has_label(rest))
+    })
+}
+
+#[test]
+fn commands_keep_their_flags() -> Result<()> {
+    each_release(|release| {
+        for line in fs::read_to_string(release.join("flags.txt"))?.lines() {
+            let (command, flags) = line.split_once(':').context("COMMAND: FLAGS")?;
+            let mut words = command.split(' ');
+            let mut help = Command::new(program(words.next().context("a program")?)?);
+            let help = String::from_utf8(succeed(help.args(words).arg("--help"))?.stdout)?;
+            // Only the list of options counts: an example may still mention a flag that is gone.
+            let options = help.lines().map(str::trim_start).filter(|line| line.starts_with('-'));
+            let listed: BTreeSet<_> = options.flat_map(|line| line.split([' ', ',', '[', '=']).take(3)).collect();
+            for flag in flags.split_whitespace() {
+                ensure!(listed.contains(flag), "`{command}` no longer has {flag}");
+            }
+        }
+        Ok(())
+    })
+}

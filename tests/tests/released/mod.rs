@@ -1,0 +1,17 @@
+//! Today's programs against the fixtures of every release in `tests/releases/`.
+//!
+//! A failure here is a broken compatibility promise. Fix the product; the fixtures never change.
+
+mod answers;
+mod cluster;
+mod compare;
+mod data;
+mod fixtures;
+mod interfaces;
+mod proofs;
+mod wire;
+
+/// A program written against the released `raftbank-client` must still compile. `tests/upgrade/run` runs it.
+#[expect(dead_code, reason = "compiling it is the test")]
+#[path = "../../releases/11ab487/pay.rs"]
+mod pay_11ab487;
