@@ -11,8 +11,8 @@ from typing import Any
 
 from cluster import Cluster
 
-# `~` marks an answer that holds prose or varies between runs (the leader, which quorum signed). Only its field names and
-# types are compared. HTTP requests are `METHOD PATH TOKEN [ID BODY]`.
+# `~` marks an answer that holds prose or varies between runs (the leader, which quorum signed). Only its field names
+# and types are compared. HTTP requests are `METHOD PATH TOKEN [ID BODY]`.
 EVERY_BANK = """
 accounts
 balance alice
@@ -29,7 +29,7 @@ verify
 GET /v1/accounts admin
 GET /v1/accounts/alice till
 GET /v1/requests/order-1 admin
-transfer alice shop 100 --memo 'order 1: café' --date 2026-02-01 --by kim --id order-1
+transfer alice shop 100 --memo 'order 1: café' --date 2020-02-01 --by kim --id order-1
 """
 READS = """
 accounts --at 10
@@ -46,7 +46,7 @@ show refund-1
 show missing
 history bob --limit 3
 history bob -o csv
-statement shop --from 2026-02-01 --to 2026-02-28
+statement shop --from 2020-02-01 --to 2020-02-28
 statement alice --from 0 --to 30
 statement alice --from 0 --to 30 -o csv
 find order --from 0 --to 99
@@ -80,7 +80,7 @@ GET /v1/accounts/alice renewed
 GET /v1/accounts/alice revoked
 GET /v1/accounts/bob till
 GET /v1/accounts/bob/history?limit=4 admin
-GET /v1/accounts/shop/statement?from=2026-02-01&to=2026-02-28 admin
+GET /v1/accounts/shop/statement?from=2020-02-01&to=2020-02-28 admin
 GET /v1/assets admin
 GET /v1/blocks?from=5&limit=3 admin
 GET /v1/blocks/6 admin
@@ -119,7 +119,7 @@ put raftbank/level 2 --id new-13
 asset add USD --decimals 2 --id new-14
 POST /v1/accounts admin new-15 {"account":"dave","asset":"EUR","overdraft":"5"}
 POST /v1/credits admin new-16 {"account":"alice","amount":"3","memo":"cash"}
-POST /v1/debits admin new-17 {"account":"alice","amount":"1","date":"2026-03-01"}
+POST /v1/debits admin new-17 {"account":"alice","amount":"1","date":"2020-03-01"}
 POST /v1/transfers till till:3 {"from":"alice","to":"shop","amount":"2.50"}
 POST /v1/transfers admin new-18 {"from":"alice","to":"shop","amount":"99999"}
 POST /v1/transfers/linked admin new-19 {"transfers":[{"from":"alice","to":"shop","amount":"3"},\

@@ -24,7 +24,7 @@ class Bank:
     def genesis(self) -> str:
         """The genesis file without its members."""
         text = f'name = "{self.name}"\nsalt = "fixture"\n'
-        text += f"time_ms = {1_767_225_600_000 if self.clock_runs else YEAR_2100_MS}\n"
+        text += f"time_ms = {1_577_836_800_000 if self.clock_runs else YEAR_2100_MS}\n"
         if self.engine:
             text += f'engine = "{self.engine}"\ndifficulty = 6\n'
         asset = 'asset = "EUR"\n' if self.has_assets else ""
@@ -47,8 +47,8 @@ open bob {asset} --id open-bob
 open shop {asset} --overdraft 50 --id open-shop
 open temp {asset} --id open-temp
 credit bob 200 --memo cash --id credit-1
-debit bob 20 --date 2026-01-31 --id debit-1
-transfer alice shop 100 --memo 'order 1: café' --date 2026-02-01 --by kim --id order-1
+debit bob 20 --date 2020-01-31 --id debit-1
+transfer alice shop 100 --memo 'order 1: café' --date 2020-02-01 --by kim --id order-1
 reverse order-1 30 --memo damaged --id refund-1
 reverse order-1 71 --id refund-too-much !exceeds_original
 transfer bob shop 5000 --id declined !insufficient_funds
