@@ -1,0 +1,87 @@
+"""`bankctl dev up` across versions, and a finalize that needs no `--force`.
+
+Usage: dev.py OLD_PROGRAMS NEW_PROGRAMS
+"""
+
+import json
+import select
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+from checks import expect, passed
+from cluster import TIMEOUT_S, Cluster, wait_for
+from raftbank import Bank
+
+
+@contextmanager
+def dev_up(programs: Path, directory: Path, *flags: str) -> Iterator[Cluster]:
+    """A running development cluster. The `Cluster` only sends requests: `dev up` owns the processes."""
+    command = [str(programs / "bankctl"), "dev", "up", "--dir", str(directory), *flags]
+    terminal = directory.with_suffix(".terminal")
+    with terminal.open("w") as stderr:
+        process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=stderr, text=True)
+    try:
+        readable, _, _ = select.select([process.stdout], [], [], TIMEOUT_S)
+        expect(readable and readable[0].readline(), "ready\n", f"dev up: {terminal.read_text()}")
+        cluster = Cluster(directory, programs)
+        cluster.nodes = ["n1", "n2", "n3"]
+        yield cluster
+    finally:
+        process.terminate()
+        process.communicate(timeout=TIMEOUT_S)
+
+
+def fields(value: Any, path: str = "") -> set[str]:
+    """The path and type of everything in a JSON value."""
+    children = value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else []
+    return {f"{path}: {type(value).__name__}"}.union(*(fields(child, f"{path}/{key}") for key, child in children))
+
+
+def finalize(cluster: Cluster) -> None:
+    """With only new programs connected, the gateway among them, nothing stands in the way."""
+    wait_for("every member to support level 2", lambda: cluster.ctl("upgrade")["supported"] == 2)
+    expect(cluster.ctl("upgrade")["level"], 1, "the level before finalize")
+    cluster.ctl("upgrade", "finalize")
+    wait_for("level 2", lambda: cluster.ctl("upgrade")["level"] == 2)
+
+
+def released_directory(old: Path, new: Path, directory: Path) -> None:
+    """Scripts read `cluster.json`, and keep the token that is in it."""
+    with dev_up(old, directory, "--accounts", "alice:100,bob:0") as cluster:
+        cluster.ctl("transfer", "alice", "bob", "30", "--id", "first")
+        before = json.loads((directory / "cluster.json").read_text())
+    with dev_up(new, directory) as cluster:
+        after = json.loads((directory / "cluster.json").read_text())
+        expect(fields(before) - fields(after), set(), "fields that cluster.json has lost")
+        with Bank(after["http"]["url"], before["http"]["token"]) as bank:
+            expect(bank.transfer("alice", "bob", 30, id="first").duplicate, True, "the repeated transfer")
+            finalize(cluster)
+            bank.transfer("alice", "bob", 1)
+    with dev_up(new, directory) as cluster:
+        expect(cluster.ctl("balance", "bob")["balance"], "31", "the balance of bob")
+        expect(cluster.ctl("upgrade")["level"], 2, "the level after a restart")
+    passed("a released dev cluster carries on at level 1, and finalizes without --force")
+
+
+def level_1_directory(old: Path, new: Path, directory: Path) -> None:
+    """The release is the judge of what level 1 is."""
+    with dev_up(new, directory, "--level", "1", "--accounts", "alice:100,bob:0") as cluster:
+        expect(cluster.ctl("upgrade")["level"], 1, "the level of `dev up --level 1`")
+        cluster.ctl("transfer", "alice", "bob", "30")
+    with dev_up(old, directory) as cluster:
+        expect(cluster.ctl("balance", "bob")["balance"], "30", "the balance of bob")
+        cluster.ctl("verify")
+    with dev_up(new, directory) as cluster:
+        finalize(cluster)
+    passed("the release runs a cluster that `dev up --level 1` made")
+
+
+if __name__ == "__main__":
+    for test in (released_directory, level_1_directory):
+        with tempfile.TemporaryDirectory(prefix="rb") as temporary:
+            test(Path(sys.argv[1]), Path(sys.argv[2]), Path(temporary, "dev"))
