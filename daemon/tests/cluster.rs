@@ -120,7 +120,12 @@ async fn a_member_that_lost_its_disk_is_let_in_again_and_counts() {
 
 #[tokio::test]
 async fn leaders_that_are_terminated_one_after_the_other_fail_no_request() {
-    let mut bank = Bank::running(3);
+    let mut bank = Bank::new(3);
+    for number in 1..=3 {
+        // The leader must still lead when it is stopped, even on a busy machine.
+        bank.reconfigure(number, "[relay]", "[timers]\nelection_min_ms = 1000\nelection_max_ms = 2000\n[relay]");
+        bank.start(number);
+    }
     for round in 0..3 {
         let leader = bank.leader(1).await;
         let client = bank.client(leader % 3 + 1).await;

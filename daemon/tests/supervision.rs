@@ -83,12 +83,19 @@ async fn a_loop_that_hangs_alone_is_not_fed_by_another_thread() {
     let mut stderr = node.0.stderr.take().expect("piped");
     let client = bank.client(1).await;
     // Nobody reads what the loop logs: once the pipe is full, it hangs in a write, and only it.
-    let mut number = 0;
-    while write(&client, &format!("w-{number}"), transfer("alice", "bob", 1), 2 * WATCHDOG).await.is_ok() {
-        number += 1;
+    // A write that times out while the watchdog is fed may merely be slow; several in a row are not.
+    let mut timeouts = 0;
+    for number in 0.. {
         assert!(number < 5_000, "the loop never hung");
+        if write(&client, &format!("w-{number}"), transfer("alice", "bob", 1), 2 * WATCHDOG).await.is_ok() {
+            timeouts = 0;
+        } else if supervisor.hears_nothing() {
+            break;
+        } else {
+            timeouts += 1;
+            assert!(timeouts < 5, "the watchdog was fed while the loop hung");
+        }
     }
-    assert!(supervisor.hears_nothing(), "the watchdog was fed while the loop hung");
     // Somebody reads again.
     std::thread::spawn(move || std::io::copy(&mut stderr, &mut std::io::sink()));
     for _ in 0..3 {

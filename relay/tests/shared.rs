@@ -89,6 +89,7 @@ pub fn freeze(pid: u32) {
 
 /// Sends a signal by name.
 pub fn signal(pid: u32, name: &str) {
-    let status = std::process::Command::new("kill").args(["-s", name, &pid.to_string()]).status();
+    // The shell's built-in: the program of that name is in a package that a minimal system lacks.
+    let status = std::process::Command::new("sh").args(["-c", &format!("kill -s {name} {pid}")]).status();
     assert!(status.expect("kill runs").success());
 }

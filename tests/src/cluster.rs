@@ -454,7 +454,8 @@ impl Cluster {
         self.node(node).within(Duration::from_secs(2)).status().await.ok()
     }
 
-    /// Waits for a node of `among` that leads, and is seen to lead by a majority of all nodes.
+    /// Waits for a node of `among` that leads, and is seen to lead by a majority of all nodes. Every running node of
+    /// `among` has answered by then: a majority can elect a leader before the slowest node has opened its socket.
     ///
     /// # Errors
     /// There is none in time; the logs are in the error.
@@ -462,8 +463,10 @@ impl Cluster {
         let deadline = Instant::now() + PATIENCE;
         loop {
             let mut seen: Vec<StatusReply> = Vec::new();
+            let mut asked = 0;
             for &node in among {
                 if self.nodes[node].is_some() && !self.frozen.contains(&node) {
+                    asked += 1;
                     seen.extend(self.status(node).await);
                 }
             }
@@ -471,7 +474,8 @@ impl Cluster {
                 let follows = |other: &&StatusReply| {
                     other.term == status.term && other.leader.as_deref() == Some(status.node.as_str())
                 };
-                if 2 * seen.iter().filter(follows).count() > self.members().len()
+                if seen.len() == asked
+                    && 2 * seen.iter().filter(follows).count() > self.members().len()
                     && let Some(node) = (0..self.size()).find(|&node| name(node) == status.node)
                 {
                     return Ok(node);

@@ -143,8 +143,16 @@ impl DevUp {
     /// # Errors
     /// It does not get there.
     pub fn start(dir: &Path, arguments: &[&str]) -> Result<Self> {
+        Self::start_with(dir, arguments, &[])
+    }
+
+    /// Like [`DevUp::start`], with more environment variables, which the nodes inherit.
+    ///
+    /// # Errors
+    /// It does not get ready.
+    pub fn start_with(dir: &Path, arguments: &[&str], variables: &[(&str, &str)]) -> Result<Self> {
         let mut command = Command::new(program("bankctl")?);
-        command.args(["dev", "up", "--dir"]).arg(dir).args(arguments);
+        command.args(["dev", "up", "--dir"]).arg(dir).args(arguments).envs(variables.iter().copied());
         command.current_dir(dir.parent().context("a folder in a folder")?);
         let terminal = File::create(dir.with_extension("terminal"))?;
         let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(terminal).spawn()?;

@@ -25,7 +25,26 @@ pub mod torture;
 pub mod vectors;
 pub mod volume;
 
-/// True if the long form of each test was asked for, as in CI: `RAFTBANK_LONG=1`.
+/// The seed of a randomised test: `default`, unless `SEED` is set. It is printed, so a failure shows it.
+///
+/// # Panics
+/// `SEED` is not a number.
+pub fn seed(default: u64) -> u64 {
+    let seed = std::env::var("SEED").map_or(default, |seed| seed.parse().expect("SEED is a number"));
+    println!("SEED={seed}");
+    seed
+}
+
+/// Whether `python3` is installed. If not, prints that the calling test skips `what`.
+pub fn has_python(what: &str) -> bool {
+    let found = std::process::Command::new("python3").arg("--version").output().is_ok();
+    if !found {
+        println!("SKIPPED: {what} needs python3");
+    }
+    found
+}
+
+/// Whether tests run in their long form: `RAFTBANK_LONG=1`, as in `.ci/extended long`.
 pub fn long() -> bool {
     std::env::var("RAFTBANK_LONG").is_ok_and(|long| long == "1")
 }

@@ -146,6 +146,8 @@ fn build(used: &[Hunter]) -> Result<BTreeMap<String, Vec<PathBuf>>> {
 /// What the tests say if they fail with this bug. Those that hang have caught nothing.
 fn caught(command: &mut Command, bug: Option<Bug>) -> Result<Option<String>> {
     let log = tempfile::NamedTempFile::new()?;
+    // The long form: the default tests leave out cases that may be the ones to catch it.
+    command.env("RAFTBANK_LONG", "1");
     command.env(VARIABLE, bug.map_or("", Bug::name)).env("RUST_BACKTRACE", "0").stdin(Stdio::null());
     let mut child = command.stdout(log.reopen()?).stderr(Stdio::null()).spawn().context("the tests")?;
     let begun = Instant::now();

@@ -2,22 +2,29 @@
 
 use std::fs;
 use std::io::{Read, Seek, SeekFrom};
-use std::net::{SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use anyhow::{Context, Result};
 
 /// How much of each log is shown when something fails.
 const TAIL_BYTES: u64 = 6_000;
 
-/// A free port of the loopback interface. Another process may take it before it is used; then the relay says so.
+/// A free port on a loopback address that is the caller's alone.
+///
+/// The port is unbound until a server starts, and again whenever that is killed. On 127.0.0.1 any outgoing connection
+/// could take it in the meantime; all of 127.0.0.0/8 is loopback, and no connection originates from the rest.
 ///
 /// # Errors
 /// The operating system's.
 pub fn free_address() -> Result<SocketAddr> {
-    Ok(TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr())?)
+    static TAKEN: AtomicU32 = AtomicU32::new(0);
+    let [.., high, low] = std::process::id().to_be_bytes();
+    let host = u8::try_from(2 + TAKEN.fetch_add(1, Ordering::Relaxed) % 250)?;
+    Ok(TcpListener::bind((Ipv4Addr::new(127, high, low, host), 0))?.local_addr()?)
 }
 
 /// Sends a signal to a process that this test started and has not yet waited for.

@@ -10,19 +10,17 @@ use raftbank_tests::history::{self, History};
 use raftbank_tests::load::{Fate, transfer, write};
 use raftbank_wire::api::LinkCommand;
 
-/// Long enough for a command to reach a leader that has just lost the others.
-const PATIENT: [u64; 3] = [100, 1_000, 2_000];
-
 /// Three nodes that all answer.
-async fn cluster(timers: Option<[u64; 3]>) -> Cluster {
-    let mut cluster = Cluster::start(Plan { timers, ..Plan::new(3) }).await.unwrap();
+async fn cluster(plan: Plan) -> Cluster {
+    let mut cluster = Cluster::start(plan).await.unwrap();
     cluster.converged().await.unwrap();
     cluster
 }
 
 #[tokio::test]
 async fn a_payment_that_may_still_commit_is_never_called_not_executed() {
-    let mut cluster = cluster(Some(PATIENT)).await;
+    // The long timeouts let a command reach a leader that has just lost the others.
+    let mut cluster = cluster(Plan::stable(3)).await;
     for round in 0..5 {
         let leader = cluster.leader().await.unwrap();
         let ctl = cluster.ctl(leader);
@@ -52,7 +50,7 @@ async fn a_payment_that_may_still_commit_is_never_called_not_executed() {
 
 #[tokio::test]
 async fn no_first_payment_is_called_a_repeat_where_messages_are_lost() {
-    let mut cluster = cluster(None).await;
+    let mut cluster = cluster(Plan::new(3)).await;
     let leader = cluster.leader().await.unwrap();
     let followers: Vec<usize> = (0..3).filter(|&node| node != leader).collect();
     cluster.relay().link(LinkCommand::Loss { percent: 20.0, for_ms: None }).await.unwrap();
@@ -73,7 +71,7 @@ async fn no_first_payment_is_called_a_repeat_where_messages_are_lost() {
 
 #[tokio::test]
 async fn a_repeat_through_any_node_is_called_one() {
-    let mut cluster = cluster(Some(PATIENT)).await;
+    let mut cluster = cluster(Plan::stable(3)).await;
     cluster.leader().await.unwrap();
     for node in 0..3 {
         let request = transfer(&format!("pay-{node}"), "a0", "a1", 1).unwrap();

@@ -3,8 +3,12 @@
 #![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeSet;
+use std::fs::File;
 use std::io::{BufRead, BufReader};
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::OpenOptionsExt;
 use std::process::{Child, Command, Output, Stdio};
+use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use raftbank_tests::binaries::program;
@@ -74,21 +78,42 @@ fn number(object: &Value, key: &str) -> u64 {
     object[key].as_u64().unwrap_or_else(|| panic!("{key} of {object}"))
 }
 
-/// A measurement whose clients are at work.
+/// A pseudo-terminal: the end to read from, and the end for a child process.
+#[allow(unsafe_code)]
+fn terminal() -> (File, File) {
+    // Opened through std, so that both ends are close-on-exec and do not leak into the children of other tests.
+    let master = File::options().read(true).write(true).custom_flags(libc::O_NOCTTY).open("/dev/ptmx").unwrap();
+    let mut number: libc::c_uint = 0;
+    // SAFETY: the descriptor is open, and TIOCGPTN writes one unsigned int.
+    let unlocked = unsafe {
+        libc::unlockpt(master.as_raw_fd()) == 0 && libc::ioctl(master.as_raw_fd(), libc::TIOCGPTN, &raw mut number) == 0
+    };
+    assert!(unlocked, "{}", std::io::Error::last_os_error());
+    let slave = File::options().write(true).custom_flags(libc::O_NOCTTY).open(format!("/dev/pts/{number}")).unwrap();
+    (master, slave)
+}
+
+/// Starts a benchmark and waits until it is past its warm-up and has counted a request. Only the progress lines show
+/// that, and it prints them only to a terminal.
 fn begin(cluster: &Cluster, nodes: &[usize], arguments: &str) -> Child {
-    let mut command = bankctl(cluster, nodes, arguments);
-    let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    let mut line = String::new();
-    BufReader::new(child.stderr.take().unwrap()).read_line(&mut line).unwrap();
-    assert!(line.contains("for ever"), "{line}");
-    // Only the clients have threads of their own.
-    let tasks = format!("/proc/{}/task", child.id());
+    let (master, slave) = terminal();
+    let mut child = bankctl(cluster, nodes, arguments).stdout(Stdio::piped()).stderr(slave).spawn().unwrap();
+    let (sender, lines) = mpsc::channel();
+    // Reads until the benchmark ends, so that it never blocks on a full terminal.
+    std::thread::spawn(move || {
+        BufReader::new(master).lines().map_while(Result::ok).for_each(|line| drop(sender.send(line)));
+    });
     let deadline = Instant::now() + PATIENCE;
-    while std::fs::read_dir(&tasks).unwrap().count() < 2 {
-        assert!(Instant::now() < deadline, "its clients do not begin");
-        std::thread::sleep(Duration::from_millis(10));
+    let mut said = Vec::new();
+    while let Ok(line) = lines.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
+        if line.contains(" p50 ") && !line.contains(" 0/s") {
+            assert!(said.iter().any(|line: &String| line.contains("for ever")), "{said:?}");
+            return child;
+        }
+        said.push(line);
     }
-    child
+    let _ = child.kill();
+    panic!("it counts no request: {said:?} {:?}", child.wait_with_output());
 }
 
 /// All accounts: their sum, and the number of those of the bench.
@@ -128,7 +153,7 @@ async fn every_mode_counts_what_the_chain_says() {
         ("--accounts 60 --clients 8 --rate 50 --skew zipf", &[2]),
         ("--accounts 2 --clients 2 --mode batch --batch 5 --rate 4", &[1, 2]),
     ] {
-        let (code, object) = bench(&cluster, nodes, &format!("{arguments} --seconds 2 --timeout 30s"));
+        let (code, object) = bench(&cluster, nodes, &format!("{arguments} --seconds 1 --timeout 30s"));
         assert_eq!((code, number(&object, "errors"), number(&object, "refused")), (0, 0, 0), "{object}");
         let keys: Vec<&str> = object.as_object().unwrap().keys().map(String::as_str).collect();
         assert_eq!(keys, KEYS, "{object}");
@@ -139,10 +164,10 @@ async fn every_mode_counts_what_the_chain_says() {
         let each = object["batch"].as_u64().unwrap_or(1);
         assert_eq!(number(&object, if reads { "reads" } else { "transfers" }), requests * each, "{object}");
         if let Some(rate) = object["rate"].as_f64() {
-            assert_eq!(requests as f64, rate * 2.0, "{object}");
+            assert_eq!(requests as f64, rate, "{object}");
         }
         let seconds = object["seconds"].as_f64().unwrap();
-        assert!(seconds >= 2.0, "{object}");
+        assert!(seconds >= 1.0, "{object}");
         let rate = (requests * each) as f64 / seconds;
         let shown = object["throughput"].as_f64().unwrap();
         assert!((rate - shown).abs() < 0.1 + rate / 1_000.0, "{object}");
@@ -172,10 +197,8 @@ async fn a_node_that_is_killed_makes_errors_and_the_worst_decides_the_exit_code(
     assert_eq!(bench(&cluster, &[0], "--accounts 2 --seconds 1 --timeout 30s").0, 0);
     for (mode, exit_code, code) in [("single", 5, "outcome_unknown"), ("read", 4, "unreachable")] {
         cluster.converged().await.unwrap();
-        let arguments = format!("--timeout 2s bench --accounts 2 --clients 40 --seconds 5 --mode {mode}");
+        let arguments = format!("--timeout 2s bench --accounts 2 --clients 40 --seconds 4 --mode {mode}");
         let child = begin(&cluster, &[1], &arguments);
-        // After the warm-up.
-        tokio::time::sleep(Duration::from_secs(3)).await;
         cluster.kill_node(1).unwrap();
         let (ended, object) = end(&child.wait_with_output().unwrap());
         assert_eq!(ended, exit_code, "{object}");
@@ -197,15 +220,14 @@ async fn a_stall_is_in_the_latency_of_what_fell_due_in_it() {
     let mut cluster = bank(3).await;
     let leader = cluster.leader().await.unwrap();
     let node = (leader + 1) % 3;
-    let arguments = "--timeout 30s bench --accounts 2 --clients 4 --rate 100 --seconds 8";
+    let arguments = "--timeout 30s bench --accounts 2 --clients 4 --rate 100 --seconds 6";
     let child = begin(&cluster, &[node], arguments);
-    tokio::time::sleep(Duration::from_secs(4)).await;
     cluster.freeze(node).unwrap();
     tokio::time::sleep(Duration::from_secs(2)).await;
     cluster.thaw(node).unwrap();
     let (code, object) = end(&child.wait_with_output().unwrap());
-    assert_eq!((code, number(&object, "requests")), (0, 800), "{object}");
-    // Of 8 s, 2 are a stall: the last tenth of all requests waited for half of it. Four clients that ask one after the
+    assert_eq!((code, number(&object, "requests")), (0, 600), "{object}");
+    // Of 6 s, 2 are a stall: the last tenth of all requests waited for half of it. Four clients that ask one after the
     // other had only four slow answers.
     assert!(number(&object, "p90_us") > 800_000, "{object}");
     assert!(number(&object, "max_us") > 1_500_000, "{object}");
@@ -215,7 +237,6 @@ async fn a_stall_is_in_the_latency_of_what_fell_due_in_it() {
 async fn ctrl_c_prints_what_was_measured_so_far() {
     let cluster = bank(1).await;
     let child = begin(&cluster, &[0], "bench --accounts 2 --clients 2 --seconds 86400");
-    tokio::time::sleep(Duration::from_secs(4)).await;
     kill_process(Pid::from_raw(i32::try_from(child.id()).unwrap()).unwrap(), Signal::INT).unwrap();
     let (code, object) = end(&child.wait_with_output().unwrap());
     assert_eq!((code, &object["interrupted"]), (0, &Value::from(true)), "{object}");

@@ -14,8 +14,7 @@ use raftbank_tests::long;
 
 #[tokio::test]
 async fn every_damage_is_found_or_without_effect() {
-    let seed = std::env::var("SEED").map_or(1, |seed| seed.parse().expect("SEED is a number"));
-    println!("SEED={seed}");
+    let seed = raftbank_tests::seed(1);
     let folder = workplace().unwrap();
     let report = run(&Options {
         count: if long() { 150 } else { 24 },

@@ -136,14 +136,16 @@ fn without_restart_a_node_stays_down_until_it_is_started() {
 #[test]
 fn a_killed_leader_stays_down_and_its_successor_can_be_watched() {
     let dir = tempfile::tempdir().unwrap();
-    let up = DevUp::start(&dir.path().join("bank"), &["--accounts", "alice:100,bob:0"]).unwrap();
+    // The node that leads at first must still lead when it is killed, even on a busy machine.
+    let stable = [("RAFTBANKD_TIMERS__ELECTION_MIN_MS", "1000"), ("RAFTBANKD_TIMERS__ELECTION_MAX_MS", "2000")];
+    let up = DevUp::start_with(&dir.path().join("bank"), &["--accounts", "alice:100,bob:0"], &stable).unwrap();
     let folder = up.dir.to_str().unwrap();
     assert_eq!(json(&up.ctl("n2"), &["balance", "alice"])["balance"], "100");
     let listen = |arguments: &[&str]| {
         let arguments = [&["-o", "jsonl", "dev", "messages", "--dir", folder], arguments].concat();
         up.ctl("n1").command(&arguments).unwrap().stdout(Stdio::piped()).spawn().unwrap()
     };
-    let mut listener = listen(&["--all"]);
+    let mut listener = listen(&["--all", "--for", "2m"]);
     let mut events = BufReader::new(listener.stdout.take().unwrap())
         .lines()
         .map(|line| serde_json::from_str::<Value>(&line.unwrap()).unwrap());

@@ -58,7 +58,8 @@ fn chmod(path: &Path, mode: u32) {
 }
 
 async fn healthy() -> Cluster {
-    let cluster = Cluster::start(Plan::new(3)).await.unwrap();
+    // An election is a finding.
+    let cluster = Cluster::start(Plan::stable(3)).await.unwrap();
     (0..3).for_each(|node| chmod(&cluster.data(node), 0o750));
     let versions = |object: &Value| found(object, "cluster.versions", "ok").concat();
     eventually(&cluster, 0, |code, object| code == 0 && versions(object).starts_with("n1, n2, n3: raftbankd/"));

@@ -8,12 +8,11 @@ use raftbank_tests::ask::{TIMEOUT, clear, cut, heal, partition};
 use raftbank_tests::cluster::{Cluster, PATIENCE, Plan, name};
 use raftbank_tests::history::{self, History};
 use raftbank_tests::load::{Attempt, Fate, Load, LoadPlan, moment, transfer, write};
+use raftbank_tests::long;
 use raftbank_wire::api::FailKind;
 
 /// Long enough for a node to notice that nobody hears it, short enough to wait for.
 const SHORT: Duration = Duration::from_secs(1);
-/// Timers for tests about who leads: a busy machine shall depose nobody.
-const PATIENT: [u64; 3] = [100, 1_000, 2_000];
 
 async fn cluster(nodes: usize) -> Cluster {
     Cluster::start(Plan::new(nodes)).await.unwrap()
@@ -128,7 +127,7 @@ async fn many_clients_share_blocks() {
     let mut cluster = cluster(3).await;
     cluster.leader().await.unwrap();
     let load = load(&cluster, 64, "share");
-    assert!(load.progress(3_000, PATIENCE * 2).await, "no progress\n{}", cluster.logs());
+    assert!(load.progress(if long() { 3_000 } else { 1_000 }, PATIENCE * 2).await, "no progress\n{}", cluster.logs());
     let attempts = load.finish().await.unwrap();
     history::check(&mut cluster, &attempts).await.unwrap();
     let chain = history::blocks(&cluster.node(0)).await.unwrap();
@@ -209,9 +208,7 @@ async fn five_nodes_serve_through_one_hub() {
 
 #[tokio::test]
 async fn a_node_behind_a_one_way_cut_disturbs_nobody() {
-    let mut plan = Plan::new(3);
-    plan.timers = Some(PATIENT);
-    let mut cluster = Cluster::start(plan).await.unwrap();
+    let mut cluster = Cluster::start(Plan::stable(3)).await.unwrap();
     for (round, hears) in [false, true].into_iter().enumerate() {
         cluster.converged().await.unwrap();
         let leader = cluster.leader().await.unwrap();
@@ -222,7 +219,8 @@ async fn a_node_behind_a_one_way_cut_disturbs_nobody() {
         }
         // It misses its leader, or nobody hears it: several election timeouts pass, and nothing may come of them.
         let before = cluster.status(leader).await.unwrap();
-        let load = load(&cluster, 3, &format!("oneway-{round}"));
+        let rest = Duration::from_millis(20);
+        let load = Load::start(&LoadPlan { clients: 3, rest, ..LoadPlan::new(&cluster, format!("oneway-{round}")) });
         let begun = Instant::now();
         while begun.elapsed() < Duration::from_secs(6) {
             assert!(load.progress(1, PATIENCE).await, "no progress\n{}", cluster.logs());

@@ -8,8 +8,10 @@ use std::time::{Duration, Instant};
 
 use raftbank_tests::ask::{heal, partition};
 use raftbank_tests::cluster::{Cluster, PATIENCE, Plan, name};
+use raftbank_tests::ctl::eventually;
 use raftbank_tests::gateway::Gateway;
 use raftbank_tests::load;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::{Value, json};
 
 const ROLES: [&str; 6] = ["read", "pay", "cash", "approve", "audit", "operate"];
@@ -101,9 +103,7 @@ fn tokens(gateway: &Gateway, names: &[(&str, &[&str])]) -> Vec<String> {
     let made: Vec<String> = names.iter().map(add).collect();
     gateway.reload().unwrap();
     let last = made.last().unwrap();
-    while gateway.ask(last, "GET /v1/status", &[], None).unwrap().status == 401 {
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    eventually("the tokens are loaded", || gateway.ask(last, "GET /v1/status", &[], None).unwrap().status != 401);
     made
 }
 
@@ -290,7 +290,7 @@ async fn a_node_that_is_cut_off_does_not_say_where_the_chain_ends() {
 
 #[tokio::test]
 async fn the_gateway_turns_to_each_new_leader() {
-    let (cluster, gateway) = bank_of(Plan { timers: Some([100, 1_000, 2_000]), ..Plan::new(3) }).await;
+    let (cluster, gateway) = bank_of(Plan::stable(3)).await;
     let token = &tokens(&gateway, &[("eye", &["--role", "read"])])[0];
     for node in [2, 1, 0] {
         let deadline = Instant::now() + PATIENCE;
@@ -447,6 +447,9 @@ async fn a_listener_hears_the_majority_whichever_node_is_cut_off_or_frozen() {
 
 #[tokio::test]
 async fn strangers_harm_nobody() {
+    // The usual soft limit of 1,024 descriptors is too low, for this process and for the gateway, which inherits it.
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).unwrap();
     let (_cluster, gateway) = bank().await;
     let token = &tokens(&gateway, &[("dev", &["--role", "pay"])])[0];
     let served = |at: usize| {
@@ -485,7 +488,16 @@ async fn strangers_harm_nobody() {
     assert!(answer.starts_with("HTTP/1.0 400"), "{answer}");
     served(3);
     // Guessing is slowed down, for whoever guesses.
-    let guesses = (0..40).map(|_| gateway.ask("raftbank_guess", "GET /v1/status", &[], None).unwrap().status);
-    assert!(guesses.collect::<Vec<_>>().contains(&429));
+    // The limit is per second, and a busy machine may need several tries to fit enough guesses into one.
+    let guess = |_| gateway.ask("raftbank_guess", "GET /v1/status", &[], None).unwrap().status;
+    let deadline = Instant::now() + PATIENCE;
+    loop {
+        let begun = Instant::now();
+        if (0..40).map(guess).any(|status| status == 429) {
+            break;
+        }
+        assert!(begun.elapsed() > Duration::from_secs(1), "40 guesses within a second were not throttled");
+        assert!(Instant::now() < deadline, "guessing is never throttled");
+    }
     served(4);
 }

@@ -11,6 +11,7 @@ use serde_json::Value;
 const FIGURES: [&str; 5] = ["throughput", "memory", "start", "disk", "written"];
 
 #[test]
+#[ignore = "a benchmark of half a minute; `.ci/extended long` runs it"]
 fn tiny_banks_are_measured_and_drawn() -> Result<()> {
     let dir = tempfile::tempdir()?;
     // The programs of this build are beside that of the suites.
@@ -62,6 +63,9 @@ fn tiny_banks_are_measured_and_drawn() -> Result<()> {
 
 #[test]
 fn the_plots_in_the_documentation_are_those_of_the_figures_beside_them() -> Result<()> {
+    if !raftbank_tests::has_python("drawing the plots") {
+        return Ok(());
+    }
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/plots");
     let dir = tempfile::tempdir()?;
     draw(&docs.join("growth.json"), dir.path())?;

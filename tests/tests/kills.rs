@@ -35,8 +35,7 @@ async fn so_it_does_with_paxos() {
 }
 
 async fn survives_kills(engine: Engine, rounds: usize) {
-    let seed = std::env::var("SEED").map_or(SEED, |seed| seed.parse().expect("SEED is a number"));
-    println!("SEED={seed}");
+    let seed = raftbank_tests::seed(SEED);
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     // Every kind several times, in an order that the seed chooses.
     let mut victims = [Victim::Leader, Victim::Follower, Victim::Relay, Victim::All].repeat(rounds);

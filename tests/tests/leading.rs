@@ -12,12 +12,9 @@ use raftbank_tests::history;
 use raftbank_tests::load::{Load, LoadPlan};
 use serde_json::{Value, json};
 
-/// A busy machine shall depose nobody, and a leader shall wait long enough for who takes over.
-const PATIENT: [u64; 3] = [100, 1_000, 2_000];
-
 async fn cluster() -> (Cluster, usize) {
     let environment = vec![("RAFTBANKD_LOG__LEVEL".to_owned(), "debug".to_owned())];
-    let plan = Plan { timers: Some(PATIENT), environment, ..Plan::new(3) };
+    let plan = Plan { environment, ..Plan::stable(3) };
     let mut cluster = Cluster::start(plan).await.unwrap();
     let leader = cluster.leader().await.unwrap();
     (cluster, leader)

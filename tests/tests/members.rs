@@ -18,7 +18,8 @@ use tokio::net::TcpStream;
 /// Clients of the first two nodes, who may take their time.
 fn load(cluster: &Cluster, prefix: &str) -> Load {
     let sockets = cluster.sockets()[..2].to_vec();
-    Load::start(&LoadPlan { sockets, timeout: Duration::from_secs(10), ..LoadPlan::new(cluster, prefix) })
+    let (timeout, rest) = (Duration::from_secs(10), Duration::from_millis(10));
+    Load::start(&LoadPlan { sockets, timeout, rest, ..LoadPlan::new(cluster, prefix) })
 }
 
 /// What the clients were told is true, and nobody was refused.
@@ -47,7 +48,7 @@ async fn a_bank_grows_shrinks_and_replaces_a_member_under_load() {
         cluster.ctl(1).text(&["member", "remove", &name(gone)]).unwrap();
         cluster.retire(gone).unwrap();
     }
-    assert!(load.progress(50, PATIENCE).await, "no progress\n{}", cluster.logs());
+    assert!(load.progress(200, PATIENCE).await, "no progress\n{}", cluster.logs());
     let listed = cluster.ctl(0).json(&["member"]).unwrap();
     let rows: Vec<_> = listed["members"].as_array().unwrap().iter().map(|row| (&row["id"], &row["role"])).collect();
     assert_eq!(serde_json::json!(rows), serde_json::json!([["n1", "voter"], ["n2", "voter"], ["n4", "voter"]]));
@@ -55,29 +56,38 @@ async fn a_bank_grows_shrinks_and_replaces_a_member_under_load() {
     nobody_has_noticed(&mut cluster, &told).await;
 }
 
+/// Waits until every node is connected to every relay.
+async fn all_relays_connected(cluster: &Cluster) {
+    let deadline = Instant::now() + PATIENCE;
+    for node in cluster.members() {
+        while !cluster.status(node).await.is_some_and(|status| status.relays.iter().all(|relay| relay.connected)) {
+            assert!(Instant::now() < deadline, "{} lacks a relay\n{}", name(node), cluster.logs());
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    }
+}
+
 #[tokio::test]
 async fn relays_die_one_after_the_other_and_no_transfer_fails() {
-    let mut cluster = Cluster::start(Plan { relays: 2, ..Plan::new(3) }).await.unwrap();
-    cluster.leader().await.unwrap();
+    let plan = Plan { relays: 2, ..Plan::stable(3) };
+    // Longer than the longest election timeout: if the other relay did not carry the heartbeats, the term would rise.
+    let outage = Duration::from_millis(plan.timers.unwrap()[2] + 500);
+    let mut cluster = Cluster::start(plan).await.unwrap();
+    let terms = cluster.converged().await.unwrap().term;
+    all_relays_connected(&cluster).await;
     let load = load(&cluster, "relays");
-    let terms = cluster.status(0).await.unwrap().term;
     // Whoever watches a node hears of it.
     let mut events = cluster.node(0).watch(Interest::Balances).await.unwrap();
     cluster.kill_relay_at(1).unwrap();
     let lost = async { while !matches!(events.next().await, Ok(Some(WatchEvent::Relay { connected: false, .. }))) {} };
     tokio::time::timeout(PATIENCE, lost).await.unwrap();
     cluster.start_relay_at(1).await.unwrap();
-    tokio::time::sleep(Duration::from_millis(1_300)).await;
-    let (begun, lasts) = (Instant::now(), Duration::from_secs(if long() { 60 } else { 8 }));
-    for round in 0.. {
-        if begun.elapsed() > lasts {
-            break;
-        }
+    for round in 0..if long() { 20 } else { 2 } {
+        all_relays_connected(&cluster).await;
         cluster.kill_relay_at(round % 2).unwrap();
-        tokio::time::sleep(Duration::from_millis(700)).await;
+        let (served, ()) = tokio::join!(load.progress(100, PATIENCE), tokio::time::sleep(outage));
+        assert!(served, "no progress without a relay\n{}", cluster.logs());
         cluster.start_relay_at(round % 2).await.unwrap();
-        // Until its members have found it again.
-        tokio::time::sleep(Duration::from_millis(1_300)).await;
     }
     assert!(load.progress(20, PATIENCE).await, "no progress\n{}", cluster.logs());
     assert_eq!(
@@ -92,8 +102,8 @@ async fn relays_die_one_after_the_other_and_no_transfer_fails() {
 
 #[tokio::test]
 async fn strangers_at_the_relay_change_nothing_and_learn_nothing() {
-    let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
-    cluster.leader().await.unwrap();
+    let mut cluster = Cluster::start(Plan::stable(3)).await.unwrap();
+    cluster.converged().await.unwrap();
     let load = load(&cluster, "strangers");
     let status = cluster.status(0).await.unwrap();
     let places = status.members.iter().map(|member| Place {
@@ -122,7 +132,7 @@ async fn strangers_at_the_relay_change_nothing_and_learn_nothing() {
         assert_eq!(code, "not_a_member", "{message}");
         assert!((1..4).all(|member| !message.contains(&name(member - 1))), "{message}");
     }
-    assert!(load.progress(100, PATIENCE).await, "no progress\n{}", cluster.logs());
+    assert!(load.progress(200, PATIENCE).await, "no progress\n{}", cluster.logs());
     assert_eq!(cluster.status(0).await.unwrap().term, status.term, "{}", cluster.logs());
     let told = load.finish().await.unwrap();
     nobody_has_noticed(&mut cluster, &told).await;

@@ -296,8 +296,7 @@ fn sums(table: &str, day: &str) -> Result<Balances> {
 
 #[test]
 fn a_month_of_a_small_shop_adds_up_for_everybody() -> Result<()> {
-    let seed = std::env::var("SEED").ok().and_then(|text| text.parse().ok()).unwrap_or_else(rand::random);
-    println!("SEED={seed}");
+    let seed = raftbank_tests::seed(1);
     let dir = tempfile::tempdir()?;
     let up = DevUp::start(&dir.path().join("bank"), &["--asset", "EUR", "--asset", "USD"])?;
     let mut shop = Shop { ctl: up.ctl("n1"), books: Books::default(), rng: ChaCha8Rng::seed_from_u64(seed) };

@@ -10,10 +10,6 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 
-fn seed() -> u64 {
-    std::env::var("SEED").ok().and_then(|text| text.parse().ok()).unwrap_or_else(rand::random)
-}
-
 /// A cluster with a leader, and `bankctl` for its first node.
 async fn start(plan: Plan) -> Result<(Cluster, Ctl)> {
     let mut cluster = Cluster::start(plan).await?;
@@ -51,9 +47,7 @@ fn number(value: &Value) -> i128 {
 
 #[tokio::test]
 async fn the_past_is_what_a_judge_remembers() -> Result<()> {
-    let seed = seed();
-    println!("SEED={seed}");
-    let mut rng = ChaCha8Rng::seed_from_u64(seed);
+    let mut rng = ChaCha8Rng::seed_from_u64(raftbank_tests::seed(1));
     let mut plan = Plan::new(3);
     (plan.accounts, plan.balance) = (3, 50);
     let (_cluster, ctl) = start(plan).await?;

@@ -11,9 +11,9 @@ async fn cut(engine: Engine, cuts: u32, seed: u64, without_sync: bool) -> Option
         println!("SKIPPED: power cannot be cut here: {obstacle}");
         return None;
     }
-    let seed = std::env::var("SEED").map_or(seed, |seed| seed.parse().expect("SEED is a number"));
+    let seed = raftbank_tests::seed(seed);
     let report = run(Options { engine, cuts, seed, without_sync }).await.unwrap();
-    println!("SEED={seed} {engine} {report:?}");
+    println!("{engine} {report:?}");
     Some(report)
 }
 

@@ -64,6 +64,9 @@ fn the_session_of_the_readme_is_as_it_says() {
     for typed in typed.into_iter().filter(|typed| !typed.starts_with("alias")) {
         let mut lines = typed.lines();
         let command = lines.next().unwrap();
+        if command.starts_with("python3 ") && !raftbank_tests::has_python(command) {
+            continue;
+        }
         let (code, told) = trial.types(command);
         let shown: Vec<&str> = lines.filter_map(|line| line.strip_prefix("    ")).collect();
         let refused = shown.iter().any(|line| line.starts_with("error:"));

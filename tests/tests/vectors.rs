@@ -119,6 +119,12 @@ fn flipped(text: &str, bit: usize) -> Option<String> {
     String::from_utf8(bytes).ok()
 }
 
+/// The bits of a text to flip: all in the long form, otherwise one per byte (not the top bit, which only breaks UTF-8).
+fn bits(text: &str) -> impl Iterator<Item = usize> + use<> {
+    let all = raftbank_tests::long();
+    (0..text.len() * 8).filter(move |bit| all || bit % 8 == bit / 8 % 7)
+}
+
 /// Every file that can be checked alone, of a bank.
 fn proofs(bank: &Bank, size: usize, receipts: &[(usize, usize)]) -> Result<Vec<(&'static str, String)>> {
     let mut files = vec![
@@ -155,11 +161,11 @@ fn any_flipped_bit_of_a_proof_is_found() -> Result<()> {
     let keys = bank.keys()?;
     let mut count = 0;
     for (kind, text) in proofs(&bank, 9, &[(0, 0), (1, 0), (2, 2), (3, 1), (6, 20)])? {
-        count += unseen(kind, &text, 0..text.len() * 8, &bank, &keys)?;
+        count += unseen(kind, &text, bits(&text), &bank, &keys)?;
     }
     // With a witness in the keys file its signature must hold, too.
     let (cosigned, keys) = (bank.cosigned(9).to_string(), bank.keys_with_witness()?);
-    count += unseen("checkpoint", &cosigned, 0..cosigned.len() * 8, &bank, &keys)?;
+    count += unseen("checkpoint", &cosigned, bits(&cosigned), &bank, &keys)?;
     println!("{count} bits");
     Ok(())
 }
@@ -172,7 +178,7 @@ fn any_flipped_bit_of_an_export_is_found() -> Result<()> {
     export(&good, None)?;
     for (number, line) in lines.iter().enumerate() {
         let text = format!("{line}\n");
-        for bit in 0..text.len() * 8 {
+        for bit in bits(&text) {
             let Some(bad) = flipped(&text, bit) else { continue };
             // A line that does not even parse is refused wherever it stands.
             if !bad.ends_with('\n') || bad.matches('\n').count() > 1 || parse_block(bad.trim_end_matches('\n')).is_ok()
@@ -192,8 +198,7 @@ fn any_flipped_bit_of_an_export_is_found() -> Result<()> {
 
 #[test]
 fn flipped_bits_of_a_long_chain_are_found() -> Result<()> {
-    let seed = std::env::var("SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(7);
-    println!("SEED={seed}");
+    let seed = raftbank_tests::seed(7);
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let mut bank = Bank::new("pepper")?;
     bank.grow(300)?;

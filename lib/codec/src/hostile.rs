@@ -3,6 +3,11 @@
 //! `respell` decodes bytes and encodes what it got; `None` where the decoder refuses. A decoder keeps the rule if
 //! whatever it accepts is spelled with exactly the bytes that it was given.
 
+/// The number of cases for a slow property test: `long` with `RAFTBANK_LONG=1`, otherwise a quarter of it.
+pub fn cases(long: u32) -> u32 {
+    if std::env::var("RAFTBANK_LONG").is_ok_and(|value| value == "1") { long } else { long / 4 }
+}
+
 /// What a bad line, a bad disk or a bad neighbour makes of `good`: cut at every byte, longer by a byte or eight, and
 /// one bit flipped at every place.
 pub fn damaged(good: &[u8]) -> impl Iterator<Item = Vec<u8>> + '_ {

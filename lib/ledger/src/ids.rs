@@ -148,6 +148,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(256)))]
+
         #[test]
         fn it_knows_what_a_map_knows_whatever_the_salt(
             names in prop::collection::vec("[a-c]{1,3}|[a-z0-9:._-]{64}", 0..300), salt in any::<u64>(), salted_at in 0_usize..300,

@@ -55,6 +55,11 @@ impl Plan {
         }
     }
 
+    /// Like [`Plan::new`], with election timeouts so long that a busy machine does not depose the leader.
+    pub fn stable(nodes: usize) -> Self {
+        Self { timers: Some([50, 1_000, 2_000]), ..Self::new(nodes) }
+    }
+
     /// The genesis file.
     pub fn genesis(&self) -> String {
         let Self { salt, engine, difficulty, .. } = self;

@@ -59,7 +59,7 @@ impl Files {
             let file = File::create(&path).with_context(|| path.display().to_string())?;
             file.set_len(bytes.len() as u64)?;
             for (number, page) in bytes.chunks(PAGE).enumerate() {
-                if page.iter().any(|byte| *byte != 0) {
+                if !is_zero(page) {
                     file.write_all_at(page, (number * PAGE) as u64)?;
                 }
             }
@@ -104,6 +104,12 @@ pub fn workplace() -> Result<tempfile::TempDir> {
         }
         Err(error) => Err(error).context("a temporary folder"),
     }
+}
+
+/// Whether a chunk of at most one page is all zeros. A slice comparison is fast even in an unoptimised build.
+pub(super) fn is_zero(page: &[u8]) -> bool {
+    static ZEROS: [u8; PAGE] = [0; PAGE];
+    page == &ZEROS[..page.len()]
 }
 
 #[cfg(test)]

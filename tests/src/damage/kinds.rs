@@ -182,7 +182,8 @@ fn within(kind: Kind, bytes: &mut Vec<u8>, rng: &mut ChaCha8Rng) -> String {
         return "empty anyway".to_owned();
     }
     // Mostly where something was ever written: the rest of sled's file is the filling of a segment.
-    let used = bytes.iter().rposition(|byte| *byte != 0).map_or(length, |last| last + 1);
+    let pages = bytes.chunks(PAGE).rposition(|page| !super::files::is_zero(page)).map_or(0, |last| last + 1);
+    let used = bytes[..length.min(pages * PAGE)].iter().rposition(|byte| *byte != 0).map_or(length, |last| last + 1);
     let reach = if rng.random_bool(0.95) { used } else { length };
     let at = rng.random_range(0..reach);
     let page = |number: usize| number * PAGE..length.min((number + 1) * PAGE);

@@ -152,19 +152,21 @@ pub(crate) const ENGINES: [Engine; 2] = [Engine::Raft, Engine::Paxos];
 #[cfg(test)]
 const HUNTED_IN_TURN: usize = 1_000;
 
-/// What the tests of both simulators ask: every rule holds in so many seeds, and they have seen every fault but the rare.
+/// Every rule holds in the first `count` seeds, and they cover every fault but the `rare` ones. That is the long form;
+/// by default a sixth of the seeds run, too few to cover every fault.
 #[cfg(test)]
 pub(crate) fn assert_seeds_hold<S: Simulation>(count: u64, rare: &[&str]) {
-    // Who hunts a planted bug wants more of them, and broken rules only.
+    // The search for a mutant sets the number of seeds, and only a broken rule counts as catching it.
     let hunted = std::env::var("SEEDS").ok().map(|seeds| seeds.parse().expect("SEEDS is a number"));
-    let end = hunted.unwrap_or(count);
+    let end = hunted.unwrap_or(if crate::long() { count } else { count / 6 });
+    let checks_coverage = hunted.is_none() && crate::long();
     // In turns: a bug may show with one engine only.
     for (first, engine) in (0..end).step_by(HUNTED_IN_TURN).flat_map(|first| ENGINES.map(|engine| (first, engine))) {
         let some = (end - first).min(HUNTED_IN_TURN as u64);
         let counts = run_seeds::<S>(engine, first, some).unwrap_or_else(|failure| panic!("{failure}"));
         counts.all().iter().for_each(|(name, count)| println!("{count:>10} {name} ({engine})"));
         let missing: Vec<&str> = counts.missing().into_iter().filter(|name| !rare.contains(name)).collect();
-        assert!(hunted.is_some() || missing.is_empty(), "never seen with {engine}: {missing:?}");
+        assert!(!checks_coverage || missing.is_empty(), "never seen with {engine}: {missing:?}");
     }
 }
 

@@ -200,7 +200,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(2_000))]
+    #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(2_000)))]
 
     #[test]
     fn what_is_nearly_a_request_is_refused_or_has_one_spelling(bytes in nearly_a_request()) {

@@ -43,7 +43,7 @@ fn any_body() -> impl Strategy<Value = Body> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(48))]
+    #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(48)))]
 
     #[test]
     fn a_frame_survives_and_its_damage_is_seen(
@@ -57,7 +57,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(2_000))]
+    #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(2_000)))]
 
     #[test]
     fn noise_behind_a_head_is_refused_or_has_one_spelling(
@@ -73,7 +73,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(300))]
+    #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(300)))]
 
     #[test]
     fn any_program_keeps_the_rules(program in vec(any::<u8>(), 0..500)) {

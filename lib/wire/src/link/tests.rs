@@ -195,7 +195,8 @@ async fn a_relay_that_falls_silent_or_talks_nonsense_is_left() {
     let mut config = config(&address);
     config.idle = Duration::from_millis(20);
     config.frame = Duration::from_millis(20);
-    config.handshake = Duration::from_millis(200);
+    // The good handshakes have to meet this too, on a busy machine.
+    config.handshake = Duration::from_secs(1);
     let (_sender, mut events) = spawn(config);
     // Silent; 4 GiB; a half frame; an empty one.
     for bytes in [&[][..], &[0xff; 64], &[0, 0, 1, 0, 7, 7], &[0; 4]] {

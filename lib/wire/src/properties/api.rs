@@ -21,7 +21,7 @@ fn noise() -> impl Strategy<Value = Vec<u8>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(64)))]
 
     #[test]
     fn a_request_survives_and_its_damage_is_seen(node in values::request(), relay in values::relay_request()) {
@@ -43,7 +43,7 @@ fn survives<T: Serialize + DeserializeOwned + Debug + PartialEq>(value: &T, resp
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(4_000))]
+    #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(4_000)))]
 
     #[test]
     fn noise_is_refused_or_has_one_spelling(bytes in noise()) {

@@ -4,6 +4,8 @@
 use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, Instant};
 
+use rand::{Rng, SeedableRng};
+use rand_chacha::ChaCha20Rng;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -233,13 +235,14 @@ async fn a_connection_that_breaks_is_told() {
 #[tokio::test]
 async fn those_who_break_the_rules_are_closed_and_others_unharmed() {
     let bank = bank(|config| {
-        config.frame = Duration::from_millis(30);
-        config.handshake = Duration::from_millis(30);
+        // The well-behaved client has to meet these too, on a busy machine.
+        config.frame = Duration::from_millis(500);
+        config.handshake = Duration::from_millis(500);
     })
     .await;
     let client = NodeConnection::connect(&bank.path, LIMIT).await.unwrap();
     let mut noise = vec![0; 4_096];
-    rand::fill(&mut noise[..]);
+    ChaCha20Rng::seed_from_u64(1).fill_bytes(&mut noise);
     noise[0] = 0xff;
     // Before the handshake: random bytes, 4 GiB, half a frame, nothing at all, another protocol.
     for bytes in [&noise[..], &[0xff; 4], &[0, 0, 0, 40, 1], &[], b"\0\0\0\x0cPOST / HTTP/1.1\r\n"] {
