@@ -45,7 +45,7 @@ gateway_is_apart() {
   for secret in /etc/raftbank/node.key /etc/raftbank/relay.secret; do
     refused as cat $secret || { echo "it reads $secret"; return 1; }
   done
-  refused as bankctl member remove n3 && grep -q "not_permitted\|ask as root" "$STAGE/said" || { cat "$STAGE/said"; return 1; }
+  refused as bankctl -o json member remove n3 && grep -q not_permitted "$STAGE/said" || { cat "$STAGE/said"; return 1; }
 }
 # certificate SERIAL: one for n1, signed by an authority of our own, and its key; installed as root copies files.
 certificate() {
