@@ -4,7 +4,8 @@
 Written from docs/reference/formats.md alone and sharing no code with raftbank, so that one finds the mistakes of the
 other. Needs Python 3.11 and nothing else. The sections here have the names they have there.
 
-Exit codes: 0 what was checked holds, and is said; 6 it does not, and why; 2 wrong usage or a file that cannot be read.
+Exit codes: 0 what was checked holds, and is said; 6 it does not, and why; 2 wrong usage, a file that cannot be read,
+or one that a newer version of raftbank has written.
 """
 import argparse
 import base64
@@ -14,6 +15,7 @@ import struct
 import sys
 from bisect import insort
 from collections import namedtuple
+from collections.abc import Collection
 from contextlib import suppress
 from datetime import date
 from hashlib import sha256, sha512
@@ -26,12 +28,33 @@ MAX_LINE = 36 << 20  # bytes of a line of an export: a block of 4 MiB can take 3
 MAX_BLOCK = 4 << 20
 MAX_REQUESTS = 16_384
 MAX_ASSETS = 256
+MAX_VERSION = 255  # of a header or schema: a higher number is damage, not a newer version
+MAX_LEVEL = 2  # the highest feature level whose rules are known here
 
 class Invalid(Exception):
     """What was to be checked does not hold; the text says why."""
 
 class Usage(Exception):
     """Nothing was checked: the arguments or a file cannot be used."""
+
+class Newer(Usage):
+    """Nothing was checked: a later version may have added this."""
+
+    def __init__(self, what: str) -> None:
+        super().__init__(f"written by a newer version of raftbank, or altered: this one does not know {what}")
+
+def need_known(table: Collection[str], text: str, what: str) -> None:
+    """Verbs, outcomes and changes are append-only, so an unknown name may be a new one. A known one with one
+    letter changed is not."""
+    is_near = (len(known) == len(text) and sum(a != b for a, b in zip(known, text)) == 1 for known in table)
+    if text not in table and not any(is_near) and re.fullmatch("[a-z_]{1,32}", text):
+        raise Newer(f"{what} {show(text)}")
+    need(text in table, f"no {what} {show(text)}")
+
+def need_version(data: bytes, kind: str) -> None:
+    """Before anything else is read: a later format may have other parts."""
+    if version := re.match(rb"raftbank %b v([2-9]|[1-9][0-9]{1,18})\n" % kind.encode(), data):
+        raise Newer(f"{kind} format v{version[1].decode()}")
 
 def need(holds, why):
     if not holds:
@@ -439,7 +462,7 @@ def transfer_of(source):
 def change_of(source):
     """Kind and arguments of a change of the members; its canonical bytes; and its keys in the object, made anew."""
     kind = item(source, "change")
-    need(kind in CHANGES, f"no change {show(kind)}")
+    need_known(CHANGES, kind, "change")
     arguments, body, spelled = [kind], bytes([1 + list(CHANGES).index(kind)]), {"change": kind}
     for key in CHANGES[kind]:
         if key == "member":
@@ -521,6 +544,7 @@ def new_asset_of(source):
 def reverse_of(source):
     id_, memo = name(ACCOUNT, item(source, "reverses"), "request id"), memo_of(source)
     original = item(source, "original", dict)
+    need_known(READ, item(original, "verb"), "verb")
     need(item(original, "verb") in REVERSIBLE, f"a request of the kind {show(original['verb'])} is not reversed")
     payment, amount = operation_of(original), None
     need(("amount" in source) == (payment.verb != "linked"), "linked transfers go back as a whole, others by an amount")
@@ -538,7 +562,7 @@ READ = {"open": terms_of, "transfer": transfer_of, "credit": cash_of, "debit": c
 
 def operation_of(source):
     verb = item(source, "verb")
-    need(verb in READ, f"no verb {show(verb)}")
+    need_known(READ, verb, "verb")
     (day, dated), (arguments, body, spelled) = day_of(source), READ[verb](source)
     need(not day or verb in DATED, f"a request of the kind {verb} has no value date")
     return Operation(verb, arguments, struct.pack(">BI", 1 + list(READ).index(verb), day) + body,
@@ -547,7 +571,7 @@ def operation_of(source):
 def entry_of(source):
     """An entry from its JSON object. Members that are none of ours are not seen here: the spelling shows them."""
     outcome, id_, by = item(source, "outcome"), name(ACCOUNT, item(source, "id"), "request id"), item(source, "by")
-    need(outcome in OUTCOMES, f"no outcome {show(outcome)}")
+    need_known(OUTCOMES, outcome, "outcome")
     need(not by or ACCOUNT.fullmatch(by), f"{show(by)} is no author")
     operation = operation_of(source)
     verb, asked = operation.encoded[:1], operation.encoded[1:]
@@ -577,6 +601,8 @@ class Header(namedtuple("Header", FIELDS)):
         return self
 
 def header_decode(data):
+    if len(data) >= 4 and 1 < (version := int.from_bytes(data[:4], "big")) <= MAX_VERSION:
+        raise Newer(f"block version {version}")
     need(len(data) > 84 and len(data) == 84 + 1 + data[84] + 85, f"{len(data)} bytes are no header")
     start, end = struct.unpack(">I32sQ32sQ", data[:84]), struct.unpack(">QI32s32sBQ", data[-85:])
     return Header(*start, data[85:-85].decode("latin-1"), *end).check()
@@ -587,6 +613,9 @@ def block_of(line):
         source = parse_json(line.decode("utf-8"))
     except UnicodeDecodeError:
         raise Invalid("not UTF-8") from None
+    for key in ("schema", "version"):
+        if isinstance(source, dict) and type(source.get(key)) is int and 1 < source[key] <= MAX_VERSION:
+            raise Newer(f"block {key} {source[key]}")
     entries = [entry_of(request) for request in item(source, "requests", list)]
 
     def value(key, code):
@@ -608,6 +637,7 @@ def block_of(line):
 # ---- Members
 
 MEMBERS, ASSETS = b"raftbank/members", b"raftbank/assets"  # the keys whose values are these lists
+LEVEL = b"raftbank/level"
 VOTER, JOINING, LEARNER = 1, 2, 3
 
 Member = namedtuple("Member", "name key role")
@@ -679,6 +709,19 @@ def members_decode(data):
     need(members.voters() and not members.are_too_many(), "there are too few or too many members")
     return members
 
+# ---- Feature level
+
+def level_of(entry: Entry) -> int:
+    """The level that a put of its key without an author asks for; 0 for any other request."""
+    if entry.verb != "put" or entry.by or entry.arguments[0] != LEVEL:
+        return 0
+    value = entry.arguments[1]
+    return int(value) if re.fullmatch(rb"[1-9][0-9]{0,9}", value) and 1 < int(value) <= U32 else 0
+
+def need_level(entry: Entry) -> None:
+    if entry.outcome == "committed" and level_of(entry) > MAX_LEVEL:
+        raise Newer(f"feature level {level_of(entry)}")
+
 # ---- What a request does
 
 CLOSED = U64  # in the place of the overdraft
@@ -731,6 +774,7 @@ class Bank:
         self.requests, self.pendings, self.returned = {}, {}, {}
         # (end, id) of those pending transfers whose money is held, in order; and how much that is, by account.
         self.due, self.held = [], {}
+        self.level = 1
         self.touched = set()  # in this block: accounts, and ids of pending transfers and of payments that went back
 
     def account(self, account):
@@ -898,12 +942,15 @@ class Bank:
         self.returned[id_] = part, by
         self.touched.add(("returned", id_))
 
-    def execute(self, entry, height, time):
-        """Executes the request in a block of this height and time. Returns its outcome."""
+    def execute(self, entry, height, time, index=0):
+        """Executes the request at this index in a block of this height and time. Returns its outcome."""
         verb, arguments = entry.verb, entry.arguments
         if entry.json.get("date", "") > last_date(time):
             return "date_ahead"
-        if verb == "put":
+        if level_of(entry) > self.level and (index == 0 or height == 0):
+            need_level(entry)
+            self.level, refusal = level_of(entry), self.put(*arguments)
+        elif verb == "put":
             is_reserved = height > 0 and arguments[0].startswith(b"raftbank/")
             refusal = "reserved_key" if is_reserved else self.put(*arguments)
         elif verb in ("credit", "debit"):
@@ -937,7 +984,7 @@ class Bank:
         need(entries or self.touched, "the block has no requests, and nothing expires in it")
         for index, entry in enumerate(entries):
             need(entry.id not in self.requests, f"the id {entry.id} is in the chain twice")
-            outcome = self.execute(entry, height, time)
+            outcome = self.execute(entry, height, time, index)
             need(outcome == entry.outcome, f"request {index} ({entry.id}) is {outcome}, not {entry.outcome} as it says")
             self.requests[entry.id] = entry.operation.digest() if outcome == "committed" else None
         for kind, of in self.touched:
@@ -951,9 +998,14 @@ def check_genesis(header, entries):
     """Whether it is as a genesis file makes it. Returns the members and the assets."""
     need((header.cluster_id, header.previous) == (ZEROS, ZEROS) and (header.term, header.nonce) == (0, 0)
          and header.proposer == "genesis", "cluster id, previous, term, nonce or proposer is not that of block 0")
+    for entry in entries:
+        need_level(entry)
     verbs = [entry.verb for entry in entries]
+    puts = entries[:verbs.count("put")]
+    if puts and level_of(puts[-1]):
+        puts.pop()
     known = ["put", "open", "credit", "transfer"]
-    need(set(verbs) <= set(known) and verbs == sorted(verbs, key=known.index) and verbs.count("put") in (2, 3),
+    need(set(verbs) <= set(known) and verbs == sorted(verbs, key=known.index) and len(puts) in (2, 3),
          "the requests are not those of a block 0")
     for index, entry in enumerate(entries):
         need(entry.id == f"genesis:{index}" and entry.outcome == "committed", f"request {index} is not as in a block 0")
@@ -963,7 +1015,7 @@ def check_genesis(header, entries):
     credited = [entry.arguments[1] for entry in entries if entry.verb == "credit"]
     need(credited == [account for account in opened if account in set(credited)],
          "the credits are not one an account in the order of the accounts")
-    (first, parameters), (second, members), *assets = (entry.arguments for entry in entries[:verbs.count("put")])
+    (first, parameters), (second, members), *assets = (entry.arguments for entry in puts)
     need((first, second) == (b"raftbank/genesis", MEMBERS), "the parameters or the members have another key")
     need(not assets or assets[0][0] == ASSETS, "the assets have another key")
     fields = Fields(parameters, "the parameters")
@@ -1074,6 +1126,7 @@ def check_keys(data):
 
 def check_change(data, keys):
     """A change of the voters, signed by those before it. Returns its height and the keys of those who vote since."""
+    need_version(data, "voters")
     lines, *proof = parts_of(data, "the change of the voters", 4)
     need(lines.pop(0) == "raftbank voters v1", "the first line is not that of a change of the voters")
     members = members_decode(unb64(field(lines, "members"), "the members"))
@@ -1107,6 +1160,7 @@ def request_of(text):
     return entry
 
 def check_receipt(data, keys, request=None):
+    need_version(data, "receipt")
     lines, *proof = parts_of(data, "the receipt", 4)
     need(lines.pop(0) == "raftbank receipt v1", "the first line is not that of a receipt")
     given = None if request is None else request_of("\n".join(parts_of(request, "the request")[0]))
@@ -1134,6 +1188,7 @@ def check_receipt(data, keys, request=None):
             + checkpoint.says())
 
 def check_balance(data, keys):
+    need_version(data, "balance")
     lines, *proof = parts_of(data, "the balance proof", 4)
     need(lines.pop(0) == "raftbank balance v1", "the first line is not that of a balance proof")
     account = name(ACCOUNT, field(lines, "account"), "account name")

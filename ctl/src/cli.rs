@@ -9,7 +9,7 @@ use crate::failure::Failure;
 use crate::verbs::{
     accounts, asset, balance, bench, blocks, checkpoint, consistency, debug, demo, dev, diff, doctor, export, faults,
     find, get, history, import, keys, lead, linked, member, pending, queue, receipt, reverse, show, statement, status,
-    transfer, verify, verify_consistency, verify_receipt, watch, witness, writes,
+    transfer, upgrade, verify, verify_consistency, verify_receipt, watch, witness, writes,
 };
 
 const EXAMPLES: &str = "\
@@ -122,6 +122,8 @@ pub enum Verb {
     Asset(asset::AssetArgs),
     /// Hand the leadership to another node
     Lead(lead::LeadArgs),
+    /// Show versions and the feature level; finalize an upgrade
+    Upgrade(upgrade::UpgradeArgs),
     /// Show the requests that wait or are in flight at a node
     #[command(after_help = "Example:\n  bankctl queue")]
     Queue,
@@ -236,6 +238,7 @@ async fn run(context: &mut Context, verb: Verb) -> Result<(), Failure> {
         Verb::Status => status::run(context).await,
         Verb::Member(args) => member::run(context, args).await,
         Verb::Lead(args) => lead::run(context, args).await,
+        Verb::Upgrade(args) => upgrade::run(context, args).await,
         Verb::Queue => queue::run(context).await,
         Verb::Watch => watch::run(context).await,
         Verb::Doctor(args) => doctor::run(context, args).await,

@@ -1,7 +1,7 @@
 //! How a command fails: a kind that decides the exit code, a stable code, a sentence, and what to do next.
 
 use clap::error::ErrorKind;
-use raftbank_wire::api::{ApiError, FailKind};
+use raftbank_wire::api::{ApiError, FailKind, OLD_CLIENTS, UPGRADE_REQUIRED};
 
 /// A failed command.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -96,6 +96,8 @@ impl From<ApiError> for Failure {
             "bad_block" | "malformed" | "wrong_keys" | "not_signed" | "not_proven" => "bankctl verify",
             "balance_differs" => "bankctl verify, and compare with another node: bankctl diff",
             "unknown_pending" => "bankctl pending lists what is held",
+            UPGRADE_REQUIRED => "bankctl upgrade shows what each member supports",
+            OLD_CLIENTS => "upgrade or stop them; or go ahead anyway: bankctl upgrade finalize --force",
             "asset_missing" => "--asset CODE",
             "lagging" if message.starts_with("this node") => "ask again, or another node",
             "unreachable" if message.starts_with("no relay") => {

@@ -1,7 +1,8 @@
 //! Files with keys, checkpoints and proofs: reading them, and what it means if they are not as they should be.
 //!
 //! A file that cannot be read is wrong usage. One that can be read and is no proof, or proves nothing, is exit code 6:
-//! whoever altered a letter of it must not be taken for someone who mistyped a name.
+//! whoever altered a letter of it must not be taken for someone who mistyped a name. The exception is a file that a
+//! later version may have written, which is exit code 2.
 
 use std::fs::File;
 use std::io::{self, Read, Write};
@@ -9,7 +10,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use raftbank_proofs::{CHECKPOINT_BYTES_MAX, Checkpoint, KEYS_BYTES_MAX, Keys, ProofError};
-use raftbank_wire::api::FailKind;
+use raftbank_wire::api::{FailKind, NEWER_VERSION};
 
 use crate::failure::Failure;
 
@@ -72,8 +73,9 @@ pub fn keys(path: &Path) -> Result<Keys, Failure> {
 
 /// The keys in this text, which comes from there.
 pub fn keys_in(path: &Path, text: &str) -> Result<Keys, Failure> {
-    Keys::parse(text).map_err(|error| {
-        unproven(path, &error).hint("bankctl keys prints the keys file of a bank; get it from who you trust")
+    Keys::parse(text).map_err(|error| match error.is_newer() {
+        true => unproven(path, &error),
+        false => unproven(path, &error).hint("bankctl keys prints the keys file of a bank; get it from who you trust"),
     })
 }
 
@@ -93,7 +95,13 @@ pub fn write(path: &Path, text: &str) -> Result<(), Failure> {
 /// A file that is not what it should be, or proves nothing.
 pub fn unproven(path: &Path, error: &ProofError) -> Failure {
     let name = if is_stdin(path) { "standard input".into() } else { path.display().to_string() };
-    not_valid(error.code(), format!("{name}: {error}"))
+    let message = format!("{name}: {error}");
+    if error.is_newer() { newer(message) } else { not_valid(error.code(), message) }
+}
+
+/// Exit code 2: this build cannot judge the file.
+pub fn newer(message: String) -> Failure {
+    Failure::usage(NEWER_VERSION, message).hint("nothing was verified; check it with the newest bankctl")
 }
 
 /// Exit code 6.

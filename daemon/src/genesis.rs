@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::Path;
 
-use raftbank_ledger::{Block, Genesis, GenesisInfo, Hash, MemberKey, MemberNumber, NodeName, Private};
+use raftbank_ledger::{
+    Block, Genesis, GenesisError, GenesisInfo, Hash, LEVEL_MAX, MemberKey, MemberNumber, NodeName, Private, Violation,
+};
 use raftbank_service::Failure;
 
 /// Largest genesis file, in bytes.
@@ -25,6 +27,11 @@ pub struct Bank {
     pub difficulty: u8,
 }
 
+#[derive(serde::Deserialize)]
+struct LevelOnly {
+    level: u32,
+}
+
 impl Bank {
     /// Reads and checks a genesis file.
     pub fn load(path: &Path) -> Result<Self, Failure> {
@@ -42,6 +49,12 @@ impl Bank {
     /// As [`Bank::load`], with `text` in place of what the file at `path` holds.
     pub fn parse(path: &Path, text: &str) -> Result<Self, Failure> {
         let fail = |what: String| Failure::Usage(format!("genesis file {}: {what}", path.display()));
+        // First, because a later level may bring keys that are unknown here.
+        if let Some(level) =
+            toml::from_str::<LevelOnly>(text).ok().map(|file| file.level).filter(|level| *level > LEVEL_MAX)
+        {
+            return Err(fail(GenesisError::LevelNewer(level).to_string()));
+        }
         let genesis: Genesis =
             toml::from_str(text).map_err(|error| fail(format!("is not valid: {}", unquoted(text, &error))))?;
         let block = genesis.block().map_err(|error| fail(format!("is not valid: {}", Private(error))))?;
@@ -52,7 +65,7 @@ impl Bank {
     pub fn of_block(block: Block) -> Result<Self, Failure> {
         let info = Genesis::from_block(&block);
         let GenesisInfo { name, members, difficulty, .. } =
-            info.map_err(|error| Failure::Corrupt(error.to_string()))?;
+            info.map_err(|violation| invalid(&violation, violation.to_string()))?;
         Ok(Self { cluster_id: block.hash(), block, name, members, difficulty })
     }
 
@@ -74,13 +87,19 @@ impl Bank {
     }
 }
 
+/// A block that cannot be used is corruption, unless a newer version has written it.
+pub fn invalid(violation: &Violation, message: String) -> Failure {
+    if violation.is_newer() { Failure::Usage(message) } else { Failure::Corrupt(message) }
+}
+
 /// Keys of a genesis file, which may be told; what stands beside them may not.
-const KEYS: [&str; 15] = [
+const KEYS: [&str; 16] = [
     "name",
     "salt",
     "members",
     "difficulty",
     "engine",
+    "level",
     "time_ms",
     "assets",
     "asset",
@@ -168,6 +187,8 @@ balance = 100
             (GOOD.replace("balance = 100", "balance = -5"), "balance"),
             (GOOD.replace("difficulty = 8", "difficulty = 25"), "difficulty"),
             (GOOD.replace("0303", "0101"), "n3"),
+            (GOOD.replace("difficulty = 8", "level = 0"), "level 0"),
+            (GOOD.replace("difficulty = 8", "level = 3\nnovelty = 1"), "written by a newer version"),
             ("name =".to_owned(), "genesis.toml"),
         ] {
             let message = load(&text).expect_err("must be refused");

@@ -9,7 +9,7 @@ use std::io::{BufReader, IsTerminal};
 use std::path::{Path, PathBuf};
 
 use raftbank_consensus::{Entry, HardState, Members, Record, Write};
-use raftbank_ledger::{Block, Delta, State};
+use raftbank_ledger::{Block, Delta, Genesis, State};
 use raftbank_node::roster;
 use raftbank_proofs::{Export, ExportError};
 use raftbank_service::Failure;
@@ -18,7 +18,7 @@ use raftbank_store::{Batch, Expected, SledStore, StateWrite, Store};
 use crate::args::Output;
 use crate::config::Config;
 use crate::folder::{self, of_store};
-use crate::genesis::Bank;
+use crate::genesis::{Bank, invalid};
 
 /// Bytes of blocks that are written and synced together.
 pub const PORTION_BYTES: usize = 1 << 20;
@@ -102,6 +102,11 @@ pub fn remove(dir: &Path) -> Result<(), Failure> {
 
 fn fill(config: &Config, bank: &Bank, dir: &Path, mut blocks: Export<BufReader<File>>) -> Result<Imported, Failure> {
     let first = blocks.next().ok_or_else(|| Failure::Usage("the export is empty".to_owned()))?.map_err(unreadable)?;
+    if let Err(violation) = Genesis::from_block(&first)
+        && violation.is_newer()
+    {
+        return Err(Failure::Usage(format!("the export cannot be imported: block 0: {violation}")));
+    }
     if first != bank.block {
         return Err(Failure::Usage(format!(
             "the export is not of this bank: it begins with block {} and hash {}, the genesis file gives {}",
@@ -140,6 +145,7 @@ fn fill(config: &Config, bank: &Bank, dir: &Path, mut blocks: Export<BufReader<F
 fn unreadable(error: ExportError) -> Failure {
     match error {
         ExportError::Io(error) => Failure::io("reading the export")(error),
+        ExportError::Line { error: ref why, .. } if why.is_newer() => Failure::Usage(format!("the export, {error}")),
         ExportError::Line { .. } => Failure::Corrupt(format!("the export is not a chain: {error}")),
     }
 }
@@ -160,7 +166,8 @@ impl Portion {
     pub fn add(&mut self, state: &mut State, block: &Block) -> Result<(), Failure> {
         let header = &block.header;
         let wrong = |violation: raftbank_ledger::Violation| {
-            Failure::Corrupt(format!("the export is not a chain: block {}: {violation}", header.height))
+            let what = if violation.is_newer() { "cannot be imported" } else { "is not a chain" };
+            invalid(&violation, format!("the export {what}: block {}: {violation}", header.height))
         };
         block.check_static(state.difficulty(), state.cluster_id()).map_err(wrong)?;
         let executed = state.check(block).map_err(wrong)?;

@@ -14,7 +14,7 @@ use raftbank_store::{Expected, Reader, SledStore, Store};
 
 use crate::config::Config;
 use crate::folder::{self, of_store};
-use crate::genesis::Bank;
+use crate::genesis::{Bank, invalid};
 use crate::import::{PORTION_BYTES, Portion, beside, remove, sync_folder_of};
 use crate::marker;
 
@@ -59,11 +59,11 @@ fn fill(config: &Config, bank: &Bank, new: &Path) -> Result<(State, Hash), Failu
     let (mut state, mut portion) = (opened.state, Portion::default());
     for record in reader.walk(1, PORTION_BYTES) {
         let Some(entry) = record.map_err(of_store)?.entry else { continue };
-        let block = Block::decode(&entry).map_err(|error| Failure::Corrupt(error.to_string()))?;
+        let block = Block::decode(&entry).map_err(|error| invalid(&error.clone().into(), error.to_string()))?;
         match portion.add(&mut state, &block) {
             Ok(()) => portion.write_if_large(&mut store)?,
             // Stored, but never checked: this node has promised nothing about it.
-            Err(_) if block.header.height > committed => break,
+            Err(Failure::Corrupt(_)) if block.header.height > committed => break,
             Err(failure) => return Err(failure),
         }
     }

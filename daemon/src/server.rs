@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use raftbank_consensus::NodeId;
-use raftbank_ledger::{Block, Members};
+use raftbank_ledger::{Block, LEVEL_MAX, Members};
 use raftbank_node::driver::{Driver, Ended};
 use raftbank_node::{AHEAD_REQUESTS_MIN, GATHER_CALLS_MIN, NONCES_INLINE, Node, NodeConfig};
 use raftbank_proofs::{Join, SignerKey};
@@ -253,7 +253,7 @@ async fn run_node(
         paths,
         link_events,
         incoming,
-        clients: Clients::new(reader.clone(), reporter.clone(), ways, rights),
+        clients: Clients::new(reader.clone(), reporter.clone(), ways, rights, server.old_clients()),
         reader,
         notices: Notices::default(),
         reports,
@@ -297,6 +297,7 @@ fn node_config(
         signers,
         checkpoint_ms: config.checkpoints.interval_ms,
         software: SOFTWARE.to_owned(),
+        level_max: LEVEL_MAX,
     })
 }
 
@@ -321,6 +322,7 @@ fn greet(config: &Config, bank: &Bank, reader: &SledReader, opened: &Opened) -> 
         bank = bank.name,
         cluster = %bank.cluster_id,
         number = opened.meta.number,
+        feature_level = opened.state.level(),
         height = tip.height,
         head = %tip.hash,
         term = opened.durable.hard.term,

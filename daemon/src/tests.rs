@@ -22,6 +22,7 @@ pub fn genesis() -> Block {
         members: [(n1(), MemberKey([1; 32]))].into(),
         difficulty: 0,
         engine: Engine::Raft,
+        level: 1,
         time_ms: 1,
         assets: BTreeMap::new(),
         accounts: vec![GenesisAccount::new(account("alice"), 0)],

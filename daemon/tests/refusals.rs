@@ -114,7 +114,7 @@ async fn a_folder_of_another_format_is_refused_and_not_touched() {
     std::fs::write(&meta, bytes).expect("written");
 
     let before = picture(&bank.data_dir(1));
-    let (of, known) = (format!("has format {other}"), format!("reads format {}", raftbank_store::FORMAT));
+    let (of, known) = (format!("has format {other}"), "written by a newer version".to_owned());
     let words = [&of[..], &known, "member add", "nothing in it was touched"];
     let data = bank.data_dir(1).display().to_string();
     for (arguments, words) in [

@@ -14,6 +14,7 @@ use raftbank_wire::admission::{self, AdmissionError, Answer, Asking, Secret};
 use raftbank_wire::control::{self, Control, Seal};
 use raftbank_wire::frame::{FrameError, PEER_BYTES_MAX, Patience, next_tagged};
 use raftbank_wire::server::ACCEPT_ADVICE;
+use raftbank_wire::software::{LEVEL_MAX, Software};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::tcp::OwnedReadHalf;
 use tokio::net::{TcpListener, TcpStream};
@@ -21,7 +22,7 @@ use tokio::task::AbortHandle;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 
 use crate::admission::Refusal;
-use crate::hub::{Hub, Session, already_connected};
+use crate::hub::{Hub, SOFTWARE, Session, already_connected};
 
 /// Most connections at a time that are in their handshake.
 const STRANGERS_MAX: usize = 64;
@@ -148,6 +149,7 @@ async fn carry(hub: &Hub, session: &Session, mut stream: TcpStream, asking: Aski
     if let Err(error) = admission::answer(&mut stream, seal, &answer, HANDSHAKE_LIMIT).await {
         return error.to_string();
     }
+    let _ = session.queue.push_over(Control::Software(Software::announce(SOFTWARE, LEVEL_MAX)).frame());
     let (reader, mut writer) = stream.into_split();
     tokio::select! {
         reason = read(hub, session, reader, seal) => reason,
@@ -171,7 +173,11 @@ async fn read(hub: &Hub, session: &Session, reader: OwnedReadHalf, seal: &Seal) 
         };
         hub.heard(session);
         if tag == control::TAG {
-            let control = seal.open(&payload).and_then(|payload| Control::parse(&payload));
+            let opened = seal.open(&payload);
+            if opened.as_deref().is_some_and(Control::is_newer) {
+                continue;
+            }
+            let control = opened.and_then(|payload| Control::parse(&payload));
             if !control.is_some_and(|control| hub.told(session, control)) {
                 return "it sent a control frame that no node sends".to_owned();
             }

@@ -171,7 +171,7 @@ impl Hub {
                 return true;
             }
             Control::Pong => return true,
-            Control::LinkUp(_) | Control::LinkDown(_) => return false,
+            Control::LinkUp(_) | Control::LinkDown(_) | Control::Software(_) => return false,
         };
         self.apply(&mut state, agreed);
         true

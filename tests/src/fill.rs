@@ -51,6 +51,7 @@ pub fn fill(dir: &Path, blocks: u64, accounts: u64) -> Result<Made> {
         members: founders.clone(),
         difficulty: 8,
         engine: Engine::Raft,
+        level: 1,
         time_ms: 1,
         assets: BTreeMap::new(),
         accounts: Vec::new(),

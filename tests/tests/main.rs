@@ -26,4 +26,6 @@ mod receipts;
 mod released;
 mod syscalls;
 mod teller;
+mod upgrade;
 mod vectors;
+mod verbs;

@@ -121,6 +121,7 @@ fn block() -> Block {
         members: founders(2),
         difficulty: 0,
         engine: Engine::Raft,
+        level: 1,
         time_ms: 1,
         assets: BTreeMap::new(),
         accounts: accounts.to_vec(),

@@ -125,7 +125,9 @@ async fn receipts_hold_when_every_server_is_gone() {
 
     // Any altered byte is found; every bit of such files is flipped in the tests of the vectors.
     let good = fs::read(bank.file("paid.txt")).unwrap();
-    for at in (0..good.len()).step_by(good.len() / 25) {
+    // But for the header's version: a higher one is exit code 2.
+    let version = good.windows(7).position(|window| window == b"\nblock ").unwrap() + 12;
+    for at in (0..good.len()).step_by(good.len() / 25).filter(|at| *at != version) {
         let mut bad = good.clone();
         bad[at] ^= 1;
         fs::write(bank.file("bad.txt"), &bad).unwrap();

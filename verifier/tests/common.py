@@ -74,7 +74,7 @@ class Case(unittest.TestCase):
         for flipped in flips(data):
             try:
                 said = function(flipped)
-            except verify.Invalid as error:
+            except (verify.Invalid, verify.Newer) as error:  # a flipped version digit reads as a later version
                 self.assertTrue(str(error))
             else:
                 self.fail(f"accepted as {said!r}: {flipped!r}")

@@ -34,7 +34,7 @@ class Export(Case):
         self.refused("not spelled", check_export, data.replace(b'"amount":"5"', b'"amount": "5"'))
         self.refused("not spelled", check_export, data.replace(b'"memo":"rent"', b'"memo":"\\u0072ent"'))
         self.refused("not spelled", check_export, data.replace(b'"schema":1', b'"schema":1,"schema":1'))
-        self.refused("not spelled", check_export, data.replace(b'"schema":1', b'"schema":2'))
+        self.refused("not spelled", check_export, data.replace(b'"schema":1', b'"schema":0'))
         self.refused("not spelled", check_export, data.replace(b'"schema":1', b'"schema":true'))
         self.refused("not spelled", check_export, data.replace(b"\\u001f", b"\\u001F"))
         self.refused("not spelled|not JSON", check_export, b" " + data)
@@ -76,7 +76,7 @@ class Export(Case):
         fine = ("committed", "open", "o", "carol")
         zero = bytes(32)
         for why, changes in [
-            ("version 2", {"version": 2}), ("cluster id", {"cluster_id": zero}), ("height 2 is not next", {"height": 2}),
+            ("version 0", {"version": 0}), ("cluster id", {"cluster_id": zero}), ("height 2 is not next", {"height": 2}),
             ("height 0 is not next", {"height": 0}), ('"previous"', {"previous": zero}), ("no node name", {"proposer": "a:b"}),
             ("no node name", {"proposer": "n" * 33}), ("no node name", {"proposer": ""}),
             ("time is below", {"time": 999}), ("the difficulty", {"difficulty": 3}),
@@ -202,7 +202,7 @@ class Export(Case):
                          (b'"amount":"40"', b'"amount":"040"'), (b'"amount":"40"', '"amount":"٤٠"'.encode()),
                          (b'"amount":"40"', b'"amount":"-40"'), (b'"amount":"40"', b'"amount":"40\\n"'),
                          (b'"memo":""', b'"memo":"\\ud800"'), (b'"memo":""', b'"memo":[]'), (b'"memo":""', b'"Memo":""'),
-                         (b'"verb":"open"', b'"verb":"opens"'), (b'"outcome":"committed"', b'"outcome":"lost"'),
+                         (b'"verb":"open"', b'"verb":"Open"'), (b'"outcome":"committed"', b'"outcome":"commitled"'),
                          (b'"id":"genesis:1"', b'"id":"genesis:1\\ud800"'), (b'"id":"genesis:1"', b'"id":null'),
                          (b'"requests":[', b'"requests":[0,'), (b'"requests":[', b'"requests":[[],'),
                          (b'"schema":1', b'"schema":1,"more":1'), (b'"schema":1,', b'')]:

@@ -85,7 +85,7 @@ class Changes(Case):
         for old, new in [(b'"votes":true', b'"votes":1'), (b'"votes":true', b'"votes":"true"'), (b',"votes":true', b""),
                          (b'"number":4', b'"number":"4"'), (b'"number":4', b'"number":65536'),
                          (b'"number":4', b'"number":true'), (b'"member":"n4"', b'"member":4'),
-                         (b'"change":"add"', b'"change":"added"'), (b'"change":"add",', b"")]:
+                         (b'"change":"add"', b'"change":"Add"'), (b'"change":"add",', b"")]:
             self.assertIn(old, bank.export())
             self.refused("missing|no change|no member|not spelled", check_export, bank.export().replace(old, new))
 
@@ -181,7 +181,7 @@ class FollowedKeys(Case):
         for place in (1, 2):
             mixed = parts["first"][:place] + parts["second"][place:place + 1] + parts["first"][place + 1:]
             self.refused("has other members", followed, [b"\n".join(mixed)])
-        for other in (first + b"\n", first[:-1], first.replace(b"v1", b"v2", 1), first.replace(b"\n", b"\r\n"), b""):
+        for other in (first + b"\n", first[:-1], first.replace(b"v1", b"v0", 1), first.replace(b"\n", b"\r\n"), b""):
             with self.assertRaises(verify.Invalid):
                 followed([other])
 

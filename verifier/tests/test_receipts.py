@@ -96,7 +96,7 @@ class Receipts(Case):
                         data.replace(b"index 2", b"index +2"), data.replace(b"index 2", b"index 2 "), b"\xff" * 100,
                         data.replace(b"index 2", "index ٢".encode()), data.replace(b"index 2", b"index -0"),
                         data.replace(b"index 2", b"index 99999999999999999999"), data.replace(b"block ", b"block  "),
-                        data.replace(b"receipt v1", b"receipt v2"), data.replace(b"\nblock ", b"\nextra AA==\nblock "),
+                        data.replace(b"receipt v1", b"receipt v0"), data.replace(b"\nblock ", b"\nextra AA==\nblock "),
                         data.replace(b"index 3", b"extra AA==\nindex 3"), data.replace(b"\n", b"\xe2\x80\xa8"), bytes(verify.MAX_FILE + 1)]:
             with self.assertRaises(verify.Invalid):
                 check_receipt(3, 2, changed)

@@ -163,7 +163,8 @@ mod tests {
         let (name, salt) = ("bank".to_owned(), "salt".to_owned());
         let (engine, accounts, transfers) = (Engine::Raft, Vec::new(), Vec::new());
         let assets = BTreeMap::new();
-        let genesis = Genesis { assets, name, salt, members, difficulty: 0, engine, time_ms: 0, accounts, transfers };
+        let genesis =
+            Genesis { assets, name, salt, members, difficulty: 0, engine, level: 1, time_ms: 0, accounts, transfers };
         let entry = |(id, memo, outcome): &(&str, &str, Outcome)| {
             let [from, to] = ["alice", "bob"].map(|name| Account::parse(name).unwrap());
             let transfer =

@@ -35,6 +35,7 @@ pub mod show;
 pub mod statement;
 pub mod status;
 pub mod transfer;
+pub mod upgrade;
 pub mod verify;
 pub mod verify_consistency;
 pub mod verify_export;

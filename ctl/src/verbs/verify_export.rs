@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 
-use raftbank_ledger::{Block, Hash, State, Verifier};
+use raftbank_ledger::{Block, Hash, State, Verifier, Violation};
 use raftbank_proofs::{Export, ExportError, Head, Keys, node_key_name, origin};
 
 use crate::failure::Failure;
@@ -45,17 +45,35 @@ pub fn run(path: &Path, against: Option<&Head>, keys: Option<&Keys>) -> Result<R
     let reader = BufReader::with_capacity(READ_BYTES, bar.wrap_read(files::open(path)?));
     let report = verify(reader, against, keys);
     bar.finish_and_clear();
-    report.map_err(|error| files::unreadable(path, &error))
+    report.map_err(|error| match error {
+        Unjudged::Io(error) => files::unreadable(path, &error),
+        Unjudged::Newer(why) => files::newer(format!("{}: {why}", path.display())),
+    })
+}
+
+/// Why an export can be called neither valid nor corrupt.
+enum Unjudged {
+    Io(std::io::Error),
+    Newer(String),
 }
 
 /// Executes all of it.
-fn verify(reader: impl BufRead, against: Option<&Head>, keys: Option<&Keys>) -> std::io::Result<Report> {
+fn verify(reader: impl BufRead, against: Option<&Head>, keys: Option<&Keys>) -> Result<Report, Unjudged> {
     let mut verifier: Option<Verifier> = None;
     let mut problem = None;
     for block in Export::new(reader) {
         let checked = match block {
-            Ok(block) => next(&mut verifier, &block, against, keys),
-            Err(ExportError::Io(error)) => return Err(error),
+            Ok(block) => match execute(&mut verifier, &block) {
+                Ok(state) => compare(state, against, keys),
+                Err((why, violation)) if violation.is_newer() => {
+                    return Err(Unjudged::Newer(format!("{why}: {violation}")));
+                }
+                Err((why, violation)) => Err(format!("{why}: {violation}")),
+            },
+            Err(ExportError::Io(error)) => return Err(Unjudged::Io(error)),
+            Err(ExportError::Line { line, error }) if error.is_newer() => {
+                return Err(Unjudged::Newer(format!("line {line}: {error}")));
+            }
             Err(error @ ExportError::Line { .. }) => Err(error.to_string()),
         };
         if let Err(why) = checked {
@@ -85,27 +103,27 @@ fn verify(reader: impl BufRead, against: Option<&Head>, keys: Option<&Keys>) -> 
     })
 }
 
-/// Executes one more block, and compares it with the checkpoint if that ends here.
-fn next(
-    verifier: &mut Option<Verifier>,
-    block: &Block,
-    against: Option<&Head>,
-    keys: Option<&Keys>,
-) -> Result<(), String> {
-    let height = block.header.height;
-    let verifier = match verifier {
+/// Executes one more block. An error names it.
+fn execute<'a>(verifier: &'a mut Option<Verifier>, block: &Block) -> Result<&'a State, (String, Violation)> {
+    match verifier {
         Some(verifier) => {
-            verifier.push(&block.encode()).map_err(|violation| format!("block {height}: {violation}"))?;
             verifier
+                .push(&block.encode())
+                .map_err(|violation| (format!("block {}", block.header.height), violation))?;
+            Ok(verifier.state())
         }
         None => {
             let mut new =
-                Verifier::new(&block.encode()).map_err(|violation| format!("the first block: {violation}"))?;
+                Verifier::new(&block.encode()).map_err(|violation| ("the first block".to_owned(), violation))?;
             new.salt_tables(rand::random());
-            verifier.insert(new)
+            Ok(verifier.insert(new).state())
         }
-    };
-    let state = verifier.state();
+    }
+}
+
+/// Compares the chain with the checkpoint, if that ends here.
+fn compare(state: &State, against: Option<&Head>, keys: Option<&Keys>) -> Result<(), String> {
+    let height = state.tip().height;
     let Some(head) = against.filter(|head| head.size == state.log().size()) else { return Ok(()) };
     of_one_bank(state, head)?;
     if head.root != state.log().root() {

@@ -71,6 +71,7 @@ fn a_member_that_is_added_starts_from_its_join_file() {
     let dir = tempfile::tempdir().expect("a temporary folder");
     let (config, bank, file) = (config(dir.path(), "n3"), bank(), dir.path().join("n3.join"));
     let told = Join {
+        level: 1,
         node: config.node.id.clone(),
         number: 3,
         relays: vec!["r:1".to_owned()],

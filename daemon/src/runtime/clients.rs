@@ -7,9 +7,10 @@ use raftbank_ledger::{Block, NodeName};
 use raftbank_proofs::Join;
 use raftbank_store::SledReader;
 use raftbank_wire::admission::Secret;
-use raftbank_wire::api::{FailKind, NodeReply, NodeRequest};
+use raftbank_wire::api::{FailKind, NodeReply, NodeRequest, OldClient};
+use raftbank_wire::old_clients::{OldProcess, OldProcesses};
 use raftbank_wire::server::{Incoming, Responder};
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{Semaphore, mpsc, watch};
 
 use super::Report;
 use super::direct::{self, Answer, failed};
@@ -34,6 +35,7 @@ pub struct Clients {
     reports: mpsc::Sender<Report>,
     ways: Ways,
     rights: Rights,
+    old: watch::Receiver<OldProcesses>,
 }
 
 /// What a new member has to know beside the members themselves.
@@ -49,7 +51,13 @@ pub struct Ways {
 
 impl Clients {
     /// Nobody waits yet. Damage found while reading goes to `reports`.
-    pub fn new(reader: SledReader, reports: mpsc::Sender<Report>, ways: Ways, rights: Rights) -> Self {
+    pub fn new(
+        reader: SledReader,
+        reports: mpsc::Sender<Report>,
+        ways: Ways,
+        rights: Rights,
+        old: watch::Receiver<OldProcesses>,
+    ) -> Self {
         Self {
             waiting: BTreeMap::new(),
             next_token: 1,
@@ -60,7 +68,20 @@ impl Clients {
             reports,
             ways,
             rights,
+            old,
         }
+    }
+
+    /// The connected clients of a lower feature level, if they have changed since the last call.
+    pub fn old_clients(&mut self) -> Option<Event> {
+        if !self.old.has_changed().unwrap_or(false) {
+            return None;
+        }
+        let client = |OldProcess { level, program, pid, user }: &OldProcess| {
+            let pid = pid.map(|pid| format!("pid {pid}, ")).unwrap_or_default();
+            OldClient { level: *level, name: format!("{program} ({pid}user {})", self.rights.name(*user)) }
+        };
+        Some(Event::OldClients(self.old.borrow_and_update().values().map(client).collect()))
     }
 
     /// The join file of a member.
@@ -71,7 +92,9 @@ impl Clients {
         };
         let Ways { relays, secret, genesis } = self.ways.clone();
         let (secret, members) = (secret.to_text().trim_end().to_owned(), node.members().clone());
-        let text = Join { node: member.name.clone(), number, relays, secret, members, genesis }.to_string();
+        let text =
+            Join { node: member.name.clone(), number, level: node.state().level(), relays, secret, members, genesis }
+                .to_string();
         NodeReply::Invitation { text }
     }
 

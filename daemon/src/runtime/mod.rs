@@ -188,7 +188,12 @@ impl Ports for Runtime {
         true
     }
 
-    fn reply(&mut self, token: u64, reply: NodeReply, last: bool) -> bool {
+    fn reply(&mut self, token: u64, mut reply: NodeReply, last: bool) -> bool {
+        if let NodeReply::Upgrade(upgrade) = &mut reply {
+            for (relay, software) in upgrade.relays.iter_mut().zip(self.paths.relay_versions()) {
+                relay.software = software;
+            }
+        }
         if let NodeReply::Diagnosis(mut diagnosis) = reply {
             diagnosis.round_trips_us = self.paths.round_trips_us();
             let Some(responder) = self.clients.take(token) else { return false };
@@ -303,6 +308,10 @@ impl Turn {
         self.synced()?;
         for _ in 0..self.pace.pass(self.runtime.started.elapsed()) {
             self.driver.tick(now(self.runtime.started));
+        }
+        // Before any question about them.
+        if let Some(event) = self.runtime.clients.old_clients() {
+            self.driver.push(event);
         }
         match woken {
             Woken::Due => {}

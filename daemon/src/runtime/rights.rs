@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_ledger::{Author, Operation};
+use raftbank_ledger::{Author, Privilege, Verb};
 use raftbank_wire::api::NodeRequest;
 
 /// What the users of this machine may do.
@@ -22,6 +22,11 @@ impl Rights {
         Self { gateways, names: BTreeMap::new() }
     }
 
+    /// The name of a user of this machine.
+    pub fn name(&mut self, user: Option<u32>) -> &str {
+        self.names.entry(user).or_insert_with(|| name_of(user))
+    }
+
     /// Checks a request of this user, and puts the author into one that names none. `by_owner`: the user may also stop the
     /// node.
     ///
@@ -29,10 +34,11 @@ impl Rights {
     /// A sentence that says why this user may not ask so.
     pub fn check(&mut self, request: &mut NodeRequest, user: Option<u32>, by_owner: bool) -> Result<(), String> {
         if let Some(what) = reserved(request).filter(|_| !by_owner) {
-            return Err(format!("{what} by who may also stop this node: ask as root, or as the user that it runs as"));
+            return Err(format!("{what} only by root or the user that this node runs as"));
         }
         let Some(by) = request.author_mut() else { return Ok(()) };
         let name = self.names.entry(user).or_insert_with(|| name_of(user));
+        // No client's request stays without an author: the ledger tells a level record from a user's `put` by that.
         if by.is_empty() {
             by.clone_from(name);
         } else if !by_owner && by != name && !self.gateways.contains(name) {
@@ -45,17 +51,44 @@ impl Rights {
     }
 }
 
-/// What only those may do who may also stop the node.
-fn reserved(request: &NodeRequest) -> Option<&'static str> {
+/// What only those may do who may also stop the node. No wildcard: a new request must say who may send it.
+fn reserved(request: &NodeRequest) -> Option<String> {
     match request {
-        NodeRequest::ChangeMembers { .. } | NodeRequest::Invite { .. } => Some("members are changed"),
-        NodeRequest::Lead { .. } => Some("the leader is chosen"),
-        NodeRequest::Write { request, .. } | NodeRequest::WriteWithBalances { request, .. }
-            if Operation::adds_asset(request) =>
-        {
-            Some("assets are added")
+        NodeRequest::ChangeMembers { .. } | NodeRequest::Invite { .. } => Some("members are changed".to_owned()),
+        NodeRequest::Lead { .. } => Some("the leader is chosen".to_owned()),
+        NodeRequest::Finalize { .. } => Some("an upgrade is finalized".to_owned()),
+        // The node refuses an unknown verb.
+        NodeRequest::Write { request, .. } | NodeRequest::WriteWithBalances { request, .. } => {
+            let verb = Verb::of(request).filter(|verb| verb.privilege() != Privilege::User)?;
+            Some(format!("`{}` requests are sent", verb.name()))
         }
-        _ => None,
+        // The node refuses a batch with a privileged verb, whoever sends it.
+        NodeRequest::WriteMany { .. }
+        | NodeRequest::Balance { .. }
+        | NodeRequest::Accounts { .. }
+        | NodeRequest::Get { .. }
+        | NodeRequest::BalanceAt { .. }
+        | NodeRequest::Held { .. }
+        | NodeRequest::HeldById { .. }
+        | NodeRequest::Status
+        | NodeRequest::Diagnose
+        | NodeRequest::Watch(_)
+        | NodeRequest::Find { .. }
+        | NodeRequest::Block { .. }
+        | NodeRequest::Blocks { .. }
+        | NodeRequest::Verify { .. }
+        | NodeRequest::Checkpoint { .. }
+        | NodeRequest::Inclusion { .. }
+        | NodeRequest::Consistency { .. }
+        | NodeRequest::Voters
+        | NodeRequest::Queue
+        | NodeRequest::Keys { .. }
+        | NodeRequest::Assets { .. }
+        | NodeRequest::Movements { .. }
+        | NodeRequest::AccountsAt { .. }
+        | NodeRequest::Returned { .. }
+        | NodeRequest::Expired { .. }
+        | NodeRequest::Upgrade => None,
     }
 }
 
@@ -68,7 +101,7 @@ fn name_of(user: Option<u32>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use raftbank_ledger::{Asset, Operation, Request, RequestId};
+    use raftbank_ledger::{Asset, Operation, Request, RequestId, Verb};
     use raftbank_wire::api::NodeRequest;
 
     use super::Rights;
@@ -131,10 +164,18 @@ mod tests {
         let change = NodeRequest::ChangeMembers { request: Vec::new(), by: String::new(), force: false, timeout_ms: 0 };
         let lead = NodeRequest::Lead { node: "n1".into(), timeout_ms: 0 };
         let invite = NodeRequest::Invite { node: "n1".into() };
-        for mut request in [write, with_balances, change, lead, invite] {
+        let finalize = NodeRequest::Finalize { id: "f".into(), level: 2, force: false, timeout_ms: 0 };
+        for mut request in [write, with_balances, change, lead, invite, finalize] {
             rights().check(&mut request, GATEWAY, false).expect_err("reserved");
             rights().check(&mut request, ROOT, true).expect("root may do all");
         }
         rights().check(&mut NodeRequest::Status, GATEWAY, false).expect("everybody may read");
+    }
+
+    #[test]
+    fn exactly_the_admin_verbs_are_closed_to_users() {
+        let is_closed = |verb: &&Verb| rights().check(&mut writes(&[verb.byte()], "")[0], ALICE, false).is_err();
+        let closed: Vec<&str> = Verb::ALL.iter().filter(is_closed).map(|verb| verb.name()).collect();
+        assert_eq!(closed, ["member", "asset"]);
     }
 }

@@ -8,7 +8,7 @@ use raftbank_wire::api::{
     HeldReply, HeldRow, MovedReply, MovementRow, NodeReply, NodeRequest, When,
 };
 
-use crate::client::{answer, unexpected};
+use crate::client::{answer, newer, unexpected};
 use crate::{NodeClient, Stream};
 
 /// An account.
@@ -301,5 +301,6 @@ fn misnamed(error: NameError) -> ApiError {
 }
 
 fn damaged(error: DecodeError) -> ApiError {
-    ApiError::new(FailKind::Corruption, "bad_bytes", format!("the node sent something that cannot be: {error}"))
+    let message = format!("the node sent something that cannot be: {error}");
+    newer(&error).unwrap_or_else(|| ApiError::new(FailKind::Corruption, "bad_bytes", message))
 }

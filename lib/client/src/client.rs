@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use raftbank_wire::api::{ApiError, Daemon, FailKind, Question, Reply};
+use raftbank_ledger::DecodeError;
+use raftbank_wire::api::{ApiError, Daemon, FailKind, NEWER_VERSION, Question, Reply, UPGRADE_REQUIRED};
 use raftbank_wire::client::{ClientError, Connection};
 use tokio::sync::{Mutex, mpsc};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -189,7 +190,11 @@ impl<Q: Question> Client<Q> {
                     match connection.call(&request, limit).await {
                         Ok(reply) => {
                             if retry.heard(Heard::of(&reply)) == Next::Done {
-                                return reply.into_result();
+                                // The level may have been raised for an earlier copy by now.
+                                return reply.into_result().map_err(|error| match error.code.as_str() {
+                                    UPGRADE_REQUIRED => retry.objection(error),
+                                    _ => error,
+                                });
                             }
                             failed = reply.error().filter(|error| !error.is_stopping()).cloned().or(failed);
                         }
@@ -322,6 +327,13 @@ impl<Q: Question> Stream<Q> {
     pub async fn wait(&mut self) -> Result<Option<Q::Reply>, ApiError> {
         self.answers.recv().await.map(Reply::into_result).transpose()
     }
+}
+
+/// The node sent bytes that this build does not know yet, which is no corruption.
+pub(crate) fn newer(error: &DecodeError) -> Option<ApiError> {
+    error.is_newer().then(|| {
+        ApiError::new(FailKind::Usage, NEWER_VERSION, format!("the ledger has an entry {error}. Upgrade this client"))
+    })
 }
 
 /// An answer to another question.

@@ -38,6 +38,7 @@ mod reports;
 mod requests;
 pub mod retry;
 mod shown;
+mod upgrade;
 pub mod when;
 
 pub use accounts::{AccountAfter, AccountNow, AccountProven, Accounts, Around, Held, Moved, Movements, account_state};

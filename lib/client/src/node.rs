@@ -7,7 +7,7 @@ use raftbank_wire::api::{
 };
 
 use crate::accounts::{self, AccountAfter};
-use crate::client::{answer, unexpected};
+use crate::client::{answer, newer, unexpected};
 use crate::{NodeClient, Stream};
 
 /// Where nothing else is said, these fail as [`Client::ask`](crate::Client::ask) does. With `local` the node answers from
@@ -251,7 +251,9 @@ impl Blocks {
 }
 
 fn decode(bytes: &[u8]) -> Result<Block, ApiError> {
-    Block::decode(bytes).map_err(|error| bad_block(format!("the node sent a block that is none: {error}")))
+    Block::decode(bytes).map_err(|error| {
+        newer(&error).unwrap_or_else(|| bad_block(format!("the node sent a block that is none: {error}")))
+    })
 }
 
 fn bad_block(message: String) -> ApiError {

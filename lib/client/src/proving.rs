@@ -125,6 +125,9 @@ pub fn signer(name: &str) -> &str {
 
 /// Answers of a node that do not prove what it says.
 fn contradicted(error: &ProofError) -> ApiError {
+    if error.is_newer() {
+        return ApiError::new(FailKind::Usage, error.code(), format!("the node's proof was {error}"));
+    }
     let message = format!("the node's answers do not fit together: {error}");
     ApiError::new(FailKind::Corruption, error.code(), message)
 }

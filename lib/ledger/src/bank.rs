@@ -18,6 +18,7 @@ use crate::block::{BLOCK_REQUESTS_MAX, Entry, Header, entries_of, put_entry};
 use crate::day::Day;
 use crate::hash::Hash;
 use crate::ids::Ids;
+use crate::level::LEVEL_MIN;
 use crate::members::{MEMBERS_KEY, MemberChange, Members};
 use crate::merkle;
 use crate::names::{Account, RequestId};
@@ -91,6 +92,7 @@ pub struct Executed {
     values: BTreeMap<Vec<u8>, Vec<u8>>,
     members: Option<Members>,
     assets: Option<Assets>,
+    level: Option<u32>,
     returned: BTreeMap<RequestId, Returned>,
     ids: Table<RequestId, IdRecord>,
     tree: TreeUpdate,
@@ -210,6 +212,11 @@ impl Bank {
         self.tree.prove(&value_key(key))
     }
 
+    /// The feature level after these blocks, which are executed and not yet adopted.
+    pub fn level(&self, under: &[&Executed]) -> u32 {
+        under.iter().rev().find_map(|below| below.level).or(self.registry.level).unwrap_or(LEVEL_MIN)
+    }
+
     /// The state root.
     pub fn root(&self) -> Hash {
         self.tree.root()
@@ -239,6 +246,7 @@ impl Bank {
             values: BTreeMap::new(),
             members: None,
             assets: None,
+            level: None,
             returned: BTreeMap::new(),
             ids: Table::new(seed, capacity),
             pendings: PendingRun::new(&self.registry.pendings, under, time_ms),
@@ -264,7 +272,7 @@ impl Bank {
             run.ids.push(request.id.clone(), IdRecord { height, index, digest, outcome });
             decisions.push(Decision::Included { index, outcome });
         }
-        let Run { accounts, values, members, assets, returned, ids, pendings, .. } = run;
+        let Run { accounts, values, members, assets, level, returned, ids, pendings, .. } = run;
         let pendings = pendings.changes;
         let mut state = Vec::with_capacity(AccountState::BYTES_MAX);
         let leaf = |(account, _, after): (&Account, &Slot, AccountState)| {
@@ -288,6 +296,7 @@ impl Bank {
             values,
             members,
             assets,
+            level,
             returned,
             ids,
             tree,
@@ -310,6 +319,7 @@ impl Bank {
         }
         registry.members = executed.members.unwrap_or(std::mem::take(&mut registry.members));
         registry.assets = executed.assets.unwrap_or(std::mem::take(&mut registry.assets));
+        registry.level = executed.level.or(registry.level);
         registry.returned.extend(executed.returned);
         registry.pendings.adopt(executed.pendings);
         self.tree.apply(executed.tree);
@@ -390,6 +400,7 @@ struct Run<'a> {
     values: BTreeMap<Vec<u8>, Vec<u8>>,
     members: Option<Members>,
     assets: Option<Assets>,
+    level: Option<u32>,
     returned: BTreeMap<RequestId, Returned>,
     ids: Table<RequestId, IdRecord>,
     pendings: PendingRun<'a>,
@@ -456,7 +467,7 @@ impl Run<'_> {
             Operation::Transfer { from, to, amount, .. } => self.transfer(from, to, *amount),
             Operation::Credit { account, amount, .. } => self.cash(account, *amount, true),
             Operation::Debit { account, amount, .. } => self.cash(account, *amount, false),
-            Operation::Put { key, value } => self.put(key, value),
+            Operation::Put { key, value } => self.put(request, key, value),
             Operation::Linked { legs } => self.linked(legs),
             Operation::Pending { from, to, amount, timeout_ms, four_eyes, .. } => {
                 let not_by = request.by.clone().filter(|author| *four_eyes && author.is_known());
@@ -473,9 +484,15 @@ impl Run<'_> {
         }
     }
 
-    /// What the bank keeps under keys of its own, only block 0 puts there.
-    fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), Refusal> {
-        if key.starts_with(RESERVED) {
+    /// Reserved keys are written only by block 0 and by a level record ([`crate::level`]).
+    fn put(&mut self, request: &Request, key: &[u8], value: &[u8]) -> Result<(), Refusal> {
+        if let Some(level) = request.raises_level() {
+            let is_placed = self.height == 0 || self.ids.rows().is_empty();
+            if !is_placed || level <= self.bank.level(self.under) {
+                return Err(Refusal::ReservedKey);
+            }
+            self.level = Some(level);
+        } else if key.starts_with(RESERVED) {
             if self.height > 0 {
                 return Err(Refusal::ReservedKey);
             }

@@ -13,6 +13,8 @@ pub const BLOCK_BYTES_MAX: usize = 4 << 20;
 pub const BLOCK_REQUESTS_MAX: usize = 16_384;
 /// The version of the header's layout.
 pub const HEADER_VERSION: u32 = 1;
+/// The highest header or schema version that is taken for a newer one rather than for damage.
+pub const VERSION_PLAUSIBLE_MAX: u32 = 255;
 /// Longest entry, in bytes: a value, a key, an id and their prefixes, with room.
 const ENTRY_BYTES_MAX: usize = VALUE_BYTES_MAX + MEMO_BYTES_MAX + 1_024;
 
@@ -111,6 +113,10 @@ impl Header {
 
     fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let version = reader.u32("version")?;
+        // Versions count up by one: a large number is damage.
+        if (HEADER_VERSION + 1..=VERSION_PLAUSIBLE_MAX).contains(&version) {
+            return Err(DecodeError::newer("block version", version));
+        }
         if version != HEADER_VERSION {
             return Err(DecodeError::field("version", format!("{version}; this program knows {HEADER_VERSION}")));
         }
@@ -252,6 +258,13 @@ pub(crate) fn entries_of(bytes: &[u8]) -> Result<Vec<Entry>, DecodeError> {
         entries.push(Entry::decode(reader.bytes32(ENTRY_BYTES_MAX, "entry")?)?);
     }
     Ok(entries)
+}
+
+/// The bytes of an encoded block's first entry.
+pub(crate) fn first_entry(block: &[u8]) -> Option<&[u8]> {
+    let mut reader = Reader(block);
+    Header::read(&mut reader).ok()?;
+    reader.bytes32(ENTRY_BYTES_MAX, "entry").ok()
 }
 
 /// The hash of an encoded block, without reading more of it than its header. For bytes that are known to be a block:

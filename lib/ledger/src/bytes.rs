@@ -17,9 +17,21 @@ pub enum DecodeError {
         /// Why its value is refused.
         why: String,
     },
+    /// A verb, outcome, version or feature level beyond those that this build knows.
+    #[error("written by a newer version of raftbank: this one does not know {0}")]
+    Newer(String),
 }
 
 impl DecodeError {
+    pub(crate) fn newer(what: &str, value: impl std::fmt::Display) -> Self {
+        Self::Newer(format!("{what} {value}"))
+    }
+
+    /// The bytes may be valid for a later version, so they are no evidence of corruption.
+    pub fn is_newer(&self) -> bool {
+        matches!(self, Self::Newer(_))
+    }
+
     pub(crate) fn field(field: &'static str, why: impl ToString) -> Self {
         Self::Field { field, why: why.to_string() }
     }

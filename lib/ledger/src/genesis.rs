@@ -9,9 +9,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::asset::{ASSETS_KEY, ASSETS_MAX, Asset, AssetError, Assets, Money};
 use crate::bank::{Bank, Place};
-use crate::block::{Block, HEADER_VERSION, Header, transaction_root};
+use crate::block::{Block, Entry, HEADER_VERSION, Header, transaction_root};
 use crate::bytes::{DecodeError, Reader, put_text8};
 use crate::hash::Hash;
+use crate::level::{self, LEVEL_MAX, LEVEL_MIN};
 use crate::members::{MEMBERS_KEY, MemberKey, Members, VOTERS_MAX};
 use crate::names::{Account, NameError, NodeName, RequestId};
 use crate::outcome::Outcome;
@@ -75,6 +76,9 @@ pub struct Genesis {
     /// How the members agree.
     #[serde(default)]
     pub engine: Engine,
+    /// The feature level that the chain starts at.
+    #[serde(default = "default_level")]
+    pub level: u32,
     /// Time of block 0, in Unix milliseconds.
     pub time_ms: u64,
     /// What is counted: codes with their decimals. None: whole units, for ever.
@@ -86,6 +90,10 @@ pub struct Genesis {
     /// The first transfers; may be none.
     #[serde(default)]
     pub transfers: Vec<GenesisTransfer>,
+}
+
+fn default_level() -> u32 {
+    LEVEL_MIN
 }
 
 fn default_difficulty() -> u8 {
@@ -187,6 +195,8 @@ pub struct GenesisInfo {
     pub difficulty: u8,
     /// How the members agree.
     pub engine: Engine,
+    /// The feature level that the chain starts at.
+    pub level: u32,
     /// Time of block 0, in Unix milliseconds.
     pub time_ms: u64,
 }
@@ -206,6 +216,12 @@ pub enum GenesisError {
     /// Out of range.
     #[error("difficulty {0}; 0 to 24 are allowed")]
     Difficulty(u8),
+    /// Below the first level.
+    #[error("level 0; {LEVEL_MIN} to {LEVEL_MAX} are allowed")]
+    LevelZero,
+    /// Above the levels of this build.
+    #[error("written by a newer version of raftbank: level {0}, and this one supports {LEVEL_MIN} to {LEVEL_MAX}")]
+    LevelNewer(u32),
     /// An asset.
     #[error("assets: {0}")]
     Asset(#[from] AssetError),
@@ -257,6 +273,9 @@ impl Genesis {
         let assets = self.assets()?;
         if !self.assets.is_empty() {
             operations.push(("assets".to_owned(), put(ASSETS_KEY, assets.encode())));
+        }
+        if self.level > LEVEL_MIN {
+            operations.push(("level".to_owned(), level::record(self.level)));
         }
         let mut counts = BTreeMap::new();
         let mut credits = Vec::new();
@@ -340,7 +359,11 @@ impl Genesis {
         if self.difficulty > DIFFICULTY_MAX {
             return Err(GenesisError::Difficulty(self.difficulty));
         }
-        Ok(())
+        match self.level {
+            0 => Err(GenesisError::LevelZero),
+            LEVEL_MIN..=LEVEL_MAX => Ok(()),
+            newer => Err(GenesisError::LevelNewer(newer)),
+        }
     }
 
     /// Canonical bytes of the parameters: name, salt, difficulty, time, and for Paxos a 1.
@@ -369,6 +392,8 @@ impl Genesis {
         if !blank {
             return Err(wrong("its header has fields that block 0 cannot have"));
         }
+        // First, because the rest of the block follows the rules of that level.
+        let level = level::supported(block.entries.iter().filter_map(Entry::raised_level).max().unwrap_or(LEVEL_MIN))?;
         let value_of = |entry: usize, wanted: &[u8]| match block.entries.get(entry).map(|entry| &entry.request) {
             Some(Request { operation: Operation::Put { key, value }, .. }) if key == wanted => Some(value),
             _ => None,
@@ -377,7 +402,7 @@ impl Genesis {
             return Err(wrong("its first requests do not set the parameters and the members"));
         };
         let members = read_founders(members).map_err(|error| wrong(&error.to_string()))?;
-        let info = read_parameters(parameters, members).map_err(|error| wrong(&error.to_string()))?;
+        let info = read_parameters(parameters, members, level).map_err(|error| wrong(&error.to_string()))?;
         if (info.difficulty, info.time_ms) != (header.difficulty, header.time_ms) {
             return Err(wrong("its header and its parameters differ"));
         }
@@ -410,7 +435,11 @@ fn read_founders(bytes: &[u8]) -> Result<BTreeMap<NodeName, MemberKey>, DecodeEr
     Ok(founders)
 }
 
-fn read_parameters(bytes: &[u8], members: BTreeMap<NodeName, MemberKey>) -> Result<GenesisInfo, DecodeError> {
+fn read_parameters(
+    bytes: &[u8],
+    members: BTreeMap<NodeName, MemberKey>,
+    level: u32,
+) -> Result<GenesisInfo, DecodeError> {
     let mut reader = Reader(bytes);
     let name = reader.text8("name")?.to_owned();
     let salt = reader.text8("salt")?.to_owned();
@@ -427,7 +456,7 @@ fn read_parameters(bytes: &[u8], members: BTreeMap<NodeName, MemberKey>) -> Resu
         [1] => Engine::Paxos,
         _ => return Err(DecodeError::field("engine", "only a 1 may follow the time")),
     };
-    Ok(GenesisInfo { name, salt, members, difficulty, engine, time_ms })
+    Ok(GenesisInfo { name, salt, members, difficulty, engine, level, time_ms })
 }
 
 /// The first member whose key another one has as well.

@@ -22,6 +22,7 @@ mod hash;
 mod history;
 mod ids;
 mod index;
+mod level;
 pub mod log_tree;
 mod members;
 pub mod merkle;
@@ -39,6 +40,7 @@ mod state;
 mod table;
 #[cfg(test)]
 mod tests;
+mod verb;
 mod verify;
 mod violation;
 
@@ -47,7 +49,8 @@ pub use amount::{Amount, AmountError, BALANCE_MAX, Balance};
 pub use asset::{ASSETS_KEY, ASSETS_MAX, Asset, AssetError, Assets, Money};
 pub use bank::{Decision, Executed, IdRecord, value_key};
 pub use block::{
-    BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, Block, Entry, HEADER_VERSION, Header, header_hash_of, transaction_root,
+    BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, Block, Entry, HEADER_VERSION, Header, VERSION_PLAUSIBLE_MAX, header_hash_of,
+    transaction_root,
 };
 pub use bytes::DecodeError;
 pub use day::Day;
@@ -55,6 +58,7 @@ pub use genesis::{Engine, GENESIS_KEY, Genesis, GenesisAccount, GenesisError, Ge
 pub use hash::{Hash, HashError};
 pub use history::{Books, Movement, accounts_named, movements, postings};
 pub use ids::Ids;
+pub use level::{LEVEL_KEY, LEVEL_MAX, LEVEL_MIN, level_raised_by};
 pub use log_tree::{LogNode, LogTree};
 pub use members::{
     LEARNERS_MAX, MEMBERS_KEY, Member, MemberChange, MemberKey, MemberKeyError, MemberNumber, MemberRole, Members,
@@ -73,5 +77,6 @@ pub use request::{
 pub use returned::{Returned, returned_key};
 pub use smt::{PlaceInTree, Smt, StateProof, StateProofError, TreeUpdate};
 pub use state::{Delta, Replay, State, Tip};
+pub use verb::{Privilege, Verb};
 pub use verify::Verifier;
 pub use violation::Violation;

@@ -400,7 +400,8 @@ impl MemberChange {
                 number: reader.u16("a member's number")?,
                 identity: Hash(reader.array("the identity")?),
             },
-            other => return Err(DecodeError::field("the change", format!("{other} is none"))),
+            0 => return Err(DecodeError::field("the change", "0 is none")),
+            other => return Err(DecodeError::newer("membership change", other)),
         })
     }
 }

@@ -243,7 +243,7 @@ impl Outcome {
             return Ok(Self::Committed);
         }
         let refusal = REFUSALS.into_iter().find(|refusal| refusal.byte() == byte);
-        refusal.map(Self::Refused).ok_or_else(|| DecodeError::field("outcome", format!("{byte} is none")))
+        refusal.map(Self::Refused).ok_or_else(|| DecodeError::newer("outcome", byte))
     }
 
     /// `committed`, or the refusal's code.

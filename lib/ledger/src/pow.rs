@@ -45,6 +45,7 @@ mod tests {
             members: [(node, MemberKey([1; 32]))].into(),
             difficulty: 0,
             engine: Engine::Raft,
+            level: 1,
             time_ms: 1,
             accounts,
             transfers,

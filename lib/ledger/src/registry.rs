@@ -9,6 +9,7 @@ use crate::asset::{ASSETS_KEY, Assets};
 use crate::block::Block;
 use crate::hash::Hash;
 use crate::history::movements;
+use crate::level::{self, LEVEL_KEY};
 use crate::members::{MEMBERS_KEY, Members};
 use crate::names::{Account, RequestId};
 use crate::outcome::Outcome;
@@ -31,6 +32,8 @@ pub(crate) struct Registry {
     pub assets: Assets,
     /// As the assets.
     pub members: Members,
+    /// The recorded feature level, also a value of the state; `None` at level 1.
+    pub level: Option<u32>,
     pub pendings: Pendings,
     pub returned: BTreeMap<RequestId, Returned>,
 }
@@ -77,10 +80,11 @@ impl Registry {
                 }
                 Operation::Close { account } => self.change(account, AccountState::closed),
                 Operation::Put { key, value } => {
-                    // Block 0, which was checked.
+                    // Block 0 or a level record, which were checked.
                     match key.as_slice() {
                         MEMBERS_KEY => self.members = Members::decode(value).unwrap_or_default(),
                         ASSETS_KEY => self.assets = Assets::decode(value).unwrap_or_default(),
+                        LEVEL_KEY => self.level = level::parse(value),
                         _ => {}
                     }
                     put(key, value);

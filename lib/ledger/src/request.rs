@@ -8,6 +8,7 @@ use crate::day::Day;
 use crate::hash::Hash;
 use crate::members::{MemberChange, NOTE_BYTES_MAX};
 use crate::names::{Account, Author, RequestId};
+use crate::verb::Verb;
 
 /// Longest memo, in bytes of UTF-8.
 pub const MEMO_BYTES_MAX: usize = 256;
@@ -184,66 +185,49 @@ impl Operation {
         }
     }
 
-    /// True for the canonical bytes of a request that adds an asset. They may be no request at all.
-    pub fn adds_asset(request: &[u8]) -> bool {
-        request.first() == Some(&Self::Asset(Asset::NONE).byte())
-    }
-
     /// It moves money at once, and so has a value date.
     pub fn moves_money(&self) -> bool {
-        matches!(
-            self,
-            Self::Transfer { .. }
-                | Self::Credit { .. }
-                | Self::Debit { .. }
-                | Self::Linked { .. }
-                | Self::Post { .. }
-                | Self::Reverse { .. }
-        )
+        match self.kind() {
+            Verb::Transfer | Verb::Credit | Verb::Debit | Verb::Linked | Verb::Post | Verb::Reverse => true,
+            Verb::Open
+            | Verb::Put
+            | Verb::Pending
+            | Verb::Void
+            | Verb::Member
+            | Verb::Overdraft
+            | Verb::Close
+            | Verb::Asset => false,
+        }
     }
 
     /// The verb, as `bankctl` spells it.
     pub fn verb(&self) -> &'static str {
-        match self {
-            Self::Open { .. } => "open",
-            Self::Transfer { .. } => "transfer",
-            Self::Credit { .. } => "credit",
-            Self::Debit { .. } => "debit",
-            Self::Put { .. } => "put",
-            Self::Linked { .. } => "linked",
-            Self::Pending { .. } => "pending",
-            Self::Post { .. } => "post",
-            Self::Void { .. } => "void",
-            Self::Member(_) => "member",
-            Self::Overdraft { .. } => "overdraft",
-            Self::Close { .. } => "close",
-            Self::Asset(_) => "asset",
-            Self::Reverse { .. } => "reverse",
-        }
+        self.kind().name()
     }
 
-    fn byte(&self) -> u8 {
+    /// Its row in the table of verbs.
+    pub fn kind(&self) -> Verb {
         match self {
-            Self::Open { .. } => 1,
-            Self::Transfer { .. } => 2,
-            Self::Credit { .. } => 3,
-            Self::Debit { .. } => 4,
-            Self::Put { .. } => 5,
-            Self::Linked { .. } => 6,
-            Self::Pending { .. } => 7,
-            Self::Post { .. } => 8,
-            Self::Void { .. } => 9,
-            Self::Member(_) => 10,
-            Self::Overdraft { .. } => 11,
-            Self::Close { .. } => 12,
-            Self::Asset(_) => 13,
-            Self::Reverse { .. } => 14,
+            Self::Open { .. } => Verb::Open,
+            Self::Transfer { .. } => Verb::Transfer,
+            Self::Credit { .. } => Verb::Credit,
+            Self::Debit { .. } => Verb::Debit,
+            Self::Put { .. } => Verb::Put,
+            Self::Linked { .. } => Verb::Linked,
+            Self::Pending { .. } => Verb::Pending,
+            Self::Post { .. } => Verb::Post,
+            Self::Void { .. } => Verb::Void,
+            Self::Member(_) => Verb::Member,
+            Self::Overdraft { .. } => Verb::Overdraft,
+            Self::Close { .. } => Verb::Close,
+            Self::Asset(_) => Verb::Asset,
+            Self::Reverse { .. } => Verb::Reverse,
         }
     }
 
     /// What an id stands for: verb, value date and arguments.
     fn put_asked(&self, date: Option<Day>, out: &mut Vec<u8>) {
-        out.push(self.byte());
+        out.push(self.kind().byte());
         Day::put(date, out);
         self.put_arguments(out);
     }
@@ -307,7 +291,7 @@ impl Request {
     }
 
     pub(crate) fn encode_into(&self, out: &mut Vec<u8>) {
-        out.push(self.operation.byte());
+        out.push(self.operation.kind().byte());
         put_text8(out, self.id.as_str());
         put_text8(out, self.by.as_ref().map_or("", Author::as_str));
         Day::put(self.date, out);
@@ -345,7 +329,7 @@ impl Request {
     }
 
     fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let verb = reader.u8("verb")?;
+        let verb = verb(reader, "verb")?;
         let id = request_id(reader, "id")?;
         let by = match reader.text8("author")? {
             "" => None,
@@ -487,27 +471,27 @@ impl Operation {
         }
     }
 
-    fn read(verb: u8, reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(match verb {
-            1 => {
+    fn read(kind: Verb, reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(match kind {
+            Verb::Open => {
                 let (account, asset, overdraft) = terms(reader)?;
                 Self::Open { account, asset, overdraft }
             }
-            2 => {
+            Verb::Transfer => {
                 let Leg { from, to, amount, memo } = leg(reader)?;
                 Self::Transfer { from, to, amount, memo }
             }
-            3 => {
+            Verb::Credit => {
                 Self::Credit { account: account(reader, "account")?, amount: Money::read(reader)?, memo: memo(reader)? }
             }
-            4 => {
+            Verb::Debit => {
                 Self::Debit { account: account(reader, "account")?, amount: Money::read(reader)?, memo: memo(reader)? }
             }
-            5 => Self::Put {
+            Verb::Put => Self::Put {
                 key: reader.bytes16(KEY_BYTES_MAX, "key")?.to_vec(),
                 value: reader.bytes32(VALUE_BYTES_MAX, "value")?.to_vec(),
             },
-            6 => {
+            Verb::Linked => {
                 // The count allocates nothing: each leg takes bytes that are there.
                 let count = usize::from(reader.u16("legs")?);
                 if !(LEGS_MIN..=LEGS_MAX).contains(&count) {
@@ -516,7 +500,7 @@ impl Operation {
                 }
                 Self::Linked { legs: (0..count).map(|_| leg(reader)).collect::<Result<_, _>>()? }
             }
-            7 => {
+            Verb::Pending => {
                 let Leg { from, to, amount, memo } = leg(reader)?;
                 let timeout_ms = reader.u64("timeout")?;
                 let four_eyes = match reader.u8("four eyes")? {
@@ -525,7 +509,7 @@ impl Operation {
                 };
                 Self::Pending { from, to, amount, timeout_ms, memo, four_eyes }
             }
-            8 => {
+            Verb::Post => {
                 let pending = request_id(reader, "pending")?;
                 let mut behind = *reader;
                 let amount = if behind.take(10, "amount")? == [0; 10] {
@@ -536,19 +520,19 @@ impl Operation {
                 };
                 Self::Post { pending, amount, memo: memo(reader)? }
             }
-            9 => Self::Void { pending: request_id(reader, "pending")? },
-            10 => Self::Member(MemberChange::read(reader)?),
-            11 => {
+            Verb::Void => Self::Void { pending: request_id(reader, "pending")? },
+            Verb::Member => Self::Member(MemberChange::read(reader)?),
+            Verb::Overdraft => {
                 let (account, asset, overdraft) = terms(reader)?;
                 Self::Overdraft { account, asset, overdraft }
             }
-            12 => Self::Close { account: account(reader, "account")? },
-            13 => Self::Asset(Asset::read(reader)?),
-            14 => {
+            Verb::Close => Self::Close { account: account(reader, "account")? },
+            Verb::Asset => Self::Asset(Asset::read(reader)?),
+            Verb::Reverse => {
                 let id = request_id(reader, "original")?;
                 // So nothing is read within itself without end.
-                let verb = reader.u8("verb of the original")?;
-                if !matches!(verb, 2 | 3 | 4 | 6 | 7) {
+                let verb = verb(reader, "verb of the original")?;
+                if !matches!(verb, Verb::Transfer | Verb::Credit | Verb::Debit | Verb::Linked | Verb::Pending) {
                     return Err(DecodeError::field("original", "it moved no money that can be given back"));
                 }
                 let date = Day::read(reader)?;
@@ -563,8 +547,14 @@ impl Operation {
                 };
                 Self::Reverse { original: Box::new(Original { id, date, operation }), amount, memo: memo(reader)? }
             }
-            other => return Err(DecodeError::field("verb", format!("{other} is none"))),
         })
+    }
+}
+
+fn verb(reader: &mut Reader<'_>, field: &'static str) -> Result<Verb, DecodeError> {
+    match reader.u8(field)? {
+        0 => Err(DecodeError::field(field, "0 is none")),
+        byte => Verb::from_byte(byte).ok_or_else(|| DecodeError::newer("verb", byte)),
     }
 }
 

@@ -14,6 +14,7 @@ use crate::block::{Block, HEADER_VERSION, Header, transaction_root};
 use crate::genesis::{Engine, Genesis};
 use crate::hash::Hash;
 use crate::ids::Ids;
+use crate::level;
 use crate::log_tree::{LogNode, LogTree};
 use crate::members::{MEMBERS_KEY, Members};
 use crate::names::{Account, NodeName, RequestId};
@@ -152,6 +153,11 @@ impl State {
     /// How the members agree.
     pub fn engine(&self) -> Engine {
         self.engine
+    }
+
+    /// The feature level: which verbs and rules the next block may use.
+    pub fn level(&self) -> u32 {
+        self.bank.level(&[])
     }
 
     /// An account; `world` is always there.
@@ -302,6 +308,7 @@ impl State {
         let (header, tip) = (&block.header, below.as_ref().unwrap_or(&self.tip));
         self.check_follows(tip, header)?;
         let under: Vec<&Executed> = under.iter().map(|(_, executed)| *executed).collect();
+        level::check(block, self.bank.level(&under))?;
         let place = Place::behind(&tip.hash, tip.height + 1, header.time_ms, self.salt);
         let requests = block.entries.iter().map(|entry| &entry.request);
         let executed = self.bank.run(place, &under, requests, Some(header.transaction_root));

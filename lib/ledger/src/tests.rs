@@ -5,6 +5,7 @@ mod chain;
 mod format;
 mod history;
 mod hostile;
+mod levels;
 mod members;
 mod money;
 mod rules;
@@ -68,6 +69,7 @@ fn genesis() -> Genesis {
             .collect(),
         difficulty: 4,
         engine: Engine::Raft,
+        level: 1,
         time_ms: 1_000,
         assets: BTreeMap::new(),
         accounts: vec![GenesisAccount::new(account("alice"), 100), GenesisAccount::new(account("bob"), 0)],

@@ -8,8 +8,16 @@ use crate::private::Private;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Violation {
     /// Its bytes are not canonical.
-    #[error("not a block: {0}")]
+    #[error("{}{}", if .0.is_newer() { "" } else { "not a block: " }, .0)]
     Decode(#[from] DecodeError),
+    /// It uses a verb that the chain's feature level does not allow yet.
+    #[error("the verb {verb} is not allowed at feature level {level}")]
+    Level {
+        /// The verb's name.
+        verb: &'static str,
+        /// The chain's level before the block.
+        level: u32,
+    },
     /// It belongs to another cluster.
     #[error("the block belongs to cluster {found}, not {expected}")]
     Cluster {
@@ -154,4 +162,11 @@ pub enum Violation {
     /// All balances of an asset do not add up to zero.
     #[error("all balances of an asset add up to {} instead of 0", Private(.0))]
     Sum(i128),
+}
+
+impl Violation {
+    /// The block may be valid for a later version, so it is no evidence of corruption.
+    pub fn is_newer(&self) -> bool {
+        matches!(self, Self::Decode(error) if error.is_newer())
+    }
 }

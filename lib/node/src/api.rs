@@ -4,7 +4,7 @@ use raftbank_consensus::{NodeId, Record, Role, Term, Timers};
 use raftbank_ledger::{Account, AccountState, Balance, Hash, Header, Members, NodeName};
 use raftbank_proofs::SignerKey;
 use raftbank_store::Batch;
-use raftbank_wire::api::{NodeReply, NodeRequest, RelayConnection};
+use raftbank_wire::api::{NodeReply, NodeRequest, OldClient, RelayConnection};
 
 /// The time at which an event happens. `mono_ms` never goes back and drives every deadline; `wall_ms` (Unix time) only
 /// stamps blocks and is compared with the peers' clocks.
@@ -52,6 +52,9 @@ pub struct NodeConfig {
     pub checkpoint_ms: u64,
     /// Name and version, for `status`.
     pub software: String,
+    /// The highest feature level that this node supports: [`raftbank_ledger::LEVEL_MAX`], except where a simulation plays
+    /// an older binary.
+    pub level_max: u32,
 }
 
 /// Something that happened on the way to the others.
@@ -96,6 +99,8 @@ pub enum Event {
         /// The token of its request.
         token: u64,
     },
+    /// These are now the clients of this node's socket that support a lower feature level than it does.
+    OldClients(Vec<OldClient>),
     /// This [`Action::Persist`] group and all before it are durable.
     Synced {
         /// The group's number.

@@ -184,7 +184,8 @@ impl Batcher {
             if let Some(call) = all.get(id) {
                 let size = if let Kind::Many(many) = &call.kind { many.packed().len() } else { call.bytes };
                 let is_full = bytes + size > bytes_max || requests.len() + call.kind.count() > count_max;
-                if is_full && !calls.is_empty() {
+                // A level record counts only as the first request of its block.
+                if (is_full || call.kind.raises_level().is_some()) && !calls.is_empty() {
                     break;
                 }
                 bytes += size;

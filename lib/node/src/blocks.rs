@@ -160,6 +160,10 @@ impl<E: Engine> Node<E> {
                 self.cx.info(format!("leading in term {}", record.term));
                 self.reroute();
             }
+            if self.chain.state().level() != self.cx.level() {
+                self.cx.set_level(self.chain.state().level());
+                self.cx.info(format!("the feature level is now {}", self.cx.level()));
+            }
             if self.chain.state().members().version() != version {
                 self.members_changed();
             }

@@ -291,9 +291,8 @@ impl Calls {
             // A call that came back here because this node leads now is decided by this node's own log.
             Some(_) if !matches!(call.place, Place::Forwarded { .. } | Place::Waiting) => {}
             Some(reply) => {
-                // That a leader objects to a change of members stands in no chain.
-                let is_plain =
-                    matches!(call.kind, Kind::Read(_)) || call.kind.changes_members() && reply.error().is_some();
+                let is_plain = matches!(call.kind, Kind::Read(_))
+                    || reply.error().is_some_and(|error| call.kind.is_objection(error));
                 if is_plain || matches!(reply, NodeReply::Failed(ApiError { kind: FailKind::Unknown, .. })) {
                     self.finish_answered(id, reply, cx);
                 } else if let Some(repeats) = self.confirm(id, repeats(&reply), state, cx) {
@@ -500,9 +499,9 @@ impl Call {
         // The chain may have its request because of another copy that this node has sent.
         let has_copies = self.handed > 0 && !planted!(OwnCopyIsDuplicate);
         let reply = match reply {
-            // A leader that objects to a change of members speaks of one copy only.
+            // A leader that objects speaks of one copy only.
             NodeReply::Failed(error)
-                if has_copies && error.kind == FailKind::Refused && self.kind.changes_members() =>
+                if has_copies && error.kind == FailKind::Refused && self.kind.is_objection(&error) =>
             {
                 let message =
                     format!("{}. But an earlier copy of this request may still be carried out", error.message);

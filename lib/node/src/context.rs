@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use raftbank_consensus::{Message, NodeId};
-use raftbank_ledger::{Hash, Member, MemberRole, Members};
+use raftbank_ledger::{Hash, LEVEL_MIN, Member, MemberRole, Members, level_raised_by};
 use raftbank_proofs::{KeyKind, VerifierKey, node_key_name};
 use raftbank_wire::api::{FailKind, NodeReply, WatchEvent};
+use raftbank_wire::software::Software;
 
 use super::answers::failed;
 use super::message::{Body, CallName, Envelope};
@@ -21,6 +22,8 @@ pub(super) struct Context {
     config: NodeConfig,
     /// Hash of block 0.
     genesis: Hash,
+    /// The feature level of the applied state.
+    level: u32,
     /// The newest list that this node knows for sure.
     members: Members,
     /// Newer lists that voters have told of. Nothing proves them, so they only add members to talk with.
@@ -52,6 +55,7 @@ impl Context {
         let mut cx = Self {
             config,
             genesis,
+            level: LEVEL_MIN,
             members: Members::default(),
             told: BTreeMap::new(),
             known: BTreeMap::new(),
@@ -125,6 +129,15 @@ impl Context {
     /// What the bank is known by.
     pub fn cluster(&self) -> Hash {
         self.members.identity(self.genesis)
+    }
+
+    /// The feature level of the applied state.
+    pub fn level(&self) -> u32 {
+        self.level
+    }
+
+    pub fn set_level(&mut self, level: u32) {
+        self.level = level;
     }
 
     /// The monotonic clock.
@@ -245,12 +258,18 @@ impl Context {
         let newest = self.records_sent.entry(to).or_default();
         let again = last > 0 && last <= *newest;
         *newest = last.max(*newest);
-        self.send_maybe_again(to, Body::Consensus(message), again);
+        // A level record that is not committed yet may be truncated, so it affects only the messages that carry it.
+        let raised = message.records().iter().filter_map(|record| level_raised_by(record.entry.as_ref()?));
+        let body = match raised.fold(self.level, u32::max) {
+            level if level == LEVEL_MIN || planted!(LevelNotAnnounced) => Body::Consensus(message),
+            level => Body::ConsensusAt { level, message },
+        };
+        self.send_maybe_again(to, body, again);
     }
 
     /// Tells a peer that this node is there, and how far it is.
     pub fn greet(&mut self, to: NodeId, height: u64) {
-        let software = self.config.software.clone();
+        let software = Software::announce(&self.config.software, self.config.level_max);
         let members = self.members.version();
         self.send(to, Body::Beacon { height, software, members });
     }

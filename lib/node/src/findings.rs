@@ -83,6 +83,7 @@ impl<E: Engine> Node<E> {
             self.denies_committed(),
             disputed,
             stuck,
+            self.below_level(),
             self.refused_by_others(),
             self.refuses_others(),
             self.removed(),
@@ -292,7 +293,7 @@ impl<E: Engine> Node<E> {
     }
 
     /// As in `n1, n2 and n3`.
-    fn named(&self, ids: impl IntoIterator<Item = NodeId>) -> String {
+    pub(super) fn named(&self, ids: impl IntoIterator<Item = NodeId>) -> String {
         let names: Vec<&str> = ids.into_iter().map(|id| self.cx.name(id)).collect();
         match &names[..] {
             [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),

@@ -3,6 +3,7 @@
 use raftbank_consensus::{Engine, Input, Message, NodeId};
 use raftbank_ledger::Hash;
 use raftbank_store::Batch;
+use raftbank_wire::api::ApiError;
 
 use super::disk::Awaited;
 use super::message::Body;
@@ -18,6 +19,10 @@ impl<E: Engine> Node<E> {
                 let batch = Batch { peers: vec![(from, incarnation)], ..Batch::default() };
                 self.disk.write(batch, Awaited::Peer { peer: from, incarnation }, &mut self.cx);
             }
+            Some(Heard::Unsupported(call)) => {
+                let error = ApiError::unsupported(&self.cx.config().software);
+                self.cx.answer(from, call, Some(error.into()));
+            }
             None => {}
         }
     }
@@ -25,7 +30,7 @@ impl<E: Engine> Node<E> {
     fn said(&mut self, from: NodeId, body: Body) {
         let cx = &mut self.cx;
         match body {
-            Body::Consensus(message) => self.consensus_arrived(from, message),
+            Body::Consensus(message) | Body::ConsensusAt { message, .. } => self.consensus_arrived(from, message),
             Body::Forward { call, request } => self.forwarded(from, call, request),
             Body::Answer { call, reply } => self.calls.answered(from, call, reply, self.chain.state(), cx),
             Body::SignHead { size, root, key } => {
@@ -52,6 +57,11 @@ impl<E: Engine> Node<E> {
                     cx.set_members(self.chain.state().members(), self.chain.members_ahead());
                     self.peers.members_changed(cx);
                 }
+            }
+            Body::Survey { asked_ms } => self.survey.answer(from, asked_ms, cx),
+            Body::Surveyed { asked_ms, level, old_clients } => {
+                self.survey.answered(from, asked_ms, level, old_clients, cx);
+                self.conclude_surveys();
             }
             Body::Beacon { .. } | Body::Refused { .. } => {} // the peers have dealt with it
         }

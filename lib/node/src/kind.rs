@@ -3,9 +3,11 @@
 use std::fmt::{self, Display};
 use std::slice;
 
-use raftbank_ledger::{Account, Author, Decision, MemberChange, NodeName, Operation, Request, State};
+use raftbank_ledger::{
+    Account, Author, Decision, DecodeError, LEVEL_MIN, MemberChange, NodeName, Operation, Request, RequestId, State,
+};
 use raftbank_proofs::is_key;
-use raftbank_wire::api::{ApiError, FailKind, NodeReply, NodeRequest};
+use raftbank_wire::api::{ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED, UPGRADE_REQUIRED};
 
 use super::answers::{decided, failed};
 use super::many::Many;
@@ -15,7 +17,7 @@ use super::many::Many;
 pub(super) enum Kind {
     Write {
         request: Request,
-        /// A change of members that is made whatever the leader thinks of it.
+        /// A change of members or of the level that is made whatever the leader thinks of it.
         force: bool,
     },
     Many(Many),
@@ -59,14 +61,14 @@ impl Asked {
         let (kind, bytes, local, timeout_ms) = match request {
             NodeRequest::Write { request: bytes, by, timeout_ms }
             | NodeRequest::WriteWithBalances { request: bytes, by, timeout_ms } => {
-                let request = Request::decode(&bytes).map_err(|error| usage("bad_request", &error))?.by(author(&by)?);
-                if let Operation::Member(_) = request.operation {
-                    return Err(usage("bad_request", &"members are changed by a question of its own"));
+                let request = Request::decode(&bytes).map_err(undecodable)?.by(author(&by)?);
+                if let Some(why) = not_a_plain_write(&request) {
+                    return Err(usage("bad_request", &why));
                 }
                 (Kind::Write { request, force: false }, bytes.len(), false, timeout_ms)
             }
             NodeRequest::ChangeMembers { request: bytes, by, force, timeout_ms } => {
-                let request = Request::decode(&bytes).map_err(|error| usage("bad_request", &error))?.by(author(&by)?);
+                let request = Request::decode(&bytes).map_err(undecodable)?.by(author(&by)?);
                 match &request.operation {
                     Operation::Member(MemberChange::Add { key, .. } | MemberChange::Rekey { key, .. })
                         if !is_key(&key.0) =>
@@ -83,10 +85,17 @@ impl Asked {
                 }
                 (Kind::Write { request, force }, bytes.len(), false, timeout_ms)
             }
+            NodeRequest::Finalize { id, level, force, timeout_ms } => {
+                let id = RequestId::parse(&id).map_err(|error| usage("bad_id", &error))?;
+                if level <= LEVEL_MIN {
+                    return Err(usage("bad_request", &format!("a feature level above {LEVEL_MIN} is expected")));
+                }
+                (Kind::Write { request: Request::raise_level(id, level), force }, 128, false, timeout_ms)
+            }
             NodeRequest::WriteMany { requests, by, timeout_ms } => {
                 // As it came, and once more when its requests are read.
                 let bytes = 2 * requests.len();
-                let many = Many::new(requests, author(&by)?).map_err(|error| usage("bad_batch", &error))?;
+                let many = Many::new(requests, author(&by)?)?;
                 let bytes = bytes + many.len() * size_of::<Request>();
                 (Kind::Many(many), bytes, false, timeout_ms)
             }
@@ -110,6 +119,24 @@ impl Asked {
             _ => return Err(usage("not_here", &"this is read from the store, beside the node")),
         };
         Ok(Self { kind, bytes, local, balances, timeout_ms })
+    }
+}
+
+/// A request that a later version may know is `unsupported`, not malformed.
+pub(super) fn undecodable(error: DecodeError) -> ApiError {
+    match error {
+        DecodeError::Newer(what) => {
+            ApiError::new(FailKind::Usage, UNSUPPORTED, format!("this node does not support {what}: upgrade it"))
+        }
+        error => ApiError::new(FailKind::Usage, "bad_request", error.to_string()),
+    }
+}
+
+/// Why a request may not arrive as an ordinary write: it would bypass the leader's checks.
+pub(super) fn not_a_plain_write(request: &Request) -> Option<&'static str> {
+    match request.operation {
+        Operation::Member(_) => Some("members are changed by a question of its own"),
+        _ => request.raises_level().map(|_| "the feature level is raised by `bankctl upgrade finalize`"),
     }
 }
 
@@ -140,6 +167,9 @@ impl Kind {
         let local = false;
         let name = |author: Option<&Author>| author.map(ToString::to_string).unwrap_or_default();
         match self {
+            Self::Write { request, force } if request.raises_level().is_some() => {
+                NodeRequest::Finalize { id: request.id.to_string(), level: self.level(), force: *force, timeout_ms }
+            }
             Self::Write { request, force } if self.changes_members() => {
                 let by = name(request.by.as_ref());
                 NodeRequest::ChangeMembers { request: request.encode(), by, force: *force, timeout_ms }
@@ -164,6 +194,27 @@ impl Kind {
 
     pub fn changes_members(&self) -> bool {
         matches!(self, Self::Write { request: Request { operation: Operation::Member(_), .. }, .. })
+    }
+
+    /// The feature level that it would raise the chain to.
+    pub fn raises_level(&self) -> Option<u32> {
+        if let Self::Write { request, .. } = self { request.raises_level() } else { None }
+    }
+
+    /// The feature level that a leader must support to serve it.
+    pub fn level(&self) -> u32 {
+        match self {
+            Self::Write { request, .. } => request.raises_level().unwrap_or(request.operation.kind().level()),
+            Self::Many(many) => many.level(),
+            Self::Read(_) => LEVEL_MIN,
+        }
+    }
+
+    /// The error is a leader's judgement of the present state of the cluster. No chain records it, so none can confirm it.
+    pub fn is_objection(&self, error: &ApiError) -> bool {
+        self.changes_members()
+            || self.raises_level().is_some()
+            || self.level() > LEVEL_MIN && matches!(error.code.as_str(), UPGRADE_REQUIRED | UNSUPPORTED)
     }
 
     /// The writes in it. None of a batch that is malformed, for none of it will be executed.

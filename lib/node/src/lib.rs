@@ -30,6 +30,7 @@
 //! | `Peers` | whose frames are accepted, when each was heard, and their clocks |
 //! | `Doubts` | what a leader says and this node does not believe |
 //! | `Heads` | signed heads of the chain |
+//! | `Survey` | what the members support, asked for a rolling upgrade |
 //! | `Watchers` | clients that are told what happens |
 //! | `Troubles` | what is wrong, for people |
 
@@ -67,8 +68,10 @@ mod queue;
 mod reads;
 mod requests;
 mod status;
+mod survey;
 #[cfg(test)]
 mod tests;
+mod upgrade;
 mod watchers;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -94,7 +97,10 @@ use self::lead::Handover;
 use self::office::Office;
 use self::peers::{Peers, Refusal};
 use self::reads::Reads;
+use self::survey::Survey;
 use self::watchers::Watchers;
+
+const _: () = assert!(ledger::LEVEL_MAX == raftbank_wire::software::LEVEL_MAX, "rules and messages share their levels");
 
 /// How long a clean stop may take, in milliseconds.
 const SHUTDOWN_MS: u64 = 2_000;
@@ -128,6 +134,7 @@ pub struct Node<E: Engine = Replica> {
     peers: Peers,
     doubts: Doubts,
     heads: Heads,
+    survey: Survey,
     watchers: Watchers,
     troubles: Troubles,
 }
@@ -148,7 +155,8 @@ impl<E: Engine> Node<E> {
         durable.members = roster(state.members());
         let (genesis, behind) = (state.cluster_id(), durable.tail.clone());
         let chain = Chain::new(state, applied, behind);
-        let cx = Context::new(config, genesis, chain.state().members(), chain.members_ahead(), now);
+        let mut cx = Context::new(config, genesis, chain.state().members(), chain.members_ahead(), now);
+        cx.set_level(chain.state().level());
         let config = cx.config();
         let engine_config = consensus::Config {
             protocol: protocol(chain.state().engine()),
@@ -175,6 +183,7 @@ impl<E: Engine> Node<E> {
             reads: Reads::default(),
             peers: Peers::new(met, &cx),
             doubts: Doubts::default(),
+            survey: Survey::default(),
             watchers: Watchers::default(),
             troubles: Troubles::default(),
             cx,
@@ -208,6 +217,7 @@ impl<E: Engine> Node<E> {
                 self.heads.forget_client(token);
                 self.calls.forget_client(token);
             }
+            Event::OldClients(clients) => self.survey.set_old_clients(clients),
             Event::Synced { group } => self.synced(group),
             Event::Loaded { peer, from, records } => self.inputs.push_back(Input::Loaded { peer, from, records }),
             Event::Mined { job, nonce } => self.mined(job, nonce),
@@ -232,6 +242,8 @@ impl<E: Engine> Node<E> {
         self.expire_calls();
         self.retry_calls();
         self.peers.beacon(self.chain.height(), &mut self.cx);
+        self.survey.tick(&self.peers, &mut self.cx);
+        self.conclude_surveys();
         self.heads.expire(self.has_leader(), &mut self.cx);
         if self.office.leads() {
             self.heads.gather(self.chain.state().members(), &mut self.cx);
@@ -255,6 +267,7 @@ impl<E: Engine> Node<E> {
         let is_at_rest = self.calls.len() == 0
             && self.disk.is_at_rest()
             && self.heads.is_at_rest()
+            && self.survey.is_at_rest()
             && self.doubts.denied().is_none()
             && !self.office.is_stopping()
             && self.peers.has_told(self.chain.height());
@@ -368,7 +381,8 @@ impl<E: Engine> Node<E> {
         if has_ended {
             // What waits here goes to the next leader. What became of a block that was proposed, the log decides.
             let wishes = self.handover.take().map_or_else(Vec::new, |handover| handover.calls);
-            let calls = [self.batcher.give_up(&mut self.cx), self.reads.give_up(), wishes].concat();
+            let calls =
+                [self.batcher.give_up(&mut self.cx), self.reads.give_up(), self.survey.give_up(), wishes].concat();
             calls.into_iter().for_each(|id| self.route(id));
         }
     }
@@ -432,6 +446,7 @@ impl<E: Engine> Node<E> {
         if !self.cx.has_stopped() {
             let clients = self.calls.give_all_back(&mut self.cx);
             self.end_calls(clients);
+            self.end_surveys();
             self.heads.expire_all(self.has_leader(), &mut self.cx);
             self.cx.stop(exit_code, reason);
         }

@@ -8,8 +8,10 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-use raftbank_ledger::{Account, Author, Balance, Operation, Request, postings};
-use raftbank_wire::api::{ManyError, unpack};
+use raftbank_ledger::{Account, Author, Balance, DecodeError, LEVEL_MIN, Privilege, Request, Verb, postings};
+use raftbank_wire::api::{ApiError, FailKind, unpack};
+
+use super::kind::{not_a_plain_write, undecodable};
 
 /// A batch.
 #[derive(Clone, Debug)]
@@ -17,6 +19,8 @@ pub(super) struct Many {
     packed: Vec<u8>,
     by: Option<Author>,
     count: usize,
+    /// The highest feature level of its verbs.
+    level: u32,
     requests: OnceCell<Vec<Request>>,
     /// What it would do to balances; made when somebody asks.
     moved: OnceCell<BTreeMap<Account, Balance>>,
@@ -26,15 +30,31 @@ impl Many {
     /// Takes the bytes of a client, who is the author of all of it.
     ///
     /// # Errors
-    /// They are no batch.
-    pub fn new(packed: Vec<u8>, by: Option<Author>) -> Result<Self, ManyError> {
-        let count = unpack(&packed)?.len();
-        Ok(Self { packed, by, count, requests: OnceCell::new(), moved: OnceCell::new() })
+    /// They are no batch, or one of their verbs is unknown to this build.
+    pub fn new(packed: Vec<u8>, by: Option<Author>) -> Result<Self, ApiError> {
+        let all = unpack(&packed).map_err(|error| ApiError::new(FailKind::Usage, "bad_batch", error.to_string()))?;
+        let (count, mut level) = (all.len(), LEVEL_MIN);
+        for bytes in all {
+            match Verb::of(bytes) {
+                Some(verb) => level = level.max(verb.level()),
+                // The leader reports what is merely malformed, with its place in the batch.
+                None => Request::decode(bytes)
+                    .err()
+                    .filter(DecodeError::is_newer)
+                    .map_or(Ok(()), |error| Err(undecodable(error)))?,
+            }
+        }
+        Ok(Self { packed, by, count, level, requests: OnceCell::new(), moved: OnceCell::new() })
     }
 
     /// How many requests it has.
     pub fn len(&self) -> usize {
         self.count
+    }
+
+    /// The highest feature level of its verbs.
+    pub fn level(&self) -> u32 {
+        self.level
     }
 
     /// Its bytes.
@@ -59,12 +79,14 @@ impl Many {
         for (place, bytes) in unpack(&self.packed).map_err(|error| error.to_string())?.into_iter().enumerate() {
             let wrong = |error: &dyn Display| format!("request {place} of the batch (counted from 0): {error}");
             let mut request = Request::decode(bytes).map_err(|error| wrong(&error))?;
-            match request.operation {
-                Operation::Member(_) => return Err(wrong(&"members are changed by a question of its own")),
-                Operation::Asset(_) => return Err(wrong(&"assets are added one by one")),
-                _ => {}
-            }
             request.by.clone_from(&self.by);
+            if let Some(why) = not_a_plain_write(&request) {
+                return Err(wrong(&why));
+            }
+            // The daemon checks rights without reading a batch.
+            if request.operation.kind().privilege() != Privilege::User {
+                return Err(wrong(&format!("`{}` requests are sent one by one", request.verb())));
+            }
             requests.push(request);
         }
         Ok(self.requests.get_or_init(|| requests))

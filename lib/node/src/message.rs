@@ -7,7 +7,7 @@ use std::fmt;
 
 use raftbank_codec::{CodecError, decode, encode};
 use raftbank_consensus::Message;
-use raftbank_wire::api::{NodeReply, NodeRequest, Question, Reply};
+use raftbank_wire::api::{NodeReply, NodeRequest, OldClient, Question, Reply};
 use serde::{Deserialize, Serialize};
 
 use super::peers::Refusal;
@@ -32,6 +32,16 @@ impl Envelope {
         encode(self)
     }
 
+    /// For a frame with a variant that this build does not know: the call that waits for an answer to it, if any.
+    pub(crate) fn unknown_call(frame: &[u8]) -> Option<CallName> {
+        /// Incarnation, clock, the body's variant, and the call of a `Forward`.
+        const HEAD_BYTES: usize = 8 + 8 + 4 + 16;
+        const FORWARD: u32 = 1;
+        let (_, _, variant, call): (u64, u64, u32, CallName) =
+            decode(frame.get(..HEAD_BYTES)?, FRAME_BYTES_MAX).ok()?;
+        (variant == FORWARD).then_some(call)
+    }
+
     /// Reads a frame.
     ///
     /// # Errors
@@ -41,7 +51,7 @@ impl Envelope {
     }
 }
 
-/// The content of a frame.
+/// The content of a frame. Append-only, like everything in it.
 #[expect(clippy::large_enum_variant, reason = "it is encoded or taken apart at once")]
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Body {
@@ -65,7 +75,7 @@ pub enum Body {
     Beacon {
         /// The sender's applied height.
         height: u64,
-        /// Name and version of its program, for operators.
+        /// Name, version and feature level of its program ([`raftbank_wire::software`]).
         software: String,
         /// The version of the newest list of members that it knows.
         members: u64,
@@ -115,13 +125,53 @@ pub enum Body {
         /// As in `SignHead`.
         key: [u8; 32],
     },
+    /// Consensus about a chain above level 1. A binary that supports less drops it, and one of level 1 cannot even decode
+    /// it. So it never sees a block that it would take for corruption, and it gets no votes.
+    ConsensusAt {
+        /// The level that the receiver must support.
+        level: u32,
+        /// As in `Consensus`.
+        message: Message,
+    },
+    /// "What do you support, and which old clients do you serve?" Sent only to peers above level 1.
+    Survey {
+        /// The sender's monotonic clock, which tells a fresh answer from an old one.
+        asked_ms: u64,
+    },
+    /// The answer to `Survey`.
+    Surveyed {
+        /// As asked.
+        asked_ms: u64,
+        /// The highest feature level that the sender supports.
+        level: u32,
+        /// Clients of its socket that support less.
+        old_clients: Vec<OldClient>,
+    },
 }
 
 impl Body {
+    /// The lowest feature level that can make sense of it.
+    pub fn level(&self) -> u32 {
+        match self {
+            Self::Consensus(_)
+            | Self::Answer { .. }
+            | Self::Beacon { .. }
+            | Self::Members { .. }
+            | Self::SignHead { .. }
+            | Self::HeadSigned { .. }
+            | Self::Head { .. }
+            | Self::Refused { .. }
+            | Self::HaveHead { .. } => 1,
+            Self::Forward { request, .. } => request.level(),
+            Self::Survey { .. } | Self::Surveyed { .. } => 2,
+            Self::ConsensusAt { level, .. } => *level,
+        }
+    }
+
     /// Its kind in words, as [`Message::kind`] has it for consensus.
     pub fn kind(&self) -> &'static str {
         match self {
-            Self::Consensus(message) => message.kind(),
+            Self::Consensus(message) | Self::ConsensusAt { message, .. } => message.kind(),
             Self::Forward { .. } => "forward",
             Self::Answer { .. } => "answer",
             Self::Beacon { .. } => "heartbeat",
@@ -131,6 +181,8 @@ impl Body {
             Self::Head { .. } => "head",
             Self::Refused { .. } => "refused",
             Self::HaveHead { .. } => "have-head",
+            Self::Survey { .. } => "survey",
+            Self::Surveyed { .. } => "surveyed",
         }
     }
 }
@@ -139,7 +191,7 @@ impl Body {
 impl fmt::Display for Body {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Consensus(message) => message.fmt(f),
+            Self::Consensus(message) | Self::ConsensusAt { message, .. } => message.fmt(f),
             Self::Forward { request, .. } => {
                 let writes = if request.writes() { "write" } else { "read" };
                 write!(f, "passes on a client's {writes}")
@@ -156,6 +208,8 @@ impl fmt::Display for Body {
             Self::Head { .. } => write!(f, "sends a head that a majority has signed"),
             Self::Refused { why, .. } => write!(f, "does not accept its messages: {}", why.reason()),
             Self::HaveHead { size, .. } => write!(f, "asks whether its chain of {size} blocks is the same"),
+            Self::Survey { .. } => write!(f, "asks which feature level it supports"),
+            Self::Surveyed { level, .. } => write!(f, "supports feature level {level}"),
         }
     }
 }

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use raftbank_consensus::NodeId;
-use raftbank_wire::api::{RelayConnection, SOFTWARE_BYTES_MAX, printable};
+use raftbank_wire::api::RelayConnection;
+use raftbank_wire::software::Software;
 use serde::{Deserialize, Serialize};
 
 use super::context::Context;
-use super::message::{Body, Envelope};
+use super::message::{Body, CallName, Envelope};
 
 /// What this node knows of a peer.
 #[derive(Debug, Default)]
@@ -20,8 +21,10 @@ pub(super) struct Peer {
     pub height: u64,
     /// Its wall clock, as its last frame told it.
     pub wall_ms: u64,
-    /// Name and version of its program, as it told.
-    pub software: Option<String>,
+    /// Its program, as of its last beacon.
+    pub software: Option<Software>,
+    /// The feature level that it needs of this node, which supports less, and when it said so.
+    pub needs_level: Option<(u32, u64)>,
     /// When it was last heard, whatever became of its connection since.
     pub last_heard_ms: Option<u64>,
     /// Why its last frame was not accepted, and when.
@@ -66,6 +69,8 @@ pub(super) enum Heard {
     Said(Body),
     /// The peer has a data folder that this node has to store before it accepts more.
     Met { incarnation: u64 },
+    /// The peer has forwarded a request that this build does not know.
+    Unsupported(CallName),
 }
 
 #[derive(Debug)]
@@ -115,8 +120,18 @@ impl Peers {
         self.relays.iter().any(|relay| relay.connected)
     }
 
-    /// Those that were heard within the last four beacons.
+    /// The highest feature level that a peer supports, if it has been heard.
+    pub fn level(&self, id: NodeId) -> Option<u32> {
+        Some(self.get(id)?.software.as_ref()?.level)
+    }
+
+    /// Those that were heard lately and support the chain's feature level.
     pub fn reachable(&self, cx: &Context) -> impl Iterator<Item = (NodeId, &Peer)> {
+        self.heard(cx).filter(|(id, _)| self.level(*id).is_none_or(|level| level >= cx.level()))
+    }
+
+    /// Those that were heard within the last four beacons.
+    pub fn heard(&self, cx: &Context) -> impl Iterator<Item = (NodeId, &Peer)> {
         self.all().filter(|(_, peer)| peer.heard_ms.is_some_and(|heard_ms| cx.is_lately(heard_ms)))
     }
 
@@ -141,12 +156,20 @@ impl Peers {
         let peer = self.all.get_mut(&from)?;
         let Envelope { incarnation, wall_ms, body } = match Envelope::decode(frame) {
             Ok(envelope) => envelope,
+            // A later version has appended it: that is no fault of the peer.
+            Err(error) if error.is_unknown_variant() => return Envelope::unknown_call(frame).map(Heard::Unsupported),
             Err(error) => {
                 self.refused(from, Refusal::Unreadable, cx);
                 cx.warn(format!("a frame from {} was dropped: {error}", cx.name(from)));
                 return None;
             }
         };
+        if body.level() > cx.config().level_max {
+            if let Body::ConsensusAt { level, .. } = body {
+                peer.needs_level = Some((level, cx.now_ms()));
+            }
+            return None;
+        }
         if let Body::Refused { incarnation, why } = body {
             if incarnation == cx.config().incarnation {
                 peer.refuses_us = Some((why, cx.now_ms()));
@@ -169,9 +192,7 @@ impl Peers {
         (peer.wall_ms, peer.refused) = (wall_ms, None);
         if let Body::Beacon { height, software, .. } = &body {
             peer.height = *height;
-            if peer.software.as_ref() != Some(software) {
-                peer.software = Some(printable(software, SOFTWARE_BYTES_MAX));
-            }
+            peer.software = Some(Software::parse(software));
         }
         Some(Heard::Said(body))
     }

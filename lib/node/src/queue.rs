@@ -57,6 +57,10 @@ fn requests(call: &Call, room: usize, cx: &Context) -> Vec<NodeRequest> {
             let write = |request: &[u8]| NodeRequest::Write { request: request.to_vec(), by: by.clone(), timeout_ms };
             requests.map(write).collect()
         }
+        // Clients of level 1 decode this answer too, and do not know `Finalize`.
+        Kind::Write { request, .. } if request.raises_level().is_some() => {
+            vec![NodeRequest::Write { request: request.encode(), by: String::new(), timeout_ms }]
+        }
         kind => vec![kind.request(timeout_ms)],
     }
 }

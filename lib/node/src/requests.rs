@@ -2,13 +2,15 @@
 
 use raftbank_consensus::{Engine, NodeId};
 use raftbank_ledger::{Executed, RequestId};
-use raftbank_wire::api::{FailKind, NodeReply, NodeRequest, Question, STOPPING};
+use raftbank_wire::api::{ApiError, FailKind, NodeReply, NodeRequest, Question, STOPPING};
 
 use super::Node;
 use super::answers::failed;
 use super::calls::{CallId, Origin, Served};
 use super::kind::{Asked, Kind, Read};
 use super::message::CallName;
+use super::survey::Asker;
+use super::upgrade::Gate;
 
 const IS_STOPPING: &str = "this node is stopping; ask another one";
 const IS_OVERLOADED: &str = "too many requests are in flight at this node; ask again in a moment";
@@ -18,6 +20,9 @@ impl<E: Engine> Node<E> {
     pub(super) fn api(&mut self, token: u64, request: NodeRequest) {
         let reply = match request {
             _ if self.office.is_stopping() && !request.writes() => failed(FailKind::NotExecuted, STOPPING, IS_STOPPING),
+            _ if request.level() > self.cx.config().level_max => {
+                ApiError::unsupported(&self.cx.config().software).into()
+            }
             NodeRequest::Watch(interest) => return self.watch(token, interest),
             NodeRequest::Checkpoint { size_min, timeout_ms } => {
                 return self.heads.ask(token, size_min, timeout_ms, self.has_leader(), &mut self.cx);
@@ -31,6 +36,7 @@ impl<E: Engine> Node<E> {
             NodeRequest::Diagnose => self.diagnosis(),
             NodeRequest::Find { id } => self.find(&id),
             NodeRequest::Queue => self.queue(),
+            NodeRequest::Upgrade => return self.begin_survey(Asker::Status { token }),
             _ => return self.admit(request, Origin::Client { token }),
         };
         self.cx.reply(token, reply);
@@ -88,7 +94,19 @@ impl<E: Engine> Node<E> {
 
     /// Sends a call where it can be served: the next block, the leader, or nowhere yet.
     pub(super) fn route(&mut self, id: CallId) {
+        match self.gate(id) {
+            Gate::Open => {}
+            // It is routed again when this node begins to serve.
+            Gate::Wait => return,
+            Gate::Refused(error) => {
+                self.calls.finish(id, error.into(), &mut self.cx);
+                return;
+            }
+        }
         match self.calls.route(id, &self.office, self.peers.is_linked(), self.chain.state(), &mut self.cx) {
+            Some(Served::Block) if self.calls.get(id).is_some_and(|call| call.kind.raises_level().is_some()) => {
+                self.begin_survey(Asker::Finalize(id));
+            }
             Some(Served::Block) => match self.objection(id) {
                 Some(error) => drop(self.calls.finish(id, error.into(), &mut self.cx)),
                 None => self.batcher.queue(id),

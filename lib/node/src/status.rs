@@ -15,6 +15,14 @@ pub(super) fn relay_event(RelayConnection { address, connected, .. }: &RelayConn
     WatchEvent::Relay { address: address.clone(), connected: *connected }
 }
 
+pub(super) fn member_part(member: &Member) -> MemberPart {
+    match member.role {
+        MemberRole::Voter => MemberPart::Voter,
+        MemberRole::Joining => MemberPart::Joining,
+        MemberRole::Learner => MemberPart::Learner,
+    }
+}
+
 impl<E: Engine> Node<E> {
     pub(super) fn status(&self) -> NodeReply {
         let (state, engine) = (self.chain.state(), self.engine.status());
@@ -65,11 +73,7 @@ impl<E: Engine> Node<E> {
         MemberStatus {
             id: member.name.to_string(),
             number,
-            part: match member.role {
-                MemberRole::Voter => MemberPart::Voter,
-                MemberRole::Joining => MemberPart::Joining,
-                MemberRole::Learner => MemberPart::Learner,
-            },
+            part: member_part(member),
             key: member.key.0,
             reachable: self.peers.is_reachable(id, &self.cx),
             height: self.peers.get(id).map_or(self.chain.height(), |peer| peer.height),
@@ -102,7 +106,7 @@ impl<E: Engine> Node<E> {
             reachable: self.peers.is_reachable(id, &self.cx),
             height: peer.height,
             clock_offset_ms: peer.clock_offset_ms(&self.cx),
-            software: peer.software.clone(),
+            software: peer.software.as_ref().map(|software| software.name.clone()),
             heard_ms: peer.last_heard_ms.map(|heard_ms| self.cx.since_ms(heard_ms)),
             incarnation: self.peers.incarnation(id),
             refused: peer.refused.map(|(why, then_ms)| told(why, then_ms)),
@@ -160,9 +164,11 @@ impl Refusal {
             Self::WrongRecord => ("wrong_record", "it sent a record that no leader of this bank can have", on_both),
             Self::Impossible => ("impossible", "it claimed what cannot be", on_both),
             Self::TimeAhead => ("time_ahead", "the time of its block is far ahead of every other clock", on_both),
-            Self::Unreadable => {
-                ("unreadable", "its last frame could not be read", "install the same version on all machines")
-            }
+            Self::Unreadable => (
+                "unreadable",
+                "its last frame could not be read",
+                "compare versions with `bankctl upgrade`, and upgrade the oldest",
+            ),
             Self::OtherIncarnation => (
                 "other_incarnation",
                 "it came back with another data folder",

@@ -19,6 +19,7 @@ mod queue;
 mod reads;
 mod resting;
 mod two_phase;
+mod upgrade;
 mod watching;
 
 use raftbank_consensus::{NodeId, Role};

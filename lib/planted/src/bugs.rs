@@ -199,6 +199,12 @@ bugs! {
     DurableBeforeSync "durable-before-sync"
         "The driver reports a group as durable before its sync has ended (found in an audit of Raft libraries)."
 
+    // Upgrades.
+    FinalizeTooEarly "finalize-too-early"
+        "The feature level is raised while a member still runs an older binary."
+    LevelNotAnnounced "level-not-announced"
+        "A member that was rolled back is sent blocks of a level that it does not support."
+
     // Verification.
     CutTailVerifies "cut-tail-verifies"
         "A chain whose tail was cut off still verifies (found in several ledgers)."

@@ -46,7 +46,7 @@ impl BalanceProof {
     /// Anything but what [`fmt::Display`] writes.
     pub fn parse(text: &str) -> Result<Self, ProofError> {
         let mut lines = Lines::new(WHAT, text, PROOF_BYTES_MAX)?;
-        lines.exactly(FIRST_LINE)?;
+        lines.version("balance", 1)?;
         let account = Account::parse(lines.field("account")?).map_err(|error| ProofError::malformed(WHAT, error))?;
         if text::hash(WHAT, lines.field("key")?)? != account_key(&account) {
             return Err(ProofError::malformed(WHAT, "its key is not that of the account"));

@@ -1,6 +1,6 @@
 //! Why a file is not accepted.
 
-use raftbank_ledger::{MerkleError, StateProofError};
+use raftbank_ledger::{DecodeError, MerkleError, StateProofError};
 
 /// Why a proof, a checkpoint or a key is not accepted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -22,6 +22,9 @@ pub enum ProofError {
     /// The hashes do not prove what is claimed.
     #[error("not proven: {0}")]
     NotProven(String),
+    /// It uses a version, verb or outcome that this build does not know. Nothing was verified.
+    #[error("written by a newer version of raftbank, or altered: this one does not know {0}")]
+    Newer(String),
 }
 
 impl ProofError {
@@ -32,6 +35,19 @@ impl ProofError {
             Self::Keys(_) => "wrong_keys",
             Self::Signature(_) => "not_signed",
             Self::NotProven(_) => "not_proven",
+            Self::Newer(_) => "newer_version",
+        }
+    }
+
+    /// A later version may accept the file, so it is no evidence of forgery.
+    pub fn is_newer(&self) -> bool {
+        matches!(self, Self::Newer(_))
+    }
+
+    pub(crate) fn undecodable(what: &'static str, error: DecodeError) -> Self {
+        match error {
+            DecodeError::Newer(unknown) => Self::Newer(unknown),
+            error => Self::malformed(what, error),
         }
     }
 

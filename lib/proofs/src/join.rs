@@ -5,13 +5,12 @@
 
 use std::fmt;
 
-use raftbank_ledger::{Block, MemberNumber, Members, NodeName};
+use raftbank_ledger::{Block, LEVEL_MAX, LEVEL_MIN, MemberNumber, Members, NodeName};
 
 use crate::error::ProofError;
 use crate::text::{self, Lines, base64, unbase64};
 
 const WHAT: &str = "the join file";
-const FIRST_LINE: &str = "raftbank join v1";
 /// Longest join file, in bytes: a genesis block can have many accounts.
 pub const JOIN_BYTES_MAX: usize = 16 << 20;
 const RELAYS_MAX: usize = 3;
@@ -23,6 +22,8 @@ pub struct Join {
     pub node: NodeName,
     /// Its number.
     pub number: MemberNumber,
+    /// The cluster's feature level. Above 1 the file is `v2`, which a binary of level 1 refuses.
+    pub level: u32,
     /// Addresses of the relays.
     pub relays: Vec<String>,
     /// What relays and nodes share.
@@ -41,7 +42,13 @@ impl Join {
     pub fn parse(text: &str) -> Result<Self, ProofError> {
         let wrong = |error: &dyn fmt::Display| ProofError::malformed(WHAT, error);
         let mut lines = Lines::new(WHAT, text, JOIN_BYTES_MAX)?;
-        lines.exactly(FIRST_LINE)?;
+        let level = match lines.version("join", 2)? {
+            1 => LEVEL_MIN,
+            _ => u32::try_from(text::decimal(WHAT, lines.field("level")?)?).map_err(|error| wrong(&error))?,
+        };
+        if level > LEVEL_MAX {
+            return Err(ProofError::Newer(format!("feature level {level}")));
+        }
         let node = NodeName::parse(lines.field("node")?).map_err(|error| wrong(&error))?;
         let number = text::decimal(WHAT, lines.field("number")?)?;
         let mut relays = Vec::new();
@@ -53,12 +60,13 @@ impl Join {
         }
         let secret = lines.field("secret")?.to_owned();
         let members = Members::decode(&unbase64(WHAT, lines.field("members")?)?).map_err(|error| wrong(&error))?;
-        let genesis = Block::decode(&unbase64(WHAT, lines.field("genesis")?)?).map_err(|error| wrong(&error))?;
+        let genesis = Block::decode(&unbase64(WHAT, lines.field("genesis")?)?);
+        let genesis = genesis.map_err(|error| ProofError::undecodable(WHAT, error))?;
         let number = MemberNumber::try_from(number).map_err(|error| wrong(&error))?;
         if members.get(number).is_none_or(|member| member.name != node) {
             return Err(wrong(&"the new member is not among the members in it"));
         }
-        let join = Self { node, number, relays, secret, members, genesis };
+        let join = Self { node, number, level, relays, secret, members, genesis };
         text::same(WHAT, text, &join.to_string())?;
         Ok(join)
     }
@@ -66,7 +74,11 @@ impl Join {
 
 impl fmt::Display for Join {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{FIRST_LINE}\nnode {}\nnumber {}", self.node, self.number)?;
+        match self.level {
+            ..=LEVEL_MIN => writeln!(f, "raftbank join v1")?,
+            level => writeln!(f, "raftbank join v2\nlevel {level}")?,
+        }
+        writeln!(f, "node {}\nnumber {}", self.node, self.number)?;
         self.relays.iter().try_for_each(|relay| writeln!(f, "relay {relay}"))?;
         writeln!(f, "secret {}\nmembers {}", self.secret, base64(&self.members.encode()))?;
         writeln!(f, "genesis {}", base64(&self.genesis.encode()))
@@ -97,6 +109,7 @@ mod tests {
             members: members.clone(),
             difficulty: 1,
             engine: Engine::Raft,
+            level: 1,
             time_ms: 1,
             accounts: Vec::new(),
             transfers: Vec::new(),
@@ -104,6 +117,7 @@ mod tests {
         let join = Join {
             node: name(2),
             number: 2,
+            level: 1,
             relays: vec!["a:1".into(), "[::1]:2".into()],
             secret: "5ec7e7".into(),
             members: Members::founders(&members),
@@ -120,5 +134,12 @@ mod tests {
             }
         }
         Join::parse(&text.replace("number 2", "number 3")).unwrap_err();
+
+        let join = Join { level: 2, ..join };
+        let finalized = join.to_string();
+        assert_eq!(finalized, text.replace("join v1\n", "join v2\nlevel 2\n"));
+        assert_eq!(Join::parse(&finalized).unwrap(), join);
+        assert!(Join::parse(&finalized.replace("level 2", "level 3")).unwrap_err().is_newer());
+        assert!(!Join::parse(&finalized.replace("level 2", "level 1")).unwrap_err().is_newer());
     }
 }

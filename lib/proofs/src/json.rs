@@ -3,8 +3,8 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use raftbank_ledger::{
-    Account, Asset, Author, Block, Day, Entry, Hash, Header, Leg, MemberChange, MemberKey, MemberNumber, Money,
-    NodeName, Operation, Original, Outcome, Request, RequestId,
+    Account, Asset, Author, Block, Day, Entry, HEADER_VERSION, Hash, Header, Leg, MemberChange, MemberKey,
+    MemberNumber, Money, NodeName, Operation, Original, Outcome, Request, RequestId, VERSION_PLAUSIBLE_MAX, Verb,
 };
 use serde_json::{Map, Value, json};
 
@@ -162,6 +162,15 @@ pub fn parse_entry(line: &str) -> Result<Entry, ProofError> {
 /// Any other spelling.
 pub fn parse_block(line: &str) -> Result<Block, ProofError> {
     let fields = Fields::parse("the block", line)?;
+    for (field, known) in [("schema", 1), ("version", HEADER_VERSION)] {
+        if let Some(found) = fields
+            .number(field)
+            .ok()
+            .filter(|found| (u64::from(known) + 1..=VERSION_PLAUSIBLE_MAX.into()).contains(found))
+        {
+            return Err(ProofError::Newer(format!("block {field} {found}")));
+        }
+    }
     let Some(Value::Array(requests)) = fields.object.get("requests") else {
         return Err(fields.wrong("requests"));
     };
@@ -210,6 +219,21 @@ impl Fields {
         ProofError::malformed(self.what, format!("its {field:?} is missing or cannot be"))
     }
 
+    /// A name that is not among the `known` ones. A later version may have added it, unless it is not spelled like a name,
+    /// or is a known one with one letter changed.
+    fn unknown<'a>(&self, field: &str, known: impl IntoIterator<Item = &'a str>) -> ProofError {
+        let name = self.text(field).unwrap_or_default();
+        let is_name = (1..=32).contains(&name.len()) && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'_'));
+        let is_near = |known: &str| {
+            known.len() == name.len() && known.bytes().zip(name.bytes()).filter(|(a, b)| a != b).count() == 1
+        };
+        if is_name && !known.into_iter().any(is_near) {
+            ProofError::Newer(format!("{field} \"{name}\""))
+        } else {
+            self.wrong(field)
+        }
+    }
+
     fn text(&self, field: &str) -> Result<&str, ProofError> {
         self.object.get(field).and_then(Value::as_str).ok_or_else(|| self.wrong(field))
     }
@@ -244,7 +268,7 @@ impl Fields {
             "rekey" => MemberChange::Rekey { name: self.node("member")?, key: self.member_key()? },
             "signed" => MemberChange::Signed { note: self.text("note")?.to_owned() },
             "refound" => MemberChange::Refound { number: self.member_number()?, identity: self.hash("identity")? },
-            _ => return Err(self.wrong("change")),
+            _ => return Err(self.unknown("change", ["add", "promote", "remove", "rekey", "signed", "refound"])),
         })
     }
 
@@ -333,50 +357,53 @@ impl Fields {
         let request = Request::new(self.id("id")?, self.operation()?).map_err(malformed)?;
         let request = request.by(by).dated(self.date()?).map_err(malformed)?;
         let code = self.text("outcome")?;
-        let outcome =
-            (0..=u8::MAX).map_while(|byte| Outcome::from_byte(byte).ok()).find(|outcome| outcome.code() == code);
-        Ok(Entry { request, outcome: outcome.ok_or_else(|| self.wrong("outcome"))? })
+        let outcomes = || (0..=u8::MAX).map_while(|byte| Outcome::from_byte(byte).ok());
+        let outcome = outcomes().find(|outcome| outcome.code() == code);
+        Ok(Entry { request, outcome: outcome.ok_or_else(|| self.unknown("outcome", outcomes().map(Outcome::code)))? })
     }
 
     fn operation(&self) -> Result<Operation, ProofError> {
-        Ok(match self.text("verb")? {
-            "open" => {
-                let (account, asset, overdraft) = self.terms()?;
-                Operation::Open { account, asset, overdraft }
-            }
-            "overdraft" => {
-                let (account, asset, overdraft) = self.terms()?;
-                Operation::Overdraft { account, asset, overdraft }
-            }
-            "close" => Operation::Close { account: self.account("account")? },
-            "asset" => Operation::Asset(self.asset()?),
-            "reverse" => {
-                let (original, amount) = (Box::new(self.original()?), self.money_or_all()?);
-                Operation::Reverse { original, amount, memo: self.memo()? }
-            }
-            "transfer" => {
-                let Leg { from, to, amount, memo } = self.leg()?;
-                Operation::Transfer { from, to, amount, memo }
-            }
-            "credit" => {
-                Operation::Credit { account: self.account("account")?, amount: self.money()?, memo: self.memo()? }
-            }
-            "debit" => {
-                Operation::Debit { account: self.account("account")?, amount: self.money()?, memo: self.memo()? }
-            }
-            "put" => Operation::Put { key: self.bytes("key_base64")?, value: self.bytes("value_base64")? },
-            "linked" => Operation::Linked { legs: self.legs()? },
-            "pending" => {
-                let Leg { from, to, amount, memo } = self.leg()?;
-                let (timeout_ms, four_eyes) = (self.number("timeout_ms")?, self.flag("four_eyes")?);
-                Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes }
-            }
-            "post" => {
-                Operation::Post { pending: self.id("pending")?, amount: self.money_or_all()?, memo: self.memo()? }
-            }
-            "void" => Operation::Void { pending: self.id("pending")? },
-            "member" => Operation::Member(self.member_change()?),
-            _ => return Err(self.wrong("verb")),
-        })
+        Ok(
+            match Verb::named(self.text("verb")?)
+                .ok_or_else(|| self.unknown("verb", Verb::ALL.iter().map(|verb| verb.name())))?
+            {
+                Verb::Open => {
+                    let (account, asset, overdraft) = self.terms()?;
+                    Operation::Open { account, asset, overdraft }
+                }
+                Verb::Overdraft => {
+                    let (account, asset, overdraft) = self.terms()?;
+                    Operation::Overdraft { account, asset, overdraft }
+                }
+                Verb::Close => Operation::Close { account: self.account("account")? },
+                Verb::Asset => Operation::Asset(self.asset()?),
+                Verb::Reverse => {
+                    let (original, amount) = (Box::new(self.original()?), self.money_or_all()?);
+                    Operation::Reverse { original, amount, memo: self.memo()? }
+                }
+                Verb::Transfer => {
+                    let Leg { from, to, amount, memo } = self.leg()?;
+                    Operation::Transfer { from, to, amount, memo }
+                }
+                Verb::Credit => {
+                    Operation::Credit { account: self.account("account")?, amount: self.money()?, memo: self.memo()? }
+                }
+                Verb::Debit => {
+                    Operation::Debit { account: self.account("account")?, amount: self.money()?, memo: self.memo()? }
+                }
+                Verb::Put => Operation::Put { key: self.bytes("key_base64")?, value: self.bytes("value_base64")? },
+                Verb::Linked => Operation::Linked { legs: self.legs()? },
+                Verb::Pending => {
+                    let Leg { from, to, amount, memo } = self.leg()?;
+                    let (timeout_ms, four_eyes) = (self.number("timeout_ms")?, self.flag("four_eyes")?);
+                    Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes }
+                }
+                Verb::Post => {
+                    Operation::Post { pending: self.id("pending")?, amount: self.money_or_all()?, memo: self.memo()? }
+                }
+                Verb::Void => Operation::Void { pending: self.id("pending")? },
+                Verb::Member => Operation::Member(self.member_change()?),
+            },
+        )
     }
 }

@@ -69,7 +69,7 @@ impl Receipt {
     /// Anything but what [`fmt::Display`] writes.
     pub fn parse(text: &str) -> Result<Self, ProofError> {
         let mut lines = Lines::new(WHAT, text, PROOF_BYTES_MAX)?;
-        lines.exactly(FIRST_LINE)?;
+        lines.version("receipt", 1)?;
         let request = match lines.optional_field("request-leaf")? {
             Some(leaf) => ReceiptRequest::Leaf(text::hash(WHAT, leaf)?),
             None => ReceiptRequest::Whole(parse_entry(lines.field("request")?)?),
@@ -121,7 +121,7 @@ fn request_line(request: &ReceiptRequest) -> String {
 /// Reads the line with a block's header.
 pub(crate) fn read_header(what: &'static str, lines: &mut Lines<'_>) -> Result<Header, ProofError> {
     let bytes = text::unbase64(what, lines.field("block")?)?;
-    Header::decode(&bytes).map_err(|error| ProofError::malformed(what, error))
+    Header::decode(&bytes).map_err(|error| ProofError::undecodable(what, error))
 }
 
 impl fmt::Display for Receipt {

@@ -82,6 +82,16 @@ impl<'a> Lines<'a> {
         Err(ProofError::malformed(self.what, format!("a line {line:?} is missing")))
     }
 
+    /// The first line, `raftbank KIND vN`. Returns the version, which is at most `version_max`.
+    pub fn version(&mut self, kind: &str, version_max: u64) -> Result<u64, ProofError> {
+        let prefix = format!("raftbank {kind} v");
+        match self.next()?.strip_prefix(&prefix).and_then(|version| decimal(self.what, version).ok()) {
+            Some(version) if version > version_max => Err(ProofError::Newer(format!("{kind} format v{version}"))),
+            Some(version @ 1..) => Ok(version),
+            _ => Err(ProofError::malformed(self.what, format!("a line \"{prefix}1\" is missing"))),
+        }
+    }
+
     /// Hashes, a line each, up to an empty line, which is taken, too.
     pub fn hashes(&mut self, most: usize) -> Result<Vec<Hash>, ProofError> {
         let mut hashes = Vec::new();

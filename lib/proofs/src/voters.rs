@@ -33,7 +33,7 @@ impl VotersProof {
     /// Anything but what [`fmt::Display`] writes.
     pub fn parse(text: &str) -> Result<Self, ProofError> {
         let mut lines = Lines::new(WHAT, text, PROOF_BYTES_MAX)?;
-        lines.exactly(FIRST_LINE)?;
+        lines.version("voters", 1)?;
         let members = Members::decode(&unbase64(WHAT, lines.field("members")?)?);
         let members = members.map_err(|error| ProofError::malformed(WHAT, error))?;
         let header = read_header(WHAT, &mut lines)?;

@@ -1,5 +1,6 @@
 //! What can go wrong with a data folder, told apart by what must happen next.
 
+use crate::meta::{FORMAT, FORMAT_MIN};
 use std::{
     io,
     path::{Path, PathBuf},
@@ -30,16 +31,26 @@ pub enum StoreError {
     },
     /// The folder is of a format that this program does not know. Nothing in it was touched.
     #[error(
-        "the data folder {} has format {found}, and this program reads format {} only; start the version of raftbankd that \
-         wrote it, or move the folder away and let the other members fill a new one (`bankctl member add` with this node's name); \
-         nothing in it was touched",
-        dir.display(), crate::meta::FORMAT
+        "the data directory {} has format {found}, and this program reads formats {FORMAT_MIN} to {FORMAT}: it was written by {} \
+         version of raftbank. Start that version, or move the directory away and re-add this node (`bankctl member add` \
+         with its name); nothing in it was touched",
+        dir.display(), if *found > FORMAT { "a newer" } else { "an older" }
     )]
     Format {
         /// The data folder.
         dir: PathBuf,
         /// What its file `meta` says.
         found: u32,
+    },
+    /// An intact record uses a verb or a feature level that this build does not know.
+    #[error("record {index} in the data directory {} was {why}. Start the version that wrote it", dir.display())]
+    Newer {
+        /// The data directory.
+        dir: PathBuf,
+        /// The record.
+        index: u64,
+        /// What is unknown.
+        why: String,
     },
     /// The folder belongs to another cluster or node.
     #[error(
@@ -95,6 +106,7 @@ impl StoreError {
             // A process that was killed keeps the folder until a hanging disk lets go of it: a supervisor tries again.
             StoreError::InUse { .. } => 1,
             StoreError::Format { .. }
+            | StoreError::Newer { .. }
             | StoreError::Mismatch { .. }
             | StoreError::Missing { .. }
             | StoreError::AlreadyThere { .. } => 2,

@@ -31,9 +31,9 @@ pub fn respell_mark(bytes: &[u8]) -> Option<Vec<u8>> {
 /// The file `meta`. One of another format is accepted as such, and is nobody's to spell.
 pub fn respell_meta(bytes: &[u8]) -> Option<Vec<u8>> {
     match meta::decode(bytes) {
-        meta::Decoded::Meta(found) => Some(meta::encode(&found)),
+        meta::Decoded::Meta(found, format) => Some(meta::encode(&found, format)),
         meta::Decoded::OtherFormat(format) => {
-            assert_ne!(format, crate::FORMAT);
+            assert!(!(crate::FORMAT_MIN..=crate::FORMAT).contains(&format));
             None
         }
         meta::Decoded::Damaged => None,
@@ -76,12 +76,15 @@ pub fn marks_and_metas() -> [Vec<u8>; 4] {
         closed,
     };
     let meta = |number| {
-        meta::encode(&meta::Meta {
-            cluster_id: raftbank_ledger::Hash([0x11; 32]),
-            node: raftbank_ledger::NodeName::parse("n1").expect("a name"),
-            incarnation: 7,
-            number,
-        })
+        meta::encode(
+            &meta::Meta {
+                cluster_id: raftbank_ledger::Hash([0x11; 32]),
+                node: raftbank_ledger::NodeName::parse("n1").expect("a name"),
+                incarnation: 7,
+                number,
+            },
+            crate::FORMAT,
+        )
     };
     [mark::encode(5, &mark(Some(2), false)).to_vec(), mark::encode(6, &mark(None, true)).to_vec(), meta(1), meta(258)]
 }

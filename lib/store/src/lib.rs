@@ -35,7 +35,7 @@ mod types;
 pub use engine::sled_for_tests;
 pub use error::StoreError;
 pub use memory::{MemoryDisk, MemoryImage, MemoryReader, MemoryStore};
-pub use meta::{FORMAT, Meta};
+pub use meta::{FORMAT, FORMAT_MIN, Meta};
 pub use progress::Progress;
 pub use sled_store::{FolderCopy, Salvage, SledReader, SledStore};
 pub use types::{Batch, Expected, Opened, Reader, StateWrite, Store, Walk};

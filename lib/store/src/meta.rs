@@ -5,12 +5,21 @@
 //! later format, so that an older program can say "newer format" rather than "damaged".
 
 use crate::{crashsafe, error::StoreError};
-use raftbank_ledger::{Block, Hash, MemberNumber, NodeName, State};
+use raftbank_ledger::{Block, Hash, LEVEL_MIN, MemberNumber, NodeName, State};
 use std::{fs, io::ErrorKind, path::Path};
 
-/// The format of everything under a data folder. Raised with any change that another program would misread. Folders of
-/// any other format are refused; nothing is converted before there is a first release.
-pub const FORMAT: u32 = 7;
+/// The newest format of a data directory. Raised with any change that an older program would misread.
+///
+/// Format 8 has the layout of format 7, but its log may contain blocks of feature level 2.
+pub const FORMAT: u32 = 8;
+/// The oldest format that this build opens.
+pub const FORMAT_MIN: u32 = 7;
+
+/// The oldest format that can hold blocks of a feature level. A directory stays in it, so that an upgrade can be rolled
+/// back until it is finalized.
+pub(crate) fn format_for(level: u32) -> u32 {
+    if level > LEVEL_MIN { FORMAT } else { FORMAT_MIN }
+}
 
 const MAGIC: [u8; 8] = *b"RAFTBANK";
 const FIXED_BYTES: usize = 8 + 4 + 32 + 8 + 2 + 1;
@@ -32,12 +41,12 @@ pub struct Meta {
 }
 
 /// Writes the file as a whole, synced.
-pub(crate) fn write(path: &Path, meta: &Meta) -> Result<(), StoreError> {
-    crashsafe::replace_file(path, &encode(meta))
+pub(crate) fn write(path: &Path, meta: &Meta, format: u32) -> Result<(), StoreError> {
+    crashsafe::replace_file(path, &encode(meta, format))
 }
 
-/// Reads the file; `None` when there is none.
-pub(crate) fn read(path: &Path, dir: &Path) -> Result<Option<Meta>, StoreError> {
+/// Reads the identity and the format; `None` when there is none.
+pub(crate) fn read(path: &Path, dir: &Path) -> Result<Option<(Meta, u32)>, StoreError> {
     let size = match fs::metadata(path) {
         Ok(metadata) => metadata.len(),
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
@@ -49,7 +58,7 @@ pub(crate) fn read(path: &Path, dir: &Path) -> Result<Option<Meta>, StoreError> 
     }
     let bytes = fs::read(path).map_err(|error| StoreError::io("reading", path, error))?;
     match decode(&bytes) {
-        Decoded::Meta(meta) => Ok(Some(meta)),
+        Decoded::Meta(meta, format) => Ok(Some((meta, format))),
         Decoded::OtherFormat(found) => Err(StoreError::Format { dir: dir.to_owned(), found }),
         Decoded::Damaged => Err(damaged()),
     }
@@ -65,27 +74,27 @@ pub(crate) fn check(meta: &Meta, dir: &Path, cluster_id: &Hash, node: &NodeName)
     differs("node id", node.to_string(), meta.node.to_string())
 }
 
-/// Checks what a new folder is to be made of.
-pub(crate) fn check_new(meta: &Meta, dir: &Path, genesis: &Block) -> Result<(), StoreError> {
+/// Checks what a new folder is to be made of, and returns its format.
+pub(crate) fn check_new(meta: &Meta, dir: &Path, genesis: &Block) -> Result<u32, StoreError> {
     check(meta, dir, &genesis.hash(), &meta.node)?;
     match State::new(genesis) {
-        Ok(_) => Ok(()),
+        Ok((state, _)) => Ok(format_for(state.level())),
         Err(error) => Err(StoreError::corrupt(format!("the genesis block does not execute: {error}"))),
     }
 }
 
 #[derive(Debug)]
 pub(crate) enum Decoded {
-    Meta(Meta),
+    Meta(Meta, u32),
     OtherFormat(u32),
     Damaged,
 }
 
-pub(crate) fn encode(meta: &Meta) -> Vec<u8> {
+pub(crate) fn encode(meta: &Meta, format: u32) -> Vec<u8> {
     let node = meta.node.as_str().as_bytes();
     let mut bytes = Vec::with_capacity(FIXED_BYTES + node.len() + 4);
     bytes.extend_from_slice(&MAGIC);
-    bytes.extend_from_slice(&FORMAT.to_be_bytes());
+    bytes.extend_from_slice(&format.to_be_bytes());
     bytes.extend_from_slice(&meta.cluster_id.0);
     bytes.extend_from_slice(&meta.incarnation.to_be_bytes());
     bytes.extend_from_slice(&meta.number.to_be_bytes());
@@ -113,11 +122,11 @@ pub(crate) fn decode(bytes: &[u8]) -> Decoded {
         return Decoded::Damaged;
     }
     let format = u32::from_be_bytes(*format);
-    if format != FORMAT {
+    if !(FORMAT_MIN..=FORMAT).contains(&format) {
         return Decoded::OtherFormat(format);
     }
     match decode_rest(rest) {
-        Some(meta) => Decoded::Meta(meta),
+        Some(meta) => Decoded::Meta(meta, format),
         None => Decoded::Damaged,
     }
 }
@@ -153,7 +162,7 @@ mod tests {
 
     #[test]
     fn bytes_are_golden_and_read_back() {
-        let bytes = encode(&meta());
+        let bytes = encode(&meta(), 7);
         let mut expected = b"RAFTBANK\0\0\0\x07".to_vec();
         expected.extend_from_slice(&[0x11; 32]);
         expected.extend_from_slice(&[1, 2, 3, 4, 5, 6, 7, 8, 9, 1, 2, b'n', b'1']);
@@ -163,15 +172,15 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("meta");
         assert!(read(&path, dir.path()).unwrap().is_none());
-        write(&path, &meta()).unwrap();
-        assert_eq!(read(&path, dir.path()).unwrap(), Some(meta()));
+        write(&path, &meta(), 7).unwrap();
+        assert_eq!(read(&path, dir.path()).unwrap(), Some((meta(), 7)));
     }
 
     #[test]
     fn every_flipped_bit_and_every_truncation_is_corruption() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("meta");
-        let bytes = encode(&meta());
+        let bytes = encode(&meta(), 7);
         for bit in 0..bytes.len() * 8 {
             let mut damaged = bytes.clone();
             damaged[bit / 8] ^= 1 << (bit % 8);
@@ -190,8 +199,8 @@ mod tests {
     fn another_format_cluster_or_node_is_refused_with_both_named() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("meta");
-        for format in [0, FORMAT - 1, FORMAT + 1] {
-            let mut bytes = encode(&meta());
+        for format in [0, FORMAT_MIN - 1, FORMAT + 1] {
+            let mut bytes = encode(&meta(), 7);
             bytes[8..12].copy_from_slice(&format.to_be_bytes());
             let end = bytes.len() - 4;
             let crc = crc32fast::hash(&bytes[..end]).to_be_bytes();
@@ -199,7 +208,8 @@ mod tests {
             fs::write(&path, bytes).unwrap();
             let error = read(&path, dir.path()).unwrap_err();
             assert_eq!(error.exit_code(), 2);
-            let words = [format!("has format {format},"), format!("reads format {FORMAT}")];
+            let words = [format!("has format {format},"), format!("reads formats {FORMAT_MIN} to {FORMAT}")];
+            assert_eq!(error.to_string().contains("written by a newer version"), format > FORMAT, "{error}");
             assert!(words.iter().all(|word| error.to_string().contains(word)), "{error}");
         }
 

@@ -107,7 +107,7 @@ proptest! {
 
     #[test]
     fn metas_survive_and_their_damage_is_seen(meta in any_meta()) {
-        let bytes = meta::encode(&meta);
+        let bytes = meta::encode(&meta, crate::FORMAT);
         assert_notices_damage(&bytes, respell_meta);
         for mut other in damaged(&bytes) {
             with_checksum(&mut other);

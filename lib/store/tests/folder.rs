@@ -2,7 +2,7 @@
 
 use crate::common::{self, Chain};
 use raftbank_consensus::{HardState, NodeId, Write};
-use raftbank_ledger::{Hash, NodeName};
+use raftbank_ledger::{Hash, NodeName, Request, RequestId};
 use raftbank_store::{Batch, Expected, Reader, SledStore, Store, StoreError};
 use std::{fs, path::Path};
 
@@ -15,6 +15,42 @@ fn refused(dir: &Path) -> StoreError {
     match SledStore::open(dir, &common::expected()) {
         Ok(_) => panic!("opened"),
         Err(error) => error,
+    }
+}
+
+fn format_of(dir: &Path) -> u8 {
+    fs::read(dir.join("meta")).unwrap()[11]
+}
+
+#[test]
+fn the_format_rises_with_the_first_level_record_and_not_before() {
+    for level in [2, 3] {
+        let base = tempfile::tempdir().unwrap();
+        create(base.path());
+        let (mut store, reader, _) = SledStore::open(base.path(), &common::expected()).unwrap();
+        let mut chain = Chain::new();
+        store
+            .write(&Batch { writes: vec![Write::Hard(HardState { term: 1, vote: None })], ..Batch::default() })
+            .unwrap();
+        chain.small_block(1);
+        store.write(&chain.append_batch(1)).unwrap();
+        store.sync().unwrap();
+        assert_eq!(format_of(base.path()), 7, "0.2.0 still opens it");
+        chain.block(1, vec![Request::raise_level(RequestId::parse("finalize").unwrap(), level)]);
+        store.write(&chain.append_batch(2)).unwrap();
+        assert_eq!(format_of(base.path()), 8, "before the record is synced");
+        store.write(&Batch { state: vec![chain.applied(1), chain.applied(2)], ..Batch::default() }).unwrap();
+        store.close().unwrap();
+        drop(reader);
+        SledStore::renumber(base.path(), 5).unwrap();
+        assert_eq!(format_of(base.path()), 8);
+        match SledStore::open(base.path(), &common::expected()) {
+            Ok((_, _, opened)) => assert_eq!((opened.state.level(), level), (2, 2)),
+            Err(error) => {
+                assert_eq!((error.exit_code(), level), (2, 3), "{error}");
+                assert!(error.to_string().contains("written by a newer version"), "{error}");
+            }
+        }
     }
 }
 

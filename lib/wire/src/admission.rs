@@ -27,7 +27,7 @@ use crate::control::Seal;
 use crate::faults::Faults;
 use crate::frame::{ADMISSION_BYTES_MAX, Frame, FrameError, Patience, read_frame};
 
-/// Raised with any change of what nodes and relays say to each other.
+/// Never changes, because released programs refuse any other. New abilities are new control frames ([`crate::control`]).
 const VERSION: u16 = 1;
 const PROLOGUE: &[u8] = b"raftbank relay";
 const PATTERN: &str = "Noise_XNpsk0_25519_AESGCM_SHA256";

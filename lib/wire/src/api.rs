@@ -1,7 +1,8 @@
 //! What clients ask on the Unix sockets of nodes and of the relay, and what is answered.
 //!
 //! Shapes only: requests and blocks travel as the ledger's canonical bytes, names as plain text that the receiver
-//! checks. Each enum's variants have golden bytes in this crate's tests; new variants go to the end.
+//! checks. Released types are append-only, because the encoding is positional: a new variant goes to the end of its enum,
+//! a struct never gains a field, and a reply uses only variants that the request's level knows.
 
 mod diagnosis;
 mod finding;
@@ -10,6 +11,7 @@ mod many;
 mod node;
 mod queue;
 mod relay;
+mod upgrade;
 
 use std::fmt::Debug;
 
@@ -34,6 +36,10 @@ pub use relay::{
     LinkCommand, LinkCut, LinkReply, PartitionCommand, PartitionReply, RefusedNode, RelayCounters, RelayDiagnosis,
     RelayMember, RelayReply, RelayRequest, RelayStatusReply,
 };
+pub use upgrade::{
+    ALREADY_FINALIZED, MemberVersion, NEWER_VERSION, OLD_CLIENTS, OLD_CLIENTS_MAX, OldClient, RelayVersion,
+    UNSUPPORTED, UPGRADE_REQUIRED, UpgradeReply,
+};
 
 /// The code of a refusal whose daemon is about to end: another one may soon serve its socket.
 pub const STOPPING: &str = "stopping";
@@ -57,6 +63,12 @@ pub trait Question: Serialize + DeserializeOwned + Clone + Debug + Send + Sync +
     /// Nobody may say that it did nothing, only because no answer came.
     fn writes(&self) -> bool {
         false
+    }
+
+    /// The lowest feature level whose daemons know this request. One of level 1 would close the connection instead of
+    /// answering [`UNSUPPORTED`], so a client does not send it what it cannot know.
+    fn level(&self) -> u32 {
+        1
     }
 
     /// Says who asks, where that makes a difference.
@@ -99,6 +111,12 @@ impl ApiError {
     /// A failure.
     pub fn new(kind: FailKind, code: &str, message: impl Into<String>) -> Self {
         Self { kind, code: code.to_owned(), message: message.into() }
+    }
+
+    /// The daemon with this name and version does not know a request.
+    pub fn unsupported(software: &str) -> Self {
+        let message = format!("{software} does not support this request: upgrade it, or ask an upgraded node");
+        Self::new(FailKind::Usage, UNSUPPORTED, message)
     }
 
     /// The daemon is about to end. Asked again, the next one on its socket answers.

@@ -22,6 +22,7 @@ use crate::frame::{Frame, Patience, REPLY_BYTES_MAX, REQUEST_BYTES_MAX, Ticket, 
 use crate::hello::{ClientHello, ServerHello, greet};
 use crate::queue::Queue;
 use crate::quiet;
+use crate::software::{LEVEL_MAX, Software};
 
 /// Name and version that servers are told.
 const SOFTWARE: &str = concat!("raftbank-wire/", env!("CARGO_PKG_VERSION"));
@@ -86,7 +87,7 @@ struct Inner<Q: Question> {
     shared: Arc<Shared<Q::Reply>>,
     /// As many calls as the server takes at a time.
     permits: Semaphore,
-    server: String,
+    server: Software,
     patience: Duration,
 }
 
@@ -121,12 +122,12 @@ impl<Q: Question> Connection<Q> {
         let deadline = Instant::now() + limit;
         let unreachable = |what: String| ClientError::Unreachable { path: path.to_owned(), what };
         let mut stream = open(path, deadline).await.map_err(|error| unreachable(explain(&error)))?;
-        let hello = ClientHello { software: SOFTWARE.to_owned(), daemon: Q::DAEMON };
+        let hello = ClientHello { software: Software::announce(SOFTWARE, LEVEL_MAX), daemon: Q::DAEMON };
         let left = deadline.saturating_duration_since(Instant::now());
         let greeting = timeout_at(deadline, greet(&mut stream, &hello, left)).await;
         let (server, in_flight_max, patience_ms) = match greeting {
             Ok(Ok(ServerHello::Welcome { software, in_flight_max, patience_ms })) => {
-                (software, in_flight_max, patience_ms)
+                (Software::parse(&software), in_flight_max, patience_ms)
             }
             Ok(Ok(ServerHello::Refuse { code, message })) => return Err(ClientError::Refused { code, message }),
             Ok(Err(error)) => return Err(unreachable(format!("handshake: {error}"))),
@@ -144,7 +145,12 @@ impl<Q: Question> Connection<Q> {
 
     /// The server's name and version.
     pub fn server(&self) -> &str {
-        &self.inner.server
+        &self.inner.server.name
+    }
+
+    /// The answer to a request that the server cannot know, which is therefore not sent.
+    fn unsupported(&self, request: &Q) -> Option<Q::Reply> {
+        (request.level() > self.inner.server.level).then(|| ApiError::unsupported(self.server()).into())
     }
 
     /// How long an answer may take, as the server says.
@@ -167,6 +173,9 @@ impl<Q: Question> Connection<Q> {
     /// # Errors
     /// The connection is over, or `limit` has passed; see [`ClientError::not_sent`].
     pub async fn call(&self, request: &Q, limit: Duration) -> Result<Q::Reply, ClientError> {
+        if let Some(reply) = self.unsupported(request) {
+            return Ok(reply);
+        }
         let deadline = Instant::now() + limit;
         let permit = match self.inner.permits.try_acquire() {
             Ok(permit) => Ok(Ok(permit)),
@@ -194,6 +203,10 @@ impl<Q: Question> Connection<Q> {
     /// has a connection of its own. Dropping the receiver ends the stream.
     pub async fn stream(&self, request: &Q) -> mpsc::Receiver<Q::Reply> {
         let (sender, receiver) = mpsc::channel(STREAM_ITEMS_MAX);
+        if let Some(reply) = self.unsupported(request) {
+            let _ = sender.try_send(reply);
+            return receiver;
+        }
         let failed = sender.clone();
         match self.send(KIND_STREAM, request, Instant::now() + STALL, |_| Waiter::Stream(sender)).await {
             Ok(sent) => sent.leave(),

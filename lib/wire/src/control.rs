@@ -79,6 +79,10 @@ pub enum Control {
     Faults(Faults),
     /// A node to the relay: how far its other relays are.
     Elsewhere(Vec<Elsewhere>),
+    /// The relay to a node, after the welcome: its announcement ([`crate::software`]). Nodes of every level skip control
+    /// frames that they do not know. A relay of level 1 closes the connection instead, so a node may send a new kind only
+    /// after this.
+    Software(String),
 }
 
 impl Control {
@@ -95,6 +99,7 @@ impl Control {
                 Self::Members(roster) => [&[4][..], &encode(roster)].concat(),
                 Self::Faults(faults) => [&[5][..], &encode(faults)].concat(),
                 Self::Elsewhere(relays) => [&[6][..], &encode(relays)].concat(),
+                Self::Software(software) => [&[7][..], &encode(software)].concat(),
             },
         )
     }
@@ -109,8 +114,14 @@ impl Control {
             [4, ref roster @ ..] => Self::Members(decode(roster, ADMISSION_BYTES_MAX.into()).ok()?),
             [5, ref faults @ ..] => Self::Faults(decode(faults, ADMISSION_BYTES_MAX.into()).ok()?),
             [6, ref relays @ ..] => Self::Elsewhere(decode(relays, ADMISSION_BYTES_MAX.into()).ok()?),
+            [7, ref software @ ..] => Self::Software(decode(software, ADMISSION_BYTES_MAX.into()).ok()?),
             _ => return None,
         })
+    }
+
+    /// The payload is of a kind that a later version has added.
+    pub fn is_newer(payload: &[u8]) -> bool {
+        payload.first().is_some_and(|kind| *kind > 7)
     }
 }
 
@@ -123,7 +134,7 @@ mod tests {
         let members = Control::Members(Roster { version: 1, members: Vec::new() });
         let faults = Control::Faults(Faults { version: 2, set: Vec::new() });
         let relays = Control::Elsewhere(vec![Elsewhere { address: "a".into(), version: None }]);
-        let golden: [(Control, &[u8]); 7] = [
+        let golden: [(Control, &[u8]); 8] = [
             (Control::Ping, &[0, 0, 0, 3, 0, 0, 0]),
             (Control::Pong, &[0, 0, 0, 3, 0, 0, 1]),
             (Control::LinkUp(4), &[0, 0, 0, 5, 0, 0, 2, 0, 4]),
@@ -131,10 +142,12 @@ mod tests {
             (members, &[0, 0, 0, 19, 0, 0, 4, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]),
             (faults, &[0, 0, 0, 19, 0, 0, 5, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]),
             (relays, &[0, 0, 0, 21, 0, 0, 6, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, b'a', 0]),
+            (Control::Software("s".into()), &[0, 0, 0, 12, 0, 0, 7, 1, 0, 0, 0, 0, 0, 0, 0, b's']),
         ];
         for (control, bytes) in golden {
             assert_eq!(control.frame().into_bytes(), bytes);
             assert_eq!(Control::parse(&bytes[6..]), Some(control));
+            assert!(!Control::is_newer(&bytes[6..]));
         }
         for unknown in [&[][..], &[9], &[0, 0], &[2], &[2, 1], &[2, 1, 1, 1], &[4]] {
             assert_eq!(Control::parse(unknown), None);

@@ -17,7 +17,8 @@ use tokio::time::timeout;
 use crate::api::Daemon;
 use crate::frame::{ADMISSION_BYTES_MAX, Frame, FrameError, HANDSHAKE_BYTES_MAX, Patience, read_frame};
 
-/// Version of the protocol.
+/// Version of the handshake, and of the relay's file `members`. It never changes, because released programs refuse any
+/// other: what a program supports is told by [`crate::software`].
 const VERSION: u16 = 1;
 /// Magic and version.
 const PREFIX_BYTES: usize = 10;
@@ -51,8 +52,8 @@ pub(crate) struct ClientHello {
 
 impl ClientHello {
     /// Whether it is for this daemon.
-    pub fn for_daemon(self, daemon: Daemon) -> Result<(), HelloError> {
-        if self.daemon == daemon { Ok(()) } else { Err(HelloError::WrongSocket(daemon)) }
+    pub fn for_daemon(self, daemon: Daemon) -> Result<Self, HelloError> {
+        if self.daemon == daemon { Ok(self) } else { Err(HelloError::WrongSocket(daemon)) }
     }
 }
 

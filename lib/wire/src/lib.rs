@@ -27,9 +27,11 @@ pub mod frame;
 pub mod fuzzing;
 pub mod hello;
 pub mod link;
+pub mod old_clients;
 pub mod paths;
 #[cfg(test)]
 mod properties;
 pub mod queue;
 mod quiet;
 pub mod server;
+pub mod software;

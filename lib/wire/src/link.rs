@@ -17,6 +17,7 @@ use crate::control::{self, Control, Seal};
 use crate::faults::Faults;
 use crate::frame::{Frame, FrameError, PEER_BYTES_MAX, Patience, next_tagged};
 use crate::queue::Queue;
+use crate::software::Software;
 
 /// Bytes that are read from the socket at a time.
 const READ_BYTES: usize = 64 << 10;
@@ -112,6 +113,8 @@ pub struct LinkSender {
     queue: Arc<Mutex<Option<Arc<Queue>>>>,
     /// How long the relay's last answer took on it.
     round_trip: Arc<Mutex<Option<Duration>>>,
+    /// What the relay has announced on it.
+    software: Arc<Mutex<Option<Software>>>,
 }
 
 /// What a link has to say, and to whom.
@@ -185,7 +188,7 @@ impl LinkSender {
     /// A link that is connected, with what waits to be written.
     #[cfg(test)]
     pub(crate) fn over(queue: Arc<Queue>) -> Self {
-        Self { queue: Arc::new(Mutex::new(Some(queue))), round_trip: Arc::default() }
+        Self { queue: Arc::new(Mutex::new(Some(queue))), ..Self::default() }
     }
 
     /// Tells the relay something, if it is connected.
@@ -206,6 +209,15 @@ impl LinkSender {
     /// To the relay and back, as of the last second or so; `None`: not connected, or not known yet.
     pub fn round_trip(&self) -> Option<Duration> {
         *self.round_trip.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// What the relay runs; `None`: not connected, or a relay of level 1.
+    pub fn software(&self) -> Option<Software> {
+        self.software.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn set_software(&self, software: Option<Software>) {
+        *self.software.lock().unwrap_or_else(PoisonError::into_inner) = software;
     }
 
     fn set_round_trip(&self, took: Option<Duration>) {
@@ -241,6 +253,7 @@ async fn run(config: LinkConfig, introduction: Arc<Mutex<Introduction>>, sender:
         };
         let was_connected = sender.queue().take().inspect(|queue| queue.discard()).is_some();
         sender.set_round_trip(None);
+        sender.set_software(None);
         if was_connected {
             if started.elapsed() >= GOOD_AFTER {
                 pause = Pause::new(config.backoff, QUICK_TRIES);
@@ -389,6 +402,10 @@ where
                 }
                 Some(Control::Pong) => {
                     sender.set_round_trip(asked.take().map(|asked| asked.elapsed()).or(sender.round_trip()));
+                    continue;
+                }
+                Some(Control::Software(announced)) => {
+                    sender.set_software(Some(Software::parse(&announced)));
                     continue;
                 }
                 Some(Control::LinkUp(member)) => LinkEvent::PeerUp(member),

@@ -101,6 +101,11 @@ impl Paths {
         self.relays.iter().map(|relay| relay.link.round_trip().map(us)).collect()
     }
 
+    /// Name and version of each relay; `None`: not known.
+    pub fn relay_versions(&self) -> impl Iterator<Item = Option<String>> {
+        self.relays.iter().map(|relay| relay.link.software().map(|software| software.name))
+    }
+
     /// Takes what a link has brought.
     pub fn arrived(&mut self, place: usize, event: LinkEvent) -> Option<PathEvent> {
         let relay = self.relays.get_mut(place)?;

@@ -26,8 +26,10 @@ use crate::api::{ApiError, Daemon, FailKind, Question, Reply};
 use crate::envelope::{self, CONNECTION_ID, KIND_CANCEL, KIND_STREAM, LAST, MORE};
 use crate::frame::{Frame, FrameError, Patience, REPLY_BYTES_MAX, REQUEST_BYTES_MAX, next_frame};
 use crate::hello::{self, ClientHello, HelloError, ServerHello};
+use crate::old_clients::{Listed, OldProcesses};
 use crate::queue::{Queue, Rejected};
 use crate::quiet;
+use crate::software::{LEVEL_MAX, Software};
 
 /// Longest path of a Unix socket, in bytes (`sockaddr_un` less its final zero).
 pub const SOCKET_PATH_BYTES_MAX: usize = 107;
@@ -160,6 +162,7 @@ pub struct Responder<R: Reply> {
 pub struct Server {
     stop: watch::Sender<bool>,
     task: JoinHandle<()>,
+    old_clients: watch::Receiver<OldProcesses>,
     path: PathBuf,
 }
 
@@ -202,11 +205,17 @@ pub async fn bind(path: &Path) -> Result<Bound, BindError> {
 pub fn spawn<Q: Question>(bound: Bound, config: ServerConfig, requests: mpsc::Sender<Incoming<Q>>) -> Server {
     let (stop, stopped) = watch::channel(false);
     let path = bound.path;
-    let task = tokio::spawn(accept(bound.listener, config, requests, stopped));
-    Server { stop, task, path }
+    let (listed, old_clients) = watch::channel(OldProcesses::new());
+    let task = tokio::spawn(accept(bound.listener, config, requests, listed, stopped));
+    Server { stop, task, old_clients, path }
 }
 
 impl Server {
+    /// The connected clients that support a lower feature level than this build.
+    pub fn old_clients(&self) -> watch::Receiver<OldProcesses> {
+        self.old_clients.clone()
+    }
+
     /// Takes no more connections and requests, waits at most `grace` for the answers in flight, and removes the socket.
     pub async fn shutdown(mut self, grace: Duration) {
         let _ = self.stop.send(true);
@@ -316,6 +325,7 @@ async fn accept<Q: Question>(
     listener: UnixListener,
     config: ServerConfig,
     requests: mpsc::Sender<Incoming<Q>>,
+    old_clients: watch::Sender<OldProcesses>,
     mut stopped: watch::Receiver<bool>,
 ) {
     let config = Arc::new(config);
@@ -352,6 +362,7 @@ async fn accept<Q: Question>(
                 Arc::clone(&config),
                 Arc::clone(&unread),
                 requests.clone(),
+                old_clients.clone(),
                 stopped.clone(),
             ));
         } else if open < config.connections_max + REFUSALS_MAX {
@@ -389,12 +400,14 @@ async fn serve<Q: Question>(
     config: Arc<ServerConfig>,
     unread: Arc<AtomicUsize>,
     requests: mpsc::Sender<Incoming<Q>>,
+    old_clients: watch::Sender<OldProcesses>,
     mut stopped: watch::Receiver<bool>,
 ) {
-    if let Err(error) = shake_hands(&mut stream, &config, Q::DAEMON).await {
-        tracing::debug!("a client was closed: {error}");
-        return;
-    }
+    let client = match shake_hands(&mut stream, &config, Q::DAEMON).await {
+        Ok(client) => client,
+        Err(error) => return tracing::debug!("a client was closed: {error}"),
+    };
+    let _listed = (client.level < LEVEL_MAX).then(|| Listed::new(old_clients, &stream, client));
     let connection = Arc::new(Connection {
         by_owner: is_owner(&stream),
         user: stream.peer_cred().ok().map(|peer| peer.uid()),
@@ -445,13 +458,15 @@ async fn serve<Q: Question>(
     queue.discard();
 }
 
-async fn shake_hands(stream: &mut UnixStream, config: &ServerConfig, daemon: Daemon) -> Result<(), HelloError> {
+async fn shake_hands(stream: &mut UnixStream, config: &ServerConfig, daemon: Daemon) -> Result<Software, HelloError> {
     match hello::read::<ClientHello>(stream, config.handshake).await.and_then(|hello| hello.for_daemon(daemon)) {
-        Ok(()) => {
+        Ok(client) => {
             let in_flight_max = u32::try_from(config.in_flight_max).unwrap_or(u32::MAX);
             let patience_ms = u32::try_from(config.patience.as_millis()).unwrap_or(u32::MAX);
-            let hello = ServerHello::Welcome { software: config.software.clone(), in_flight_max, patience_ms };
-            hello::write(stream, &hello, config.handshake).await
+            let software = Software::announce(&config.software, LEVEL_MAX);
+            let hello = ServerHello::Welcome { software, in_flight_max, patience_ms };
+            hello::write(stream, &hello, config.handshake).await?;
+            Ok(Software::parse(&client.software))
         }
         Err(error) => {
             let hello = ServerHello::Refuse { code: error.code().to_owned(), message: error.to_string() };
@@ -486,8 +501,9 @@ async fn read<Q: Question>(
             }
             continue;
         }
-        let request: Q = match decode(body, u64::from(REQUEST_BYTES_MAX)) {
-            Ok(request) => request,
+        let request: Option<Q> = match decode(body, u64::from(REQUEST_BYTES_MAX)) {
+            Ok(request) => Some(request),
+            Err(error) if error.is_unknown_variant() => None,
             Err(error) => return Some(("bad_request", error.to_string())),
         };
         let permit = Arc::clone(permits).acquire_owned().await.ok()?;
@@ -495,11 +511,14 @@ async fn read<Q: Question>(
         if let Some(cancelled) = &cancelled {
             connection.streams().insert(id, Arc::clone(cancelled));
         }
-        let dropped = if request.writes() { FailKind::Unknown } else { FailKind::NotExecuted };
+        let dropped = if request.as_ref().is_some_and(Q::writes) { FailKind::Unknown } else { FailKind::NotExecuted };
         let (connection, by_owner, user) = (Arc::clone(connection), connection.by_owner, connection.user);
         let responder =
             Responder { id, connection, cancelled, dropped, done: false, _permit: permit, _replies: PhantomData };
-        requests.send(Incoming { request, by_owner, user, responder }).await.ok()?;
+        match request {
+            Some(request) => requests.send(Incoming { request, by_owner, user, responder }).await.ok()?,
+            None => _ = responder.finish(&ApiError::unsupported(&config.software).into()),
+        }
     }
 }
 

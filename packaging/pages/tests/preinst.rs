@@ -5,11 +5,11 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-/// What `preinst upgrade` of a package that reads format 1 says of the file system below `root`.
+/// What `preinst upgrade` of a package that reads formats 7 and 8 says of the file system below `root`.
 fn preinst(root: &Path) -> (bool, String) {
     let script = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../debian/preinst")).unwrap();
     let path = root.join("preinst");
-    fs::write(&path, script.replace("@FORMAT@", "1")).unwrap();
+    fs::write(&path, script.replace("@FORMAT@", "8")).unwrap();
     let output = Command::new("sh").arg(path).args(["upgrade", "9.9"]).env("DPKG_ROOT", root).output().unwrap();
     (output.status.success(), String::from_utf8(output.stderr).unwrap())
 }
@@ -31,13 +31,14 @@ fn configured(root: &Path, file: &str, text: &str) {
 fn data_that_the_programs_can_read_is_no_obstacle() {
     let root = tempfile::tempdir().unwrap();
     assert_eq!(preinst(root.path()), (true, String::new()), "an empty machine");
-    folder(root.path(), "var/lib/raftbank/n1", 1);
+    folder(root.path(), "var/lib/raftbank/n1", 7);
+    folder(root.path(), "var/lib/raftbank/n2", 8);
     assert_eq!(preinst(root.path()), (true, String::new()));
 }
 
 #[test]
 fn data_of_another_format_is_refused_wherever_it_is() {
-    for (path, format) in [("var/lib/raftbank/n1", 2), ("var/lib/raftbank-n2/n2", 2), ("var/lib/raftbank/n1", 0)] {
+    for (path, format) in [("var/lib/raftbank/n1", 9), ("var/lib/raftbank-n2/n2", 9), ("var/lib/raftbank/n1", 6)] {
         let root = tempfile::tempdir().unwrap();
         folder(root.path(), path, format);
         let (installs, said) = preinst(root.path());

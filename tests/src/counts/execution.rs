@@ -83,6 +83,7 @@ fn bank() -> Result<State> {
         members: founders(1),
         difficulty: 0,
         engine: Engine::Raft,
+        level: 1,
         time_ms: 1,
         assets: BTreeMap::new(),
         accounts: Vec::new(),

@@ -123,6 +123,7 @@ fn genesis() -> Result<Genesis> {
         // How often a nonce is tried is chance, and says nothing of the code.
         difficulty: 0,
         engine: Engine::Raft,
+        level: 1,
         time_ms: 1,
         assets: BTreeMap::new(),
         accounts: accounts.collect::<Result<_>>()?,

@@ -113,6 +113,7 @@ impl World {
     /// Whatever is in the way.
     pub fn new(dir: &Path, genesis: &Genesis, meter: Meter) -> Result<Self> {
         let charter = Charter {
+            level: 1,
             genesis: genesis.block()?,
             batch_requests_max: 8_192,
             nonces_inline: NONCES_INLINE,
@@ -363,6 +364,7 @@ fn member(dir: &Path, charter: &Charter, at: usize, now: Now) -> Result<Member> 
         signers: vec![members::signer(id.0.into())],
         checkpoint_ms: charter.checkpoint_ms,
         software: "counts".to_owned(),
+        level_max: raftbank_ledger::LEVEL_MAX,
     };
     let Opened { durable, applied, state, peers, .. } = opened;
     let (node, actions) = Node::open(config, durable, applied, state, peers, now);

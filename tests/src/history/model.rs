@@ -164,7 +164,10 @@ impl Model {
             }
             Operation::Member(_) => unreachable!("nobody asks about members"),
             Operation::Put { key, value } => {
-                if self.height > 0 && key.starts_with(b"raftbank/") {
+                // Nodes see to it that a level record is the first request of its block.
+                let is_level = request.by.is_none() && key == b"raftbank/level" && value == b"2";
+                let raises = is_level && !self.values.contains_key(key);
+                if self.height > 0 && key.starts_with(b"raftbank/") && !raises {
                     return Err("reserved_key");
                 }
                 if key == ASSETS_KEY {

@@ -33,6 +33,7 @@ fn chain_of(blocks: Vec<Vec<Request>>) -> Vec<Vec<u8>> {
         members: crate::members::founders(1),
         difficulty: 1,
         engine: Engine::Raft,
+        level: 1,
         time_ms: 1,
         assets: BTreeMap::new(),
         accounts: vec![open("a"), open("b")],

@@ -83,6 +83,7 @@ pub fn hunters(bug: Bug) -> &'static [Hunter] {
         Bug::DamageTakenForTornTail | Bug::ReplaySkipped => &[STORE],
         Bug::DurableBeforeSync | Bug::CutTailVerifies => &[DAEMON],
         Bug::StaleTimeoutNow | Bug::TwoVotersInABlock => &[CONSENSUS],
+        Bug::FinalizeTooEarly | Bug::LevelNotAnnounced => &[Bank],
         Bug::FrameTakenTwice => &[WIRE],
         Bug::TypoHeals | Bug::PartitionLeaks => &[RELAY],
     }

@@ -47,9 +47,12 @@ enum Fault {
     Backup,
     RollBack,
     Flip,
+    Upgrade,
+    Downgrade,
+    Finalize,
 }
 
-const FAULTS: [Fault; 20] = [
+const FAULTS: [Fault; 23] = [
     Fault::PowerCut,
     Fault::PowerCutAll,
     Fault::PowerCutSome,
@@ -70,6 +73,9 @@ const FAULTS: [Fault; 20] = [
     Fault::Backup,
     Fault::RollBack,
     Fault::Flip,
+    Fault::Upgrade,
+    Fault::Downgrade,
+    Fault::Finalize,
 ];
 
 impl Faults {
@@ -133,6 +139,7 @@ impl World {
         self.kernel.weather = Weather::calm();
         self.kernel.links.heal();
         self.relays.fill(true);
+        self.settle_binaries();
         let (now_us, right) = (self.kernel.now_us, self.kernel.dice.chance(500));
         for node in self.ids() {
             self.resume(node);
@@ -231,6 +238,9 @@ impl World {
             }
             Fault::RollBack => self.roll_back(node, lasts_us),
             Fault::Flip => self.flip(node),
+            Fault::Upgrade => self.upgrade_one(lasts_us),
+            Fault::Downgrade => self.downgrade(node, lasts_us),
+            Fault::Finalize => self.finalize(node),
         }
         Ok(())
     }

@@ -114,10 +114,10 @@ impl World {
 /// A lie that breaks no promise.
 fn is_boast(body: &Body, liar: &Machine, victim: &Victim<'_>) -> bool {
     match body {
-        Body::Consensus(message) => is_raft_boast(message, liar, victim),
+        Body::Consensus(message) | Body::ConsensusAt { message, .. } => is_raft_boast(message, liar, victim),
         // Who may ask for a change of the members does not lie: it has the bank in its hands.
-        Body::Forward { request: NodeRequest::ChangeMembers { .. }, .. } => false,
-        Body::Answer { .. } | Body::HeadSigned { .. } => false,
+        Body::Forward { request: NodeRequest::ChangeMembers { .. } | NodeRequest::Finalize { .. }, .. } => false,
+        Body::Answer { .. } | Body::HeadSigned { .. } | Body::Surveyed { .. } => false,
         _ => true,
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use raftbank_consensus::{NodeId, Timers, Write};
-use raftbank_ledger::{Block, Hash, Header, Members, NodeName, RequestId};
+use raftbank_ledger::{Block, Hash, Header, LEVEL_MAX, Members, NodeName, RequestId};
 use raftbank_node::driver::{Driver, Load, Ports};
 use raftbank_node::{Event, Node, NodeConfig, Notice, Now};
 use raftbank_proofs::Checkpoint;
@@ -26,6 +26,8 @@ pub const BIRTH_MS: u64 = 1_700_000_000_000;
 pub struct Charter {
     /// Block 0.
     pub genesis: Block,
+    /// Its feature level.
+    pub level: u32,
     /// Most requests in one block.
     pub batch_requests_max: usize,
     /// Nonces tried without the miner.
@@ -225,6 +227,12 @@ pub struct Machine {
     pub tainted: bool,
     /// Its disk holds less than it promised.
     pub rolled_back: bool,
+    /// The highest feature level that its binary supports.
+    pub level_max: u32,
+    /// It has had the new binary at some time.
+    pub was_upgraded: bool,
+    /// It has stored a level record, so the old binary would refuse its data directory.
+    pub has_level_record: bool,
 }
 
 impl Machine {
@@ -249,7 +257,16 @@ impl Machine {
             refused: false,
             rolled_back: false,
             tainted: false,
+            level_max: LEVEL_MAX,
+            was_upgraded: true,
+            has_level_record: false,
         }
+    }
+
+    /// The same with a binary of this level.
+    #[must_use]
+    pub fn with_binary(self, level_max: u32) -> Self {
+        Self { level_max, was_upgraded: level_max == LEVEL_MAX, ..self }
     }
 
     /// The process runs and is not stopped.
@@ -298,6 +315,7 @@ impl Machine {
             signers: self.keys.iter().map(|number| signer(*number)).collect(),
             checkpoint_ms: charter.checkpoint_ms,
             software: "sim/0.2.0".to_owned(),
+            level_max: self.level_max,
         };
         let (Opened { durable, applied, state, peers, .. }, now) = (opened, self.now(now_us));
         let (node, actions) = Node::open(config, durable, applied, state, peers, now);

@@ -29,6 +29,7 @@ mod requests;
 mod run;
 #[cfg(test)]
 mod tests;
+mod upgrade;
 mod world;
 
 pub use self::counts::Counts;

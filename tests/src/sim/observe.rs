@@ -188,7 +188,7 @@ impl Observer {
             Err(error) => violated!("{:?} sends what nobody can read: {error}", machine.id),
         };
         let message = match envelope.body {
-            Body::Consensus(message) => message,
+            Body::Consensus(message) | Body::ConsensusAt { message, .. } => message,
             Body::HeadSigned { size, key, signature } => return self.heads.leaves(machine, size, key, &signature),
             _ => return Ok(()),
         };

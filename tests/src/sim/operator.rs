@@ -148,6 +148,7 @@ impl World {
                 let tick_us = self.kernel.dice.range(TICK_MS * 950, TICK_MS * 1_050);
                 let sync_us = self.machines[0].healthy_sync_us;
                 let machine = Machine::new(id, name.clone(), task.key, &self.charter, tick_us, sync_us);
+                let machine = machine.with_binary(self.level_of_new_machine());
                 self.machines.push(Machine { joined: Some(members), ..machine });
                 self.counts.added += 1;
                 let delay_us = self.kernel.dice.range(1_000, 300_000);

@@ -37,6 +37,7 @@ pub fn genesis(members: usize, difficulty: u8) -> Genesis {
         members: founders(members),
         difficulty,
         engine: Engine::Raft,
+        level: 1,
         time_ms: 1_000,
         assets: ASSETS.map(|(code, decimals)| (code.to_owned(), decimals)).into(),
         accounts: (0..OPENED).map(open).collect(),

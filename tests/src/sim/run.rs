@@ -183,6 +183,7 @@ impl World {
                 (Operation::Reverse { .. }, Outcome::Committed) => &mut self.counts.reversed,
                 (Operation::Close { .. }, Outcome::Committed) => &mut self.counts.closed,
                 (_, Outcome::Refused(Refusal::SameAuthor)) => &mut self.counts.same_author,
+                _ if block.header.height > 0 && entry.raised_level().is_some() => &mut self.counts.finalized,
                 _ => continue,
             };
             *count += 1;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use raftbank_consensus::{NodeId, Term};
-use raftbank_ledger::{Engine, Genesis, Members};
+use raftbank_ledger::{Engine, Genesis, LEVEL_MAX, LEVEL_MIN, Members};
 use raftbank_node::{self as node, LinkChange, Notice};
 use raftbank_store::{Reader, Store};
 use raftbank_wire::api::{NodeRequest, RelayConnection};
@@ -18,6 +18,7 @@ use super::machine::{Asked, Charter, Machine, TICK_MS};
 use super::observe::Observer;
 use super::operator::Operator;
 use super::requests::genesis;
+use super::upgrade::{Upgrade, level_written};
 use crate::history::History;
 use crate::kernel::{Dice, Kernel, Simulation};
 use crate::members::name;
@@ -34,6 +35,7 @@ pub struct World {
     /// Which relays are up.
     pub(super) relays: Vec<bool>,
     pub(super) operator: Operator,
+    pub(super) upgrade: Upgrade,
     pub(super) faults: Option<Faults>,
     pub(super) clients: Vec<Client>,
     /// A member that lies.
@@ -62,9 +64,11 @@ impl World {
     pub fn new(engine: Engine, seed: u64, members: usize, readable: bool) -> Result<Self, Violation> {
         let mut dice = Dice::new(seed);
         let difficulty = dice.pick(&[0, 0, 1, 4]);
-        let genesis = Genesis { engine, ..genesis(members, difficulty) };
+        let genesis =
+            Genesis { engine, level: dice.pick(&[LEVEL_MIN, LEVEL_MIN, LEVEL_MAX]), ..genesis(members, difficulty) };
         let charter = Charter {
             genesis: genesis.block().map_err(|error| Violation(error.to_string()))?,
+            level: genesis.level,
             batch_requests_max: dice.pick(&[1, 2, 100]),
             nonces_inline: dice.pick(&[0, 1, 4_096, 4_096]),
             ahead_requests_min: dice.pick(&[1, 3, usize::MAX]),
@@ -73,12 +77,14 @@ impl World {
         };
         let sync_us = dice.pick(&[(200, 3_000), (200, 3_000), (5_000, 60_000)]);
         let apart = dice.chance(300); // clocks that differ from the start
+        let old_per_mille = if genesis.level == LEVEL_MIN { dice.pick(&[0, 300, 1_000]) } else { 0 };
         let mut machines = Vec::new();
         for id in (0..members).map(NodeId::at) {
             let (number, tick_us) = (u64::from(id.0), dice.range(TICK_MS * 950, TICK_MS * 1_050));
             let clock_ms = if apart { any_clock(&mut dice) } else { 0 };
             let machine = Machine::new(id, name(number), number, &charter, tick_us, sync_us);
-            machines.push(Machine { clock_ms, ..machine });
+            let level_max = if dice.chance(old_per_mille) { LEVEL_MIN } else { LEVEL_MAX };
+            machines.push(Machine { clock_ms, ..machine.with_binary(level_max) });
         }
         let relays = vec![true; dice.pick(&[1, 2, 2, 3])];
         let mut world = Self {
@@ -88,6 +94,7 @@ impl World {
             machines,
             relays,
             operator: Operator::default(),
+            upgrade: Upgrade::default(),
             faults: None,
             clients: Vec::new(),
             liar: None,
@@ -354,6 +361,11 @@ impl World {
         process.desk.seen = process.desk.queue.len();
         let fresh: Vec<_> =
             process.desk.queue.iter().rev().take(unseen).rev().flat_map(|q| q.batch.state.clone()).collect();
+        let queued = process.desk.queue.iter().rev().take(unseen).flat_map(|queued| &queued.batch.writes);
+        if let Some(level) = level_written(queued) {
+            let stored = self.stores_level(node, level);
+            self.judged(stored)?;
+        }
         if let Some(process) = &self.machines[at].process {
             let written = process.desk.queue.iter().rev().take(unseen).flat_map(|queued| &queued.batch.writes);
             let writes = self.observer.writes(&process.node, written, &self.machines, self.kernel.now_us);

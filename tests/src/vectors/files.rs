@@ -22,7 +22,7 @@ pub struct File {
 pub struct Case {
     /// As `verifier/verify.py` takes them.
     pub args: Vec<String>,
-    /// 0; 6 if it is refused; 2 if something is missing in the call.
+    /// 0; 6 if it is refused; 2 if something is missing in the call, or the file is of a newer version.
     pub exit: u8,
     /// What it is about.
     pub why: &'static str,
@@ -94,6 +94,7 @@ fn all() -> Result<(Vec<File>, Vec<Case>)> {
     super::two_phase::all(&mut made)?;
     super::money::all(&mut made)?;
     super::members::all(&mut made)?;
+    super::levels::all(&mut made)?;
     Ok((made.files, made.cases))
 }
 
@@ -202,10 +203,10 @@ fn receipts(bank: &Bank, other: &Bank, made: &mut Made) -> Result<()> {
     made.checked(6, "something behind it", "receipt", "bad-receipt-more.txt", format!("{text}\n"));
     made.checked(
         6,
-        "another version",
+        "a version that there is not",
         "receipt",
         "bad-receipt-version.txt",
-        text.replacen("receipt v1", "receipt v2", 1),
+        text.replacen("receipt v1", "receipt v0", 1),
     );
     Ok(())
 }

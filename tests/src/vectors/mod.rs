@@ -3,6 +3,7 @@
 //! time.
 
 mod files;
+mod levels;
 mod members;
 mod money;
 mod two_phase;
@@ -218,6 +219,7 @@ fn genesis(salt: &str) -> Result<Genesis> {
             .into(),
         difficulty: 4,
         engine: Engine::Raft,
+        level: 1,
         time_ms: 1_000,
         assets: BTreeMap::new(),
         accounts: vec![

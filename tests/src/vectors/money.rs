@@ -3,8 +3,9 @@
 
 use anyhow::{Context, Result};
 use raftbank_ledger::{
-    Account, Asset, Author, Block, Day, Genesis, GenesisAccount, GenesisTransfer, Hash, Header, Leg, Money, Number,
-    OVERDRAFT_UNLIMITED, Operation, Original, Request, RequestId, merkle, pow,
+    Account, Asset, Author, Block, Day, Genesis, GenesisAccount, GenesisTransfer, Hash, Header, LEVEL_MAX, Leg,
+    MemberChange, Money, NodeName, Number, OVERDRAFT_UNLIMITED, Operation, Original, Request, RequestId, Verb, merkle,
+    pow,
 };
 use raftbank_proofs::{Keys, block_json};
 
@@ -111,7 +112,47 @@ fn last(rent: &Request, split: &Request, order: &Request) -> Result<Vec<Request>
     ])
 }
 
+/// A request of this verb that commits after those of the verbs before it. No wildcard: a new verb needs an example.
+fn example(verb: Verb, rent: &Request) -> Result<Operation> {
+    let (alice, memo) = (account("alice")?, "cash".to_owned());
+    match verb {
+        Verb::Open => open("new", eur()?, 100),
+        Verb::Transfer => pay("alice", "shop", "1.00 EUR", "Müller"),
+        Verb::Credit => Ok(Operation::Credit { account: alice, amount: money("2.00 EUR")?, memo }),
+        Verb::Debit => Ok(Operation::Debit { account: alice, amount: money("3.00 EUR")?, memo }),
+        Verb::Put => Ok(Operation::Put { key: b"logo".to_vec(), value: vec![0, 255] }),
+        Verb::Linked => {
+            Ok(Operation::Linked { legs: vec![leg("alice", "shop", "5.00 EUR")?, leg("shop", "alice", "0.05 EUR")?] })
+        }
+        Verb::Pending => hold("shop", "4.00 EUR", false),
+        Verb::Post => post(Verb::Pending.name(), Some("3.50 EUR")),
+        Verb::Void => Ok(Operation::Void { pending: RequestId::parse("order")? }),
+        Verb::Member => Ok(Operation::Member(MemberChange::Add {
+            name: NodeName::parse("n4")?,
+            key: super::public(4),
+            votes: false,
+        })),
+        Verb::Overdraft => overdraft("shop", 500),
+        Verb::Close => close("new"),
+        Verb::Asset => Ok(Operation::Asset(Asset::new("GBP", 2)?)),
+        Verb::Reverse => reverse(rent, Some("2.50 EUR")),
+    }
+}
+
 impl Bank {
+    /// A bank at the newest level whose block 2 has one request of each verb, with the verb's name as its id.
+    ///
+    /// # Errors
+    /// None, if the rules of the bank are as they were.
+    pub fn with_every_verb() -> Result<Self> {
+        let mut bank = Self::begin(&Genesis { level: LEVEL_MAX, ..genesis()? })?;
+        let rent = request("rent", "kim", pay("alice", "shop", "12.50 EUR", "rent"))?;
+        bank.push(vec![rent.clone(), request("order", "kim", hold("shop", "1.00 EUR", false))?], 0)?;
+        let requests = Verb::ALL.iter().map(|verb| request(verb.name(), "kim", example(*verb, &rent)));
+        bank.push(requests.collect::<Result<_>>()?, 1)?;
+        Ok(bank)
+    }
+
     /// A bank with assets, and four blocks after block 0.
     ///
     /// # Errors

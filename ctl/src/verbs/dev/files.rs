@@ -8,7 +8,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use raftbank_ledger::{Account, Asset, Engine, NodeName};
+use raftbank_ledger::{Account, Asset, Engine, LEVEL_MIN, NodeName};
 use raftbank_wire::admission::Secret;
 use raftbank_wire::paths::RELAYS_MAX;
 use serde_json::{Value, json};
@@ -146,9 +146,15 @@ impl Layout {
         write_toml(&self.config(id), &config)
     }
 
-    /// A bank that is there already must have begun with this engine, these assets and these accounts, as far as they are
+    /// A bank that is there already must have begun with this engine and level, these assets and these accounts, as far as they are
     /// given.
-    pub fn check_genesis(&self, engine: Option<Engine>, assets: &[Asset], accounts: &Accounts) -> Result<(), Failure> {
+    pub fn check_genesis(
+        &self,
+        engine: Option<Engine>,
+        level: Option<u32>,
+        assets: &[Asset],
+        accounts: &Accounts,
+    ) -> Result<(), Failure> {
         let genesis = self.dir.join("genesis.toml");
         if !genesis.exists() {
             return Ok(());
@@ -162,6 +168,10 @@ impl Layout {
         let found = table.get("engine").and_then(toml::Value::as_str).unwrap_or("raft");
         if engine.is_some_and(|engine| engine.to_string() != found) {
             return other(&format!("that agrees by {found}"), "--engine");
+        }
+        let found = table.get("level").and_then(toml::Value::as_integer).unwrap_or(LEVEL_MIN.into());
+        if level.is_some_and(|level| i64::from(level) != found) {
+            return other(&format!("that started at feature level {found}"), "--level");
         }
         let found: BTreeMap<String, toml::Value> =
             table.get("assets").and_then(|assets| assets.clone().try_into().ok()).unwrap_or_default();
@@ -190,6 +200,7 @@ impl Layout {
         &self,
         members: &[String],
         engine: Engine,
+        level: u32,
         assets: &[Asset],
         accounts: &Accounts,
     ) -> Result<(), Failure> {
@@ -198,6 +209,8 @@ impl Layout {
         let parameters = format!(
             "name = \"raftbank-dev\"\nsalt = \"{salt}\"\nengine = \"{engine}\"\ndifficulty = 8\ntime_ms = {time_ms}\n"
         );
+        // Without the key, so that binaries of level 1 read the file.
+        let level = if level > LEVEL_MIN { format!("level = {level}\n") } else { String::new() };
         let counted: String = assets.iter().map(|asset| format!("{asset} = {}\n", asset.decimals())).collect();
         let counted = if assets.is_empty() { counted } else { format!("\n[assets]\n{counted}") };
         let account = |(name, (balance, asset)): (&Account, &(String, Option<String>))| {
@@ -206,7 +219,7 @@ impl Layout {
             format!("\n[[accounts]]\nname = \"{name}\"\nbalance = \"{balance}\"\n{asset}")
         };
         let accounts: String = accounts.iter().map(account).collect();
-        let text = format!("{parameters}\n[members]\n{}\n{counted}{accounts}", members.join("\n"));
+        let text = format!("{parameters}{level}\n[members]\n{}\n{counted}{accounts}", members.join("\n"));
         write(&self.dir.join("genesis.toml"), &text)
     }
 
@@ -317,9 +330,10 @@ mod tests {
         let line = |node: &String| format!("{node} = \"{}\"", "0".repeat(64));
         let accounts = |balance: u64| Accounts::from([(Account::parse("alice").unwrap(), (balance.to_string(), None))]);
         let members: Vec<String> = first.nodes.iter().map(line).collect();
-        let check = |engine, accounts: &Accounts| first.check_genesis(engine, &[], accounts);
+        let check = |engine, accounts: &Accounts| first.check_genesis(engine, None, &[], accounts);
         check(None, &accounts(100)).unwrap();
-        first.write_genesis(&members, Engine::Paxos, &[], &accounts(100)).unwrap();
+        first.write_genesis(&members, Engine::Paxos, 1, &[], &accounts(100)).unwrap();
+        assert!(first.check_genesis(None, Some(2), &[], &accounts(100)).unwrap_err().message.contains("level 1"));
         check(Some(Engine::Paxos), &accounts(100)).unwrap();
         check(None, &Accounts::new()).unwrap();
         assert!(check(None, &accounts(99)).unwrap_err().message.contains("other accounts"));

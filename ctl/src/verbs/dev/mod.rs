@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use clap::Subcommand;
 use raftbank_client::{NodeClient, money};
-use raftbank_ledger::{Account, Asset, Engine, NodeName};
+use raftbank_ledger::{Account, Asset, Engine, LEVEL_MAX, NodeName};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::signal::unix::{SignalKind, signal};
@@ -71,6 +71,9 @@ Examples:
         /// What the nodes of a new bank agree by, raft or paxos; raft if not given.
         #[arg(long)]
         engine: Option<Engine>,
+        /// The feature level that a new cluster starts at; the newest if not given. Use 1 to try `upgrade finalize`.
+        #[arg(long, allow_hyphen_values = true, value_parser = number::<u8, 1, { LEVEL_MAX as _ }>)]
+        level: Option<u8>,
         /// Without the page, and without HTTP.
         #[arg(long)]
         no_http: bool,
@@ -174,9 +177,10 @@ fn pair(text: &str) -> Result<Pair, String> {
 
 pub async fn run(context: &Context, action: DevAction) -> Result<(), Failure> {
     match action {
-        DevAction::Up { nodes, relays, dir, assets, accounts, engine, no_http, no_restart, slow } => {
+        DevAction::Up { nodes, relays, dir, assets, accounts, engine, level, no_http, no_restart, slow } => {
             let (accounts, http, restart) = (accounts.unwrap_or_default(), !no_http, !no_restart);
-            up(&dir, Options { nodes, relays, assets, accounts, engine, http, restart, slow }).await
+            let level = level.map(u32::from);
+            up(&dir, Options { nodes, relays, assets, accounts, engine, level, http, restart, slow }).await
         }
         DevAction::Add { node, dir } => add(&dir, &node, context.timeout).await,
         DevAction::Kill { node, dir } => {
@@ -209,6 +213,8 @@ pub struct Options {
     pub accounts: Accounts,
     /// What a new bank agrees by; Raft if there is none here. An old one must agree by the same.
     pub engine: Option<Engine>,
+    /// The feature level of a new cluster; the newest if there is none here. An old one must have started at the same.
+    pub level: Option<u32>,
     /// With the gateway: HTTP and the page.
     pub http: bool,
     /// Restart a process that dies, as systemd would.
@@ -335,11 +341,18 @@ impl Cluster {
             let message = format!("another `bankctl dev up` runs on {}", layout.dir.display());
             return Err(Failure::usage("in_use", message).hint("stop it first, or give another --dir"));
         }
-        layout.check_genesis(options.engine, &options.assets, &options.accounts)?;
+        layout.check_genesis(options.engine, options.level, &options.assets, &options.accounts)?;
         supervisor::end_leftovers(&layout).await;
         layout.write_configs(options.slow)?;
-        supervisor::init(&daemon, &layout, options.engine.unwrap_or_default(), &options.assets, &options.accounts)
-            .await?;
+        supervisor::init(
+            &daemon,
+            &layout,
+            options.engine.unwrap_or_default(),
+            options.level.unwrap_or(LEVEL_MAX),
+            &options.assets,
+            &options.accounts,
+        )
+        .await?;
         let http = if options.http { Http::prepare(&layout).await? } else { None };
         let _ = std::fs::remove_file(&control); // left behind by a killed one
         let listener = UnixListener::bind(&control)

@@ -307,6 +307,7 @@ pub async fn init(
     daemon: &Path,
     layout: &Layout,
     engine: Engine,
+    level: u32,
     assets: &[Asset],
     accounts: &Accounts,
 ) -> Result<(), Failure> {
@@ -315,7 +316,7 @@ pub async fn init(
         for node in &layout.nodes {
             members.push(run(daemon, layout, node, &["--new-key"]).await?);
         }
-        layout.write_genesis(&members, engine, assets, accounts)?;
+        layout.write_genesis(&members, engine, level, assets, accounts)?;
     }
     for node in layout.nodes.iter().filter(|node| !layout.data_dir(node).exists()) {
         run(daemon, layout, node, &["--init"]).await?;

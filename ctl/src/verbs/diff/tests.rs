@@ -22,6 +22,7 @@ fn genesis() -> Block {
         members,
         difficulty: 0,
         engine: Engine::Raft,
+        level: 1,
         time_ms: 1,
         assets: Default::default(),
         accounts,

@@ -67,7 +67,7 @@ fn versions(diagnosis: &Diagnosis) -> Option<Finding> {
         _ => Some(Finding::warning(
             check,
             format!("members run different versions: {}", told.join("; ")),
-            "normal during an upgrade; else upgrade the rest, one after the other",
+            "normal during an upgrade; else upgrade the rest, one after the other: bankctl upgrade",
         )),
     }
 }

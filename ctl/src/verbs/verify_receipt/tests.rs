@@ -24,7 +24,7 @@ fn long() -> (String, Entry) {
 }
 
 #[test]
-fn every_altered_bit_is_exit_code_6() {
+fn every_altered_bit_is_exit_code_6_but_for_a_higher_version() {
     let (long, request) = long();
     let files = [(long, Some(&request)), (read("checkpoint-9.txt"), None)];
     for (text, request) in files {
@@ -35,6 +35,13 @@ fn every_altered_bit_is_exit_code_6() {
             // What is not UTF-8 is refused when the file is read.
             let Ok(altered) = String::from_utf8(bytes) else { continue };
             let failure = check(Path::new("f"), &altered, request, &keys()).expect_err("altered");
+            // The digit in the first line, and the base64 digits of the last byte of the header's version.
+            let block = text.find("\nblock ").map(|at| at + "\nblock ".len());
+            let is_version =
+                block.is_some_and(|block| ["raftbank receipt v".len(), block + 4, block + 5].contains(&(bit / 8)));
+            if is_version && failure.code == "newer_version" {
+                continue;
+            }
             assert_eq!(failure.exit_code(), 6, "bit {bit} of {text}: {failure:?}");
         }
     }

@@ -47,6 +47,7 @@ async function check() {
     pinned(textIn("keys"));
   } catch (error) {
     if (error instanceof Invalid) return say("bad", "This proves nothing.", [["why", error.message]]);
+    if (error instanceof Newer) return say("bad", "Nothing was checked.", [["why", error.message]]);
     const isOld = error.name === "NotSupportedError" || !globalThis.crypto?.subtle;
     const old = "This browser cannot check signatures (Ed25519). Take a newer one, or bankctl verify-receipt.";
     say("bad", "Nothing was checked.", [["why", isOld ? old : `${error}`]]);

@@ -8,6 +8,27 @@
 /** What was to be checked does not hold. The message says why. */
 class Invalid extends Error {}
 
+/** Nothing was checked: a later version may have added this. */
+class Newer extends Error {
+  constructor(what) {
+    super(`written by a newer version of raftbank, or altered: this page does not know ${what}`);
+  }
+}
+
+/** The position of a name in an append-only list. An unknown one may be new, unless it is one letter off a known one. */
+function positionIn(names, name, what) {
+  const isNear = known => known.length === name.length && [...known].filter((c, at) => c !== name[at]).length <= 1;
+  if (!names.some(isNear) && /^[a-z_]{1,32}$/.test(name)) throw new Newer(`${what} ${shown(name)}`);
+  need(names.includes(name), `there is no ${what} ${shown(name)}`);
+  return names.indexOf(name);
+}
+
+/** Before anything else is read: a later format may have other parts. */
+function checkVersion(text, kind) {
+  const [, version] = new RegExp(`^raftbank ${kind} v([2-9]|[1-9][0-9]{1,18})\n`).exec(text) ?? [];
+  if (version) throw new Newer(`${kind} format v${version}`);
+}
+
 const need = (holds, why) => {
   if (!holds) throw new Invalid(why);
 };
@@ -126,7 +147,9 @@ async function rootBy(path, hash, index, size) {
 
 async function headerOf(text) {
   const bytes = base64(text, "the header of the block"), from = new Bytes(bytes, "the header of the block");
-  need(from.number(4) === 1n, "the block is of a version that this page does not know");
+  const version = from.number(4);
+  if (version > 1n && version <= 255n) throw new Newer(`block version ${version}`);
+  need(version === 1n, `no block has version ${version}`);
   from.take(32);
   const height = from.number(8);
   from.take(32 + 8);
@@ -183,6 +206,7 @@ async function keysOf(text) {
 
 /** Who votes after a change, which those before it have signed. */
 async function changeOf(data, origin, before) {
+  checkVersion(textOf(data), "voters");
   const [lines, ...proof] = partsOf(textOf(data), 4, "a change of the voters");
   need(lines.shift() === "raftbank voters v1", "a change of the voters has another first line");
   const list = base64(field(lines, "members"), "the members"), header = await headerOf(field(lines, "block"));
@@ -263,6 +287,7 @@ async function checkBlock(header, [proof, text, signatures], keys) {
 
 /** What a receipt proves. The request is given apart if it is too long for the receipt. */
 async function receipt(text, keysText, requestText) {
+  checkVersion(text, "receipt");
   const keys = await keysOf(keysText), [lines, ...proof] = partsOf(text, 4, "the receipt");
   need(lines.shift() === "raftbank receipt v1", "the first line is not that of a receipt");
   const apart = lines[0]?.startsWith("request-leaf ");

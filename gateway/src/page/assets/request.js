@@ -127,8 +127,7 @@ const VERBS = {
   post: of => [of.name("pending"), of.has("amount") ? of.amount() : new Uint8Array(10), of.memo()],
   void: of => [of.name("pending")],
   member(of) {
-    const change = of.take("change"), kind = Object.keys(CHANGES).indexOf(change);
-    need(kind >= 0, `there is no change ${shown(change)}`);
+    const change = of.take("change"), kind = positionIn(Object.keys(CHANGES), change, "change");
     return [[kind + 1], ...CHANGES[change](of)];
   },
   overdraft: terms,
@@ -152,8 +151,7 @@ function allOf(members, read) {
 
 /** Verb, value date and arguments. */
 function operation(of) {
-  const verb = of.take("verb"), code = Object.keys(VERBS).indexOf(verb) + 1;
-  need(code, `there is no verb ${shown(verb)}`);
+  const verb = of.take("verb"), code = positionIn(Object.keys(VERBS), verb, "verb") + 1;
   let date = 0;
   if (of.has("date")) {
     const text = of.matching(/^(19[7-9]|[2-9]\d\d)\d-\d\d-\d\d$/, "date"), day = new Date(`${text}T00:00:00Z`);
@@ -177,8 +175,7 @@ function requestOf(text) {
   }
   need(spelled === text, "the request is not spelled as what it means is spelled");
   const of = new Members(source), id = of.name("id"), by = of.take("by") ? of.name("by") : [0];
-  const outcome = OUTCOMES.indexOf(of.take("outcome")), [verb, ...rest] = operation(of);
+  const outcome = positionIn(OUTCOMES, of.take("outcome"), "outcome"), [verb, ...rest] = operation(of);
   of.end();
-  need(outcome >= 0, "there is no such outcome");
   return { source, entry: joined([sized(4, joined([verb, id, by, ...rest])), [outcome]]) };
 }

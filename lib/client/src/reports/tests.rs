@@ -24,6 +24,7 @@ fn blocks() -> Vec<Block> {
         members: [(NodeName::parse("n1").expect("a name"), MemberKey([1; 32]))].into(),
         difficulty: 0,
         engine: Engine::Raft,
+        level: 1,
         time_ms: 1,
         assets: BTreeMap::new(),
         accounts: vec![GenesisAccount::new(account("a"), 100)],

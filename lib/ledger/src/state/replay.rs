@@ -7,6 +7,7 @@ use super::{Delta, State, Tip};
 use crate::bank::{Bank, IdRecord};
 use crate::block::Block;
 use crate::ids::Ids;
+use crate::level;
 use crate::registry::Registry;
 use crate::request::Request;
 use crate::violation::Violation;
@@ -34,6 +35,7 @@ impl Replay {
         let state = &mut self.0;
         let header = &block.header;
         state.check_follows(&state.tip, header)?;
+        level::check(block, state.level())?;
         let requests = block.entries.iter().map(|entry| &entry.request);
         let digests = Request::digests(requests.clone());
         state.bank.fetch(requests);

@@ -93,6 +93,7 @@ fn block_0_is_what_a_genesis_file_makes_and_nothing_else() {
     assert_eq!(
         info,
         GenesisInfo {
+            level: 1,
             name: "test".into(),
             salt: "pepper".into(),
             members: genesis().members,

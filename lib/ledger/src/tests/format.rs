@@ -214,7 +214,7 @@ fn a_block_is_bounded_before_it_is_read() {
     assert!(error.contains("at most 4194304"), "{error}");
     let mut bytes = block.encode();
     bytes[3] = 2;
-    assert!(Block::decode(&bytes).unwrap_err().to_string().contains("version: 2"));
+    assert!(Block::decode(&bytes).unwrap_err().to_string().contains("does not know block version 2"));
 }
 
 #[test]

@@ -289,6 +289,7 @@ fn any_genesis() -> impl Strategy<Value = Genesis> {
             members,
             difficulty,
             engine: Engine::Raft,
+            level: 1,
             time_ms,
             accounts,
             transfers,

@@ -59,6 +59,7 @@ pub(crate) fn genesis(members: u8, difficulty: u8) -> Block {
         members: (0..members).map(|id| (name(id), MemberKey(signer(id, &Hash::ZERO).verifier().public()))).collect(),
         difficulty,
         engine: Engine::Raft,
+        level: 1,
         time_ms: 1_000,
         assets: BTreeMap::new(),
         accounts: Vec::new(),
@@ -85,6 +86,7 @@ pub(crate) fn config(id: u8, cluster: &Hash, incarnation: u64) -> NodeConfig {
         signers: vec![signer(id, cluster)],
         checkpoint_ms: 100,
         software: "test/0.2.0".into(),
+        level_max: raftbank_ledger::LEVEL_MAX,
     }
 }
 

@@ -106,7 +106,7 @@ fn of_a_batch_with_a_malformed_request_nothing_is_executed() {
     let leader = bank.leader();
     for node in [leader, (leader + 1) % 3] {
         let mut many = Many::default();
-        assert!(many.push(&request("good", open("alice")).encode()) && many.push(b"nonsense"));
+        assert!(many.push(&request("good", open("alice")).encode()) && many.push(b"\x02nonsense"));
         let packed = many.into_bytes();
         // A teller may send a batch, and may not change the members.
         let refound = MemberChange::Refound { number: 1, identity: Hash([1; 32]) };

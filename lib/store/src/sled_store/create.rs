@@ -19,7 +19,7 @@ use std::{fs, io::ErrorKind, path::Path};
 
 pub(super) fn create(dir: &Path, meta: &Meta, genesis: &Block) -> Result<(), StoreError> {
     let layout = Layout::new(dir);
-    meta::check_new(meta, dir, genesis)?;
+    let format = meta::check_new(meta, dir, genesis)?;
     match layout.standing()? {
         Standing::Folder | Standing::Foreign => return Err(StoreError::AlreadyThere { dir: dir.to_owned() }),
         Standing::Unfinished => clear(&layout)?,
@@ -53,7 +53,7 @@ pub(super) fn create(dir: &Path, meta: &Meta, genesis: &Block) -> Result<(), Sto
         closed: true,
     };
     MarkFile::create(&layout.mark(), mark)?;
-    meta::write(&layout.meta(), meta)?;
+    meta::write(&layout.meta(), meta, format)?;
     remove_file(&layout.creating())?;
     crashsafe::sync_dir(dir)
 }

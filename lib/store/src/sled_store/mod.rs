@@ -19,7 +19,7 @@ use crate::{
     engine::Engine,
     error::StoreError,
     mark::{Mark, MarkFile},
-    meta::Meta,
+    meta::{self, Meta},
     progress::Progress,
     record::{self, RecordDigest},
     rows,
@@ -28,7 +28,7 @@ use crate::{
 };
 use layout::{Layout, Standing};
 use raftbank_consensus::{HardState, Index, Record, Write};
-use raftbank_ledger::{Block, MemberNumber};
+use raftbank_ledger::{Block, MemberNumber, level_raised_by};
 use std::{
     path::Path,
     sync::{Arc, PoisonError, RwLock},
@@ -40,6 +40,8 @@ pub struct SledStore {
     mark: MarkFile,
     layout: Layout,
     meta: Meta,
+    /// As in the file `meta`.
+    format: u32,
     /// Locked for writing while rows change, so that a reader never sees half a splice.
     shape: Arc<RwLock<Shape>>,
     hard: HardState,
@@ -96,7 +98,7 @@ impl SledStore {
     /// # Errors
     /// `Missing`, `Format`, `Corrupt`, `Io`.
     pub fn meta(dir: &Path) -> Result<Meta, StoreError> {
-        open::identify(&Layout::new(dir), None)
+        open::identify(&Layout::new(dir), None).map(|(meta, _)| meta)
     }
 
     /// Gives the node another number: for a chain that was imported, and has changed its members.
@@ -104,7 +106,9 @@ impl SledStore {
     /// # Errors
     /// As [`SledStore::meta`].
     pub fn renumber(dir: &Path, number: MemberNumber) -> Result<(), StoreError> {
-        crate::meta::write(&Layout::new(dir).meta(), &Meta { number, ..Self::meta(dir)? })
+        let layout = Layout::new(dir);
+        let (meta, format) = open::identify(&layout, None)?;
+        meta::write(&layout.meta(), &Meta { number, ..meta }, format)
     }
 
     /// True if [`create`](SledStore::create) would make a folder here: there is nothing, or what an interrupted
@@ -162,12 +166,24 @@ impl SledStore {
             shape.cut(from);
         }
         for record in records {
+            self.raise_format_for(record)?;
             let Some((digest, parts)) = record::rows_of(record, shape.term_at(shape.last_index)) else {
                 return Err(StoreError::corrupt(format!("the entry of record {} is too long to store", record.index)));
             };
             parts.into_iter().try_for_each(|(key, value)| self.engine.insert(&key, value))?;
             self.last_digest = digest;
             shape.push(record.index, record.term);
+        }
+        Ok(())
+    }
+
+    /// Durably raises the format before a block of a higher feature level is stored. An older program then refuses the
+    /// directory instead of taking that block for corruption.
+    fn raise_format_for(&mut self, record: &Record) -> Result<(), StoreError> {
+        let needed = record.entry.as_deref().and_then(level_raised_by).map(meta::format_for);
+        if let Some(format) = needed.filter(|format| *format > self.format) {
+            meta::write(&self.layout.meta(), &self.meta, format)?;
+            self.format = format;
         }
         Ok(())
     }

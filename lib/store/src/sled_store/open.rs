@@ -30,8 +30,8 @@ pub(super) fn open(
     expected: Option<&Expected>,
     on_progress: OnProgress<'_>,
 ) -> Result<(SledStore, SledReader, Opened), StoreError> {
-    let meta = identify(&layout, expected)?;
-    let files = open_files(layout, meta, on_progress)?;
+    let (meta, format) = identify(&layout, expected)?;
+    let files = open_files(layout, meta, format, on_progress)?;
     let promised = check_promises(files)?;
     let logged = read_log(promised, on_progress)?;
     let whole = make_state(logged, on_progress)?;
@@ -40,11 +40,11 @@ pub(super) fn open(
 }
 
 /// Reads whose folder it is, before anything is opened that might change.
-pub(super) fn identify(layout: &Layout, expected: Option<&Expected>) -> Result<Meta, StoreError> {
+pub(super) fn identify(layout: &Layout, expected: Option<&Expected>) -> Result<(Meta, u32), StoreError> {
     if layout.standing()? != Standing::Folder {
         return Err(StoreError::Missing { dir: layout.shown.clone() });
     }
-    let Some(meta) = meta::read(&layout.meta(), &layout.shown)? else {
+    let Some((meta, format)) = meta::read(&layout.meta(), &layout.shown)? else {
         return Err(StoreError::corrupt(format!(
             "the file meta is missing in the data folder {}",
             layout.shown.display()
@@ -53,13 +53,14 @@ pub(super) fn identify(layout: &Layout, expected: Option<&Expected>) -> Result<M
     if let Some(expected) = expected {
         meta::check(&meta, &layout.shown, &expected.cluster_id, &expected.node)?;
     }
-    Ok(meta)
+    Ok((meta, format))
 }
 
 /// The files are open and belong to this folder. Nothing in them is believed yet.
 struct Files {
     layout: Layout,
     meta: Meta,
+    format: u32,
     engine: Engine,
     mark: MarkFile,
     /// The mark as it was found: what this node has promised.
@@ -67,7 +68,7 @@ struct Files {
     notes: Vec<String>,
 }
 
-fn open_files(layout: Layout, meta: Meta, on_progress: OnProgress<'_>) -> Result<Files, StoreError> {
+fn open_files(layout: Layout, meta: Meta, format: u32, on_progress: OnProgress<'_>) -> Result<Files, StoreError> {
     layout.check_sled()?;
     let bytes = std::fs::metadata(layout.sled().join("db")).map_or(0, |found| found.len());
     on_progress(Progress::Opening { bytes });
@@ -90,7 +91,7 @@ fn open_files(layout: Layout, meta: Meta, on_progress: OnProgress<'_>) -> Result
     }
     let torn = "one slot of the high-water mark was torn or damaged; the other one was used";
     let notes = if found.bad_slots > 0 { vec![torn.to_owned()] } else { Vec::new() };
-    Ok(Files { layout, meta, engine, mark: found.file, promised, notes })
+    Ok(Files { layout, meta, format, engine, mark: found.file, promised, notes })
 }
 
 /// Term, vote and what is known of the other members are no older than what was promised.
@@ -161,7 +162,12 @@ fn read_log(promised: Promised, on_progress: OnProgress<'_>) -> Result<Logged, S
         found.shape.push(index, stored.record.term);
         found.last_digest = stored.digest;
         if index <= committed {
-            found.derived.push(&stored.record).map_err(|why| no_state(&tree, index, &why))?;
+            found.derived.push(&stored.record).map_err(|why| match why.is_newer() {
+                true => {
+                    StoreError::Newer { dir: found.promised.files.layout.shown.clone(), index, why: why.to_string() }
+                }
+                false => no_state(&tree, index, &why),
+            })?;
             found.shape.applied = index;
         } else {
             found.tail.push(stored.record);
@@ -267,7 +273,7 @@ fn cut_torn_tail(mut whole: Whole) -> Result<Clean, StoreError> {
 
 fn hand_over(Clean(whole): Clean) -> Result<(SledStore, SledReader, Opened), StoreError> {
     let Whole { promised: Promised { files, hard, members }, shape, last_digest, state, tail, .. } = whole;
-    let Files { layout, meta, engine, mark, promised, mut notes } = files;
+    let Files { layout, meta, format, engine, mark, promised, mut notes } = files;
     if !promised.closed {
         notes.push(format!(
             "the node was not stopped cleanly; its log reaches record {}, the high-water mark {}, and records up to {} are \
@@ -297,6 +303,7 @@ fn hand_over(Clean(whole): Clean) -> Result<(SledStore, SledReader, Opened), Sto
         mark,
         layout,
         meta,
+        format,
         shape: shared,
         hard,
         members,

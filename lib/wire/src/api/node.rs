@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::{ApiError, Daemon, Diagnosis, Finding, HeldReply, Question, QueueReply, RelayConnection, Reply};
+use super::{
+    ApiError, Daemon, Diagnosis, Finding, HeldReply, Question, QueueReply, RelayConnection, Reply, UpgradeReply,
+};
 
 /// Most accounts of a question about assets.
 pub const ASSETS_ASKED_MAX: usize = 10_000;
@@ -220,6 +222,20 @@ pub enum NodeRequest {
         /// Only those that ended until then, in Unix milliseconds.
         until_ms: u64,
     },
+    /// The chain's feature level and what each member supports. Answered by `Upgrade`.
+    Upgrade,
+    /// Raises the chain's feature level, if every member supports it. Answered by `Written`. For the same people as
+    /// `ChangeMembers`.
+    Finalize {
+        /// The id that it is recorded under.
+        id: String,
+        /// The new level.
+        level: u32,
+        /// Go ahead although old clients are connected.
+        force: bool,
+        /// How long the answer may take, in milliseconds.
+        timeout_ms: u32,
+    },
 }
 
 impl Question for NodeRequest {
@@ -229,8 +245,48 @@ impl Question for NodeRequest {
     fn writes(&self) -> bool {
         matches!(
             self,
-            Self::Write { .. } | Self::WriteWithBalances { .. } | Self::WriteMany { .. } | Self::ChangeMembers { .. }
+            Self::Write { .. }
+                | Self::WriteWithBalances { .. }
+                | Self::WriteMany { .. }
+                | Self::ChangeMembers { .. }
+                | Self::Finalize { .. }
         )
+    }
+
+    fn level(&self) -> u32 {
+        match self {
+            Self::Write { .. }
+            | Self::WriteMany { .. }
+            | Self::Balance { .. }
+            | Self::Accounts { .. }
+            | Self::Get { .. }
+            | Self::BalanceAt { .. }
+            | Self::Held { .. }
+            | Self::HeldById { .. }
+            | Self::Status
+            | Self::Diagnose
+            | Self::Watch(_)
+            | Self::Find { .. }
+            | Self::Block { .. }
+            | Self::Blocks { .. }
+            | Self::Verify { .. }
+            | Self::Checkpoint { .. }
+            | Self::Inclusion { .. }
+            | Self::Consistency { .. }
+            | Self::ChangeMembers { .. }
+            | Self::Invite { .. }
+            | Self::Voters
+            | Self::WriteWithBalances { .. }
+            | Self::Lead { .. }
+            | Self::Queue
+            | Self::Keys { .. }
+            | Self::Assets { .. }
+            | Self::Movements { .. }
+            | Self::AccountsAt { .. }
+            | Self::Returned { .. }
+            | Self::Expired { .. } => 1,
+            Self::Upgrade | Self::Finalize { .. } => 2,
+        }
     }
 
     fn set_author(&mut self, name: &str) {
@@ -249,6 +305,7 @@ impl Question for NodeRequest {
         | Self::Get { timeout_ms, .. }
         | Self::Keys { timeout_ms, .. }
         | Self::Lead { timeout_ms, .. }
+        | Self::Finalize { timeout_ms, .. }
         | Self::Checkpoint { timeout_ms, .. } = self
         {
             *timeout_ms = ms;
@@ -384,6 +441,8 @@ pub enum NodeReply {
         /// The codes of the accounts that were asked for; `None`: this node knows no such account.
         of: Vec<Option<String>>,
     },
+    /// The state of a rolling upgrade.
+    Upgrade(UpgradeReply),
 }
 
 impl NodeReply {

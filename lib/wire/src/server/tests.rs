@@ -106,6 +106,59 @@ async fn rest(stream: &mut UnixStream) -> Vec<u8> {
 }
 
 #[tokio::test]
+async fn an_unknown_request_is_unsupported_and_the_connection_stays_open() {
+    let bank = bank(|_| {}).await;
+    let mut stream = raw(&bank.path).await;
+    let unknown_interest = [&encode(&NodeRequest::Watch(Interest::Node))[..4], &[99, 0, 0, 0]].concat();
+    let unsupported = NodeReply::Failed(ApiError::unsupported("bank/1"));
+    let requests = [
+        (vec![200, 0, 0, 0, 1, 2, 3], unsupported.clone()),
+        (unknown_interest, unsupported),
+        (encode(&ask("alice")), balance("alice".into(), false)),
+    ];
+    for (id, (body, expected)) in (1..).zip(requests) {
+        stream.write_all(&Frame::numbered(id, envelope::KIND_REQUEST, body).into_bytes()).await.unwrap();
+        let frame = read_frame(&mut stream, REPLY_BYTES_MAX, PATIENT).await.unwrap();
+        assert_eq!(parse_reply(&frame), Some((id, true, &encode(&expected)[..])));
+    }
+}
+
+#[tokio::test]
+async fn clients_that_announce_no_level_are_listed_while_they_are_connected() {
+    let bank = bank(|_| {}).await;
+    let mut old = bank.server.old_clients();
+    let new = NodeConnection::connect(&bank.path, LIMIT).await.unwrap();
+    works(&new).await;
+    assert!(old.borrow().is_empty());
+    let stream = raw(&bank.path).await;
+    let listed = timeout(LIMIT, old.wait_for(|all| !all.is_empty())).await.unwrap().unwrap().clone();
+    let listed: Vec<_> = listed.values().map(|process| (process.level, process.pid)).collect();
+    assert_eq!(listed, [(1, i32::try_from(std::process::id()).ok())]);
+    drop(stream);
+    timeout(LIMIT, old.wait_for(|all| all.is_empty())).await.unwrap().unwrap();
+}
+
+#[tokio::test]
+async fn a_server_of_level_1_is_not_sent_what_would_make_it_hang_up() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("old.sock");
+    let listener = UnixListener::bind(&path).unwrap();
+    let server = tokio::spawn(async move {
+        let (mut stream, _) = listener.accept().await.unwrap();
+        hello::read::<ClientHello>(&mut stream, LIMIT).await.unwrap();
+        let welcome = ServerHello::Welcome { software: "raftbankd/0.2.0".into(), in_flight_max: 8, patience_ms: 0 };
+        hello::write(&mut stream, &welcome, LIMIT).await.unwrap();
+        rest(&mut stream).await
+    });
+    let client = NodeConnection::connect(&path, LIMIT).await.unwrap();
+    let unsupported = NodeReply::Failed(ApiError::unsupported("raftbankd/0.2.0"));
+    assert_eq!(client.call(&NodeRequest::Upgrade, LIMIT).await.unwrap(), unsupported);
+    assert_eq!(client.stream(&NodeRequest::Upgrade).await.recv().await, Some(unsupported));
+    drop(client);
+    assert_eq!(server.await.unwrap(), [0_u8; 0]);
+}
+
+#[tokio::test]
 async fn many_calls_share_a_connection() {
     let bank = bank(|_| {}).await;
     let client = NodeConnection::connect(&bank.path, LIMIT).await.unwrap();
@@ -253,7 +306,7 @@ async fn those_who_break_the_rules_are_closed_and_others_unharmed() {
         works(&client).await;
     }
     // After it.
-    let garbage = Frame::numbered(1, 0, vec![0xa5; 30]).into_bytes();
+    let garbage = Frame::numbered(1, 0, [vec![0; 4], vec![0xa5; 30]].concat()).into_bytes();
     let trailing = Frame::numbered(1, 0, [encode(&NodeRequest::Status), vec![0]].concat()).into_bytes();
     let reserved = Frame::numbered(CONNECTION_ID, 0, encode(&NodeRequest::Status)).into_bytes();
     for (bytes, code) in [

@@ -1,0 +1,106 @@
+//! The table of verbs: every kind of request, with its byte, name, privilege and feature level.
+//!
+//! Decoders and permission checks match on [`Verb`] without a wildcard, so a new row does not compile until each of them
+//! handles it. Released rows never change.
+
+/// Who may send a verb on a node's Unix socket.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Privilege {
+    /// Anyone who can open the socket.
+    User,
+    /// Only root and the user that the node runs as. Never part of a batch.
+    Admin,
+}
+
+macro_rules! verbs {
+    ($($(#[$doc:meta])* $verb:ident = $byte:literal, $name:literal, $privilege:ident, level $level:literal;)*) => {
+        /// A kind of request.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[repr(u8)]
+        pub enum Verb {
+            $($(#[$doc])* $verb = $byte,)*
+        }
+
+        impl Verb {
+            /// Every verb, in the order of their bytes.
+            pub const ALL: &[Self] = &[$(Self::$verb),*];
+
+            /// The verb with this canonical byte.
+            pub fn from_byte(byte: u8) -> Option<Self> {
+                match byte {
+                    $($byte => Some(Self::$verb),)*
+                    _ => None,
+                }
+            }
+
+            /// Its name in JSON and in `bankctl`.
+            pub fn name(self) -> &'static str {
+                match self {
+                    $(Self::$verb => $name,)*
+                }
+            }
+
+            /// Who may send it.
+            pub fn privilege(self) -> Privilege {
+                match self {
+                    $(Self::$verb => Privilege::$privilege,)*
+                }
+            }
+
+            /// The lowest feature level at which a chain may contain it.
+            pub fn level(self) -> u32 {
+                match self {
+                    $(Self::$verb => $level,)*
+                }
+            }
+        }
+    };
+}
+
+verbs! {
+    /// Opens an account.
+    Open = 1, "open", User, level 1;
+    /// Moves money between two accounts.
+    Transfer = 2, "transfer", User, level 1;
+    /// Pays cash in.
+    Credit = 3, "credit", User, level 1;
+    /// Pays cash out.
+    Debit = 4, "debit", User, level 1;
+    /// Sets a key of the key-value store.
+    Put = 5, "put", User, level 1;
+    /// Several transfers, all or none.
+    Linked = 6, "linked", User, level 1;
+    /// Places a hold.
+    Pending = 7, "pending", User, level 1;
+    /// Captures a hold.
+    Post = 8, "post", User, level 1;
+    /// Releases a hold.
+    Void = 9, "void", User, level 1;
+    /// Changes the membership.
+    Member = 10, "member", Admin, level 1;
+    /// Changes an overdraft limit.
+    Overdraft = 11, "overdraft", User, level 1;
+    /// Closes an account.
+    Close = 12, "close", User, level 1;
+    /// Adds an asset.
+    Asset = 13, "asset", Admin, level 1;
+    /// Refunds a payment.
+    Reverse = 14, "reverse", User, level 1;
+}
+
+impl Verb {
+    /// Its canonical byte.
+    pub fn byte(self) -> u8 {
+        self as u8
+    }
+
+    /// The verb with this name.
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|verb| verb.name() == name)
+    }
+
+    /// The verb of an encoded request, without decoding the rest.
+    pub fn of(request: &[u8]) -> Option<Self> {
+        Self::from_byte(*request.first()?)
+    }
+}

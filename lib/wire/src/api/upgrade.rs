@@ -1,0 +1,68 @@
+//! The state of a rolling upgrade. Asked by `NodeRequest::Upgrade`.
+
+use serde::{Deserialize, Serialize};
+
+use super::MemberPart;
+
+/// Error code: the daemon does not know the request. The connection stays open.
+pub const UNSUPPORTED: &str = "unsupported";
+/// Error code: the request needs a feature level that the chain, or a member, does not have yet.
+pub const UPGRADE_REQUIRED: &str = "upgrade_required";
+/// Error code: clients of a lower level are connected, and finalizing was not forced.
+pub const OLD_CLIENTS: &str = "old_clients";
+/// Error code: the chain has that level already.
+pub const ALREADY_FINALIZED: &str = "already_finalized";
+/// Error code: a block, receipt or export uses something that this build does not know.
+pub const NEWER_VERSION: &str = "newer_version";
+/// Most old clients that one node names; those of the lowest level come first.
+pub const OLD_CLIENTS_MAX: usize = 16;
+
+/// The chain's feature level, and what each member supports.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UpgradeReply {
+    /// The chain's level, as far as the asked node has applied it.
+    pub level: u32,
+    /// The highest level that every member is known to support.
+    pub supported: u32,
+    /// All members in the order of their numbers, learners included.
+    pub members: Vec<MemberVersion>,
+    /// The asked node's relays, as configured.
+    pub relays: Vec<RelayVersion>,
+}
+
+/// What a member runs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MemberVersion {
+    /// Its name.
+    pub id: String,
+    /// Whether it votes.
+    pub part: MemberPart,
+    /// It answered. A member of level 1 cannot be asked, and counts if it was heard lately.
+    pub reachable: bool,
+    /// Name and version when it was last heard; `None` if it never was.
+    pub software: Option<String>,
+    /// The highest level that it supported then.
+    pub supported: Option<u32>,
+    /// Clients of its socket that support less than it does.
+    pub old_clients: Vec<OldClient>,
+}
+
+/// What a relay runs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RelayVersion {
+    /// Its address.
+    pub address: String,
+    /// The node is connected to it.
+    pub connected: bool,
+    /// Name and version; `None` for a relay of level 1, which does not tell.
+    pub software: Option<String>,
+}
+
+/// A connected client that supports a lower level than its node.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct OldClient {
+    /// The highest level that it supports.
+    pub level: u32,
+    /// Program, process id and user, for people.
+    pub name: String,
+}

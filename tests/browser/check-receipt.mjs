@@ -1,0 +1,20 @@
+// Runs the web UI's receipt verifier outside a browser: node check-receipt.mjs RECEIPT KEYS
+// Exit codes as in verify.py: 0 proven, 6 not valid, 2 written by a newer version.
+import { readFileSync } from "node:fs";
+import process from "node:process";
+import { runInThisContext } from "node:vm";
+
+const asset = name => readFileSync(new URL(`../../gateway/src/page/assets/${name}`, import.meta.url), "utf8");
+const { receipt, Invalid, Newer } = runInThisContext(
+  `${asset("receipt.js")}\n${asset("request.js")}\n({ receipt, Invalid, Newer })`,
+);
+
+const [text, keys] = process.argv.slice(2).map(path => readFileSync(path, "utf8"));
+try {
+  const { request } = await receipt(text, keys, "");
+  console.log(JSON.stringify(request));
+} catch (error) {
+  if (!(error instanceof Invalid || error instanceof Newer)) throw error;
+  console.error(error instanceof Newer ? error.message : `not valid: ${error.message}`);
+  process.exitCode = error instanceof Newer ? 2 : 6;
+}

@@ -1,0 +1,74 @@
+//! Vectors of feature levels: a chain that is finalized, one that starts at level 2, and files of a newer version.
+
+use anyhow::{Context, Result};
+use raftbank_ledger::{
+    Author, Block, Entry, Genesis, Header, LEVEL_MAX, Outcome, Request, RequestId, pow, transaction_root,
+};
+use raftbank_proofs::block_json;
+
+use super::Bank;
+use super::files::Made;
+
+fn raise(id: &str, level: u32) -> Result<Request> {
+    Ok(Request::raise_level(RequestId::parse(id)?, level))
+}
+
+fn export(blocks: &[Block]) -> String {
+    blocks.iter().map(|block| format!("{}\n", block_json(block))).collect()
+}
+
+/// The chain with another list of entries in its last block, and hashes that fit it.
+fn ending_with(bank: &Bank, entries: Vec<Entry>) -> Result<String> {
+    let (last, before) = bank.blocks.split_last().context("a block")?;
+    let request_count = u32::try_from(entries.len())?;
+    let header = Header { request_count, transaction_root: transaction_root(&entries), ..last.header.clone() };
+    let nonce = pow::mine(&header, 0, 1 << 20).context("a nonce")?;
+    Ok(export(before) + &export(&[Block { header: Header { nonce, ..header }, entries }]))
+}
+
+pub(super) fn all(made: &mut Made) -> Result<()> {
+    let mut bank = Bank::begin(&super::genesis("pepper")?)?;
+    let by_user = raise("by-user", 2)?.by(Some(Author::parse("kim")?));
+    bank.push(vec![by_user.clone(), raise("not-first", 2)?], 0)?;
+    bank.push(vec![raise("finalize", 2)?], 1)?;
+    let newer = Entry { request: raise("finalize", LEVEL_MAX + 1)?, outcome: Outcome::Committed };
+    let newer = made.file("newer-chain-level.jsonl", ending_with(&bank, vec![newer])?);
+    made.case(2, "a level of a newer version", &["export", &newer]);
+    let forged =
+        Entry { request: Request { id: RequestId::parse("finalize")?, ..by_user }, outcome: Outcome::Committed };
+    let forged = made.file("bad-level-author.jsonl", ending_with(&bank, vec![forged])?);
+    made.case(6, "a user's put raises the level", &["export", &forged]);
+    bank.push(vec![raise("again", 2)?], 2)?;
+    let chain = made.file("level-chain.jsonl", export(&bank.blocks));
+    made.case(0, "a chain that is finalized, and puts that do not raise its level", &["export", &chain]);
+    let receipt = bank.receipt(2, 0, 4).to_string();
+    made.checked(0, "the receipt of a finalize", "receipt", "level-receipt.txt", &receipt);
+
+    let assets = [("EUR".to_owned(), 2)].into();
+    for (name, assets) in [("level-genesis.jsonl", [].into()), ("level-genesis-assets.jsonl", assets)] {
+        let genesis = Genesis { level: 2, assets, ..super::genesis("pepper")? };
+        let chain = made.file(name, export(&[genesis.block()?]));
+        made.case(0, "a chain that starts at level 2", &["export", &chain]);
+    }
+
+    let first = export(&bank.blocks[..1]);
+    for (name, why, old, new) in [
+        ("schema", "an export of a newer version", "\"schema\":1", "\"schema\":2"),
+        ("header", "a block of a newer version", "\"version\":1", "\"version\":2"),
+        ("verb", "a verb of a newer version", "\"verb\":\"open\"", "\"verb\":\"future\""),
+    ] {
+        let newer = made.file(&format!("newer-chain-{name}.jsonl"), first.replacen(old, new, 1));
+        made.case(2, why, &["export", &newer]);
+    }
+    for (name, why, old, new) in [
+        ("version", "a receipt of a newer version", "receipt v1", "receipt v2"),
+        ("verb", "a verb of a newer version", "\"put\"", "\"future\""),
+        ("outcome", "an outcome of a newer version", "\"committed\"", "\"future\""),
+        ("header", "a block of a newer version", "block AAAAA", "block AAAAB"),
+    ] {
+        made.checked(2, why, "receipt", &format!("newer-receipt-{name}.txt"), receipt.replacen(old, new, 1));
+    }
+    let balance = bank.balance("alice", 1, 4)?.to_string().replacen("balance v1", "balance v2", 1);
+    made.checked(2, "a balance proof of a newer version", "balance", "newer-balance-version.txt", balance);
+    Ok(())
+}

@@ -1,0 +1,73 @@
+//! `bankctl upgrade` with real processes. The rolling upgrade from a released build is `tests/upgrade/run`.
+#![allow(clippy::unwrap_used)]
+
+use std::fs;
+use std::io::{Read, Write};
+use std::os::unix::net::UnixStream;
+
+use raftbank_tests::cluster::{Cluster, Plan};
+use raftbank_tests::ctl::eventually;
+use serde_json::{Value, json};
+
+/// A client that greets as 0.2.0 does, without a level.
+fn old_client(cluster: &Cluster, node: usize) -> UnixStream {
+    let mut hello = b"rbnk-api\x00\x01\x13\0\0\0\0\0\0\0raftbank-wire/0.2.0\0\0\0\0".to_vec();
+    hello.extend(crc32fast::hash(&hello).to_le_bytes());
+    let mut stream = UnixStream::connect(cluster.socket(node)).unwrap();
+    stream.write_all(&[&u32::try_from(hello.len()).unwrap().to_be_bytes(), &hello[..]].concat()).unwrap();
+    stream.read_exact(&mut [0; 4]).unwrap();
+    stream
+}
+
+fn format_of(cluster: &Cluster, node: usize) -> u8 {
+    fs::read(cluster.data(node).join("meta")).unwrap()[11]
+}
+
+#[tokio::test]
+async fn a_cluster_is_finalized_once_and_stays_so() {
+    let mut cluster = Cluster::start(Plan { timers: Some([100, 1_000, 2_000]), ..Plan::new(3) }).await.unwrap();
+    let leader = cluster.leader().await.unwrap();
+    let (asked, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let ctl = cluster.ctl(asked);
+    let all_answer =
+        |status: &Value| status["members"].as_array().unwrap().iter().all(|member| member["reachable"] == true);
+    eventually("all answer", || all_answer(&ctl.json(&["upgrade"]).unwrap()));
+    let status = ctl.json(&["upgrade"]).unwrap();
+    assert_eq!((&status["level"], &status["supported"]), (&json!(1), &json!(2)), "{status}");
+    assert_eq!(status["members"][other]["software"], concat!("raftbankd/", env!("CARGO_PKG_VERSION")));
+    assert_eq!(status["relays"][0]["software"], concat!("raftbank-relayd/", env!("CARGO_PKG_VERSION")));
+    assert_eq!(ctl.fails(3, &["put", "raftbank/level", "2"]).unwrap(), "reserved_key");
+
+    cluster.kill_node(other).unwrap();
+    assert_eq!(ctl.fails(3, &["upgrade", "finalize", "--force"]).unwrap(), "upgrade_required");
+    cluster.start_node(other).unwrap();
+    cluster.converged().await.unwrap();
+    let _connected = old_client(&cluster, other);
+    let mut refusal = Value::Null;
+    eventually("only the old client is in the way", || {
+        refusal = ctl.object(&["upgrade", "finalize"]).unwrap().1;
+        refusal["error"]["code"] != "upgrade_required"
+    });
+    assert_eq!(refusal["error"]["code"], "old_clients", "{refusal}");
+    assert!(
+        refusal["error"]["message"].as_str().unwrap().contains(&format!("pid {}", std::process::id())),
+        "{refusal}"
+    );
+    assert_eq!([0, 1, 2].map(|node| format_of(&cluster, node)), [7; 3]);
+
+    assert_eq!(ctl.json(&["upgrade", "finalize", "--force"]).unwrap()["changed"], true);
+    assert_eq!(ctl.json(&["upgrade", "finalize"]).unwrap()["changed"], false);
+    cluster.converged().await.unwrap();
+    eventually("every data directory has format 8", || [0, 1, 2].map(|node| format_of(&cluster, node)) == [8; 3]);
+
+    cluster.kill_node(other).unwrap();
+    cluster.start_node(other).unwrap();
+    let new = cluster.grow(leader).await.unwrap();
+    ctl.json(&["transfer", "a0", "a1", "5"]).unwrap();
+    cluster.converged().await.unwrap();
+    for node in [other, new] {
+        assert_eq!(cluster.ctl(node).json(&["upgrade"]).unwrap()["level"], 2);
+        cluster.ctl(node).json(&["verify"]).unwrap();
+    }
+    assert!(fs::read_to_string(cluster.data(new).join("join")).unwrap().starts_with("raftbank join v2\nlevel 2\n"));
+}
