@@ -254,7 +254,9 @@ impl Calls {
             Place::Waiting => true,
             Place::Forwarded { at_ms, .. } => {
                 let patience = if matches!(call.kind, Kind::Many(_)) { MANY_PATIENCE } else { 1 };
-                cx.since_ms(at_ms) >= patience * cx.election_ms()
+                // The leader may wait for a silent member first. A second copy would make its refusal "unknown".
+                let survey_ms = call.kind.raises_level().map_or(0, |_| super::survey::wait_ms(cx));
+                cx.since_ms(at_ms) >= patience * cx.election_ms() + survey_ms
             }
             _ => false,
         })

@@ -21,6 +21,11 @@ const NAME_BYTES_MAX: usize = 160;
 /// A member gets at least this long to answer, however quick elections are.
 const WAIT_MS_MIN: u64 = 1_000;
 
+/// How long a survey waits for a member that does not answer.
+pub(super) fn wait_ms(cx: &Context) -> u64 {
+    cx.election_ms().max(WAIT_MS_MIN)
+}
+
 /// Who waits for the members' answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Asker {
@@ -116,7 +121,7 @@ impl Survey {
             let is_settled =
                 |id: NodeId| peers.level(id) == Some(LEVEL_MIN) || self.answer_of(id, *since_ms, cx).is_some();
             cx.members().iter().all(|(number, _)| is_settled(NodeId(number)))
-                || cx.since_ms(*since_ms) >= cx.election_ms().max(WAIT_MS_MIN)
+                || cx.since_ms(*since_ms) >= wait_ms(cx)
         };
         let (done, waiting) = self.waiting.iter().partition(|waiting| is_done(waiting));
         self.waiting = waiting;
