@@ -5,7 +5,8 @@ use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use raftbank_client::{NodeClient, RelayClient};
+use raftbank_client::api::When;
+use raftbank_client::{ApiError, NodeClient, RelayClient};
 use tokio::time::timeout;
 
 use crate::args::{Format, duration};
@@ -93,6 +94,24 @@ impl Context {
         if socket != self.first {
             note(&format!("answered by {}, in the place of {}", socket.display(), self.first.display()));
         }
+    }
+
+    /// The context for a report that ends at `until`, or now, once the node has caught up with the quorum. If it cannot,
+    /// see [`Context::stale`]. A report that ends at a block which the node has needs no quorum.
+    pub async fn caught_up(&self, until: Option<When>) -> Result<Self, ApiError> {
+        let is_final = matches!(until, Some(When::Height(height)) if height <= self.node.status().await?.height);
+        if is_final || self.answer(self.node.catch_up()).await.is_ok() { Ok(self.clone()) } else { self.stale().await }
+    }
+
+    /// Warns that the node is behind, and returns a context whose JSON results say so.
+    pub async fn stale(&self) -> Result<Self, ApiError> {
+        let height = self.node.status().await?.height;
+        note(&format!(
+            "warning: this may lack the newest payments: the node is at block {height} and cannot catch up with a quorum"
+        ));
+        let mut context = self.clone();
+        context.out.stale = true;
+        Ok(context)
     }
 
     /// Waits for an answer of the bank. Soon people see on a terminal that it is still waited for, and for how long.

@@ -54,6 +54,8 @@ fn hold(printed: impl FnOnce() -> Printed) -> bool {
 pub struct Out {
     /// How results are printed.
     pub format: Format,
+    /// The node could not catch up with the quorum, which JSON results must say.
+    pub stale: bool,
     colour: bool,
 }
 
@@ -61,7 +63,7 @@ impl Out {
     /// Colours only on a terminal, and never if `NO_COLOR` is set.
     pub fn new(format: Format) -> Self {
         let wanted = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-        Self { format, colour: wanted && io::stdout().is_terminal() && format == Format::Table }
+        Self { format, stale: false, colour: wanted && io::stdout().is_terminal() && format == Format::Table }
     }
 
     /// True if results are JSON.
@@ -79,13 +81,21 @@ impl Out {
         match self.format {
             Format::Table => line(&text()),
             Format::Csv => csv::print(columns, &to_object(object)),
-            Format::Json | Format::Jsonl => json_line(to_object(object)),
+            Format::Json | Format::Jsonl => self.json(to_object(object)),
         }
+    }
+
+    /// Prints one JSON result.
+    pub fn json(&self, mut object: Value) {
+        if self.stale {
+            object["stale"] = true.into();
+        }
+        json_line(object);
     }
 
     /// Prints what is to be kept as a file: the object that holds it, or the file as it is.
     pub fn file(&self, object: impl Serialize, text: &str) {
-        if self.is_json() { json_line(to_object(object)) } else { bytes(text.as_bytes()) }
+        if self.is_json() { self.json(to_object(object)) } else { bytes(text.as_bytes()) }
     }
 
     /// Prints a line that is for people only: not among the data where programs read that.

@@ -27,7 +27,7 @@ use crate::config::Config;
 use crate::folder::of_store;
 use crate::genesis::Bank;
 use crate::loading::Loading;
-use crate::runtime::clients::{Clients, READS_MAX, REPLAYS_MAX, VERIFICATIONS_MAX, Ways};
+use crate::runtime::clients::{Clients, LISTS_MAX, READS_MAX, REPLAYS_MAX, VERIFICATIONS_MAX, Ways};
 use crate::runtime::diagnosis::{Around, LOOKS_MAX};
 use crate::runtime::disk::Disk;
 use crate::runtime::miner::Miner;
@@ -42,7 +42,7 @@ const INCOMING_MAX: usize = 1_024;
 /// How long clients may take to read their last answers.
 const GOODBYE: Duration = Duration::from_millis(500);
 /// Threads beside the loop: what may be read at a time, a search for a nonce, and one that was replaced.
-const THREADS_MAX: usize = READS_MAX + VERIFICATIONS_MAX + REPLAYS_MAX + LOOKS_MAX + LOADS_MAX + 2;
+const THREADS_MAX: usize = READS_MAX + VERIFICATIONS_MAX + REPLAYS_MAX + 2 * LISTS_MAX + LOOKS_MAX + LOADS_MAX + 2;
 
 /// Name and version, as peers, the relay and `status` see it.
 pub const SOFTWARE: &str = concat!("raftbankd/", env!("CARGO_PKG_VERSION"));

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
-use raftbank_client::api::FailKind;
-use raftbank_client::{ApiError, NodeClient, RelayClient, TrialBalance};
-use tokio::sync::watch;
+use raftbank_client::api::{AccountQuery, FailKind};
+use raftbank_client::{AccountPage, ApiError, NodeClient, RelayClient};
+use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 
 use crate::assets::KnownAssets;
@@ -14,10 +14,13 @@ use crate::config::Config;
 use crate::events::Feed;
 use crate::limits::Limits;
 use crate::metrics::Metrics;
+use crate::rights::Rights;
 use crate::tokens::Tokens;
 
 /// How long the bank may take for an answer. It may say itself that it takes longer.
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// Pages of accounts that are asked for at a time.
+const PAGES_MAX: usize = 8;
 
 /// The gateway, as its requests see it.
 #[derive(Debug)]
@@ -44,8 +47,8 @@ pub struct App {
     pub events: Arc<Feed>,
     /// What accounts count.
     pub assets: KnownAssets,
-    /// All accounts, as they were listed last.
-    listed: tokio::sync::Mutex<Option<Arc<TrialBalance>>>,
+    /// Pages of accounts in flight. Further ones wait here, where they cost a node nothing.
+    pages: Semaphore,
 }
 
 impl App {
@@ -64,7 +67,7 @@ impl App {
             metrics: Metrics::new(),
             events: Feed::new(&config.bank.nodes),
             assets: KnownAssets::new(bank.clone()),
-            listed: tokio::sync::Mutex::default(),
+            pages: Semaphore::new(PAGES_MAX),
             bank,
             config,
         })
@@ -85,21 +88,19 @@ impl App {
         }
     }
 
-    /// All accounts in order of their names, with all that was confirmed by now. A node does nothing else while it lists them:
-    /// so it is asked for one list at a time, and all who wait share that.
+    /// One page of the accounts that `rights` may see, with every write acknowledged before the call.
     ///
     /// # Errors
-    /// Nobody answers.
-    pub async fn accounts(&self) -> Result<Arc<TrialBalance>, ApiError> {
-        let height = self.bank.newest_height().await?;
-        let Ok(mut listed) = timeout(self.bank.timeout(), self.listed.lock()).await else {
+    /// Nobody answers, or too many pages are being read.
+    pub async fn accounts(&self, query: AccountQuery, rights: &Rights) -> Result<AccountPage, ApiError> {
+        let Ok(_turn) = timeout(self.bank.timeout(), self.pages.acquire()).await else {
             return Err(ApiError::new(FailKind::NotExecuted, "timeout", "the accounts were not listed in time"));
         };
-        if let Some(all) = listed.as_ref().filter(|all| all.height >= height) {
-            return Ok(Arc::clone(all));
-        }
-        let mut all = self.bank.trial_balance(self.bank.accounts(false).await?).await?;
-        all.rows.sort_by(|(one, _), (other, _)| one.cmp(other));
-        Ok(Arc::clone(listed.insert(Arc::new(all))))
+        let scopes = rights.accounts.iter().filter(|_| !rights.sees_all());
+        let patterns = scopes.cloned().map(String::from).collect();
+        let mut page = self.bank.account_page(AccountQuery { patterns, ..query }).await?;
+        // The node has filtered already, but access is this gateway's decision.
+        page.rows.retain(|(name, _)| rights.sees(name));
+        Ok(page)
     }
 }

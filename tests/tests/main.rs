@@ -15,6 +15,7 @@ mod growth;
 mod hostile;
 mod kills;
 mod leading;
+mod listing;
 mod members;
 mod month;
 mod pages;

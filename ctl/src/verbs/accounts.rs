@@ -26,6 +26,7 @@ pub struct AccountsArgs {
 }
 
 pub async fn run(context: &mut Context, args: AccountsArgs) -> Result<(), Failure> {
+    let context = if args.at.is_some() { context.caught_up(args.at).await? } else { context.clone() };
     let accounts = match args.at {
         Some(at) => context.node.accounts_at(None, when::until_now(at), progress("blocks")).await?,
         None => context.answer(context.node.accounts(args.local)).await?,

@@ -87,6 +87,7 @@ async fn now(context: &mut Context, account: &Account, local: bool) -> Result<()
 }
 
 async fn past(context: &mut Context, account: &Account, at: When) -> Result<(), Failure> {
+    let context = context.caught_up(Some(at)).await?;
     let (state, height) = context.node.balance_then(account, at, progress("blocks")).await?;
     let (_, end) = Span { from: None, to: Some(at) }.in_words(0, height);
     let body = BalanceThenBody { account: AccountBody::new(account, &state), height };

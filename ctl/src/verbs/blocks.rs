@@ -79,7 +79,7 @@ pub async fn blocks(context: &mut Context, args: BlocksArgs) -> Result<(), Failu
 pub async fn each(context: &mut Context, span: SpanArg, mut show: impl FnMut(&Block)) -> Result<(), Failure> {
     let from = when::in_blocks(span.from.unwrap_or(When::Height(0)), true)?;
     let to = span.to.map(|to| when::in_blocks(to, false)).transpose()?;
-    let mut blocks = context.node.blocks(from, to).await?;
+    let mut blocks = context.caught_up(to).await?.node.blocks(from, to).await?;
     while !reader_has_gone()
         && let Some(block) = blocks.next().await?
     {

@@ -4,11 +4,10 @@ use clap::Args;
 use raftbank_client::bodies::{PaymentBody, PaymentsBody};
 use raftbank_client::{Part, Payment, Span, account, money};
 
-use super::postings;
 use crate::args::{Format, SpanArg};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::output::{json_line, note, progress, table, to_object};
+use crate::output::{note, progress, table, to_object};
 
 /// The columns of payments in a spreadsheet.
 pub const COLUMNS: [&str; 13] =
@@ -40,7 +39,7 @@ pub async fn run(context: &mut Context, args: FindArgs) -> Result<(), Failure> {
     let account = args.account.as_deref().map(account).transpose()?;
     args.amount.as_deref().map_or(Ok(()), money::check)?;
     let span = Span::from(args.span);
-    postings::catch_up(&context.node, span).await?;
+    let context = context.caught_up(span.to).await?;
     let text = args.text.unwrap_or_default().to_lowercase();
     let is_wanted = |payment: &Payment, part: &Part| {
         let has_text = [part.memo.as_str(), payment.id.as_str(), payment.holds()]
@@ -63,7 +62,7 @@ pub async fn run(context: &mut Context, args: FindArgs) -> Result<(), Failure> {
         .collect();
     let bodies = found.iter().map(|(payment, part)| PaymentBody::new(payment, part));
     if context.out.format == Format::Jsonl {
-        bodies.map(to_object).for_each(json_line);
+        bodies.map(to_object).for_each(|object| context.out.json(object));
         return Ok(());
     }
     context.out.rows(&COLUMNS, PaymentsBody { payments: bodies.collect() }, || {

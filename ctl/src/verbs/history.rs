@@ -8,7 +8,7 @@ use super::postings;
 use crate::args::{Format, SpanArg, number};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::output::{json_line, to_object};
+use crate::output::{progress, to_object};
 
 /// `history`.
 #[derive(Clone, Debug, Args)]
@@ -32,13 +32,15 @@ pub struct HistoryArgs {
 }
 
 pub async fn run(context: &mut Context, args: HistoryArgs) -> Result<(), Failure> {
-    let mut report = postings::report(&context.node, account(&args.account)?, args.span.into()).await?;
+    let (account, span) = (account(&args.account)?, raftbank_client::Span::from(args.span));
+    let context = context.caught_up(span.to).await?;
+    let mut report = context.node.report(account, span, progress("blocks")).await?;
     report.keep_newest(args.limit.map_or(usize::MAX, |limit| usize::try_from(limit).unwrap_or(usize::MAX)));
     if context.out.format == Format::Jsonl {
         for posting in &report.postings {
             let mut object = to_object(PostingBody::new(posting, report.asset));
             object["account"] = report.account.as_str().into();
-            json_line(object);
+            context.out.json(object);
         }
         return Ok(());
     }

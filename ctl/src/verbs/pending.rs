@@ -8,7 +8,7 @@ use raftbank_ledger::Pending;
 use crate::args::Format;
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::output::{json_line, note, table, to_object};
+use crate::output::{note, table, to_object};
 
 /// Most rows for people; programs get all.
 const SHOWN_MAX: usize = 1_000;
@@ -24,6 +24,7 @@ pub struct PendingArgs {
 
 pub async fn run(context: &mut Context, args: PendingArgs) -> Result<(), Failure> {
     let account = args.account.as_deref().map(account).transpose()?;
+    let context = context.caught_up(None).await?;
     let format = context.out.format;
     let (mut rows, mut after) = (Vec::new(), None);
     let mut held = loop {
@@ -32,7 +33,7 @@ pub async fn run(context: &mut Context, args: PendingArgs) -> Result<(), Failure
             for (id, pending) in &held.rows {
                 let mut object = to_object(HoldBody::new(id, pending));
                 object["height"] = held.height.into();
-                json_line(object);
+                context.out.json(object);
             }
         } else {
             rows.append(&mut held.rows);

@@ -1,25 +1,9 @@
 //! What happened to an account, as `history` and `statement` print it.
 
-use raftbank_client::{NodeClient, Posting, Report, Span};
-use raftbank_ledger::{Account, Asset, Outcome};
+use raftbank_client::Posting;
+use raftbank_ledger::{Asset, Outcome};
 
-use crate::failure::Failure;
-use crate::output::{self, note, progress};
-
-/// Reads all that happened to an account in a span.
-pub async fn report(node: &NodeClient, account: Account, span: Span) -> Result<Report, Failure> {
-    catch_up(node, span).await?;
-    Ok(node.report(account, span, progress("blocks")).await?)
-}
-
-/// Waits until the node has all of a span that ends now. If it does not get there, a person hears that.
-pub async fn catch_up(node: &NodeClient, span: Span) -> Result<(), Failure> {
-    if span.to.is_none() && node.catch_up().await.is_err() {
-        let height = node.status().await?.height;
-        note(&format!("this node may lack the newest payments: it is at block {height}, and is not up to date"));
-    }
-    Ok(())
-}
+use crate::output;
 
 fn row(posting: &Posting, asset: Asset) -> [String; 8] {
     let notes = [

@@ -11,7 +11,7 @@ use super::postings;
 use crate::args::{Format, SpanArg};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::output::to_object;
+use crate::output::{progress, to_object};
 
 /// `statement`.
 #[derive(Clone, Debug, Args)]
@@ -32,7 +32,9 @@ pub struct StatementArgs {
 
 pub async fn run(context: &mut Context, args: StatementArgs) -> Result<(), Failure> {
     let span = Span::from(args.span);
-    let report = postings::report(&context.node, account(&args.account)?, span).await?;
+    let account = account(&args.account)?;
+    let context = context.caught_up(span.to).await?;
+    let report = context.node.report(account, span, progress("blocks")).await?;
     let mut object = to_object(StatementBody::from(&report));
     if context.out.format == Format::Csv {
         object["postings"] = with_ends(&object, span).into();

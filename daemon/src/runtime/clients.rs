@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use raftbank_ledger::{Block, NodeName};
+use raftbank_ledger::{Block, NodeName, State};
 use raftbank_proofs::Join;
 use raftbank_store::SledReader;
 use raftbank_wire::admission::Secret;
-use raftbank_wire::api::{FailKind, NodeReply, NodeRequest, OldClient};
+use raftbank_wire::api::{AccountQuery, ApiError, FailKind, NodeReply, NodeRequest, OldClient};
 use raftbank_wire::old_clients::{OldProcess, OldProcesses};
 use raftbank_wire::server::{Incoming, Responder};
 use tokio::sync::{Semaphore, mpsc, watch};
 
-use super::Report;
 use super::direct::{self, Answer, failed};
 use super::rights::Rights;
+use super::{Report, background, listing};
 use raftbank_node::{Event, Node};
 
 /// Reads of blocks at a time; further ones wait.
@@ -23,6 +23,10 @@ pub const READS_MAX: usize = 3;
 pub const VERIFICATIONS_MAX: usize = 1;
 /// Readers of the past or of all rows at a time: the same.
 pub const REPLAYS_MAX: usize = 1;
+/// Streams of all accounts at a time, and as many pages: a slow reader of a stream must not hold up pages.
+pub const LISTS_MAX: usize = 2;
+/// Accounts in all snapshots that are being read or wait for it. Each may keep a copy of its rows alive.
+const SNAPSHOT_ROWS_MAX: u32 = 16 << 20;
 
 /// Everybody who waits for an answer.
 pub struct Clients {
@@ -32,6 +36,9 @@ pub struct Clients {
     reads: Arc<Semaphore>,
     verifications: Arc<Semaphore>,
     replays: Arc<Semaphore>,
+    lists: Arc<Semaphore>,
+    pages: Arc<Semaphore>,
+    snapshot_rows: Arc<Semaphore>,
     reports: mpsc::Sender<Report>,
     ways: Ways,
     rights: Rights,
@@ -65,6 +72,9 @@ impl Clients {
             reads: Arc::new(Semaphore::new(READS_MAX)),
             verifications: Arc::new(Semaphore::new(VERIFICATIONS_MAX)),
             replays: Arc::new(Semaphore::new(REPLAYS_MAX)),
+            lists: Arc::new(Semaphore::new(LISTS_MAX)),
+            pages: Arc::new(Semaphore::new(LISTS_MAX)),
+            snapshot_rows: Arc::new(Semaphore::new(SNAPSHOT_ROWS_MAX as usize)),
             reports,
             ways,
             rights,
@@ -110,7 +120,21 @@ impl Clients {
             return None;
         }
         let head = node.state().tip().height;
+        if let NodeRequest::AllAccounts { height_min, .. } | NodeRequest::AccountPage { height_min, .. } = &request
+            && let Err(error) = ApiError::unless_reached(head, *height_min)
+        {
+            responder.finish(&error.into());
+            return None;
+        }
         let turn = match &request {
+            NodeRequest::AllAccounts { at: None, .. } => {
+                self.list(None, responder, node.state());
+                return None;
+            }
+            NodeRequest::AccountPage { query, .. } => {
+                self.list(Some(query.clone()), responder, node.state());
+                return None;
+            }
             NodeRequest::Block { .. }
             | NodeRequest::Blocks { .. }
             | NodeRequest::Inclusion { .. }
@@ -123,6 +147,7 @@ impl Clients {
             NodeRequest::BalanceAt { .. }
             | NodeRequest::Voters
             | NodeRequest::Movements { .. }
+            | NodeRequest::AllAccounts { .. }
             | NodeRequest::AccountsAt { .. } => &self.replays,
             _ => {
                 let token = self.next_token;
@@ -131,21 +156,32 @@ impl Clients {
                 return Some(Event::Api { token, request });
             }
         };
+        let sends_progress = !Arc::ptr_eq(turn, &self.reads);
         let (turn, reader, reports) = (Arc::clone(turn), self.reader.clone(), self.reports.clone());
-        tokio::spawn(async move {
-            // The semaphores are never closed.
-            let Ok(permit) = turn.acquire_owned().await else { return };
-            tokio::task::spawn_blocking(move || {
-                let Answer { last, report } = direct::answer(&request, &reader, head, &responder);
-                if let Some(last) = last {
-                    responder.finish(&last);
-                }
-                drop(permit);
-                // The loop has ended if nobody listens.
-                let _ = report.map(|report| reports.blocking_send(report));
-            });
-        });
+        tokio::spawn(background::run(turn, responder, sends_progress, reports, move |caller| {
+            direct::answer(&request, &reader, head, caller)
+        }));
         None
+    }
+
+    /// Answers with one page of the accounts, or without a query with all of them.
+    fn list(&self, query: Option<AccountQuery>, responder: Responder<NodeReply>, state: &State) {
+        let rows = u32::try_from(state.account_count()).unwrap_or(u32::MAX).clamp(1_024, SNAPSHOT_ROWS_MAX / 4);
+        let Ok(pinned) = Arc::clone(&self.snapshot_rows).try_acquire_many_owned(rows) else {
+            let message = "too many lists of accounts are being read at this node; ask again in a moment".to_owned();
+            responder.finish(&failed(FailKind::NotExecuted, "overloaded", message));
+            return;
+        };
+        let (snapshot, is_stream) = (state.account_snapshot(), query.is_none());
+        let turn = Arc::clone(if is_stream { &self.lists } else { &self.pages });
+        tokio::spawn(background::run(turn, responder, is_stream, self.reports.clone(), move |caller| {
+            let last = match &query {
+                Some(query) => Some(listing::page(&snapshot, query)),
+                None => listing::all(&snapshot, caller),
+            };
+            drop(pinned);
+            Answer { last, report: None }
+        }));
     }
 
     /// Hands an answer on. False: the client is gone, or was dropped because it does not keep up.

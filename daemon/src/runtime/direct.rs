@@ -18,7 +18,7 @@ use raftbank_store::{Reader, StoreError};
 use raftbank_wire::api::{ApiError, BalanceAtReply, FailKind, NodeReply, NodeRequest, VerifiedReply, When};
 use raftbank_wire::server::Responder;
 
-use super::Report;
+use super::{Report, listing};
 use crate::verify::{self, Against};
 
 /// How long a block that is committed may be on its way to the store; longer than any sync that is not hopeless.
@@ -109,6 +109,14 @@ pub fn answer(request: &NodeRequest, reader: &impl Reader, head: u64, client: &i
         }
         NodeRequest::AccountsAt { account, at } => {
             or_early(reports::accounts_at(reader, account.as_deref(), *at, head, client))
+        }
+        NodeRequest::AllAccounts { at: Some(at), .. } => {
+            or_early(reports::accounts_at(reader, None, *at, head, client)).map(|answer| match answer.last {
+                Some(NodeReply::Accounts(all)) => {
+                    Answer { last: listing::stream(all.height, all.accounts.into_iter(), client), report: None }
+                }
+                _ => answer,
+            })
         }
         _ => Ok(Answer::failed(FailKind::Internal, "internal", "the store cannot answer this".to_owned())),
     };

@@ -4,10 +4,12 @@
 //! found nonce) reaches it as an event; the actions that the node returns are performed in order ([`raftbank_node::driver`]).
 //! The node never waits: syncs ([`disk`]), reads of old records and proof-of-work ([`miner`]) run on other threads.
 
+mod background;
 pub mod clients;
 pub mod diagnosis;
 pub mod direct;
 pub mod disk;
+mod listing;
 pub mod miner;
 pub mod notices;
 pub mod rights;

@@ -86,6 +86,8 @@ fn reserved(request: &NodeRequest) -> Option<String> {
         | NodeRequest::Assets { .. }
         | NodeRequest::Movements { .. }
         | NodeRequest::AccountsAt { .. }
+        | NodeRequest::AllAccounts { .. }
+        | NodeRequest::AccountPage { .. }
         | NodeRequest::Returned { .. }
         | NodeRequest::Expired { .. }
         | NodeRequest::Upgrade => None,

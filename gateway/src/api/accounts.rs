@@ -6,9 +6,10 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use axum::response::Response;
+use raftbank_client::api::AccountQuery;
 use raftbank_client::bodies::{AccountsBody, BalanceBody, BalanceProofBody, PostingBody, StatementBody};
 use raftbank_client::ledger::{Account, Author, Operation};
-use raftbank_client::{Report, Span, TrialBalance, account, money, when};
+use raftbank_client::{AccountPage, Report, Span, TrialBalance, account, money, when};
 use serde::{Deserialize, Serialize};
 use tokio::task::block_in_place;
 use utoipa::{IntoParams, ToSchema};
@@ -127,14 +128,13 @@ async fn list(
     Checked(Query(query)): Checked<Query<Accounts>>,
 ) -> Result<Json<AccountsPage>, Problem> {
     let limit = limit(query.limit, ROWS, ROWS_MAX)?;
-    let after = query.after.as_deref().map(account).transpose()?;
-    let (all, rights) = (app.accounts().await?, &caller.token.rights);
-    let first = all.rows.partition_point(|(name, _)| Some(name) <= after.as_ref());
-    let mut seen = all.rows[first..].iter().filter(|(name, _)| rights.sees(name));
-    let rows: Vec<_> = seen.by_ref().take(limit).cloned().collect();
-    let next = seen.next().and(rows.last()).map(|(name, _)| name.to_string());
-    let sums = if rights.sees_all() { all.sums.clone() } else { BTreeMap::new() };
-    Ok(Json(AccountsPage { page: AccountsBody::from(&TrialBalance { height: all.height, rows, sums }), next }))
+    let after = query.after.as_deref().map(account).transpose()?.map(|name| name.to_string()).unwrap_or_default();
+    let (limit, rights) = (u32::try_from(limit).unwrap_or(u32::MAX), &caller.token.rights);
+    let query = AccountQuery { after, limit, ..AccountQuery::default() };
+    let AccountPage { height, rows, more, sums } = app.accounts(query, rights).await?;
+    let next = rows.last().filter(|_| more > 0).map(|(name, _)| name.to_string());
+    let sums = if rights.sees_all() { sums } else { BTreeMap::new() };
+    Ok(Json(AccountsPage { page: AccountsBody::from(&TrialBalance { height, rows, sums }), next }))
 }
 
 /// Look at an account.

@@ -8,6 +8,7 @@ use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use maud::{Markup, html};
+use raftbank_client::api::AccountQuery;
 use raftbank_client::bodies::{AccountBody, BalanceBody, PostingBody, StatementBody, cell};
 use raftbank_client::ledger::{Author, Day, Operation};
 use raftbank_client::{Posting, Report, account as name, when};
@@ -66,13 +67,11 @@ async fn all(
     visitor: Visitor,
     Query(Which { find, after }): Query<Which>,
 ) -> Result<Markup, Trouble> {
-    let (found, rights) = (app.accounts().await?, &visitor.caller.token.rights);
-    let mut wanted = found.rows.iter().filter(|(name, _)| {
-        let name_is = name.as_str();
-        name_is > after.as_str() && name_is.contains(find.trim()) && rights.sees(name)
-    });
-    let rows = Vec::from_iter(wanted.by_ref().take(ROWS_MAX).map(|(name, state)| AccountBody::new(name, state)));
-    let more = wanted.count();
+    let (rights, limit) = (&visitor.caller.token.rights, u32::try_from(ROWS_MAX).unwrap_or(u32::MAX));
+    let query = AccountQuery { after, contains: find.trim().to_owned(), limit, ..AccountQuery::default() };
+    let found = app.accounts(query, rights).await?;
+    let rows = Vec::from_iter(found.rows.iter().map(|(name, state)| AccountBody::new(name, state)));
+    let more = found.more;
     let body = html! {
         section.card {
             form.search role="search" {

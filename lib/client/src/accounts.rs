@@ -140,23 +140,6 @@ impl NodeClient {
         Ok(AccountNow { name: name(&account)?, state: account_state(&state)?, held, pending, height, local })
     }
 
-    /// All accounts.
-    pub async fn accounts(&self, local: bool) -> Result<Accounts, ApiError> {
-        accounts(self.ask(NodeRequest::Accounts { local, timeout_ms: 0 }).await?)
-    }
-
-    /// All accounts as they were, or this one. It may take a while: `progress` is told how many blocks are done, and of how
-    /// many.
-    pub async fn accounts_at(
-        &self,
-        account: Option<&Account>,
-        at: When,
-        progress: impl FnMut(u64, u64),
-    ) -> Result<Accounts, ApiError> {
-        let request = NodeRequest::AccountsAt { account: account.map(ToString::to_string), at };
-        accounts(self.last(request, progress).await?)
-    }
-
     /// An account after a block, or after this node's last one, with its proof. For `progress` see
     /// [`NodeClient::accounts_at`].
     pub async fn balance_at(
@@ -269,10 +252,13 @@ pub(crate) fn after(balances: Vec<BalanceAfter>) -> Result<Vec<AccountAfter>, Ap
     balances.into_iter().map(row).collect()
 }
 
-fn accounts(reply: NodeReply) -> Result<Accounts, ApiError> {
+pub(crate) fn accounts(reply: NodeReply) -> Result<Accounts, ApiError> {
     let AccountsReply { height, accounts } = answer!(reply, NodeReply::Accounts(all) => all)?;
-    let row = |(account, state): (String, Vec<u8>)| Ok((name(&account)?, account_state(&state)?));
-    Ok(Accounts { height, rows: accounts.into_iter().map(row).collect::<Result<_, ApiError>>()? })
+    Ok(Accounts { height, rows: account_rows(accounts)? })
+}
+
+pub(crate) fn account_rows(rows: Vec<(String, Vec<u8>)>) -> Result<Vec<(Account, AccountState)>, ApiError> {
+    rows.into_iter().map(|(account, state)| Ok((name(&account)?, account_state(&state)?))).collect()
 }
 
 fn held(reply: NodeReply) -> Result<Held, ApiError> {

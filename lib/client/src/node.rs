@@ -65,8 +65,10 @@ impl NodeClient {
         after: Option<Vec<u8>>,
         local: bool,
     ) -> Result<KeysReply, ApiError> {
-        let request = NodeRequest::Keys { prefix: prefix.into(), after, local, timeout_ms: 0 };
-        answer!(self.ask(request).await?, NodeReply::Keys(keys) => keys)
+        let height_min = if local { 0 } else { self.caught_up_height().await? };
+        let request = NodeRequest::Keys { prefix: prefix.into(), after, local: true, timeout_ms: 0 };
+        let keys = answer!(self.ask(request).await?, NodeReply::Keys(keys) => keys)?;
+        ApiError::unless_reached(keys.height, height_min).map(|()| keys)
     }
 
     /// The node, and the cluster as it sees it.

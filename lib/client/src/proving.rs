@@ -22,6 +22,18 @@ impl NodeClient {
         Ok(checkpoint)
     }
 
+    /// A checkpoint that covers every write acknowledged before the call, and true. Without a quorum, the newest one
+    /// that this node has, and false. Either has at least `size_min` blocks.
+    pub async fn current_checkpoint(&self, size_min: u64) -> Result<(Checkpoint, bool), ApiError> {
+        if let Ok(height) = self.newest_height().await {
+            match self.newest_checkpoint(height.saturating_add(1).max(size_min)).await {
+                Err(error) if error.kind == FailKind::NotExecuted && size_min <= height => {}
+                checkpoint => return Ok((checkpoint?, true)),
+            }
+        }
+        Ok((self.newest_checkpoint(size_min).await?, false))
+    }
+
     /// The newest checkpoint, once it covers this block and enough of today's members have signed it.
     async fn covering_checkpoint(&self, height: u64) -> Result<Checkpoint, ApiError> {
         let checkpoint = self.newest_checkpoint(height.saturating_add(1)).await?;

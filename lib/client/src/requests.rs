@@ -89,16 +89,20 @@ impl NodeClient {
     /// # Errors
     /// `lagging`: it does not get there in time. As [`Client::ask`](crate::Client::ask).
     pub async fn catch_up(&self) -> Result<(), ApiError> {
+        self.caught_up_height().await.map(|_| ())
+    }
+
+    /// As [`NodeClient::catch_up`], and returns the quorum's height.
+    ///
+    /// # Errors
+    /// The same.
+    pub async fn caught_up_height(&self) -> Result<u64, ApiError> {
         let begun = Instant::now();
         let newest = self.newest_height().await?;
         loop {
-            let height = self.status().await?.height;
-            if height >= newest {
-                return Ok(());
-            }
-            if begun.elapsed() >= self.timeout() {
-                let message = format!("this node is behind: it has block {height} of {newest}");
-                return Err(ApiError::new(FailKind::NotExecuted, "lagging", message));
+            let reached = ApiError::unless_reached(self.status().await?.height, newest);
+            if reached.is_ok() || begun.elapsed() >= self.timeout() {
+                return reached.map(|()| newest);
             }
             sleep(LOOK_EVERY).await;
         }

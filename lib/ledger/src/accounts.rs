@@ -1,13 +1,14 @@
 //! The accounts of a bank with their balances. An account keeps its number for ever, so what was found once is not looked for
 //! again.
 
+use std::sync::Arc;
+
 use crate::amount::{Amount, Balance};
 use crate::asset::Asset;
 use crate::bytes::{DecodeError, Reader};
 use crate::hash::Hash;
 use crate::index::{Index, Short};
 use crate::names::Account;
-use crate::slab::Slab;
 
 /// An overdraft without a bound of its own: no balance falls below −(2^63 − 1).
 pub const OVERDRAFT_UNLIMITED: u64 = Amount::MAX;
@@ -111,10 +112,59 @@ impl Row {
     }
 }
 
+/// Rows in one piece of memory.
+const PIECE: usize = 1 << 10;
+
+/// Rows by number, in copy-on-write pieces: a clone costs one pointer per piece, and growing moves no row.
+#[derive(Clone, Debug, Default)]
+struct Rows(Vec<Arc<Vec<Row>>>);
+
+impl Rows {
+    fn len(&self) -> usize {
+        self.0.last().map_or(0, |last| (self.0.len() - 1) * PIECE + last.len())
+    }
+
+    fn at(&self, number: u32) -> &Row {
+        &self.0[number as usize / PIECE][number as usize % PIECE]
+    }
+
+    fn at_mut(&mut self, number: u32) -> &mut Row {
+        &mut Arc::make_mut(&mut self.0[number as usize / PIECE])[number as usize % PIECE]
+    }
+
+    fn push(&mut self, row: Row) {
+        match self.0.last_mut() {
+            Some(last) if last.len() < PIECE => Arc::make_mut(last).push(row),
+            _ => self.0.push(Arc::new(vec![row])),
+        }
+    }
+
+    fn iter(&self) -> impl Iterator<Item = (&Account, AccountState)> {
+        self.0.iter().flat_map(|piece| piece.iter()).map(|row| (&row.name, row.state()))
+    }
+}
+
+/// All accounts at one height. It shares memory with the state until later blocks change the accounts.
+#[derive(Clone, Debug)]
+pub struct AccountSnapshot {
+    /// Height of the last block in the balances.
+    pub height: u64,
+    /// The `world` accounts that exist but were never used. They are not among the rows.
+    pub unused_worlds: Vec<(Account, AccountState)>,
+    rows: Rows,
+}
+
+impl AccountSnapshot {
+    /// The accounts in the order in which they were opened.
+    pub fn rows(&self) -> impl Iterator<Item = (&Account, AccountState)> {
+        self.rows.iter()
+    }
+}
+
 /// All accounts.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Accounts {
-    rows: Slab<Row>,
+    rows: Rows,
     index: Index,
 }
 
@@ -179,8 +229,14 @@ impl Accounts {
 
     /// All accounts, in order of their numbers.
     pub fn rows(&self) -> impl Iterator<Item = (&Account, AccountState)> {
-        let count = u32::try_from(self.rows.len()).expect("memory ends before numbers do");
-        (0..count).map(|number| self.rows.at(number)).map(|row| (&row.name, row.state()))
+        self.rows.iter()
+    }
+
+    /// The accounts as they are now, at `height`, in a ledger with these assets.
+    pub fn snapshot(&self, height: u64, assets: impl Iterator<Item = Asset>) -> AccountSnapshot {
+        let worlds = assets.map(|asset| (Account::world(asset), AccountState::new(asset, 0)));
+        let unused_worlds = worlds.filter(|(world, _)| self.find(world).is_none()).collect();
+        AccountSnapshot { height, unused_worlds, rows: self.rows.clone() }
     }
 
     /// Mixes a number that nobody else knows into the hashes of the names. Costs in all accounts.
@@ -237,5 +293,23 @@ mod tests {
             prop_assert_eq!(accounts.len(), map.len());
             prop_assert!(accounts.sorted().eq(map.iter().map(|(account, state)| (account, *state))));
         }
+    }
+
+    #[test]
+    fn a_snapshot_does_not_see_later_changes() {
+        let (mut accounts, empty) = (Accounts::default(), AccountState::new(Asset::NONE, 0));
+        let names: Vec<_> =
+            (0..3 * super::PIECE).map(|number| Account::parse(&format!("a{number}")).unwrap()).collect();
+        let before = &names[..2 * super::PIECE + 7];
+        for name in before {
+            accounts.open(name, empty);
+        }
+        let snapshot = accounts.snapshot(5, [Asset::NONE].into_iter());
+        for name in &names {
+            accounts.set(name, empty.with_balance(1));
+        }
+        assert!(snapshot.rows().eq(before.iter().map(|name| (name, empty))));
+        assert!(accounts.rows().eq(names.iter().map(|name| (name, empty.with_balance(1)))));
+        assert_eq!(snapshot.unused_worlds, [(Account::world(Asset::NONE), empty)]);
     }
 }

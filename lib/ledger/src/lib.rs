@@ -44,7 +44,7 @@ mod verb;
 mod verify;
 mod violation;
 
-pub use accounts::{AccountState, OVERDRAFT_UNLIMITED};
+pub use accounts::{AccountSnapshot, AccountState, OVERDRAFT_UNLIMITED};
 pub use amount::{Amount, AmountError, BALANCE_MAX, Balance};
 pub use asset::{ASSETS_KEY, ASSETS_MAX, Asset, AssetError, Assets, Money};
 pub use bank::{Decision, Executed, IdRecord, value_key};

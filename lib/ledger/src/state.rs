@@ -227,6 +227,12 @@ impl State {
         self.bank.registry.accounts.sorted()
     }
 
+    /// The accounts as they are now. Cheap enough to take between two blocks, however many there are.
+    pub fn account_snapshot(&self) -> crate::AccountSnapshot {
+        let whole_units = self.assets().iter().next().is_none().then_some(crate::Asset::NONE);
+        self.bank.registry.accounts.snapshot(self.tip.height, self.assets().iter().chain(whole_units))
+    }
+
     /// All values, in order of key.
     pub fn values(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
         self.bank.values.iter().map(|(key, value)| (key.as_slice(), value.as_slice()))

@@ -6,11 +6,15 @@ use raftbank_consensus::{Message, NodeId};
 use raftbank_ledger::{Hash, LEVEL_MIN, Member, MemberRole, Members, level_raised_by};
 use raftbank_proofs::{KeyKind, VerifierKey, node_key_name};
 use raftbank_wire::api::{FailKind, NodeReply, WatchEvent};
+use raftbank_wire::frame::PEER_BYTES_MAX;
 use raftbank_wire::software::Software;
 
 use super::answers::failed;
 use super::message::{Body, CallName, Envelope};
 use super::{Action, NodeConfig, Notice, Now};
+
+/// The longest answer to a peer. The rest of a frame is for its header and the authentication tags.
+const ANSWER_BYTES_MAX: usize = PEER_BYTES_MAX as usize - (16 << 10);
 
 /// What a member of a bank signs with.
 pub(super) fn verifier(bank: &Hash, member: &Member) -> Option<VerifierKey> {
@@ -276,7 +280,13 @@ impl Context {
 
     /// Answers a call of another node. `None`: not executed through that frame, and not led here.
     pub fn answer(&mut self, to: NodeId, call: CallName, reply: Option<NodeReply>) {
-        let frame = self.frame(to, Body::Answer { call, reply }, false);
+        let mut frame = self.frame(to, Body::Answer { call, reply }, false);
+        if matches!(&frame, Action::Send { payload, .. } if payload.len() > ANSWER_BYTES_MAX) {
+            let message =
+                format!("the answer has more than {ANSWER_BYTES_MAX} bytes; a newer client reads it in pages");
+            let reply = Some(failed(FailKind::Internal, "reply_too_long", &message));
+            frame = self.frame(to, Body::Answer { call, reply }, false);
+        }
         self.answers.push(frame);
     }
 

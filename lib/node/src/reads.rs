@@ -15,9 +15,10 @@ use super::kind::{Kind, Read};
 /// Barriers in flight at a time; reads that arrive meanwhile share the next one. Those of one turn share one anyway.
 const BARRIERS_MAX: usize = 4;
 
-/// More accounts than this fit into no answer: all but 300,000 names have four characters or more, so that a row has six
-/// bytes. Putting them in order would keep everybody waiting for nothing.
-const ACCOUNTS_LISTED_MAX: usize = REPLY_BYTES_MAX as usize / 5;
+/// More accounts than this never fit into one reply, as a row has over 40 bytes. Only 0.2.0 clients ask for that.
+const ACCOUNTS_LISTED_MAX: usize = REPLY_BYTES_MAX as usize / 40;
+/// Such replies are built on the node's own thread, so their rate is limited.
+const ACCOUNTS_LISTED_PER_SECOND: usize = 1_000_000;
 
 /// Reads that wait at a leader.
 #[derive(Debug, Default)]
@@ -28,6 +29,8 @@ pub(super) struct Reads {
     /// Confirmed, for the state to reach the index.
     ready: VecDeque<(Index, Vec<CallId>)>,
     last: BarrierId,
+    /// The current second of the monotonic clock, and how many accounts were listed in it.
+    listed: (u64, usize),
 }
 
 impl Reads {
@@ -76,15 +79,26 @@ impl<E: Engine> Node<E> {
             for id in calls {
                 // Its deadline may have passed.
                 if let Some(Kind::Read(read)) = self.calls.get(id).map(|call| &call.kind) {
-                    let reply = self.read(read, false);
+                    let reply = self.read(&read.clone(), false);
                     self.calls.finish(id, reply, &mut self.cx);
                 }
             }
         }
     }
 
+    /// Refuses a read whose reply cannot fit. A follower checks this too, because such a read crashes a 0.2.0 leader.
+    pub(super) fn too_long(&self, read: &Read) -> Option<NodeReply> {
+        (matches!(read, Read::Accounts) && self.chain.state().account_count() > ACCOUNTS_LISTED_MAX).then(|| {
+            let message = "the accounts do not fit into one answer; a newer client reads them in pages";
+            failed(FailKind::Internal, "reply_too_long", message)
+        })
+    }
+
     /// Answers from the applied state.
-    pub(super) fn read(&self, read: &Read, local: bool) -> NodeReply {
+    pub(super) fn read(&mut self, read: &Read, local: bool) -> NodeReply {
+        if let Some(refusal) = self.too_long(read) {
+            return refusal;
+        }
         let (state, height) = (self.chain.state(), self.chain.height());
         match read {
             Read::Balance(account) => match state.account(account) {
@@ -107,11 +121,17 @@ impl<E: Engine> Node<E> {
                     failed(FailKind::Refused, "unknown_account", &message)
                 }
             },
-            Read::Accounts if state.account_count() > ACCOUNTS_LISTED_MAX => {
-                let message = format!("more than {ACCOUNTS_LISTED_MAX} accounts do not fit into an answer");
-                failed(FailKind::Internal, "reply_too_long", &message)
-            }
             Read::Accounts => {
+                let (second, (counted, listed)) = (self.cx.now_ms() / 1_000, self.reads.listed);
+                let listed = state.account_count() + if second == counted { listed } else { 0 };
+                if listed > ACCOUNTS_LISTED_PER_SECOND {
+                    return failed(
+                        FailKind::NotExecuted,
+                        "overloaded",
+                        "too many lists of accounts; ask again in a moment",
+                    );
+                }
+                self.reads.listed = (second, listed);
                 let accounts = state.accounts().filter(|row| row.1.balance != 0 || !planted!(AccountsDropRow));
                 let accounts = accounts.map(|(account, state)| (account.as_str().to_owned(), state.encode())).collect();
                 NodeReply::Accounts(AccountsReply { height, accounts })

@@ -81,6 +81,11 @@ impl<E: Engine> Node<E> {
         {
             return origin.answer(self.read(read, asked.local), &mut self.cx);
         }
+        if let Kind::Read(read) = &asked.kind
+            && let Some(refusal) = self.too_long(read)
+        {
+            return origin.answer(refusal, &mut self.cx);
+        }
         let id = self.calls.add(asked, origin, self.chain.height(), &self.cx);
         let (code, message) = match () {
             () if self.calls.are_too_many() => ("overloaded", IS_OVERLOADED),

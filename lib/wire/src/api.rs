@@ -4,6 +4,7 @@
 //! checks. Released types are append-only, because the encoding is positional: a new variant goes to the end of its enum,
 //! a struct never gains a field, and a reply uses only variants that the request's level knows.
 
+mod account_page;
 mod diagnosis;
 mod finding;
 mod held;
@@ -19,6 +20,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+pub use account_page::{ACCOUNT_ROWS_MAX, AccountPageReply, AccountQuery};
 pub use diagnosis::{
     Diagnosis, Dropped, FolderFigures, MemberDiagnosis, Refused, RelayConnection, SOFTWARE_BYTES_MAX, SyncFigures,
     printable,
@@ -108,6 +110,18 @@ pub struct ApiError {
 }
 
 impl ApiError {
+    /// Checks that a node at `height` has reached `height_min`.
+    ///
+    /// # Errors
+    /// `lagging`.
+    pub fn unless_reached(height: u64, height_min: u64) -> Result<(), Self> {
+        if height >= height_min {
+            return Ok(());
+        }
+        let message = format!("this node is behind: it has block {height} of {height_min}");
+        Err(Self::new(FailKind::NotExecuted, "lagging", message))
+    }
+
     /// A failure.
     pub fn new(kind: FailKind, code: &str, message: impl Into<String>) -> Self {
         Self { kind, code: code.to_owned(), message: message.into() }

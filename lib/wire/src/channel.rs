@@ -208,9 +208,10 @@ impl Channels {
         questions
     }
 
-    /// Seals what is to be sent to a peer. `None`: there is no session with it, so it is lost.
+    /// Seals what is to be sent to a peer. `None`: there is no session with it, or the content is too long for the
+    /// nonces of one frame. Either way it is lost.
     pub fn seal(&mut self, to: u16, content: &[u8]) -> Option<Vec<u8>> {
-        Some(self.peers.get_mut(&to)?.open.back_mut()?.seal(content))
+        self.peers.get_mut(&to)?.open.back_mut()?.seal(content)
     }
 
     /// Opens a frame that is said to come from this peer.
@@ -300,11 +301,13 @@ impl Session {
         Some(Self { id, keys, since_ms, next: 0, window: Window::default() })
     }
 
-    fn seal(&mut self, content: &[u8]) -> Vec<u8> {
+    fn seal(&mut self, content: &[u8]) -> Option<Vec<u8>> {
+        let pieces = content.len() / PIECE_BYTES + 1;
+        if pieces > PIECES_MAX {
+            return None;
+        }
         let number = self.next;
         self.next += 1;
-        let pieces = content.len() / PIECE_BYTES + 1;
-        assert!(pieces <= PIECES_MAX, "a nonce would be used twice");
         let mut frame = vec![0; HEAD_BYTES + NUMBER_BYTES + content.len() + pieces * TAG_BYTES];
         frame[0] = SEALED;
         frame[1..HEAD_BYTES].copy_from_slice(&self.id.to_be_bytes());
@@ -316,7 +319,7 @@ impl Session {
             let sealed = self.keys.write_message(nonce(number, piece), content, &mut frame[at..]);
             at += sealed.expect("a piece fits into a message, and there is room for it");
         }
-        frame
+        Some(frame)
     }
 
     /// `None`: it was opened before, or is too old to say.

@@ -10,7 +10,7 @@ use raftbank_ledger::{Account, Amount, Day, Money, RequestId};
 use raftbank_proofs::block_json;
 use raftbank_wire::api::When;
 
-use super::{blocks, find, postings};
+use super::{blocks, find};
 use crate::args::SpanArg;
 use crate::context::Context;
 use crate::csv;
@@ -51,7 +51,7 @@ pub async fn run(context: &mut Context, args: ExportArgs) -> Result<(), Failure>
         return blocks::each(context, args.span, |block| json_line(block_json(block))).await;
     }
     let span = Span::from(args.span);
-    postings::catch_up(&context.node, span).await?;
+    let context = context.caught_up(span.to).await?;
     let payments = context.node.payments(None, span, progress("blocks")).await?;
     let with_opening = async || -> Result<Vec<Payment>, Failure> {
         let begin = span.from.and_then(when::before);

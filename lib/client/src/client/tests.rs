@@ -58,11 +58,11 @@ async fn a_daemon_that_is_stopping_is_asked_until_the_next_one_answers() {
 #[tokio::test]
 async fn a_daemon_has_a_little_less_time_than_its_client_and_says_why_it_failed() {
     let (_dir, _server, node) = node(|_, request| {
-        let NodeRequest::Accounts { timeout_ms, .. } = request else { panic!("another question") };
+        let NodeRequest::Get { timeout_ms, .. } = request else { panic!("another question") };
         ApiError::new(FailKind::NotExecuted, "timeout", timeout_ms.to_string()).into()
     })
     .await;
-    let error = node.within(Duration::from_secs(4)).accounts(false).await.unwrap_err();
+    let error = node.within(Duration::from_secs(4)).get("k", false).await.unwrap_err();
     assert!((3_000..=3_800).contains(&error.message.parse::<u32>().unwrap()), "{error}");
 }
 
@@ -130,11 +130,11 @@ async fn who_cannot_do_it_or_is_silent_is_left_for_the_next_and_hears_no_more() 
 #[tokio::test]
 async fn an_answer_is_waited_for_as_long_as_the_daemon_says_if_nobody_else_does() {
     let (_dir, _server, node) = node(|_, request| {
-        let NodeRequest::Accounts { timeout_ms, .. } = request else { panic!("another question") };
+        let NodeRequest::Get { timeout_ms, .. } = request else { panic!("another question") };
         ApiError::new(FailKind::Usage, "x", timeout_ms.to_string()).into()
     })
     .await;
-    let told = async |node: NodeClient| -> u32 { node.accounts(false).await.unwrap_err().message.parse().unwrap() };
+    let told = async |node: NodeClient| -> u32 { node.get("k", false).await.unwrap_err().message.parse().unwrap() };
     let second = node.within(Duration::from_secs(1));
     assert!(told(second.clone()).await <= 950);
     let paced = second.paced();

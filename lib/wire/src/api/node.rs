@@ -236,6 +236,20 @@ pub enum NodeRequest {
         /// How long the answer may take, in milliseconds.
         timeout_ms: u32,
     },
+    /// All accounts at one height, from this node. A stream of `Progress` and `Accounts`, then `End`.
+    AllAccounts {
+        /// As they were then; `None`: now.
+        at: Option<When>,
+        /// The node answers `lagging` if it has not applied this block.
+        height_min: u64,
+    },
+    /// One page of the accounts, from this node. Answered by `AccountPage`.
+    AccountPage {
+        /// Which accounts.
+        query: super::AccountQuery,
+        /// The node answers `lagging` if it has not applied this block.
+        height_min: u64,
+    },
 }
 
 impl Question for NodeRequest {
@@ -285,7 +299,7 @@ impl Question for NodeRequest {
             | Self::AccountsAt { .. }
             | Self::Returned { .. }
             | Self::Expired { .. } => 1,
-            Self::Upgrade | Self::Finalize { .. } => 2,
+            Self::Upgrade | Self::Finalize { .. } | Self::AllAccounts { .. } | Self::AccountPage { .. } => 2,
         }
     }
 
@@ -443,6 +457,8 @@ pub enum NodeReply {
     },
     /// The state of a rolling upgrade.
     Upgrade(UpgradeReply),
+    /// One page of the accounts.
+    AccountPage(super::AccountPageReply),
 }
 
 impl NodeReply {

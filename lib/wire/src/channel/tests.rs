@@ -61,6 +61,14 @@ fn contents_of_every_length_arrive() {
 }
 
 #[test]
+fn oversized_content_is_dropped_and_the_session_goes_on() {
+    let [mut one, mut two] = connected();
+    assert_eq!(one.seal(2, &vec![7; PIECES_MAX * PIECE_BYTES]), None);
+    let frame = one.seal(2, b"next").unwrap();
+    assert_eq!(two.open(1, &frame, 0).unwrap().said, Some(b"next".to_vec()));
+}
+
+#[test]
 fn no_damage_is_taken_for_a_word() {
     for (length, step) in [(0, 1), (40, 1), (PIECE_BYTES, 997), (PIECE_BYTES + 3, 997)] {
         let [mut one, mut two] = connected();

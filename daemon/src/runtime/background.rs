@@ -1,0 +1,86 @@
+//! Runs a slow read on a blocking thread, and keeps its client from timing out while it waits or works.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use raftbank_wire::api::NodeReply;
+use raftbank_wire::server::Responder;
+use tokio::sync::{Semaphore, mpsc};
+use tokio::time::{Instant, sleep};
+
+use super::Report;
+use super::direct::{Answer, Client};
+
+/// Well below a client's default timeout of 5 s between two replies.
+const KEEPALIVE_EVERY: Duration = Duration::from_secs(1);
+/// Keep-alives stop after this long without progress, so that a client notices a hung disk.
+const KEEPALIVE_MAX: Duration = Duration::from_secs(600);
+
+/// The client of a background read.
+pub struct Caller {
+    responder: Responder<NodeReply>,
+    /// The last progress sent, and when.
+    progress: Mutex<(u64, u64, Instant)>,
+}
+
+impl Client for Caller {
+    fn send(&self, reply: &NodeReply) {
+        if let NodeReply::Progress { done, total } = reply {
+            *self.progress.lock().unwrap_or_else(PoisonError::into_inner) = (*done, *total, Instant::now());
+        }
+        Client::send(&self.responder, reply);
+    }
+
+    fn send_blocking(&self, reply: &NodeReply) -> bool {
+        self.responder.send_blocking(reply)
+    }
+
+    fn is_closed(&self) -> bool {
+        self.responder.is_closed()
+    }
+}
+
+impl Caller {
+    /// Repeats the last progress. Returns only when the client is gone.
+    async fn keep_alive(&self, sends_progress: bool) {
+        while !self.is_closed() {
+            sleep(KEEPALIVE_EVERY).await;
+            let (done, total, at) = *self.progress.lock().unwrap_or_else(PoisonError::into_inner);
+            if sends_progress && at.elapsed() < KEEPALIVE_MAX {
+                Client::send(&self.responder, &NodeReply::Progress { done, total });
+            }
+        }
+    }
+}
+
+/// Waits for a permit of `turn`, runs `work`, and sends its answer. `sends_progress`: the protocol allows `Progress`
+/// replies to this request.
+pub async fn run(
+    turn: Arc<Semaphore>,
+    responder: Responder<NodeReply>,
+    sends_progress: bool,
+    reports: mpsc::Sender<Report>,
+    work: impl FnOnce(&Caller) -> Answer + Send + 'static,
+) {
+    let caller = Arc::new(Caller { responder, progress: Mutex::new((0, 1, Instant::now())) });
+    let _permit = tokio::select! {
+        permit = turn.acquire_owned() => permit,
+        () = caller.keep_alive(sends_progress) => return,
+    };
+    let shared = Arc::clone(&caller);
+    let mut task = tokio::task::spawn_blocking(move || work(&shared));
+    let answer = tokio::select! {
+        answer = &mut task => answer,
+        // The permit is held until the thread has noticed, too.
+        () = caller.keep_alive(sends_progress) => task.await,
+    };
+    // After a panic, dropping the responder tells the client.
+    let Ok(Answer { last, report }) = answer else { return };
+    if let (Some(last), Some(caller)) = (last, Arc::into_inner(caller)) {
+        caller.responder.finish(&last);
+    }
+    if let Some(report) = report {
+        // Nobody listens once the node has stopped.
+        let _ = reports.send(report).await;
+    }
+}

@@ -1,0 +1,97 @@
+//! Lists of accounts of any length. The node that is asked serves them, once it has caught up with the quorum.
+
+use std::collections::BTreeMap;
+
+use raftbank_ledger::{Account, AccountState, Asset, Balance};
+use raftbank_wire::api::{AccountPageReply, AccountQuery, ApiError, NodeReply, NodeRequest, UNSUPPORTED, When};
+
+use crate::accounts::{account_rows, accounts};
+use crate::client::{answer, unexpected};
+use crate::{Accounts, NodeClient, TrialBalance, account_state};
+
+/// One page of the accounts.
+#[derive(Clone, Debug)]
+pub struct AccountPage {
+    /// Height of the last block in the balances.
+    pub height: u64,
+    /// In name order. Includes `world` accounts that were never used.
+    pub rows: Vec<(Account, AccountState)>,
+    /// How many more accounts match the query.
+    pub more: u64,
+    /// The sum of each asset over all accounts, matching or not.
+    pub sums: BTreeMap<Asset, Balance>,
+}
+
+#[allow(clippy::missing_errors_doc)]
+impl NodeClient {
+    /// All accounts at one height. Unless `local`, that height includes every write acknowledged before the call.
+    pub async fn accounts(&self, local: bool) -> Result<Accounts, ApiError> {
+        let height_min = if local { 0 } else { self.caught_up_height().await? };
+        match self.all_accounts(None, height_min, |_, _| {}).await {
+            // Never forwarded: a long list would crash a 0.2.0 leader.
+            Err(error) if error.code == UNSUPPORTED => {
+                let all = accounts(self.ask(NodeRequest::Accounts { local: true, timeout_ms: 0 }).await?)?;
+                ApiError::unless_reached(all.height, height_min).map(|()| all)
+            }
+            all => all,
+        }
+    }
+
+    /// All accounts as they were, or this one. It may take a while: `progress` is told how many blocks are done, and of
+    /// how many.
+    pub async fn accounts_at(
+        &self,
+        account: Option<&Account>,
+        at: When,
+        mut progress: impl FnMut(u64, u64),
+    ) -> Result<Accounts, ApiError> {
+        if account.is_none() {
+            match self.all_accounts(Some(at), 0, &mut progress).await {
+                Err(error) if error.code == UNSUPPORTED => {}
+                all => return all,
+            }
+        }
+        let request = NodeRequest::AccountsAt { account: account.map(ToString::to_string), at };
+        accounts(self.last(request, progress).await?)
+    }
+
+    /// One page of the accounts. It includes every write acknowledged before the call.
+    pub async fn account_page(&self, query: AccountQuery) -> Result<AccountPage, ApiError> {
+        let height_min = self.caught_up_height().await?;
+        let reply = match self.ask(NodeRequest::AccountPage { query: query.clone(), height_min }).await {
+            Err(error) if error.code == UNSUPPORTED => return self.page_from_whole_list(&query).await,
+            reply => reply?,
+        };
+        let AccountPageReply { height, accounts, more, sums } = answer!(reply, NodeReply::AccountPage(page) => page)?;
+        let sums = sums.iter().map(|sum| account_state(sum).map(|state| (state.asset, state.balance)));
+        Ok(AccountPage { height, rows: account_rows(accounts)?, more, sums: sums.collect::<Result<_, _>>()? })
+    }
+
+    /// For a 0.2.0 node, which has no pages.
+    async fn page_from_whole_list(&self, query: &AccountQuery) -> Result<AccountPage, ApiError> {
+        let TrialBalance { height, rows, sums } = self.trial_balance(self.accounts(false).await?).await?;
+        let (page, more) = query.select(rows.iter().map(|row| (row.0.as_str(), row)));
+        Ok(AccountPage { height, rows: page.into_iter().map(|(_, row)| row.clone()).collect(), more, sums })
+    }
+
+    async fn all_accounts(
+        &self,
+        at: Option<When>,
+        height_min: u64,
+        mut progress: impl FnMut(u64, u64),
+    ) -> Result<Accounts, ApiError> {
+        let mut stream = self.stream(NodeRequest::AllAccounts { at, height_min }).await?;
+        let mut all = Accounts { height: 0, rows: Vec::new() };
+        loop {
+            match stream.next().await? {
+                NodeReply::Progress { done, total } => progress(done, total),
+                NodeReply::Accounts(part) => {
+                    all.height = part.height;
+                    all.rows.extend(account_rows(part.accounts)?);
+                }
+                NodeReply::End { count } if count == all.rows.len() as u64 => return Ok(all),
+                other => return Err(unexpected(&other)),
+            }
+        }
+    }
+}

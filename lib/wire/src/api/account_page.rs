@@ -1,0 +1,133 @@
+//! One page of the accounts, in name order. Asked by `NodeRequest::AccountPage`.
+
+use std::collections::{BTreeSet, BinaryHeap};
+
+use serde::{Deserialize, Serialize};
+
+/// The most rows in a page or in one message of a stream: about 1.2 MB with the longest names.
+pub const ACCOUNT_ROWS_MAX: usize = 10_000;
+
+/// Which accounts a page holds.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AccountQuery {
+    /// Only names that sort after this one.
+    pub after: String,
+    /// Only names that contain this, in any case.
+    pub contains: String,
+    /// Only names that match one of these: a name, or a prefix followed by `*`. Empty means all.
+    pub patterns: Vec<String>,
+    /// The most rows to return. Capped at [`ACCOUNT_ROWS_MAX`].
+    pub limit: u32,
+}
+
+/// The answer to an [`AccountQuery`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AccountPageReply {
+    /// Height of the last block in the balances.
+    pub height: u64,
+    /// Names and encoded states, in name order. Includes `world` accounts that were never used.
+    pub accounts: Vec<(String, Vec<u8>)>,
+    /// How many more accounts match.
+    pub more: u64,
+    /// For each asset, an encoded account state whose balance is the sum over all accounts, matching or not.
+    pub sums: Vec<Vec<u8>>,
+}
+
+impl AccountQuery {
+    /// Picks the page out of `rows`, which may come in any order, in one pass. Also returns how many more match.
+    pub fn select<'a, T>(&self, rows: impl Iterator<Item = (&'a str, T)>) -> (Vec<(&'a str, T)>, u64) {
+        let limit = ACCOUNT_ROWS_MAX.min(self.limit as usize);
+        let patterns = Patterns::new(&self.patterns);
+        // The heap's top is the last name of the page so far, with its slot in `values`.
+        let (mut names, mut values, mut more) = (BinaryHeap::new(), Vec::new(), 0);
+        let matches = |name: &str| name > self.after.as_str() && self.is_part_of(name) && patterns.allow(name);
+        for (name, value) in rows.filter(|(name, _)| matches(name)) {
+            if values.len() < limit {
+                names.push((name, values.len()));
+                values.push((name, value));
+                continue;
+            }
+            more += 1;
+            if let Some(mut last) = names.peek_mut().filter(|last| name < last.0) {
+                values[last.1] = (name, value);
+                last.0 = name;
+            }
+        }
+        values.sort_unstable_by_key(|(name, _)| *name);
+        (values, more)
+    }
+
+    fn is_part_of(&self, name: &str) -> bool {
+        let part = self.contains.as_bytes();
+        part.is_empty() || name.as_bytes().windows(part.len()).any(|window| window.eq_ignore_ascii_case(part))
+    }
+}
+
+/// Indexed, so that the cost of a page does not grow with the number of patterns.
+#[derive(Default)]
+struct Patterns<'a> {
+    names: BTreeSet<&'a str>,
+    prefixes: BTreeSet<&'a str>,
+    prefix_lengths: BTreeSet<usize>,
+}
+
+impl<'a> Patterns<'a> {
+    fn new(patterns: &'a [String]) -> Self {
+        let mut all = Self::default();
+        for pattern in patterns {
+            if let Some(prefix) = pattern.strip_suffix('*') {
+                all.prefixes.insert(prefix);
+                all.prefix_lengths.insert(prefix.len());
+            } else {
+                all.names.insert(pattern);
+            }
+        }
+        all
+    }
+
+    fn allow(&self, name: &str) -> bool {
+        let has_prefix = |length: &usize| name.get(..*length).is_some_and(|prefix| self.prefixes.contains(prefix));
+        (self.names.is_empty() && self.prefixes.is_empty())
+            || self.names.contains(name)
+            || self.prefix_lengths.range(..=name.len()).any(has_prefix)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NAMES: [&str; 7] = ["shop:b", "zoe", "Alice", "shop:a", "bob", "shop", "alice"];
+
+    fn page(query: &AccountQuery) -> (Vec<&'static str>, u64) {
+        let (rows, more) = query.select(NAMES.into_iter().map(|name| (name, name.to_uppercase())));
+        assert!(rows.iter().all(|(name, value)| name.to_uppercase() == *value));
+        (rows.into_iter().map(|(name, _)| name).collect(), more)
+    }
+
+    #[test]
+    fn pages_of_any_size_cover_all_names_in_order() {
+        let mut sorted = NAMES;
+        sorted.sort_unstable();
+        for limit in 1..=8 {
+            let (mut query, mut seen) = (AccountQuery { limit, ..AccountQuery::default() }, Vec::new());
+            while seen.len() < NAMES.len() {
+                let (names, more) = page(&query);
+                query.after = names[names.len() - 1].to_owned();
+                seen.extend(names);
+                assert_eq!(more, (NAMES.len() - seen.len()) as u64);
+            }
+            assert_eq!(seen, sorted);
+        }
+        assert_eq!(page(&AccountQuery::default()), (vec![], 7));
+    }
+
+    #[test]
+    fn search_ignores_case_and_patterns_do_not() {
+        let all = AccountQuery { limit: 10, ..AccountQuery::default() };
+        assert_eq!(page(&AccountQuery { contains: "ALI".into(), ..all.clone() }).0, ["Alice", "alice"]);
+        let patterns = vec!["alice".into(), "shop:*".into()];
+        assert_eq!(page(&AccountQuery { patterns, ..all.clone() }).0, ["alice", "shop:a", "shop:b"]);
+        assert_eq!(page(&AccountQuery { patterns: vec!["*".into()], ..all }).0.len(), 7);
+    }
+}
