@@ -272,7 +272,7 @@ mod tests {
             time: Duration::from_secs(1),
             timeout: Duration::from_secs(1),
             choice: Choice::new(Skew::Uniform, 2),
-            template: Template::new("0"),
+            template: Template::new("0", raftbank_ledger::Asset::NONE),
         }
     }
 

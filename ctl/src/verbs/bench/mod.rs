@@ -44,6 +44,7 @@ pub async fn run(context: &mut Context, args: BenchArgs) -> Result<(), Failure> 
         [] => vec![socket],
         given => given.to_vec(),
     };
+    let asset = set_up::asset(&context.node).await?;
     let run = format!("{:016x}", rand::random::<u64>());
     let plan = Arc::new(Plan {
         mode: args.mode,
@@ -54,18 +55,18 @@ pub async fn run(context: &mut Context, args: BenchArgs) -> Result<(), Failure> 
         time: Duration::from_secs(args.seconds.into()),
         timeout: context.node.timeout(),
         choice: Choice::new(args.skew, args.accounts),
-        template: Template::new(&run),
+        template: Template::new(&run, asset),
     });
     // Nobody there is said before anything is written.
     for socket in &plan.sockets {
         NodeClient::new(socket, plan.timeout).connect().await?;
     }
-    note(&announcement(&args, &plan, &run));
+    note(&announcement(&args, &plan, &run, asset));
     confirm(&args)?;
     let mut interrupted = std::pin::pin!(tokio::signal::ctrl_c());
     let node = context.node.patient();
     tokio::select! {
-        done = set_up::run(&node, args.accounts) => done?,
+        done = set_up::run(&node, args.accounts, asset) => done?,
         _ = &mut interrupted => {
             let message = "interrupted while the accounts were set up: nothing was measured";
             return Err(Failure::new(FailKind::NotExecuted, "interrupted", message).hint("the next run goes on there"));

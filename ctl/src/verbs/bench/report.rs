@@ -3,6 +3,7 @@
 use std::fmt::Write;
 use std::time::Duration;
 
+use raftbank_ledger::Asset;
 use serde_json::{Value, json};
 
 use super::args::{BenchArgs, Mode, word};
@@ -25,11 +26,12 @@ pub struct Measured {
 }
 
 /// What is about to be written, before anything is.
-pub fn announcement(args: &BenchArgs, plan: &Plan, run: &str) -> String {
+pub fn announcement(args: &BenchArgs, plan: &Plan, run: &str, asset: Asset) -> String {
+    let (credit, unit) = (asset.tell(CREDIT.into()), asset.tell(1));
     let (first, last) = (name(0), name(args.accounts - 1));
     let seconds = args.seconds;
     let mut text = format!(
-        "bench writes to this bank, and its chain keeps it for ever:\n  {} accounts {first} to {last}, {CREDIT} from \
+        "bench writes to this bank, and its chain keeps it for ever:\n  {} accounts {first} to {last}, {credit} from \
          world to each, where they are not there yet\n",
         args.accounts
     );
@@ -43,10 +45,10 @@ pub fn announcement(args: &BenchArgs, plan: &Plan, run: &str) -> String {
     };
     let _ = match args.mode {
         Mode::Read => writeln!(text, "  nothing else: balances are read {how} for {seconds} s"),
-        Mode::Single => writeln!(text, "  transfers of 1 between them {how} for {seconds} s, ids bench-{run}-…"),
+        Mode::Single => writeln!(text, "  transfers of {unit} between them {how} for {seconds} s, ids bench-{run}-…"),
         Mode::Batch => {
             let batch = args.batch;
-            writeln!(text, "  batches of {batch} transfers of 1 {how} for {seconds} s, ids bench-{run}-…")
+            writeln!(text, "  batches of {batch} transfers of {unit} {how} for {seconds} s, ids bench-{run}-…")
         }
     };
     let _ = write!(text, "A warm-up of {} s comes first and is not counted. Ctrl-C ends it early.", WARM_UP.as_secs());

@@ -1,6 +1,6 @@
 //! The requests themselves, made cheaply: canonical bytes of one transfer are made once, and then only digits change.
 
-use raftbank_ledger::{Account, Amount, Money, Operation, Request, RequestId};
+use raftbank_ledger::{Account, Amount, Asset, Money, Operation, Request, RequestId};
 use rand::rngs::StdRng;
 
 use super::choice::Choice;
@@ -62,16 +62,18 @@ pub struct Template {
 
 impl Template {
     /// For ids that begin with `run`.
-    pub fn new(run: &str) -> Self {
+    pub fn new(run: &str, asset: Asset) -> Self {
         // Digits of which none contains another, so that their places can be found.
         let (sequence, from, to) = (123_456_789_012_u64, 7_654_321, 9_876_543);
         let id = format!("{}{sequence:012}", prefix(run));
         let operation =
-            Operation::Transfer { from: account(from), to: account(to), amount: amount(1), memo: String::new() };
+            Operation::Transfer { from: account(from), to: account(to), amount: amount(1, asset), memo: String::new() };
         let bytes = request(&id, operation).encode();
+        // The asset's code may have such digits too. Decimals, amount and the memo's length follow it.
+        let names = &bytes[..bytes.len() - asset.code().len() - 11];
         let find = |digits: String| {
             // The last place: the run's own digits may look alike, and stand before all of these.
-            bytes.windows(digits.len()).rposition(|place| place == digits.as_bytes()).expect("what was just written")
+            names.windows(digits.len()).rposition(|place| place == digits.as_bytes()).expect("what was just written")
         };
         let (sequence, from, to) = (find(sequence.to_string()), find(from.to_string()), find(to.to_string()));
         Self { bytes, sequence, from, to }
@@ -106,9 +108,9 @@ pub fn account(number: u32) -> Account {
     Account::parse(&name(number)).expect("letters, a colon and digits")
 }
 
-/// An amount above zero.
-pub fn amount(units: u64) -> Money {
-    Amount::new(units).expect("a small number above zero").into()
+/// So many of the asset's smallest unit.
+pub fn amount(units: u64, asset: Asset) -> Money {
+    Money { amount: Amount::new(units).expect("a small number above zero"), asset }
 }
 
 /// A request.
@@ -132,16 +134,18 @@ mod tests {
 
     #[test]
     fn the_bytes_are_those_of_the_transfer() {
-        // The second run's id looks like the digits that are searched for.
-        for run in ["00000000000000ff", "7654321987654312"] {
-            let template = Template::new(run);
+        // The second run's id and asset look like the digits that are searched for.
+        for (run, asset) in
+            [("00000000000000ff", Asset::NONE), ("7654321987654312", Asset::new("X9876543", 2).unwrap())]
+        {
+            let template = Template::new(run, asset);
             for (sequence, from, to) in [(0, 0, 1), (999_999_999_999, 9_999_999, 0), (7_654_321, 7_654_321, 9_876_543)]
             {
                 let bytes = template.transfer(Item { sequence, from, to });
                 let operation = Operation::Transfer {
                     from: Account::parse(&format!("bench:{from:07}")).unwrap(),
                     to: Account::parse(&format!("bench:{to:07}")).unwrap(),
-                    amount: amount(1),
+                    amount: amount(1, asset),
                     memo: String::new(),
                 };
                 let id = RequestId::parse(&format!("bench-{run}-{sequence:012}")).unwrap();
