@@ -115,15 +115,20 @@ fn type_lines(editor: &mut Editor<Completion, DefaultHistory>, prompts: &std_mps
 }
 
 fn read_lines(prompts: &std_mpsc::Receiver<String>, lines: &Lines) {
+    let mut input = stdin().lock();
     for _ in prompts {
         let mut text = Vec::new();
-        let line = match stdin().lock().take(LINE_BYTES_MAX).read_until(b'\n', &mut text) {
+        let line = match input.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut text) {
             Ok(0) => return,
             Ok(_) if text.len() as u64 == LINE_BYTES_MAX && !text.ends_with(b"\n") => {
-                let _ = stdin().lock().skip_until(b'\n'); // the next line shows what is wrong
+                let _ = input.skip_until(b'\n'); // the next line shows what is wrong
                 Err(Failure::usage("usage", format!("a line has more than {LINE_BYTES_MAX} bytes")))
             }
-            Ok(_) => String::from_utf8(text).map_err(|_| Failure::usage("usage", "a line is not UTF-8".to_owned())),
+            Ok(_) => match String::from_utf8(text) {
+                // Notepad may start a script with a byte order mark.
+                Ok(text) => Ok(text.trim_start_matches('\u{feff}').to_owned()),
+                Err(_) => Err(Failure::usage("usage", "a line is not UTF-8")),
+            },
             Err(error) => Err(Failure::internal(format!("standard input cannot be read: {error}"))),
         };
         if lines.blocking_send(line).is_err() {
