@@ -48,7 +48,10 @@ impl Bank {
 
     /// As [`Bank::load`], with `text` in place of what the file at `path` holds.
     pub fn parse(path: &Path, text: &str) -> Result<Self, Failure> {
-        let fail = |what: String| Failure::Usage(format!("genesis file {}: {what}", path.display()));
+        // An unknown key or a bad name is quoted, however long.
+        let fail = |what: String| {
+            Failure::Usage(format!("genesis file {}: {}", path.display(), raftbank_codec::excerpt(&what, 600)))
+        };
         // First, because a later level may bring keys that are unknown here.
         if let Some(level) =
             toml::from_str::<LevelOnly>(text).ok().map(|file| file.level).filter(|level| *level > LEVEL_MAX)

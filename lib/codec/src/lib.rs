@@ -5,12 +5,15 @@
 //! written by this codec: blocks and requests have canonical bytes of their own (see the ledger).
 #![forbid(unsafe_code)]
 
+mod excerpt;
 #[cfg(any(test, feature = "testing"))]
 pub mod hostile;
 
 use bincode::Options;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+
+pub use crate::excerpt::excerpt;
 
 /// Bytes that are no value of the wanted type.
 #[derive(Debug, thiserror::Error)]

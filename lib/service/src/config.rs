@@ -5,6 +5,7 @@ use std::io::Read;
 use std::path::Path;
 
 use config::{Environment, File, FileFormat};
+use raftbank_codec::excerpt;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 
@@ -82,10 +83,10 @@ pub fn list<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D
     })
 }
 
-/// A sentence on one line.
+/// A sentence on one line. The parser quotes the offending line or value, however long.
 fn wrong(path: &Path, what: &str) -> Failure {
     let what = what.split_whitespace().collect::<Vec<_>>().join(" ");
-    Failure::Usage(format!("configuration {}: {what}", path.display()))
+    Failure::Usage(format!("configuration {}: {}", path.display(), excerpt(&what, 600)))
 }
 
 /// Checks the path of a Unix socket that the setting `key` names.
@@ -154,6 +155,15 @@ mod tests {
         let room = Room { name: "7".into(), seats: 9, guests: vec!["x".into(), "y".into(), "z".into()], open: true };
         assert_eq!(read(GOOD, &variables).unwrap(), room);
         assert_eq!(read(GOOD, &[("SAMPLE_ROOM__GUESTS", "solo")]).unwrap().guests, ["solo"]);
+    }
+
+    #[test]
+    fn an_error_quotes_only_a_part_of_a_long_line() {
+        let long = "x".repeat(200_000);
+        for (text, word) in [(format!("{GOOD}{long}"), "line 5"), (format!("{GOOD}{long} = 1"), "expected one of")] {
+            let message = read(&text, &[]).unwrap_err();
+            assert!(message.len() < 1_000 && message.contains(word), "{message:.2000}");
+        }
     }
 
     #[test]
