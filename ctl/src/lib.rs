@@ -10,11 +10,13 @@ mod failure;
 mod files;
 mod local;
 mod output;
+mod payment_file;
 #[cfg(test)]
 mod properties;
 mod shell;
 mod verbs;
 
+use std::borrow::Cow;
 use std::ffi::OsString;
 
 use clap::error::ErrorKind;
@@ -77,18 +79,25 @@ fn usage(error: &clap::Error, words: &[OsString]) -> u8 {
         || words.iter().any(|word| ["-ojson", "-o=json", "--output=json"].iter().any(|start| word.starts_with(start)));
     if json {
         Out::new(Format::Json).failure(&Failure::misused(error));
+    } else if let Cow::Owned(short) = output::bounded(&error.to_string()) {
+        output::note(short.trim_end());
     } else {
         let _ = error.print();
     }
     2
 }
 
-/// The transfers of a file, for fuzzing: id, from, to, amount and memo of each; none if it has a bad row.
+/// The transfers of a batch file that is read with these flags, for fuzzing: id, from, to, amount, memo and date of each.
+/// `None` if the file is refused.
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
-pub fn transfers(file: &[u8], prefix: Option<&str>) -> Option<Vec<[String; 5]>> {
-    let row = |(row, id): (verbs::rows::Row, raftbank_ledger::RequestId)| {
-        [id.to_string(), row.from.to_string(), row.to.to_string(), row.amount, row.memo]
+pub fn transfers(file: &[u8], flags: &[&str]) -> Option<Vec<[String; 6]>> {
+    let args = payment_file::FileArgs::of(flags);
+    let mut file = payment_file::PaymentFile::read(file, &verbs::batch::SCHEMA, &args, Some("prefix")).ok()?;
+    let cells = |row: Result<payment_file::Row, Failure>| {
+        let row = row.expect("it was checked");
+        let (id, date) = (row.id.expect("a batch has ids"), row.date.map(|day| day.to_string()));
+        [id.to_string(), row.from.to_string(), row.to.to_string(), row.number, row.memo, date.unwrap_or_default()]
     };
-    Some(verbs::batch::read(file, prefix).ok()?.into_iter().map(row).collect())
+    Some(file.rows().expect("it is in memory").map(cells).collect())
 }

@@ -1,11 +1,13 @@
 //! Printing: data to standard output, everything else to standard error. What cannot be written ends the program, unless
 //! the reader has gone away: that says nothing about what the command did.
 
+use std::borrow::Cow;
 use std::cell::RefCell;
 use std::io::{self, ErrorKind, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+use raftbank_codec::excerpt;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -111,13 +113,13 @@ impl Out {
         if self.is_json() {
             return json_line(failure_json(failure));
         }
-        note(&format!("{} {}", self.red("error:"), failure.message));
+        note(&format!("{} {}", self.red("error:"), bounded(&failure.message)));
         if let Some((height, index, duplicate)) = failure.recorded {
             let again = if duplicate { ", where it was before" } else { "" };
             note(&format!("       recorded at height {height}, index {index}{again}"));
         }
         for next in &failure.next {
-            note(&format!("  next: {next}"));
+            note(&format!("  next: {}", bounded(next)));
         }
     }
 
@@ -141,15 +143,26 @@ impl Out {
     }
 }
 
+/// An error message that stays readable, however much of the input it quotes. Help and reports fit.
+pub fn bounded(message: &str) -> Cow<'_, str> {
+    const LINE_CHARS_MAX: usize = 1_500;
+    const CHARS_MAX: usize = 8_000;
+    if message.len() <= CHARS_MAX && message.lines().all(|line| line.len() <= LINE_CHARS_MAX) {
+        return Cow::Borrowed(message);
+    }
+    let lines: Vec<Cow<'_, str>> = message.lines().map(|line| excerpt(line, LINE_CHARS_MAX)).collect();
+    Cow::Owned(excerpt(&lines.join("\n"), CHARS_MAX).into_owned())
+}
+
 /// A failure as JSON.
 pub fn failure_json(failure: &Failure) -> Value {
     let exit = failure.exit_code();
-    let mut object = json!({ "error": { "code": failure.code, "message": failure.message, "exit": exit } });
+    let mut object = json!({ "error": { "code": failure.code, "message": bounded(&failure.message), "exit": exit } });
     if let Some(id) = &failure.id {
         object["id"] = json!(id);
     }
     if !failure.next.is_empty() {
-        object["next"] = json!(failure.next);
+        object["next"] = failure.next.iter().map(|next| json!(bounded(next))).collect();
     }
     if let Some((height, index, duplicate)) = failure.recorded {
         object["height"] = json!(height);

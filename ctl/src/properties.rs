@@ -1,5 +1,4 @@
-//! What must be true of everything that people type or hand in as a file: nothing breaks the reader, and what is read
-//! is what was meant.
+//! What must be true of everything that people type: nothing breaks the reader, and what is read is what was meant.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -8,30 +7,7 @@ use raftbank_client::when::when;
 
 use crate::cli;
 use crate::shell::split;
-use crate::verbs::batch;
 use crate::verbs::faults::{delay, loss};
-use crate::verbs::rows::Row;
-
-/// The transfers of a file, if it has no bad row.
-fn transfers(file: &[u8], prefix: Option<&str>) -> Option<Vec<Row>> {
-    let rows = match batch::read(file, prefix) {
-        Ok(rows) => rows,
-        Err(failure) => {
-            assert_eq!(failure.exit_code(), 2, "a bad file is wrong usage: {failure:?}");
-            assert!(!failure.message.is_empty());
-            return None;
-        }
-    };
-    let lines = 1 + file.iter().filter(|byte| [b'\r', b'\n'].contains(byte)).count() as u64;
-    let mut last = 0;
-    for (row, _) in &rows {
-        assert!(row.line <= lines, "line {} of {lines}", row.line);
-        // An id is made from the prefix and the line: on one line, a second transfer would be the repeat of the first.
-        assert!(row.line > last, "two rows on line {}", row.line);
-        last = row.line;
-    }
-    Some(rows.into_iter().map(|(row, _)| row).collect())
-}
 
 /// A word in quotes that it does not have itself.
 fn quoted(word: &String) -> Option<String> {
@@ -39,44 +15,8 @@ fn quoted(word: &String) -> Option<String> {
     Some(format!("{quote}{word}{quote}"))
 }
 
-/// One row as a file may spell it, and what it says.
-fn good_row() -> impl Strategy<Value = (String, (String, String, u64, String))> {
-    ("[a-z]{1,5}", "[A-Z._:-]{1,5}", 1_u64..1 << 63, "[a-z ,'\"\n]{0,9}").prop_map(|(from, to, amount, memo)| {
-        let text = format!("{from},\"{to}\",{amount},,\"{}\"", memo.replace('"', "\"\""));
-        (text, (from, to, amount, memo))
-    })
-}
-
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(1_000))]
-
-    #[test]
-    fn a_good_file_is_read_as_it_was_meant(
-        rows in vec(good_row(), 0..6),
-        end in prop::sample::select(&["\n", "\r\n", "\r", "\n\n"][..]),
-        header in any::<bool>(),
-    ) {
-        let mut file = if header { format!("from,to,amount,id,memo{end}") } else { String::new() };
-        for (text, _) in &rows {
-            file += text;
-            file += end;
-        }
-        let rows_read = transfers(file.as_bytes(), Some("p")).expect("a good file");
-        let read: Vec<_> = rows_read
-            .into_iter()
-            .map(|row| (row.from.to_string(), row.to.to_string(), row.amount.parse::<u64>().expect("digits"), row.memo))
-            .collect();
-        let meant: Vec<_> = rows.into_iter().map(|(_, meant)| meant).collect();
-        prop_assert_eq!(read, meant);
-    }
-
-    #[test]
-    fn any_file_is_refused_or_makes_requests(
-        file in vec(prop::sample::select(&b"ab,,12\n\r\"0 :\xff\0from"[..]), 0..60),
-        prefix in prop::option::of("[a-z]{0,3}"),
-    ) {
-        transfers(&file, prefix.as_deref());
-    }
 
     #[test]
     fn any_line_of_the_shell_is_words_or_refused(

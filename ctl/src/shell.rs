@@ -20,7 +20,7 @@ use crate::cli::{self, Verb};
 use crate::context::{Context, SOON};
 use crate::failure::Failure;
 use crate::files;
-use crate::output::{Out, Printed, held, line, note, reader_has_gone};
+use crate::output::{Out, Printed, bounded, held, line, note, reader_has_gone};
 
 const HELP: &str = "\
 use ACCOUNT       choose the account that query, credit N and debit N act on
@@ -170,7 +170,7 @@ impl Teller {
                 Printed::Id(id) => Some(format!(" (id: {id})")),
                 _ => None,
             });
-            let name = format!("{}{}:", asked.text.trim(), id.unwrap_or_default());
+            let name = format!("{}{}:", bounded(asked.text.trim()), id.unwrap_or_default());
             printed.insert(0, Printed::Note(name));
         }
         // A value may end without a line break.
@@ -223,7 +223,7 @@ impl Teller {
                 self.begin(text, Action::Remark, async move {
                     match out.is_json() && error.use_stderr() {
                         true => out.failure(&Failure::misused(&error)),
-                        false => note(error.to_string().trim_end()),
+                        false => note(bounded(&error.to_string()).trim_end()),
                     }
                 });
                 return true;

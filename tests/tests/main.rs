@@ -20,6 +20,7 @@ mod members;
 mod month;
 mod pages;
 mod past;
+mod payment_files;
 mod planted;
 mod powercut;
 mod proofs;

@@ -97,7 +97,7 @@ pub fn text(path: &Path) -> Result<String, Unseen> {
 pub fn table(path: &Path) -> Result<Table, Unseen> {
     text(path)?.parse().map_err(|error: toml::de::Error| {
         // Not the whole error: it quotes the line, which may be a salt.
-        Unseen::Wrong { path: path.to_owned(), what: error.message().to_owned() }
+        Unseen::Wrong { path: path.to_owned(), what: raftbank_codec::excerpt(error.message(), 600).into_owned() }
     })
 }
 

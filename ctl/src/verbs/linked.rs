@@ -1,22 +1,23 @@
-//! `linked`: a file of transfers as one request.
+//! `linked`: a payment file as one request.
 
-use std::io::Read;
 use std::path::PathBuf;
 
 use clap::Args;
-use raftbank_ledger::{LEGS_MAX, LEGS_MIN, Leg, Operation};
+use raftbank_ledger::{Day, LEGS_MAX, LEGS_MIN, Leg, Money, Operation};
 
-use super::rows::{self, Most, Row};
 use super::writes;
 use crate::args::{DateArg, IdArg, MemoArg};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::files;
+use crate::output::note;
+use crate::payment_file::{self, Column, FileArgs, PaymentFile, Priced, Row, Schema, at_line};
 
-const MOST: Most = Most {
-    bytes: 1 << 20,
-    rows: LEGS_MAX,
-    otherwise: "transfers can be linked; what need not be all or none goes with bankctl transfer --batch",
+pub const SCHEMA: Schema = Schema {
+    columns: &[Column::From, Column::To, Column::Amount, Column::Memo],
+    bytes_max: 1 << 20,
+    rows_max: LEGS_MAX,
+    too_many: "transfers can be linked; what need not be all or none goes with bankctl transfer --batch",
 };
 
 /// `linked`.
@@ -24,9 +25,10 @@ const MOST: Most = Most {
 #[command(after_help = "\
 Examples:
   bankctl linked wages.csv --id wages-may       # rows: from,to,amount[,memo]; 2 to 128
+  bankctl linked wages.csv --dry-run            # show the rows as understood
   printf 'alice,bob,40\\nbob,carol,15\\n' | bankctl linked -")]
 pub struct LinkedArgs {
-    /// A CSV file of `from,to,amount[,memo]` (`-`: standard input).
+    /// A CSV file of `from,to,amount[,memo]` (`-`: standard input). A header may name the columns, in any order.
     file: PathBuf,
     /// For rows without a memo of their own.
     #[command(flatten)]
@@ -35,50 +37,52 @@ pub struct LinkedArgs {
     date: DateArg,
     #[command(flatten)]
     id: IdArg,
+    #[command(flatten)]
+    reading: FileArgs,
 }
 
 pub async fn run(context: &mut Context, args: LinkedArgs) -> Result<(), Failure> {
-    let rows = read(files::open(&args.file)?)?;
-    let amounts = rows::amounts(&context.node, &rows).await?;
-    let leg = |(Row { from, to, memo, .. }, amount)| {
-        let memo = if memo.is_empty() { args.memo.memo.clone() } else { memo };
-        Leg { from, to, amount, memo }
-    };
-    let legs = rows.into_iter().zip(amounts).map(leg).collect();
-    writes::send(context, args.id, args.date, Operation::Linked { legs }).await
-}
-
-fn read(input: impl Read) -> Result<Vec<Row>, Failure> {
-    let rows = rows::read(input, &MOST, &["from", "to", "amount", "memo"])?;
-    if rows.len() < LEGS_MIN {
-        let message =
-            format!("at least {LEGS_MIN} transfers are linked; the file has {} (nothing was executed)", rows.len());
+    let file = PaymentFile::read(files::open(&args.file)?, &SCHEMA, &args.reading, None)?;
+    file.warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
+    if file.row_count() < LEGS_MIN {
+        let count = file.row_count();
+        let message = format!("at least {LEGS_MIN} transfers are linked; the file has {count} (nothing was executed)");
         return Err(Failure::usage("too_few_rows", message).hint("one alone: bankctl transfer FROM TO AMOUNT"));
     }
-    Ok(rows)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::read;
-
-    #[test]
-    fn a_file_of_linked_transfers_is_taken_as_a_whole() {
-        let read = |text: &str| read(text.as_bytes()).map_err(|failure| failure.message);
-        let found = read("from,to,amount,memo\na,b,1\nb,c,2,\"rent, May\"\n").expect("a good file");
-        assert_eq!((found.len(), found[1].memo.as_str(), found[1].amount.as_str()), (2, "rent, May", "2"));
-        for (text, why) in [
-            ("a,b,1\na,b\n", "line 2: 2 fields"),
-            ("from,to,amount\na,b,1\n", "at least 2 transfers are linked; the file has 1"),
-            ("a,b,0\n", "line 1: an amount must be positive"),
-            ("a,b,1,m,x\n", "line 1: 5 fields"),
-            ("a b,b,1\n", "line 1: an account name"),
-            (&format!("a,b,1,{}\n", "m".repeat(257)), "memo: 257 bytes"),
-            (&"a,b,1\n".repeat(129), "at most 128"),
-            (&" ".repeat((1 << 20) + 1), "at most 1048576 bytes"),
-        ] {
-            let message = read(text).expect_err(text);
-            assert!(message.contains(why), "{message}");
+    let mut priced = Priced::new(file, &context.node).await?;
+    let mut rows: Vec<(Row, Money)> = priced.rows()?.collect::<Result<_, _>>()?;
+    let date = value_date(&rows, args.date.date)?;
+    for (row, _) in &mut rows {
+        row.date = date;
+        if row.memo.is_empty() {
+            row.memo.clone_from(&args.memo.memo);
         }
     }
+    if args.reading.dry_run {
+        rows.iter().for_each(|(row, amount)| payment_file::print_row(context.out, row, *amount, false));
+        payment_file::print_totals(context.out, &priced);
+        return Ok(());
+    }
+    // Leg `n` is on line `rows[n].0.line`.
+    let leg = |(row, amount): &(Row, Money)| Leg {
+        from: row.from.clone(),
+        to: row.to.clone(),
+        amount: *amount,
+        memo: row.memo.clone(),
+    };
+    let legs = rows.iter().map(leg).collect();
+    writes::send(context, args.id, DateArg { date }, Operation::Linked { legs }).await
+}
+
+/// One request has one value date: the rows that state one must agree with each other and with `--date`.
+fn value_date(rows: &[(Row, Money)], mut date: Option<Day>) -> Result<Option<Day>, Failure> {
+    for (row, _) in rows {
+        if let Some((own, other)) = row.date.zip(date).filter(|(own, other)| own != other) {
+            let message = format!("linked transfers share one value date, but this row has {own} and not {other}");
+            let hint = "give all rows the same date, or use bankctl transfer --batch";
+            return Err(at_line(row.line, Failure::usage("bad_date", message).hint(hint)));
+        }
+        date = date.or(row.date);
+    }
+    Ok(date)
 }

@@ -30,7 +30,6 @@ pub mod queue;
 pub mod raftbankd;
 pub mod receipt;
 pub mod reverse;
-pub mod rows;
 pub mod show;
 pub mod statement;
 pub mod status;

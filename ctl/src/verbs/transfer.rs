@@ -10,6 +10,7 @@ use super::{batch, writes};
 use crate::args::{DateArg, IdArg, MemoArg};
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::payment_file::FileArgs;
 
 /// `transfer`.
 #[derive(Clone, Debug, Args)]
@@ -20,6 +21,7 @@ Examples:
   bankctl transfer alice bob 12.50 --date 2026-11-30        # counts for November, whenever it is entered
   bankctl transfer alice bob 40 --pending 24h --id hold-7   # reserve it; then: post hold-7, or void hold-7
   bankctl transfer --batch payments.csv         # rows: from,to,amount,id,memo
+  bankctl transfer --batch payments.csv --dry-run   # show the rows as understood
   bankctl transfer --batch - --id-prefix may < payments.csv   # ids may:1, may:2, ...")]
 pub struct TransferArgs {
     /// Who pays.
@@ -43,13 +45,16 @@ pub struct TransferArgs {
     four_eyes: bool,
     #[command(flatten)]
     id: IdArg,
-    /// A CSV file of `from,to,amount[,id[,memo[,date]]]` (`-`: standard input); at most 1,000,000 rows. Its first row may
+    /// A CSV file of `from,to,amount[,id[,memo[,date]]]` (`-`: standard input); at most 1,000,000 rows. A header may
     /// name the columns, in any order.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["from", "to", "amount", "id", "memo", "date"])]
     batch: Option<PathBuf>,
-    /// Rows without an id get PREFIX:LINE.
+    /// Rows without an id get PREFIX:LINE. If a line was recorded under its id and has since changed or gone, nothing is
+    /// executed.
     #[arg(long, value_name = "PREFIX", requires = "batch")]
     id_prefix: Option<String>,
+    #[command(flatten)]
+    reading: FileArgs,
 }
 
 impl TransferArgs {
@@ -61,7 +66,11 @@ impl TransferArgs {
 
 pub async fn run(context: &mut Context, args: TransferArgs) -> Result<(), Failure> {
     if let Some(file) = args.batch {
-        return batch::run(context, &file, args.id_prefix.as_deref()).await;
+        return batch::run(context, &file, &args.reading, args.id_prefix.as_deref()).await;
+    }
+    if args.reading != FileArgs::default() {
+        let message = "--dry-run and the other options for payment files need --batch FILE (nothing was executed)";
+        return Err(Failure::usage("usage", message));
     }
     if args.pending.is_some() && args.date.date.is_some() {
         let message = "a pending transfer moves nothing yet, so it has no date";

@@ -2,5 +2,6 @@
 #![allow(clippy::unwrap_used)]
 
 mod json_errors;
+mod long_input;
 mod standard_output;
 mod vectors;

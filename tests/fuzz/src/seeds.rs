@@ -23,6 +23,13 @@ fn main() -> io::Result<()> {
     proofs.extend(blocks.into_iter().find_map(join).map(|join| join.to_string().into()));
     proofs.extend(SignerKey::new("n1", KeyKind::Node, &[7; 32]).map(|key| key.secret().into()));
     add("proofs", proofs)?;
+    let payment_files: [&[u8]; 4] = [
+        b"\0a,b,12.50,1,\"rent, \"\"May\"\"\nJune\",2024-11-30\na,b,3,2\n",
+        b"\0sep=;\r\nWages\r\nFrom;To;Amount;Currency;Date;Dept\r\na;b;1.234,50;EUR;30.11.2024;caf\xe9\r\n",
+        b"\0a\tb\t$1,234.50\t\t\tNov 30, 2024 1:05 PM\n",
+        b"\0\xff\xfea\0,\0b\0,\x001\0",
+    ];
+    add("batch_csv", payment_files.map(Vec::from).into())?;
     add("config", files("etc")?)?;
     add("stored", raftbank_store::fuzzing::marks_and_metas().into())?;
     add("wire", raftbank_wire::fuzzing::handshakes().into())?;

@@ -1,0 +1,106 @@
+//! Amounts as spreadsheets write them: `1,234.50`, `1.234,50`, `1 234,50 €`.
+
+use raftbank_client::money;
+use raftbank_ledger::Asset;
+
+use super::options::Mark;
+use super::{currency, quoted};
+use crate::failure::Failure;
+
+/// Group separators that are never a decimal mark: spaces and apostrophes.
+const SPACERS: [char; 6] = [' ', '\u{a0}', '\u{202f}', '\u{2009}', '\'', '\u{2019}'];
+
+impl Mark {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Point => "point",
+            Self::Comma => "comma",
+        }
+    }
+}
+
+/// Splits a cell into the number and the code or symbol before or after it.
+pub fn split_unit(text: &str) -> (&str, &str) {
+    let is_other = |c: char| !c.is_ascii_digit();
+    let (tail, head) = (text.trim_start_matches(is_other), text.trim_end_matches(is_other));
+    let (number, unit) = match tail.len() < text.len() {
+        true => (tail, text[..text.len() - tail.len()].trim()),
+        false => (head, text[head.len()..].trim()),
+    };
+    let is_unit = !unit.is_empty() && (currency::is_currency(unit) || Asset::new(unit, 0).is_ok());
+    if is_unit { (number, unit) } else { (text, "") }
+}
+
+/// The number with a decimal point and without grouping, if it is well-formed with this decimal mark.
+pub fn plain(number: &str, mark: Mark) -> Option<String> {
+    let (decimal, group) = match mark {
+        Mark::Point => ('.', ','),
+        Mark::Comma => (',', '.'),
+    };
+    let (whole, fraction) = number.split_once(decimal).map_or((number, None), |(whole, rest)| (whole, Some(rest)));
+    let mut plain = match whole.chars().find(|c| *c == group || SPACERS.contains(c)) {
+        Some(separator) => ungrouped(whole, separator)?,
+        None => whole.to_owned(),
+    };
+    if !is_digits(&plain) || !fraction.is_none_or(is_digits) {
+        return None;
+    }
+    if let Some(fraction) = fraction {
+        plain.push('.');
+        plain += fraction;
+    }
+    Some(plain)
+}
+
+/// Groups have three digits; in India all but the last have two (`12,34,567`).
+fn ungrouped(whole: &str, separator: char) -> Option<String> {
+    let groups: Vec<&str> = whole.split(separator).collect();
+    let [first, middle @ .., last] = &groups[..] else { return None };
+    let has_size = |size| (1..=size).contains(&first.len()) && middle.iter().all(|group| group.len() == size);
+    let is_regular = has_size(3) || (separator == ',' && has_size(2));
+    (is_regular && last.len() == 3 && !first.starts_with('0')).then(|| groups.concat())
+}
+
+pub fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// The cell is an amount with one decimal mark or the other.
+pub fn is_number(text: &str) -> bool {
+    [Mark::Point, Mark::Comma].into_iter().any(|mark| plain(split_unit(text).0, mark).is_some())
+}
+
+/// The decimal mark that this cell proves, if it can be read with only one.
+pub fn proves(text: &str) -> Option<Mark> {
+    let (number, _) = split_unit(text);
+    match (plain(number, Mark::Point), plain(number, Mark::Comma)) {
+        (Some(_), None) => Some(Mark::Point),
+        (None, Some(_)) => Some(Mark::Comma),
+        _ => None,
+    }
+}
+
+/// Why a cell has no reading.
+pub fn malformed(text: &str, mark: Option<Mark>) -> Failure {
+    let has_exponent = text.contains(['e', 'E']) && text.replace(',', ".").parse::<f64>().is_ok();
+    let message = match (mark, money::check(text)) {
+        _ if has_exponent => {
+            let message = format!("the amount {} has an exponent, so digits may have been rounded away", quoted(text));
+            return Failure::usage("bad_amount", message).hint("format the column as a number, and save it again");
+        }
+        (Some(mark), _) if is_number(text) => {
+            format!("{} is not an amount with a decimal {}", quoted(text), mark.name())
+        }
+        (_, Err(error)) => return error.into(),
+        (_, Ok(())) => format!("{} is not an amount", quoted(text)),
+    };
+    Failure::usage("bad_amount", message)
+}
+
+/// The doubt about a number such as `1,250` or `1.250`.
+pub fn ambiguous(number: &str) -> Failure {
+    let [point, comma] = [Mark::Point, Mark::Comma].map(|mark| plain(number, mark).unwrap_or_default());
+    let message = format!("the amount {number} can be {point} or {comma}, and no other row shows the decimal mark");
+    Failure::usage("bad_amount", message)
+        .hint(format!("for {point}: --decimal-mark point; for {comma}: --decimal-mark comma"))
+}

@@ -1,0 +1,104 @@
+//! Value dates as spreadsheets write them: `2026-11-30`, `30.11.2026`, `11/30/26`, `30 Nov 2026`.
+
+use raftbank_client::when;
+use raftbank_ledger::Day;
+
+use super::amount::is_digits;
+use super::options::Order;
+use super::quoted;
+use crate::failure::Failure;
+
+pub const ORDERS: [Order; 3] = [Order::Dmy, Order::Mdy, Order::Ymd];
+
+const MONTHS: [&str; 12] = [
+    "january",
+    "february",
+    "march",
+    "april",
+    "may",
+    "june",
+    "july",
+    "august",
+    "september",
+    "october",
+    "november",
+    "december",
+];
+
+impl Order {
+    fn name(self) -> String {
+        format!("{self:?}").to_lowercase()
+    }
+}
+
+/// The day that a cell means in a file that may have any of these orders.
+pub fn read(text: &str, orders: &[Order]) -> Result<Day, Failure> {
+    let mut days: Vec<(Order, Day)> = orders.iter().filter_map(|order| Some((*order, day(text, *order)?))).collect();
+    days.dedup_by_key(|(_, day)| *day);
+    match days[..] {
+        [] => Err(malformed(text, orders)),
+        [(_, day)] => when::day(&day.to_string()).map_err(|why| Failure::usage("bad_date", why)),
+        _ => {
+            let readings: Vec<String> = days.iter().map(|(_, day)| day.to_string()).collect();
+            let flags = days.iter().map(|(order, day)| format!("for {day}: --date-order {}", order.name()));
+            let message =
+                format!("the date {} can be {}, and no other row settles it", quoted(text), readings.join(" or "));
+            Err(Failure::usage("bad_date", message).hint(flags.collect::<Vec<_>>().join("; ")))
+        }
+    }
+}
+
+/// The day in this order. A leading four-digit year or a month's name means the same in every order.
+pub fn day(text: &str, order: Order) -> Option<Day> {
+    let text = without_time(text)?;
+    if text.len() == 8 && is_digits(text) {
+        return Day::of_number(text.parse().ok()?).filter(|day| day.parts().0 < 2100);
+    }
+    let mut parts = text.split(['-', '/', '.', ',', ' ']).filter(|part| !part.is_empty());
+    let (a, b, c) = (parts.next()?, parts.next()?, parts.next()?);
+    let (year, month, day) = match order {
+        _ if parts.next().is_some() => return None,
+        _ if a.len() == 4 && is_digits(a) => (a, b, c),
+        _ if !is_digits(a) => (c, a, b),
+        Order::Ymd if c.len() < 4 && is_digits(b) => (a, b, c),
+        _ if !is_digits(b) => (c, b, a),
+        Order::Dmy => (c, b, a),
+        Order::Mdy => (c, a, b),
+        Order::Ymd => return None,
+    };
+    let number =
+        |text: &str, digits_max| text.parse::<u32>().ok().filter(|_| is_digits(text) && text.len() <= digits_max);
+    let year = match (year.len(), number(year, 4)?) {
+        // The pivot of POSIX strptime.
+        (2, year @ 69..) => 1900 + year,
+        (2, year) => 2000 + year,
+        (_, year) => year,
+    };
+    Day::new(year, number(month, 2).or_else(|| month_named(month))?, number(day, 2)?)
+}
+
+fn month_named(text: &str) -> Option<u32> {
+    let text = text.to_ascii_lowercase();
+    (1..).zip(MONTHS).find(|(_, name)| text.len() >= 3 && name.starts_with(&text)).map(|(number, _)| number)
+}
+
+/// Drops a time of day. With an offset from UTC, the local day and the ledger's may differ: that is not read.
+fn without_time(text: &str) -> Option<&str> {
+    let Some((before, _)) = text.split_once(':') else { return Some(text) };
+    let (date, time) = text.split_at(before.rfind([' ', 'T'])?);
+    let suffixes = ["Z", "+00:00", "+0000", "UTC", "AM", "PM"];
+    let time = suffixes.iter().find_map(|suffix| time.strip_suffix(suffix)).unwrap_or(time);
+    time[1..].trim_end().split([':', '.']).all(is_digits).then_some(date)
+}
+
+fn malformed(text: &str, orders: &[Order]) -> Failure {
+    let why = match orders {
+        _ if without_time(text).is_none() => "has a time zone or a malformed time".to_owned(),
+        _ if text.len() == 5 && is_digits(text) => "is a spreadsheet's serial number, not a date".to_owned(),
+        [order] if ORDERS.iter().any(|other| day(text, *other).is_some()) => {
+            format!("is no date in the order {}", order.name())
+        }
+        _ => "is no day from 1970 on".to_owned(),
+    };
+    Failure::usage("bad_date", format!("{} {why}; write it like 2026-11-30", quoted(text)))
+}

@@ -1,0 +1,155 @@
+//! Payment files: the CSV input of `transfer --batch` and `linked` (`docs/reference/payment-files.md`).
+//!
+//! A file pays what its author meant, or nothing. One row can settle how another is read (`30/11/2026` settles
+//! `01/12/2026`), so the file is copied once and then read in passes, none of which keeps the rows in memory:
+//!
+//! 1. [`text`] makes a private UTF-8 copy, and [`layout`] finds the delimiter and the columns.
+//! 2. [`survey`] collects what the whole file says about its amounts, dates and ids.
+//! 3. [`row`] checks every row. No node is needed up to here.
+//! 4. [`pricing`] checks the rows against the assets of their accounts.
+
+mod amount;
+mod currency;
+mod date;
+mod layout;
+mod options;
+mod preview;
+mod pricing;
+#[cfg(test)]
+mod properties;
+mod records;
+mod row;
+mod split;
+mod survey;
+#[cfg(test)]
+mod tests;
+mod text;
+
+use std::hash::{BuildHasher, RandomState};
+use std::io::Read;
+
+use raftbank_ledger::RequestId;
+
+use self::layout::Layout;
+use self::options::Allow;
+pub use self::options::{Column, FileArgs};
+pub use self::preview::{print_row, print_totals};
+pub use self::pricing::Priced;
+use self::records::Records;
+pub use self::row::Row;
+use self::survey::Conventions;
+use self::text::Text;
+use crate::failure::Failure;
+
+/// What a command expects of its file.
+#[derive(Debug)]
+pub struct Schema {
+    /// The columns of a file without a header.
+    pub columns: &'static [Column],
+    pub bytes_max: u64,
+    pub rows_max: usize,
+    /// Completes "at most N …".
+    pub too_many: &'static str,
+}
+
+impl Schema {
+    /// Each row is a request with an id of its own.
+    fn has_ids(&self) -> bool {
+        self.columns.contains(&Column::Id)
+    }
+}
+
+/// Everything that decides how a record becomes a row.
+struct Reading {
+    schema: &'static Schema,
+    args: FileArgs,
+    id_prefix: Option<String>,
+    layout: Layout,
+}
+
+/// A file whose rows are all well-formed.
+pub struct PaymentFile {
+    text: Text,
+    reading: Reading,
+    conventions: Conventions,
+    /// Lines whose id an earlier line has, in order. Empty unless that is allowed.
+    repeats: Vec<u64>,
+    /// What was skipped or assumed.
+    pub warnings: Vec<String>,
+}
+
+impl PaymentFile {
+    /// Reads and checks the whole file. Rows without an id get `PREFIX:LINE`.
+    pub fn read(
+        input: impl Read,
+        schema: &'static Schema,
+        args: &FileArgs,
+        id_prefix: Option<&str>,
+    ) -> Result<Self, Failure> {
+        let mut warnings = Vec::new();
+        let mut text = Text::load(input, schema.bytes_max, args.encoding, &mut warnings)?;
+        let layout = Layout::find(&mut text, schema, args, &mut warnings)?;
+        let reading = Reading { schema, args: args.clone(), id_prefix: id_prefix.map(str::to_owned), layout };
+        let conventions = survey::run(&mut text, &reading, &mut warnings)?;
+        let mut file = Self { text, reading, conventions, repeats: Vec::new(), warnings };
+        file.check_rows()?;
+        Ok(file)
+    }
+
+    /// The number of payments.
+    pub fn row_count(&self) -> usize {
+        self.conventions.rows
+    }
+
+    /// The number of lines, blank ones included.
+    pub fn line_count(&self) -> u64 {
+        self.conventions.lines
+    }
+
+    /// The rows, from the first.
+    pub fn rows(&mut self) -> Result<impl Iterator<Item = Result<Row, Failure>> + Send, Failure> {
+        let Self { text, reading, conventions, .. } = self;
+        let (reading, conventions) = (&*reading, &*conventions);
+        Ok(reading.records(text)?.map(move |record| Row::read(&record?, reading, conventions)))
+    }
+
+    /// Reads every row once, and looks for ids that occur twice.
+    fn check_rows(&mut self) -> Result<(), Failure> {
+        // 128 random bits stand for an id: a million of them take a third of the memory, and do not collide.
+        let keys = [RandomState::new(), RandomState::new()];
+        let mut ids = Vec::with_capacity(self.row_count());
+        for row in self.rows()? {
+            let Row { id, line, .. } = row?;
+            ids.extend(id.map(|id| (keys.each_ref().map(|key| key.hash_one(&id)), line)));
+        }
+        ids.sort_unstable();
+        let pairs = || ids.windows(2).filter(|pair| pair[0].0 == pair[1].0).map(|pair| (pair[1].1, pair[0].1));
+        if let Some((line, first)) = pairs().min().filter(|_| !self.reading.args.allows(Allow::RepeatedIds)) {
+            let id = self.rows()?.flatten().find(|row| row.line == line).and_then(|row| row.id);
+            let id = id.as_ref().map_or("", RequestId::as_str);
+            let message = format!("the id {id} is already used on line {first}, and an id is executed only once");
+            let hint = "give each payment its own id; to execute only the first row with an id: --allow repeated-ids";
+            return Err(at_line(line, Failure::usage("bad_id", message).hint(hint)));
+        }
+        self.repeats = pairs().map(|(line, _)| line).collect();
+        self.repeats.sort_unstable();
+        Ok(())
+    }
+}
+
+impl Reading {
+    /// The records below the header.
+    fn records<'a>(&self, text: &'a mut Text) -> Result<Records<text::Reader<'a>>, Failure> {
+        Ok(Records::new(text.lines_after(self.layout.preamble_lines)?, self.layout.syntax))
+    }
+}
+
+/// A failure that names its line.
+pub fn at_line(line: u64, failure: Failure) -> Failure {
+    Failure { message: format!("line {line}: {} (nothing was executed)", failure.message), ..failure }
+}
+
+/// A cell as a message quotes it.
+fn quoted(text: &str) -> String {
+    format!("{:?}", raftbank_codec::excerpt(text, 60))
+}

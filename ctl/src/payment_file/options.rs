@@ -1,0 +1,116 @@
+//! The flags that `transfer --batch` and `linked` share. Each settles one kind of doubt about a file.
+
+use clap::{Args, ValueEnum};
+use encoding_rs::Encoding;
+
+use crate::args::number;
+
+/// How to read a payment file.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
+#[command(next_help_heading = "Options for payment files")]
+pub struct FileArgs {
+    /// Check the file, print its rows as understood and the totals, and execute nothing.
+    #[arg(long)]
+    pub dry_run: bool,
+    /// The columns in the order of the file, such as from,to,amount,currency,id.
+    #[arg(long, value_name = "NAMES", value_enum, value_delimiter = ',', ignore_case = true)]
+    pub columns: Vec<Column>,
+    /// The character between cells, or `tab`. Detected if not given.
+    #[arg(long, value_name = "CHAR", value_parser = delimiter)]
+    pub delimiter: Option<char>,
+    /// What precedes the decimals: settles an amount such as 1,250 or 1.250.
+    #[arg(long, value_name = "MARK", value_enum)]
+    pub decimal_mark: Option<Mark>,
+    /// The order of day, month and year: settles a date such as 01/02/2026.
+    #[arg(long, value_name = "ORDER", value_enum)]
+    pub date_order: Option<Order>,
+    /// The character encoding, such as windows-1250. UTF-8, UTF-16 and Windows-1252 are detected.
+    #[arg(long, value_name = "NAME", value_parser = encoding)]
+    pub encoding: Option<&'static Encoding>,
+    /// Ignore this many lines at the top.
+    #[arg(long, value_name = "N", value_parser = number::<u64, 0, { u64::MAX }>)]
+    pub skip_lines: Option<u64>,
+    /// Treat double quotes as ordinary characters.
+    #[arg(long)]
+    pub no_quotes: bool,
+    /// Take a suspicious form as it is written.
+    #[arg(long, value_name = "FORMS", value_enum, value_delimiter = ',')]
+    pub allow: Vec<Allow>,
+}
+
+impl FileArgs {
+    /// As if these flags were on the command line.
+    #[cfg(any(test, feature = "fuzzing"))]
+    pub fn of(flags: &[&str]) -> Self {
+        let matches = Self::augment_args(clap::Command::new("file").no_binary_name(true)).try_get_matches_from(flags);
+        clap::FromArgMatches::from_arg_matches(&matches.expect("valid flags")).expect("valid flags")
+    }
+
+    pub(super) fn allows(&self, form: Allow) -> bool {
+        self.allow.contains(&form)
+    }
+}
+
+/// What a column holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Column {
+    From,
+    To,
+    Amount,
+    Id,
+    Memo,
+    #[value(aliases = ["value date", "value_date", "value-date"])]
+    Date,
+    #[value(alias = "currency")]
+    Asset,
+    Skip,
+}
+
+impl Column {
+    pub(super) fn name(self) -> String {
+        format!("{self:?}").to_lowercase()
+    }
+}
+
+/// The decimal mark.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Mark {
+    #[value(alias = ".")]
+    Point,
+    #[value(alias = ",")]
+    Comma,
+}
+
+/// The order of the numbers in a date.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Order {
+    Dmy,
+    Mdy,
+    Ymd,
+}
+
+/// Forms that are usually mistakes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Allow {
+    /// In 12,50 the amount is 12, and 50 is the next cell.
+    NumberAfterAmount,
+    /// A quoted cell may contain lines that look like payments.
+    RowsInQuotes,
+    /// Rows may share an id; only the first is executed.
+    RepeatedIds,
+}
+
+pub(super) fn delimiter(text: &str) -> Result<char, String> {
+    match (text, text.parse::<char>()) {
+        ("tab" | "\\t", _) => Ok('\t'),
+        (_, Ok(c)) if c == '\t' || (c.is_ascii_punctuation() && !"\"._:-".contains(c)) => Ok(c),
+        _ => {
+            Err("`tab` or one punctuation character is expected, such as ; (not a quote or one of . _ : -)".to_owned())
+        }
+    }
+}
+
+fn encoding(label: &str) -> Result<&'static Encoding, String> {
+    Encoding::for_label_no_replacement(label.as_bytes())
+        .ok_or_else(|| "expected an encoding such as utf-8, utf-16le, windows-1252 or shift_jis".to_owned())
+}

@@ -1,0 +1,106 @@
+//! The first pass over the rows: what the file as a whole says about how to read each of them.
+
+use super::date::{self, ORDERS};
+use super::options::{Allow, Column, Mark, Order};
+use super::records::Record;
+use super::split::NextColumn;
+use super::text::Text;
+use super::{Reading, amount, at_line, quoted};
+use crate::failure::Failure;
+
+#[derive(Debug)]
+pub struct Conventions {
+    pub rows: usize,
+    pub lines: u64,
+    /// `None`: no amount shows it.
+    pub mark: Option<Mark>,
+    /// The orders that fit every date.
+    pub orders: Vec<Order>,
+    pub next_column: NextColumn,
+    /// The lines that settled the mark and the order, for the error if another line contradicts them.
+    mark_line: u64,
+    order_line: u64,
+}
+
+pub(super) fn run(text: &mut Text, reading: &Reading, warnings: &mut Vec<String>) -> Result<Conventions, Failure> {
+    let Reading { schema, args, layout, .. } = reading;
+    let mut found = Conventions {
+        rows: 0,
+        lines: 0,
+        mark: args.decimal_mark,
+        orders: args.date_order.map_or(ORDERS.to_vec(), |order| vec![order]),
+        next_column: NextColumn::default(),
+        mark_line: 0,
+        order_line: 0,
+    };
+    let mut untitled = None;
+    let mut records = reading.records(text)?;
+    for record in &mut records {
+        let record = record?;
+        if found.rows == schema.rows_max {
+            let message = format!("at most {} {} (nothing was executed)", schema.rows_max, schema.too_many);
+            return Err(Failure::usage("too_many_rows", message));
+        }
+        found.note(&record, reading).map_err(|failure| at_line(record.line, failure))?;
+        let mut cells = layout.untitled.iter().map_while(|at| Some((at, record.cells.get(*at)?)));
+        untitled = untitled.or_else(|| cells.find(|(_, cell)| !cell.value().is_empty()).map(|(at, _)| at + 1));
+    }
+    found.lines = records.lines.number;
+    warnings.extend(untitled.map(|number| format!("column {number} has no heading and is ignored")));
+    if found.rows == 0 {
+        warnings.push("the file contains no payments".to_owned());
+    }
+    Ok(found)
+}
+
+impl Conventions {
+    fn note(&mut self, record: &Record, Reading { args, layout, .. }: &Reading) -> Result<(), Failure> {
+        self.rows += 1;
+        self.next_column.note(record, layout);
+        // Two stray quotes make valid CSV, in which the rows between them are one cell.
+        let lines = || record.source.split(['\r', '\n']).filter(|line| !line.is_empty());
+        if lines().nth(1).is_some()
+            && !args.allows(Allow::RowsInQuotes)
+            && lines().filter(|line| layout.looks_like_payment(line)).nth(1).is_some()
+        {
+            let message = "a quote opens here and encloses another line that looks like a payment";
+            let hint = "close the quote on its own line; if that line is part of the text: --allow rows-in-quotes";
+            return Err(Failure::usage("bad_row", message).hint(hint));
+        }
+        if args.decimal_mark.is_none() {
+            self.note_amount(layout.value(record, Column::Amount), record.line)?;
+        }
+        if args.date_order.is_none() {
+            self.note_date(layout.value(record, Column::Date), record.line)?;
+        }
+        Ok(())
+    }
+
+    fn note_amount(&mut self, text: &str, line: u64) -> Result<(), Failure> {
+        match (self.mark, amount::proves(text)) {
+            (None, Some(mark)) => (self.mark, self.mark_line) = (Some(mark), line),
+            (Some(known), Some(mark)) if known != mark => {
+                let (text, mark, known, other) = (quoted(text), mark.name(), known.name(), self.mark_line);
+                let message = format!("{text} needs a decimal {mark}, but line {other} a decimal {known}");
+                return Err(Failure::usage("bad_amount", message).hint("write all amounts in the same way"));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn note_date(&mut self, text: &str, line: u64) -> Result<(), Failure> {
+        let fits = |order: &Order| date::day(text, *order).is_some();
+        // What is no date at all gets its error with its row.
+        if self.orders.iter().all(fits) || !ORDERS.iter().any(fits) {
+            return Ok(());
+        }
+        self.orders.retain(fits);
+        if self.orders.is_empty() {
+            let message = format!("{} has day and month in another order than line {}", quoted(text), self.order_line);
+            return Err(Failure::usage("bad_date", message).hint("write all dates in the same way, such as 2026-11-30"));
+        }
+        self.order_line = line;
+        Ok(())
+    }
+}

@@ -1,0 +1,129 @@
+//! `transfer --batch`: a payment file, many rows in a frame and many frames in flight, one result a row in the order of
+//! the file.
+
+mod rerun;
+mod tally;
+
+use std::collections::VecDeque;
+use std::iter::Peekable;
+use std::path::Path;
+
+use raftbank_client::request;
+use raftbank_ledger::{Money, Operation, Request};
+use raftbank_wire::api::Many;
+
+use self::tally::Tally;
+use super::faults::{self, Fault};
+use super::writes;
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::files;
+use crate::output::{note, progress_bar};
+use crate::payment_file::{self, Column, FileArgs, PaymentFile, Priced, Row, Schema};
+
+pub const SCHEMA: Schema = Schema {
+    columns: &[Column::From, Column::To, Column::Amount, Column::Id, Column::Memo, Column::Date],
+    bytes_max: 256 << 20,
+    rows_max: 1_000_000,
+    too_many: "rows are in one file; split it",
+};
+/// Most rows in one frame: its answer comes as soon as all of them are in a block.
+const ROWS_EACH: usize = 1_000;
+/// Frames in flight.
+const WINDOW: usize = 16;
+
+/// Reads, checks, sends, prints. If any outcome is unknown that is the exit code, else the worst of the others.
+pub async fn run(context: &mut Context, path: &Path, args: &FileArgs, prefix: Option<&str>) -> Result<(), Failure> {
+    let file = PaymentFile::read(files::open(path)?, &SCHEMA, args, prefix)?;
+    file.warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
+    // Nobody there is said once, not for each row.
+    context.node.connect().await?;
+    let mut priced = Priced::new(file, &context.node).await?;
+    let recorded = match prefix {
+        Some(prefix) if priced.transfers > 0 => rerun::recorded_lines(&context.node, &mut priced, prefix).await?,
+        _ => Vec::new(),
+    };
+    if args.dry_run {
+        for row in priced.rows()? {
+            let (row, amount) = row?;
+            payment_file::print_row(context.out, &row, amount, recorded.binary_search(&row.line).is_ok());
+        }
+        payment_file::print_totals(context.out, &priced);
+    } else if !context.out.is_json() && priced.transfers > 0 {
+        note(&format!("{} transfers move {} in all", priced.transfers, priced.totals_text()));
+    }
+    if !context.out.is_json() && !recorded.is_empty() {
+        note(&format!("already recorded by an earlier run, and not executed again: {} of them", recorded.len()));
+    }
+    if args.dry_run { Ok(()) } else { send(context, &mut priced).await }
+}
+
+async fn send(context: &Context, priced: &mut Priced) -> Result<(), Failure> {
+    let bar = progress_bar("transfers");
+    bar.set_length(u64::try_from(priced.file.row_count()).unwrap_or(0));
+    let mut tally = Tally::default();
+    let mut flying = VecDeque::new();
+    // If the copy of the file fails now, the frames in flight are still reported.
+    let mut unread = None;
+    let ready =
+        |row: Result<(Row, Money), Failure>| row.and_then(|(row, amount)| Ok((row.line, transfer(row, amount)?)));
+    let mut rows =
+        priced.rows()?.map(ready).map_while(|row| row.map_err(|why| unread = Some(why)).ok()).fuse().peekable();
+    loop {
+        while flying.len() < WINDOW
+            && let Some((sent, requests)) = pack(&mut rows)
+        {
+            let node = context.node.clone();
+            let task = tokio::spawn(async move { node.write_many(requests).await });
+            flying.push_back((sent, task));
+        }
+        let Some((sent, task)) = flying.pop_front() else { break };
+        let answer = task.await.map_err(|error| Failure::internal(error.to_string()))?;
+        // What is said of the frame is said of each row.
+        let results = answer.unwrap_or_else(|error| vec![Err(error); sent.len()]);
+        let count = sent.len();
+        bar.suspend(|| {
+            for ((number, id), result) in sent.iter().zip(results) {
+                let result = result.map_err(|error| writes::failed(id, error));
+                tally.row(context, *number, id, result.and_then(|written| writes::written(id, written, &[])));
+            }
+        });
+        bar.inc(u64::try_from(count).unwrap_or(0));
+    }
+    bar.finish_and_clear();
+    drop(rows);
+    if !context.out.is_json() {
+        note(&tally.summary());
+        if tally.is_incomplete() {
+            for Fault { what, end } in faults::ordered(&context.relay).await {
+                note(&format!("{what}\n  next: {end}"));
+            }
+        }
+    }
+    match unread {
+        Some(failure) => Err(Failure::internal(format!("the remaining rows were not sent: {}", failure.message))),
+        None => tally.result(),
+    }
+}
+
+/// The request of a row.
+fn transfer(Row { id, from, to, memo, date, .. }: Row, amount: Money) -> Result<Request, Failure> {
+    let id = id.expect("the schema has ids");
+    Ok(request(id, date, Operation::Transfer { from, to, amount, memo })?)
+}
+
+/// Lines and ids of the rows in one frame.
+type Sent = Vec<(u64, String)>;
+
+/// The next rows that go into one frame.
+fn pack(rows: &mut Peekable<impl Iterator<Item = (u64, Request)>>) -> Option<(Sent, Many)> {
+    let (mut sent, mut many) = (Vec::new(), Many::default());
+    while sent.len() < ROWS_EACH
+        && let Some((line, request)) = rows.peek()
+        && many.push(&request.encode())
+    {
+        sent.push((*line, request.id.as_str().to_owned()));
+        rows.next();
+    }
+    (!many.is_empty()).then_some((sent, many))
+}

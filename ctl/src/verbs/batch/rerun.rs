@@ -1,0 +1,171 @@
+//! Makes it safe to run a file again under the same `--id-prefix`.
+//!
+//! `PREFIX:LINE` ties a payment to its line. If an edit moves a row, it gets an id that was never used, and would be paid
+//! again. So before anything is sent, every id of the prefix that the ledger has must still mean the same payment.
+
+use std::ops::RangeInclusive;
+
+use raftbank_client::NodeClient;
+use raftbank_ledger::{Entry, Operation, Outcome, Request, RequestId};
+use raftbank_wire::api::FailKind;
+use tokio::task::JoinSet;
+
+use super::transfer;
+use crate::failure::Failure;
+use crate::output::progress;
+use crate::payment_file::{Priced, at_line};
+
+/// How far past the last line ids are looked up, to notice rows that were removed.
+const LINES_PAST_END: u64 = 1_000;
+/// Ids whose blocks are read together.
+const IDS_EACH: u64 = 16_384;
+/// Lookups in flight.
+const LOOKUPS_MAX: usize = 128;
+/// How often the check starts if it keeps failing over to another node.
+const TRIES_MAX: usize = 3;
+
+/// A row whose id is `PREFIX:number`.
+struct Claim {
+    number: u64,
+    line: u64,
+    digest: [u8; 16],
+}
+
+/// What the file says.
+struct Claims<'a> {
+    prefix: &'a str,
+    /// In order of their numbers.
+    all: Vec<Claim>,
+    has_own_ids: bool,
+    last_number: u64,
+}
+
+/// The lines that the ledger already has, in order. Fails if it has an id of the prefix that the file contradicts.
+pub async fn recorded_lines(node: &NodeClient, priced: &mut Priced, prefix: &str) -> Result<Vec<u64>, Failure> {
+    let claims = Claims::of(priced, prefix)?;
+    for _ in 0..TRIES_MAX {
+        // A lookup is answered from one node's state: only a node that has caught up can say that an id is unused.
+        let socket = node.socket().await;
+        node.catch_up().await?;
+        let lines = claims.compare(node).await?;
+        if node.socket().await == socket {
+            return Ok(lines);
+        }
+    }
+    let message = "no node stayed available while the ids of the prefix were looked up (nothing was executed)";
+    Err(Failure::new(FailKind::NotExecuted, "connection_lost", message).hint("run it again"))
+}
+
+impl<'a> Claims<'a> {
+    fn of(priced: &mut Priced, prefix: &'a str) -> Result<Self, Failure> {
+        let (mut all, mut has_own_ids) = (Vec::with_capacity(priced.file.row_count()), false);
+        for row in priced.rows()? {
+            let (row, amount) = row?;
+            has_own_ids |= row.has_own_id;
+            let (line, request) = (row.line, transfer(row, amount)?);
+            // An id cell may spell out PREFIX:LINE, which lets a recorded row move.
+            let digits = request.id.as_str().strip_prefix(prefix).and_then(|rest| rest.strip_prefix(':'));
+            if let Some(number) =
+                digits.filter(|digits| !digits.starts_with('0')).and_then(|digits| digits.parse().ok())
+            {
+                all.push(Claim { number, line, digest: digest(&request) });
+            }
+        }
+        all.sort_unstable_by_key(|claim| (claim.number, claim.line));
+        Ok(Self { prefix, all, has_own_ids, last_number: priced.file.line_count() + LINES_PAST_END })
+    }
+
+    async fn compare(&self, node: &NodeClient) -> Result<Vec<u64>, Failure> {
+        let (mut lines, mut show) = (Vec::new(), progress("ids looked up"));
+        for first in (1..=self.last_number).step_by(IDS_EACH as usize) {
+            let last = self.last_number.min(first + IDS_EACH - 1);
+            let mut places = look_up(node, self.prefix, first..=last).await?;
+            places.sort_unstable();
+            let mut conflicts = Vec::new();
+            for places in places.chunk_by(|one, other| one.height == other.height) {
+                let block = node.block(places[0].height).await?;
+                for Place { height, index, number } in places {
+                    let entry = block.entries.get(*index as usize).ok_or_else(|| {
+                        Failure::new(
+                            FailKind::Corruption,
+                            "bad_block",
+                            format!("block {height} has no request {index}"),
+                        )
+                    })?;
+                    match self.judge(*number, entry) {
+                        Ok(line) => lines.extend(line),
+                        Err(failure) => conflicts.push((*number, failure)),
+                    }
+                }
+            }
+            if let Some((_, failure)) = conflicts.into_iter().min_by_key(|(number, _)| *number) {
+                return Err(failure);
+            }
+            show(last, self.last_number);
+        }
+        lines.sort_unstable();
+        Ok(lines)
+    }
+
+    /// The line that repeats a recorded request.
+    fn judge(&self, number: u64, entry: &Entry) -> Result<Option<u64>, Failure> {
+        let claim = self.all.get(self.all.partition_point(|claim| claim.number < number));
+        let was_paid = entry.outcome == Outcome::Committed;
+        let (line, now) = match claim.filter(|claim| claim.number == number) {
+            Some(claim) if claim.digest == digest(&entry.request) => return Ok(Some(claim.line)),
+            Some(claim) => (claim.line, "the row now differs"),
+            // A refused row is retried under a new id.
+            None if !was_paid && self.has_own_ids => return Ok(None),
+            None => (number, "no row has that id now"),
+        };
+        let (id, prefix) = (&entry.request.id, self.prefix);
+        let what = match &entry.request.operation {
+            Operation::Transfer { from, to, amount, .. } => format!("{from} -> {to} {amount}"),
+            other => other.verb().to_owned(),
+        };
+        let outcome = if was_paid { "committed" } else { "refused" };
+        let message = format!("{id} was {outcome} in an earlier run ({what}), and {now}");
+        let next = vec![
+            format!(
+                "add an id column: rows that were paid keep their ids ({prefix}:LINE, with the line that they had), and \
+                 new, changed or refused rows get new ones"
+            ),
+            "if this is another file and none of its rows was paid yet, give it a new --id-prefix".to_owned(),
+        ];
+        Err(at_line(line, Failure { next, ..Failure::new(FailKind::Refused, "id_reused", message) }))
+    }
+}
+
+/// Where the request `PREFIX:number` is recorded.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Place {
+    height: u64,
+    index: u32,
+    number: u64,
+}
+
+async fn look_up(node: &NodeClient, prefix: &str, mut numbers: RangeInclusive<u64>) -> Result<Vec<Place>, Failure> {
+    let (mut places, mut lookups) = (Vec::new(), JoinSet::new());
+    loop {
+        while lookups.len() < LOOKUPS_MAX
+            && let Some(number) = numbers.next()
+        {
+            // What is too long for an id was never recorded.
+            let Ok(id) = RequestId::parse(&format!("{prefix}:{number}")) else { continue };
+            let node = node.clone();
+            lookups.spawn(async move { (number, node.find(id.as_str()).await) });
+        }
+        let Some(done) = lookups.join_next().await else { return Ok(places) };
+        match done.map_err(|error| Failure::internal(error.to_string()))? {
+            (number, Ok((height, index))) => places.push(Place { height, index, number }),
+            (_, Err(error)) if error.code == "unknown_request" => {}
+            (_, Err(error)) => return Err(error.into()),
+        }
+    }
+}
+
+/// Half of the digest by which the ledger tells a retry from another request.
+fn digest(request: &Request) -> [u8; 16] {
+    let digest = request.digest();
+    std::array::from_fn(|at| digest.0[at])
+}

@@ -1,0 +1,92 @@
+//! Prints the result of each row of a batch, and counts them for the summary and the exit code.
+
+use raftbank_client::bodies::WrittenBody;
+use raftbank_wire::api::FailKind;
+use serde_json::json;
+
+use crate::args::Format;
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::output::{failure_json, to_object};
+
+#[derive(Debug, Default)]
+pub struct Tally {
+    committed: usize,
+    /// Committed by an earlier run or row.
+    duplicates: usize,
+    refused: usize,
+    not_executed: usize,
+    unknown: usize,
+    failed: usize,
+}
+
+impl Tally {
+    pub fn row(&mut self, context: &Context, number: u64, id: &str, result: Result<(WrittenBody, String), Failure>) {
+        match result {
+            Ok((body, text)) => {
+                *(if body.duplicate { &mut self.duplicates } else { &mut self.committed }) += 1;
+                let mut object = to_object(body);
+                object["line"] = json!(number);
+                context.out.result(object, || format!("{number:>6}  {id}  {text}"));
+            }
+            Err(failure) => {
+                match failure.kind {
+                    FailKind::Refused => self.refused += 1,
+                    FailKind::NotExecuted => self.not_executed += 1,
+                    FailKind::Unknown => self.unknown += 1,
+                    FailKind::Usage | FailKind::Corruption | FailKind::Internal => self.failed += 1,
+                }
+                let mut object = match context.out.format {
+                    // As wide as the row of one that was done.
+                    Format::Csv => {
+                        let (height, index, duplicate) = match failure.recorded {
+                            Some((height, index, duplicate)) => (json!(height), json!(index), json!(duplicate)),
+                            None => (json!(null), json!(null), json!(null)),
+                        };
+                        json!({ "outcome": failure.code, "height": height, "index": index, "duplicate": duplicate })
+                    }
+                    _ => failure_json(&failure),
+                };
+                object["line"] = json!(number);
+                object["id"] = json!(id);
+                context.out.result(object, || {
+                    let before = failure.recorded.is_some_and(|(.., duplicate)| duplicate);
+                    let again = if before { " (refused before; a new try needs a new id)" } else { "" };
+                    format!("{number:>6}  {id}  {}: {}{again}", failure.code, failure.message)
+                });
+            }
+        }
+    }
+
+    /// Some rows have no outcome yet.
+    pub fn is_incomplete(&self) -> bool {
+        self.not_executed + self.unknown > 0
+    }
+
+    pub fn summary(&self) -> String {
+        let Self { committed, duplicates, refused, not_executed, unknown, failed } = self;
+        let mut text =
+            format!("{committed} committed, {refused} refused, {not_executed} not executed, {unknown} unknown");
+        if *duplicates > 0 {
+            let noun = if *duplicates == 1 { "duplicate" } else { "duplicates" };
+            text += &format!(", {duplicates} {noun} (paid before, not again)");
+        }
+        if *failed > 0 {
+            text += &format!(", {failed} failed");
+        }
+        if self.is_incomplete() {
+            text += "\nrun the same file with the same ids again: what was executed is not executed twice";
+        }
+        text
+    }
+
+    pub fn result(&self) -> Result<(), Failure> {
+        Err(Failure::printed(match self {
+            Self { unknown: 1.., .. } => FailKind::Unknown,
+            Self { failed: 1.., .. } => FailKind::Internal,
+            Self { not_executed: 1.., .. } => FailKind::NotExecuted,
+            Self { refused: 1.., .. } => FailKind::Refused,
+            _ => return Ok(()),
+        }))
+    }
+}
