@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 use std::process::ExitCode;
 
+use raftbank_codec::excerpt;
 use thiserror::Error;
 
 use crate::disk::{self, Fault};
@@ -17,6 +18,9 @@ pub const EXIT_USAGE: u8 = 2;
 pub const EXIT_CORRUPT: u8 = 6;
 /// Exit code: the disk is full, read-only or failed. It may be mended while a supervisor tries again.
 pub const EXIT_DISK: u8 = 7;
+
+/// Longest reason that a daemon ends with. A reason may quote a setting of any length.
+pub(crate) const REASON_CHARS_MAX: usize = 4_000;
 
 /// Why a daemon ends other than as asked. Each message is a whole sentence for the operator.
 #[derive(Debug, Error)]
@@ -92,7 +96,7 @@ impl Failure {
 pub fn exit(name: &str, result: Result<u8, Failure>) -> ExitCode {
     result
         .unwrap_or_else(|failure| {
-            eprintln!("{}{name}: {failure}", journal::error_prefix());
+            eprintln!("{}{name}: {}", journal::error_prefix(), excerpt(&failure.to_string(), REASON_CHARS_MAX));
             failure.exit_code()
         })
         .into()

@@ -119,6 +119,7 @@ impl Logging {
 
     /// The last words of a program: says why it ends, also to the supervisor, and writes out what waits. Returns the exit code.
     pub fn end(&self, exit_code: u8, reason: &str) -> u8 {
+        let reason = &*raftbank_codec::excerpt(reason, crate::failure::REASON_CHARS_MAX);
         match exit_code {
             0 => tracing::info!("{reason}"),
             _ => tracing::error!(exit_code, "{reason}"),
