@@ -37,6 +37,14 @@ pub struct MemoArg {
     pub memo: String,
 }
 
+/// The asset that a write's amount is meant to be in.
+#[derive(Clone, Debug, Default, Args)]
+pub struct AssetArg {
+    /// Execute nothing unless the amount is in this asset, such as EUR.
+    #[arg(long, value_name = "CODE")]
+    pub asset: Option<String>,
+}
+
 /// The value date of a write that moves money.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct DateArg {

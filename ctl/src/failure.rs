@@ -1,6 +1,7 @@
 //! How a command fails: a kind that decides the exit code, a stable code, a sentence, and what to do next.
 
 use clap::error::ErrorKind;
+use raftbank_client::Culprit;
 use raftbank_wire::api::{ApiError, FailKind, OLD_CLIENTS, UPGRADE_REQUIRED};
 
 /// A failed command.
@@ -18,12 +19,22 @@ pub struct Failure {
     pub id: Option<String>,
     /// Where the refusal was recorded: height, index, duplicate.
     pub recorded: Option<(u64, u32, bool)>,
+    /// The leg and the account that a refusal is about.
+    pub culprit: Culprit,
 }
 
 impl Failure {
     /// A failure without next steps, id or place.
     pub fn new(kind: FailKind, code: &str, message: impl Into<String>) -> Self {
-        Self { kind, code: code.to_owned(), message: message.into(), next: Vec::new(), id: None, recorded: None }
+        Self {
+            kind,
+            code: code.to_owned(),
+            message: message.into(),
+            next: Vec::new(),
+            id: None,
+            recorded: None,
+            culprit: Culprit::default(),
+        }
     }
 
     /// Wrong usage.

@@ -169,6 +169,12 @@ pub fn failure_json(failure: &Failure) -> Value {
         object["index"] = json!(index);
         object["duplicate"] = json!(duplicate);
     }
+    if let Some(leg) = failure.culprit.leg {
+        object["leg"] = json!(leg);
+    }
+    if let Some(account) = &failure.culprit.account {
+        object["account"] = json!(account.as_str());
+    }
     object
 }
 

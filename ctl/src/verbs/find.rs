@@ -48,7 +48,7 @@ pub async fn run(context: &mut Context, args: FindArgs) -> Result<(), Failure> {
         let has_amount = args
             .amount
             .as_deref()
-            .is_none_or(|text| part.amount.asset.amount(text).is_ok_and(|amount| amount == part.amount.amount));
+            .is_none_or(|text| money::read(text, part.amount.asset).is_ok_and(|money| money == part.amount));
         let has_account = account.as_ref().is_none_or(|account| [&part.from, &part.to].contains(&account));
         // Here the flag of all commands says whose payments are wanted.
         let has_author = context.by.as_ref().is_none_or(|name| [&payment.by, &payment.held_by].contains(&name));

@@ -1,11 +1,11 @@
 //! `reverse`: money goes back along a payment.
 
 use clap::Args;
-use raftbank_client::request_id;
+use raftbank_client::{money, request_id};
 use raftbank_ledger::Operation;
 
 use super::writes;
-use crate::args::{DateArg, IdArg, MemoArg};
+use crate::args::{AssetArg, DateArg, IdArg, MemoArg};
 use crate::context::Context;
 use crate::failure::Failure;
 
@@ -24,6 +24,8 @@ pub struct ReverseArgs {
     /// How much; if not given, all that has not gone back yet.
     #[arg(allow_hyphen_values = true)]
     amount: Option<String>,
+    #[command(flatten)]
+    asset: AssetArg,
     #[command(flatten)]
     memo: MemoArg,
     #[command(flatten)]
@@ -44,5 +46,7 @@ pub async fn run(context: &mut Context, args: ReverseArgs) -> Result<(), Failure
         let hint = format!("pay it once more: bankctl transfer; what it reversed: bankctl show {}", original.id);
         return Err(Failure::from(error.clone()).hint(hint));
     }
-    writes::send(context, args.id, args.date, reversal?).await
+    let operation = reversal?;
+    money::check_assets(args.asset.asset.as_deref(), &operation, None)?;
+    writes::submit(context, args.id, args.date, operation, args.amount.is_none()).await
 }

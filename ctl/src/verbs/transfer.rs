@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use raftbank_client::account;
+use raftbank_client::{account, money};
 use raftbank_ledger::{Operation, TIMEOUT_MS_MAX};
 
 use super::{batch, writes};
-use crate::args::{DateArg, IdArg, MemoArg};
+use crate::args::{AssetArg, DateArg, IdArg, MemoArg};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::payment_file::FileArgs;
@@ -34,6 +34,8 @@ pub struct TransferArgs {
     #[arg(required_unless_present = "batch", allow_hyphen_values = true)]
     amount: Option<String>,
     #[command(flatten)]
+    asset: AssetArg,
+    #[command(flatten)]
     memo: MemoArg,
     #[command(flatten)]
     date: DateArg,
@@ -47,7 +49,7 @@ pub struct TransferArgs {
     id: IdArg,
     /// A CSV file of `from,to,amount[,id[,memo[,date]]]` (`-`: standard input); at most 1,000,000 rows. A header may
     /// name the columns, in any order.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["from", "to", "amount", "id", "memo", "date"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["from", "to", "amount", "id", "memo", "date", "asset"])]
     batch: Option<PathBuf>,
     /// Rows without an id get PREFIX:LINE. If a line was recorded under its id and has since changed or gone, nothing is
     /// executed.
@@ -80,6 +82,7 @@ pub async fn run(context: &mut Context, args: TransferArgs) -> Result<(), Failur
     }
     let (from, to) = (account(&args.from.unwrap_or_default())?, account(&args.to.unwrap_or_default())?);
     let amount = context.node.amount(&args.amount.unwrap_or_default(), &from, Some(&to)).await?;
+    money::check_asset(args.asset.asset.as_deref(), amount.asset)?;
     let memo = args.memo.memo;
     let operation = match args.pending {
         Some(timeout_ms) => Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes: args.four_eyes },

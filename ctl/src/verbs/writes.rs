@@ -6,12 +6,12 @@ use std::path::Path;
 
 use clap::Args;
 use raftbank_client::bodies::WrittenBody;
-use raftbank_client::{AccountAfter, account, money, request, request_id};
+use raftbank_client::{AccountAfter, Decided, account, money, request, request_id};
 use raftbank_ledger::{Account, Money, Operation, RequestId, VALUE_BYTES_MAX};
 use raftbank_wire::api::{ApiError, FailKind, WriteOutcome, Written};
 
 use super::accounts::terms;
-use crate::args::{DateArg, Format, IdArg, MemoArg};
+use crate::args::{AssetArg, DateArg, Format, IdArg, MemoArg};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::files;
@@ -105,6 +105,8 @@ pub struct CashArgs {
     #[arg(allow_hyphen_values = true)]
     amount: String,
     #[command(flatten)]
+    asset: AssetArg,
+    #[command(flatten)]
     memo: MemoArg,
     #[command(flatten)]
     date: DateArg,
@@ -132,6 +134,7 @@ async fn cash(context: &Context, args: &CashArgs, opposite: &str) -> Result<(Acc
         return Err(Failure::usage("bad_amount", message).hint(format!("{opposite} {account} {meant}")));
     }
     let amount = context.node.amount(&args.amount, &account, None).await?;
+    money::check_asset(args.asset.asset.as_deref(), amount.asset)?;
     Ok((account, amount))
 }
 
@@ -172,6 +175,8 @@ pub struct PostArgs {
     #[arg(long, allow_hyphen_values = true)]
     amount: Option<String>,
     #[command(flatten)]
+    asset: AssetArg,
+    #[command(flatten)]
     memo: MemoArg,
     #[command(flatten)]
     date: DateArg,
@@ -185,6 +190,9 @@ pub async fn post(context: &mut Context, args: PostArgs) -> Result<(), Failure> 
         None => None,
         Some(text) => Some(context.node.amount_held(text, &pending).await?),
     };
+    if let Some(stated) = &args.asset.asset {
+        money::check_asset(Some(stated), context.node.asset_held(&pending).await?)?;
+    }
     send(context, args.id, args.date, Operation::Post { pending, amount, memo: args.memo.memo }).await
 }
 
@@ -206,6 +214,17 @@ pub async fn void(context: &mut Context, args: VoidArgs) -> Result<(), Failure> 
 
 /// Sends a write and prints what became of it.
 pub async fn send(context: &mut Context, id: IdArg, date: DateArg, operation: Operation) -> Result<(), Failure> {
+    submit(context, id, date, operation, false).await
+}
+
+/// As [`send`]. `is_remainder`: the operation is a refund for which the user gave no amount.
+pub async fn submit(
+    context: &mut Context,
+    id: IdArg,
+    date: DateArg,
+    operation: Operation,
+    is_remainder: bool,
+) -> Result<(), Failure> {
     let given = id.id.as_deref().map(request_id).transpose()?;
     let random = given.is_none();
     let request = request(given.unwrap_or_else(random_id), date.date, operation)?;
@@ -213,7 +232,10 @@ pub async fn send(context: &mut Context, id: IdArg, date: DateArg, operation: Op
     if random {
         output::new_id(&id);
     }
-    let asked = context.answer(context.node.write_with_balances(&request));
+    let node = &context.node;
+    let asked = context.answer(async {
+        if is_remainder { node.submit_remainder(&request).await } else { node.submit(&request).await }
+    });
     let mut reply = asked.await.map_err(|error| failed(&id, error));
     if let Err(failure) = &mut reply
         && failure.kind == FailKind::NotExecuted
@@ -223,17 +245,31 @@ pub async fn send(context: &mut Context, id: IdArg, date: DateArg, operation: Op
         failure.next.push(next.to_owned());
     }
     let (reply, balances) = reply?;
-    let (body, text) = match written(&id, reply, &balances) {
-        // A program has the code, and asks for nothing else.
-        Err(failure) if context.out.format == Format::Table => {
-            let detail = context.node.refusal_detail(&request.operation, &failure.code).await;
-            let message = [failure.message].into_iter().chain(detail).collect::<Vec<_>>().join(": ");
-            return Err(Failure { message, ..failure });
-        }
-        written => written?,
+    let (body, text) = match written(&id, reply.clone(), &balances) {
+        Ok(done) => done,
+        Err(failure) => return Err(explained(context, &request.operation, &reply, failure).await),
     };
     context.out.result(body, || [vec![text], balances_text(balances)].concat().join("\n"));
     Ok(())
+}
+
+/// A refusal with the leg and the account that it is about. People also hear how much money there is.
+async fn explained(context: &Context, operation: &Operation, written: &Written, failure: Failure) -> Failure {
+    let node = &context.node;
+    let hold = match operation {
+        Operation::Post { pending, .. } => {
+            node.held_by_id(vec![pending.to_string()]).await.ok().and_then(|mut held| held.rows.pop())
+        }
+        _ => None,
+    };
+    let culprit = node.culprit(Decided { operation, hold: hold.as_ref().map(|(_, hold)| hold), written }).await;
+    let detail = match context.out.format {
+        Format::Table if culprit.leg.is_none() => node.refusal_detail(operation, &failure.code).await,
+        _ => None,
+    };
+    let message =
+        detail.map_or_else(|| culprit.describe(&failure.message), |detail| format!("{}: {detail}", failure.message));
+    Failure { message, culprit, ..failure }
 }
 
 /// What the accounts have now, a line each. `world` is nobody's account.

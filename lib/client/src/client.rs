@@ -13,6 +13,7 @@ use tokio::sync::{Mutex, mpsc};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::retry::{Heard, Next, Retry};
+use crate::submit::Barrier;
 
 /// Between two tries to reach a daemon.
 const RETRY_EVERY: Duration = Duration::from_millis(50);
@@ -34,6 +35,9 @@ pub struct Client<Q: Question> {
     patient: bool,
     /// Who writes, if not the user of this process.
     author: Option<Arc<str>>,
+    /// The part of the timeout that an earlier step of the same call has used.
+    spent: Duration,
+    pub(crate) barrier: Arc<Mutex<Barrier>>,
 }
 
 /// Milliseconds that an answer may take, as the daemon says that was asked last.
@@ -63,7 +67,16 @@ impl<Q: Question> Client<Q> {
         assert!(!sockets.is_empty(), "a client has somebody to ask");
         let daemons = sockets.len();
         let way = Way { sockets, connection: None, failed: None };
-        Self { way: Arc::new(Mutex::new(way)), daemons, timeout, pace: None, patient: false, author: None }
+        Self {
+            way: Arc::new(Mutex::new(way)),
+            daemons,
+            timeout,
+            pace: None,
+            patient: false,
+            author: None,
+            spent: Duration::ZERO,
+            barrier: Arc::default(),
+        }
     }
 
     /// On the same connection, with another timeout.
@@ -90,6 +103,11 @@ impl<Q: Question> Client<Q> {
     #[must_use]
     pub fn on_behalf_of(&self, author: &str) -> Self {
         Self { author: Some(author.into()), ..self.clone() }
+    }
+
+    /// On the same connection, for the last step of a call that has used `spent` of its timeout.
+    pub(crate) fn after(&self, spent: Duration) -> Self {
+        Self { spent, ..self.clone() }
     }
 
     /// How long a request may take.
@@ -176,7 +194,7 @@ impl<Q: Question> Client<Q> {
         }
         let begun = Instant::now();
         // The daemon's word on how long it takes comes with the connection.
-        let left = || self.timeout().saturating_sub(begun.elapsed());
+        let left = || self.timeout().saturating_sub(self.spent + begun.elapsed());
         let tries = u32::try_from(self.daemons).unwrap_or(u32::MAX).min(TRIES_MAX);
         let (mut patient, mut failed) = (self.patient, None);
         while !left().is_zero() {

@@ -39,6 +39,7 @@ mod reports;
 mod requests;
 pub mod retry;
 mod shown;
+mod submit;
 mod upgrade;
 pub mod when;
 
@@ -52,6 +53,7 @@ pub use proving::{keys_of, signer, voter_keys};
 pub use raftbank_ledger as ledger;
 pub use raftbank_wire::api;
 pub use raftbank_wire::api::ApiError;
+pub use refusals::{Culprit, Decided};
 pub use reports::{Posting, Report};
 pub use requests::{Found, account, request, request_id};
 pub use shown::{Hold, Returned, Shown};

@@ -1,6 +1,6 @@
 //! Amounts as people write them: with the decimals of an asset, which the bank knows.
 
-use raftbank_ledger::{Account, AmountError, Asset, Assets, Money, RequestId};
+use raftbank_ledger::{Account, AmountError, Asset, Assets, Money, Operation, Pending, RequestId, movements};
 use raftbank_wire::api::{ApiError, FailKind};
 
 use crate::NodeClient;
@@ -19,12 +19,15 @@ pub fn check(text: &str) -> Result<(), ApiError> {
     }
 }
 
-/// Reads an amount of this asset.
+/// Reads an amount of this asset. Zeros beyond its decimals are accepted: decimal arithmetic produces them.
 ///
 /// # Errors
 /// `bad_amount`.
 pub fn read(text: &str, asset: Asset) -> Result<Money, ApiError> {
-    asset.amount(text).map(|amount| Money { amount, asset }).map_err(|error| misused("bad_amount", error))
+    asset
+        .amount(without_extra_zeros(text, asset))
+        .map(|amount| Money { amount, asset })
+        .map_err(|error| misused("bad_amount", error))
 }
 
 /// Reads how far below 0 payments may take an account.
@@ -32,7 +35,50 @@ pub fn read(text: &str, asset: Asset) -> Result<Money, ApiError> {
 /// # Errors
 /// `bad_amount`.
 pub fn overdraft(text: &str, asset: Asset) -> Result<u64, ApiError> {
-    asset.overdraft(text).map_err(|error| misused("bad_amount", format!("overdraft: {error}")))
+    asset
+        .overdraft(without_extra_zeros(text, asset))
+        .map_err(|error| misused("bad_amount", format!("overdraft: {error}")))
+}
+
+/// The ledger's own parser stays strict, because exports and proofs must have one spelling.
+fn without_extra_zeros(text: &str, asset: Asset) -> &str {
+    let Some((whole, fraction)) = text.split_once('.') else { return text };
+    let Some((kept, extra)) = fraction.split_at_checked(asset.decimals().into()) else { return text };
+    if extra.is_empty() || !whole.ends_with(|c: char| c.is_ascii_digit()) || extra.bytes().any(|byte| byte != b'0') {
+        return text;
+    }
+    if kept.is_empty() { whole } else { &text[..text.len() - extra.len()] }
+}
+
+/// Checks the asset that the caller has stated, if any, against the one that its amount was read in.
+///
+/// # Errors
+/// `wrong_asset`.
+pub fn check_asset(stated: Option<&str>, asset: Asset) -> Result<(), ApiError> {
+    let Some(stated) = stated.filter(|stated| *stated != asset.code()) else { return Ok(()) };
+    let stated: String = stated.chars().take(40).collect();
+    let actual = match asset.is_none() {
+        true => "this ledger has no assets".to_owned(),
+        false => format!("the amount would be in {asset}"),
+    };
+    Err(misused("wrong_asset", format!("the request states the asset {stated:?}, but {actual}; nothing was executed")))
+}
+
+/// The same for all money that an operation moves or holds. `hold` is the hold that it posts.
+///
+/// # Errors
+/// `wrong_asset`.
+pub fn check_assets(stated: Option<&str>, operation: &Operation, hold: Option<&Pending>) -> Result<(), ApiError> {
+    if let Operation::Pending { amount, .. } = operation {
+        return check_asset(stated, amount.asset);
+    }
+    let mut checked = Ok(());
+    movements(operation, hold, |moved| {
+        if checked.is_ok() {
+            checked = check_asset(stated, moved.amount.asset);
+        }
+    });
+    checked
 }
 
 /// The asset of a bank that has no other: whole units if it has none.
@@ -83,9 +129,14 @@ impl NodeClient {
     /// Reads an amount of what a pending transfer holds.
     pub async fn amount_held(&self, text: &str, pending: &RequestId) -> Result<Money, ApiError> {
         check(text)?;
+        read(text, self.asset_held(pending).await?)
+    }
+
+    /// The asset of a pending transfer.
+    pub async fn asset_held(&self, pending: &RequestId) -> Result<Asset, ApiError> {
         let (assets, _) = self.assets(&[]).await?;
         if let Some(only) = only(&assets) {
-            return read(text, only);
+            return Ok(only);
         }
         let held = async || Ok::<_, ApiError>(self.held_by_id(vec![pending.to_string()]).await?.rows.pop());
         let mut found = held().await?;
@@ -95,13 +146,31 @@ impl NodeClient {
             found = held().await?;
         }
         let unknown = || ApiError::new(FailKind::Refused, "unknown_pending", "no pending transfer has this id");
-        read(text, found.ok_or_else(unknown)?.1.amount.asset)
+        Ok(found.ok_or_else(unknown)?.1.amount.asset)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::check;
+    use raftbank_ledger::Asset;
+
+    use super::{check, overdraft, read};
+
+    #[test]
+    fn trailing_zeros_change_nothing_and_no_other_digit_is_dropped() {
+        let eur = Asset::new("EUR", 2).expect("an asset");
+        let units = |text, asset| read(text, asset).ok().map(|money| money.amount.get());
+        let many = format!("1.5{}", "0".repeat(40));
+        for (text, cents) in [("1.9900", 199), ("10.000", 1_000), ("0.010", 1), ("100", 10_000), (&many, 150)] {
+            assert_eq!((units(text, eur), check(text)), (Some(cents), Ok(())), "{text}");
+        }
+        assert_eq!([units("100.00", Asset::NONE), units("100", Asset::NONE)], [Some(100); 2]);
+        for text in ["1.9901", "1.0050", "0.000", "1.", ".000", "1.00.0", "1.000.000", "1.ä00", "1.0ä0", "-1.000"] {
+            assert_eq!([units(text, eur), units(text, Asset::NONE)], [None; 2], "{text}");
+        }
+        assert_eq!([overdraft("5.000", eur), overdraft("0.000", eur)], [Ok(500), Ok(0)]);
+        assert!(overdraft("unlimited.0", Asset::NONE).is_err());
+    }
 
     #[test]
     fn what_no_asset_could_count_is_refused_at_once() {

@@ -1,9 +1,13 @@
 //! What people want to know of a refusal: which account, and how much there is.
 
+mod culprit;
+mod rewind;
+
 use std::collections::BTreeSet;
 
 use raftbank_ledger::{Account, Operation, accounts_named};
 
+pub use self::culprit::{Culprit, Decided};
 use crate::NodeClient;
 
 impl NodeClient {

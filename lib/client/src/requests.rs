@@ -109,7 +109,8 @@ impl NodeClient {
     }
 
     /// What gives money back along a payment: so much of it, or all that has not gone back yet. For a pending transfer that was
-    /// posted, either of its two ids will do. `under` is the id that it will have: asked again, it is the same as before.
+    /// posted, either of its two ids will do. `under` is the id that it will have: asked again, it is the same as before. Send
+    /// a refund without an amount with [`NodeClient::submit_remainder`].
     ///
     /// # Errors
     /// `not_reversible`, `unknown_request`, `bad_amount`, `id_reused`. As [`Client::ask`](crate::Client::ask).
@@ -145,8 +146,14 @@ impl NodeClient {
         let returned = async || Ok::<_, ApiError>(self.returned(std::slice::from_ref(payment)).await?.pop().flatten());
         let so_far = returned().await?.map_or(0, |(units, _)| units);
         // Asked for after that: if it was done meanwhile, it is found.
-        if let Some(id) = under
-            && let Ok(before) = self.look_up(id).await
+        let before = match under {
+            Some(id) => match self.look_up(id).await {
+                Err(error) if error.code == "unknown_request" => None,
+                before => Some((id, before?)),
+            },
+            None => None,
+        };
+        if let Some((id, before)) = before
             && let Operation::Reverse { original, amount: Some(amount), .. } = before.entry.request.operation
             && original.id == *payment
         {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_ledger::{Block, Entry, RequestId};
+use raftbank_ledger::{Balance, Block, Entry, Leg, Operation, RequestId};
 use raftbank_proofs::{block_json, entry_json};
 use raftbank_wire::api::Written;
 
@@ -122,8 +122,10 @@ bodies! {
         /// Time of the block, in Unix milliseconds.
         time_ms: u64,
         ;
-        /// What was given back of it.
+        /// How much of it was refunded, or `all` for linked transfers.
         returned: String,
+        /// The same, always as a number: for linked transfers, the sum of their legs. Missing if those differ in asset.
+        returned_amount: String,
         /// The last request that gave something back.
         reversed_by: String,
         /// All requests that did so.
@@ -136,8 +138,11 @@ bodies! {
     struct ReversalBody {
         /// Its id.
         id: String,
-        /// How much, or `all`.
+        /// How much, or `all` for linked transfers.
         amount: String,
+        ;
+        /// The same, always as a number: for linked transfers, the sum of their legs. Missing if those differ in asset.
+        returned_amount: String,
     }
 
     /// A pending transfer, and what became of it.
@@ -225,7 +230,15 @@ impl From<&Shown> for RequestBody {
         let header = &found.block.header;
         let mut entry = EntryBody::from(&found.entry);
         entry.operation.date = Some(found.date().to_string());
-        let part = |(id, amount): &(String, String)| ReversalBody { id: id.clone(), amount: amount.clone() };
+        let number = |amount: &String| match &found.entry.request.operation {
+            Operation::Linked { legs } => total(legs),
+            _ => Some(amount.clone()),
+        };
+        let part = |(id, amount): &(String, String)| ReversalBody {
+            id: id.clone(),
+            amount: amount.clone(),
+            returned_amount: number(amount),
+        };
         let returned = returned.as_ref();
         Self {
             entry,
@@ -233,11 +246,19 @@ impl From<&Shown> for RequestBody {
             index: found.index,
             time_ms: header.time_ms,
             returned: returned.map(|returned| returned.amount.clone()),
+            returned_amount: returned.and_then(|returned| number(&returned.amount)),
             reversed_by: returned.map(|returned| returned.by.clone()),
             reversals: returned.map(|Returned { parts, .. }| parts.iter().map(part).collect()),
             hold: hold.as_ref().map(HeldBody::from),
         }
     }
+}
+
+/// The sum of legs that share one asset.
+fn total(legs: &[Leg]) -> Option<String> {
+    let asset = legs.first()?.amount.asset;
+    let units = legs.iter().map(|leg| (leg.amount.asset == asset).then(|| Balance::from(leg.amount)));
+    Some(asset.show(units.sum::<Option<Balance>>()?))
 }
 
 impl From<&Hold> for HeldBody {
