@@ -1,17 +1,20 @@
 //! What happened in a block, as events.
 
 use std::collections::{BTreeSet, HashMap};
+use std::fmt::Write as _;
 
 use raftbank_client::api::{FailKind, HELD_ROWS_MAX};
 use raftbank_client::bodies::{EntryBody, HoldBody, LegBody};
 use raftbank_client::ledger::{
-    Account, Block, Entry, Movement, Operation, Outcome, Pending, PendingStatus, RequestId, accounts_named, movements,
+    Account, Block, Entry, Hash, Movement, Operation, Outcome, Pending, PendingStatus, RequestId, accounts_named,
+    movements,
 };
 use raftbank_client::{ApiError, NodeClient};
 use serde::Serialize;
 use serde_json::json;
 use utoipa::ToSchema;
 
+use super::cursor::Cursor;
 use crate::api::paging::Place;
 use crate::rights::Rights;
 
@@ -42,13 +45,17 @@ pub struct Events {
     pub height: u64,
     /// Of the block, in Unix milliseconds.
     pub time_ms: u64,
+    /// The block's hash.
+    pub hash: Hash,
+    /// The hash of the block before.
+    pub previous: Hash,
     all: Vec<Event>,
 }
 
 #[derive(Debug)]
 struct Event {
-    /// As it is sent.
-    text: String,
+    /// Its JSON.
+    data: String,
     accounts: Vec<Account>,
 }
 
@@ -67,15 +74,18 @@ impl Events {
         Ok(events(&block, &expired, &holds(node, &block).await?))
     }
 
-    /// The next ones that somebody may hear, from this index on, and the place behind them.
-    pub fn part(&self, rights: &Rights, first: u32) -> (String, Place) {
+    /// The next ones that somebody may hear, from this index on, and the place behind them. `with_hash`: their ids carry
+    /// the block's hash.
+    pub fn part(&self, rights: &Rights, first: u32, with_hash: bool) -> (String, Place) {
         let mut part = String::new();
         for (index, event) in (0..).zip(&self.all).skip(first as usize) {
             if part.len() >= PART_BYTES {
                 return (part, Place { height: self.height, index });
             }
             if rights.sees_all() || event.accounts.iter().any(|account| rights.sees(account)) {
-                part += &event.text;
+                let cursor =
+                    Cursor { place: Place { height: self.height, index }, hash: with_hash.then_some(self.hash) };
+                let _ = write!(part, "id: {cursor}\ndata: {}\n\n", event.data);
             }
         }
         (part, Place { height: self.height + 1, index: 0 })
@@ -83,14 +93,15 @@ impl Events {
 
     /// About how much memory they take.
     pub fn bytes(&self) -> usize {
-        let each = |event: &Event| size_of::<Event>() + event.text.capacity() + size_of_val(&*event.accounts);
+        let each = |event: &Event| size_of::<Event>() + event.data.capacity() + size_of_val(&*event.accounts);
         size_of::<Self>() + self.all.iter().map(each).sum::<usize>()
     }
 
     /// One event of so many bytes.
     #[cfg(test)]
     pub fn of_bytes(height: u64, bytes: usize) -> Self {
-        Self { height, time_ms: 0, all: vec![Event { text: "x".repeat(bytes), accounts: Vec::new() }] }
+        let (hash, previous) = (Hash([1; 32]), Hash([0; 32]));
+        Self { height, time_ms: 0, hash, previous, all: vec![Event { data: "x".repeat(bytes), accounts: Vec::new() }] }
     }
 }
 
@@ -151,9 +162,7 @@ fn events(block: &Block, expired: &[(RequestId, Pending)], holds: &Holds) -> Eve
     let (height, time_ms) = (block.header.height, block.header.time_ms);
     let mut events = Vec::with_capacity(expired.len() + block.entries.len());
     let mut push = |body: EventBody, accounts| {
-        let place = Place { height, index: u32::try_from(events.len()).unwrap_or(u32::MAX) };
-        let data = serde_json::to_string(&body).unwrap_or_default();
-        events.push(Event { text: format!("id: {place}\ndata: {data}\n\n"), accounts });
+        events.push(Event { data: serde_json::to_string(&body).unwrap_or_default(), accounts });
     };
     for (id, hold) in expired {
         let entry = json!({ "id": id.as_str(), "by": "", "outcome": "committed", "verb": "expire" });
@@ -177,7 +186,7 @@ fn events(block: &Block, expired: &[(RequestId, Pending)], holds: &Holds) -> Eve
         let hold = id.zip(hold).map(|(id, (pending, _))| HoldBody::new(id, &Pending { status, ..pending.clone() }));
         push(EventBody { entry: EntryBody::from(entry), height, time_ms, movements, hold }, accounts);
     }
-    Events { height, time_ms, all: events }
+    Events { height, time_ms, hash: block.hash(), previous: block.header.previous, all: events }
 }
 
 fn moved(entry: &Entry, hold: Option<&(Pending, String)>) -> Vec<LegBody> {

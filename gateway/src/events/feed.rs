@@ -1,11 +1,12 @@
 //! Where events come from. All nodes are watched, so one that is cut off or hangs holds up nothing. A block is read when a
-//! listener needs it, and kept a while for the others.
+//! listener needs it, and kept a while for the others. A linearizable read every second shows that the nodes are current; when it
+//! fails, the streams end.
 //!
 //! The feed has connections of its own: no payment waits behind a block that is read.
 
 use std::collections::{HashMap, VecDeque};
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ use futures_util::future::join_all;
 use raftbank_client::api::{Interest, WatchEvent};
 use raftbank_client::{ApiError, NodeClient};
 use tokio::sync::{Notify, watch};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::block::Events;
 
@@ -25,6 +26,8 @@ const NEW_BLOCKS: u64 = 64;
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// Between two tries to watch a node.
 const PAUSE: Duration = Duration::from_millis(100);
+/// Between two reads of the quorum's height.
+const PROBE_EVERY: Duration = Duration::from_secs(1);
 
 /// What happens in the bank. It is followed as long as somebody listens.
 #[derive(Debug)]
@@ -32,7 +35,16 @@ pub struct Feed {
     nodes: Vec<NodeClient>,
     /// Which of them blocks are read from: the first that had the newest one.
     asked: AtomicUsize,
+    /// The height of each node; 0 while it is not watched.
+    heights: Vec<AtomicU64>,
+    /// The greatest of them.
     head: watch::Sender<u64>,
+    /// The greatest height that a node has had. No quorum of the same chain is below it.
+    seen: AtomicU64,
+    /// Any node that has a quorum.
+    quorum: NodeClient,
+    /// Why the streams that are open at that moment must end.
+    outage: watch::Sender<&'static str>,
     wanted: Notify,
     kept: Mutex<Kept>,
     /// One new block is read at a time, and one old one: whoever reads the past does not delay the present.
@@ -46,7 +58,11 @@ impl Feed {
         Arc::new(Self {
             nodes: sockets.iter().map(|socket| NodeClient::new(socket, TIMEOUT)).collect(),
             asked: AtomicUsize::new(0),
+            heights: sockets.iter().map(|_| AtomicU64::new(0)).collect(),
             head: watch::Sender::new(0),
+            seen: AtomicU64::new(0),
+            quorum: NodeClient::of_any(sockets.to_vec(), TIMEOUT).paced().patient(),
+            outage: watch::Sender::new(""),
             wanted: Notify::new(),
             kept: Mutex::default(),
             reading_new: tokio::sync::Mutex::default(),
@@ -66,6 +82,7 @@ impl Feed {
                 if let Err(error) = self.watch(at).await {
                     tracing::debug!("a node is not watched: {error}");
                 }
+                self.lost(at);
                 sleep(PAUSE).await;
             }
         };
@@ -73,8 +90,11 @@ impl Feed {
             self.wanted.notified().await;
             tokio::select! {
                 _ = join_all((0..self.nodes.len()).map(&follow_node)) => {}
+                () = self.probe() => {}
                 () = self.head.closed() => {}
             }
+            (0..self.nodes.len()).for_each(|at| self.lost(at));
+            self.seen.store(0, Ordering::Relaxed);
         }
     }
 
@@ -83,6 +103,11 @@ impl Feed {
         let head = self.head.subscribe();
         self.wanted.notify_one();
         head
+    }
+
+    /// Changes when the feed can no longer vouch that it is current.
+    pub(super) fn outages(&self) -> watch::Receiver<&'static str> {
+        self.outage.subscribe()
     }
 
     /// What happened in the block at this height. After an error the next node is asked.
@@ -108,7 +133,10 @@ impl Feed {
         let mut events = NodeClient::new(self.nodes[at].socket().await, TIMEOUT).watch(Interest::Blocks).await?;
         // The first event shows that the watch has begun. It tells of new blocks only.
         events.next().await?;
-        self.reached(at, self.nodes[at].status().await?.height);
+        let height = self.nodes[at].status().await?.height;
+        // The node may have been restored from a backup while nobody watched.
+        *self.kept() = Kept::default();
+        self.reached(at, height);
         while let Some(event) = events.next().await? {
             if let WatchEvent::Block { height, .. } = event {
                 self.reached(at, height);
@@ -119,9 +147,45 @@ impl Feed {
 
     /// This node has the chain up to this height.
     fn reached(&self, at: usize, height: u64) {
+        self.heights[at].store(height, Ordering::Relaxed);
+        self.seen.fetch_max(height, Ordering::Relaxed);
         if height > *self.head.borrow() {
             self.asked.store(at, Ordering::Relaxed);
             self.head.send_replace(height);
+        }
+    }
+
+    /// This node is not watched any more. It may come back with a shorter chain, or another one.
+    fn lost(&self, at: usize) {
+        if self.heights[at].swap(0, Ordering::Relaxed) > 0 {
+            *self.kept() = Kept::default();
+            let head = self.heights.iter().map(|height| height.load(Ordering::Relaxed)).max();
+            self.head.send_replace(head.unwrap_or(0));
+        }
+    }
+
+    /// Reports an outage whenever the nodes have not kept up with a quorum for a whole timeout, or the chain has shrunk.
+    async fn probe(&self) {
+        let (mut current_at, mut last_head, mut last_quorum) = (Instant::now(), 0, 0);
+        loop {
+            sleep(PROBE_EVERY).await;
+            let (head, seen) = (*self.head.borrow(), self.seen.load(Ordering::Relaxed));
+            if let Ok(quorum) = self.quorum.newest_height().await {
+                if quorum < seen {
+                    self.seen.store(quorum, Ordering::Relaxed);
+                    self.outage.send_replace("the ledger has fewer blocks than before");
+                }
+                // A node that is catching up still delivers.
+                if head >= last_quorum || head > last_head {
+                    current_at = Instant::now();
+                }
+                (last_head, last_quorum) = (head, quorum);
+            }
+            if current_at.elapsed() >= self.quorum.timeout() {
+                tracing::warn!("event streams end: no node of this gateway keeps up with a quorum");
+                self.outage.send_replace("no node of this gateway keeps up with a quorum");
+                current_at = Instant::now();
+            }
         }
     }
 

@@ -2,8 +2,12 @@
 //!
 //! An event's id is its place in the chain. So whoever was away goes on where it was, from any gateway, and gets each event
 //! once. Nothing is kept for that: what a listener has missed is read from the blocks again.
+//!
+//! Version 1 of the stream, the default, has data only for ledger events: released clients take all data for one. Version 2 adds
+//! the named events `ready` and `unavailable`, and block hashes in the ids.
 
 mod block;
+mod cursor;
 mod feed;
 
 use std::convert::Infallible;
@@ -12,11 +16,13 @@ use std::time::Duration;
 
 use axum::body::{Body, Bytes};
 use axum::extract::{Query, State};
-use axum::http::HeaderMap;
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
+use axum::http::{HeaderMap, HeaderName, StatusCode};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream::unfold;
+use raftbank_client::ledger::Hash;
 use serde::Deserialize;
+use serde_json::json;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout_at};
 use utoipa::IntoParams;
@@ -26,6 +32,7 @@ use utoipa_axum::routes;
 pub use block::EventBody;
 pub use feed::Feed;
 
+use self::cursor::{Cursor, Start};
 use crate::api::paging::Place;
 use crate::api::{Checked, Problems};
 use crate::app::App;
@@ -39,6 +46,8 @@ const HEARTBEAT: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(200);
 /// How soon a listener comes back that has lost its connection.
 const RETRY_MS: u32 = 1_000;
+/// A header and not a query parameter, because older gateways refuse parameters that they do not know.
+const VERSION: &str = "event-stream-version";
 
 /// All of this file.
 pub fn routes() -> OpenApiRouter<Arc<App>> {
@@ -49,67 +58,149 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct From {
-    /// The height of the first block that is told of. If not given: what happens from now on.
+    /// The height of the first block that is told of. At most the ledger's height plus 1. If not given: what happens
+    /// from now on.
     from: Option<u64>,
 }
 
 /// Listen to what happens.
 ///
-/// Server-sent events without end. The data of each is a JSON object, and its id a place in the chain: send the last one back
-/// as `Last-Event-ID`, and you miss nothing and get nothing twice.
+/// Server-sent events. The data of each is a JSON object, and its id a cursor: send the last one back as `Last-Event-ID` to
+/// resume without gaps or repeats. A cursor that is not in this ledger gets 400 `unknown_cursor`. The stream ends when the
+/// gateway loses the quorum: reconnect, to another gateway if there is one.
 #[utoipa::path(get, path = "/v1/events", tag = "chain", params(From,
-        ("last-event-id" = Option<String>, Header, description = "The id of the last event that you have.")),
+        ("last-event-id" = Option<String>, Header, description = "The id of the last event that you have. Overrides `from`."),
+        ("event-stream-version" = Option<u8>, Header, minimum = 1, maximum = 2,
+            description = "With 2, ids carry their block's hash, the stream starts with an event named `ready`, and one named \
+                           `unavailable` says why it ends. Default: 1.")),
     responses((status = 200, description = "One for each request, and one for each hold that expires.",
         content_type = "text/event-stream", body = EventBody), Problems))]
 async fn events(
     State(app): State<Arc<App>>,
-    caller: Caller,
-    Checked(Query(query)): Checked<Query<From>>,
+    caller: Result<Caller, Problem>,
+    query: Result<Checked<Query<From>>, Problem>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let last = headers.get("last-event-id").map(|id| id.to_str().unwrap_or("?").parse::<Place>()).transpose()?;
-    let mut greeting = format!("retry: {RETRY_MS}\n");
-    let next = match (last, query.from) {
-        (Some(Place { height, index }), _) => Place { height, index: index.saturating_add(1) },
-        (None, Some(height)) => Place { height, index: 0 },
-        (None, None) => {
-            // Where "now" was, in case the connection breaks before the first event: behind all of the newest block.
-            let height = caller.bank().newest_height().await?;
-            greeting += &format!("id: {}\n", Place { height, index: u32::MAX });
-            Place { height: height.saturating_add(1), index: 0 }
+    let version = Version::of(&headers);
+    let caller = match caller {
+        Err(problem) if version == Ok(Version::Two) && is_temporary(&problem) => {
+            return Ok(Version::Two.retry(&problem));
         }
+        caller => caller?,
     };
+    let (version, Checked(Query(From { from }))) = (version?, query?);
+    let last = headers.get("last-event-id").map(|id| id.to_str().unwrap_or("?").parse::<Cursor>()).transpose()?;
+    let is_from_now = last.is_none() && from.is_none();
+    let outage = app.events.outages();
+    let start = match Start::find(&caller.bank(), last, from).await {
+        // Version 1 has always answered 503 when it could not tell where "now" is.
+        Err(problem) if is_temporary(&problem) && (version == Version::Two || !is_from_now) => {
+            return Ok(version.retry(&problem));
+        }
+        start => start?,
+    };
+    let greeting = Bytes::from(version.greeting(&start, is_from_now));
     let listener = Listener {
         head: app.events.listen(),
         tokens: app.tokens.subscribe(),
         stopping: app.stopping.subscribe(),
         feed: Arc::clone(&app.events),
+        next: start.next(),
+        last_block: start.after.and_then(|after| Some((after.place.height, after.hash?))),
+        failing_since: None,
+        outage,
         caller,
-        next,
+        version,
     };
-    let greeting = futures_util::stream::once(async { Ok::<_, Infallible>(Bytes::from(greeting + "\n")) });
-    let events = unfold(listener, |mut listener| async {
-        let part = listener.hear().await?;
-        Some((Ok(part), listener))
+    let greeting = futures_util::stream::once(async { Ok::<_, Infallible>(greeting) });
+    let events = unfold(Some(listener), |listener| async {
+        let mut listener = listener?;
+        Some(match listener.hear().await? {
+            Ok(part) => (Ok(part), Some(listener)),
+            Err(problem) => (Ok(listener.version.farewell(&problem).into()), None),
+        })
     });
-    let headers = [(CONTENT_TYPE, "text/event-stream"), (CACHE_CONTROL, "no-store")];
-    Ok((headers, Body::from_stream(futures_util::StreamExt::chain(greeting, events))).into_response())
+    Ok(stream(Body::from_stream(futures_util::StreamExt::chain(greeting, events))))
+}
+
+fn is_temporary(problem: &Problem) -> bool {
+    matches!(problem.status, 429 | 503 | 504)
+}
+
+fn stream(body: Body) -> Response {
+    // Without the last one, nginx holds events back until its buffer is full.
+    let headers = [
+        (CONTENT_TYPE, "text/event-stream"),
+        (CACHE_CONTROL, "no-store"),
+        (HeaderName::from_static("x-accel-buffering"), "no"),
+    ];
+    (headers, body).into_response()
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Version {
+    One,
+    Two,
+}
+
+impl Version {
+    fn of(headers: &HeaderMap) -> Result<Self, Problem> {
+        match headers.get(VERSION).map(|value| value.as_bytes()) {
+            None | Some(b"1") => Ok(Self::One),
+            Some(b"2") => Ok(Self::Two),
+            Some(_) => Err(Problem::usage("bad_request", "Event-Stream-Version must be 1 or 2")),
+        }
+    }
+
+    /// Gives the client a cursor, in case the connection breaks before the first event. Some libraries take an id only from an
+    /// event with data.
+    fn greeting(self, start: &Start, is_from_now: bool) -> String {
+        let id = match (self, start.after) {
+            (Self::Two, Some(after)) => format!("id: {after}\n"),
+            (Self::One, Some(after)) if is_from_now => format!("id: {}\n", after.place),
+            _ => String::new(),
+        };
+        match self {
+            Self::One => format!("retry: {RETRY_MS}\n{id}\n"),
+            Self::Two => format!("retry: {RETRY_MS}\n{id}event: ready\ndata: {}\n\n", json!({ "height": start.head })),
+        }
+    }
+
+    /// Says why the stream ends.
+    fn farewell(self, problem: &Problem) -> String {
+        let problem = serde_json::to_string(problem).unwrap_or_default();
+        match self {
+            Self::One => format!(": {problem}\n\n"),
+            Self::Two => format!("event: unavailable\ndata: {problem}\n\n"),
+        }
+    }
+
+    /// A stream that ends at once. An `EventSource` reconnects after that, and gives up for good after any other status.
+    fn retry(self, problem: &Problem) -> Response {
+        stream(format!("retry: {RETRY_MS}\n{}", self.farewell(problem)).into())
+    }
 }
 
 struct Listener {
     feed: Arc<Feed>,
     caller: Caller,
+    version: Version,
     /// The first event that it has not heard.
     next: Place,
+    /// Height and hash of the block that it is in, or has just left.
+    last_block: Option<(u64, Hash)>,
+    /// Since when its next block cannot be read.
+    failing_since: Option<Instant>,
     head: watch::Receiver<u64>,
+    outage: watch::Receiver<&'static str>,
     tokens: watch::Receiver<Arc<Tokens>>,
     stopping: watch::Receiver<bool>,
 }
 
 impl Listener {
-    /// What is sent next; `None`: that was all, for the token was revoked or the gateway ends.
-    async fn hear(&mut self) -> Option<Bytes> {
-        let Self { feed, caller, next, head, tokens, stopping } = self;
+    /// What is sent next, or why the stream ends. `None`: the token was revoked, or the gateway is stopping.
+    async fn hear(&mut self) -> Option<Result<Bytes, Problem>> {
+        let Self { feed, caller, version, next, last_block, failing_since, head, outage, tokens, stopping } = self;
         let part = async {
             let heartbeat = Instant::now() + HEARTBEAT;
             // Also while it reads through blocks that have nothing for it.
@@ -119,24 +210,41 @@ impl Listener {
                 }
                 match feed.block(next.height).await {
                     Ok(events) => {
+                        *failing_since = None;
+                        if let Some((height, hash)) = last_block.replace((events.height, events.hash))
+                            && hash != if height == events.height { events.hash } else { events.previous }
+                        {
+                            let why =
+                                format!("block {height} has been replaced: the ledger was restored from a backup");
+                            return Err(Problem::usage("unknown_cursor", why));
+                        }
                         let part;
-                        (part, *next) = events.part(&caller.token.rights, next.index);
+                        (part, *next) = events.part(&caller.token.rights, next.index, *version == Version::Two);
                         if !part.is_empty() {
-                            return part.into();
+                            return Ok(part.into());
                         }
                     }
                     Err(error) => {
+                        // Heartbeats would say that all is well.
+                        if failing_since.get_or_insert_with(Instant::now).elapsed() >= HEARTBEAT {
+                            return Err(error.into());
+                        }
                         tracing::debug!("events wait for the bank: {error}");
                         sleep(PAUSE).await;
                     }
                 }
             }
-            Bytes::from_static(b":\n\n")
+            Ok(Bytes::from_static(b":\n\n"))
+        };
+        let outage = async {
+            let _ = outage.changed().await;
+            Problem::new(StatusCode::SERVICE_UNAVAILABLE, "no_quorum", *outage.borrow())
         };
         tokio::select! {
             biased;
             () = async { _ = stopping.wait_for(|stopping| *stopping).await } => None,
             () = async { _ = tokens.wait_for(|tokens| !tokens.have(&caller.token)).await } => None,
+            problem = outage => Some(Err(problem)),
             part = part => Some(part),
         }
     }
