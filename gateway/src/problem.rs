@@ -3,8 +3,8 @@
 use axum::http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
-use raftbank_client::ApiError;
 use raftbank_client::api::{FailKind, WriteOutcome, Written};
+use raftbank_client::{ApiError, Culprit};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -18,7 +18,7 @@ pub struct Problem {
     pub status: u16,
     /// What the status means.
     pub title: &'static str,
-    /// For programs, in snake case.
+    /// For programs, in snake case. Later versions may add codes: fall back on `status`.
     pub code: String,
     /// For people: what is wrong, and what to do.
     pub detail: String,
@@ -34,7 +34,18 @@ pub struct Problem {
     /// The same was asked before, and refused then.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub duplicate: Option<bool>,
+    /// Which of the linked transfers it is about, from 0. `detail` counts from 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub leg: Option<usize>,
+    /// Which account it is about.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub account: Option<String>,
 }
+
+/// Longest `detail`, in characters. Messages quote the caller's input, which can be megabytes.
+const DETAIL_CHARS_MAX: usize = 600;
+/// Longest `id`. A valid one is shorter; an invalid one in a batch is still recognisable.
+const ID_CHARS_MAX: usize = 100;
 
 /// The content type of problems.
 pub const PROBLEM_JSON: &str = "application/problem+json";
@@ -43,8 +54,19 @@ impl Problem {
     /// A problem.
     pub fn new(status: StatusCode, code: &str, detail: impl Into<String>) -> Self {
         let title = status.canonical_reason().unwrap_or_default();
-        let (code, detail) = (code.to_owned(), detail.into());
-        Self { status: status.as_u16(), title, code, detail, id: None, height: None, index: None, duplicate: None }
+        let (code, detail) = (code.to_owned(), shortened(detail.into(), DETAIL_CHARS_MAX));
+        Self {
+            status: status.as_u16(),
+            title,
+            code,
+            detail,
+            id: None,
+            height: None,
+            index: None,
+            duplicate: None,
+            leg: None,
+            account: None,
+        }
     }
 
     /// The request makes no sense.
@@ -55,7 +77,20 @@ impl Problem {
     /// About the write with this id.
     #[must_use]
     pub fn of(self, id: &str) -> Self {
-        Self { id: Some(id.to_owned()), ..self }
+        Self { id: Some(shortened(id.to_owned(), ID_CHARS_MAX)), ..self }
+    }
+
+    /// About this leg and this account.
+    #[must_use]
+    pub fn blaming(self, culprit: &Culprit) -> Self {
+        let account = culprit.account.as_ref().map(ToString::to_string).or(self.account);
+        Self { detail: culprit.describe(&self.detail), leg: culprit.leg, account, ..self }
+    }
+
+    /// About this one of several linked transfers.
+    #[must_use]
+    pub fn in_leg(self, leg: usize) -> Self {
+        self.blaming(&Culprit { leg: Some(leg), account: None })
     }
 
     /// The bank's refusal of a write, as the chain has it.
@@ -84,6 +119,16 @@ impl Problem {
         }
         self
     }
+}
+
+/// Cuts out the middle: a parser's message ends with what it expected, and where.
+fn shortened(text: String, chars_max: usize) -> String {
+    let count = text.chars().count();
+    if count <= chars_max {
+        return text;
+    }
+    let kept = chars_max / 2 - 1;
+    text.chars().take(kept).chain(['…']).chain(text.chars().skip(count - kept)).collect()
 }
 
 fn of_refusal(code: &str) -> StatusCode {

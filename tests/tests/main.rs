@@ -13,6 +13,7 @@ mod faults;
 mod gateway;
 mod growth;
 mod hostile;
+mod http;
 mod kills;
 mod leading;
 mod listing;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Query, State};
 use axum::response::Response;
 use raftbank_client::api::AccountQuery;
 use raftbank_client::bodies::{AccountsBody, BalanceBody, BalanceProofBody, PostingBody, StatementBody};
@@ -17,9 +17,10 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::answers::{IdHeader, Lookups, Problems, Writes};
-use super::input::{Body, Checked, Key};
+use super::input::{Body, Checked, Key, Segment};
 use super::json;
 use super::paging::{Place, limit};
+use super::query::NoQuery;
 use super::write::{self, Done};
 use crate::app::App;
 use crate::caller::Caller;
@@ -112,7 +113,7 @@ struct Between {
 /// Open an account.
 #[utoipa::path(post, path = "/v1/accounts", tag = "accounts", request_body = NewAccount, params(IdHeader),
     responses(Writes))]
-async fn open(caller: Caller, Key(id): Key, Body(body): Body<NewAccount>) -> Result<Done, Problem> {
+async fn open(caller: Caller, _: NoQuery, Key(id): Key, Body(body): Body<NewAccount>) -> Result<Done, Problem> {
     let account = account(&body.account)?;
     let asset = caller.bank().asset_to_open(&account, body.asset.as_deref()).await?;
     let overdraft = body.overdraft.as_deref().map_or(Ok(0), |text| money::overdraft(text, asset))?;
@@ -141,9 +142,9 @@ async fn list(
 ///
 /// The balance has all that was confirmed before you ask.
 #[utoipa::path(get, path = "/v1/accounts/{account}", tag = "accounts",
-    params(("account" = String, Path, description = "Its name.")),
+    params(("account" = String, Path, description = "Its name. Write `.` as `~.` and `..` as `~..`.")),
     responses((status = 200, description = "What it has now.", body = BalanceBody), Lookups))]
-async fn balance(caller: Caller, Checked(Path(name)): Checked<Path<String>>) -> Result<Json<BalanceBody>, Problem> {
+async fn balance(caller: Caller, _: NoQuery, Segment(name): Segment) -> Result<Json<BalanceBody>, Problem> {
     let account = account(&name)?;
     caller.see(&account)?;
     let now = caller.bank().balance(account.as_str(), false).await;
@@ -152,11 +153,11 @@ async fn balance(caller: Caller, Checked(Path(name)): Checked<Path<String>>) -> 
 
 /// Read what happened to an account.
 #[utoipa::path(get, path = "/v1/accounts/{account}/history", tag = "accounts",
-    params(("account" = String, Path, description = "Its name."), Postings),
+    params(("account" = String, Path, description = "Its name. Write `.` as `~.` and `..` as `~..`."), Postings),
     responses((status = 200, description = "The oldest first.", body = HistoryPage), Lookups))]
 async fn history(
     caller: Caller,
-    Checked(Path(name)): Checked<Path<String>>,
+    Segment(name): Segment,
     Checked(Query(query)): Checked<Query<Postings>>,
 ) -> Result<Json<HistoryPage>, Problem> {
     let account = account(&name)?;
@@ -177,11 +178,11 @@ async fn history(
 
 /// Get a statement of an account.
 #[utoipa::path(get, path = "/v1/accounts/{account}/statement", tag = "accounts",
-    params(("account" = String, Path, description = "Its name."), Between),
+    params(("account" = String, Path, description = "Its name. Write `.` as `~.` and `..` as `~..`."), Between),
     responses((status = 200, description = "With opening and closing balance.", body = StatementBody), Lookups))]
 async fn statement(
     caller: Caller,
-    Checked(Path(name)): Checked<Path<String>>,
+    Segment(name): Segment,
     Checked(Query(query)): Checked<Query<Between>>,
 ) -> Result<Response, Problem> {
     let account = account(&name)?;
@@ -212,9 +213,9 @@ pub async fn report(caller: &Caller, account: Account, span: Span) -> Result<(Re
 ///
 /// Anyone can check the proof, or that there is no such account, with the bank's public keys alone.
 #[utoipa::path(get, path = "/v1/accounts/{account}/proof", tag = "proofs",
-    params(("account" = String, Path, description = "Its name.")),
+    params(("account" = String, Path, description = "Its name. Write `.` as `~.` and `..` as `~..`.")),
     responses((status = 200, description = "With what was confirmed before.", body = BalanceProofBody), Problems))]
-async fn proof(caller: Caller, Checked(Path(name)): Checked<Path<String>>) -> Result<Json<BalanceProofBody>, Problem> {
+async fn proof(caller: Caller, _: NoQuery, Segment(name): Segment) -> Result<Json<BalanceProofBody>, Problem> {
     let account = account(&name)?;
     caller.see(&account)?;
     let _place = caller.report()?;

@@ -20,8 +20,8 @@ impl IntoParams for IdHeader {
         use utoipa::openapi::{ObjectBuilder, Required, Type, schema::SchemaType};
         let id =
             ObjectBuilder::new().schema_type(SchemaType::Type(Type::String)).pattern(Some("^[A-Za-z0-9._:-]{1,64}$"));
-        let about =
-            "The id of this write, for ever: choose it before you send, and keep it. The same id executes only once.";
+        let about = "The id of this write, for ever: choose it before you send, and keep it. The same id executes only once. \
+             It may be in double quotes, which are not part of it.";
         let header = ParameterBuilder::new().name(KEY).parameter_in(ParameterIn::Header).required(Required::True);
         vec![header.description(Some(about)).schema(Some(id)).build()]
     }

@@ -16,9 +16,10 @@ use utoipa_axum::routes;
 
 use super::answers::{Lookups, Problems};
 use super::holds::held;
-use super::input::Checked;
+use super::input::{Checked, Segment};
 use super::json;
 use super::paging::limit;
+use super::query::NoQuery;
 use crate::app::App;
 use crate::caller::Caller;
 use crate::problem::Problem;
@@ -94,7 +95,7 @@ async fn blocks(caller: Caller, Checked(Query(query)): Checked<Query<Blocks>>) -
 #[utoipa::path(get, path = "/v1/blocks/{height}", tag = "chain",
     params(("height" = u64, Path, description = "Its height; 0 is the first.")),
     responses((status = 200, description = "With its requests.", body = BlockBody), Lookups))]
-async fn block(caller: Caller, Checked(Path(height)): Checked<Path<u64>>) -> Result<Response, Problem> {
+async fn block(caller: Caller, _: NoQuery, Checked(Path(height)): Checked<Path<u64>>) -> Result<Response, Problem> {
     caller.see_all()?;
     let place = caller.large()?;
     let bank = caller.bank();
@@ -114,9 +115,9 @@ async fn reach(bank: &NodeClient, wanted: u64) -> Result<u64, Problem> {
 /// Look a request up.
 ///
 /// It says what became of it, and what came of it later.
-#[utoipa::path(get, path = "/v1/requests/{id}", tag = "chain", params(("id" = String, Path, description = "Its id.")),
+#[utoipa::path(get, path = "/v1/requests/{id}", tag = "chain", params(("id" = String, Path, description = "Its id. Write `.` as `~.` and `..` as `~..`.")),
     responses((status = 200, description = "With its outcome.", body = RequestBody), Lookups))]
-async fn request(caller: Caller, Checked(Path(id)): Checked<Path<String>>) -> Result<Json<RequestBody>, Problem> {
+async fn request(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Json<RequestBody>, Problem> {
     Ok(Json(RequestBody::from(&shown(&caller, &id).await?)))
 }
 
@@ -124,9 +125,9 @@ async fn request(caller: Caller, Checked(Path(id)): Checked<Path<String>>) -> Re
 ///
 /// Anyone can check it with the bank's public keys alone, for ever.
 #[utoipa::path(get, path = "/v1/requests/{id}/receipt", tag = "proofs",
-    params(("id" = String, Path, description = "The request's id.")),
+    params(("id" = String, Path, description = "The request's id. Write `.` as `~.` and `..` as `~..`.")),
     responses((status = 200, description = "Its outcome is proven, too.", body = ReceiptBody), Lookups))]
-async fn receipt(caller: Caller, Checked(Path(id)): Checked<Path<String>>) -> Result<Json<ReceiptBody>, Problem> {
+async fn receipt(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Json<ReceiptBody>, Problem> {
     let found = found(&caller, &request_id(&id)?).await?;
     let receipt = caller.bank().receipt(&found, None).await?;
     Ok(Json(ReceiptBody::new(&found, &receipt)))
@@ -175,7 +176,7 @@ pub async fn shown(caller: &Caller, id: &str) -> Result<Shown, Problem> {
 /// Get the newest head of the chain that a majority has signed.
 #[utoipa::path(get, path = "/v1/checkpoint", tag = "proofs",
     responses((status = 200, description = "Keep one now and then: it shows later that nothing was rewritten.", body = NewestCheckpoint), Problems))]
-async fn checkpoint(caller: Caller) -> Result<Json<NewestCheckpoint>, Problem> {
+async fn checkpoint(caller: Caller, _: NoQuery) -> Result<Json<NewestCheckpoint>, Problem> {
     let (checkpoint, is_current) = caller.bank().current_checkpoint(0).await?;
     Ok(Json(NewestCheckpoint { checkpoint: CheckpointBody::from(&checkpoint), stale: (!is_current).then_some(true) }))
 }
@@ -195,20 +196,20 @@ struct NewestCheckpoint {
 /// Whoever checks a receipt decides by them whom to believe: compare them on a way that you trust.
 #[utoipa::path(get, path = "/v1/keys", tag = "proofs",
     responses((status = 200, description = "With the keys file.", body = KeysBody), Problems))]
-async fn keys(caller: Caller) -> Result<Json<KeysBody>, Problem> {
+async fn keys(caller: Caller, _: NoQuery) -> Result<Json<KeysBody>, Problem> {
     Ok(Json(KeysBody::from(&keys_of(&caller.bank().status().await?)?)))
 }
 
 /// List what the bank counts.
 #[utoipa::path(get, path = "/v1/assets", tag = "accounts",
     responses((status = 200, description = "None if it counts whole units.", body = AssetsBody), Problems))]
-async fn assets(caller: Caller) -> Result<Json<AssetsBody>, Problem> {
+async fn assets(caller: Caller, _: NoQuery) -> Result<Json<AssetsBody>, Problem> {
     Ok(Json(AssetsBody::from(&caller.bank().assets(&[]).await?.0)))
 }
 
 /// Look at the node that answers, and at the others as it sees them.
 #[utoipa::path(get, path = "/v1/status", tag = "chain",
     responses((status = 200, description = "What is wrong is among its findings.", body = StatusBody), Problems))]
-async fn status(State(app): State<Arc<App>>, _caller: Caller) -> Result<Json<StatusBody>, Problem> {
+async fn status(State(app): State<Arc<App>>, _caller: Caller, _: NoQuery) -> Result<Json<StatusBody>, Problem> {
     Ok(Json(StatusBody::from(&app.bank.status().await?)))
 }

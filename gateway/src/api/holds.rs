@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Query, State};
 use raftbank_client::bodies::HoldsBody;
 use raftbank_client::ledger::{Account, Operation, Pending, RequestId};
 use raftbank_client::{Held, account, money, request_id};
@@ -13,8 +13,9 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::answers::{IdHeader, Lookups, Writes};
-use super::input::{Amount, Body, Checked, Key, day};
+use super::input::{Amount, Body, Checked, Key, Segment, day};
 use super::payments::money_between;
+use super::query::NoQuery;
 use super::write::{self, Done};
 use crate::app::App;
 use crate::caller::Caller;
@@ -37,6 +38,8 @@ pub struct NewHold {
     pub to: String,
     /// At most how much.
     pub amount: Amount,
+    /// The asset that the amount is meant to be in, such as `EUR`. If it is another one, nothing is executed.
+    pub asset: Option<String>,
     /// Seconds until the money is free again by itself: up to 366 days.
     #[schema(minimum = 1, maximum = 31622400)]
     pub expires_in_s: u64,
@@ -53,8 +56,10 @@ pub struct NewHold {
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Posting {
-    /// How much; all of it if not given. The rest is free again.
+    /// How much. If absent or `null`: all of it. The rest is free again.
     pub amount: Option<Amount>,
+    /// The asset that the amount is meant to be in, such as `EUR`. If it is another one, nothing is executed.
+    pub asset: Option<String>,
     /// What it is for, if not what the hold says: up to 256 bytes.
     #[serde(default)]
     #[schema(max_length = 256)]
@@ -97,13 +102,16 @@ pub struct HoldsPage {
 async fn hold(
     State(app): State<Arc<App>>,
     caller: Caller,
+    _: NoQuery,
     Key(id): Key,
     Body(body): Body<NewHold>,
 ) -> Result<Done, Problem> {
     let (from, to, amount) = money_between(&app, &body.from, &body.to, &body.amount).await?;
     let timeout_ms = body.expires_in_s.saturating_mul(1_000);
-    let NewHold { memo, four_eyes, .. } = body;
-    write::send(&caller, id, None, Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes }, None).await
+    let NewHold { asset, memo, four_eyes, .. } = body;
+    let operation = Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes };
+    write::check_asset(&caller, &id, asset.as_deref(), &operation, None)?;
+    write::send(&caller, id, None, operation, None).await
 }
 
 /// List the holds that are open.
@@ -155,25 +163,29 @@ pub async fn open_holds(
 
 /// Move the money that is held.
 #[utoipa::path(post, path = "/v1/holds/{id}/post", tag = "holds", request_body = Posting,
-    params(("id" = String, Path, description = "The hold's id."), IdHeader), responses(Writes))]
+    params(("id" = String, Path, description = "The hold's id. Write `.` as `~.` and `..` as `~..`."), IdHeader), responses(Writes))]
 async fn post(
     caller: Caller,
-    Checked(Path(hold)): Checked<Path<String>>,
+    _: NoQuery,
+    Segment(hold): Segment,
     Key(id): Key,
     Body(body): Body<Posting>,
 ) -> Result<Done, Problem> {
     let (pending, date) = (request_id(&hold)?, day(body.date.as_deref())?);
     let hold = held(&caller, &pending).await.map_err(|problem| problem.of(id.as_str()))?;
     let amount = body.amount.map(|amount| money::read(&amount.0, hold.amount.asset)).transpose()?;
-    write::send(&caller, id, date, Operation::Post { pending, amount, memo: body.memo }, Some(&hold)).await
+    let operation = Operation::Post { pending, amount, memo: body.memo };
+    write::check_asset(&caller, &id, body.asset.as_deref(), &operation, Some(&hold))?;
+    write::send(&caller, id, date, operation, Some(&hold)).await
 }
 
 /// Free the money that is held.
 #[utoipa::path(post, path = "/v1/holds/{id}/void", tag = "holds", request_body = Nothing,
-    params(("id" = String, Path, description = "The hold's id."), IdHeader), responses(Writes))]
+    params(("id" = String, Path, description = "The hold's id. Write `.` as `~.` and `..` as `~..`."), IdHeader), responses(Writes))]
 async fn void(
     caller: Caller,
-    Checked(Path(hold)): Checked<Path<String>>,
+    _: NoQuery,
+    Segment(hold): Segment,
     Key(id): Key,
     Body(Nothing {}): Body<Nothing>,
 ) -> Result<Done, Problem> {

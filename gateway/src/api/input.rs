@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use axum::body::Bytes;
-use axum::extract::{FromRequest, FromRequestParts, Request};
+use axum::extract::{DefaultBodyLimit, FromRequest, FromRequestParts, Path, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
 use raftbank_client::ledger::{Day, RequestId};
@@ -18,10 +18,16 @@ use utoipa::{PartialSchema, ToSchema};
 
 use crate::problem::Problem;
 
+/// Longest body of a route without a [`BodyLimit`], in bytes: linked transfers with long memos.
+const BODY_BYTES_MAX: usize = 256 << 10;
 /// For a whole body.
 const BODY_TIME_MAX: Duration = Duration::from_secs(30);
 /// The header that has the id of a write.
 pub const KEY: &str = "idempotency-key";
+
+/// A request extension: the longest body, in bytes.
+#[derive(Clone, Copy, Debug)]
+pub struct BodyLimit(pub usize);
 
 /// A body that has come in time.
 pub struct Whole(pub Bytes);
@@ -29,12 +35,22 @@ pub struct Whole(pub Bytes);
 impl<S: Send + Sync> FromRequest<S> for Whole {
     type Rejection = Problem;
 
-    async fn from_request(request: Request, state: &S) -> Result<Self, Problem> {
+    async fn from_request(mut request: Request, state: &S) -> Result<Self, Problem> {
+        let limit = request.extensions().get::<BodyLimit>().map_or(BODY_BYTES_MAX, |limit| limit.0);
+        DefaultBodyLimit::max(limit).apply(&mut request);
         let Ok(bytes) = timeout(BODY_TIME_MAX, Bytes::from_request(request, state)).await else {
             let why = format!("the body did not come within {} seconds", BODY_TIME_MAX.as_secs());
             return Err(Problem::new(StatusCode::REQUEST_TIMEOUT, "slow_body", why));
         };
-        bytes.map(Self).map_err(|error| Problem::new(error.status(), "bad_body", error.body_text()))
+        bytes.map(Self).map_err(|error| {
+            let why = match error.status() {
+                StatusCode::PAYLOAD_TOO_LARGE => {
+                    format!("the body exceeds this route's limit of {limit} bytes ({} KiB)", limit >> 10)
+                }
+                _ => error.body_text(),
+            };
+            Problem::new(error.status(), "bad_body", why)
+        })
     }
 }
 
@@ -68,6 +84,19 @@ impl<S: Send + Sync, E: FromRequestParts<S, Rejection: fmt::Display>> FromReques
     }
 }
 
+/// The account name or the id in a path. URL parsers remove the segments `.` and `..`, which are valid names, so any name may
+/// be prefixed with `~`, which is part of none.
+pub struct Segment(pub String);
+
+impl<S: Send + Sync> FromRequestParts<S> for Segment {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Problem> {
+        let Checked(Path(name)) = Checked::<Path<String>>::from_request_parts(parts, state).await?;
+        Ok(Self(name.strip_prefix('~').unwrap_or(&name).to_owned()))
+    }
+}
+
 /// The id of a write.
 pub struct Key(pub RequestId);
 
@@ -80,12 +109,21 @@ impl<S: Send + Sync> FromRequestParts<S> for Key {
 }
 
 fn key(headers: &HeaderMap) -> Result<RequestId, Problem> {
-    let Some(value) = headers.get(KEY) else {
+    let mut ids = headers.get_all(KEY).iter().map(|value| unquoted(&String::from_utf8_lossy(value.as_bytes())));
+    let Some(id) = ids.next().transpose()? else {
         let why =
             "a write needs the header Idempotency-Key: the id that you keep it under. The same id executes only once";
         return Err(Problem::usage("missing_id", why));
     };
-    Ok(request_id(&String::from_utf8_lossy(value.as_bytes()))?)
+    if ids.any(|other| other.as_ref() != Ok(&id)) {
+        return Err(Problem::usage("bad_id", "the request has several Idempotency-Key headers that differ; send one"));
+    }
+    Ok(id)
+}
+
+/// The IETF draft puts the key in quotes. Both spellings are the same id.
+fn unquoted(value: &str) -> Result<RequestId, Problem> {
+    Ok(request_id(value.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(value))?)
 }
 
 /// Reads a value date.
@@ -135,7 +173,7 @@ impl PartialSchema for Amount {
         let number = ObjectBuilder::new().schema_type(SchemaType::Type(Type::Integer)).minimum(Some(1));
         let either = OneOfBuilder::new().item(text).item(number);
         either
-            .description(Some("With the decimals of its asset, such as \"12.50\"; whole numbers may be JSON numbers."))
+            .description(Some("With the decimals of its asset, such as \"12.50\"; further trailing zeros are accepted. Whole numbers may be JSON numbers."))
             .into()
     }
 }

@@ -7,10 +7,12 @@
 pub mod accounts;
 mod answers;
 pub mod chain;
+mod description;
 pub mod holds;
 pub(crate) mod input;
 pub mod paging;
 pub mod payments;
+mod query;
 pub mod write;
 
 pub(crate) use answers::Problems;
@@ -20,7 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::{DefaultBodyLimit, State};
+use axum::extract::State;
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 use axum::http::{HeaderValue, StatusCode};
 use axum::middleware::from_fn_with_state;
@@ -39,8 +41,6 @@ use crate::limits::Place;
 use crate::problem::Problem;
 use crate::{events, metrics, page};
 
-/// Longest body but that of a batch, in bytes: linked transfers with long memos.
-const BODY_BYTES_MAX: usize = 256 << 10;
 /// For the read that shows that the bank works.
 const READY_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -87,7 +87,7 @@ pub fn router(app: &Arc<App>) -> Router {
         .split_for_parts();
     let verbs = metrics::Verbs::of(&description);
     // It never changes while the gateway runs.
-    let description: Arc<str> = description.to_json().expect("it is JSON").into();
+    let description: Arc<str> = description::document(&description).into();
     let no_store = SetResponseHeaderLayer::if_not_present(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     let no_sniff = SetResponseHeaderLayer::if_not_present(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     programs
@@ -110,7 +110,6 @@ pub fn router(app: &Arc<App>) -> Router {
             CatchPanicLayer::custom(panicked),
             no_sniff,
             no_store,
-            DefaultBodyLimit::max(BODY_BYTES_MAX),
         ))
         .with_state(Arc::clone(app))
 }

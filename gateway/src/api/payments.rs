@@ -2,21 +2,21 @@
 
 use std::sync::Arc;
 
-use axum::extract::{self, DefaultBodyLimit, FromRequest, Path, State};
+use axum::extract::{self, FromRequest, State};
 use axum::response::Response;
-use raftbank_client::ApiError;
-use raftbank_client::api::{FailKind, Many, WriteResult};
+use raftbank_client::api::{FailKind, Many, WriteOutcome, WriteResult, Written};
 use raftbank_client::bodies::WrittenBody;
 use raftbank_client::ledger::{Account, LEGS_MAX, Leg, Money, Operation, Request};
-use raftbank_client::request_id;
+use raftbank_client::{ApiError, Decided, money, request_id};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::answers::{IdHeader, Problems, Writes};
-use super::input::{Amount, Body, Checked, Key, day};
+use super::input::{Amount, Body, BodyLimit, Key, Segment, day};
 use super::json;
+use super::query::NoQuery;
 use super::write::{self, Done};
 use crate::app::App;
 use crate::assets::AssetsOf;
@@ -51,6 +51,8 @@ pub struct Transfer {
     pub to: String,
     /// How much.
     pub amount: Amount,
+    /// The asset that the amount is meant to be in, such as `EUR`. If it is another one, nothing is executed.
+    pub asset: Option<String>,
     /// What it is for: up to 256 bytes.
     #[serde(default)]
     #[schema(max_length = 256)]
@@ -75,6 +77,8 @@ pub struct Row {
     pub to: String,
     /// How much.
     pub amount: Amount,
+    /// The asset that the amount is meant to be in, such as `EUR`. If it is another one, nothing is executed.
+    pub asset: Option<String>,
     /// What it is for: up to 256 bytes.
     #[serde(default)]
     #[schema(max_length = 256)]
@@ -122,6 +126,8 @@ pub struct LinkedLeg {
     pub to: String,
     /// How much.
     pub amount: Amount,
+    /// The asset that the amount is meant to be in, such as `EUR`. If it is another one, nothing is executed.
+    pub asset: Option<String>,
     /// What it is for: up to 256 bytes.
     #[serde(default)]
     #[schema(max_length = 256)]
@@ -149,6 +155,8 @@ pub struct Cash {
     pub account: String,
     /// How much.
     pub amount: Amount,
+    /// The asset that the amount is meant to be in, such as `EUR`. If it is another one, nothing is executed.
+    pub asset: Option<String>,
     /// What it is for: up to 256 bytes.
     #[serde(default)]
     #[schema(max_length = 256)]
@@ -162,8 +170,10 @@ pub struct Cash {
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Reversal {
-    /// How much; if not given, all that has not gone back yet. Linked transfers only go back as a whole.
+    /// How much. If absent or `null`: all that has not been refunded yet. Linked transfers only go back as a whole.
     pub amount: Option<Amount>,
+    /// The asset that the amount is meant to be in, such as `EUR`. If it is another one, nothing is executed.
+    pub asset: Option<String>,
     /// Why: up to 256 bytes.
     #[serde(default)]
     #[schema(max_length = 256)]
@@ -196,12 +206,15 @@ pub async fn money_between(
 async fn transfer(
     State(app): State<Arc<App>>,
     caller: Caller,
+    _: NoQuery,
     Key(id): Key,
     Body(body): Body<Transfer>,
 ) -> Result<Done, Problem> {
     let date = day(body.date.as_deref())?;
     let (from, to, amount) = money_between(&app, &body.from, &body.to, &body.amount).await?;
-    write::send(&caller, id, date, Operation::Transfer { from, to, amount, memo: body.memo }, None).await
+    let operation = Operation::Transfer { from, to, amount, memo: body.memo };
+    write::check_asset(&caller, &id, body.asset.as_deref(), &operation, None)?;
+    write::send(&caller, id, date, operation, None).await
 }
 
 /// Pay many times at once.
@@ -209,10 +222,15 @@ async fn transfer(
 /// Each payment has an id and an outcome of its own. 503 and 504 speak of the whole batch: send it again as it is.
 #[utoipa::path(post, path = "/v1/transfers/batch", tag = "payments", request_body = Batch,
     responses((status = 200, description = "What became of each of them.", body = Results), Problems))]
-async fn batch(State(app): State<Arc<App>>, caller: Caller, mut body: extract::Request) -> Result<Response, Problem> {
+async fn batch(
+    State(app): State<Arc<App>>,
+    caller: Caller,
+    _: NoQuery,
+    mut body: extract::Request,
+) -> Result<Response, Problem> {
     // The place first, then the memory.
     let place = caller.large()?;
-    DefaultBodyLimit::max(BATCH_BYTES_MAX).apply(&mut body);
+    body.extensions_mut().insert(BodyLimit(BATCH_BYTES_MAX));
     let Body(Batch { transfers: rows }) = Body::from_request(body, &app).await?;
     if !(1..=BATCH_MAX).contains(&rows.len()) {
         let why = format!("a batch has 1 to {BATCH_MAX} transfers, and this one has {}", rows.len());
@@ -220,27 +238,34 @@ async fn batch(State(app): State<Arc<App>>, caller: Caller, mut body: extract::R
     }
     caller.send_many(rows.len())?;
     let assets = app.assets.of(rows.iter().map(|row| [&*row.from, &*row.to])).await?;
-    let (mut parts, mut problems) = (vec![Many::default()], Vec::with_capacity(rows.len()));
-    for row in &rows {
-        let request = row.request(&assets, &caller).map(|request| request.encode());
-        if let Ok(request) = &request
-            && !parts.last_mut().is_some_and(|part| part.push(request))
-        {
+    let requests: Vec<_> = rows.iter().map(|row| row.request(&assets, &caller)).collect();
+    let mut parts = vec![Many::default()];
+    for request in requests.iter().flatten().map(Request::encode) {
+        if !parts.last_mut().is_some_and(|part| part.push(&request)) {
             // A node takes fewer bytes at a time than we do.
             let mut part = Many::default();
-            part.push(request);
+            part.push(&request);
             parts.push(part);
         }
-        problems.push(request.err());
     }
     // One answer for each that was sent.
-    let mut sent = send(&caller, parts).await?.into_iter();
+    let sent = send(&caller, parts).await?;
+    let mut refused = Vec::new();
+    for (request, result) in requests.iter().flatten().zip(&sent) {
+        if let Ok(written @ Written { outcome: WriteOutcome::Refused { .. }, .. }) = result {
+            refused.push(Decided { operation: &request.operation, hold: None, written });
+        }
+    }
+    let mut culprits = caller.bank().culprits(&refused).await.into_iter();
+    let mut sent = sent.into_iter();
     let mut results = Vec::with_capacity(rows.len());
-    for (row, problem) in rows.iter().zip(problems) {
-        let outcome = match problem {
-            Some(problem) => Err(problem),
-            None => sent.next().map_or_else(|| Err(Problem::from(missing())), |result| outcome(&row.id, result)),
-        };
+    for (row, request) in rows.iter().zip(requests) {
+        let outcome = request.and_then(|_| {
+            let written = sent.next().unwrap_or_else(|| Err(missing()))?;
+            Problem::unless_committed(&written)
+                .map_err(|problem| problem.blaming(&culprits.next().unwrap_or_default()))?;
+            Ok(WrittenBody::new(&row.id, &written, &[]))
+        });
         results.push(outcome.map_or_else(|problem| RowResult::Problem(problem.of(&row.id)), RowResult::Done));
     }
     app.metrics.batch(results.iter().map(RowResult::status));
@@ -256,7 +281,7 @@ async fn send(caller: &Caller, parts: Vec<Many>) -> Result<Vec<WriteResult>, Api
     for part in parts.into_iter().filter(|part| !part.is_empty()) {
         let count = part.len();
         let sent = match failed {
-            false => caller.bank().write_many(part).await,
+            false => caller.bank().submit_many(part).await,
             true => {
                 Err(ApiError::new(FailKind::NotExecuted, "not_sent", "an earlier part of the batch has no outcome"))
             }
@@ -289,17 +314,13 @@ fn missing() -> ApiError {
     ApiError::new(FailKind::Unknown, "outcome_unknown", "the node did not answer for this transfer")
 }
 
-fn outcome(id: &str, result: WriteResult) -> Result<WrittenBody, Problem> {
-    let written = result?;
-    Problem::unless_committed(&written)?;
-    Ok(WrittenBody::new(id, &written, &[]))
-}
-
 impl Row {
     fn request(&self, assets: &AssetsOf, caller: &Caller) -> Result<Request, Problem> {
         let (id, date) = (request_id(&self.id)?, day(self.date.as_deref())?);
         let (from, to, amount) = assets.money_between(&self.from, &self.to, &self.amount.0)?;
-        write::request(caller, id, date, Operation::Transfer { from, to, amount, memo: self.memo.clone() }, None)
+        let operation = Operation::Transfer { from, to, amount, memo: self.memo.clone() };
+        write::check_asset(caller, &id, self.asset.as_deref(), &operation, None)?;
+        write::request(caller, id, date, operation, None)
     }
 }
 
@@ -309,6 +330,7 @@ impl Row {
 async fn linked(
     State(app): State<Arc<App>>,
     caller: Caller,
+    _: NoQuery,
     Key(id): Key,
     Body(body): Body<Linked>,
 ) -> Result<Done, Problem> {
@@ -317,12 +339,20 @@ async fn linked(
         return Err(Problem::usage("bad_argument", format!("at most {LEGS_MAX} transfers can be linked")));
     }
     let assets = app.assets.of(body.transfers.iter().map(|leg| [&*leg.from, &*leg.to])).await?;
-    let mut legs = Vec::with_capacity(body.transfers.len());
-    for LinkedLeg { from, to, amount, memo } in body.transfers {
-        let (from, to, amount) = assets.money_between(&from, &to, &amount.0)?;
+    let (mut legs, mut wrong_asset) = (Vec::with_capacity(body.transfers.len()), None);
+    for (at, LinkedLeg { from, to, amount, asset, memo }) in body.transfers.into_iter().enumerate() {
+        let (from, to, amount) = assets.money_between(&from, &to, &amount.0).map_err(|problem| problem.in_leg(at))?;
+        if let Err(error) = money::check_asset(asset.as_deref(), amount.asset) {
+            wrong_asset.get_or_insert(Problem::from(error).in_leg(at));
+        }
         legs.push(Leg { from, to, amount, memo });
     }
-    write::send(&caller, id, date, Operation::Linked { legs }, None).await
+    let operation = Operation::Linked { legs };
+    if let Some(problem) = wrong_asset {
+        // Rights first, as in `write::check_asset`.
+        return Err(caller.may(&id, &operation, None).err().unwrap_or(problem).of(id.as_str()));
+    }
+    write::send(&caller, id, date, operation, None).await
 }
 
 /// Take cash in.
@@ -330,11 +360,14 @@ async fn linked(
 async fn credit(
     State(app): State<Arc<App>>,
     caller: Caller,
+    _: NoQuery,
     Key(id): Key,
     Body(body): Body<Cash>,
 ) -> Result<Done, Problem> {
     let (date, (account, amount)) = (day(body.date.as_deref())?, body.read(&app).await?);
-    write::send(&caller, id, date, Operation::Credit { account, amount, memo: body.memo }, None).await
+    let operation = Operation::Credit { account, amount, memo: body.memo };
+    write::check_asset(&caller, &id, body.asset.as_deref(), &operation, None)?;
+    write::send(&caller, id, date, operation, None).await
 }
 
 /// Pay cash out.
@@ -342,11 +375,14 @@ async fn credit(
 async fn debit(
     State(app): State<Arc<App>>,
     caller: Caller,
+    _: NoQuery,
     Key(id): Key,
     Body(body): Body<Cash>,
 ) -> Result<Done, Problem> {
     let (date, (account, amount)) = (day(body.date.as_deref())?, body.read(&app).await?);
-    write::send(&caller, id, date, Operation::Debit { account, amount, memo: body.memo }, None).await
+    let operation = Operation::Debit { account, amount, memo: body.memo };
+    write::check_asset(&caller, &id, body.asset.as_deref(), &operation, None)?;
+    write::send(&caller, id, date, operation, None).await
 }
 
 impl Cash {
@@ -360,10 +396,11 @@ impl Cash {
 ///
 /// It goes back to whoever paid it, from whoever was paid, and never more than went.
 #[utoipa::path(post, path = "/v1/requests/{id}/reverse", tag = "payments", request_body = Reversal,
-    params(("id" = String, Path, description = "The payment's id."), IdHeader), responses(Writes))]
+    params(("id" = String, Path, description = "The payment's id. Write `.` as `~.` and `..` as `~..`."), IdHeader), responses(Writes))]
 async fn reverse(
     caller: Caller,
-    Checked(Path(payment)): Checked<Path<String>>,
+    _: NoQuery,
+    Segment(payment): Segment,
     Key(id): Key,
     Body(body): Body<Reversal>,
 ) -> Result<Done, Problem> {
@@ -371,5 +408,6 @@ async fn reverse(
     let amount = body.amount.as_ref().map(|amount| amount.0.as_str());
     let operation = caller.bank().reversal(Some(&id), &payment, amount, body.memo).await;
     let operation = operation.map_err(|error| Problem::from(error).of_lookup().of(id.as_str()))?;
-    write::send(&caller, id, date, operation, None).await
+    write::check_asset(&caller, &id, body.asset.as_deref(), &operation, None)?;
+    write::submit(&caller, id, date, operation, None, amount.is_none()).await
 }

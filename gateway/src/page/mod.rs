@@ -24,7 +24,6 @@ mod session;
 
 use std::sync::Arc;
 
-use axum::extract::DefaultBodyLimit;
 use axum::http::header::{CONTENT_SECURITY_POLICY, REFERRER_POLICY};
 use axum::http::{HeaderName, HeaderValue};
 use axum::{Extension, Router};
@@ -53,7 +52,7 @@ pub fn router() -> Router<Arc<App>> {
         .merge(holds::router())
         .merge(check::router())
         .merge(frame::assets())
-        .layer(DefaultBodyLimit::max(FORM_BYTES_MAX))
+        .layer(axum::Extension(crate::api::input::BodyLimit(FORM_BYTES_MAX)))
         .layer(Extension(Arc::<pulse::Pulse>::default()))
         .layer(header(CONTENT_SECURITY_POLICY, POLICY))
         .layer(header(REFERRER_POLICY, "no-referrer"))

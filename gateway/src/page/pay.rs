@@ -155,7 +155,7 @@ async fn back(Sent(visitor, Back { id, payment, amount, memo }): Sent<Back>) -> 
     let operation = visitor.caller.bank().reversal(Some(&id), &payment, amount, memo).await;
     let operation = operation.map_err(Trouble::of_lookup)?;
     let to = format!("/request?id={id}");
-    write::send(&visitor.caller, id, None, operation, None).await?;
+    write::submit(&visitor.caller, id, None, operation, None, amount.is_none()).await?;
     Ok(Redirect::to(&to))
 }
 

@@ -22,6 +22,9 @@ fn openapi_and_metrics_have_only_grown() -> Result<()> {
         let mut released: Value = fs::read_to_string(release.join("openapi.json"))?.parse()?;
         let today = &cluster.get("/openapi.json")?["body"];
         released["info"]["version"] = today["info"]["version"].clone();
+        for (pointer, corrected) in corrections() {
+            *released.pointer_mut(&format!("/paths/{pointer}")).context(pointer)? = corrected;
+        }
         compatible(&released, today, Match::Superset).context("openapi.json")?;
         let added: Vec<_> =
             required_inputs(today, &released).difference(&required_inputs(&released, &released)).cloned().collect();
@@ -36,6 +39,18 @@ fn openapi_and_metrics_have_only_grown() -> Result<()> {
         }
         Ok(())
     })
+}
+
+/// What 11ab487 described wrongly: `list` named two operations, `request` broke generated clients, and three bodies have always
+/// been optional.
+fn corrections() -> [(&'static str, Value); 5] {
+    [
+        ("~1v1~1holds/get/operationId", "list_holds".into()),
+        ("~1v1~1requests~1{id}/get/operationId", "get_request".into()),
+        ("~1v1~1holds~1{id}~1post/post/requestBody/required", false.into()),
+        ("~1v1~1holds~1{id}~1void/post/requestBody/required", false.into()),
+        ("~1v1~1requests~1{id}~1reverse/post/requestBody/required", false.into()),
+    ]
 }
 
 /// The parameters and top-level body fields that `description` requires, for each operation that was released.

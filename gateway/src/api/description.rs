@@ -1,0 +1,69 @@
+//! What `/openapi.json` says beyond what utoipa derives from the handlers and their types.
+
+use raftbank_client::ledger::{MEMO_BYTES_MAX, Refusal};
+use serde_json::{Value, json};
+use utoipa::openapi::OpenApi;
+
+/// The codes of problems that are not the ledger's refusals.
+const CODES: &str = "\
+    above_limit account_not_permitted asset_missing bad_amount bad_argument bad_batch bad_block bad_body bad_bytes bad_checkpoint \
+    bad_cursor bad_date bad_id bad_json bad_limit bad_name bad_range bad_request balance_differs behind connection_lost corruption \
+    disk disk_slow id_not_permitted id_reused internal lagging malformed missing_id newer_version no_checkpoint no_leader \
+    no_quorum not_found not_permitted not_proven not_reversible not_sent not_signed outcome_unknown overloaded reply_too_long \
+    slow_body stopping timeout too_many too_many_requests turned_away unauthorized unknown_block unknown_cursor unreachable \
+    unsupported upgrade_required wrong_asset wrong_keys wrong_method wrong_socket";
+/// `expire` is only in events.
+const VERBS: &str =
+    "open transfer credit debit put linked pending post void member overdraft close asset reverse expire";
+const HOLD_STATUSES: &str = "pending posted voided expired";
+
+/// The document that is served.
+pub fn document(description: &OpenApi) -> String {
+    let mut document = serde_json::to_value(description).expect("it is JSON");
+    let paths = &mut document["paths"];
+    // Renamed only here, because the handlers' names are also the `verb` label of the metrics. `list` is taken by the
+    // accounts, and `request` by the base class of generated TypeScript clients.
+    paths["/v1/holds"]["get"]["operationId"] = json!("list_holds");
+    paths["/v1/requests/{id}"]["get"]["operationId"] = json!("get_request");
+    for path in ["/v1/holds/{id}/post", "/v1/holds/{id}/void", "/v1/requests/{id}/reverse"] {
+        paths[path]["post"]["requestBody"]["required"] = json!(false);
+    }
+
+    let schemas = &mut document["components"]["schemas"];
+    let refusals = Vec::from_iter(Refusal::all().map(Refusal::code)).join(" ");
+    let (codes, outcomes) = (format!("{refusals} {CODES}"), format!("committed {refusals}"));
+    for (schema, field, values) in [
+        ("Problem", "code", codes.as_str()),
+        ("WrittenBody", "outcome", "committed"),
+        ("EntryBody", "outcome", &outcomes),
+        ("PostingBody", "outcome", &outcomes),
+        ("ReceiptBody", "outcome", &outcomes),
+        ("OperationBody", "verb", VERBS),
+        ("PostingBody", "verb", VERBS),
+        ("HeldBody", "status", HOLD_STATUSES),
+        ("HoldBody", "status", HOLD_STATUSES),
+        ("StatusBody", "role", "leader follower candidate learner"),
+        ("FindingBody", "level", "ok note warning problem"),
+    ] {
+        let property = property(&mut schemas[schema], field).expect("the schema has this field");
+        property["enum"] = values.split(' ').collect();
+    }
+    // JSON Schema counts characters, so `maxLength` is only an upper bound.
+    for schema in ["Transfer", "Row", "LinkedLeg", "Cash", "Reversal", "NewHold", "Posting"] {
+        let memo = property(&mut schemas[schema], "memo").expect("the schema has a memo");
+        memo["x-maxBytes"] = json!(MEMO_BYTES_MAX);
+        memo["description"] = json!(format!(
+            "{} The limit counts UTF-8 bytes: non-ASCII text reaches it with fewer characters than `maxLength`.",
+            memo["description"].as_str().unwrap_or_default()
+        ));
+    }
+    document.to_string()
+}
+
+/// A struct with a flattened field is an `allOf`.
+fn property<'a>(schema: &'a mut Value, field: &str) -> Option<&'a mut Value> {
+    if schema.get("allOf").is_some() {
+        return schema["allOf"].as_array_mut()?.iter_mut().find_map(|part| property(part, field));
+    }
+    schema.get_mut("properties")?.get_mut(field)
+}

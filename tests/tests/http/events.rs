@@ -1,0 +1,150 @@
+//! Cursors, the greeting, and streams without a quorum.
+
+use std::collections::BTreeMap;
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
+use std::process::Command;
+use std::time::Instant;
+
+use raftbank_tests::ask::{heal, partition};
+use raftbank_tests::cluster::{PATIENCE, Plan};
+use serde_json::Value;
+
+use super::{Api, transfer};
+
+const V2: &str = "event-stream-version: 2\r\n";
+
+struct Stream(BufReader<TcpStream>);
+
+impl Stream {
+    /// Sends the request. `headers` are whole lines.
+    fn open(api: &Api, query: &str, headers: &str) -> Self {
+        let mut stream = api.gateway.connect().unwrap();
+        write!(stream, "GET /v1/events{query} HTTP/1.0\r\nauthorization: Bearer {}\r\n{headers}\r\n", api.token)
+            .unwrap();
+        Self(BufReader::new(stream))
+    }
+
+    /// The `name: value` lines up to the next empty one: first the HTTP head, then one event at a time. `None` at the end.
+    fn paragraph(&mut self) -> Option<BTreeMap<String, String>> {
+        let mut fields = BTreeMap::new();
+        loop {
+            let mut line = String::new();
+            if self.0.read_line(&mut line).unwrap() == 0 {
+                return None;
+            }
+            let Some((name, value)) = line.trim_end().split_once([':', ' ']) else { return Some(fields) };
+            fields.insert(name.to_owned(), value.trim().to_owned());
+        }
+    }
+
+    #[track_caller]
+    fn accepted(mut self) -> Self {
+        let head = self.paragraph().unwrap();
+        assert_eq!([&head["HTTP/1.0"], &head["x-accel-buffering"]], ["200 OK", "no"]);
+        self
+    }
+
+    /// The next event that has data: its name, id and data.
+    fn event(&mut self) -> Option<(String, String, Value)> {
+        let deadline = Instant::now() + PATIENCE;
+        loop {
+            assert!(Instant::now() < deadline, "the stream has only heartbeats");
+            let fields = self.paragraph()?;
+            let field = |name| fields.get(name).cloned().unwrap_or_default();
+            if let Some(data) = fields.get("data") {
+                return Some((field("event"), field("id"), data.parse().unwrap()));
+            }
+        }
+    }
+}
+
+fn resume(api: &Api, cursor: &str) -> Stream {
+    Stream::open(api, "", &format!("{V2}last-event-id: {cursor}\r\n")).accepted()
+}
+
+fn refusal(api: &Api, query: &str, cursor: Option<&str>) -> (u16, String) {
+    let headers = Vec::from_iter(cursor.map(|cursor| ("last-event-id", cursor)));
+    let answer = api.gateway.ask(&api.token, &format!("GET /v1/events{query}"), &headers, None).unwrap();
+    (answer.status, answer.code().to_owned())
+}
+
+fn pay(api: &Api, id: &str) {
+    api.commit("/v1/transfers", id, &transfer("a0", "a1", "1"));
+}
+
+#[tokio::test]
+async fn the_greeting_and_hashes_are_opt_in() {
+    let api = Api::start(Plan::new(1)).await;
+    pay(&api, "before");
+    let mut plain = Stream::open(&api, "", "").accepted();
+    let (name, cursor, data) = Stream::open(&api, "", V2).accepted().event().unwrap();
+    assert_eq!((name.as_str(), data["height"].as_u64()), ("ready", Some(api.height())));
+    pay(&api, "after");
+    let height = api.height();
+    let (name, id, data) = plain.event().unwrap();
+    assert_eq!((name.as_str(), id, &data["id"]), ("", format!("{height}-0"), &"after".into()));
+
+    let mut resumed = resume(&api, &cursor);
+    assert_eq!(resumed.event().unwrap().1, cursor);
+    let hash = api.get(&format!("/v1/blocks/{height}")).json["hash"].as_str().unwrap().to_owned();
+    assert_eq!(resumed.event().unwrap(), (String::new(), format!("{height}-0-{hash}"), data));
+    assert_eq!(resume(&api, &format!("{height}-0")).event().unwrap().1, format!("{height}-0-{hash}"));
+}
+
+#[tokio::test]
+async fn a_cursor_from_before_a_restore_is_refused() {
+    let mut api = Api::start(Plan::new(1)).await;
+    pay(&api, "kept");
+    let (kept, data, backup) = (api.height(), api.cluster.data(0), api.cluster.file("backup"));
+    api.cluster.stop_node(0).await.unwrap();
+    assert!(Command::new("cp").arg("-a").args([&data, &backup]).status().unwrap().success());
+    api.cluster.start_node(0).unwrap();
+    api.cluster.leader().await.unwrap();
+    let mut live = Stream::open(&api, "", V2).accepted();
+    let (_, at_backup, _) = live.event().unwrap();
+    let [.., lost] = ["lost-1", "lost-2", "lost-3"].map(|id| {
+        pay(&api, id);
+        live.event().unwrap().1
+    });
+
+    api.cluster.stop_node(0).await.unwrap();
+    std::fs::remove_dir_all(&data).unwrap();
+    std::fs::rename(&backup, &data).unwrap();
+    api.cluster.start_node(0).unwrap();
+    api.cluster.leader().await.unwrap();
+    let unknown = (400, "unknown_cursor".to_owned());
+    assert_eq!(refusal(&api, "", Some(&lost)), unknown);
+    assert_eq!(refusal(&api, "", Some(&format!("{}-0", kept + 3))), unknown);
+    assert_eq!(refusal(&api, &format!("?from={}", kept + 2), None), unknown);
+    assert_eq!(refusal(&api, "", Some(&format!("{}-{}", u64::MAX, u32::MAX))), unknown);
+
+    let new = ["new-1", "new-2", "new-3", "new-4"];
+    new.into_iter().for_each(|id| pay(&api, id));
+    assert_eq!(refusal(&api, "", Some(&lost)), unknown, "its height exists again, with another block");
+    assert_eq!(live.event().unwrap().0, "unavailable", "an open stream does not skip to new-4");
+    assert_eq!(live.event(), None);
+    let mut resumed = resume(&api, &at_backup);
+    assert_eq!(resumed.event().unwrap().0, "ready");
+    assert_eq!(new.map(|_| resumed.event().unwrap().2["id"].clone()), new, "nothing comes from a stale cache");
+}
+
+#[tokio::test]
+async fn streams_end_without_a_quorum_and_resume_with_one() {
+    let mut api = Api::start(Plan::new(3)).await;
+    let (mut plain, mut named) = (Stream::open(&api, "", "").accepted(), Stream::open(&api, "", V2).accepted());
+    let (_, cursor, _) = named.event().unwrap();
+    partition(&api.cluster, &[&[0], &[1], &[2]]).await.unwrap();
+    // Any status but 200 would stop an `EventSource` for good.
+    assert_eq!(Stream::open(&api, "?from=0", "").accepted().event(), None);
+    assert_eq!(plain.event(), None);
+    let (name, _, problem) = named.event().unwrap();
+    assert_eq!((name.as_str(), &problem["code"], named.event()), ("unavailable", &"no_quorum".into(), None));
+
+    heal(&api.cluster).await.unwrap();
+    api.cluster.leader().await.unwrap();
+    pay(&api, "later");
+    let mut resumed = resume(&api, &cursor);
+    assert_eq!(resumed.event().unwrap().0, "ready");
+    assert_eq!(resumed.event().unwrap().2["id"], "later");
+}

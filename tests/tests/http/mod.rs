@@ -1,0 +1,69 @@
+//! The HTTP API drops nothing that a caller says, explains refusals, is safe to retry, and streams events without gaps.
+#![allow(clippy::unwrap_used)]
+
+mod description;
+mod events;
+mod input;
+mod refusals;
+mod retries;
+
+use raftbank_tests::cluster::{Cluster, Plan};
+use raftbank_tests::gateway::{Answer, Gateway};
+use serde_json::{Value, json};
+
+/// A cluster, its gateway, and a token that may do everything.
+struct Api {
+    cluster: Cluster,
+    gateway: Gateway,
+    token: String,
+}
+
+impl Api {
+    async fn start(plan: Plan) -> Self {
+        let cluster = Cluster::start(plan).await.unwrap();
+        let gateway = Gateway::start(&cluster).await.unwrap();
+        let token = gateway.token(&["add", "app", "--role", "pay,cash,operate"]).unwrap();
+        Self { cluster, gateway, token }
+    }
+
+    /// `a0` and `a2` hold EUR, `a1` and `a3` USD.
+    async fn with_assets() -> Self {
+        Self::start(Plan { assets: &["EUR", "USD"], ..Plan::new(1) }).await
+    }
+
+    fn get(&self, path: &str) -> Answer {
+        self.gateway.ask(&self.token, &format!("GET {path}"), &[], None).unwrap()
+    }
+
+    fn post(&self, path: &str, id: &str, body: &Value) -> Answer {
+        self.gateway.write(&self.token, path, id, body).unwrap()
+    }
+
+    #[track_caller]
+    fn commit(&self, path: &str, id: &str, body: &Value) -> Value {
+        let answer = self.post(path, id, body);
+        assert_eq!(answer.status, 201, "{path} {id}: {}", answer.text);
+        answer.json
+    }
+
+    fn height(&self) -> u64 {
+        self.get("/v1/status").json["height"].as_u64().unwrap()
+    }
+}
+
+fn transfer(from: &str, to: &str, amount: &str) -> Value {
+    json!({ "from": from, "to": to, "amount": amount })
+}
+
+fn hold(from: &str, to: &str, amount: &str) -> Value {
+    json!({ "from": from, "to": to, "amount": amount, "expires_in_s": 3_600 })
+}
+
+fn linked(legs: &[(&str, &str, &str)]) -> Value {
+    json!({ "transfers": Vec::from_iter(legs.iter().map(|(from, to, amount)| transfer(from, to, amount))) })
+}
+
+fn with(mut body: Value, field: &str, value: &str) -> Value {
+    body[field] = json!(value);
+    body
+}

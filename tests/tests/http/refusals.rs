@@ -1,0 +1,132 @@
+//! A refusal names its leg and its account, and never a wrong one.
+
+use std::time::Duration;
+
+use raftbank_client::api::Many;
+use raftbank_client::ledger::{Account, Asset, Leg, Money, Operation, Request};
+use raftbank_client::{Decided, account, money, request, request_id};
+use raftbank_tests::cluster::{Cluster, PATIENCE, Plan};
+use serde_json::{Value, json};
+
+use super::{Api, hold, linked, transfer, with};
+
+fn blamed(problem: &Value) -> (&str, Option<u64>, Option<&str>) {
+    (problem["code"].as_str().unwrap_or_default(), problem["leg"].as_u64(), problem["account"].as_str())
+}
+
+#[tokio::test]
+async fn over_http_and_in_bankctl() {
+    let api = Api::with_assets().await;
+    let ctl = api.cluster.ctl(0);
+    for name in ["b", "gone"] {
+        api.commit("/v1/accounts", name, &json!({ "account": name, "asset": "EUR" }));
+    }
+    api.commit("/v1/holds", "held", &hold("a0", "gone", "1"));
+    ctl.text(&["close", "gone"]).unwrap();
+    for (second, code, leg, name) in [
+        (("b", "typo", "1"), "unknown_account", 1, Some("typo")),
+        (("typo", "a0", "1"), "unknown_account", 1, Some("typo")),
+        (("typo", "other", "1"), "unknown_account", 1, Some("typo")),
+        (("b", "a2", "5.01"), "insufficient_funds", 1, Some("b")),
+        (("b", "a2", "5"), "insufficient_funds", 2, Some("b")),
+        (("b", "gone", "1"), "account_closed", 1, Some("gone")),
+        (("b", "a1", "1"), "asset_mismatch", 1, Some("a1")),
+        (("b", "b", "1"), "same_account", 1, Some("b")),
+        (("b", "a2", "0.001"), "bad_amount", 1, None),
+    ] {
+        let id = format!("{}-{}-{}", second.0, second.1, second.2);
+        let answer = api.post("/v1/transfers/linked", &id, &linked(&[("a0", "b", "5"), second, ("b", "a0", "1")]));
+        assert_eq!(blamed(&answer.json), (code, Some(leg), name), "{id}");
+        let detail = answer.json["detail"].as_str().unwrap();
+        assert!(detail.starts_with(&format!("leg {}: ", leg + 1)) && detail.ends_with(name.unwrap_or("")), "{detail}");
+    }
+
+    let singles = [
+        (transfer("b", "a0", "1"), ("insufficient_funds", None, Some("b"))),
+        (transfer("a0", "typo", "1"), ("unknown_account", None, Some("typo"))),
+        (transfer("a0", "a2", "1"), ("", None, None)),
+        (transfer("a0", "a2", "x"), ("bad_amount", None, None)),
+        (transfer("gone", "a0", "1"), ("account_closed", None, Some("gone"))),
+    ];
+    let rows = singles.iter().enumerate().map(|(at, (body, _))| with(body.clone(), "id", &format!("row-{at}")));
+    let batch = api.post("/v1/transfers/batch", "-", &json!({ "transfers": Vec::from_iter(rows) })).json;
+    for (at, (body, wanted)) in singles.iter().enumerate() {
+        assert_eq!(blamed(&api.post("/v1/transfers", &format!("single-{at}"), body).json), *wanted);
+        assert_eq!(blamed(&batch["results"][at]), *wanted, "row {at}");
+    }
+
+    let post = |token: &str| api.gateway.write(token, "/v1/holds/held/post", "post", &json!({})).unwrap();
+    assert_eq!(blamed(&post(&api.token).json), ("account_closed", None, Some("gone")));
+    let limited = post(&api.gateway.token(&["add", "till", "--role", "pay", "--account", "a0"]).unwrap());
+    assert!(limited.code() == "account_closed" && !limited.text.contains("gone"), "{}", limited.text);
+
+    // A refund undoes the legs from the last to the first.
+    api.commit("/v1/transfers/linked", "cart", &linked(&[("a0", "b", "5"), ("a0", "a2", "1"), ("a0", "a2", "1")]));
+    api.commit("/v1/debits", "spent", &json!({ "account": "b", "amount": "1" }));
+    let refund = api.post("/v1/requests/cart/reverse", "refund", &json!({}));
+    assert_eq!(blamed(&refund.json), ("insufficient_funds", Some(0), Some("b")));
+
+    std::fs::write(ctl.file("legs.csv"), "a0,b,1\nb,a2,9\n").unwrap();
+    let file = ctl.file("legs.csv").display().to_string();
+    let text = ctl.fails(3, &["linked", &file]).unwrap();
+    assert!(text.contains("leg 2: the account does not hold that much: b"), "{text}");
+    let (_, object) = ctl.object(&["linked", &file]).unwrap();
+    assert_eq!((&object["leg"], &object["account"]), (&json!(1), &json!("b")));
+}
+
+fn name(text: &str) -> Account {
+    account(text).unwrap()
+}
+
+fn units(amount: u64) -> Money {
+    money::read(&amount.to_string(), Asset::NONE).unwrap()
+}
+
+fn pay(from: &str, to: &str, amount: u64) -> Operation {
+    Operation::Transfer { from: name(from), to: name(to), amount: units(amount), memo: String::new() }
+}
+
+fn reserve(from: &str, amount: u64, timeout_ms: u64) -> Operation {
+    let (from, to, amount) = (name(from), name("a3"), units(amount));
+    Operation::Pending { from, to, amount, timeout_ms, memo: String::new(), four_eyes: false }
+}
+
+/// `x` and `y` start with 10 each. The refused request takes 6 from `x`, then 6 from `y`, then 100 from `x`. Whatever follows
+/// it, in its block or later, the state of that moment decides.
+#[tokio::test]
+async fn what_happens_after_a_refusal_does_not_shift_the_blame() {
+    let cluster = Cluster::start(Plan::new(1)).await.unwrap();
+    let node = cluster.node(0).within(PATIENCE);
+    for case in 0..8 {
+        let (x, y) = (&format!("x{case}"), &format!("y{case}"));
+        let id = |at: usize| request_id(&format!("{case}:{at}")).unwrap();
+        let open = |account| Operation::Open { account: name(account), asset: Asset::NONE, overdraft: 0 };
+        let post = Operation::Post { pending: id(4), amount: Some(units(1)), memo: String::new() };
+        let (before, after, wanted) = match case {
+            0 => (pay(y, "a3", 5), pay("a3", y, 500), Some((1, y))),
+            1 => (pay("a3", y, 1), pay(x, "a3", 10), Some((2, x))),
+            2 => (pay("a3", y, 1), reserve(y, 11, 60_000), Some((2, x))),
+            3 => (reserve(y, 5, 60_000), Operation::Void { pending: id(4) }, Some((1, y))),
+            4 => (reserve(y, 5, 60_000), post, Some((1, y))),
+            5 => (reserve(y, 5, 1), pay("a2", "a3", 1), Some((1, y))),
+            6 => (pay(y, "a3", 10), Operation::Close { account: name(y) }, None),
+            _ => (pay(y, "a3", 5), Operation::Overdraft { account: name(y), asset: Asset::NONE, overdraft: 9 }, None),
+        };
+        let leg =
+            |from: &str, amount| Leg { from: name(from), to: name("a3"), amount: units(amount), memo: String::new() };
+        let refused = Operation::Linked { legs: vec![leg(x, 6), leg(y, 6), leg(x, 100)] };
+        let all = [open(x), open(y), pay("a0", x, 10), pay("a0", y, 10), before, refused.clone(), after];
+        let all: Vec<Request> =
+            all.into_iter().enumerate().map(|(at, each)| request(id(at), None, each).unwrap()).collect();
+        let mut batch = Many::default();
+        all.iter().for_each(|request| assert!(batch.push(&request.encode())));
+        let written = node.write_many(batch).await.unwrap().remove(5).unwrap();
+        // The next block must be later than the 1 ms hold.
+        tokio::time::sleep(Duration::from_millis(5)).await;
+        node.write(&request(id(7), None, pay("a2", "a3", 1)).unwrap()).await.unwrap();
+
+        let culprit = node.culprit(Decided { operation: &refused, hold: None, written: &written }).await;
+        let (leg, account) = wanted.map(|(leg, account)| (leg, name(account))).unzip();
+        assert_eq!((culprit.leg, culprit.account), (leg, account), "case {case}");
+    }
+}

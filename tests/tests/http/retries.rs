@@ -1,0 +1,63 @@
+//! A retry gets the answer of the first attempt.
+
+use std::thread;
+
+use raftbank_client::{request, request_id};
+use raftbank_tests::ask::{heal, partition};
+use raftbank_tests::cluster::{Cluster, PATIENCE, Plan};
+use raftbank_tests::load;
+use serde_json::json;
+
+use super::{Api, transfer};
+
+#[tokio::test]
+async fn two_attempts_at_refunding_the_remainder_get_one_outcome() {
+    let api = Api::start(Plan::new(1)).await;
+    let node = api.cluster.node(0).within(PATIENCE);
+    let (payment, id) = (request_id("paid").unwrap(), request_id("rest").unwrap());
+    let attempt = async |memo: &str| {
+        let operation = node.reversal(Some(&id), &payment, None, memo.to_owned()).await.unwrap();
+        request(id.clone(), None, operation).unwrap()
+    };
+    api.commit("/v1/transfers", "paid", &transfer("a0", "a1", "100"));
+    let (slow, different) = (attempt("").await, attempt("another memo").await);
+    api.commit("/v1/requests/paid/reverse", "part", &json!({ "amount": "30" }));
+    let fast = api.commit("/v1/requests/paid/reverse", "rest", &json!({}));
+    let (written, _) = node.submit_remainder(&slow).await.unwrap();
+    assert_eq!((json!(written.height), written.duplicate), (fast["height"].clone(), true));
+    assert_eq!(node.submit_remainder(&different).await.unwrap_err().code, "id_reused");
+    assert_eq!(api.get("/v1/accounts/a1").json["balance"], "1000000");
+
+    for round in 0..30 {
+        api.commit("/v1/transfers", &format!("t{round}"), &transfer("a0", "a1", "100"));
+        let (gateway, token, path) = (&api.gateway, &api.token, &format!("/v1/requests/t{round}/reverse"));
+        let refunds = [("q", json!({ "amount": "30" })), ("r", json!({})), ("r", json!({}))];
+        let [_, one, other] = thread::scope(|scope| {
+            let send = |(id, body)| scope.spawn(move || gateway.write(token, path, &format!("{id}{round}"), &body));
+            refunds.map(send).map(|sent| sent.join().unwrap().unwrap())
+        });
+        assert!(one.json["height"].is_u64() && one.json["height"] == other.json["height"], "{one:?} {other:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_follower_that_was_cut_off_tells_a_repeat_from_a_first_attempt() {
+    let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
+    let leader = cluster.leader().await.unwrap();
+    let (away, third) = ((leader + 1) % 3, (leader + 2) % 3);
+    cluster.converged().await.unwrap();
+    partition(&cluster, &[&[away], &[leader, third]]).await.unwrap();
+    let [repeat, first] = ["repeat", "first"].map(|id| load::transfer(id, "a0", "a1", 1).unwrap());
+    cluster.node(leader).within(PATIENCE).write(&repeat).await.unwrap();
+
+    let follower = cluster.node(away).within(PATIENCE);
+    let healed = async {
+        // Until it has given up on the leader: what it forwarded before that is lost.
+        while cluster.status(away).await.is_none_or(|status| status.leader.is_some()) {
+            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        }
+        heal(&cluster).await.unwrap();
+    };
+    let (repeat, first, ()) = tokio::join!(follower.submit(&repeat), follower.submit(&first), healed);
+    assert_eq!([repeat.unwrap().0.duplicate, first.unwrap().0.duplicate], [true, false]);
+}
