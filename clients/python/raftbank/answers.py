@@ -79,15 +79,24 @@ class Request:
     memo: str = ""
     transfers: list[Movement] = field(default_factory=list)  # those of a linked request
     reverses: Optional[str] = None  # the payment that it gives money back of
-    returned: Optional[str] = None  # how much of it was given back
+    returned: Optional[str] = None  # how much of it was refunded; "all" for linked transfers
     hold: Optional[Hold] = None  # the one that it made, posted or voided, or that has expired
+
+    @property
+    def returned_amount(self) -> Optional[Decimal]:
+        """`returned` as a number. For linked transfers, the sum of their legs; None if those differ in asset."""
+        if self.returned != "all":
+            return None if self.returned is None else Decimal(self.returned)
+        if len({leg.asset for leg in self.transfers}) != 1:
+            return None
+        return sum((leg.amount for leg in self.transfers), Decimal(0))
 
 
 @dataclass(frozen=True)
 class Event(Request):
     """Something that happened: a request, or a hold that has expired (`verb` is "expire")."""
 
-    cursor: str = ""  # its place in the chain: `events(after=…)` goes on behind it
+    cursor: str = ""  # opaque: `events(after=…)` resumes after it
     movements: list[Movement] = field(default_factory=list)  # all money that it has moved
 
 

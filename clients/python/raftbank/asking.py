@@ -1,5 +1,6 @@
 """The rule for asking again: a payment goes out under its id until the bank has decided, or the time is over."""
 import random
+import re
 import time
 from collections.abc import Iterator, Sequence
 from typing import Any, Optional, Union, cast
@@ -17,6 +18,9 @@ Json = dict[str, Any]
 def ask(link: Link, timeout: float, method: str, path: str, body: Optional[Json] = None,
         id: Optional[str] = None) -> Json:
     """What the gateway answers, within `timeout` seconds. A payment has an `id`, a question has none."""
+    # HTTP strips blanks and the gateway strips quotes: it would pay under another id than the caller keeps.
+    if id is not None and not re.fullmatch(r"[A-Za-z0-9._:-]{1,64}", id):
+        raise WrongUsage(f"an id is 1 to 64 of a-z A-Z 0-9 . _ : - and {id[:80]!r} is not", "bad_id", id)
     asked = _Asked(id)
     headers = {} if id is None else {"Idempotency-Key": id}
     for left in _attempts(timeout, [asked]):
@@ -89,12 +93,14 @@ class _Asked:
             self._end(Refused, code, message)
         elif code and status == 409:
             self._end(IdReused, code, f"the id {self.id} was used for something else: your program has to be corrected")
-        elif code and status in (429, 503):
-            self._again(NotExecuted, code, message)
+        elif status == 429 or (code and status == 503):  # a proxy that limits the rate has not passed it on
+            self._again(NotExecuted, code or "http_429", message)
         elif status in (200, 201, 408) or status >= 500:
             self._again(Unknown, code or f"http_{status}", message)
         else:
             self._wrong(code or f"http_{status}", message)
+        if code and isinstance(self.outcome, BankError):
+            self.outcome.leg, self.outcome.account = body.get("leg"), body.get("account")
 
     def _wrong(self, code: str, message: str) -> None:
         """Nothing that another attempt would mend. It speaks of this one alone."""

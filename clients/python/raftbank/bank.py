@@ -1,4 +1,5 @@
 """The bank, as a program sees it: one method for each thing that it can do."""
+import reprlib
 import secrets
 import ssl
 from collections.abc import Iterable, Iterator, Mapping
@@ -29,6 +30,7 @@ class Transfer:
     amount: Amount
     memo: str = ""
     id: Optional[str] = None
+    asset: Optional[str] = None
 
 
 class Bank:
@@ -37,6 +39,8 @@ class Bank:
     Every method that changes something takes an `id`, and the bank executes each id once, for ever. If you give none,
     it is random; it stands in the answer and in every error. Each call sends itself again under its id, for up to
     `timeout` seconds. It ends with an answer or a `BankError`.
+
+    Methods that move money take an `asset`, such as "EUR". If the amount would be in another one, nothing is executed.
 
     Threads can share a Bank. It keeps a connection for each call that is under way at the same time.
     """
@@ -57,9 +61,10 @@ class Bank:
 
     # Payments
 
-    def transfer(self, from_: str, to: str, amount: Amount, memo: str = "", *, id: Optional[str] = None) -> Committed:
+    def transfer(self, from_: str, to: str, amount: Amount, memo: str = "", *, id: Optional[str] = None,
+                 asset: Optional[str] = None) -> Committed:
         """Moves money."""
-        return self._write("transfers", id, _transfer(Transfer(from_, to, amount, memo)))
+        return self._write("transfers", id, _transfer(Transfer(from_, to, amount, memo, asset=asset)))
 
     def transfers(self, transfers: Iterable[Transfer]) -> list[Union[Committed, Refused]]:
         """Many payments, and what the bank decided for each, in their order. Much faster than one after the other.
@@ -82,35 +87,39 @@ class Bank:
         return self._write("transfers/linked", id, {"transfers": rows})
 
     def refund(self, payment: str, amount: Optional[Amount] = None, memo: str = "", *,
-               id: Optional[str] = None) -> Committed:
+               id: Optional[str] = None, asset: Optional[str] = None) -> Committed:
         """Gives money back along a payment: a part of it, or without an amount what is left of it.
 
         That is all of it, less what went back before. So never more goes back than went.
         """
-        return self._write(f"requests/{quote(payment, safe='')}/reverse", id, {"amount": _amount(amount), "memo": memo})
+        body = {"amount": _amount(amount), "memo": memo, "asset": asset}
+        return self._write(f"requests/{quote(payment, safe='')}/reverse", id, body)
 
     reverse = refund
 
-    def credit(self, account: str, amount: Amount, memo: str = "", *, id: Optional[str] = None) -> Committed:
+    def credit(self, account: str, amount: Amount, memo: str = "", *, id: Optional[str] = None,
+               asset: Optional[str] = None) -> Committed:
         """Cash comes in."""
-        return self._write("credits", id, {"account": account, "amount": _amount(amount), "memo": memo})
+        return self._write("credits", id, {"account": account, "amount": _amount(amount), "memo": memo, "asset": asset})
 
-    def debit(self, account: str, amount: Amount, memo: str = "", *, id: Optional[str] = None) -> Committed:
+    def debit(self, account: str, amount: Amount, memo: str = "", *, id: Optional[str] = None,
+              asset: Optional[str] = None) -> Committed:
         """Cash goes out."""
-        return self._write("debits", id, {"account": account, "amount": _amount(amount), "memo": memo})
+        return self._write("debits", id, {"account": account, "amount": _amount(amount), "memo": memo, "asset": asset})
 
     # Money that is held first
 
     def hold(self, from_: str, to: str, amount: Amount, seconds: int, memo: str = "", *, four_eyes: bool = False,
-             id: Optional[str] = None) -> Committed:
+             id: Optional[str] = None, asset: Optional[str] = None) -> Committed:
         """Holds money until it is posted or voided, or the time is over. `four_eyes`: somebody else has to post it."""
-        body = {**_transfer(Transfer(from_, to, amount, memo)), "expires_in_s": seconds, "four_eyes": four_eyes}
-        return self._write("holds", id, body)
+        body = _transfer(Transfer(from_, to, amount, memo, asset=asset))
+        return self._write("holds", id, {**body, "expires_in_s": seconds, "four_eyes": four_eyes})
 
     def post(self, hold: str, amount: Optional[Amount] = None, memo: str = "", *,
-             id: Optional[str] = None) -> Committed:
+             id: Optional[str] = None, asset: Optional[str] = None) -> Committed:
         """Takes the money that the hold with this id has, all of it or less. The rest is free again."""
-        return self._write(f"holds/{quote(hold, safe='')}/post", id, {"amount": _amount(amount), "memo": memo})
+        body = {"amount": _amount(amount), "memo": memo, "asset": asset}
+        return self._write(f"holds/{quote(hold, safe='')}/post", id, body)
 
     def void(self, hold: str, *, id: Optional[str] = None) -> Committed:
         """Frees the money that the hold with this id has."""
@@ -158,6 +167,9 @@ class Bank:
 
         `after` is the `cursor` of the last event that you have. With None, the events begin with the block `from_`. A
         connection that is silent for `silence` seconds is given up; the gateway says something every 10.
+
+        Raises `WrongUsage` with the code `unknown_cursor` if the cursor is not in this ledger, as after a restore
+        from a backup.
         """
         if after == "":  # what a file has that was cut off: all events once more would be a bad surprise
             raise ValueError("`after` is empty, and no cursor: to begin with the block `from_`, give None")
@@ -182,13 +194,21 @@ class Bank:
 
     def _write(self, path: str, id: Optional[str], body: Mapping[str, Any]) -> Committed:
         given = {name: value for name, value in body.items() if value is not None}
-        id = secrets.token_hex(16) if id is None else id
+        id = secrets.token_hex(16) if id is None else _id(id)
         return read(Committed, ask(self._link, self._timeout, "POST", f"/v1/{path}", given, id))
 
 
 def _transfer(transfer: Transfer) -> dict[str, Any]:
     body = {"from": transfer.from_, "to": transfer.to, "amount": _amount(transfer.amount), "memo": transfer.memo}
-    return body if transfer.id is None else {"id": transfer.id, **body}
+    if transfer.asset is not None:
+        body["asset"] = transfer.asset
+    return body if transfer.id is None else {"id": _id(transfer.id), **body}
+
+
+def _id(id: object) -> str:
+    if not isinstance(id, str):
+        raise TypeError(f"an id is a str, and {reprlib.repr(id)} is of type {type(id).__name__}: nothing was sent")
+    return id
 
 
 def _amount(amount: Optional[Amount]) -> Optional[str]:
@@ -198,7 +218,7 @@ def _amount(amount: Optional[Amount]) -> Optional[str]:
     if isinstance(amount, int) and not isinstance(amount, bool):
         return str(amount)
     if not isinstance(amount, Decimal):
-        raise TypeError(f"{amount!r} is a {type(amount).__name__}, which can be off by a cent: "
+        raise TypeError(f"{reprlib.repr(amount)} is a {type(amount).__name__}, which can be off by a cent: "
                         'give Decimal("12.50"), "12.50" or a whole number')
     if not amount.is_finite() or abs(amount.adjusted()) > 40:  # written out, 1E+999999999 would fill the memory
         raise ValueError(f"{amount} is no amount")

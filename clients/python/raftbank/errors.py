@@ -3,7 +3,13 @@ from typing import Optional
 
 
 class BankError(Exception):
-    """The call is not done. `code` is for programs, the text for people, `id` is that of the payment."""
+    """The call is not done. `code` is for programs, the text for people, `id` is that of the payment.
+
+    `account`, and for linked transfers `leg` (from 0), say what the error is about. They are None if that is not known.
+    """
+
+    leg: Optional[int] = None
+    account: Optional[str] = None
 
     def __init__(self, message: str, code: str, id: Optional[str] = None) -> None:
         # All of them go to Exception, so that an error can be pickled and reach another process.

@@ -3,6 +3,7 @@ import http.client
 import json
 import logging
 import random
+import re
 import time
 from collections.abc import Iterator
 from contextlib import closing
@@ -18,16 +19,31 @@ log = logging.getLogger("raftbank")
 
 def follow(link: Link, path: str, after: Optional[str], silence: float) -> Iterator[tuple[str, dict[str, Any]]]:
     """Events with their ids, for ever. A connection that says nothing for `silence` seconds is given up."""
-    pause = PAUSE_S
+    pause, without_hash = PAUSE_S, None
     while True:
+        cursor, without_hash = without_hash or after, None
         try:
-            headers = {"Accept": "text/event-stream", **({"Last-Event-ID": after} if after else {})}
+            headers = {"Accept": "text/event-stream", "Event-Stream-Version": "2"}
+            if cursor:
+                headers["Last-Event-ID"] = cursor
             with closing(link.stream(path, headers, silence)) as response:
                 _check(response)
-                for after, data in _events(response):
-                    pause = PAUSE_S
-                    yield after, data
                 why = "the gateway has ended it"
+                for name, id, data in _events(response):
+                    after = id or after
+                    if name == "unavailable":
+                        why = str(data.get("detail"))
+                    elif name == "message":
+                        pause = PAUSE_S
+                        yield id, data
+        except WrongUsage as error:
+            # Gateways before 0.3.0 cannot read a cursor with a hash. Newer ones call a wrong hash `unknown_cursor`.
+            hashed = re.fullmatch(r"(\d+-\d+)-[0-9a-f]{64}", cursor or "")
+            if error.code != "bad_cursor" or not hashed:
+                raise
+            log.warning("the gateway is too old to check the cursor's block hash: resuming by height alone")
+            without_hash = hashed[1]
+            continue
         except Untrusted as error:
             raise WrongUsage(str(error), "untrusted_certificate") from error
         except (NotSent, NoAnswer, OSError, http.client.HTTPException) as error:
@@ -48,20 +64,23 @@ def _check(response: http.client.HTTPResponse) -> None:
     raise WrongUsage(message, str(problem.get("code", f"http_{response.status}")))
 
 
-def _events(response: http.client.HTTPResponse) -> Iterator[tuple[str, dict[str, Any]]]:
-    """Reads events: lines `id:` and `data:`, and an empty line behind each. One that is cut off is none."""
-    id, data, rest = "", b"", b""
+def _events(response: http.client.HTTPResponse) -> Iterator[tuple[str, str, dict[str, Any]]]:
+    """Reads name, id and data of each event. An empty line ends an event; one that is cut off is none."""
+    name, id, data, rest = "message", "", b"", b""
     while chunk := response.read1(CHUNK_BYTES):
         *lines, rest = (rest + chunk).split(b"\n")
         for line in lines:
-            name, _, value = line.rstrip(b"\r").partition(b":")
+            field, _, value = line.rstrip(b"\r").partition(b":")
             value = value[1:] if value.startswith(b" ") else value
-            if name == b"id":
+            if field == b"id":
                 id = value.decode("latin-1")
-            elif name == b"data":
+            elif field == b"event":
+                name = value.decode("latin-1")
+            elif field == b"data":
                 data += value
-            elif not line.rstrip(b"\r") and data:
-                yield id, json.loads(data)
-                data = b""
+            elif not line.rstrip(b"\r"):
+                if data:
+                    yield name, id, json.loads(data)
+                name, data = "message", b""
         if len(rest) + len(data) > EVENT_BYTES_MAX:
             raise http.client.HTTPException("an event is too long")

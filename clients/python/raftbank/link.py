@@ -108,7 +108,7 @@ class Link:
             response_class = functools.partial(_Response, until=until)
             connection.response_class = cast("type[http.client.HTTPResponse]", response_class)
         # A gateway that turns a request away may close before it has read all of it. Its answer tells why.
-        with suppress(BrokenPipeError):
+        with suppress(ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError):
             connection.request(method, self._path + path, data, {**self._headers, **headers})
         return connection.getresponse()
 

@@ -67,9 +67,14 @@ class Readme(unittest.TestCase):
                     program.communicate()
 
             first, last = told_until("order-19")
-            self.assertEqual((first, last["id"]), ({"id": "order-17", "from": "alice", "amount": "40"}, "order-19"))
+            self.assertEqual(first, {"key": "order-17/0", "id": "order-17", "from": "alice", "amount": "40"})
+            self.assertEqual(last["id"], "order-19")
             # It goes on where it was, and may tell of its last payment once more.
             self.assertIn([each["id"] for each in told_until("order-20")], [["order-20"], ["order-19", "order-20"]])
+            with Bank(cluster.url, cluster.token) as bank:
+                bank.linked([Transfer("alice", "shop", 30), Transfer("alice", "shop", 5)], id="cart-1")
+            booked = {each["key"]: each["amount"] for each in told_until("order-21") if each["id"] == "cart-1"}
+            self.assertEqual(booked, {"cart-1/0": "30", "cart-1/1": "5"})
             server.shutdown()
 
 
