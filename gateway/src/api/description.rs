@@ -48,6 +48,10 @@ pub fn document(description: &OpenApi) -> String {
         let property = property(&mut schemas[schema], field).expect("the schema has this field");
         property["enum"] = values.split(' ').collect();
     }
+    // openapi-generator omits the import for a `$ref` in a `oneOf` if it has a description.
+    for variant in schemas["RowResult"]["oneOf"].as_array_mut().into_iter().flatten() {
+        *variant = json!({ "$ref": variant["$ref"] });
+    }
     // JSON Schema counts characters, so `maxLength` is only an upper bound.
     for schema in ["Transfer", "Row", "LinkedLeg", "Cash", "Reversal", "NewHold", "Posting"] {
         let memo = property(&mut schemas[schema], "memo").expect("the schema has a memo");

@@ -104,7 +104,7 @@ pub struct Results {
     pub results: Vec<RowResult>,
 }
 
-/// What became of a payment of a batch.
+/// What became of a payment of a batch: it was done, or it is a problem whose `status` is what it would have had alone.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[serde(untagged)]
 pub enum RowResult {

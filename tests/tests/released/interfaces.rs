@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use raftbank_tests::binaries::program;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::cluster::{Restored, succeed};
 use super::compare::{Match, compatible};
@@ -23,7 +23,7 @@ fn openapi_and_metrics_have_only_grown() -> Result<()> {
         let today = &cluster.get("/openapi.json")?["body"];
         released["info"]["version"] = today["info"]["version"].clone();
         for (pointer, corrected) in corrections() {
-            *released.pointer_mut(&format!("/paths/{pointer}")).context(pointer)? = corrected;
+            *released.pointer_mut(pointer).context(pointer)? = corrected;
         }
         compatible(&released, today, Match::Superset).context("openapi.json")?;
         let added: Vec<_> =
@@ -41,15 +41,19 @@ fn openapi_and_metrics_have_only_grown() -> Result<()> {
     })
 }
 
-/// What 11ab487 described wrongly: `list` named two operations, `request` broke generated clients, and three bodies have always
-/// been optional.
-fn corrections() -> [(&'static str, Value); 5] {
+/// What 11ab487 described wrongly: `list` named two operations, `request` and the descriptions inside `RowResult` broke
+/// generated clients, and three bodies have always been optional.
+fn corrections() -> [(&'static str, Value); 6] {
     [
-        ("~1v1~1holds/get/operationId", "list_holds".into()),
-        ("~1v1~1requests~1{id}/get/operationId", "get_request".into()),
-        ("~1v1~1holds~1{id}~1post/post/requestBody/required", false.into()),
-        ("~1v1~1holds~1{id}~1void/post/requestBody/required", false.into()),
-        ("~1v1~1requests~1{id}~1reverse/post/requestBody/required", false.into()),
+        ("/paths/~1v1~1holds/get/operationId", "list_holds".into()),
+        ("/paths/~1v1~1requests~1{id}/get/operationId", "get_request".into()),
+        ("/paths/~1v1~1holds~1{id}~1post/post/requestBody/required", false.into()),
+        ("/paths/~1v1~1holds~1{id}~1void/post/requestBody/required", false.into()),
+        ("/paths/~1v1~1requests~1{id}~1reverse/post/requestBody/required", false.into()),
+        (
+            "/components/schemas/RowResult/oneOf",
+            json!([{"$ref": "#/components/schemas/WrittenBody"}, {"$ref": "#/components/schemas/Problem"}]),
+        ),
     ]
 }
 
