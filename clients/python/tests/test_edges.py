@@ -13,10 +13,9 @@ import unittest
 from decimal import Decimal
 
 from cluster import Cluster, needs_programs
+from raftbank import Bank, Refused, Transfer, WrongUsage
 from server import Server, answer, done, problem
 from test_events import event, stream, take
-
-from raftbank import Bank, Refused, Transfer, WrongUsage
 
 HASH = "ab" * 32
 
