@@ -1,6 +1,6 @@
 //! What `/openapi.json` says beyond what utoipa derives from the handlers and their types.
 
-use raftbank_client::ledger::{MEMO_BYTES_MAX, Refusal};
+use raftbank_client::ledger::{MEMO_BYTES_MAX, Refusal, Verb};
 use serde_json::{Value, json};
 use utoipa::openapi::OpenApi;
 
@@ -12,9 +12,6 @@ const CODES: &str = "\
     no_quorum not_found not_permitted not_proven not_reversible not_sent not_signed outcome_unknown overloaded reply_too_long \
     slow_body stopping timeout too_many too_many_requests turned_away unauthorized unknown_block unknown_cursor unreachable \
     unsupported upgrade_required wrong_asset wrong_keys wrong_method wrong_socket";
-/// `expire` is only in events.
-const VERBS: &str =
-    "open transfer credit debit put linked pending post void member overdraft close asset reverse expire";
 const HOLD_STATUSES: &str = "pending posted voided expired";
 
 /// The document that is served.
@@ -31,6 +28,8 @@ pub fn document(description: &OpenApi) -> String {
 
     let schemas = &mut document["components"]["schemas"];
     let refusals = Vec::from_iter(Refusal::all().map(Refusal::code)).join(" ");
+    // `expire` is only in events.
+    let verbs = Vec::from_iter(Verb::ALL.iter().map(|verb| verb.name()).chain(["expire"])).join(" ");
     let (codes, outcomes) = (format!("{refusals} {CODES}"), format!("committed {refusals}"));
     for (schema, field, values) in [
         ("Problem", "code", codes.as_str()),
@@ -38,8 +37,8 @@ pub fn document(description: &OpenApi) -> String {
         ("EntryBody", "outcome", &outcomes),
         ("PostingBody", "outcome", &outcomes),
         ("ReceiptBody", "outcome", &outcomes),
-        ("OperationBody", "verb", VERBS),
-        ("PostingBody", "verb", VERBS),
+        ("OperationBody", "verb", &verbs),
+        ("PostingBody", "verb", &verbs),
         ("HeldBody", "status", HOLD_STATUSES),
         ("HoldBody", "status", HOLD_STATUSES),
         ("StatusBody", "role", "leader follower candidate learner"),

@@ -1,6 +1,7 @@
 //! A retry gets the answer of the first attempt.
 
 use std::thread;
+use std::time::{Duration, Instant};
 
 use raftbank_client::{request, request_id};
 use raftbank_tests::ask::{heal, partition};
@@ -53,8 +54,10 @@ async fn a_follower_that_was_cut_off_tells_a_repeat_from_a_first_attempt() {
     let follower = cluster.node(away).within(PATIENCE);
     let healed = async {
         // Until it has given up on the leader: what it forwarded before that is lost.
+        let deadline = Instant::now() + PATIENCE;
         while cluster.status(away).await.is_none_or(|status| status.leader.is_some()) {
-            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+            assert!(Instant::now() < deadline, "it still follows the leader");
+            tokio::time::sleep(Duration::from_millis(20)).await;
         }
         heal(&cluster).await.unwrap();
     };
