@@ -71,7 +71,7 @@ async fn a_stated_asset_is_checked_by_every_write() {
     let (ctl, height) = (api.cluster.ctl(0), api.height());
     for command in ["transfer a0 a2 1", "credit a0 1", "debit a0 1", "post held", "refund row-0"] {
         let arguments = Vec::from_iter(command.split(' ').chain(["--asset", "USD"]));
-        assert!(ctl.fails(2, &arguments).unwrap().contains("would be in EUR"), "{command}");
+        assert_eq!(ctl.fails(2, &arguments).unwrap(), "wrong_asset", "{command}");
     }
     assert_eq!(api.height(), height);
     ctl.text(&["transfer", "a0", "a2", "1", "--asset", "EUR"]).unwrap();

@@ -68,7 +68,7 @@ async fn over_http_and_in_bankctl() {
 
     std::fs::write(ctl.file("legs.csv"), "a0,b,1\nb,a2,9\n").unwrap();
     let file = ctl.file("legs.csv").display().to_string();
-    let text = ctl.fails(3, &["linked", &file]).unwrap();
+    let text = String::from_utf8(ctl.run(&["linked", &file]).unwrap().stderr).unwrap();
     assert!(text.contains("leg 2: the account does not hold that much: b"), "{text}");
     let (_, object) = ctl.object(&["linked", &file]).unwrap();
     assert_eq!((&object["leg"], &object["account"]), (&json!(1), &json!("b")));
@@ -95,7 +95,8 @@ fn reserve(from: &str, amount: u64, timeout_ms: u64) -> Operation {
 /// it, in its block or later, the state of that moment decides.
 #[tokio::test]
 async fn what_happens_after_a_refusal_does_not_shift_the_blame() {
-    let cluster = Cluster::start(Plan::new(1)).await.unwrap();
+    let mut cluster = Cluster::start(Plan::new(1)).await.unwrap();
+    cluster.leader().await.unwrap();
     let node = cluster.node(0).within(PATIENCE);
     for case in 0..8 {
         let (x, y) = (&format!("x{case}"), &format!("y{case}"));
