@@ -43,6 +43,11 @@ pub fn run() -> u8 {
         out.failure(&Failure::usage("usage", "give all --socket before the verb, or all behind it"));
         return 2;
     }
+    if std::env::var_os("TZ").is_some()
+        && let Err(why) = raftbank_client::when::local_zone()
+    {
+        output::note(&format!("warning: {why}. Times are shown in UTC."));
+    }
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use raftbank_client::bodies::StatementBody;
-use raftbank_client::{Report, Span, account, when};
+use raftbank_client::{Report, Span, account};
 use raftbank_ledger::{Balance, Day};
 use raftbank_wire::api::When;
 use serde_json::{Value, json};
@@ -63,11 +63,8 @@ fn text_of(report: &Report, span: Span) -> String {
     let (begin, end) = span.in_words(*from, *to);
     let tell = |balance: Balance| asset.tell(balance);
     // Whoever compares it with today's balance has to know.
-    let is_of_now = span.is_of_days() && span.bounds().1 == Some(When::Day(when::today().number()));
-    let later = match report.later {
-        some if is_of_now && some != 0 => format!("\nlater    {}  is dated after today", tell(some)),
-        _ => String::new(),
-    };
+    let later = report.dated_ahead().map(|sum| format!("\nlater    {}  is dated after today", tell(sum)));
+    let later = later.unwrap_or_default();
     format!(
         "account  {account}\nopening  {}  {begin}\n\n{}\n\nclosing  {}  {end}\nin       {}\nout      {}{later}",
         tell(*opening),

@@ -64,6 +64,8 @@ pub struct Report {
     pub closing: Balance,
     /// What came to the account after the span.
     pub later: Balance,
+    /// The span is one of days and ends today, so `later` is the sum of the payments that are dated ahead.
+    pub ends_today: bool,
     /// In the order of their value dates if the span is one of days, else in that of the chain.
     pub postings: Vec<Posting>,
     /// How many older ones were left out of them.
@@ -76,6 +78,11 @@ impl Report {
         let left_out = self.postings.len().saturating_sub(most);
         self.postings.drain(..left_out);
         self.left_out += left_out;
+    }
+
+    /// The sum of the payments that are in the current balance but dated after today, unless it is 0 or the span ends earlier.
+    pub fn dated_ahead(&self) -> Option<Balance> {
+        (self.ends_today && self.later != 0).then_some(self.later)
     }
 
     /// The postings that changed the balance.
@@ -126,7 +133,8 @@ impl NodeClient {
             return Err(differs(&account, asset, found, expected, to));
         }
         self.fill_in_returned(asset, &mut postings).await?;
-        Ok(Report { account, asset, from, to, opening: before, closing: balance, later: after, postings, left_out: 0 })
+        let (opening, closing, later, ends_today) = (before, balance, after, span.ends_today());
+        Ok(Report { account, asset, from, to, opening, closing, later, ends_today, postings, left_out: 0 })
     }
 
     /// A page of what happened to an account that counts this asset, the oldest first: behind this height and index, and at

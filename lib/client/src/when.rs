@@ -1,10 +1,14 @@
-//! Moments as people write them and read them, and spans of time. People read the time of their own zone (`TZ`), programs
-//! read UTC.
+//! Moments as people write them and read them, and spans of time.
+//!
+//! A date is a value date or a UTC day, never a local one. A time of day is in the zone that it names, or else in the local
+//! zone (`TZ`). A zone that cannot be resolved is an error, never UTC.
 
 use std::time::{Duration, UNIX_EPOCH};
 
-use jiff::civil::{Date, DateTime};
-use jiff::{SignedDuration, Timestamp, tz::TimeZone};
+use jiff::civil::Date;
+use jiff::fmt::temporal::Pieces;
+use jiff::tz::{AmbiguousOffset, TimeZone};
+use jiff::{SignedDuration, Timestamp, Zoned};
 use raftbank_ledger::Day;
 use raftbank_wire::api::{ApiError, When};
 
@@ -16,6 +20,9 @@ const TIME_MS_MAX: u64 = 253_402_300_799_999;
 const EXPECTED: &str = "give a date such as 2026-11-30, a time such as \"2026-11-30 18:00\", a while back from now such as \
                         -7d, or the height of a block such as 120";
 
+const ZONES: &str = "use a name from the tzdata package, such as Europe/Berlin";
+const OFFSET: &str = "add the offset from UTC, such as +01:00";
+
 /// A span of time; the moments at both ends are part of it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Span {
@@ -26,13 +33,21 @@ pub struct Span {
 }
 
 impl Span {
-    /// Both ends. A span of days ends today at the latest: what is dated later does not count yet.
+    /// Both ends. A span of days that has begun ends today at the latest: what is dated later does not count yet. A span that
+    /// starts after today is taken as given, since its caller may be in a zone where that day has begun.
     pub fn bounds(self) -> (Option<When>, Option<When>) {
-        let to = match self.to {
-            None if self.is_of_days() => Some(When::Day(today().number())),
-            to => to.map(until_now),
+        let today = latest_today().number();
+        let to = match (self.from, self.to) {
+            (Some(When::Day(from)), to) if from > today => to.or(self.from),
+            (_, None) if self.is_of_days() => Some(When::Day(today)),
+            (_, to) => to.map(until_now),
         };
         (self.from, to)
+    }
+
+    /// Whether it is a span of days that ends today, so that everything after it is dated ahead.
+    pub fn ends_today(self) -> bool {
+        self.bounds().1 == Some(When::Day(latest_today().number()))
     }
 
     /// It goes by value dates.
@@ -58,7 +73,7 @@ impl Span {
 /// Reads a height, a date, a time, or a span back from now.
 ///
 /// # Errors
-/// It is none of these.
+/// It is none of these, its time zone is unknown, or a clock change makes it ambiguous.
 pub fn when(text: &str) -> Result<When, String> {
     let wrong = || format!("{text:?} is no moment; {EXPECTED}");
     if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -72,11 +87,43 @@ pub fn when(text: &str) -> Result<When, String> {
         let span = SignedDuration::try_from(span).map_err(|_| wrong())?;
         return Timestamp::now().checked_sub(span).ok().and_then(millis).map(When::Time).ok_or_else(wrong);
     }
-    let moment = text.parse::<Timestamp>().ok().or_else(|| {
-        let local: DateTime = text.parse().ok()?;
-        local.to_zoned(TimeZone::system()).ok().map(|moment| moment.timestamp())
-    });
-    moment.and_then(millis).map(When::Time).ok_or_else(wrong)
+    let pieces = Pieces::parse(text).map_err(|_| wrong())?;
+    let time = pieces.time().ok_or_else(wrong)?;
+    let zone = pieces.to_time_zone().map_err(|_| format!("{text:?} names an unknown time zone; {ZONES}"))?;
+    let moment = match (pieces.offset(), zone) {
+        (Some(_), None) => text.parse().map_err(|_| wrong())?,
+        (Some(_), Some(_)) => {
+            let conflict = |_| format!("the offset in {text:?} is not that of its time zone; give only one of the two");
+            text.parse::<Zoned>().map_err(conflict)?.timestamp()
+        }
+        (None, zone) => {
+            let moment = zone.map_or_else(local_zone, Ok)?.to_ambiguous_timestamp(pieces.date().to_datetime(time));
+            match moment.offset() {
+                AmbiguousOffset::Unambiguous { .. } => moment.unambiguous().map_err(|_| wrong())?,
+                AmbiguousOffset::Gap { .. } => {
+                    return Err(format!("{text:?} does not exist in its time zone: the clocks skip it; {OFFSET}"));
+                }
+                AmbiguousOffset::Fold { .. } => {
+                    return Err(format!("{text:?} occurs twice in its time zone: the clocks go back; {OFFSET}"));
+                }
+            }
+        }
+    };
+    millis(moment).map(When::Time).ok_or_else(wrong)
+}
+
+/// The zone in `TZ`, or else the system's. A system without one, such as a bare container, is in UTC.
+///
+/// # Errors
+/// `TZ` names no zone that this system knows.
+pub fn local_zone() -> Result<TimeZone, String> {
+    TimeZone::try_system().or_else(|_| match std::env::var_os("TZ") {
+        // These need no time zone database.
+        Some(name) if !["UTC", "Etc/UTC", "GMT"].iter().any(|utc| name == *utc) => {
+            Err(format!("TZ={} is an unknown time zone; {ZONES}", name.display()))
+        }
+        _ => Ok(TimeZone::UTC),
+    })
 }
 
 fn millis(moment: Timestamp) -> Option<u64> {
@@ -101,7 +148,7 @@ pub fn day(text: &str) -> Result<Day, String> {
 /// The end of today in the place of a day that is still to come.
 pub fn until_now(when: When) -> When {
     match when {
-        When::Day(number) => When::Day(number.min(today().number())),
+        When::Day(number) => When::Day(number.min(latest_today().number())),
         when => when,
     }
 }
@@ -109,6 +156,16 @@ pub fn until_now(when: When) -> When {
 /// Today, in UTC: the day of a payment that is given none.
 pub fn today() -> Day {
     Day::of(millis(Timestamp::now()).unwrap_or(0))
+}
+
+/// Today in UTC or in the local zone, whichever is later: east of UTC, the caller's today is not in the future.
+fn latest_today() -> Day {
+    later_day(Timestamp::now(), &TimeZone::system())
+}
+
+fn later_day(now: Timestamp, zone: &TimeZone) -> Day {
+    let ahead_ms = u64::try_from(zone.to_offset(now).seconds()).unwrap_or(0) * 1_000;
+    Day::of(millis(now).unwrap_or(0) + ahead_ms)
 }
 
 fn date(day: Day) -> Option<Date> {
@@ -128,7 +185,8 @@ pub fn before(when: When) -> Option<When> {
     }
 }
 
-/// A day where only blocks count, which have times: its first moment, or its last.
+/// A day where only blocks count, which have times: its first moment, or its last. In UTC, like the value dates of
+/// the payments in those blocks.
 ///
 /// # Errors
 /// `bad_range`: it is too far ahead.
@@ -137,7 +195,7 @@ pub fn in_blocks(when: When, first: bool) -> Result<When, ApiError> {
     let moment = || {
         let date = date(Day::of_number(number)?)?;
         let date = if first { date } else { date.tomorrow().ok()? };
-        millis(date.to_zoned(TimeZone::system()).ok()?.timestamp())
+        millis(date.to_zoned(TimeZone::UTC).ok()?.timestamp())
     };
     let moment = moment().ok_or_else(|| misused("bad_range", "this day is beyond all calendars"))?;
     Ok(When::Time(if first { moment } else { moment.saturating_sub(1) }))
@@ -170,7 +228,7 @@ pub fn clock(time_ms: u64) -> String {
 mod tests {
     use raftbank_wire::api::When;
 
-    use super::{Span, TIME_MS_MAX, before, local, today, utc, when};
+    use super::{Span, TIME_MS_MAX, TimeZone, before, later_day, latest_today, local, utc, when};
 
     #[test]
     fn a_moment_is_a_height_a_date_a_time_or_a_span() {
@@ -187,10 +245,52 @@ mod tests {
 
     #[test]
     fn a_span_of_days_ends_today_at_the_latest() {
-        let (past, today, future) = (When::Day(20_200_101), When::Day(today().number()), When::Day(99_990_101));
+        let (past, today, future) = (When::Day(20_200_101), When::Day(latest_today().number()), When::Day(99_990_101));
         let to = |from, to| Span { from, to }.bounds().1;
         assert_eq!([to(None, Some(past)), to(None, Some(future))], [Some(past), Some(today)]);
         assert_eq!([to(Some(past), None), to(Some(When::Height(1)), None)], [Some(today), None]);
+    }
+
+    #[test]
+    fn a_span_that_starts_after_today_keeps_its_end() {
+        let (first, last) = (Some(When::Day(99_990_101)), Some(When::Day(99_990_131)));
+        assert_eq!(Span { from: first, to: last }.bounds(), (first, last));
+        assert_eq!(Span { from: first, to: None }.bounds(), (first, first));
+    }
+
+    #[test]
+    fn today_begins_earlier_in_the_east_and_no_later_in_the_west() {
+        let day = |now: &str, hours| {
+            later_day(now.parse().expect("a time"), &TimeZone::fixed(jiff::tz::offset(hours))).to_string()
+        };
+        assert_eq!(day("2026-12-25T11:51Z", 13), "2026-12-26");
+        assert_eq!(day("2026-12-25T10:59Z", 13), "2026-12-25");
+        assert_eq!(day("2026-12-25T01:00Z", -8), "2026-12-25");
+    }
+
+    #[test]
+    fn a_named_zone_is_honoured_or_refused() {
+        assert_eq!(when("2026-12-25T12:00[+05:30]"), when("2026-12-25T06:30Z"));
+        let refusal = |text: &str| when(text).expect_err(text);
+        assert!(refusal("2026-12-25T12:00[Europe/Berln]").contains("unknown time zone"));
+        assert!(refusal("2026-12-25T12:00+01:00[Europe/Berln]").contains("unknown time zone"));
+        for text in ["2026-12-25[+01:00]", "2026-12-25 12:00 CET", "2026-12-25T12:00 01:00"] {
+            assert!(refusal(text).contains("is no moment"), "{text}");
+        }
+        if TimeZone::get("Europe/Berlin").is_err() {
+            return println!("skipped: tzdata is not installed");
+        }
+        for (text, in_utc) in [
+            ("2026-12-25T12:00[Europe/Berlin]", "2026-12-25T11:00Z"),
+            ("2026-07-01 12:00[Europe/Berlin]", "2026-07-01T10:00Z"),
+            ("2026-10-25T02:30+01:00[Europe/Berlin]", "2026-10-25T01:30Z"),
+            ("2026-12-25T12:00Z[Europe/Berlin]", "2026-12-25T12:00Z"),
+        ] {
+            assert_eq!(when(text), Ok(when(in_utc).expect("a time")), "{text}");
+        }
+        assert!(refusal("2026-12-25T12:00+02:00[Europe/Berlin]").contains("offset"));
+        assert!(refusal("2026-03-29T02:30[Europe/Berlin]").contains("does not exist"));
+        assert!(refusal("2026-10-25T02:30[Europe/Berlin]").contains("occurs twice"));
     }
 
     #[test]

@@ -86,6 +86,9 @@ bodies! {
         ;
         /// What it counts; missing in a bank without assets.
         asset: String,
+        /// If the statement ends today: the sum of the payments dated after today. The current balance includes it, `closing`
+        /// does not.
+        later: String,
     }
 
     /// A payment, or one of linked transfers.
@@ -213,6 +216,7 @@ impl From<&Report> for StatementBody {
             to: report.to,
             opening: asset.show(report.opening),
             closing: asset.show(report.closing),
+            later: report.dated_ahead().map(|sum| asset.show(sum)),
             came: asset.show(came),
             went: asset.show(went),
             postings: report.movements().map(|posting| PostingBody::new(posting, asset)).collect(),
