@@ -37,6 +37,11 @@ pub struct Options {
     #[arg(short, long, global = true, value_enum, value_name = "FORMAT", default_value = "table")]
     pub output: Format,
 
+    /// Write CSV for a spreadsheet: with a UTF-8 byte order mark, and an apostrophe before ids, names and memos that would
+    /// turn into numbers or dates.
+    #[arg(long, global = true)]
+    pub excel: bool,
+
     /// Who asks, if not you: only for root, for the user that the node runs as, and in a development cluster.
     #[arg(long, global = true, value_name = "NAME")]
     pub by: Option<String>,
@@ -68,7 +73,10 @@ pub struct Context {
 impl Context {
     /// As the flags say. Nothing is connected yet.
     pub fn new(options: Options) -> Self {
-        let Options { sockets, relay_sockets, output, by, timeout } = options;
+        let Options { sockets, relay_sockets, output, excel, by, timeout } = options;
+        if excel {
+            crate::csv::for_excel();
+        }
         let named = |sockets: Vec<PathBuf>, name| if sockets.is_empty() { from_environment(name) } else { sockets };
         let (sockets, relay_sockets) = (named(sockets, "BANKCTL_SOCKET"), named(relay_sockets, "BANKCTL_RELAY_SOCKET"));
         let root = Path::new("/");

@@ -1,9 +1,10 @@
 //! Results as rows for a spreadsheet: what is a list in JSON becomes a row each, anything else one row.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-use raftbank_client::bodies::cell;
+use raftbank_client::text::{BOM, cell, text_cell, write_row};
 use raftbank_client::when;
 use serde_json::{Map, Value};
 
@@ -36,6 +37,10 @@ const FIRST: [&str; 24] = [
     "reversed_by",
     "returned",
 ];
+/// Columns with names, ids and memos: text, even if it looks like a number.
+const TEXTS: [&str; 13] = [
+    "id", "account", "from", "to", "counterpart", "memo", "by", "held_by", "not_by", "pending", "reverses", "reversed_by", "key",
+];
 /// Times before this one are lengths of time: it is in the year 2001.
 const MOMENT_MS: u64 = 1_000_000_000_000;
 
@@ -44,6 +49,16 @@ type Cells = BTreeMap<String, String>;
 
 /// The columns of the last row. Rows that follow with the same ones need no header.
 static COLUMNS: Mutex<Vec<String>> = Mutex::new(Vec::new());
+
+/// `--excel` was given.
+static FOR_EXCEL: AtomicBool = AtomicBool::new(false);
+/// Whether any CSV has been printed.
+static HAS_BEGUN: AtomicBool = AtomicBool::new(false);
+
+/// Makes all later CSV output suit a spreadsheet rather than a program.
+pub fn for_excel() {
+    FOR_EXCEL.store(true, Ordering::Relaxed);
+}
 
 /// Prints an object, with these columns or with all that it has.
 pub fn print(columns: &[&str], object: &Value) {
@@ -62,15 +77,18 @@ pub fn print(columns: &[&str], object: &Value) {
 }
 
 fn write(columns: &[String], rows: &[Cells], has_header: bool) {
-    let mut writer = csv::Writer::from_writer(Vec::new());
-    let mut write = |cells: Vec<&str>| writer.write_record(cells).expect("memory takes it");
+    let mut text = String::new();
+    if FOR_EXCEL.load(Ordering::Relaxed) && !HAS_BEGUN.swap(true, Ordering::Relaxed) {
+        text += BOM;
+    }
     if has_header {
-        write(columns.iter().map(String::as_str).collect());
+        write_row(&mut text, columns);
     }
     for row in rows {
-        write(columns.iter().map(|name| row.get(name).map_or("", String::as_str)).collect());
+        let cells: Vec<&str> = columns.iter().map(|name| row.get(name).map_or("", String::as_str)).collect();
+        write_row(&mut text, &cells);
     }
-    bytes(&writer.into_inner().expect("memory takes it"));
+    bytes(text.as_bytes());
 }
 
 /// Columns and cells of each row.
@@ -90,9 +108,12 @@ fn cells(row: &Map<String, Value>) -> Cells {
         (Some(name), Value::Number(ms)) if ms.as_u64().is_some_and(|ms| ms >= MOMENT_MS) => {
             Some((name.to_owned(), when::local(ms.as_u64()?)))
         }
+        (_, Value::String(text)) if FOR_EXCEL.load(Ordering::Relaxed) && TEXTS.contains(&name.as_str()) => {
+            Some((name.clone(), text_cell(text)))
+        }
         (_, Value::String(text)) => Some((name.clone(), cell(text))),
         (_, Value::Null) => Some((name.clone(), String::new())),
-        (_, other) => Some((name.clone(), other.to_string())),
+        (_, other) => Some((name.clone(), cell(&other.to_string()))),
     };
     row.iter().filter_map(column).collect()
 }

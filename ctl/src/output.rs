@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use raftbank_codec::excerpt;
+use raftbank_client::text::visible_json;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -180,7 +181,12 @@ pub fn failure_json(failure: &Failure) -> Value {
 
 /// An object on a line of standard output.
 pub fn json_line(object: Value) {
-    line(&versioned(object).to_string());
+    line(&visible_json(&versioned(object).to_string()));
+}
+
+/// A line of a chain export. Verifiers accept only its canonical spelling, so only a terminal gets additional escapes.
+pub fn export_line(object: Value) {
+    if io::stdout().is_terminal() { json_line(object) } else { line(&versioned(object).to_string()) }
 }
 
 /// An object with the version that each has.

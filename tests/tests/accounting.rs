@@ -72,10 +72,10 @@ fn agree(ctl: &Ctl, span: &[&str]) -> Result<()> {
 #[test]
 fn accounting_programs_take_any_name_memo_and_asset() -> Result<()> {
     let dir = tempfile::tempdir()?;
-    let assets = ["EUR:2", "C3:3", "GOLD:0", "WEI:18", "NULL:2", "TRUE:1"];
+    let assets = ["EUR:2", "C3:3", "GOLD:0", "WEI:18", "NULL:2", "TRUE:1", "AUTO:2"];
     let assets: Vec<&str> = assets.iter().flat_map(|asset| ["--asset", asset]).collect();
     let begin = "c:1.000:C3,d:0.001:C3,g:123456789:GOLD,h:1000:GOLD,w:1.223372036854775807:WEI,v:1.000:WEI,\
-                 n:1000:NULL,t:1000:TRUE,till:1000000:EUR";
+                 n:1000:NULL,t:1000:TRUE,u:1000:AUTO,till:1000000:EUR";
     let up = DevUp::start(&dir.path().join("bank"), &[&["-n", "1", "--accounts", begin], &assets[..]].concat())?;
     let ctl = up.ctl("n1");
     ensure!(NAMES.iter().collect::<BTreeSet<_>>().len() == NAMES.len());

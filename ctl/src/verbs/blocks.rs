@@ -13,7 +13,7 @@ use crate::args::{Format, SpanArg, height};
 use crate::context::Context;
 use crate::describe;
 use crate::failure::Failure;
-use crate::output::{json_line, line, reader_has_gone, shown, table};
+use crate::output::{export_line, line, reader_has_gone, shown, table};
 
 /// Most requests of a block that `blocks` shows.
 const REQUESTS_SHOWN: usize = 5;
@@ -48,7 +48,7 @@ pub async fn block(context: &mut Context, args: BlockArgs) -> Result<(), Failure
 
 pub async fn blocks(context: &mut Context, args: BlocksArgs) -> Result<(), Failure> {
     if context.out.is_json() {
-        return each(context, args.span, |block| json_line(block_json(block))).await;
+        return each(context, args.span, |block| export_line(block_json(block))).await;
     }
     let out = context.out;
     if out.format == Format::Csv {

@@ -120,7 +120,7 @@ fn row_json((key, bytes): &(Vec<u8>, u64)) -> Value {
 /// A key as people can read it: in quotes if anything in it cannot be seen.
 pub fn shown(key: &[u8]) -> String {
     match std::str::from_utf8(key) {
-        Ok(key) if key.trim() == key && !key.chars().any(char::is_control) => key.to_owned(),
+        Ok(key) if key.trim() == key && !key.contains(raftbank_client::text::is_invisible) => key.to_owned(),
         _ => format!("{:?}", String::from_utf8_lossy(key)),
     }
 }
@@ -133,6 +133,7 @@ mod tests {
     fn a_key_does_nothing_to_a_terminal() {
         assert_eq!(shown("größe/1 a".as_bytes()), "größe/1 a");
         assert_eq!(shown(b"\x1b[2J"), r#""\u{1b}[2J""#);
+        assert_eq!(shown("a\u{202e}b".as_bytes()), r#""a\u{202e}b""#);
         assert_eq!(shown(b"a\n"), r#""a\n""#);
         assert_eq!(shown(b" a"), r#"" a""#);
         assert_eq!(shown(b"\xffa"), "\"\u{fffd}a\"");

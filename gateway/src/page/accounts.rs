@@ -9,8 +9,9 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use maud::{Markup, html};
 use raftbank_client::api::AccountQuery;
-use raftbank_client::bodies::{AccountBody, BalanceBody, PostingBody, StatementBody, cell};
+use raftbank_client::bodies::{AccountBody, BalanceBody, PostingBody, StatementBody};
 use raftbank_client::ledger::{Author, Day, Operation};
+use raftbank_client::text::{BOM, text_cell, write_row};
 use raftbank_client::{Posting, Report, account as name, when};
 use serde::Deserialize;
 use tokio::task::block_in_place;
@@ -242,14 +243,18 @@ async fn csv(visitor: Visitor, Query(which): Query<One>) -> Result<Response, Tro
 
 fn spreadsheet(report: &Report) -> Vec<u8> {
     let statement = StatementBody::from(report);
-    let mut writer = csv::Writer::from_writer(Vec::new());
-    let mut write = |cells: [&str; 9]| writer.write_record(cells.map(cell)).expect("memory takes it");
-    write(["date", "time", "id", "verb", "counterpart", "change", "balance", "memo", "by"]);
-    write(["", "", "", "opening", "", "", &statement.opening, "", ""]);
+    let mut text = String::new();
+    write_row(&mut text, &["date", "time", "id", "verb", "counterpart", "change", "balance", "memo", "by"]);
+    write_row(&mut text, &["", "", "", "opening", "", "", &statement.opening, "", ""]);
     for PostingBody { date, time_ms, id, verb, counterpart, change, balance, memo, by, .. } in &statement.postings {
         let counterpart = counterpart.as_deref().unwrap_or_default();
-        write([date, &when::utc(*time_ms), id, verb, counterpart, change, balance, memo, by]);
+        let [id, counterpart, memo, by] = [id.as_str(), counterpart, memo, by].map(text_cell);
+        write_row(&mut text, &[date, &when::utc(*time_ms), &id, verb, &counterpart, change, balance, &memo, &by]);
     }
-    write(["", "", "", "closing", "", "", &statement.closing, "", ""]);
-    writer.into_inner().expect("memory takes it")
+    write_row(&mut text, &["", "", "", "closing", "", "", &statement.closing, "", ""]);
+    // Without the mark, Excel assumes a legacy code page. That makes no difference to ASCII.
+    if !text.is_ascii() {
+        text.insert_str(0, BOM);
+    }
+    text.into_bytes()
 }

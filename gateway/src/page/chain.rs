@@ -13,7 +13,7 @@ use raftbank_client::keys_of;
 use raftbank_client::ledger::{Block, Header, Operation, Outcome};
 use serde::Deserialize;
 
-use super::frame::{Trouble, account, note, page, request, time};
+use super::frame::{Trouble, account, note, page, request, text, time};
 use super::session::Visitor;
 use super::{holds, pay};
 use crate::api::chain::shown;
@@ -161,7 +161,7 @@ fn what(operation: &OperationBody) -> Markup {
             (verb) " "
             @if let Some(of) = of { (account(of)) }
             @else if let Some(id) = pending.as_ref().or(reverses.as_ref()) { (request(id)) }
-            @else { span.name { (member.as_ref().or(key.as_ref()).or(asset.as_ref()).map_or("", String::as_str)) } }
+            @else { span.name { (text(member.as_ref().or(key.as_ref()).or(asset.as_ref()).map_or("", String::as_str))) } }
         }
     }
 }
@@ -206,7 +206,7 @@ async fn one(visitor: Visitor, Query(One { id }): Query<One>) -> Result<Markup, 
             @if operation.amount.is_some() { p.big { (amount(operation)) } }
             dl {
                 dt { "what" } dd { (what(operation)) }
-                @if !memo.is_empty() { dt { "for" } dd { (memo) } }
+                @if !memo.is_empty() { dt { "for" } dd { (text(memo)) } }
                 @if !entry.by.is_empty() { dt { "by" } dd { (entry.by) } }
                 dt { "time" } dd { (time(body.time_ms)) }
                 @if let Some(date) = &operation.date { dt { "counts for" } dd { (date) } }

@@ -10,6 +10,7 @@ use axum::routing::get;
 use maud::{DOCTYPE, Markup, html};
 use raftbank_client::ApiError;
 use raftbank_client::ledger::Hash;
+use raftbank_client::text::visible;
 use raftbank_client::when;
 
 use super::session::Visitor;
@@ -91,7 +92,7 @@ pub fn guard(visitor: &Visitor) -> Markup {
 
 /// Something is wrong.
 pub fn says_bad(what: &str) -> Markup {
-    html! { p.says.bad role="alert" { (what) } }
+    html! { p.says.bad role="alert" { (visible(what)) } }
 }
 
 /// Why a page cannot be shown.
@@ -124,6 +125,11 @@ impl Problem {
     }
 }
 
+/// Text that a user wrote. It can neither hide characters nor change the direction of the text around it.
+pub fn text(text: &str) -> Markup {
+    html! { bdi { (visible(text)) } }
+}
+
 /// An account, as a link.
 pub fn account(name: &str) -> Markup {
     html! { a.name href={ "/account?name=" (name) } { (name) } }
@@ -136,7 +142,7 @@ pub fn request(id: &str) -> Markup {
 
 /// What a request says that it is for, as a link to it.
 pub fn note(id: &str, memo: &str) -> Markup {
-    html! { a.note href={ "/request?id=" (id) } { @if memo.is_empty() { (id) } @else { (memo) } } }
+    html! { a.note href={ "/request?id=" (id) } { @if memo.is_empty() { (id) } @else { (text(memo)) } } }
 }
 
 /// A moment in UTC, to the second.

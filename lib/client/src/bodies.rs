@@ -29,20 +29,13 @@ pub use cluster::{FindingBody, MemberBody, MembersBody, ReachBody, RelayBody, St
 pub use payments::{HistoryBody, HoldBody, HoldsBody, PaymentBody, PaymentsBody, PostingBody, StatementBody};
 pub use proofs::{BalanceProofBody, CheckpointBody, KeyBody, KeysBody, ReceiptBody};
 
+pub use crate::text::cell;
+
 use raftbank_ledger::Asset;
 
 /// The code of an asset, if there is one.
 fn code(asset: Asset) -> Option<String> {
     (!asset.is_none()).then(|| asset.to_string())
-}
-
-/// A text for a cell of a CSV file. A spreadsheet takes what begins so for a formula, unless it is a number, and a terminal obeys
-/// control characters.
-#[must_use]
-pub fn cell(text: &str) -> String {
-    let is_formula = text.starts_with(['=', '+', '-', '@', '\t', '\r']) && text.parse::<f64>().is_err();
-    let text: String = text.chars().map(|c| if c.is_control() && c != '\n' { ' ' } else { c }).collect();
-    if is_formula { format!("'{text}") } else { text }
 }
 
 #[cfg(test)]

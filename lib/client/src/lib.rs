@@ -41,6 +41,7 @@ pub mod retry;
 mod shown;
 mod submit;
 mod upgrade;
+pub mod text;
 pub mod when;
 
 pub use accounts::{AccountAfter, AccountNow, AccountProven, Accounts, Around, Held, Moved, Movements, account_state};

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use raftbank_client::Payment;
+use raftbank_client::text::visible;
 use raftbank_ledger::{Account, Asset, Balance, Day};
 
 /// Beancount has no amounts without a currency.
@@ -55,15 +56,7 @@ fn code(asset: Asset) -> String {
 }
 
 fn quoted(text: &str) -> String {
-    let mut quoted = "\"".to_owned();
-    for c in text.chars() {
-        match c {
-            '"' | '\\' => quoted.extend(['\\', c]),
-            c if c.is_control() => quoted.push(' '),
-            c => quoted.push(c),
-        }
-    }
-    quoted + "\""
+    format!("\"{}\"", visible(text).replace('\\', "\\\\").replace('"', "\\\""))
 }
 
 /// An account's name there. Each part between colons begins with a capital letter or a digit: `shop:fees` is

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use raftbank_client::Payment;
+use raftbank_client::text::visible;
 use raftbank_ledger::{Account, Asset, Balance};
 
 /// The payments as a journal. Of linked transfers each is a transaction with a memo of its own; the code is the id of all.
@@ -47,6 +48,8 @@ pub fn journal(payments: &[Payment]) -> String {
 fn with(number: &str, asset: Asset) -> String {
     match asset.code() {
         "" => number.to_owned(),
+        // hledger reads this commodity as "no amount", even in quotes.
+        "AUTO" => format!("{number} \"AUTO-ASSET\""),
         code if code.bytes().any(|byte| byte.is_ascii_digit()) => format!("{number} \"{code}\""),
         code => format!("{number} {code}"),
     }
@@ -54,11 +57,5 @@ fn with(number: &str, asset: Asset) -> String {
 
 /// A memo on one line, without what ends a description.
 fn plain(memo: &str) -> String {
-    let visible = |c: char| match c {
-        ';' => ',',
-        '|' => '/',
-        c if c.is_control() => ' ',
-        c => c,
-    };
-    memo.chars().map(visible).collect::<String>().trim().to_owned()
+    visible(memo).replace(';', ",").replace('|', "/").trim().to_owned()
 }

@@ -15,7 +15,7 @@ use crate::args::SpanArg;
 use crate::context::Context;
 use crate::csv;
 use crate::failure::Failure;
-use crate::output::{bytes, json_line, progress, to_object};
+use crate::output::{bytes, export_line, progress, to_object};
 
 /// What is printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -48,7 +48,7 @@ pub struct ExportArgs {
 
 pub async fn run(context: &mut Context, args: ExportArgs) -> Result<(), Failure> {
     if args.format == ExportFormat::Chain {
-        return blocks::each(context, args.span, |block| json_line(block_json(block))).await;
+        return blocks::each(context, args.span, |block| export_line(block_json(block))).await;
     }
     let span = Span::from(args.span);
     let context = context.caught_up(span.to).await?;

@@ -16,10 +16,16 @@ function pinned(keys) {
   }
 }
 
+/** Shows control and direction characters as escapes, so that a memo cannot disguise itself. */
+const visible = text => text.replace(/[\t\n\r]/g, " ").replace(
+  /[\p{Cc}\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufff9-\ufffb]/gu,
+  found => `\\u{${found.codePointAt(0).toString(16)}}`,
+);
+
 function row(name, value) {
   const [dt, dd] = ["dt", "dd"].map(tag => document.createElement(tag));
   dt.textContent = name;
-  dd.textContent = typeof value === "string" ? value : JSON.stringify(value);
+  dd.textContent = visible(typeof value === "string" ? value : JSON.stringify(value));
   return [dt, dd];
 }
 
@@ -48,6 +54,11 @@ async function check() {
   } catch (error) {
     if (error instanceof Invalid) return say("bad", "This proves nothing.", [["why", error.message]]);
     if (error instanceof Newer) return say("bad", "Nothing was checked.", [["why", error.message]]);
+    if (!isSecureContext) {
+      const why = "Browsers check signatures only on https pages, on localhost and in saved files. " +
+        "Open this page by https, or save it and open the file.";
+      return say("bad", "Nothing was checked.", [["why", why]]);
+    }
     const isOld = error.name === "NotSupportedError" || !globalThis.crypto?.subtle;
     const old = "This browser cannot check signatures (Ed25519). Take a newer one, or bankctl verify-receipt.";
     say("bad", "Nothing was checked.", [["why", isOld ? old : `${error}`]]);
