@@ -1,10 +1,11 @@
 //! Configuration: one TOML file, each key of which an environment variable can override.
 
 use std::collections::HashMap;
+use std::ffi::OsString;
 use std::io::Read;
 use std::path::Path;
 
-use config::{Environment, File, FileFormat};
+use config::{Environment, File, FileFormat, Value, ValueKind};
 use raftbank_codec::excerpt;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
@@ -55,15 +56,54 @@ pub trait Settings: DeserializeOwned {
 
 /// Without `variables` it takes those of the process.
 fn read<T: Settings>(path: &Path, text: &str, variables: Option<HashMap<String, String>>) -> Result<T, Failure> {
-    let environment = Environment::with_prefix(T::PREFIX).prefix_separator("_").separator("__").source(variables);
+    let mut variables = variables.map_or_else(process_variables::<T>, Ok).map_err(|what| wrong(path, &what))?;
+    variables.retain(|name, value| !is_service_link(name, value));
+    let environment = Environment::with_prefix(T::PREFIX).prefix_separator("_").separator("__").source(Some(variables));
     let settings: T = config::Config::builder()
         .add_source(File::from_str(text, FileFormat::Toml))
         .add_source(environment)
         .build()
-        .and_then(config::Config::try_deserialize)
+        .and_then(|mut config| {
+            forbid_rounding(&mut config.cache);
+            config.try_deserialize()
+        })
         .map_err(|error| wrong(path, &error.to_string()))?;
     settings.check().map_err(|what| wrong(path, &what))?;
     Ok(settings)
+}
+
+/// The variables of this process that have the prefix of `T`.
+fn process_variables<T: Settings>() -> Result<HashMap<String, String>, String> {
+    let prefix = format!("{}_", T::PREFIX);
+    let ours = |(name, value): (OsString, OsString)| {
+        let name = name.into_string().ok().filter(|name| name.to_uppercase().starts_with(&prefix))?;
+        Some(value.into_string().map(|value| (name.clone(), value)).map_err(|_| format!("{name} is not UTF-8")))
+    };
+    std::env::vars_os().filter_map(ours).collect()
+}
+
+/// Whether Kubernetes or Docker set this variable for a service that is named like the daemon, such as
+/// `RAFTBANK_HTTPD_PORT=tcp://10.0.0.1:8645`. Every setting has `__` in its name. Other unknown names stay errors: they are typos.
+fn is_service_link(name: &str, value: &str) -> bool {
+    let has_port_number = name.split("_PORT_").skip(1).any(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));
+    let is_link = name.ends_with("_SERVICE_HOST")
+        || name.contains("_SERVICE_PORT")
+        || (name.ends_with("_PORT") && value.contains("://"))
+        || has_port_number;
+    is_link && !name.contains("__")
+}
+
+/// The `config` crate rounds a float that is given for an integer, so 0.4 would mean 0, which often means "unlimited". As a
+/// string it is refused there, with its key.
+fn forbid_rounding(value: &mut Value) {
+    match &mut value.kind {
+        ValueKind::Float(number) if number.fract() != 0.0 || number.abs() > u64::MAX as f64 => {
+            value.kind = ValueKind::String(number.to_string());
+        }
+        ValueKind::Table(table) => table.values_mut().for_each(forbid_rounding),
+        ValueKind::Array(items) => items.iter_mut().for_each(forbid_rounding),
+        _ => {}
+    }
 }
 
 /// Reads a list of strings, or one string with commas between its items, as a variable of the environment has it.
@@ -79,7 +119,7 @@ pub fn list<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D
     }
     Ok(match List::deserialize(deserializer)? {
         List::Items(items) => items,
-        List::Line(line) => line.split(',').filter(|item| !item.is_empty()).map(str::to_owned).collect(),
+        List::Line(line) => line.split(',').map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned).collect(),
     })
 }
 
@@ -163,6 +203,37 @@ mod tests {
         for (text, word) in [(format!("{GOOD}{long}"), "line 5"), (format!("{GOOD}{long} = 1"), "expected one of")] {
             let message = read(&text, &[]).unwrap_err();
             assert!(message.len() < 1_000 && message.contains(word), "{message:.2000}");
+        }
+    }
+
+    #[test]
+    fn a_fraction_is_not_rounded() {
+        let seats = |number: &str| read(&GOOD.replace('4', number), &[]).map(|room| room.seats);
+        for number in ["0.4", "1.5", "-0.2", "nan", "inf", "1e30"] {
+            let message = seats(number).unwrap_err();
+            assert!(message.contains("room.seats") && message.contains("expected an integer"), "{message}");
+        }
+        assert_eq!((seats("4.0"), seats("1e3")), (Ok(4), Ok(1_000)));
+    }
+
+    #[test]
+    fn a_list_may_have_spaces_around_its_items() {
+        assert_eq!(read(GOOD, &[("SAMPLE_ROOM__GUESTS", " x, y z , ")]).unwrap().guests, ["x", "y z"]);
+    }
+
+    #[test]
+    fn kubernetes_service_variables_are_ignored_and_typos_are_not() {
+        let links = [
+            ("SAMPLE_PORT", "tcp://10.0.0.1:8645"),
+            ("SAMPLE_PORT_8645_TCP", "tcp://10.0.0.1:8645"),
+            ("SAMPLE_PORT_8645_TCP_ADDR", "10.0.0.1"),
+            ("SAMPLE_SERVICE_HOST", "10.0.0.1"),
+            ("SAMPLE_SERVICE_PORT_HTTP", "8645"),
+            ("SAMPLE_N1_SERVICE_PORT", "8645"),
+        ];
+        assert_eq!(read(GOOD, &links).unwrap(), read(GOOD, &[]).unwrap());
+        for typo in ["SAMPLE_ROOM_SEATS", "SAMPLE_PORT", "SAMPLE_ROOM__SERVICE_PORT"] {
+            assert!(read(GOOD, &[(typo, "9")]).is_err(), "{typo}");
         }
     }
 
