@@ -1,8 +1,8 @@
 //! What all requests share: the ways to the bank, the tokens, and what is counted.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, SystemTime};
+use std::sync::Arc;
+use std::time::Duration;
 
 use raftbank_client::api::{AccountQuery, FailKind};
 use raftbank_client::{AccountPage, ApiError, NodeClient, RelayClient};
@@ -16,6 +16,7 @@ use crate::limits::Limits;
 use crate::metrics::Metrics;
 use crate::rights::Rights;
 use crate::tokens::Tokens;
+use crate::tokens_file::TokensFile;
 
 /// How long the bank may take for an answer. It may say itself that it takes longer.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -35,8 +36,8 @@ pub struct App {
     pub relays: Vec<RelayClient>,
     /// Who may ask.
     pub tokens: watch::Sender<Arc<Tokens>>,
-    /// When their file was changed last, as far as is known.
-    tokens_changed: Mutex<SystemTime>,
+    /// Where they come from.
+    pub tokens_file: TokensFile,
     /// True once the gateway ends: then streams end, too.
     pub stopping: watch::Sender<bool>,
     /// What is bounded for each token and each address.
@@ -61,7 +62,7 @@ impl App {
             nodes: sockets.into_iter().map(node).collect(),
             relays: config.bank.relays.iter().map(|socket| RelayClient::new(socket, TIMEOUT)).collect(),
             tokens: watch::Sender::new(Arc::new(tokens)),
-            tokens_changed: Mutex::new(SystemTime::UNIX_EPOCH),
+            tokens_file: TokensFile::new(config.http.tokens.clone()),
             stopping: watch::Sender::new(false),
             limits: Limits::new(config.http.token_requests_per_second),
             metrics: Metrics::new(),
@@ -75,17 +76,7 @@ impl App {
 
     /// Takes over the tokens if their file has changed.
     pub fn look_at_tokens(&self) {
-        let path = &self.config.http.tokens;
-        let changed = std::fs::metadata(path).and_then(|file| file.modified()).unwrap_or(SystemTime::UNIX_EPOCH);
-        let mut known = self.tokens_changed.lock().unwrap_or_else(PoisonError::into_inner);
-        if *known == changed {
-            return;
-        }
-        *known = changed;
-        match Tokens::load(path) {
-            Ok(tokens) => _ = self.tokens.send_replace(Arc::new(tokens)),
-            Err(error) => tracing::error!("the tokens stay as they were: {error}"),
-        }
+        self.tokens_file.refresh(&self.tokens);
     }
 
     /// One page of the accounts that `rights` may see, with every write acknowledged before the call.

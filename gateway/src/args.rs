@@ -22,18 +22,19 @@ Exit codes:
 Signals: SIGTERM and SIGINT stop; SIGHUP reads tokens, certificate and [log] again.";
 
 const ROLES: &str = "\
-Roles, of which a token can have several. Each may also read the accounts that the token is limited to.
-  read     balances, statements, events and metrics
-  pay      pay from the accounts, refund what they were paid, and open accounts
+Roles, of which a token can have several. All but `metrics` also read the token's accounts (without --account: all).
+  metrics  read /metrics and nothing else; every other role includes it
+  read     balances, statements and events
+  pay      pay from the accounts, refund what they were paid, and open or reopen accounts
   cash     pay money in and out of the bank, through the account `world`
-  approve  post or void what somebody else has held for four eyes
+  approve  post or void what somebody else has held for four eyes, payouts and top-ups included
   audit    read everything, whatever accounts the token is limited to
-  operate  overdrafts; the switchboard of a development cluster
+  operate  open accounts with an overdraft; the switchboard of a development cluster
 
 Examples:
   raftbank-httpd token add shop --role pay --account shop --account 'shop:*' --up-to 500 --ids shop:
   raftbank-httpd token add till-2 --role cash --up-to 1000
-  raftbank-httpd token add grafana --role read";
+  raftbank-httpd token add prometheus --role metrics";
 
 /// HTTP, metrics and a page to look at, in front of the nodes of a raftbank.
 #[derive(Clone, Debug, Parser)]
@@ -95,7 +96,8 @@ pub struct AddArgs {
     /// Only for this account; may be given several times. `shop:*` are all that begin with `shop:`. If not given: all.
     #[arg(long = "account", value_name = "NAME")]
     pub accounts: Vec<String>,
-    /// The most that one payment may move, in whatever asset. Above it, it can only be held for four eyes.
+    /// The most that one request may move, in whatever asset; linked transfers are added up. A larger single payment can
+    /// still be held for four eyes.
     #[arg(long, value_name = "AMOUNT")]
     pub up_to: Option<String>,
     /// Its requests have ids that begin so, and nobody else's do: then nobody can take an id that it will need.

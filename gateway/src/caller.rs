@@ -34,8 +34,26 @@ impl Caller {
     /// Whoever has this secret.
     ///
     /// # Errors
-    /// No token has it, or too many of its requests are under way.
+    /// No token has it, it is only for metrics, or too many of its requests are under way.
     pub fn with_secret(app: &Arc<App>, secret: &str, peer: IpAddr) -> Result<Self, Problem> {
+        let caller = Self::authenticate(app, secret, peer)?;
+        // Here rather than in each route, so that a new route is closed to it by default.
+        if caller.token.rights.is_metrics_only() {
+            caller.need(Role::Read)?;
+        }
+        Ok(caller)
+    }
+
+    /// Checks that a request has a token of any role, `metrics` included.
+    ///
+    /// # Errors
+    /// It has none, or too many of the token's requests are under way.
+    pub fn check_any_token(app: &Arc<App>, parts: &Parts) -> Result<(), Problem> {
+        let (secret, peer) = bearer(parts)?;
+        Self::authenticate(app, secret, peer).map(drop)
+    }
+
+    fn authenticate(app: &Arc<App>, secret: &str, peer: IpAddr) -> Result<Self, Problem> {
         // It may just have been made, or revoked.
         app.look_at_tokens();
         let token = app.tokens.borrow().find(secret);
@@ -118,7 +136,7 @@ impl Caller {
     pub fn may(&self, id: &RequestId, operation: &Operation, hold: Option<&Pending>) -> Result<(), Problem> {
         let id = self.app.tokens.borrow().check_id(&self.token, id);
         let by_id = matches!(operation, Operation::Post { .. } | Operation::Void { .. } | Operation::Reverse { .. });
-        self.told(match id.and_then(|()| self.token.rights.check(operation, hold)) {
+        self.told(match id.and_then(|()| self.token.rights.check_as(&self.token.name, operation, hold)) {
             // Whoever guesses an id does not learn whose payment it is.
             Err(Denied::Account(_)) if by_id => Err(Denied::Foreign),
             allowed => allowed,
@@ -142,14 +160,20 @@ impl FromRequestParts<Arc<App>> for Caller {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Self, Problem> {
-        let value = parts.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
-        let secret =
-            value.and_then(|value| value.split_once(' ')).filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
-        let Some((_, secret)) = secret else {
-            let why = "this needs a token: Authorization: Bearer TOKEN. `raftbank-httpd token add` makes one";
-            return Err(Problem::new(StatusCode::UNAUTHORIZED, "unauthorized", why));
-        };
-        let peer = parts.extensions.get::<Peer>().map_or(IpAddr::from([0, 0, 0, 0]), |peer| peer.0);
-        Self::with_secret(app, secret.trim(), peer)
+        let (secret, peer) = bearer(parts)?;
+        Self::with_secret(app, secret, peer)
     }
+}
+
+/// The secret in a request's `Authorization` header, and the address that it came from.
+fn bearer(parts: &Parts) -> Result<(&str, IpAddr), Problem> {
+    let value = parts.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
+    let secret =
+        value.and_then(|value| value.split_once(' ')).filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
+    let Some((_, secret)) = secret else {
+        let why = "this needs a token: Authorization: Bearer TOKEN. `raftbank-httpd token add` makes one";
+        return Err(Problem::new(StatusCode::UNAUTHORIZED, "unauthorized", why));
+    };
+    let peer = parts.extensions.get::<Peer>().map_or(IpAddr::from([0, 0, 0, 0]), |peer| peer.0);
+    Ok((secret.trim(), peer))
 }

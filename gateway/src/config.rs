@@ -38,6 +38,8 @@ pub struct Http {
     pub certificate: PathBuf,
     /// The certificate's private key, in PEM.
     pub key: PathBuf,
+    /// All requests come through a reverse proxy, even those that do not look like it.
+    pub behind_proxy: bool,
     /// The file with the tokens, which `raftbank-httpd token` writes.
     pub tokens: PathBuf,
     /// Most requests a second of one token; 0: as many as it can send.
@@ -80,6 +82,7 @@ impl Default for Http {
             listen: SocketAddr::from(([127, 0, 0, 1], 8645)),
             certificate: PathBuf::new(),
             key: PathBuf::new(),
+            behind_proxy: false,
             tokens: PathBuf::from("/var/lib/raftbank-httpd/tokens.toml"),
             token_requests_per_second: 0,
         }

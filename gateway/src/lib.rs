@@ -1,8 +1,8 @@
 //! HTTP, metrics and a page to look at, in front of the nodes of a raftbank.
 //!
 //! - [`args`], [`config`], [`program`]: the command line, the configuration, and the program's life.
-//! - [`listen`], [`limits`]: connections, with or without TLS, and what bounds them.
-//! - [`tokens`], [`rights`], [`caller`]: who asks, and who may do what.
+//! - [`listen`], [`tls`], [`proxy`], [`limits`]: connections, direct or through a reverse proxy, and what bounds them.
+//! - [`tokens`], [`tokens_file`], [`rights`], [`caller`]: who asks, and who may do what.
 //! - [`api`], [`events`]: what programs ask below `/v1`; [`problem`]: how they are told that something is wrong.
 //! - [`app`]: what all requests share; [`assets`]: what accounts count; [`leader`]: which node is asked.
 //! - [`metrics`]: what Prometheus reads; [`page`]: what people look at.
@@ -27,5 +27,8 @@ pub mod metrics;
 pub mod page;
 pub mod problem;
 pub mod program;
+pub mod proxy;
 pub mod rights;
+pub mod tls;
 pub mod tokens;
+pub mod tokens_file;

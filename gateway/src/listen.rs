@@ -2,7 +2,6 @@
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
-use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +13,6 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Request, Response};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use raftbank_service::Failure;
 use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
@@ -22,9 +20,6 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
-use tokio_rustls::rustls::crypto::ring;
-use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tower_service::Service;
 
 use crate::app::App;
@@ -43,26 +38,6 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// What a connection begins with; `None`: no TLS. It can change while the gateway runs.
 pub type Tls = watch::Receiver<Option<Arc<ServerConfig>>>;
-
-/// Reads certificate and key.
-///
-/// # Errors
-/// A file cannot be read, or the two don't belong together.
-// It is deprecated for want of a key exchange that withstands quantum computers. What has one takes minutes to build.
-#[allow(deprecated)]
-pub fn tls(files: Option<(&Path, &Path)>) -> Result<Option<Arc<ServerConfig>>, Failure> {
-    let Some((certificate, key)) = files else { return Ok(None) };
-    let wrong = |key: &str, path: &Path, why: String| Failure::Usage(format!("{key} = \"{}\": {why}", path.display()));
-    let chain: Result<Vec<_>, _> = CertificateDer::pem_file_iter(certificate).and_then(Iterator::collect);
-    let chain = chain.map_err(|error| wrong("http.certificate", certificate, error.to_string()))?;
-    let private = PrivateKeyDer::from_pem_file(key).map_err(|error| wrong("http.key", key, error.to_string()))?;
-    let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
-        .with_safe_default_protocol_versions()
-        .and_then(|config| config.with_no_client_auth().with_single_cert(chain, private));
-    let mut config = config.map_err(|error| wrong("http.certificate", certificate, error.to_string()))?;
-    config.alpn_protocols = vec![b"http/1.1".to_vec()];
-    Ok(Some(Arc::new(config)))
-}
 
 /// Takes connections and serves them. Dropped, it takes no more; those that are open end once `app.stopping` says so and
 /// their request is answered.

@@ -6,12 +6,11 @@
 mod bank;
 
 use std::collections::HashMap;
-use std::path::Path;
 use std::sync::Arc;
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use axum::Router;
-use axum::extract::{FromRequestParts, MatchedPath, Request, State};
+use axum::extract::{MatchedPath, Request, State};
 use axum::http::Method;
 use axum::http::header::CONTENT_TYPE;
 use axum::middleware::Next;
@@ -23,17 +22,13 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
-use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::{Registry, Unit};
-use tokio_rustls::rustls::pki_types::CertificateDer;
-use tokio_rustls::rustls::pki_types::pem::PemObject;
 use utoipa::openapi::{OpenApi, PathItem};
-use x509_cert::Certificate;
-use x509_cert::der::Decode;
 
 use crate::app::App;
 use crate::caller::{Caller, Peer};
 use crate::problem::Problem;
+use crate::proxy;
 
 /// From a read on the same machine to a write that waits for a new leader, in seconds.
 const BUCKETS: [f64; 14] = [0.0005, 0.001, 0.002, 0.004, 0.008, 0.016, 0.032, 0.064, 0.125, 0.25, 0.5, 1.0, 2.5, 5.0];
@@ -53,6 +48,7 @@ pub struct Metrics {
     connections: Gauge,
     streams: Gauge,
     certificate: Gauge,
+    tokens_file_ok: Gauge,
 }
 
 type Outcome = [(&'static str, &'static str); 1];
@@ -92,12 +88,17 @@ impl Metrics {
         registry.register("raftbank_http_event_streams", "Listeners of /v1/events", streams.clone());
         let about = "When the certificate ends, in Unix time; 0: there is none";
         registry.register("raftbank_http_certificate_expiry_timestamp_seconds", about, certificate.clone());
-        let version = Info::new([("version", env!("CARGO_PKG_VERSION"))]);
-        registry.register("raftbank_http_build", "The gateway's version", version);
+        let tokens_file_ok = Gauge::default();
+        let about = "0 while the tokens file cannot be read, so that revocations have no effect";
+        registry.register("raftbank_http_tokens_file_ok", about, tokens_file_ok.clone());
+        // A gauge, because parsers of the Prometheus text format reject the type `info`.
+        let version = Family::<[(&str, &str); 1], Gauge>::default();
+        version.get_or_create(&[("version", env!("CARGO_PKG_VERSION"))]).set(1);
+        registry.register("raftbank_http_build_info", "The gateway's version", version);
         let started = Gauge::<i64>::default();
         started.set(SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_secs().cast_signed()));
         registry.register("process_start_time_seconds", "When the gateway was started, in Unix time", started);
-        Self { registry, times, answers, batched, connections, streams, certificate }
+        Self { registry, times, answers, batched, connections, streams, certificate, tokens_file_ok }
     }
 
     /// What became of the transfers of a batch, by the status that each would have had alone.
@@ -111,14 +112,9 @@ impl Metrics {
         }
     }
 
-    /// The certificate in this file is shown from now on; `None`: no TLS.
-    pub fn certificate(&self, path: Option<&Path>) {
-        let end = path.and_then(|path| {
-            let first = CertificateDer::from_pem_file(path).ok()?;
-            let end = Certificate::from_der(&first).ok()?.tbs_certificate().validity().not_after;
-            i64::try_from(end.to_unix_duration().as_secs()).ok()
-        });
-        self.certificate.set(end.unwrap_or(0));
+    /// The certificate in use expires at this Unix time; `None`: no TLS.
+    pub fn certificate(&self, expiry: Option<Duration>) {
+        self.certificate.set(expiry.map_or(0, |expiry| expiry.as_secs().cast_signed()));
     }
 }
 
@@ -181,15 +177,17 @@ pub fn router() -> Router<Arc<App>> {
     Router::new().route("/metrics", get(metrics))
 }
 
-/// Everything, for this machine and for whoever has a token. There is nothing in it about accounts, so any token will do.
+/// Everything, for direct clients on this machine and for any token. There is nothing in it about accounts.
 async fn metrics(State(app): State<Arc<App>>, request: Request) -> Result<Response, Problem> {
-    let (mut parts, _) = request.into_parts();
-    if !parts.extensions.get::<Peer>().is_some_and(|peer| peer.0.to_canonical().is_loopback()) {
-        Caller::from_request_parts(&mut parts, &app).await?;
+    let (parts, _) = request.into_parts();
+    let is_loopback = parts.extensions.get::<Peer>().is_some_and(|peer| peer.0.to_canonical().is_loopback());
+    if !is_loopback || proxy::is_proxied(&app.config.http, parts.version, &parts.headers) {
+        Caller::check_any_token(&app, &parts)?;
     }
     let bank = bank::figures(&app).await;
     app.metrics.connections.set(i64::try_from(app.limits.connections()).unwrap_or(i64::MAX));
     app.metrics.streams.set(i64::try_from(app.events.listeners()).unwrap_or(i64::MAX));
+    app.metrics.tokens_file_ok.set((!app.tokens_file.has_failed()).into());
     let mut text = String::new();
     let written = encode_registry(&mut text, &app.metrics.registry)
         .and_then(|()| encode_registry(&mut text, &bank))
@@ -202,6 +200,7 @@ async fn metrics(State(app): State<Arc<App>>, request: Request) -> Result<Respon
 #[allow(clippy::unwrap_used)]
 mod tests {
     use std::net::IpAddr;
+    use std::path::Path;
 
     use axum::body::{Body, to_bytes};
     use axum::http::StatusCode;
@@ -212,20 +211,6 @@ mod tests {
     use crate::api;
     use crate::config::Config;
     use crate::tokens::Tokens;
-
-    /// Made by openssl, which says: notAfter=Dec 20 07:30:15 2036 GMT.
-    const CERTIFICATE: &str = "\
------BEGIN CERTIFICATE-----
-MIIBbTCCAROgAwIBAgIUVblGPgj1ORzSQNMdzFhGsCQ691MwCgYIKoZIzj0EAwIw
-DDEKMAgGA1UEAwwBYTAeFw0yNjEyMjMwNzMwMTVaFw0zNjEyMjAwNzMwMTVaMAwx
-CjAIBgNVBAMMAWEwWTATBgcqhkjOPQIBBggqhkjOPQMBBwNCAAQ8EnB1Wo4rADw+
-WiPfOjjBtY7szjem5ePQh+oMQNeysWcBcwAAwjw9+uB4pTeb2em5om9HXrDPecQh
-9bus+B8Xo1MwUTAdBgNVHQ4EFgQUufEi9V1dwWj3mUFAV6x9oW20HlswHwYDVR0j
-BBgwFoAUufEi9V1dwWj3mUFAV6x9oW20HlswDwYDVR0TAQH/BAUwAwEB/zAKBggq
-hkjOPQQDAgNIADBFAiBQnqy610NRZU3OfIlsoh7EgyhLoyQTCEFTdPxms0LqLQIh
-AI1ix9xs3JSCwxGF4m5fn2CHwdJMm2Q2zIyZ0v8AbJ6A
------END CERTIFICATE-----
-";
 
     /// A gateway whose node is not there.
     fn app() -> Arc<App> {
@@ -267,17 +252,6 @@ AI1ix9xs3JSCwxGF4m5fn2CHwdJMm2Q2zIyZ0v8AbJ6A
             assert!(text.lines().any(|found| found == line), "{line} is not in\n{text}");
         }
         assert!(text.ends_with("# EOF\n") && !text.contains("alice"), "{text}");
-    }
-
-    #[test]
-    fn the_end_of_the_certificate_is_read_from_its_file() {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(file.path(), CERTIFICATE).unwrap();
-        let metrics = Metrics::new();
-        for (path, end) in [(Some(file.path()), 2_113_371_015), (None, 0), (Some(Path::new("/nowhere")), 0)] {
-            metrics.certificate(path);
-            assert_eq!(metrics.certificate.get(), end, "{path:?}");
-        }
     }
 
     #[test]

@@ -19,6 +19,7 @@ use crate::args::{Args, Command, TokenCommand};
 use crate::config::Config;
 use crate::leader;
 use crate::listen::{self, Tls};
+use crate::tls::Identity;
 use crate::tokens::{self, Tokens};
 
 /// Name and version.
@@ -40,8 +41,10 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         return token(&config.http.tokens, command);
     }
     let tokens = Tokens::load(&config.http.tokens)?;
-    let tls = listen::tls(config.http.tls())?;
+    let identity = config.http.tls().map(Identity::load).transpose()?;
+    let dates = identity.as_ref().map_or(Ok(()), Identity::check_dates);
     if args.check_config {
+        dates?;
         print!("{}", report(&config, &tokens));
         return Ok(0);
     }
@@ -50,8 +53,13 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         .enable_all()
         .build()
         .map_err(Failure::io("the asynchronous runtime cannot be started"))?;
-    let (tls, tls_now) = watch::channel(tls);
+    // There is no better certificate to keep, and a wrong clock at boot must not leave the gateway down.
+    if let Err(error) = dates {
+        tracing::error!("clients will refuse to connect: {error}");
+    }
+    let (tls, tls_now) = watch::channel(None);
     let gateway = Gateway { path: args.config.clone(), app: App::new(config, tokens), tls, logging: logging.clone() };
+    gateway.present(identity);
     Ok(match runtime.block_on(gateway.live(tls_now)) {
         Ok(()) => logging.end(0, "stopped as asked"),
         Err(failure) => logging.end(failure.exit_code(), &failure.to_string()),
@@ -115,7 +123,6 @@ impl Gateway {
             // Nobody listens: the gateway is ending already.
             let _ = signal_sender.blocking_send(signal);
         })?;
-        self.app.metrics.certificate(self.app.config.http.tls().map(|(certificate, _)| certificate));
         let listen = self.app.config.http.listen;
         let cannot_listen = format!("http.listen = \"{listen}\" cannot be listened on");
         let listener = TcpListener::bind(listen).await.map_err(Failure::io(&cannot_listen))?;
@@ -150,15 +157,22 @@ impl Gateway {
     /// Takes over tokens, certificate and `[log]`. If one of them is wrong, nothing changes.
     fn reload(&self) -> Result<(), Failure> {
         let config = Config::load(&self.path)?;
-        let (tokens, tls) = (Tokens::load(&self.app.config.http.tokens)?, listen::tls(config.http.tls())?);
-        if tls.is_some() != self.tls.borrow().is_some() {
+        Tokens::load(&self.app.config.http.tokens)?;
+        let identity = config.http.tls().map(Identity::load).transpose()?;
+        identity.as_ref().map_or(Ok(()), Identity::check_dates)?;
+        if identity.is_some() != self.tls.borrow().is_some() {
             return Err(Failure::Usage("to begin or end with TLS, restart the gateway".to_owned()));
         }
         self.logging.reload(config.log.level, &config.log.dir)?;
-        self.app.tokens.send_replace(Arc::new(tokens));
-        self.tls.send_replace(tls);
-        self.app.metrics.certificate(config.http.tls().map(|(certificate, _)| certificate));
+        self.app.tokens_file.read(&self.app.tokens);
+        self.present(identity);
         Ok(())
+    }
+
+    /// Uses this certificate for new connections; `None`: no TLS.
+    fn present(&self, identity: Option<Identity>) {
+        self.app.metrics.certificate(identity.as_ref().and_then(Identity::expiry));
+        self.tls.send_replace(identity.map(|identity| identity.config));
     }
 
     /// Looks at the tokens now and then, and feeds the supervisor's watchdog.
@@ -167,7 +181,11 @@ impl Gateway {
         loop {
             turn.tick().await;
             watchdog.feed();
-            self.app.look_at_tokens();
+            if self.app.tokens_file.has_failed() {
+                self.app.tokens_file.read(&self.app.tokens);
+            } else {
+                self.app.look_at_tokens();
+            }
         }
     }
 }

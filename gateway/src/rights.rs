@@ -6,7 +6,7 @@
 use std::fmt::{self, Display};
 
 use clap::ValueEnum;
-use raftbank_client::ledger::{Account, Amount, AmountError, Asset, Money, Movement, Operation, Pending, movements};
+use raftbank_client::ledger::{Account, Amount, AmountError, Asset, Author, Money, Movement, Operation, Pending, movements};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -26,6 +26,8 @@ pub enum Role {
     Audit,
     /// Gives overdrafts, and cuts links in a development cluster.
     Operate,
+    /// Reads `/metrics` and nothing else. Every other role includes it.
+    Metrics,
 }
 
 impl Display for Role {
@@ -37,6 +39,7 @@ impl Display for Role {
             Self::Approve => "approve",
             Self::Audit => "audit",
             Self::Operate => "operate",
+            Self::Metrics => "metrics",
         })
     }
 }
@@ -139,6 +142,9 @@ pub enum Denied {
     /// Too much for one payment.
     #[error("{0} is more than your token may move at once: ask somebody who may. A transfer can be held for four eyes")]
     Limit(Money),
+    /// Too much for the legs of a linked transfer together.
+    #[error("the legs add up to {0}, which is more than your token may move in one request: use a token with a higher limit")]
+    LinkedLimit(Money),
     /// An id that is meant for somebody else.
     #[error("{0}")]
     Id(String),
@@ -156,7 +162,7 @@ impl Denied {
         match self {
             Self::Role(_) | Self::Never(_) => "not_permitted",
             Self::Account(_) | Self::Foreign => "account_not_permitted",
-            Self::Limit(_) => "above_limit",
+            Self::Limit(_) | Self::LinkedLimit(_) => "above_limit",
             Self::Id(_) => "id_not_permitted",
             Self::Revoked => "unauthorized",
         }
@@ -170,6 +176,17 @@ impl Rights {
     /// It does not.
     pub fn need(&self, role: Role) -> Result<(), Denied> {
         if self.roles.contains(&role) { Ok(()) } else { Err(Denied::Role(role)) }
+    }
+
+    /// It may read `/metrics` and nothing else.
+    pub fn is_metrics_only(&self) -> bool {
+        !self.roles.is_empty() && self.roles.iter().all(|role| *role == Role::Metrics)
+    }
+
+    /// It may pay from this account, to another one or out of the ledger.
+    pub fn pays_from(&self, account: &Account) -> bool {
+        let has = |role| self.roles.contains(&role);
+        if account.is_world() { has(Role::Cash) } else { (has(Role::Pay) || has(Role::Cash)) && self.covers(account) }
     }
 
     /// It may read this account.
@@ -223,14 +240,28 @@ impl Rights {
         }
     }
 
+    /// As [`Rights::check`], for the token called `name`: whoever made a four-eyes hold may also withdraw it.
+    ///
+    /// # Errors
+    /// Why not.
+    pub fn check_as(&self, name: &Author, operation: &Operation, hold: Option<&Pending>) -> Result<(), Denied> {
+        self.check(operation, hold).or_else(|denied| match (operation, hold) {
+            (Operation::Void { .. }, Some(hold)) if hold.not_by.as_ref() == Some(name) => {
+                self.check_leg(&hold.from, &hold.to, Role::Pay)
+            }
+            _ => Err(denied),
+        })
+    }
+
     fn check_moves(&self, operation: &Operation, hold: Option<&Pending>, role: Role) -> Result<(), Denied> {
-        let (mut legs, mut sums) = (Ok(()), Vec::<Money>::new());
+        let (mut legs, mut sums, mut is_added_up) = (Ok(()), Vec::<Money>::new(), false);
         movements(operation, hold, |Movement { from, to, amount, .. }| {
             if legs.is_ok() {
                 legs = self.check_leg(from, to, role);
             }
             match sums.iter_mut().find(|sum| sum.asset == amount.asset) {
                 Some(sum) => {
+                    is_added_up = true;
                     let both = sum.amount.get().saturating_add(amount.amount.get()).min(Amount::MAX);
                     sum.amount = Amount::new(both).unwrap_or(sum.amount);
                 }
@@ -238,7 +269,9 @@ impl Rights {
             }
         });
         legs?;
-        sums.into_iter().try_for_each(|sum| self.check_sum(sum))
+        sums.into_iter().try_for_each(|sum| {
+            self.check_sum(sum).map_err(|denied| if is_added_up { Denied::LinkedLimit(sum) } else { denied })
+        })
     }
 
     /// Money may go this way. `world` on either side is cash, which somebody has in hand.
@@ -249,10 +282,8 @@ impl Rights {
                 self.cover(from)
             }
             (from_world, to_world) => {
-                self.need(Role::Cash)?;
-                if role == Role::Approve {
-                    self.need(role)?;
-                }
+                // The maker of the hold needed `cash`. An approver who needed it too could move the money alone.
+                self.need(if role == Role::Approve { role } else { Role::Cash })?;
                 match (from_world, to_world) {
                     (true, false) => self.cover(to),
                     (false, true) => self.cover(from),
@@ -278,7 +309,7 @@ fn role_to_end(hold: Option<&Pending>) -> Role {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use raftbank_client::ledger::{Author, Leg, Original, RequestId};
+    use raftbank_client::ledger::{Leg, Original, RequestId};
 
     use super::*;
 
@@ -369,6 +400,35 @@ mod tests {
     }
 
     #[test]
+    fn approve_suffices_for_payouts_and_top_ups_and_moves_nothing_alone() {
+        let void = Operation::Void { pending: RequestId::parse("h").unwrap() };
+        let approve = rights(&[Role::Approve], &["shop"], Some("50"));
+        for (from, to) in [("shop", "world:EUR"), ("world:EUR", "shop")] {
+            let plain = Pending::new(account(from), account(to), money(50), 1);
+            let hold = Pending { not_by: Some(Author::parse("till").unwrap()), ..plain.clone() };
+            for operation in [post("h", None), void.clone()] {
+                assert_eq!(approve.check(&operation, Some(&hold)), Ok(()));
+                assert_eq!(approve.check(&operation, Some(&plain)), Err(Denied::Role(Role::Cash)));
+                assert!(rights(&[Role::Approve], &["other"], None).check(&operation, Some(&hold)).is_err());
+                assert_eq!(rights(&[Role::Cash], &[], None).check(&operation, Some(&hold)), Err(Denied::Role(Role::Approve)));
+            }
+            assert!(rights(&[Role::Approve], &[], Some("49")).check(&post("h", None), Some(&hold)).is_err());
+            assert_eq!(approve.check(&transfer(from, to, 1), None), Err(Denied::Role(Role::Cash)));
+        }
+    }
+
+    #[test]
+    fn the_maker_of_a_four_eyes_hold_may_withdraw_it_but_not_post_it() {
+        let [maker, other] = ["maker", "other"].map(|name| Author::parse(name).unwrap());
+        let hold = Pending { not_by: Some(maker.clone()), ..Pending::new(account("a"), account("b"), money(50), 1) };
+        let (pay, void) = (rights(&[Role::Pay], &["a"], None), Operation::Void { pending: RequestId::parse("h").unwrap() });
+        assert_eq!(pay.check_as(&maker, &void, Some(&hold)), Ok(()));
+        assert_eq!(pay.check_as(&other, &void, Some(&hold)), Err(Denied::Role(Role::Approve)));
+        assert_eq!(pay.check_as(&maker, &post("h", None), Some(&hold)), Err(Denied::Role(Role::Approve)));
+        assert!(rights(&[Role::Read], &[], None).check_as(&maker, &void, Some(&hold)).is_err());
+    }
+
+    #[test]
     fn above_its_limit_a_token_can_only_hold_for_four_eyes() {
         let pay = rights(&[Role::Pay], &[], Some("10.50"));
         let pending = |four_eyes| Operation::Pending {
@@ -384,7 +444,7 @@ mod tests {
             assert_eq!(pay.check(&operation, None), Err(Denied::Limit(money(11))));
         }
         let leg = Leg { from: account("a"), to: account("b"), amount: money(6), memo: String::new() };
-        assert!(pay.check(&Operation::Linked { legs: vec![leg; 2] }, None).is_err(), "the sum counts");
+        assert_eq!(pay.check(&Operation::Linked { legs: vec![leg; 2] }, None), Err(Denied::LinkedLimit(money(12))));
         let euro = Asset::new("EUR", 2).unwrap();
         assert_eq!(pay.up_to.as_ref().map(|limit| limit.units(euro)), Some(1_050));
         assert_eq!(Limit::try_from("0.5".to_owned()).unwrap().units(Asset::NONE), 0);

@@ -16,7 +16,7 @@ use rand::rngs::SysRng;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::args::AddArgs;
-use crate::rights::{Denied, Limit, Rights, Scope};
+use crate::rights::{Denied, Limit, Rights, Role, Scope};
 
 /// Begins each token, so that people and programs that look for leaked secrets know what it is.
 const BEGINS: &str = "raftbank_";
@@ -24,6 +24,10 @@ const BEGINS: &str = "raftbank_";
 const SECRET_BYTES: usize = 32;
 /// Longest file, in bytes.
 const FILE_BYTES_MAX: u64 = 4 << 20;
+
+/// Stands for the role `metrics` in the file. A 0.2.0 gateway rejects a whole file that has an unknown role, so it would miss
+/// revocations and fail to start. To it, a metrics token has no roles and is limited to an account that cannot be opened.
+const METRICS_SCOPE: &str = "world:METRICSONLY";
 
 const HEAD: &str = "# Who may ask the bank over HTTP: written by `raftbank-httpd token`. Secrets are not in it.\n\n";
 
@@ -42,7 +46,7 @@ pub struct Token {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ids: Option<RequestId>,
     /// What it allows.
-    #[serde(flatten)]
+    #[serde(flatten, serialize_with = "write_rights", deserialize_with = "read_rights")]
     pub rights: Rights,
 }
 
@@ -134,6 +138,11 @@ pub fn add(path: &Path, args: AddArgs) -> Result<String, Failure> {
     let up_to = args.up_to.map(Limit::try_from).transpose().map_err(|why| wrong("--up-to", why))?;
     let ids = args.ids.as_deref().map(RequestId::parse).transpose().map_err(|why| wrong("--ids", why.to_string()))?;
 
+    let rights = Rights { roles: args.roles, accounts, up_to };
+    if rights.is_metrics_only() && (!rights.accounts.is_empty() || rights.up_to.is_some() || ids.is_some()) {
+        return Err(wrong("--role metrics", "it takes no --account, --up-to or --ids: it only reads /metrics".to_owned()));
+    }
+
     let _lock = lock(path)?;
     let mut stored = read(path)?;
     let tokens = &mut stored.tokens;
@@ -153,7 +162,6 @@ pub fn add(path: &Path, args: AddArgs) -> Result<String, Failure> {
         return Err(wrong("--ids", format!("{ids} and {other}, which {name} has, begin alike: choose another one")));
     }
     let secret = secret()?;
-    let rights = Rights { roles: args.roles, accounts, up_to };
     tokens.push(Token { name, sha256: sha256(&secret), old_sha256: None, ids, rights });
     write(path, &stored)?;
     Ok(secret)
@@ -206,11 +214,13 @@ pub fn revoke(path: &Path, name: &str) -> Result<(), Failure> {
 pub fn list(path: &Path) -> Result<String, Failure> {
     let joined = |items: Vec<String>, none: &str| if items.is_empty() { none.to_owned() } else { items.join(",") };
     let head = ["NAME", "ROLES", "ACCOUNTS", "UP TO", "IDS"].map(str::to_owned);
-    let row = |Token { name, ids, rights: Rights { roles, accounts, up_to }, .. }: Token| {
+    let row = |Token { name, ids, rights, .. }: Token| {
+        let unlimited = if rights.is_metrics_only() { "-" } else { "all" };
+        let Rights { roles, accounts, up_to } = rights;
         [
             name.to_string(),
             joined(roles.iter().map(ToString::to_string).collect(), "-"),
-            joined(accounts.into_iter().map(String::from).collect(), "all"),
+            joined(accounts.into_iter().map(String::from).collect(), unlimited),
             up_to.map_or_else(|| "-".to_owned(), String::from),
             ids.map_or_else(|| "-".to_owned(), |ids| format!("{ids}...")),
         ]
@@ -237,9 +247,41 @@ fn read_hash<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Hash, D::Erro
     String::deserialize(deserializer)?.parse().map_err(serde::de::Error::custom)
 }
 
+fn metrics_scope() -> Vec<Scope> {
+    vec![Scope::try_from(METRICS_SCOPE.to_owned()).expect("an account name")]
+}
+
+fn write_rights<S: Serializer>(rights: &Rights, serializer: S) -> Result<S::Ok, S::Error> {
+    let mut stored = rights.clone();
+    // Every other role includes it.
+    stored.roles.retain(|role| *role != Role::Metrics);
+    if rights.is_metrics_only() {
+        stored.accounts = metrics_scope();
+    }
+    stored.serialize(serializer)
+}
+
+fn read_rights<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Rights, D::Error> {
+    let rights = Rights::deserialize(deserializer)?;
+    if rights.roles.is_empty() && rights.accounts == metrics_scope() {
+        return Ok(Rights { roles: vec![Role::Metrics], accounts: Vec::new(), ..rights });
+    }
+    Ok(rights)
+}
+
 fn unusable(path: &Path) -> impl FnOnce(io::Error) -> Failure {
     let path = path.to_owned();
-    move |error| Failure::of_setting("http.tokens", &path, error)
+    move |error| match error.kind() {
+        io::ErrorKind::PermissionDenied => {
+            let (uid, path) = (rustix::process::geteuid().as_raw(), path.display());
+            let user = raftbank_service::user_name(uid).unwrap_or_else(|| uid.to_string());
+            Failure::Usage(format!(
+                "http.tokens = \"{path}\" cannot be used: {error}; the file and its directory must belong to the gateway's \
+                 user, and this process runs as {user}"
+            ))
+        }
+        _ => Failure::of_setting("http.tokens", &path, error),
+    }
 }
 
 /// One writer at a time.
@@ -265,7 +307,10 @@ fn read(path: &Path) -> Result<Stored, Failure> {
         return Err(wrong(format!("it is longer than {FILE_BYTES_MAX} bytes")));
     }
     let text = fs::read_to_string(path).map_err(unusable(path))?;
-    toml::from_str(&text).map_err(|error| wrong(error.message().to_owned()))
+    toml::from_str(&text).map_err(|error| {
+        let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
+        wrong(format!("line {}: {}", before.matches('\n').count() + 1, error.message()))
+    })
 }
 
 /// The old file or the new one is there, never half of one. It belongs to whoever owns the folder: the gateway, though root
@@ -295,7 +340,6 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
-    use crate::rights::Role;
 
     fn args(name: &str, ids: Option<&str>) -> AddArgs {
         let (roles, accounts) = (vec![Role::Pay, Role::Read], vec!["shop:*".to_owned()]);
@@ -351,6 +395,22 @@ mod tests {
         assert_eq!(tokens.check_id(&gone, &id), Err(Denied::Revoked));
         assert!(tokens.check_id(&tokens.find(&free).unwrap(), &id).is_err(), "its ids are nobody's");
         assert!(add(&path, args("next", Some("shop:"))).is_ok(), "but for one that takes its place");
+    }
+
+    #[test]
+    fn a_metrics_token_is_stored_without_a_role_that_older_gateways_reject() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("tokens.toml");
+        let metrics = AddArgs { roles: vec![Role::Metrics], accounts: Vec::new(), up_to: None, ..args("scraper", None) };
+        assert!(add(&path, AddArgs { accounts: vec!["a".to_owned()], ..metrics.clone() }).is_err());
+        let only = add(&path, metrics).unwrap();
+        let both = add(&path, AddArgs { roles: vec![Role::Metrics, Role::Pay], ..args("shop", None) }).unwrap();
+        let text = fs::read_to_string(&path).unwrap();
+        assert!(text.contains("roles = []\naccounts = [\"world:METRICSONLY\"]") && !text.contains("metrics"), "{text}");
+        let tokens = Tokens::load(&path).unwrap();
+        assert!(tokens.find(&only).unwrap().rights.is_metrics_only());
+        assert_eq!(tokens.find(&both).unwrap().rights.roles, [Role::Pay]);
+        assert!(list(&path).unwrap().contains("scraper  metrics  -"));
     }
 
     #[test]

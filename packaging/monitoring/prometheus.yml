@@ -4,7 +4,9 @@ rule_files: [/usr/share/raftbank/monitoring/raftbank.rules.yml]
 scrape_configs:
   - job_name: raftbank # the alerts ask for this name; a second bank gets another Prometheus
     scheme: https
-    # On each machine: raftbank-httpd token add prometheus --role read
+    # A job has one token, so every gateway must know it. On one machine:
+    #     raftbank-httpd token add prometheus --role metrics
+    # Put the output into the credentials file, and copy /var/lib/raftbank-httpd/tokens.toml to the other machines.
     # Only a gateway on Prometheus's own machine needs neither the token nor https.
     authorization: { credentials_file: /etc/prometheus/raftbank.token }
     static_configs:

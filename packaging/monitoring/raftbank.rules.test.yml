@@ -250,6 +250,14 @@ tests:
               summary: The certificate of a ends soon
               description: It has 12d 23h 59m 0s left. After that no program connects any more.
               runbook: docs/guide/alerts.md#raftbankcertificateends
+  - name: RaftbankTokensUnreadable
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_http_tokens_file_ok{instance="a"}', values: "1 0 0 0 1" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m }
+      - { expr: *firing, eval_time: 3m, exp_samples: [{ labels: '{alertname="RaftbankTokensUnreadable"}', value: 1 }] }
+      - { expr: *firing, eval_time: 4m }
   # The clock of n3 is five seconds ahead. Those of the others are not, though n3 thinks so.
   - name: RaftbankClockOff
     interval: 1m

@@ -173,6 +173,15 @@ groups:
           description: It has {{ $value | humanizeDuration }} left. After that no program connects any more.
           runbook: docs/guide/alerts.md#raftbankcertificateends
 
+      - alert: RaftbankTokensUnreadable
+        expr: raftbank_http_tokens_file_ok == 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: The gateway {{ $labels.instance }} cannot read its tokens file
+          description: It uses the tokens that it read last, so revoked tokens still work and new ones do not.
+          runbook: docs/guide/alerts.md#raftbanktokensunreadable
+
       - alert: RaftbankClockOff
         # Each clock as most of the others see it.
         expr: abs(quantile by (job, member) (0.5, raftbank_node_member_clock_offset_seconds)) > 1

@@ -83,7 +83,7 @@ pub fn router(app: &Arc<App>) -> Router {
         .merge(payments::routes())
         .merge(holds::routes())
         .merge(chain::routes())
-        .merge(events::routes())
+        .merge(events::routes().layer(crate::proxy::unbuffered()))
         .split_for_parts();
     let verbs = metrics::Verbs::of(&description);
     // It never changes while the gateway runs.

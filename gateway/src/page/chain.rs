@@ -7,7 +7,7 @@ use axum::extract::Query;
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
-use maud::{Markup, html};
+use maud::{DOCTYPE, Markup, html};
 use raftbank_client::bodies::{EntryBody, HeldBody, OperationBody, ReceiptBody, RequestBody};
 use raftbank_client::keys_of;
 use raftbank_client::ledger::{Block, Header, Operation, Outcome};
@@ -27,6 +27,8 @@ const OF_BLOCK_MAX: usize = 10;
 const ROWS_MAX: usize = 500;
 /// Longest receipt, with its request, that a link can carry.
 const LINK_BYTES_MAX: usize = 16 << 10;
+/// Longest `Location` header. By default, nginx answers 502 if the headers of a response exceed 4 KiB.
+const LOCATION_BYTES_MAX: usize = 3 << 10;
 
 #[derive(Deserialize)]
 struct Before {
@@ -265,7 +267,11 @@ async fn receipt(visitor: Visitor, Query(Wanted { id, file }): Query<Wanted>) ->
     }
     let apart = request_apart && request.len() < LINK_BYTES_MAX;
     let text = [("receipt", receipt), ("request", if apart { request } else { String::new() })];
-    Ok(Redirect::to(&format!("/check#{}", serde_urlencoded::to_string(text).unwrap_or_default())).into_response())
+    let to = format!("/check#{}", serde_urlencoded::to_string(text).unwrap_or_default());
+    if to.len() > LOCATION_BYTES_MAX {
+        return Ok(html! { (DOCTYPE) meta http-equiv="refresh" content={ "0;url=" (to) }; }.into_response());
+    }
+    Ok(Redirect::to(&to).into_response())
 }
 
 async fn keys(visitor: Visitor) -> Result<Response, Trouble> {

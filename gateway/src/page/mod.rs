@@ -55,5 +55,6 @@ pub fn router() -> Router<Arc<App>> {
         .layer(axum::Extension(crate::api::input::BodyLimit(FORM_BYTES_MAX)))
         .layer(Extension(Arc::<pulse::Pulse>::default()))
         .layer(header(CONTENT_SECURITY_POLICY, POLICY))
-        .layer(header(REFERRER_POLICY, "no-referrer"))
+        // With `no-referrer`, browsers would also hide the `Origin` of the login form, which tells HTTP from HTTPS.
+        .layer(header(REFERRER_POLICY, "same-origin"))
 }

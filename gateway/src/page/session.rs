@@ -7,7 +7,7 @@ use std::sync::Arc;
 use axum::extract::{FromRequest, FromRequestParts, Query, Request, State};
 use axum::http::header::{COOKIE, HeaderMap, LOCATION, SET_COOKIE};
 use axum::http::request::Parts;
-use axum::http::{Method, StatusCode};
+use axum::http::{Method, StatusCode, Version};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
@@ -21,6 +21,7 @@ use crate::api::input::Whole;
 use crate::app::App;
 use crate::caller::{Caller, Peer};
 use crate::problem::Problem;
+use crate::proxy;
 
 /// The cookie with the token. It ends with the browser.
 const NAME: &str = "raftbank";
@@ -139,8 +140,8 @@ fn ours(to: &str) -> &str {
     if is_ours { to } else { "/" }
 }
 
-fn cookie(app: &App, value: &str, age: &str) -> String {
-    let secure = if app.config.http.tls().is_some() { "; Secure" } else { "" };
+fn cookie(is_https: bool, value: &str, age: &str) -> String {
+    let secure = if is_https { "; Secure" } else { "" };
     format!("{NAME}={value}; Path=/; HttpOnly; SameSite=Strict{secure}{age}")
 }
 
@@ -151,6 +152,7 @@ async fn ask(Query(To { to }): Query<To>) -> Markup {
 async fn log_in(
     State(app): State<Arc<App>>,
     peer: Option<Extension<Peer>>,
+    version: Version,
     headers: HeaderMap,
     Whole(body): Whole,
 ) -> Response {
@@ -166,15 +168,17 @@ async fn log_in(
     };
     match caller {
         Ok(_) => {
-            let headers = [(SET_COOKIE, cookie(&app, token, "")), (LOCATION, ours(&to).to_owned())];
+            let is_https = proxy::is_https(&app.config.http, version, &headers);
+            let headers = [(SET_COOKIE, cookie(is_https, token, "")), (LOCATION, ours(&to).to_owned())];
             (StatusCode::SEE_OTHER, headers).into_response()
         }
         Err(problem) => (problem.code(), page(&to, Some(&problem))).into_response(),
     }
 }
 
-async fn log_out(State(app): State<Arc<App>>, Sent(..): Sent<Nothing>) -> Response {
-    let headers = [(SET_COOKIE, cookie(&app, "", "; Max-Age=0")), (LOCATION, "/login".to_owned())];
+async fn log_out(State(app): State<Arc<App>>, version: Version, headers: HeaderMap, Sent(..): Sent<Nothing>) -> Response {
+    let is_https = proxy::is_https(&app.config.http, version, &headers);
+    let headers = [(SET_COOKIE, cookie(is_https, "", "; Max-Age=0")), (LOCATION, "/login".to_owned())];
     (StatusCode::SEE_OTHER, headers).into_response()
 }
 

@@ -1,0 +1,95 @@
+//! The gateway's certificate and private key: loading them, and saying why they cannot be used.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use raftbank_client::text::BOM;
+use raftbank_client::when;
+use raftbank_service::Failure;
+use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::rustls::{Error, ServerConfig};
+use x509_cert::der::Decode;
+use x509_cert::{Certificate, Version};
+
+/// A certificate with its key.
+#[derive(Clone, Debug)]
+pub struct Identity {
+    /// For accepting connections.
+    pub config: Arc<ServerConfig>,
+    /// Start and end of the certificate's validity, in Unix time; `None` if only rustls can parse it.
+    validity: Option<(Duration, Duration)>,
+}
+
+impl Identity {
+    /// Reads both PEM files.
+    ///
+    /// # Errors
+    /// A file cannot be read or has an unsupported format, or the two don't belong together.
+    // `ring` is deprecated for want of a post-quantum key exchange. The provider that has one takes minutes to build.
+    #[allow(deprecated)]
+    pub fn load((certificate, key): (&Path, &Path)) -> Result<Self, Failure> {
+        let bad_certificate = |why: &str| Failure::Usage(format!("http.certificate = \"{}\": {why}", certificate.display()));
+        let bad_key = |why: &str| Failure::Usage(format!("http.key = \"{}\": {why}", key.display()));
+
+        let pem = read_pem(certificate).map_err(|error| bad_certificate(&error.to_string()))?;
+        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
+        let chain = chain.map_err(|error| bad_certificate(&error.to_string()))?;
+        let leaf = chain.first().ok_or_else(|| bad_certificate("it has no PEM certificate (BEGIN CERTIFICATE)"))?;
+        let leaf = Certificate::from_der(leaf).ok();
+        let leaf = leaf.as_ref().map(Certificate::tbs_certificate);
+        if leaf.is_some_and(|leaf| leaf.version() != Version::V3) {
+            return Err(bad_certificate("it is not an X.509 version 3 certificate; issue it with a subjectAltName extension"));
+        }
+        let validity = leaf.map(|leaf| leaf.validity());
+        let validity = validity.map(|valid| (valid.not_before.to_unix_duration(), valid.not_after.to_unix_duration()));
+
+        let pem = read_pem(key).map_err(|error| bad_key(&error.to_string()))?;
+        if pem.contains("BEGIN ENCRYPTED") || pem.contains("4,ENCRYPTED") {
+            return Err(bad_key("it is encrypted; remove the passphrase with `openssl pkey -in KEY -out PLAIN`"));
+        }
+        let private = PrivateKeyDer::from_pem_slice(pem.as_bytes());
+        let private = private.map_err(|error| bad_key(&format!("it has no PEM private key ({error})")))?;
+        let provider = Arc::new(ring::default_provider());
+        if provider.key_provider.load_private_key(private.clone_key()).is_err() {
+            return Err(bad_key("unsupported key; use RSA with 2048 to 4096 bits, ECDSA P-256 or P-384, or Ed25519"));
+        }
+
+        let config = ServerConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .and_then(|config| config.with_no_client_auth().with_single_cert(chain, private));
+        let mut config = config.map_err(|error| match error {
+            Error::InconsistentKeys(_) => bad_certificate("its first certificate does not belong to http.key"),
+            error => bad_certificate(&error.to_string()),
+        })?;
+        config.alpn_protocols = vec![b"http/1.1".to_vec()];
+        Ok(Self { config: Arc::new(config), validity })
+    }
+
+    /// When the certificate expires, in Unix time.
+    pub fn expiry(&self) -> Option<Duration> {
+        self.validity.map(|(_, end)| end)
+    }
+
+    /// Checks the certificate's dates, which rustls leaves to the clients.
+    ///
+    /// # Errors
+    /// It has expired or is not valid yet.
+    pub fn check_dates(&self) -> Result<(), Failure> {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let utc = |time: Duration| when::utc(time.as_secs().saturating_mul(1_000));
+        let why = match self.validity {
+            Some((start, _)) if now < start => format!("is not valid before {}; check this machine's clock", utc(start)),
+            Some((_, end)) if now > end => format!("expired at {}; renew it", utc(end)),
+            _ => return Ok(()),
+        };
+        Err(Failure::Usage(format!("http.certificate {why}")))
+    }
+}
+
+/// Notepad's byte order mark would hide the first `BEGIN` line.
+fn read_pem(path: &Path) -> std::io::Result<String> {
+    Ok(String::from_utf8_lossy(&std::fs::read(path)?).replace(BOM, ""))
+}
