@@ -17,9 +17,9 @@ use serde::Deserialize;
 use tokio::task::block_in_place;
 
 use super::curve::Curve;
+use super::form_id::fresh_id;
 use super::frame::{Trouble, account, guard, note, page};
 use super::month::Month;
-use super::pay::fresh_id;
 use super::session::{Sent, Visitor};
 use crate::api::{accounts, write};
 use crate::app::App;
@@ -158,7 +158,7 @@ async fn one(visitor: Visitor, Query(which): Query<One>) -> Result<Markup, Troub
         section.card {
             div.row {
                 p.big { (now.account.balance) " " (asset) }
-                @if visitor.caller.token.rights.need(Role::Pay).is_ok() {
+                @if visitor.caller.token.rights.pays_from(&report.account) {
                     a.button href={ "/pay?from=" (which.name) } { "Pay from here" }
                 }
             }
@@ -167,6 +167,7 @@ async fn one(visitor: Visitor, Query(which): Query<One>) -> Result<Markup, Troub
                 @if holds {
                     dt { "held" } dd { (now.held) " " a href={ "/holds?account=" (which.name) } { "for whom" } }
                 }
+                @if let Some(later) = &statement.later { dt { "dated after today" } dd { (later) } }
                 @if let Some(overdraft) = &now.account.overdraft { dt { "overdraft" } dd { (overdraft) } }
                 @if now.account.closed == Some(true) { dt { "closed" } dd { "takes no money" } }
             }
@@ -175,7 +176,7 @@ async fn one(visitor: Visitor, Query(which): Query<One>) -> Result<Markup, Troub
             div.row {
                 h2 { (month) }
                 @if let Some(before) = month.before() { a href=(at(before)) { "← " (before) } }
-                @if month < Month::now() { a href=(at(month.next())) { (month.next()) " →" } }
+                @if month < Month::now() || report.later != 0 { a href=(at(month.next())) { (month.next()) " →" } }
             }
             @if statement.postings.is_empty() {
                 p.faint { "Nothing came and nothing went. The balance was " (statement.closing) "." }

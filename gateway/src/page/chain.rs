@@ -45,6 +45,8 @@ struct OfBlock {
 #[derive(Deserialize)]
 struct One {
     id: String,
+    /// The id for a further refund.
+    refund: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -192,17 +194,21 @@ async fn block(visitor: Visitor, Query(OfBlock { height, from }): Query<OfBlock>
     Ok(page(&visitor, "/payments", &format!("Block {height}"), &body))
 }
 
-async fn one(visitor: Visitor, Query(One { id }): Query<One>) -> Result<Markup, Trouble> {
+async fn one(visitor: Visitor, Query(One { id, refund }): Query<One>) -> Result<Markup, Trouble> {
     let shown = shown(&visitor.caller, id.trim()).await?;
     let body = RequestBody::from(&shown);
     let (entry, operation) = (&body.entry, &body.entry.operation);
     let done = entry.outcome == Outcome::Committed.code();
     let memo = operation.memo.as_deref().unwrap_or_default();
     let is_hold = done && matches!(shown.found.entry.request.operation, Operation::Pending { .. });
+    let refund = if done { pay::give_back(&visitor, &shown, refund.as_deref()).await } else { html! {} };
+    let block = format!("block {}", body.height);
     let page_body = html! {
         p.says.(if done { "good" } else { "bad" }) {
             @if is_hold { "Held" } @else if done { "Done" } @else { "Refused: " (in_words(&entry.outcome)) }
-            ", in " (link(body.height, &format!("block {}", body.height))) "."
+            ", in "
+            @if visitor.caller.token.rights.sees_all() { (link(body.height, &block)) } @else { (block) }
+            "."
         }
         section.card {
             @if operation.amount.is_some() { p.big { (amount(operation)) } }
@@ -221,7 +227,7 @@ async fn one(visitor: Visitor, Query(One { id }): Query<One>) -> Result<Markup, 
             }
         }
         @if is_hold && let Some(hold) = &shown.hold { (holds::actions(&visitor, &hold.id, &hold.pending)) }
-        @if done { (pay::give_back(&visitor, &shown)) }
+        (refund)
         section.card {
             h2 { "Receipt" }
             p { "It proves to anybody that this is in the books. Keep it." }

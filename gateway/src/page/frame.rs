@@ -95,6 +95,21 @@ pub fn says_bad(what: &str) -> Markup {
     html! { p.says.bad role="alert" { (visible(what)) } }
 }
 
+/// A problem, with advice for a browser. The node's own advice in an outage is about `bankctl`.
+pub fn says_problem(problem: &Problem) -> Markup {
+    match problem.code() {
+        StatusCode::GATEWAY_TIMEOUT => says_bad(
+            "The cluster did not confirm this in time, so it may or may not have been executed. Reload this page to send \
+             the same request again: it is executed at most once.",
+        ),
+        StatusCode::SERVICE_UNAVAILABLE => html! {
+            (says_bad("The ledger is unavailable right now. Reload this page in a moment to try again."))
+            p.faint { "For the operator: " (visible(&problem.detail)) }
+        },
+        _ => says_bad(&problem.detail),
+    }
+}
+
 /// Why a page cannot be shown.
 pub struct Trouble(pub Problem);
 
@@ -113,7 +128,7 @@ impl Trouble {
 
 impl IntoResponse for Trouble {
     fn into_response(self) -> Response {
-        let body = html! { (says_bad(&self.0.detail)) p { a href="/" { "Back to the bank" } } };
+        let body = html! { (says_problem(&self.0)) p { a href="/" { "Back to the bank" } } };
         (self.0.code(), bare(self.0.title, &body)).into_response()
     }
 }

@@ -11,12 +11,13 @@ use raftbank_client::ledger::{Operation, Pending, PendingStatus, RequestId};
 use raftbank_client::{account as name, request_id};
 use serde::Deserialize;
 
+use super::form_id::fresh_id;
 use super::frame::{Trouble, account, guard, note, page, time};
-use super::pay::fresh_id;
 use super::session::{Sent, Visitor};
 use crate::api::holds::{held, open_holds};
 use crate::api::write;
 use crate::app::App;
+use crate::tokens::Token;
 
 #[derive(Deserialize)]
 struct Which {
@@ -51,7 +52,7 @@ async fn all(visitor: Visitor, Query(Which { account: of, ms, id }): Query<Which
         section.card {
             @if let Some(of) = &of { p { "Only those of " (account(of.as_str())) ". " a href="/holds" { "Show all" } } }
             @if held.rows.is_empty() { p.faint { "No money is held." } } @else {
-                div.table { table {
+                div.table { table.holds {
                     thead { tr { th { "What" } th.number { "Amount" } th { "Free again" } } }
                     tbody { @for (id, pending) in &held.rows { tr {
                         td.name {
@@ -59,7 +60,7 @@ async fn all(visitor: Visitor, Query(Which { account: of, ms, id }): Query<Which
                             (note(id.as_str(), ""))
                         }
                         td.number { (pending.amount) }
-                        td {
+                        td data-label="Free again" {
                             (time(pending.expires_ms))
                             @if let Some(by) = &pending.not_by { span.faint { "asked for by " (by) } }
                         }
@@ -89,16 +90,21 @@ async fn end(Sent(visitor, End { id, hold, how }): Sent<End>) -> Result<Redirect
 
 /// The buttons that end a hold, if it is open and the visitor may.
 pub fn actions(visitor: &Visitor, id: &RequestId, pending: &Pending) -> Markup {
-    let rights = &visitor.caller.token.rights;
-    let post = Operation::Post { pending: id.clone(), amount: None, memo: String::new() };
-    let is_own = pending.not_by.as_ref() == Some(&visitor.caller.token.name);
+    let Token { name, rights, .. } = &*visitor.caller.token;
+    let check = |operation| rights.check_as(name, &operation, Some(pending));
+    let post = check(Operation::Post { pending: id.clone(), amount: None, memo: String::new() });
+    let is_own = pending.not_by.as_ref() == Some(name);
     let ways = [
-        ("post", "Pay it", "main", !is_own && rights.check(&post, Some(pending)).is_ok()),
-        ("void", "Free the money", "", rights.check(&Operation::Void { pending: id.clone() }, Some(pending)).is_ok()),
+        ("post", "Pay it", "main", !is_own && post.is_ok()),
+        ("void", "Free the money", "", check(Operation::Void { pending: id.clone() }).is_ok()),
     ];
-    html! { @if pending.status == PendingStatus::Pending && (is_own || ways.iter().any(|way| way.3)) {
+    html! { @if pending.status == PendingStatus::Pending {
         section.card {
-            @if is_own { p { "You have asked for this, so somebody else has to approve it." } }
+            @if is_own {
+                p { "You have asked for this, so somebody else has to approve it." }
+            } @else if let Err(denied) = &post {
+                p { "You cannot pay this hold: " (denied) "." }
+            }
             div.row { @for (how, label, class, _) in ways.into_iter().filter(|way| way.3) {
                 form method="post" action="/end" {
                     (guard(visitor))

@@ -6,13 +6,14 @@
 //! - `session`: who looks, and forms that only our own pages can send; `frame`: what all pages have in common.
 //! - `bank`, `pulse`, `picture`, `links`: nodes and relays, how quick they are, and the links between them.
 //! - `accounts`, `month`, `curve`: accounts, their statements, and lines that show how something went.
-//! - `chain`, `pay`, `holds`, `check`: payments, their blocks, and their receipts.
+//! - `chain`, `pay`, `holds`, `check`: payments, their blocks, and their receipts; `form_id`: why a form pays once.
 
 mod accounts;
 mod bank;
 mod chain;
 mod check;
 mod curve;
+mod form_id;
 mod frame;
 mod holds;
 mod links;

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::{Query, State};
+use axum::extract::{Query, RawQuery, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use maud::{Markup, html};
-use raftbank_client::ledger::{Operation, RequestId};
+use raftbank_client::ledger::{Amount as Units, Leg, Money, Movement, Operation, RequestId, movements};
 use raftbank_client::{Shown, request_id};
-use rand::distr::{Alphanumeric, SampleString};
 use serde::Deserialize;
 
-use super::frame::{Trouble, guard, page, request, says_bad};
+use super::form_id::{FormId, derived_id, fresh_id};
+use super::frame::{Trouble, guard, page, request, says_problem};
 use super::session::{Sent, Visitor};
 use crate::api::input::Amount;
 use crate::api::payments::money_between;
@@ -21,14 +21,12 @@ use crate::app::App;
 use crate::problem::Problem;
 use crate::rights::Role;
 
-/// Random characters of an id.
-const RANDOM: usize = 16;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// The form as it was filled in.
 #[derive(Default, Deserialize)]
 struct Payment {
-    /// The payment's id. It comes with the form, so a form that is sent twice pays once.
+    /// The payment's id. It is in the form and in its URL, so a form that is sent twice pays once.
     #[serde(default)]
     id: String,
     #[serde(default)]
@@ -60,17 +58,23 @@ pub fn router() -> Router<Arc<App>> {
     Router::new().route("/pay", get(ask).post(pay)).route("/back", post(back))
 }
 
-/// An id that the visitor may use and nobody has used.
-pub fn fresh_id(visitor: &Visitor) -> String {
-    let begins = visitor.caller.token.ids.as_ref().map_or("web-", RequestId::as_str);
-    let random = Alphanumeric.sample_string(&mut rand::rng(), RANDOM);
-    // An id has 64 characters. Most of those that begin the ids of a token leave room for all of it.
-    format!("{begins}{random}").chars().take(64).collect()
-}
-
-async fn ask(visitor: Visitor, Query(payment): Query<Payment>) -> Markup {
-    let id = fresh_id(&visitor);
-    form(&visitor, &Payment { id, ..payment }, None)
+async fn ask(visitor: Visitor, RawQuery(query): RawQuery, Query(payment): Query<Payment>) -> Result<Response, Trouble> {
+    if !may(&visitor) {
+        return Ok(form(&visitor, &payment, &html! {}).into_response());
+    }
+    if payment.id.is_empty() {
+        let rest = query.as_deref().unwrap_or_default().split('&').filter(|pair| !["", "id", "id="].contains(pair));
+        let to = rest.fold(format!("/pay?id={}", fresh_id(&visitor)), |to, pair| format!("{to}&{pair}"));
+        return Ok(Redirect::to(&to).into_response());
+    }
+    let FormId { id, is_done } = FormId::resolve(&visitor, request_id(&payment.id)?.as_str()).await;
+    let notice = html! { @if is_done {
+        p.says role="status" {
+            "This form has already been sent as " (request(&id)) ". Sending it again pays nothing. "
+            a href="/pay" { "Start a new payment" }
+        }
+    } };
+    Ok(form(&visitor, &Payment { id, ..payment }, &notice).into_response())
 }
 
 async fn pay(State(app): State<Arc<App>>, Sent(visitor, payment): Sent<Payment>) -> Response {
@@ -79,8 +83,8 @@ async fn pay(State(app): State<Arc<App>>, Sent(visitor, payment): Sent<Payment>)
         Err(problem) => {
             // An id that stands in the chain is of no more use. Any other stays: the same payment may be under way.
             let is_used = problem.height.is_some() || problem.code == "id_reused";
-            let id = if is_used { fresh_id(&visitor) } else { payment.id.clone() };
-            (problem.code(), form(&visitor, &Payment { id, ..payment }, Some(&problem))).into_response()
+            let id = if is_used { derived_id(&visitor, &payment.id) } else { payment.id.clone() };
+            (problem.code(), form(&visitor, &Payment { id, ..payment }, &refusal(&problem))).into_response()
         }
     }
 }
@@ -102,7 +106,18 @@ async fn send(app: &App, visitor: &Visitor, payment: &Payment) -> Result<Request
     Ok(id)
 }
 
-fn form(visitor: &Visitor, payment: &Payment, problem: Option<&Problem>) -> Markup {
+fn refusal(problem: &Problem) -> Markup {
+    html! { @if problem.code == "id_reused" {
+        p.says.bad role="alert" {
+            "This form was sent before with other details: " (request(problem.id.as_deref().unwrap_or_default()))
+            ". Nothing more was paid. Send it again only if you want a second payment."
+        }
+    } @else {
+        (says_problem(problem))
+    } }
+}
+
+fn form(visitor: &Visitor, payment: &Payment, notice: &Markup) -> Markup {
     let Payment { id, from, to, amount, memo, how, days } = payment;
     let ways = [
         ("now", "Pay now"),
@@ -111,18 +126,11 @@ fn form(visitor: &Visitor, payment: &Payment, problem: Option<&Problem>) -> Mark
     ];
     let [how, days] = [(how, "now"), (days, "7")].map(|(text, usual)| if text.is_empty() { usual } else { text });
     let body = html! {
-        @if let Some(problem) = problem {
-            (says_bad(&problem.detail))
-            @match problem.status {
-                409 => p { "This form was sent before: " (request(problem.id.as_deref().unwrap_or_default())) },
-                504 => p { "Nobody knows yet whether it was paid. Send the form again: it is paid only once." },
-                _ => {},
-            }
-        }
+        (notice)
         @if !may(visitor) {
             p.says { "Your token is for looking only." }
         } @else {
-            form.card method="post" { div.fields {
+            form.card method="post" action={ "/pay?id=" (id) } { div.fields {
                 (guard(visitor))
                 input type="hidden" name="id" value=(id);
                 @for (name, label, value) in [("from", "From", from), ("to", "To", to)] {
@@ -159,24 +167,28 @@ async fn back(Sent(visitor, Back { id, payment, amount, memo }): Sent<Back>) -> 
     Ok(Redirect::to(&to))
 }
 
-/// The form that gives a payment back, if it can be and the visitor may.
-pub fn give_back(visitor: &Visitor, shown: &Shown) -> Markup {
-    let request = &shown.found.entry.request;
-    let is_payment = match &request.operation {
-        Operation::Transfer { .. } | Operation::Credit { .. } | Operation::Debit { .. } | Operation::Linked { .. } => {
-            true
+/// The refund form of a payment, if it can be refunded and the visitor may. `key` is the form's id in the page's URL, if any.
+pub async fn give_back(visitor: &Visitor, shown: &Shown, key: Option<&str>) -> Markup {
+    if !may_refund(visitor, shown) {
+        return html! {};
+    }
+    let payment = &shown.found.entry.request;
+    let first = key.map_or_else(|| derived_id(visitor, &format!("refund {}", payment.id)), str::to_owned);
+    let FormId { id, is_done } = FormId::resolve(visitor, &first).await;
+    let is_linked = matches!(payment.operation, Operation::Linked { .. });
+    html! { @if is_done {
+        p.says role="status" {
+            "You have already sent the refund " (request(&id)) ". "
+            @if !is_linked { a href={ "/request?id=" (payment.id) "&refund=" (fresh_id(visitor)) } { "Refund more" } }
         }
-        Operation::Pending { .. } => shown.hold.as_ref().is_some_and(|hold| hold.pending.posted > 0),
-        _ => false,
-    };
-    html! { @if is_payment && may(visitor) {
-        details.card {
+    } @else {
+        details.card open[key.is_some()] {
             summary { "Give it back" }
             form.fields method="post" action="/back" {
                 (guard(visitor))
-                input type="hidden" name="id" value=(fresh_id(visitor));
-                input type="hidden" name="payment" value=(request.id);
-                @if !matches!(request.operation, Operation::Linked { .. }) {
+                input type="hidden" name="id" value=(id);
+                input type="hidden" name="payment" value=(payment.id);
+                @if !is_linked {
                     label { "Amount (empty: all that is left)" input name="amount" inputmode="decimal" autocomplete="off"; }
                 }
                 label { "Why" input name="memo" maxlength="256"; }
@@ -184,4 +196,27 @@ pub fn give_back(visitor: &Visitor, shown: &Shown) -> Markup {
             }
         }
     } }
+}
+
+/// Whether the request is a payment, and the visitor may send its smallest possible refund.
+fn may_refund(visitor: &Visitor, shown: &Shown) -> bool {
+    let operation = &shown.found.entry.request.operation;
+    let mut legs = Vec::new();
+    let mut back = |Movement { from, to, amount, .. }: Movement<'_>| {
+        legs.push(Leg { from: to.clone(), to: from.clone(), amount, memo: String::new() });
+    };
+    match operation {
+        Operation::Transfer { .. } | Operation::Credit { .. } | Operation::Debit { .. } | Operation::Linked { .. } => {
+            movements(operation, None, back);
+        }
+        Operation::Pending { from, to, amount, .. } if shown.hold.as_ref().is_some_and(|hold| hold.pending.posted > 0) => {
+            back(Movement { from, to, amount: *amount, memo: "" });
+        }
+        _ => return false,
+    }
+    // A single payment can be refunded in part.
+    if let [Leg { amount, .. }] = legs.as_mut_slice() {
+        *amount = Money { amount: Units::new(1).expect("above zero"), ..*amount };
+    }
+    visitor.caller.token.rights.check(&Operation::Linked { legs }, None).is_ok()
 }

@@ -1,0 +1,56 @@
+//! Idempotency keys for the forms that move money.
+//!
+//! After Back or a reload, a browser fetches the page again. A form that got a new key then would pay twice, so its key follows
+//! from the page's URL. A key that the ledger has refused is spent; its successor is derived from it, so that the same URL still
+//! leads to the attempt that went through.
+
+use raftbank_client::ledger::{Hash, Outcome, RequestId};
+use rand::distr::{Alphanumeric, SampleString};
+
+use super::session::Visitor;
+
+/// Characters of a key after its prefix.
+const SUFFIX_CHARS: usize = 16;
+/// Refused attempts of one form that are followed.
+const ATTEMPTS_MAX: usize = 32;
+
+/// The key of a form.
+pub struct FormId {
+    pub id: String,
+    /// A request with this key has been executed.
+    pub is_done: bool,
+}
+
+impl FormId {
+    /// The first key, from `first` on, that the ledger has not refused.
+    pub async fn resolve(visitor: &Visitor, first: &str) -> Self {
+        let mut id = first.to_owned();
+        for _ in 0..ATTEMPTS_MAX {
+            let Ok(parsed) = RequestId::parse(&id) else { break };
+            // If no node answers, or it lags, the same key is still safe to send.
+            let Ok(found) = visitor.caller.bank().look_up(&parsed).await else { break };
+            if found.entry.outcome == Outcome::Committed {
+                return Self { id, is_done: true };
+            }
+            id = derived_id(visitor, &id);
+        }
+        Self { id, is_done: false }
+    }
+}
+
+/// A random key that the visitor may use.
+pub fn fresh_id(visitor: &Visitor) -> String {
+    with_prefix(visitor, &Alphanumeric.sample_string(&mut rand::rng(), SUFFIX_CHARS))
+}
+
+/// A key that is always the same for this token and `seed`. Nobody else can predict it and use it first.
+pub fn derived_id(visitor: &Visitor, seed: &str) -> String {
+    let hash = Hash::of(&[b"raftbank/form/1\n", visitor.guard.as_bytes(), seed.as_bytes()]);
+    with_prefix(visitor, &hash.to_string()[..SUFFIX_CHARS])
+}
+
+fn with_prefix(visitor: &Visitor, suffix: &str) -> String {
+    let prefix = visitor.caller.token.ids.as_ref().map_or("web-", RequestId::as_str);
+    // Most prefixes leave room for the whole suffix.
+    format!("{prefix}{suffix}").chars().take(RequestId::BYTES_MAX).collect()
+}
