@@ -39,7 +39,19 @@ const FIRST: [&str; 24] = [
 ];
 /// Columns with names, ids and memos: text, even if it looks like a number.
 const TEXTS: [&str; 13] = [
-    "id", "account", "from", "to", "counterpart", "memo", "by", "held_by", "not_by", "pending", "reverses", "reversed_by", "key",
+    "id",
+    "account",
+    "from",
+    "to",
+    "counterpart",
+    "memo",
+    "by",
+    "held_by",
+    "not_by",
+    "pending",
+    "reverses",
+    "reversed_by",
+    "key",
 ];
 /// Times before this one are lengths of time: it is in the year 2001.
 const MOMENT_MS: u64 = 1_000_000_000_000;

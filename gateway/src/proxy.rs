@@ -27,11 +27,14 @@ pub fn is_https(http: &Http, version: Version, headers: &HeaderMap) -> bool {
         values.collect::<Vec<_>>().join(",").to_ascii_lowercase()
     };
     let (origin, proto, forwarded) = (text(ORIGIN.as_str()), text("x-forwarded-proto"), text(FORWARDED.as_str()));
-    let schemes = (origin.split_once("://").map(|(scheme, _)| scheme).into_iter())
-        .chain(proto.split(',').map(str::trim))
-        .chain(forwarded.split([',', ';']).filter_map(|pair| Some(pair.trim().strip_prefix("proto=")?.trim_matches('"'))));
+    let schemes =
+        (origin.split_once("://").map(|(scheme, _)| scheme).into_iter()).chain(proto.split(',').map(str::trim)).chain(
+            forwarded.split([',', ';']).filter_map(|pair| Some(pair.trim().strip_prefix("proto=")?.trim_matches('"'))),
+        );
     let schemes: Vec<&str> = schemes.collect();
-    http.tls().is_some() || schemes.contains(&"https") || (is_proxied(http, version, headers) && !schemes.contains(&"http"))
+    http.tls().is_some()
+        || schemes.contains(&"https")
+        || (is_proxied(http, version, headers) && !schemes.contains(&"http"))
 }
 
 /// Tells nginx to pass a stream on as it comes.
@@ -65,7 +68,11 @@ mod tests {
                 (HeaderName::from_static(name), HeaderValue::from_static(value))
             };
             let (http, headers) = (Http::default(), lines.lines().map(header).collect());
-            assert_eq!((is_proxied(&http, version, &headers), is_https(&http, version, &headers)), (proxied, https), "{lines}");
+            assert_eq!(
+                (is_proxied(&http, version, &headers), is_https(&http, version, &headers)),
+                (proxied, https),
+                "{lines}"
+            );
         }
         assert!(is_proxied(&Http { behind_proxy: true, ..Http::default() }, new, &HeaderMap::new()));
     }

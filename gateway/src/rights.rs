@@ -6,7 +6,9 @@
 use std::fmt::{self, Display};
 
 use clap::ValueEnum;
-use raftbank_client::ledger::{Account, Amount, AmountError, Asset, Author, Money, Movement, Operation, Pending, movements};
+use raftbank_client::ledger::{
+    Account, Amount, AmountError, Asset, Author, Money, Movement, Operation, Pending, movements,
+};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -143,7 +145,9 @@ pub enum Denied {
     #[error("{0} is more than your token may move at once: ask somebody who may. A transfer can be held for four eyes")]
     Limit(Money),
     /// Too much for the legs of a linked transfer together.
-    #[error("the legs add up to {0}, which is more than your token may move in one request: use a token with a higher limit")]
+    #[error(
+        "the legs add up to {0}, which is more than your token may move in one request: use a token with a higher limit"
+    )]
     LinkedLimit(Money),
     /// An id that is meant for somebody else.
     #[error("{0}")]
@@ -410,7 +414,10 @@ mod tests {
                 assert_eq!(approve.check(&operation, Some(&hold)), Ok(()));
                 assert_eq!(approve.check(&operation, Some(&plain)), Err(Denied::Role(Role::Cash)));
                 assert!(rights(&[Role::Approve], &["other"], None).check(&operation, Some(&hold)).is_err());
-                assert_eq!(rights(&[Role::Cash], &[], None).check(&operation, Some(&hold)), Err(Denied::Role(Role::Approve)));
+                assert_eq!(
+                    rights(&[Role::Cash], &[], None).check(&operation, Some(&hold)),
+                    Err(Denied::Role(Role::Approve))
+                );
             }
             assert!(rights(&[Role::Approve], &[], Some("49")).check(&post("h", None), Some(&hold)).is_err());
             assert_eq!(approve.check(&transfer(from, to, 1), None), Err(Denied::Role(Role::Cash)));
@@ -421,7 +428,8 @@ mod tests {
     fn the_maker_of_a_four_eyes_hold_may_withdraw_it_but_not_post_it() {
         let [maker, other] = ["maker", "other"].map(|name| Author::parse(name).unwrap());
         let hold = Pending { not_by: Some(maker.clone()), ..Pending::new(account("a"), account("b"), money(50), 1) };
-        let (pay, void) = (rights(&[Role::Pay], &["a"], None), Operation::Void { pending: RequestId::parse("h").unwrap() });
+        let (pay, void) =
+            (rights(&[Role::Pay], &["a"], None), Operation::Void { pending: RequestId::parse("h").unwrap() });
         assert_eq!(pay.check_as(&maker, &void, Some(&hold)), Ok(()));
         assert_eq!(pay.check_as(&other, &void, Some(&hold)), Err(Denied::Role(Role::Approve)));
         assert_eq!(pay.check_as(&maker, &post("h", None), Some(&hold)), Err(Denied::Role(Role::Approve)));

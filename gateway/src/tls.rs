@@ -31,7 +31,8 @@ impl Identity {
     // `ring` is deprecated for want of a post-quantum key exchange. The provider that has one takes minutes to build.
     #[allow(deprecated)]
     pub fn load((certificate, key): (&Path, &Path)) -> Result<Self, Failure> {
-        let bad_certificate = |why: &str| Failure::Usage(format!("http.certificate = \"{}\": {why}", certificate.display()));
+        let bad_certificate =
+            |why: &str| Failure::Usage(format!("http.certificate = \"{}\": {why}", certificate.display()));
         let bad_key = |why: &str| Failure::Usage(format!("http.key = \"{}\": {why}", key.display()));
 
         let pem = read_pem(certificate).map_err(|error| bad_certificate(&error.to_string()))?;
@@ -41,7 +42,9 @@ impl Identity {
         let leaf = Certificate::from_der(leaf).ok();
         let leaf = leaf.as_ref().map(Certificate::tbs_certificate);
         if leaf.is_some_and(|leaf| leaf.version() != Version::V3) {
-            return Err(bad_certificate("it is not an X.509 version 3 certificate; issue it with a subjectAltName extension"));
+            return Err(bad_certificate(
+                "it is not an X.509 version 3 certificate; issue it with a subjectAltName extension",
+            ));
         }
         let validity = leaf.map(|leaf| leaf.validity());
         let validity = validity.map(|valid| (valid.not_before.to_unix_duration(), valid.not_after.to_unix_duration()));
@@ -81,7 +84,9 @@ impl Identity {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let utc = |time: Duration| when::utc(time.as_secs().saturating_mul(1_000));
         let why = match self.validity {
-            Some((start, _)) if now < start => format!("is not valid before {}; check this machine's clock", utc(start)),
+            Some((start, _)) if now < start => {
+                format!("is not valid before {}; check this machine's clock", utc(start))
+            }
             Some((_, end)) if now > end => format!("expired at {}; renew it", utc(end)),
             _ => return Ok(()),
         };

@@ -140,7 +140,10 @@ pub fn add(path: &Path, args: AddArgs) -> Result<String, Failure> {
 
     let rights = Rights { roles: args.roles, accounts, up_to };
     if rights.is_metrics_only() && (!rights.accounts.is_empty() || rights.up_to.is_some() || ids.is_some()) {
-        return Err(wrong("--role metrics", "it takes no --account, --up-to or --ids: it only reads /metrics".to_owned()));
+        return Err(wrong(
+            "--role metrics",
+            "it takes no --account, --up-to or --ids: it only reads /metrics".to_owned(),
+        ));
     }
 
     let _lock = lock(path)?;
@@ -401,7 +404,8 @@ mod tests {
     fn a_metrics_token_is_stored_without_a_role_that_older_gateways_reject() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("tokens.toml");
-        let metrics = AddArgs { roles: vec![Role::Metrics], accounts: Vec::new(), up_to: None, ..args("scraper", None) };
+        let metrics =
+            AddArgs { roles: vec![Role::Metrics], accounts: Vec::new(), up_to: None, ..args("scraper", None) };
         assert!(add(&path, AddArgs { accounts: vec!["a".to_owned()], ..metrics.clone() }).is_err());
         let only = add(&path, metrics).unwrap();
         let both = add(&path, AddArgs { roles: vec![Role::Metrics, Role::Pay], ..args("shop", None) }).unwrap();

@@ -12,8 +12,10 @@ from http.client import HTTPConnection
 
 ELEMENT = "element-6066-11e4-a52e-4f735466cecf"  # the key of an element's reference, as the standard has it
 PATIENCE = 20
+INSECURE_HOST = "bank.test"  # loopback, under a name that browsers do not treat as a secure context
 ARGUMENTS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
-             "--disable-component-update", "--disable-sync", "--disable-dev-shm-usage"]
+             "--disable-component-update", "--disable-sync", "--disable-dev-shm-usage", "--no-proxy-server",
+             f"--host-resolver-rules=MAP {INSECURE_HOST} 127.0.0.1"]
 
 
 def missing():

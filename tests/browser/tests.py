@@ -5,6 +5,8 @@ import time
 import unittest
 from pathlib import Path
 
+from driver import INSECURE_HOST
+
 VECTORS = Path(__file__).resolve().parents[1] / "vectors"
 PHONE, DESKTOP = 390, 1280
 HOSTILE = "<script>document.title='owned'</script>\u202e & \"co\""
@@ -103,6 +105,7 @@ class Page(unittest.TestCase):
         browser.click("button.main")
         browser.says("Done, in block")
         self.assertIn("<script>", browser.text(), "a memo is a text")
+        self.assertIn("</script>\\u{202e} &", browser.text(), "and cannot reverse what follows")
         self.assertNotIn("owned", browser.run("return document.title"))
         again = browser.run(SEND, "/pay", fields)
         self.assertEqual(again, [200, browser.url()], "the same form leads to the same payment")
@@ -113,6 +116,100 @@ class Page(unittest.TestCase):
         browser.says("<script>", "table")
         csv = browser.run("return fetch('/statement.csv?name=bob').then(answer => answer.text())")
         self.assertIn('""co""', csv)
+
+    def back(self):
+        """Back, with a page that is fetched again, as it is after a few minutes."""
+        self.browser.ask("POST", "/back")
+        self.browser.ask("POST", "/refresh")
+
+    def test_a_payment_and_its_refund_are_made_once_after_back(self):
+        browser, before = self.browser, self.balance("bob")
+        payment = self.pay(**{"from": "alice"}, to="bob", amount="7")
+        self.back()
+        browser.says("already been sent")
+        self.shoot("sent")
+        browser.fill(**{"from": "alice"}, to="bob", amount="8")
+        browser.click("button.main")
+        browser.says("sent before with other details")
+        self.back()
+        browser.fill(**{"from": "alice"}, to="bob", amount="7")
+        browser.click("button.main")
+        browser.says(payment, "code")
+        self.assertEqual(self.balance("bob"), before + 7)
+        for refunded in (2, 4):
+            browser.click("summary" if refunded == 2 else "a[href*='&refund=']")
+            browser.fill(amount="2")
+            browser.click("details button")
+            browser.says("reverse")
+            self.back()
+            browser.says("already sent the refund")
+            self.assertEqual(browser.text("details"), "")
+            self.assertEqual(self.balance("bob"), before + 7 - refunded)
+        self.shoot("refunded")
+
+    def test_back_past_a_refusal_finds_the_payment_that_went_through(self):
+        browser = self.browser
+        self.go("/pay")
+        form = browser.url()
+        browser.fill(**{"from": "alice"}, to="bob", amount="999999")
+        browser.click("button.main")
+        browser.find("[role=alert]")
+        browser.fill(amount="1")
+        browser.click("button.main")
+        browser.says("Done, in block")
+        payment = browser.text("code")
+        browser.go(form)
+        browser.says(f"already been sent as {payment}")
+
+    def test_buttons_follow_the_rights_of_the_token(self):
+        browser = self.browser
+        payment = self.pay(**{"from": "alice"}, to="shop", amount="1")
+        top_up = self.pay(**{"from": "world"}, to="shop", amount="1", how="eyes")
+        for name, rights, offered in [
+            ("payer", ["--role", "pay", "--account", "alice"], []),
+            ("payee", ["--role", "pay", "--account", "shop"], ["Give it back", "Pay from here"]),
+            ("reader", ["--role", "read"], []),
+            ("approver", ["--role", "approve"], ["Pay it"]),
+        ]:
+            self.log_in(self.bank.httpd("token", "add", name, *rights).strip())
+            pages = {"Give it back": f"/request?id={payment}", "Pay from here": "/account?name=shop",
+                     "Pay it": f"/request?id={top_up}"}
+            for button, path in pages.items():
+                self.go(path)
+                self.assertEqual(button in browser.text(), button in offered, f"{name}: {button}")
+        browser.click("[name=how][value=post] ~ button")
+        browser.says("1 of 1 was paid")
+
+    def test_names_and_dates_stay_whole_on_a_phone(self):
+        for name in ("customer:north-17", "merchant:south-42"):
+            self.bank.ctl("open", name, "--overdraft", "9000000")
+        self.pay(**{"from": "customer:north-17"}, to="merchant:south-42", amount="1250000", how="eyes")
+        self.browser.size(PHONE)
+        self.go("/holds?account=customer:north-17")
+        self.shoot("holds-phone")
+        broken = self.browser.run("""return [...document.querySelectorAll('td a.name, td time')].filter(element => {
+          const range = document.createRange();
+          range.selectNodeContents(element);
+          return range.getClientRects().length > 1;
+        }).map(element => element.textContent)""")
+        self.assertEqual(broken, [])
+
+    def test_the_receipt_page_explains_an_insecure_context(self):
+        browser, keys = self.browser, self.bank.ctl("keys")
+        receipt = self.bank.ctl("receipt", self.pay(**{"from": "alice"}, to="bob", amount="1", memo=HOSTILE))
+        for host, says in [("127.0.0.1", "\\u{202e}"), (INSECURE_HOST, "only on https pages")]:
+            browser.go(self.bank.url.replace("127.0.0.1", host) + "/check")
+            for field, text in {"receipt": receipt, "keys": keys}.items():
+                browser.run("document.getElementById(arguments[0]).value = arguments[1]", field, text)
+            browser.click("#check button.main")
+            browser.says(says, "#result")
+
+    def test_a_long_receipt_reaches_the_page_that_checks_it(self):
+        legs = self.bank.folder / "legs.csv"
+        legs.write_text(f"alice,bob,1,{'m' * 200}\n" * 20)
+        self.bank.ctl("linked", legs, "--id", "long")
+        self.go("/receipt?id=long")
+        self.browser.until(lambda: "m" * 200 in self.browser.run("return document.getElementById('request').value"))
 
     def test_what_the_bank_refuses_is_said(self):
         browser = self.browser

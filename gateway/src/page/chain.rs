@@ -201,7 +201,11 @@ async fn one(visitor: Visitor, Query(One { id, refund }): Query<One>) -> Result<
     let done = entry.outcome == Outcome::Committed.code();
     let memo = operation.memo.as_deref().unwrap_or_default();
     let is_hold = done && matches!(shown.found.entry.request.operation, Operation::Pending { .. });
-    let refund = if done { pay::give_back(&visitor, &shown, refund.as_deref()).await } else { html! {} };
+    let refund = if done {
+        pay::give_back(&visitor, &shown, refund.as_deref()).await
+    } else {
+        html! {}
+    };
     let block = format!("block {}", body.height);
     let page_body = html! {
         p.says.(if done { "good" } else { "bad" }) {

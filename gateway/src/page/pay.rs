@@ -209,7 +209,9 @@ fn may_refund(visitor: &Visitor, shown: &Shown) -> bool {
         Operation::Transfer { .. } | Operation::Credit { .. } | Operation::Debit { .. } | Operation::Linked { .. } => {
             movements(operation, None, back);
         }
-        Operation::Pending { from, to, amount, .. } if shown.hold.as_ref().is_some_and(|hold| hold.pending.posted > 0) => {
+        Operation::Pending { from, to, amount, .. }
+            if shown.hold.as_ref().is_some_and(|hold| hold.pending.posted > 0) =>
+        {
             back(Movement { from, to, amount: *amount, memo: "" });
         }
         _ => return false,

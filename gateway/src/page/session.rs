@@ -176,7 +176,12 @@ async fn log_in(
     }
 }
 
-async fn log_out(State(app): State<Arc<App>>, version: Version, headers: HeaderMap, Sent(..): Sent<Nothing>) -> Response {
+async fn log_out(
+    State(app): State<Arc<App>>,
+    version: Version,
+    headers: HeaderMap,
+    Sent(..): Sent<Nothing>,
+) -> Response {
     let is_https = proxy::is_https(&app.config.http, version, &headers);
     let headers = [(SET_COOKIE, cookie(is_https, "", "; Max-Age=0")), (LOCATION, "/login".to_owned())];
     (StatusCode::SEE_OTHER, headers).into_response()

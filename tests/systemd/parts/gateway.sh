@@ -37,6 +37,14 @@ rights_are_kept() {
   echo nobody >"$STAGE/token.nobody"
   answers 401 ask n1 nobody /v1/accounts/alice
 }
+# As the guide has it for a second gateway: the copy belongs to root.
+copied_tokens_are_handed_over() {
+  local file=/var/lib/raftbank-httpd/tokens.toml verb
+  for verb in reload restart; do
+    on n1 sh -c "cp $file $file.copy && mv $file.copy $file" && on n1 systemctl $verb raftbank-httpd || return 1
+    [ "$(on n1 stat -c %U $file)" = raftbank-httpd ] && gateway_serves || return 1
+  done
+}
 # What somebody gets who takes the gateway over: the nodes' sockets, and nothing else.
 gateway_is_apart() {
   as() { on n1 systemd-run --pipe --wait --collect --quiet -p User=raftbank-httpd -p SupplementaryGroups=raftbank -- "$@" >"$STAGE/said" 2>&1; }
@@ -105,6 +113,7 @@ gateway_suite() {
   check "its status line" status_line_says n1 raftbank-httpd "serving http://127.0.0.1:8645"
   check "a payment by curl, sent twice, is made once" pays_once
   check "a token does what it may" rights_are_kept
+  check "a tokens file that root has copied is handed over" copied_tokens_are_handed_over
   check "the gateway reads no secrets and changes no members" gateway_is_apart
   check "other machines are served by TLS only" serves_others_by_tls
   check "a new certificate is taken without a restart" new_certificate_is_taken
