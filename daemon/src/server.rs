@@ -20,6 +20,7 @@ use raftbank_wire::faults::Faults;
 use raftbank_wire::link::LinkConfig;
 use raftbank_wire::paths::Paths;
 use raftbank_wire::server::{self as socket, BindError, ServerConfig};
+use raftbank_wire::user_names::UserNames;
 use tokio::sync::{Semaphore, mpsc};
 
 use crate::args::Args;
@@ -32,7 +33,7 @@ use crate::runtime::diagnosis::{Around, LOOKS_MAX};
 use crate::runtime::disk::Disk;
 use crate::runtime::miner::Miner;
 use crate::runtime::notices::Notices;
-use crate::runtime::rights::Rights;
+use crate::runtime::rights::{self, Rights};
 use crate::runtime::{self, LOADS_MAX, Report, Runtime, roster};
 use crate::status::Status;
 use crate::{check, dump, folder, import, marker, refound, signer, verify};
@@ -240,7 +241,8 @@ async fn run_node(
     let (paths, link_events) = Paths::spawn(relays.iter().map(link).collect(), hello);
 
     let (requests, incoming) = mpsc::channel(INCOMING_MAX);
-    let bounds = ServerConfig { patience: config.timers.patience(), ..ServerConfig::new(SOFTWARE) };
+    let user_names = Some(UserNames::new(rights::name_of));
+    let bounds = ServerConfig { patience: config.timers.patience(), user_names, ..ServerConfig::new(SOFTWARE) };
     let server = socket::spawn(bound, bounds, requests);
     let (ways, rights) = (Ways { relays, secret, genesis }, Rights::new(config.node.gateways));
     let runtime = Runtime {

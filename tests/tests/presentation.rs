@@ -23,7 +23,7 @@ fn in_zone(ctl: &Ctl, zone: &str, arguments: &[&str]) -> Output {
 
 #[tokio::test]
 async fn reports_honour_or_refuse_the_time_zone() {
-    // POSIX zones need no tzdata. In the first it is almost always tomorrow, and in the second yesterday.
+    // POSIX zones need no tzdata. In the first it is always tomorrow, and in the second yesterday.
     const EAST: &str = "EAST-24";
     const WEST: &str = "WEST+24";
     let (_cluster, gateway, ctl) = bank().await;

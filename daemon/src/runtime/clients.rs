@@ -89,7 +89,7 @@ impl Clients {
         }
         let client = |OldProcess { level, program, pid, user }: &OldProcess| {
             let pid = pid.map(|pid| format!("pid {pid}, ")).unwrap_or_default();
-            OldClient { level: *level, name: format!("{program} ({pid}user {})", self.rights.name(*user)) }
+            OldClient { level: *level, name: format!("{program} ({pid}user {user})") }
         };
         Some(Event::OldClients(self.old.borrow_and_update().values().map(client).collect()))
     }
@@ -111,7 +111,7 @@ impl Clients {
     /// Takes a request: `Some` event for the node, or none if it is answered beside it.
     pub fn admit(&mut self, incoming: Incoming<NodeRequest>, node: &Node) -> Option<Event> {
         let Incoming { mut request, by_owner, user, responder } = incoming;
-        if let Err(message) = self.rights.check(&mut request, user, by_owner) {
+        if let Err(message) = self.rights.check(&mut request, user.as_deref(), by_owner) {
             responder.finish(&failed(FailKind::Refused, "not_permitted", message));
             return None;
         }

@@ -3,8 +3,6 @@
 //! Whoever can open the socket may write and read. Root and the user that the node runs as may do everything. Gateways
 //! speak for people of their own: they may name the author, and nothing else beyond what everybody may.
 
-use std::collections::BTreeMap;
-
 use raftbank_ledger::{Author, Privilege, Verb};
 use raftbank_wire::api::NodeRequest;
 
@@ -12,19 +10,12 @@ use raftbank_wire::api::NodeRequest;
 pub struct Rights {
     /// Names of users. One that the machine does not have never asks.
     gateways: Vec<String>,
-    /// Names of the users that have asked, each looked up once.
-    names: BTreeMap<Option<u32>, String>,
 }
 
 impl Rights {
     /// These users may name the author of a request.
     pub fn new(gateways: Vec<String>) -> Self {
-        Self { gateways, names: BTreeMap::new() }
-    }
-
-    /// The name of a user of this machine.
-    pub fn name(&mut self, user: Option<u32>) -> &str {
-        self.names.entry(user).or_insert_with(|| name_of(user))
+        Self { gateways }
     }
 
     /// Checks a request of this user, and puts the author into one that names none. `by_owner`: the user may also stop the
@@ -32,16 +23,16 @@ impl Rights {
     ///
     /// # Errors
     /// A sentence that says why this user may not ask so.
-    pub fn check(&mut self, request: &mut NodeRequest, user: Option<u32>, by_owner: bool) -> Result<(), String> {
+    pub fn check(&self, request: &mut NodeRequest, user: Option<&str>, by_owner: bool) -> Result<(), String> {
         if let Some(what) = reserved(request).filter(|_| !by_owner) {
             return Err(format!("{what} only by root or the user that this node runs as"));
         }
         let Some(by) = request.author_mut() else { return Ok(()) };
-        let name = self.names.entry(user).or_insert_with(|| name_of(user));
+        let name = user.unwrap_or("unknown");
         // No client's request stays without an author: the ledger tells a level record from a user's `put` by that.
         if by.is_empty() {
-            by.clone_from(name);
-        } else if !by_owner && by != name && !self.gateways.contains(name) {
+            name.clone_into(by);
+        } else if !by_owner && by != name && !self.gateways.iter().any(|gateway| gateway == name) {
             return Err(format!(
                 "you are {name}, and may not ask for {by}: only root, the user that this node runs as, and the users in \
                  node.gateways of its configuration may ask for others"
@@ -94,11 +85,10 @@ fn reserved(request: &NodeRequest) -> Option<String> {
     }
 }
 
-/// What stands in the chain as the author. A user without a name of letters and digits is told by its number.
-fn name_of(user: Option<u32>) -> String {
-    let Some(number) = user else { return "unknown".to_owned() };
-    let name = raftbank_service::user_name(number).filter(|name| Author::parse(name).is_ok());
-    name.unwrap_or_else(|| format!("{}{number}", Author::NUMBER))
+/// What stands in the chain as the author: the user's name, or the uid if there is no name that an author can have. It may block.
+pub fn name_of(uid: u32) -> String {
+    let name = raftbank_service::user_name(uid).filter(|name| Author::parse(name).is_ok());
+    name.unwrap_or_else(|| format!("{}{uid}", Author::NUMBER))
 }
 
 #[cfg(test)]
@@ -108,16 +98,12 @@ mod tests {
 
     use super::Rights;
 
-    const ROOT: Option<u32> = Some(0);
-    const ALICE: Option<u32> = Some(1_001);
-    const GATEWAY: Option<u32> = Some(1_002);
+    const ROOT: Option<&str> = Some("root");
+    const ALICE: Option<&str> = Some("alice");
+    const GATEWAY: Option<&str> = Some("gateway");
 
     fn rights() -> Rights {
-        let mut rights = Rights::new(vec!["nobody-here".into(), "gateway".into()]);
-        for (user, name) in [(ROOT, "root"), (ALICE, "alice"), (GATEWAY, "gateway")] {
-            rights.names.insert(user, name.into());
-        }
-        rights
+        Rights::new(vec!["nobody-here".into(), "gateway".into()])
     }
 
     fn writes(request: &[u8], by: &str) -> [NodeRequest; 3] {
@@ -131,7 +117,7 @@ mod tests {
 
     #[test]
     fn only_owners_and_gateways_name_somebody_else() {
-        let mut rights = rights();
+        let rights = rights();
         for (user, by_owner, by, author) in [
             (ALICE, false, "", Some("alice")),
             (ALICE, false, "alice", Some("alice")),

@@ -40,8 +40,8 @@ mod requests;
 pub mod retry;
 mod shown;
 mod submit;
-mod upgrade;
 pub mod text;
+mod upgrade;
 pub mod when;
 
 pub use accounts::{AccountAfter, AccountNow, AccountProven, Accounts, Around, Held, Moved, Movements, account_state};

@@ -135,14 +135,9 @@ pub fn hand_over(made: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// The name of the user with this number, from `/etc/passwd`.
+/// The name of the user with this number, through NSS. It blocks while a directory service does not answer.
 pub fn user_name(id: u32) -> Option<String> {
-    let (id, users) = (id.to_string(), fs::read_to_string("/etc/passwd").ok()?);
-    users.lines().find_map(|line| {
-        let mut fields = line.split(':');
-        let name = fields.next()?;
-        (fields.nth(1) == Some(&id)).then(|| name.to_owned())
-    })
+    nix::unistd::User::from_uid(id.into()).ok().flatten().map(|user| user.name)
 }
 
 fn user(id: u32) -> String {

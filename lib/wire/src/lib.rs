@@ -35,3 +35,4 @@ pub mod queue;
 mod quiet;
 pub mod server;
 pub mod software;
+pub mod user_names;

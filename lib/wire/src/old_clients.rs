@@ -21,8 +21,8 @@ pub struct OldProcess {
     pub program: String,
     /// Its process id, if the operating system tells.
     pub pid: Option<i32>,
-    /// Its user id, if the operating system tells.
-    pub user: Option<u32>,
+    /// Its user's name, or else the uid, or `unknown`.
+    pub user: String,
 }
 
 /// One entry for each open connection, so the server's limit on connections bounds it.
@@ -35,14 +35,15 @@ pub(crate) struct Listed {
 }
 
 impl Listed {
-    pub fn new(all: watch::Sender<OldProcesses>, stream: &UnixStream, software: Software) -> Self {
+    pub fn new(all: watch::Sender<OldProcesses>, stream: &UnixStream, software: Software, user: Option<&str>) -> Self {
         static NEXT_KEY: AtomicU64 = AtomicU64::new(0);
         let peer = stream.peer_cred().ok();
         let pid = peer.and_then(|peer| peer.pid()).filter(|pid| *pid > 0);
         // Every client of level 1 announces the same library. A hardened unit may hide other users' processes.
         let executable = pid.and_then(|pid| std::fs::read_to_string(format!("/proc/{pid}/comm")).ok());
         let program = executable.map_or(software.name, |name| printable(name.trim_end(), SOFTWARE_BYTES_MAX));
-        let process = OldProcess { level: software.level, program, pid, user: peer.map(|peer| peer.uid()) };
+        let uid = || peer.map_or("unknown".to_owned(), |peer| format!("uid:{}", peer.uid()));
+        let process = OldProcess { level: software.level, program, pid, user: user.map_or_else(uid, str::to_owned) };
         let key = NEXT_KEY.fetch_add(1, Ordering::Relaxed);
         all.send_modify(|all| _ = all.insert(key, process));
         Self { all, key }

@@ -30,6 +30,7 @@ use crate::old_clients::{Listed, OldProcesses};
 use crate::queue::{Queue, Rejected};
 use crate::quiet;
 use crate::software::{LEVEL_MAX, Software};
+use crate::user_names::{User, UserNames};
 
 /// Longest path of a Unix socket, in bytes (`sockaddr_un` less its final zero).
 pub const SOCKET_PATH_BYTES_MAX: usize = 107;
@@ -50,6 +51,10 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 pub const ACCEPT_ADVICE: &str = "if too many files are open, close connections or raise the limit, with LimitNOFILE= in the unit or with `ulimit -n`";
 /// Time for a last word to a connection that is closed for cause.
 const LAST_WORD: Duration = Duration::from_millis(500);
+/// How long a write waits for its user's name: less than a client's default timeout, so that the client hears why it failed.
+const NAME_PATIENCE: Duration = Duration::from_secs(4);
+/// The same for a name that is only displayed.
+const LABEL_PATIENCE: Duration = Duration::from_millis(200);
 /// Bytes that are read from a socket at a time.
 const READ_BYTES: usize = 64 << 10;
 
@@ -72,6 +77,8 @@ pub struct ServerConfig {
     pub frame: Duration,
     /// Limit for a client to take a byte.
     pub stall: Duration,
+    /// Names the users who write; `None`: nobody needs their names.
+    pub user_names: Option<Arc<UserNames>>,
 }
 
 impl ServerConfig {
@@ -86,6 +93,7 @@ impl ServerConfig {
             handshake: Duration::from_secs(2),
             frame: Duration::from_secs(5),
             stall: Duration::from_secs(10),
+            user_names: None,
         }
     }
 }
@@ -137,8 +145,8 @@ pub struct Incoming<Q: Question> {
     pub request: Q,
     /// It comes from the superuser, or from the user that this daemon runs as.
     pub by_owner: bool,
-    /// The number of the user that it comes from, if the operating system says so.
-    pub user: Option<u32>,
+    /// For a write: the name of the user who sent it, if the operating system tells and [`ServerConfig::user_names`] is set.
+    pub user: Option<Arc<str>>,
     /// Where the answer goes.
     pub responder: Responder<Q::Reply>,
 }
@@ -309,7 +317,6 @@ struct Connection {
     queue: Arc<Queue>,
     stall: Duration,
     by_owner: bool,
-    user: Option<u32>,
     /// Streams, which alone can be cancelled.
     streams: Mutex<HashMap<u64, Arc<AtomicBool>>>,
 }
@@ -407,10 +414,16 @@ async fn serve<Q: Question>(
         Ok(client) => client,
         Err(error) => return tracing::debug!("a client was closed: {error}"),
     };
-    let _listed = (client.level < LEVEL_MAX).then(|| Listed::new(old_clients, &stream, client));
+    let mut user =
+        config.user_names.clone().zip(stream.peer_cred().ok()).map(|(names, peer)| User::new(names, peer.uid()));
+    let _listed = if client.level < LEVEL_MAX {
+        let name = if let Some(user) = &mut user { user.name(LABEL_PATIENCE).await } else { None };
+        Some(Listed::new(old_clients, &stream, client, name.as_deref()))
+    } else {
+        None
+    };
     let connection = Arc::new(Connection {
         by_owner: is_owner(&stream),
-        user: stream.peer_cred().ok().map(|peer| peer.uid()),
         queue: Queue::counted(QUEUE_FRAMES_MAX, QUEUE_BYTES_MAX, unread),
         stall: config.stall,
         streams: Mutex::default(),
@@ -427,7 +440,7 @@ async fn serve<Q: Question>(
     let end = tokio::select! {
         biased;
         _ = stopped.changed() => None,
-        end = read(&mut reader, &config, &connection, &permits, &requests) => Some(end),
+        end = read(&mut reader, &config, &connection, user, &permits, &requests) => Some(end),
         _ = &mut writing => Some(None),
     };
     drop(requests);
@@ -481,6 +494,7 @@ async fn read<Q: Question>(
     reader: &mut BufReader<impl AsyncRead + Unpin>,
     config: &ServerConfig,
     connection: &Arc<Connection>,
+    mut user: Option<User>,
     permits: &Arc<Semaphore>,
     requests: &mpsc::Sender<Incoming<Q>>,
 ) -> Option<(&'static str, String)> {
@@ -506,20 +520,35 @@ async fn read<Q: Question>(
             Err(error) if error.is_unknown_variant() => None,
             Err(error) => return Some(("bad_request", error.to_string())),
         };
+        let name = match &mut user {
+            Some(user) if request.as_ref().is_some_and(Q::writes) => author(user).await.map(Some),
+            _ => Ok(None),
+        };
         let permit = Arc::clone(permits).acquire_owned().await.ok()?;
         let cancelled = (kind == KIND_STREAM).then(Arc::<AtomicBool>::default);
         if let Some(cancelled) = &cancelled {
             connection.streams().insert(id, Arc::clone(cancelled));
         }
         let dropped = if request.as_ref().is_some_and(Q::writes) { FailKind::Unknown } else { FailKind::NotExecuted };
-        let (connection, by_owner, user) = (Arc::clone(connection), connection.by_owner, connection.user);
+        let (connection, by_owner) = (Arc::clone(connection), connection.by_owner);
         let responder =
             Responder { id, connection, cancelled, dropped, done: false, _permit: permit, _replies: PhantomData };
-        match request {
-            Some(request) => requests.send(Incoming { request, by_owner, user, responder }).await.ok()?,
-            None => _ = responder.finish(&ApiError::unsupported(&config.software).into()),
+        match (request, name) {
+            (Some(request), Ok(user)) => requests.send(Incoming { request, by_owner, user, responder }).await.ok()?,
+            (Some(_), Err(error)) => _ = responder.finish(&error.into()),
+            (None, _) => _ = responder.finish(&ApiError::unsupported(&config.software).into()),
         }
     }
+}
+
+/// The name of a user who writes. Falling back to the uid would record another author than usual, for ever.
+async fn author(user: &mut User) -> Result<Arc<str>, ApiError> {
+    user.name(NAME_PATIENCE).await.ok_or_else(|| {
+        let uid = user.uid;
+        tracing::warn!(uid, "a write was refused: the user database does not answer");
+        let message = format!("not executed: the name of uid {uid} was not found in time; check `getent passwd {uid}`");
+        ApiError::new(FailKind::NotExecuted, "user_lookup_timeout", message)
+    })
 }
 
 #[cfg(test)]

@@ -1,0 +1,124 @@
+//! The names of the users at the other end of a socket.
+//!
+//! A name may come from a directory service that is slow or down, so it is looked up on a thread of its own, and only that user's
+//! connections wait. It is looked up once for each connection and not cached beyond it, because a uid can pass to another user.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
+
+/// Lookups under way, each for a different uid. A lookup that hangs cannot be cancelled and keeps its thread.
+const LOOKUPS_MAX: usize = 256;
+
+type Lookup = watch::Receiver<Option<Arc<str>>>;
+
+/// Looks up names for all connections of a server.
+#[derive(Debug)]
+pub struct UserNames {
+    name_of: fn(u32) -> String,
+    under_way: Mutex<HashMap<u32, Lookup>>,
+}
+
+impl UserNames {
+    /// `name_of` may block.
+    pub fn new(name_of: fn(u32) -> String) -> Arc<Self> {
+        Arc::new(Self { name_of, under_way: Mutex::default() })
+    }
+
+    /// Starts a lookup, or joins the one under way. `None`: no thread is available.
+    fn start(self: &Arc<Self>, uid: u32) -> Option<Lookup> {
+        let mut under_way = self.under_way();
+        if let Some(lookup) = under_way.get(&uid) {
+            return Some(lookup.clone());
+        }
+        if under_way.len() >= LOOKUPS_MAX {
+            return None;
+        }
+        let (names, (result, lookup)) = (Arc::clone(self), watch::channel(None));
+        let look_up = move || {
+            let name = (names.name_of)(uid);
+            names.under_way().remove(&uid);
+            result.send_replace(Some(name.into()));
+        };
+        std::thread::Builder::new().name("user-name".to_owned()).spawn(look_up).ok()?;
+        under_way.insert(uid, lookup.clone());
+        Some(lookup)
+    }
+
+    fn under_way(&self) -> MutexGuard<'_, HashMap<u32, Lookup>> {
+        self.under_way.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The user of one connection.
+#[derive(Debug)]
+pub(crate) struct User {
+    names: Arc<UserNames>,
+    pub uid: u32,
+    /// With its start.
+    lookup: Option<(Lookup, Instant)>,
+    name: Option<Arc<str>>,
+}
+
+impl User {
+    /// Looks nothing up yet.
+    pub fn new(names: Arc<UserNames>, uid: u32) -> Self {
+        Self { names, uid, lookup: None, name: None }
+    }
+
+    /// The name, if it is known `patience` after the first call at the latest. A later call may still get it.
+    pub async fn name(&mut self, patience: Duration) -> Option<Arc<str>> {
+        if self.name.is_none() {
+            if self.lookup.is_none() {
+                self.lookup = Some((self.names.start(self.uid)?, Instant::now()));
+            }
+            let (lookup, started) = self.lookup.as_mut()?;
+            let name = timeout_at(*started + patience, lookup.wait_for(Option::is_some)).await.ok()?.ok()?;
+            self.name.clone_from(&name);
+        }
+        self.name.clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Barrier;
+    use std::sync::atomic::{AtomicU32, Ordering};
+
+    use super::*;
+
+    const LONG: Duration = Duration::from_secs(30);
+
+    #[tokio::test]
+    async fn a_name_lasts_as_long_as_its_connection() {
+        static LOOKUPS: AtomicU32 = AtomicU32::new(0);
+        let names = UserNames::new(|_| format!("user{}", LOOKUPS.fetch_add(1, Ordering::Relaxed)));
+        let (mut first, mut second) = (User::new(Arc::clone(&names), 7), User::new(names, 7));
+        assert_eq!(first.name(LONG).await.as_deref(), Some("user0"));
+        assert_eq!(second.name(LONG).await.as_deref(), Some("user1"));
+        assert_eq!(first.name(LONG).await.as_deref(), Some("user0"));
+    }
+
+    #[tokio::test]
+    async fn a_lookup_that_hangs_takes_one_thread_and_delays_no_other_user() {
+        static DIRECTORY: Barrier = Barrier::new(2);
+        let names = UserNames::new(|uid| {
+            if uid == 7 {
+                DIRECTORY.wait();
+            }
+            format!("user{uid}")
+        });
+        let mut waiting = [7, 7].map(|uid| User::new(Arc::clone(&names), uid));
+        for user in &mut waiting {
+            assert_eq!(user.name(Duration::from_millis(1)).await, None);
+        }
+        assert_eq!(User::new(Arc::clone(&names), 8).name(LONG).await.as_deref(), Some("user8"));
+        DIRECTORY.wait();
+        for user in &mut waiting {
+            assert_eq!(user.name(LONG).await.as_deref(), Some("user7"));
+        }
+    }
+}
