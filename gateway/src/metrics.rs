@@ -22,6 +22,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
+use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::{Registry, Unit};
 use utoipa::openapi::{OpenApi, PathItem};
 
@@ -91,10 +92,8 @@ impl Metrics {
         let tokens_file_ok = Gauge::default();
         let about = "0 while the tokens file cannot be read, so that revocations have no effect";
         registry.register("raftbank_http_tokens_file_ok", about, tokens_file_ok.clone());
-        // A gauge, because parsers of the Prometheus text format reject the type `info`.
-        let version = Family::<[(&str, &str); 1], Gauge>::default();
-        version.get_or_create(&[("version", env!("CARGO_PKG_VERSION"))]).set(1);
-        registry.register("raftbank_http_build_info", "The gateway's version", version);
+        let version = Info::new([("version", env!("CARGO_PKG_VERSION"))]);
+        registry.register("raftbank_http_build", "The gateway's version", version);
         let started = Gauge::<i64>::default();
         started.set(SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_secs().cast_signed()));
         registry.register("process_start_time_seconds", "When the gateway was started, in Unix time", started);

@@ -19,14 +19,14 @@ PAGES = {
     "payments": ("/payments", "Block"),
     "block": ("/block?height=0", "state root"),
     "pay": ("/pay", "What for"),
-    "holds": ("/holds", "Free again"),
+    "holds": ("/holds", "Amount"),
     "wrong": ("/account?name=nobody", "Back to the bank"),
     "check": ("/check", "asks nobody"),
 }
 SEND = """return fetch(arguments[0], {method: 'POST', body: new URLSearchParams(arguments[1])})
   .then(({status, url}) => [status, url])"""
 CHECK = """return receipt(...arguments).then(({request}) => request.id, error => {
-  if (error instanceof Invalid) return `refused: ${error.message}`;
+  if (error instanceof Invalid || error instanceof Newer) return `refused: ${error.message}`;
   throw error;
 })"""
 

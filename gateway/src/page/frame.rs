@@ -167,3 +167,15 @@ pub fn time(ms: u64) -> Markup {
     let text = if full.len() == 24 { full[..19].replace('T', " ") } else { full.clone() };
     html! { time datetime=(full) { (text) } }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{Problem, StatusCode, says_problem};
+
+    #[test]
+    fn an_outage_gets_advice_for_a_browser() {
+        let unknown = Problem::new(StatusCode::GATEWAY_TIMEOUT, "outcome_unknown", "ask again with --id web-1");
+        let page = says_problem(&unknown).into_string();
+        assert!(page.contains("Reload this page") && !page.contains("--id"), "{page}");
+    }
+}
