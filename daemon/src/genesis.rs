@@ -39,7 +39,7 @@ impl Bank {
         let mut text = String::new();
         std::fs::File::open(path)
             .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text))
-            .map_err(|error| fail(format!("cannot be read: {error}")))?;
+            .map_err(|error| Failure::unreadable(path, error, fail))?;
         if text.len() as u64 > FILE_BYTES_MAX {
             return Err(fail(format!("is longer than {FILE_BYTES_MAX} bytes")));
         }

@@ -37,7 +37,7 @@ pub trait Settings: DeserializeOwned {
         let mut text = String::new();
         std::fs::File::open(path)
             .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text))
-            .map_err(|error| wrong(path, &format!("cannot be read: {error}")))?;
+            .map_err(|error| Failure::unreadable(path, error, |what| wrong(path, &what)))?;
         if text.len() as u64 > FILE_BYTES_MAX {
             return Err(wrong(path, &format!("is longer than {FILE_BYTES_MAX} bytes")));
         }

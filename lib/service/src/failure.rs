@@ -67,6 +67,14 @@ impl Failure {
         }
     }
 
+    /// A file cannot be read. `usage` words that as a configuration error, unless the disk is to blame.
+    pub fn unreadable(path: &Path, source: io::Error, usage: impl FnOnce(String) -> Self) -> Self {
+        match Fault::of(&source) {
+            None => usage(format!("cannot be read: {source}")),
+            Some(_) => Self::io(format!("{} cannot be read", path.display()))(source),
+        }
+    }
+
     /// This failure after a look at the path that the setting `key` names. An error of the system can have a cause that is
     /// no fault of the disk.
     pub fn at(self, key: &str, path: &Path) -> Self {

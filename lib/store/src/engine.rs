@@ -6,6 +6,7 @@
 //!   the first write, because a write-back error is reported once per open file description;
 //! - no more than [`UNSYNCED_BYTES_MAX`] are written between two syncs: sled reuses a segment once its successor was
 //!   *written*, and a power cut must not find the old copy overwritten while the new one is only in the page cache;
+//! - recovery takes a failed read for the end of the log and zeroes the rest, so the file is read once beforehand;
 //! - a write that fails late wakes nobody in sled, so somebody looks after those who wait: see [`crate::lookout`].
 
 use crate::{counts, crashsafe, error::StoreError, lookout::Lookout, quiet};
@@ -57,11 +58,12 @@ impl Engine {
     /// Opens or makes sled's files in `sled_dir`. `data_dir` is only for messages.
     pub fn open(sled_dir: &Path, data_dir: &Path) -> Result<Engine, StoreError> {
         let handle_path = sled_dir.join("db");
-        let existing = handle_path.exists();
+        let existing = handle_path.try_exists().map_err(|error| StoreError::io("reading", &handle_path, error))?;
         let handle = if existing {
             let handle = open_handle(&handle_path)?;
             // What a killed predecessor left in the page cache becomes durable before sled builds on it.
             sync_handle(&handle, &handle_path)?;
+            check_readable(&handle).map_err(|error| StoreError::io("reading", &handle_path, error))?;
             remove_unfinished(sled_dir)?;
             Some(handle)
         } else {
@@ -215,6 +217,19 @@ fn remove_unfinished(sled_dir: &Path) -> Result<(), StoreError> {
         }
     }
     if removed { crashsafe::sync_dir(sled_dir) } else { Ok(()) }
+}
+
+/// Reads the whole file. That finds bad sectors before sled does, and lets sled read from the page cache.
+fn check_readable(file: &File) -> std::io::Result<()> {
+    let (mut buffer, mut offset) = (vec![0; 1 << 20], 0);
+    loop {
+        match std::os::unix::fs::FileExt::read_at(file, &mut buffer, offset) {
+            Ok(0) => return Ok(()),
+            Ok(count) => offset += count as u64,
+            Err(error) if error.kind() == std::io::ErrorKind::Interrupted => {}
+            Err(error) => return Err(error),
+        }
+    }
 }
 
 fn open_handle(path: &Path) -> Result<File, StoreError> {

@@ -8,4 +8,5 @@ mod folder;
 mod late;
 mod power;
 mod process;
+mod read_errors;
 mod starts;

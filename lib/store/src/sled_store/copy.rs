@@ -2,7 +2,7 @@
 
 use super::{
     SledReader, SledStore,
-    layout::{Layout, Standing},
+    layout::{Layout, Standing, file_type},
     open,
 };
 use crate::{error::StoreError, types::Opened};
@@ -49,7 +49,7 @@ pub(super) fn copied(dir: &Path) -> Result<TempDir, StoreError> {
     let to = Layout::new(copy.path());
     copy_file(&original.meta(), &to.meta())?;
     copy_file(&original.mark(), &to.mark())?;
-    if original.sled().is_dir() {
+    if file_type(&original.sled())?.is_some_and(|kind| kind.is_dir()) {
         copy_tree(&original.sled(), &to.sled())?;
     }
     Ok(copy)

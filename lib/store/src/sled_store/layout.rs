@@ -28,6 +28,15 @@ pub(super) enum Standing {
     Foreign,
 }
 
+/// What is at `path`, if anything. Unlike [`Path::is_file`], it does not mistake an I/O error for a missing file.
+pub(super) fn file_type(path: &Path) -> Result<Option<fs::FileType>, StoreError> {
+    match fs::metadata(path) {
+        Ok(metadata) => Ok(Some(metadata.file_type())),
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(None),
+        Err(error) => Err(StoreError::io("reading", path, error)),
+    }
+}
+
 impl Layout {
     pub fn new(root: &Path) -> Layout {
         Layout { root: root.to_owned(), shown: root.to_owned() }
@@ -53,10 +62,12 @@ impl Layout {
 
     /// Without these files sled would make new ones, and begin with nothing.
     pub fn check_sled(&self) -> Result<(), StoreError> {
-        match ["db", "conf"].map(|name| self.sled().join(name)).iter().find(|path| !path.is_file()) {
-            Some(path) => Err(StoreError::corrupt(format!("the file {} is missing", path.display()))),
-            None => Ok(()),
+        for path in ["db", "conf"].map(|name| self.sled().join(name)) {
+            if !file_type(&path)?.is_some_and(|kind| kind.is_file()) {
+                return Err(StoreError::corrupt(format!("the file {} is missing", path.display())));
+            }
         }
+        Ok(())
     }
 
     /// Looks at what is there without opening any of it.

@@ -50,6 +50,10 @@ impl<'a> Log<'a> {
             parts.push(row?.1);
         }
         let Some(stored) = record::assemble(index, &parts) else {
+            // The missing parts may be in the page that could not be read.
+            if let Some(Err(error)) = self.rows.next_if(|row| matches!(row, Err(StoreError::Io { .. }))) {
+                return Err(error);
+            }
             return Err(self.tree.corrupt(format!("record {index} is missing, or does not match its digest")));
         };
         if let Some(before) = self.before.filter(|before| *before != stored.before) {
