@@ -182,6 +182,25 @@ def unb64(text, what, size=None):
     need(size is None or len(data) == size, f"{what} has {len(data)} bytes, not {size}")
     return data
 
+WINDOWS_1252 = {byte: bytes([byte]).decode("cp1252", "ignore") or chr(byte) for byte in range(0x80, 0xa0)}
+
+def normalize(data: bytes) -> bytes:
+    """Undoes what e-mail and editors do to a file: its encoding, its line ends, blanks around lines and text."""
+    need(len(data) <= 4 * MAX_FILE, f"a file has more than {MAX_FILE} bytes")
+    encoding = "utf-8"
+    if data[:2] == b"\xff\xfe" or data[1:2] == b"\0":
+        encoding = "utf-16-le"
+    elif data[:2] == b"\xfe\xff" or data[:1] == b"\0":
+        encoding = "utf-16-be"
+    try:
+        text = data.decode(encoding)
+    except ValueError:
+        need(encoding == "utf-8", "a file is not valid UTF-16")
+        text = data.decode("latin-1").translate(WINDOWS_1252)
+    need(text.strip(), "a file is empty")
+    lines = (part for line in text.lstrip("\ufeff").split("\n") for part in line.rstrip("\r").split("\r"))
+    return ("\n".join(line.strip(" \t\xa0") for line in lines).strip("\n") + "\n").encode()
+
 def parts_of(data, what, count=1):
     """The lines of each part of a file; an empty line stands between two parts. Lines end at a line feed only."""
     need(len(data) <= MAX_FILE, f"{what} has more than {MAX_FILE} bytes")
@@ -1057,14 +1076,19 @@ def check_checkpoint(text, signatures, keys):
     size, root = decimal(text[1], 1, U64, "the tree size"), unb64(text[2], "the root", 32)
     body = f"{text[0]}\n{size}\n{b64(root)}\n"
     spelled, signers, witnesses, voters = body + "\n", [], [], keys.voters_of(size)
-    by_name = {key.name: key for key in (*voters, *keys.witnesses)}
+    known, seen = {(key.name, key.id): key for key in (*voters, *keys.witnesses)}, set()
+    need(len(signatures) <= 32, "a checkpoint has more than 32 signatures")
     for line in signatures:
         words = line.split(" ")
-        need(len(words) == 3 and words[0] == "\u2014", f"{show(line)} is no signature line")
-        need(words[1] in by_name, f"{show(words[1])} has signed already, or does not count for this head. "
-             "If members have changed, an old keys file is brought up to date by: bankctl keys --since FILE")
-        key, data = by_name.pop(words[1]), unb64(words[2], "a signature")
-        need(data[:4] == key.id, f"the signature of {show(key.name)} has another key ID")
+        need(len(words) == 3 and words[0] == "\u2014" and words[1], f"{show(line)} is no signature line")
+        data = unb64(words[2], "a signature")
+        need(len(data) >= 4, f"the signature of {show(words[1])} has no key ID")
+        spelled += f"\u2014 {words[1]} {b64(data)}\n"
+        key = known.get((words[1], data[:4]))
+        if key is None:  # C2SP: signatures of unknown keys must be ignored
+            continue
+        need(key not in seen, f"{show(key.name)} has signed already")
+        seen.add(key)
         message, signature = body.encode(), data[4:]
         if key.kind == 4:
             need(len(signature) == 8 + 64, "a cosignature has not 76 bytes")
@@ -1073,9 +1097,10 @@ def check_checkpoint(text, signatures, keys):
             message = f"cosignature/v1\ntime {time}\n".encode() + message
         need(ed25519_verify(key.public, message, signature), f"the signature of {show(key.name)} does not hold")
         (witnesses if key.kind == 4 else signers).append(show(key.name)[1:-1].removeprefix(keys.origin + "/"))
-        spelled += f"\u2014 {key.name} {b64(data)}\n"
-    nodes, missing = len(voters), [key.name for key in by_name.values() if key.kind == 4]
-    need(len(signers) >= nodes // 2 + 1, f"signed by {len(signers)} of {nodes} nodes: no majority")
+    nodes, missing = len(voters), [key.name for key in keys.witnesses if key not in seen]
+    hint = (". Other signatures are of a key that does not count for this head. If members have changed, an old keys file "
+            "is brought up to date by: bankctl keys --since FILE") if len(seen) < len(signatures) else ""
+    need(len(signers) >= nodes // 2 + 1, f"signed by {len(signers)} of {nodes} nodes: no majority{hint}")
     need(not missing, f"the cosignature of {show(missing[0] if missing else '')} is missing")
     return Checkpoint(keys.origin, size, root, signers, witnesses, spelled)
 
@@ -1134,7 +1159,9 @@ def check_change(data, keys):
     key, value = value_key(MEMBERS), members.encode()
     need(state_root_by(state_leaf(key, value)[0], key, path) == header.state_root, "the block has other members")
     before = Keys(keys.origin, keys.voters_of(U64))
-    rest, _ = check_block_proof(header, *proof, before)
+    rest, checkpoint = check_block_proof(header, *proof, before)
+    # Here an unknown signer is not ignored: it shows that the keys file lacks an earlier change.
+    need(len(checkpoint.signers) == len(proof[2]), "a change of the voters is signed by a key that does not count for it")
     spelled = f"raftbank voters v1\nmembers {b64(value)}\nblock {b64(header.encode())}\n{spell_hashes(path)}{rest}"
     same_spelling(spelled, data, "the change of the voters")
     last = keys.changes[-1][0] if keys.changes else 0
@@ -1302,7 +1329,7 @@ def check_block(last, header, entries, bank):
 
 def read(path):
     with (sys.stdin.buffer if path == "-" else open(path, "rb")) as file:
-        return file.read(MAX_FILE + 1)
+        return normalize(file.read(4 * MAX_FILE + 1))
 
 def run(args):
     keys = check_keys(read(args.keys)) if args.keys else None

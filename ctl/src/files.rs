@@ -9,7 +9,7 @@ use std::io::{self, Read, Write};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use raftbank_proofs::{CHECKPOINT_BYTES_MAX, Checkpoint, KEYS_BYTES_MAX, Keys, ProofError};
+use raftbank_proofs::{CHECKPOINT_BYTES_MAX, Checkpoint, KEYS_BYTES_MAX, Keys, ProofError, normalize, read_limit};
 use raftbank_wire::api::{FailKind, NEWER_VERSION};
 
 use crate::failure::Failure;
@@ -66,14 +66,26 @@ pub fn text(path: &Path, bytes_max: usize) -> Result<String, Failure> {
     })
 }
 
-/// Reads a keys file.
-pub fn keys(path: &Path) -> Result<Keys, Failure> {
-    keys_in(path, &text(path, KEYS_BYTES_MAX)?)
+/// Reads a receipt, proof, checkpoint, request or keys file, however an editor or a mail client has saved it.
+pub fn canonical(path: &Path, bytes_max: usize) -> Result<String, Failure> {
+    normalize(&raw(path, bytes_max)?, bytes_max).map_err(|error| unproven(path, &error))
 }
 
-/// The keys in this text, which comes from there.
-pub fn keys_in(path: &Path, text: &str) -> Result<Keys, Failure> {
-    Keys::parse(text).map_err(|error| match error.is_newer() {
+/// The bytes of such a file, for [`normalize`].
+pub fn raw(path: &Path, bytes_max: usize) -> Result<Vec<u8>, Failure> {
+    let mut bytes = Vec::new();
+    open(path)?.take(read_limit(bytes_max)).read_to_end(&mut bytes).map_err(|error| unreadable(path, &error))?;
+    Ok(bytes)
+}
+
+/// Reads a keys file.
+pub fn keys(path: &Path) -> Result<Keys, Failure> {
+    keys_in(path, &raw(path, KEYS_BYTES_MAX)?)
+}
+
+/// The keys in these bytes, which come from there.
+pub fn keys_in(path: &Path, bytes: &[u8]) -> Result<Keys, Failure> {
+    normalize(bytes, KEYS_BYTES_MAX).and_then(|text| Keys::parse(&text)).map_err(|error| match error.is_newer() {
         true => unproven(path, &error),
         false => unproven(path, &error).hint("bankctl keys prints the keys file of a bank; get it from who you trust"),
     })
@@ -81,7 +93,7 @@ pub fn keys_in(path: &Path, text: &str) -> Result<Keys, Failure> {
 
 /// Reads a checkpoint, whose signatures are not looked at here.
 pub fn checkpoint(path: &Path) -> Result<Checkpoint, Failure> {
-    let text = text(path, CHECKPOINT_BYTES_MAX)?;
+    let text = canonical(path, CHECKPOINT_BYTES_MAX)?;
     Checkpoint::parse(&text).map_err(|error| unproven(path, &error).hint("bankctl checkpoint prints one"))
 }
 
@@ -124,6 +136,17 @@ mod tests {
         for bytes in [&b"what"[..], b"", b"\xff\n", &[b'#'; 100_000]] {
             std::fs::write(&path, bytes).expect("written");
             assert_eq!(keys(&path).expect_err("no keys").exit_code(), 6);
+        }
+    }
+
+    #[test]
+    fn an_error_does_not_repeat_a_long_line() {
+        let dir = tempfile::tempdir().expect("a temporary folder");
+        let path = dir.path().join("keys.txt");
+        for start in ["", "change ", "a+b+"] {
+            std::fs::write(&path, start.to_owned() + &"ä".repeat(1_500_000)).expect("written");
+            let message = keys(&path).expect_err("no keys").message;
+            assert!(message.len() < 1_000 && message.contains("base64"), "{} bytes", message.len());
         }
     }
 

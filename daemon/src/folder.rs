@@ -6,7 +6,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use raftbank_ledger::{MemberKey, MemberNumber};
-use raftbank_proofs::{JOIN_BYTES_MAX, Join, SignerKey};
+use raftbank_proofs::{JOIN_BYTES_MAX, Join, SignerKey, normalize, read_limit};
 use raftbank_service::{EXIT_DISK, Failure};
 use raftbank_store::{Meta, SledStore, StoreError};
 use rand::TryRng;
@@ -67,14 +67,15 @@ pub fn joined(config: &Config) -> Result<Option<Join>, Failure> {
 }
 
 fn read(path: &Path) -> Result<Option<Join>, Failure> {
-    let mut text = String::new();
-    let read = File::open(path).and_then(|file| file.take(JOIN_BYTES_MAX as u64 + 1).read_to_string(&mut text));
+    let mut bytes = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(read_limit(JOIN_BYTES_MAX)).read_to_end(&mut bytes));
     match read {
         Ok(_) => {}
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(Failure::io(format!("{} cannot be read", path.display()))(error)),
     }
-    Join::parse(&text).map(Some).map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))
+    let join = normalize(&bytes, JOIN_BYTES_MAX).and_then(|text| Join::parse(&text));
+    join.map(Some).map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))
 }
 
 /// The others know this node by this key.

@@ -286,6 +286,20 @@ class Page(unittest.TestCase):
         for keys in [name for name in text if name.startswith("bad-members-keys")]:
             self.assertIn("refused", self.browser.run(CHECK, text["receipt-r1.txt"], text[keys]), keys)
 
+    def test_a_receipt_file_is_read_in_every_encoding(self):
+        browser, text = self.browser, (VECTORS / "receipt-r1.txt").read_text()
+        for encoding in ("utf-8-sig", "utf-16", "utf-16-be", "cp1252"):
+            self.go("/check")
+            browser.run("""const files = new DataTransfer(), input = document.getElementById('receipt-file');
+              files.items.add(new File([Uint8Array.from(arguments[0])], 'receipt.txt'));
+              input.files = files.files;
+              input.dispatchEvent(new Event('change'));
+              document.getElementById('keys').value = arguments[1]""",
+                        list(text.replace("\n", "\r\n").encode(encoding)), (VECTORS / "keys.txt").read_text())
+            browser.until(lambda: browser.run("return document.getElementById('receipt').value") == text)
+            browser.run("check()")
+            browser.says("The receipt is genuine", "#result")
+
     def test_a_receipt_is_checked_and_a_forged_one_refused_also_offline(self):
         browser, keys = self.browser, self.bank.ctl("keys")
         self.pay(**{"from": "alice"}, to="bob", amount="3", memo="tea")

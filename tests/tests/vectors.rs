@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
 use raftbank_ledger::{Entry, LogTree, Verifier};
-use raftbank_proofs::{BalanceProof, Checkpoint, ConsistencyProof, Keys, Receipt, parse_block, parse_entry};
+use raftbank_proofs::{
+    BalanceProof, Checkpoint, ConsistencyProof, KEYS_BYTES_MAX, Keys, Receipt, normalize, parse_block, parse_entry,
+};
 use raftbank_tests::vectors::{self, Bank};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -82,7 +84,8 @@ fn check(kind: &str, text: &str, keys: &Keys, apart: Option<&Entry>, old: Option
 
 #[test]
 fn every_case_is_judged_as_it_says() -> Result<()> {
-    let read = |name: &String| fs::read_to_string(folder().join(name)).with_context(|| name.clone());
+    let raw = |name: &String| fs::read_to_string(folder().join(name)).with_context(|| name.clone());
+    let read = |name: &String| anyhow::Ok(normalize(raw(name)?.as_bytes(), KEYS_BYTES_MAX)?);
     let mut wrong = Vec::new();
     for case in vectors::cases()? {
         let flag = |name: &str| {
@@ -93,7 +96,7 @@ fn every_case_is_judged_as_it_says() -> Result<()> {
             _ if keys.is_err() => keys.clone().map(drop).map_err(Into::into),
             ("export", _) => {
                 let checkpoint = flag("--checkpoint")?.map(|text| Checkpoint::parse(&text)).transpose()?;
-                export(&read(&case.args[1])?, checkpoint.as_ref())
+                export(&raw(&case.args[1])?, checkpoint.as_ref())
             }
             ("consistency", Some(keys)) => Checkpoint::parse(&read(&case.args[1])?)
                 .map_err(Into::into)
@@ -127,11 +130,8 @@ fn bits(text: &str) -> impl Iterator<Item = usize> + use<> {
 
 /// Every file that can be checked alone, of a bank.
 fn proofs(bank: &Bank, size: usize, receipts: &[(usize, usize)]) -> Result<Vec<(&'static str, String)>> {
-    let mut files = vec![
-        ("checkpoint", bank.checkpoint(size).to_string()),
-        ("checkpoint", bank.signed_by(size, &[0, 1, 2]).to_string()),
-        ("consistency", bank.consistency(5, size).to_string()),
-    ];
+    let mut files =
+        vec![("checkpoint", bank.checkpoint(size).to_string()), ("consistency", bank.consistency(5, size).to_string())];
     for (height, index) in receipts {
         files.push(("receipt", bank.receipt(*height, *index, size).to_string()));
     }
@@ -162,6 +162,12 @@ fn any_flipped_bit_of_a_proof_is_found() -> Result<()> {
     let mut count = 0;
     for (kind, text) in proofs(&bank, 9, &[(0, 0), (1, 0), (2, 2), (3, 1), (6, 20)])? {
         count += unseen(kind, &text, bits(&text), &bank, &keys)?;
+    }
+    // A flip can turn a signature beyond the majority into that of an unknown key. Then it no longer counts.
+    let all = bank.signed_by(9, &[0, 1, 2]);
+    let text = all.to_string();
+    for bad in (0..text.len() * 8).filter_map(|bit| Checkpoint::parse(&flipped(&text, bit)?).ok()) {
+        ensure!(!bad.check(&keys).is_ok_and(|signers| bad.head != all.head || signers.len() != 2), "{bad}");
     }
     // With a witness in the keys file its signature must hold, too.
     let (cosigned, keys) = (bank.cosigned(9).to_string(), bank.keys_with_witness()?);

@@ -1,7 +1,9 @@
 """Checkpoints, keys files, and consistency proofs between checkpoints."""
+import contextlib
+
 import bank as made
 from bank import b64, node_seed
-from common import SIZE, WITNESS, Case, checkpoint, example, keys, verify
+from common import SIZE, WITNESS, Case, checkpoint, example, flips, keys, verify
 
 
 class Checkpoints(Case):
@@ -10,7 +12,12 @@ class Checkpoints(Case):
 
     def test_any_bit(self):
         self.all_flips_refused(checkpoint(SIZE), self.check)
-        self.all_flips_refused(checkpoint(3, ("n3", "n1", "n2")), self.check)
+        # A flip can turn a signature beyond the majority into that of an unknown key. Then it no longer counts.
+        data = checkpoint(3, ("n3", "n1", "n2"))
+        for flipped in flips(data):
+            with contextlib.suppress(verify.Invalid):
+                found = self.check(flipped)
+                self.assertEqual((found[:3], len(found.signers)), (self.check(data)[:3], 2))
 
     def test_any_bit_of_a_cosigned_one(self):
         data = checkpoint(SIZE, ("n1", "n3"), (WITNESS,))
@@ -20,7 +27,7 @@ class Checkpoints(Case):
         cosigned = checkpoint(SIZE, ("n1", "n2"), (WITNESS,))
         self.assertIn(f"signed by n1, n2, witnessed by {WITNESS}", self.check(cosigned, (WITNESS,)).says())
         self.refused("cosignature of .* is missing", self.check, checkpoint(), (WITNESS,))
-        self.refused("does not count for this head", self.check, cosigned)
+        self.assertEqual(self.check(cosigned).witnesses, [])
         two = (WITNESS, "w2")
         self.refused("cosignature of 'w2' is missing", self.check, cosigned, two)
         self.check(checkpoint(SIZE, ("n1", "n2"), two), two)
@@ -38,7 +45,8 @@ class Checkpoints(Case):
         self.refused("1 of 3 nodes: no majority", self.check, checkpoint(SIZE, ("n2",)))
         self.refused("has signed already", self.check, checkpoint(SIZE, ("n2", "n2")))
         self.refused("has signed already", self.check, checkpoint(SIZE, ("n1", "n2", "n1")))
-        self.refused("does not count for this head", self.check, checkpoint(SIZE, ("n1", "n2", "n4")))
+        self.assertEqual(self.check(checkpoint(SIZE, ("n1", "n2", "n4"))).signers, ["n1", "n2"])
+        self.refused("no majority.*does not count for this head", self.check, checkpoint(SIZE, ("n1", "n4")))
         text = (example().checkpoint_text(SIZE) + "\n").encode()
         for changed in (text, text + b"\n", text[:-1]):
             with self.assertRaises(verify.Invalid):

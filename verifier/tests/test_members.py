@@ -118,9 +118,7 @@ class Heads(Case):
             for count in range(1, 5):
                 for signers in itertools.combinations("1234", count):
                     head = bank.checkpoint(size, [f"n{n}" for n in signers])
-                    if not set(signers) <= set(voters):
-                        self.refused("does not count for this head", verify.checkpoint_file, head, keys)
-                    elif count <= len(voters) // 2:
+                    if len(set(signers) & set(voters)) <= len(voters) // 2:
                         self.refused("no majority", verify.checkpoint_file, head, keys)
                     else:
                         verify.checkpoint_file(head, keys)

@@ -57,6 +57,14 @@ class CommandLine(Case):
             self.assertRegex(out, '^ok: block 1 of raftbank/[0-9a-f]{64} holds "transfer" r2 from alice to bob 5, committed, as '
                                   "request 0; head of size 8 signed by n1, n2\n$")
 
+    def test_a_resaved_receipt_verifies_and_an_altered_one_does_not(self):
+        text = (VECTORS / "receipt-r1.txt").read_text(encoding="utf-8").replace("\n", "\r\n")
+        for encoding in ("utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "cp1252"):
+            for code, saved in [(0, text), (6, text.replace('"amount":"5"', '"amount":"6"'))]:
+                with self.subTest(encoding=encoding, code=code):
+                    got = self.run_verify("receipt", "-", "--keys", "keys.txt", folder=VECTORS, stdin=saved.encode(encoding))
+                    self.assertEqual(got[0], code, got)
+
     def test_published_vectors(self):
         manifest = VECTORS / "manifest.json"
         if not manifest.exists():

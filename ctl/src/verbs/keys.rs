@@ -52,15 +52,15 @@ pub async fn run(context: &mut Context, args: KeysArgs) -> Result<(), Failure> {
 
 /// Keys that are known already: of a keys file, or of the genesis file.
 fn known(path: &Path) -> Result<Keys, Failure> {
-    let text = files::text(path, KEYS_BYTES_MAX)?;
-    if text.is_empty() {
+    let bytes = files::raw(path, KEYS_BYTES_MAX)?;
+    if bytes.is_empty() {
         let message = format!("{} is empty", path.display());
         let hint = "to bring a file up to date in its place, use --out: `> FILE` empties it first";
         return Err(Failure::usage("empty_file", message).hint(hint));
     }
-    match toml::from_str::<Genesis>(&text).ok().and_then(|genesis| Some((genesis.block().ok()?, genesis.members))) {
+    match toml::from_slice::<Genesis>(&bytes).ok().and_then(|genesis| Some((genesis.block().ok()?, genesis.members))) {
         Some((block, members)) => Ok(voter_keys(&block.hash(), members.iter().map(|(name, key)| (name, &key.0)))?),
-        None => files::keys_in(path, &text),
+        None => files::keys_in(path, &bytes),
     }
 }
 

@@ -33,7 +33,7 @@ pub fn run(context: &Context, args: VerifyConsistencyArgs) -> Result<(), Failure
     let keys = files::keys(keys_file)?;
     let old = files::checkpoint(&args.old)?;
     old.check(&keys).map_err(|error| unproven(&args.old, &error))?;
-    let text = files::text(&args.proof, PROOF_BYTES_MAX)?;
+    let text = files::canonical(&args.proof, PROOF_BYTES_MAX)?;
     let fail = |error| unproven(&args.proof, &error);
     let proof = ConsistencyProof::parse(&text).map_err(fail)?;
     let signers = proof.check(&old.head, Some(&keys)).map_err(fail)?;

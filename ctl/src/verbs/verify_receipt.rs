@@ -44,7 +44,7 @@ pub fn run(context: &Context, args: VerifyReceiptArgs) -> Result<(), Failure> {
     let paths = [Some(args.file.as_path()), Some(keys_file), args.request.as_deref()];
     files::one_stdin(paths.into_iter().flatten())?;
     let keys = files::keys(keys_file)?;
-    let text = files::text(&args.file, PROOF_BYTES_MAX)?;
+    let text = files::canonical(&args.file, PROOF_BYTES_MAX)?;
     let request = args.request.as_deref().map(request).transpose()?;
     let proven = check(&args.file, &text, request.as_ref(), &keys)?;
     proven.print(context.out);
@@ -60,7 +60,7 @@ pub fn keys_needed(keys: Option<&Path>) -> Result<&Path, Failure> {
 }
 
 fn request(path: &Path) -> Result<Entry, Failure> {
-    let text = files::text(path, REQUEST_BYTES_MAX)?;
+    let text = files::canonical(path, REQUEST_BYTES_MAX)?;
     let line = text.strip_suffix('\n').unwrap_or(&text);
     raftbank_proofs::parse_entry(line).map_err(|error| unproven(path, &error))
 }
@@ -113,7 +113,12 @@ impl Proven {
 /// Checks a file of any of the three kinds.
 pub fn check(path: &Path, text: &str, request: Option<&Entry>, keys: &Keys) -> Result<Proven, Failure> {
     let first = text.lines().next().unwrap_or_default();
-    let fail = |error| unproven(path, &error);
+    let fail = |error| match error {
+        ProofError::Malformed { .. } => {
+            unproven(path, &error).hint("if a mail client has wrapped or quoted its lines, ask for it as an attachment")
+        }
+        _ => unproven(path, &error),
+    };
     let apart = |proven| match request {
         None => Ok(proven),
         Some(_) => Err(Failure::usage("bad_argument", "--request belongs to a receipt, and this file is none")),

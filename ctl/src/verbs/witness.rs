@@ -105,10 +105,12 @@ async fn look(context: &mut Context, state: &mut State, keys: &mut Keys) -> Resu
         // Other members may vote now.
         *keys = follow(node, keys.clone()).await?;
     }
-    new.check(keys).map_err(|error| {
+    let signers = new.check(keys).map_err(|error| {
         let failure = not_valid("not_signed", format!("the node's checkpoint does not count: {error}"));
         with_evidence(failure, state, Some(&new))
     })?;
+    // Lines of unknown keys were not verified, and could leave no room for this witness's own.
+    new.signatures.retain(|line| signers.contains(&line.name.as_str()));
     if let Some(old) = &state.newest {
         let extends = consistency::extends(node, &old.head, new.clone()).await;
         extends.map_err(|failure| with_evidence(failure, state, Some(&new)))?;

@@ -102,8 +102,8 @@ impl Checkpoint {
         Ok(checkpoint)
     }
 
-    /// Checks that it is of this bank, that a majority of the nodes and every witness in the file has signed it, and that
-    /// nothing else stands in it. Returns the signers' names.
+    /// Checks that it is of this bank, that a majority of the nodes and every witness in the file has signed it.
+    /// Signatures of unknown keys are ignored, as C2SP requires. Returns the names of the known signers.
     ///
     /// # Errors
     /// Why it does not count.
@@ -118,7 +118,7 @@ impl Checkpoint {
         self.signed_by(keys.voters_of(self.head.size), keys.witnesses())
     }
 
-    /// Checks that a majority of these nodes and every witness has signed it, and nobody else.
+    /// Checks that a majority of these nodes and every witness has signed it.
     pub(crate) fn signed_by<'a>(
         &self,
         voters: &'a [VerifierKey],
@@ -126,15 +126,12 @@ impl Checkpoint {
     ) -> Result<Vec<&'a str>, ProofError> {
         let text = self.head.text();
         let (mut names, mut nodes, mut witnesses) = (Vec::new(), 0, 0);
-        let mut seen = BTreeSet::new();
+        let (mut seen, mut unknown) = (BTreeSet::new(), 0);
         for line in &self.signatures {
             let is_its = |key: &&VerifierKey| key.name() == line.name && key.id() == line.id;
             let Some(key) = voters.iter().chain(all_witnesses).find(is_its) else {
-                let why = format!(
-                    "a signature is of {}, with a key that the keys file does not have for that time. If members have changed since, `bankctl keys --since` brings it up to date",
-                    line.name
-                );
-                return Err(ProofError::Signature(why));
+                unknown += 1;
+                continue;
             };
             if !seen.insert(key.name()) {
                 return Err(ProofError::Signature(format!("{} has signed twice", line.name)));
@@ -150,7 +147,12 @@ impl Checkpoint {
         }
         let (of, wanted) = (voters.len(), voters.len() / 2 + 1);
         if nodes < wanted {
-            return Err(ProofError::Signature(format!("{nodes} of {of} nodes have signed; {wanted} are needed")));
+            let mut why = format!("{nodes} of {of} nodes have signed; {wanted} are needed");
+            if unknown > 0 {
+                why += ". Other signatures are of keys that the keys file does not have for that time. If members have changed \
+                        since, `bankctl keys --since` brings it up to date";
+            }
+            return Err(ProofError::Signature(why));
         }
         let of = all_witnesses.len();
         if witnesses < of {
@@ -163,6 +165,9 @@ impl Checkpoint {
 fn signature_line(line: &str) -> Result<SignatureLine, ProofError> {
     let wrong = || ProofError::malformed(WHAT, format!("{line:?} is not a signature line"));
     let (name, data) = line.strip_prefix(DASH).and_then(|rest| rest.split_once(' ')).ok_or_else(wrong)?;
+    if name.is_empty() {
+        return Err(wrong());
+    }
     let data = text::unbase64(WHAT, data)?;
     let (id, signature) = data.split_first_chunk::<4>().ok_or_else(wrong)?;
     Ok(SignatureLine { name: name.to_owned(), id: *id, signature: signature.to_vec() })

@@ -2,6 +2,9 @@
 
 use raftbank_ledger::{DecodeError, MerkleError, StateProofError};
 
+/// Characters kept at each end of a long reason.
+const KEPT_CHARS: usize = 120;
+
 /// Why a proof, a checkpoint or a key is not accepted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProofError {
@@ -52,7 +55,15 @@ impl ProofError {
     }
 
     pub(crate) fn malformed(what: &'static str, why: impl ToString) -> Self {
-        Self::Malformed { what, why: why.to_string() }
+        Self::Malformed { what, why: shortened(why.to_string()) }
+    }
+}
+
+/// A reason may quote a line of any length. Its start and its end are kept, because either can name the cause.
+fn shortened(why: String) -> String {
+    match (why.char_indices().nth(KEPT_CHARS), why.char_indices().nth_back(KEPT_CHARS)) {
+        (Some((head, _)), Some((tail, _))) if head < tail => format!("{}…{}", &why[..head], &why[tail..]),
+        _ => why,
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! `docs/reference/formats.md` specifies every byte; `verifier/verify.py` checks the same files without any of this
 //! code. Whatever is parsed here is printed again and compared, so that each file has one spelling and no altered bit
-//! goes unseen.
+//! goes unseen. Files from people go through [`normalize()`] first.
 #![forbid(unsafe_code)]
 
 mod balance;
@@ -15,6 +15,7 @@ mod json;
 mod key;
 mod keys;
 mod log_proof;
+mod normalize;
 mod receipt;
 #[cfg(test)]
 mod tests;
@@ -31,5 +32,6 @@ pub use json::{block_json, entry_json, parse_block, parse_entry, request_json};
 pub use key::{KeyKind, SignerKey, VerifierKey, encryption_key, is_key, node_key_name, origin};
 pub use keys::{KEYS_BYTES_MAX, Keys};
 pub use log_proof::LogProof;
+pub use normalize::{normalize, read_limit};
 pub use receipt::{PROOF_BYTES_MAX, ProvenReceipt, RECEIPT_BYTES_MAX, Receipt, ReceiptRequest};
 pub use voters::VotersProof;

@@ -55,7 +55,12 @@ impl VotersProof {
             return Err(ProofError::NotProven("the state after the block has other members".to_owned()));
         }
         self.log.check(&self.header, None)?;
-        self.log.checkpoint.signed_by(before, &[])?;
+        // Here an unknown signer is not ignored: it shows that the keys file lacks an earlier change.
+        if self.log.checkpoint.signed_by(before, &[])?.len() < self.log.checkpoint.signatures.len() {
+            return Err(ProofError::Signature(
+                "a change of the voters is signed by a key that did not vote before it".into(),
+            ));
+        }
         let changed = self.members.unsigned();
         let changed = changed.ok_or_else(|| ProofError::NotProven("the voters have not changed".to_owned()))?;
         let bank = &self.log.checkpoint.head.cluster_id;

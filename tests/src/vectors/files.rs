@@ -89,6 +89,8 @@ fn all() -> Result<(Vec<File>, Vec<Case>)> {
     exports(&bank, &mut made);
     checkpoints(&bank, &other, &mut made);
     receipts(&bank, &other, &mut made)?;
+    resaved(&bank, &mut made)?;
+    unknown_signers(&bank, &other, &mut made);
     balances(&bank, &mut made)?;
     consistency(&bank, &other, &mut made);
     super::two_phase::all(&mut made)?;
@@ -128,7 +130,7 @@ fn checkpoints(bank: &Bank, other: &Bank, made: &mut Made) {
     made.checked(0, "signed by all", "checkpoint", "checkpoint-9-all.txt", bank.signed_by(SIZE, &[0, 1, 2]));
     let cosigned = made.file("checkpoint-9-cosigned.txt", bank.cosigned(SIZE));
     made.case(0, "with a witness", &["checkpoint", &cosigned, "--keys", "keys-witness.txt"]);
-    made.case(6, "a witness that is not in the keys file", &["checkpoint", &cosigned, "--keys", "keys.txt"]);
+    made.case(0, "a witness that is not in the keys file", &["checkpoint", &cosigned, "--keys", "keys.txt"]);
     made.case(6, "the witness is missing", &["checkpoint", "checkpoint-9.txt", "--keys", "keys-witness.txt"]);
     made.case(6, "keys of another bank", &["checkpoint", "checkpoint-9.txt", "--keys", "keys-other.txt"]);
     made.checked(6, "a minority", "checkpoint", "bad-checkpoint-minority.txt", bank.signed_by(SIZE, &[2]));
@@ -138,7 +140,7 @@ fn checkpoints(bank: &Bank, other: &Bank, made: &mut Made) {
     mixed.signatures = bank.checkpoint(7).signatures;
     made.checked(6, "signatures of another head", "checkpoint", "bad-checkpoint-moved.txt", mixed);
     let text = bank.checkpoint(SIZE).to_string();
-    made.checked(6, "CRLF", "checkpoint", "bad-checkpoint-crlf.txt", text.replace('\n', "\r\n"));
+    made.checked(0, "CRLF", "checkpoint", "checkpoint-crlf.txt", text.replace('\n', "\r\n"));
     made.checked(6, "a leading zero", "checkpoint", "bad-checkpoint-zero.txt", text.replacen("\n9\n", "\n09\n", 1));
     made.checked(
         6,
@@ -147,7 +149,7 @@ fn checkpoints(bank: &Bank, other: &Bank, made: &mut Made) {
         "bad-checkpoint-extension.txt",
         text.replacen("\n\n", "\nx\n\n", 1),
     );
-    made.checked(6, "no last line feed", "checkpoint", "bad-checkpoint-end.txt", text.trim_end());
+    made.checked(0, "no last line feed", "checkpoint", "checkpoint-end.txt", text.trim_end());
 }
 
 fn receipts(bank: &Bank, other: &Bank, made: &mut Made) -> Result<()> {
@@ -199,8 +201,7 @@ fn receipts(bank: &Bank, other: &Bank, made: &mut Made) -> Result<()> {
     bad.index = 1;
     made.checked(6, "a node passed off as a leaf", "receipt", "bad-receipt-node.txt", bad);
     let text = good.to_string();
-    made.checked(6, "CRLF", "receipt", "bad-receipt-crlf.txt", text.replace('\n', "\r\n"));
-    made.checked(6, "something behind it", "receipt", "bad-receipt-more.txt", format!("{text}\n"));
+    made.checked(6, "something behind it", "receipt", "bad-receipt-more.txt", format!("{text}\nx\n"));
     made.checked(
         6,
         "a version that there is not",
@@ -209,6 +210,46 @@ fn receipts(bank: &Bank, other: &Bank, made: &mut Made) -> Result<()> {
         text.replacen("receipt v1", "receipt v0", 1),
     );
     Ok(())
+}
+
+/// Files as editors and mail clients leave them.
+fn resaved(bank: &Bank, made: &mut Made) -> Result<()> {
+    let mailed = |text: String| format!("\u{feff}\n{text}\n").replace('\n', " \r\n\t");
+    let text = bank.receipt(1, 0, SIZE).to_string();
+    made.checked(0, "CRLF", "receipt", "receipt-crlf.txt", text.replace('\n', "\r\n"));
+    let keys = made.file("keys-mailed.txt", mailed(bank.keys()?.to_string()));
+    let receipt = made.file("receipt-mailed.txt", mailed(text.clone()));
+    made.case(0, "a byte order mark, CRLF and outer blanks", &["receipt", &receipt, "--keys", &keys]);
+    made.checked(0, "outer blanks", "balance", "balance-mailed.txt", mailed(bank.balance("bob", 8, SIZE)?.to_string()));
+    let proof = made.file("consistency-mailed.txt", mailed(bank.consistency(4, SIZE).to_string()));
+    made.case(0, "outer blanks", &["consistency", "checkpoint-4.txt", &proof, "--keys", &keys]);
+    let altered = mailed(text.replacen("\"amount\":\"5\"", "\"amount\":\"6\"", 1));
+    made.checked(6, "another amount, with outer blanks", "receipt", "bad-receipt-mailed.txt", altered);
+    let spaced = text.replacen("\"memo\":\"", "\"memo\":\" ", 1);
+    made.checked(6, "a blank inside a line", "receipt", "bad-receipt-blank.txt", spaced);
+    Ok(())
+}
+
+/// Signatures of keys that are not in the keys file neither harm nor help.
+fn unknown_signers(bank: &Bank, other: &Bank, made: &mut Made) {
+    let good = bank.receipt(1, 0, SIZE);
+    let with = |signatures| {
+        let mut receipt = good.clone();
+        receipt.log.checkpoint.signatures = signatures;
+        receipt
+    };
+    let (all, foreign) = (bank.signed_by(SIZE, &[0, 1, 2]).signatures, other.checkpoint(SIZE).signatures);
+    made.checked(0, "an unknown witness", "receipt", "receipt-cosigned.txt", with(bank.cosigned(SIZE).signatures));
+    let mut renewed = all.clone();
+    renewed[2].id[0] ^= 1;
+    made.checked(0, "a known name with an unknown key", "receipt", "receipt-unknown-key.txt", with(renewed));
+    let minority = with([&all[..1], &foreign].concat());
+    made.checked(6, "unknown keys make no majority", "receipt", "bad-receipt-strangers.txt", minority);
+    let crowd = with(all.iter().chain(foreign.iter().cycle()).take(33).cloned().collect());
+    made.checked(6, "more than 32 signatures", "receipt", "bad-receipt-crowd.txt", crowd);
+    let mut broken = all;
+    broken[2].signature[0] ^= 1;
+    made.checked(6, "a known key's signature fails", "receipt", "bad-receipt-signature.txt", with(broken));
 }
 
 /// A receipt whose request pays more, with a block header that fits it, and the proofs of the true one.

@@ -82,7 +82,13 @@ for (const id of ["receipt", "keys", "request"]) {
   // Keys that come with a link would let the link decide whom to believe.
   if (id !== "keys") at(id).value ||= given.get(id) ?? "";
   at(`${id}-file`).addEventListener("change", async event => {
-    if (event.target.files[0]) at(id).value = await event.target.files[0].text();
+    const [file] = event.target.files;
+    try {
+      if (file) at(id).value = textOfFile(new Uint8Array(await file.arrayBuffer()));
+    } catch (error) {
+      at(id).value = "";
+      say("bad", "Nothing was checked.", [["why", error.message]]);
+    }
   });
 }
 at("keys").value ||= pinned();

@@ -105,6 +105,37 @@ function base64(text, what, size) {
   return Uint8Array.from(binary, char => char.charCodeAt(0));
 }
 
+/** Undoes what e-mail and editors do to a text: a byte order mark, line ends, blanks around lines and text. */
+function normalized(text) {
+  need(text.length <= 4 * FILE_MAX, "a file is too long");
+  const lines = trimmed(text, "\ufeff", "").split("\n").flatMap(line => trimmed(line, "", "\r").split("\r"));
+  return `${trimmed(lines.map(line => trimmed(line, " \t\u00a0")).join("\n"), "\n")}\n`;
+}
+
+/** Without these characters at its start and its end. A regular expression would take quadratic time. */
+function trimmed(text, atStart, atEnd = atStart) {
+  let [start, end] = [0, text.length];
+  while (start < end && atStart.includes(text[start])) start++;
+  while (start < end && atEnd.includes(text[end - 1])) end--;
+  return text.slice(start, end);
+}
+
+/** The text of a file in UTF-8, UTF-16 or Windows-1252. */
+function textOfFile(bytes) {
+  const [first, second] = bytes;
+  const encoding = first === 0xff && second === 0xfe || second === 0 ? "utf-16le"
+    : first === 0xfe && second === 0xff || first === 0 ? "utf-16be" : "utf-8";
+  let text;
+  try {
+    text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
+  } catch {
+    need(encoding === "utf-8", "the file is not valid UTF-16");
+    text = new TextDecoder("windows-1252").decode(bytes);
+  }
+  need(text.trim(), "the file is empty");
+  return normalized(text);
+}
+
 /** The lines of each part of a file. An empty line stands between two parts. */
 function partsOf(text, count, what) {
   need(text.length <= FILE_MAX, `${what} is too long`);
@@ -218,7 +249,10 @@ async function changeOf(data, origin, before) {
     root = await (place[depth >> 3] >> 7 - (depth & 7) & 1 ? join(other, root) : join(root, other));
   }
   need(same(root, header.state), "the block has other members than a change of the voters says");
-  await checkBlock(header, proof, { origin, witnesses: [], voters: [{ since: -1n, keys: before.keys }] });
+  const voters = [{ since: -1n, keys: before.keys }];
+  const { signers } = await checkBlock(header, proof, { origin, witnesses: [], voters });
+  // Here an unknown signer is not ignored: it shows that the keys file lacks an earlier change.
+  need(signers.length === proof[2].length, "a change of the voters is signed by a key that did not vote before it");
 
   const from = new Bytes(list, "the list of members"), keys = [];
   from.take(8 + 2);
@@ -250,14 +284,15 @@ async function checkpointOf(text, signatures, { origin, witnesses, voters }) {
   need(text[0] === origin, "this is of another bank than the keys");
   const size = decimal(text[1], U64, "the size"), root = base64(text[2], "the root", 32);
   const { keys } = voters.findLast(({ since }) => since < size - 1n) ?? voters[0];
-  const left = new Map([...keys, ...witnesses].map(key => [key.name, key])), signers = [];
+  need(signatures.length <= 32, "a checkpoint has more than 32 signatures");
+  const signers = [];
   for (const line of signatures) {
-    const [, name, data] = /^\u2014 ([^ ]+) ([^ ]+)$/.exec(line) ?? [], signer = left.get(name);
+    const [, name, data] = /^\u2014 ([^ ]+) ([^ ]+)$/.exec(line) ?? [];
     need(name, `${shown(line)} is no signature`);
-    need(signer, `${shown(name)} has signed twice, or its key is not in the keys file`);
-    left.delete(name);
-    const from = new Bytes(base64(data, `the signature of ${name}`), `the signature of ${name}`);
-    need(same(from.take(4), signer.id), `the signature of ${name} is of another key`);
+    const what = `the signature of ${shown(name)}`, from = new Bytes(base64(data, what), what), id = from.take(4);
+    const signer = [...keys, ...witnesses].find(key => key.name === name && same(key.id, id));
+    if (!signer) continue; // C2SP: signatures of unknown keys must be ignored
+    need(!signers.includes(signer), `${name} has signed twice`);
     const time = signer.kind === 4 ? `cosignature/v1\ntime ${from.number(8)}\n` : "", signature = from.take(64);
     from.end();
     const key = await crypto.subtle.importKey("raw", signer.key, "Ed25519", false, ["verify"]);
@@ -267,7 +302,8 @@ async function checkpointOf(text, signatures, { origin, witnesses, voters }) {
     signers.push(signer);
   }
   const votes = signers.filter(({ kind }) => kind === 1).length;
-  need(2 * votes > keys.length, `${votes} of ${keys.length} nodes have signed: that is no majority`);
+  const hint = signers.length < signatures.length ? ". The other signers are not in the keys file: is it outdated?" : "";
+  need(2 * votes > keys.length, `${votes} of ${keys.length} nodes have signed: that is no majority${hint}`);
   need(signers.length - votes === witnesses.length, "a witness that the keys file names has not signed");
   return { size, root, signers: signers.map(({ name }) => name.replace(`${origin}/`, "")) };
 }
@@ -286,7 +322,8 @@ async function checkBlock(header, [proof, text, signatures], keys) {
 // ---- Receipts
 
 /** What a receipt proves. The request is given apart if it is too long for the receipt. */
-async function receipt(text, keysText, requestText) {
+async function receipt(...files) {
+  const [text, keysText, requestText] = files.map(file => file && normalized(file));
   checkVersion(text, "receipt");
   const keys = await keysOf(keysText), [lines, ...proof] = partsOf(text, 4, "the receipt");
   need(lines.shift() === "raftbank receipt v1", "the first line is not that of a receipt");

@@ -1,0 +1,107 @@
+//! Undoes what e-mail and text editors do to a file, before it is parsed.
+//!
+//! This is safe because the result is parsed as strictly as ever, and every hash and signature is checked against it.
+
+use crate::error::ProofError;
+
+/// Windows-1252 from 0x80 to 0x9f. Its other bytes are those of Latin-1.
+const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
+
+/// How many bytes to read of a file whose canonical form has at most `bytes_max`: UTF-16, line ends and indentation make it
+/// longer. [`normalize`] refuses a file that reaches this limit.
+pub const fn read_limit(bytes_max: usize) -> u64 {
+    4 * bytes_max as u64 + 1
+}
+
+/// The canonical text of a receipt, proof, checkpoint, request, keys file or join file: UTF-8 without a byte order mark, no
+/// blanks around a line, no empty lines around the text, and a line feed after each line.
+///
+/// # Errors
+/// The file is too long, or is broken UTF-16.
+pub fn normalize(bytes: &[u8], bytes_max: usize) -> Result<String, ProofError> {
+    if bytes.len() as u64 >= read_limit(bytes_max) {
+        return Err(ProofError::malformed("the file", format!("it is longer than {bytes_max} bytes")));
+    }
+    let text = decode(bytes).ok_or_else(|| ProofError::malformed("the file", "it is not valid UTF-16"))?;
+    // A file that was converted to CRLF twice ends its lines with CR CR LF.
+    let lines = text.split('\n').flat_map(|line| line.trim_end_matches('\r').split('\r'));
+    let mut canonical = String::with_capacity(text.len() + 2);
+    for line in lines.map(|line| line.trim_matches([' ', '\t', '\u{a0}'])).skip_while(|line| line.is_empty()) {
+        canonical.extend([line, "\n"]);
+    }
+    while canonical.ends_with("\n\n") {
+        canonical.pop();
+    }
+    // A checkpoint without signatures does end with an empty line.
+    if canonical.lines().nth_back(2).is_some_and(is_origin) {
+        canonical.push('\n');
+    }
+    Ok(canonical)
+}
+
+fn is_origin(line: &str) -> bool {
+    line.strip_prefix("raftbank/").is_some_and(|cluster| !cluster.contains('/'))
+}
+
+/// All of these files begin with an ASCII character, so a zero byte reveals UTF-16 without a byte order mark.
+fn decode(bytes: &[u8]) -> Option<String> {
+    let text = match bytes {
+        [0xff, 0xfe, ..] | [_, 0, ..] => utf16(bytes, u16::from_le_bytes)?,
+        [0xfe, 0xff, ..] | [0, _, ..] => utf16(bytes, u16::from_be_bytes)?,
+        _ => String::from_utf8(bytes.to_vec()).unwrap_or_else(|_| bytes.iter().copied().map(windows_1252).collect()),
+    };
+    Some(text.trim_start_matches('\u{feff}').to_owned())
+}
+
+fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<String> {
+    let (pairs, []) = bytes.as_chunks::<2>() else { return None };
+    char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<_, _>>().ok()
+}
+
+fn windows_1252(byte: u8) -> char {
+    byte.checked_sub(0x80).and_then(|at| WINDOWS_1252.chars().nth(at.into())).unwrap_or(char::from(byte))
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::normalize;
+
+    const TEXT: &str = "request {\"memo\":\" 5 € für  Tee \"}\n\n— n1 AAAA\n";
+
+    #[test]
+    fn every_encoding_gives_the_same_text() {
+        let marked = format!("\u{feff}{TEXT}");
+        let mut files = vec![marked.clone().into_bytes()];
+        files.push(b"request {\"memo\":\" 5 \x80 f\xfcr  Tee \"}\n\n\x97 n1 AAAA\n".to_vec());
+        for text in [TEXT, &marked] {
+            files.push(text.encode_utf16().flat_map(u16::to_le_bytes).collect());
+            files.push(text.encode_utf16().flat_map(u16::to_be_bytes).collect());
+        }
+        for file in files {
+            assert_eq!(normalize(&file, 100).unwrap(), TEXT, "{file:?}");
+        }
+        normalize(b"\xff\xfea", 100).unwrap_err();
+        normalize(b"\xff\xfe\x00\xd8", 100).unwrap_err();
+    }
+
+    #[test]
+    fn only_line_ends_and_outer_blanks_are_undone() {
+        for end in ["\n", "\r\n", "\r", "\r\r\n", " \t\n", "\n    ", "\u{a0}\r\n"] {
+            for file in [TEXT.replace('\n', end), format!("\n{TEXT}\n").replace('\n', end)] {
+                assert_eq!(normalize(file.as_bytes(), 100).unwrap(), TEXT, "{file:?}");
+            }
+        }
+        assert_eq!(normalize(TEXT.trim_end().as_bytes(), 100).unwrap(), TEXT);
+        assert_eq!(normalize(b" \n", 100).unwrap(), "");
+        for kept in ["a\n\n\nb\n", "raftbank/00\n9\nAAAA\n\n"] {
+            assert_eq!(normalize(kept.as_bytes(), 100).unwrap(), kept);
+        }
+    }
+
+    #[test]
+    fn a_file_that_was_cut_at_the_limit_is_refused() {
+        assert_eq!(normalize(b"a       ", 2).unwrap(), "a\n");
+        normalize(b"a        ", 2).unwrap_err();
+    }
+}
