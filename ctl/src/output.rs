@@ -7,8 +7,8 @@ use std::io::{self, ErrorKind, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
-use raftbank_codec::excerpt;
 use raftbank_client::text::visible_json;
+use raftbank_codec::excerpt;
 use serde::Serialize;
 use serde_json::{Value, json};
 

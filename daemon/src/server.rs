@@ -242,7 +242,9 @@ async fn run_node(
 
     let (requests, incoming) = mpsc::channel(INCOMING_MAX);
     let user_names = Some(UserNames::new(rights::name_of));
-    let bounds = ServerConfig { patience: config.timers.patience(), user_names, ..ServerConfig::new(SOFTWARE) };
+    let cluster = Some(node.cluster().0);
+    let bounds =
+        ServerConfig { patience: config.timers.patience(), user_names, cluster, ..ServerConfig::new(SOFTWARE) };
     let server = socket::spawn(bound, bounds, requests);
     let (ways, rights) = (Ways { relays, secret, genesis }, Rights::new(config.node.gateways));
     let runtime = Runtime {

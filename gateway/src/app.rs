@@ -57,7 +57,7 @@ impl App {
     pub fn new(config: Config, tokens: Tokens) -> Arc<Self> {
         let sockets = config.bank.nodes.clone();
         let bank = NodeClient::of_any(sockets.clone(), TIMEOUT).paced().patient();
-        let node = |socket: PathBuf| (socket.clone(), NodeClient::new(socket, TIMEOUT));
+        let node = |socket: PathBuf| (socket.clone(), NodeClient::of_any_cluster(socket, TIMEOUT));
         Arc::new(Self {
             nodes: sockets.into_iter().map(node).collect(),
             relays: config.bank.relays.iter().map(|socket| RelayClient::new(socket, TIMEOUT)).collect(),
@@ -66,7 +66,7 @@ impl App {
             stopping: watch::Sender::new(false),
             limits: Limits::new(config.http.token_requests_per_second),
             metrics: Metrics::new(),
-            events: Feed::new(&config.bank.nodes),
+            events: Feed::new(&bank, &config.bank.nodes),
             assets: KnownAssets::new(bank.clone()),
             pages: Semaphore::new(PAGES_MAX),
             bank,

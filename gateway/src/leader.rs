@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use raftbank_client::api::{Interest, NodeRole, WatchEvent};
-use raftbank_client::{ApiError, NodeClient};
+use raftbank_client::{ApiError, NodeClient, OTHER_CLUSTER};
 use tokio::time::sleep;
 
 /// Between two tries to watch a node.
@@ -19,8 +19,10 @@ pub async fn follow(bank: &NodeClient, sockets: &[PathBuf]) {
     }
     let each = sockets.iter().map(async |socket| {
         loop {
-            if let Err(error) = watch(bank, socket).await {
-                tracing::debug!("the role of a node is not known: {error}");
+            match watch(bank, socket).await {
+                Err(error) if error.code == OTHER_CLUSTER => tracing::warn!("{error}"),
+                Err(error) => tracing::debug!("the role of a node is not known: {error}"),
+                Ok(()) => {}
             }
             sleep(PAUSE).await;
         }
@@ -29,7 +31,7 @@ pub async fn follow(bank: &NodeClient, sockets: &[PathBuf]) {
 }
 
 async fn watch(bank: &NodeClient, socket: &Path) -> Result<(), ApiError> {
-    let mut events = NodeClient::new(socket, bank.timeout()).watch(Interest::Node).await?;
+    let mut events = bank.sibling(socket, bank.timeout()).watch(Interest::Node).await?;
     while let Some(event) = events.next().await? {
         if let WatchEvent::Role { role: NodeRole::Leader, .. } = event {
             bank.prefer(socket).await;

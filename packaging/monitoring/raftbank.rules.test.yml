@@ -160,6 +160,48 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 1m }
       - { expr: *firing, eval_time: 3m, exp_samples: [{ labels: '{alertname="RaftbankNodeWithoutRelay"}', value: 1 }, { labels: '{alertname="RaftbankRelayDown"}', value: 2 }] }
+  # One alert, however many nodes report the relay.
+  - name: RaftbankRelayStale
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_node_finding{node="n1",check="relay.members",level="warning"}', values: "_ 1x5" }
+      - { series: 'raftbank_node_finding{node="n4",check="relay.members",level="problem"}', values: "_ 1x5" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m }
+      - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="RaftbankRelayStale"}', value: 1 }] }
+  # RaftbankNodeReports does not repeat it.
+  - name: RaftbankRelaySecretWrong
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_node_finding{node="n1",check="relay.secret",level="problem"}', values: "_ 1x5" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m }
+      - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="RaftbankRelaySecretWrong"}', value: 1 }] }
+  # A relay refuses a node.
+  - name: RaftbankClusterSplit
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_node_finding{node="n1",check="relay.cluster",level="problem"}', values: "_ 1x5" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m }
+      - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="RaftbankClusterSplit"}', value: 1 }] }
+  # A gateway was not restarted after --refound.
+  - name: RaftbankClusterSplit
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_node_other_cluster{node="n1"}', values: "0 1x5" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m }
+      - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="RaftbankClusterSplit"}', value: 1 }] }
+  # The two clusters share neither a relay nor a gateway.
+  - name: RaftbankClusterSplit
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_node_info{node="n1",bank="new"}', values: "_ 1x5" }
+      - { series: 'raftbank_node_info{node="n2",bank="old"}', values: "1x6" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m }
+      - { expr: *firing, eval_time: 5m, exp_samples: [{ labels: '{alertname="RaftbankClusterSplit"}', value: 1 }] }
   # n1 loses 10 MB a minute, n2 a tenth of that. After an hour it is too early to say.
   - name: RaftbankDiskFills
     interval: 1m

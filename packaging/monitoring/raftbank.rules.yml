@@ -35,6 +35,21 @@ groups:
           description: The books or the memory of one of them are damaged. Don't restart or delete anything yet.
           runbook: docs/guide/alerts.md#raftbankbooksdiffer
 
+      - alert: RaftbankClusterSplit
+        # A node, a gateway or Prometheus itself sees two cluster identities.
+        expr: |
+          count by (job) (raftbank_node_finding{check="relay.cluster"} or raftbank_node_other_cluster == 1)
+          or count by (job) (count by (job, bank) (raftbank_node_info)) > 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Nodes, relays or gateways belong to different clusters
+          description: >-
+            Two ledgers may be accepting payments. After --refound, stop every node that has its old data directory,
+            restart the gateways, and run on each relay of the old cluster:
+            `rm /var/lib/raftbank-relay/members && systemctl restart raftbank-relayd`
+          runbook: docs/guide/alerts.md#raftbankclustersplit
+
       - alert: RaftbankDiskFull
         expr: raftbank_node_disk_free_bytes < 1e9 or raftbank_node_disk_free_bytes / raftbank_node_disk_size_bytes < 0.05
         for: 5m
@@ -107,6 +122,26 @@ groups:
           summary: "{{ $labels.node }} has lost all relays"
           description: It hears no other node.
           runbook: docs/guide/alerts.md#raftbanknodewithoutrelay
+
+      - alert: RaftbankRelayStale
+        expr: count by (job) (raftbank_node_finding{check="relay.members"})
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: A relay has missed member changes
+          description: >-
+            It cannot carry the current members' traffic. `bankctl status` names it. On its machine:
+            `rm /var/lib/raftbank-relay/members && systemctl restart raftbank-relayd`
+          runbook: docs/guide/alerts.md#raftbankrelaystale
+
+      - alert: RaftbankRelaySecretWrong
+        expr: raftbank_node_finding{check="relay.secret"}
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node }} and a relay have different secrets"
+          description: Copy /etc/raftbank/relay.secret from a machine that works, then `systemctl restart raftbankd`.
+          runbook: docs/guide/alerts.md#raftbankrelaysecretwrong
 
       - alert: RaftbankDiskFills
         # With the figures of a few minutes anything can be predicted.
@@ -224,7 +259,7 @@ groups:
         expr: |
           raftbank_node_finding{
             level="problem",
-            check!~"cluster.(majority|leader|disputed|denied)|relay.link|clock.offset"
+            check!~"cluster.(majority|leader|disputed|denied)|relay.(link|cluster|members|secret)|clock.offset"
           }
         for: 2m
         labels: { severity: warning }

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use raftbank_wire::admission::{Hello, Place, Roster};
 use raftbank_wire::faults::Faults;
 use raftbank_wire::hello::Greeting;
+use raftbank_wire::relay_problem::RelayProblem;
 use serde::{Deserialize, Serialize};
 
 /// Why a node has to stay out.
@@ -84,18 +85,25 @@ impl Admission {
     /// It belongs to another bank, or is no member of this one.
     pub fn check(&self, hello: &Hello, key: &[u8; 32]) -> Result<Place, Refusal> {
         if self.bank.as_ref().is_some_and(|bank| bank.cluster_id != hello.cluster_id) {
-            let message = "this relay serves another bank: compare the genesis.toml of all nodes, engine and salt too, and relay.addresses. If the \
-                           bank was founded anew, stop the relay, delete the file `members` in its folder, and start it";
-            return Err(Refusal { code: "other_cluster", message: message.to_owned() });
+            let detail =
+                "one of the two clusters was refounded, or genesis.toml or relay.addresses differ between the nodes";
+            return Err(Refusal { code: "other_cluster", message: RelayProblem::OtherCluster.message(detail) });
         }
         // Whoever is the first to come says itself who is a member. That counts only once a majority of those says so.
         let roster = self.bank.as_ref().map_or(&hello.roster, |bank| &bank.roster);
         let place = roster.members.iter().find(|place| place.number == hello.number && place.key == *key);
         place.cloned().ok_or_else(|| {
-            let message = "this node's key is on no list of members: `bankctl member`, at a member, shows them. A node that is \
-                           added is let in as soon as the others know it. If this relay was down while all members were \
-                           replaced, stop it, delete the file `members` in its folder, and start it";
-            Refusal { code: "not_a_member", message: message.to_owned() }
+            let (known, told) = (roster.version, hello.roster.version);
+            let message = if known < told {
+                RelayProblem::StaleMembers.message(&format!(
+                    "its member list has version {known} and this node's has {told}, so the node is on no list of members here"
+                ))
+            } else {
+                "this node's key is on no list of members: it was removed, or has another key. `bankctl member`, at a member, \
+                 shows them"
+                    .to_owned()
+            };
+            Refusal { code: "not_a_member", message }
         })
     }
 
@@ -225,6 +233,16 @@ mod tests {
         assert!(admission.check(&hello(1, roster(6, &[2, 3, 4]), 0), &key(1)).is_err());
         // Who lags changes nothing.
         assert_eq!(admission.told_members(2, roster(5, &[1, 2, 3])), Agreed::default());
+    }
+
+    #[test]
+    fn a_stale_list_is_told_apart_from_a_removed_member() {
+        let admission = Admission::new(Some(Bank { cluster_id: [1; 32], roster: roster(5, &[1, 2, 3]) }));
+        let problem = |version| {
+            let refusal = admission.check(&hello(4, roster(version, &[1, 2, 4]), 0), &key(4)).unwrap_err();
+            RelayProblem::of(&refusal.message)
+        };
+        assert_eq!([problem(6), problem(4)], [Some(RelayProblem::StaleMembers), None]);
     }
 
     #[test]

@@ -119,6 +119,9 @@ impl Hub {
         let agreed = state.admission.told(member, hello);
         // The member itself hears of who is there with its welcome.
         let connected = state.router.reachable().into_iter().filter(|other| *other != member).collect();
+        if let Some(bank) = state.admission.bank() {
+            let _ = queue.push_over(Control::Members(bank.roster.clone()).frame());
+        }
         self.apply(&mut state, agreed);
         let faults = state.router.faults(Instant::now());
         if matches!(&faults, Control::Faults(faults) if faults.version > 0) {
@@ -135,6 +138,7 @@ impl Hub {
             let members: Vec<_> = bank.roster.members.iter().map(|place| place.name.as_str()).collect();
             tracing::info!(version = bank.roster.version, "the members are {}", members.join(", "));
             state.router.set_members(&bank.roster);
+            state.router.tell_members(&bank.roster);
             if let Err(error) = folder::write(&self.folder, &bank) {
                 let folder = self.folder.display();
                 tracing::warn!(

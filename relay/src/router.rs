@@ -131,6 +131,11 @@ impl Router {
         roster.members.iter().for_each(|place| self.add_member(place));
     }
 
+    /// Sends the member list to all connected nodes, which report a relay that is behind.
+    pub fn tell_members(&self, roster: &Roster) {
+        self.tell(control::TAG, &Control::Members(roster.clone()));
+    }
+
     /// This is a member, too.
     pub fn add_member(&mut self, place: &Place) {
         let (name, key) = (place.name.clone(), place.key);

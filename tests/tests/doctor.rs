@@ -63,6 +63,7 @@ async fn healthy() -> Cluster {
     (0..3).for_each(|node| chmod(&cluster.data(node), 0o750));
     let versions = |object: &Value| found(object, "cluster.versions", "ok").concat();
     eventually(&cluster, 0, |code, object| code == 0 && versions(object).starts_with("n1, n2, n3: raftbankd/"));
+    eventually(&cluster, 0, |_, object| !found(object, "cluster.leader", "ok").is_empty());
     cluster
 }
 

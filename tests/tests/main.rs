@@ -28,6 +28,7 @@ mod powercut;
 mod presentation;
 mod proofs;
 mod receipts;
+mod relays;
 mod released;
 mod syscalls;
 mod teller;

@@ -250,6 +250,8 @@ enum Woken {
 
 impl Turn {
     async fn run(&mut self) -> Result<Ended, Failure> {
+        // A relay that is never reached causes no event, and must be listed all the same.
+        self.driver.link(LinkChange::Relays(self.runtime.paths.relays()), now(self.runtime.started));
         let mut swept = Instant::now();
         loop {
             if let Some(ended) = self.driver.perform(&mut self.runtime) {

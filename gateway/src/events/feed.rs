@@ -54,9 +54,9 @@ pub struct Feed {
 
 impl Feed {
     /// Of the nodes at these sockets. Nobody listens yet.
-    pub fn new(sockets: &[PathBuf]) -> Arc<Self> {
+    pub fn new(bank: &NodeClient, sockets: &[PathBuf]) -> Arc<Self> {
         Arc::new(Self {
-            nodes: sockets.iter().map(|socket| NodeClient::new(socket, TIMEOUT)).collect(),
+            nodes: sockets.iter().map(|socket| bank.sibling(socket, TIMEOUT)).collect(),
             asked: AtomicUsize::new(0),
             heights: sockets.iter().map(|_| AtomicU64::new(0)).collect(),
             head: watch::Sender::new(0),
@@ -130,7 +130,7 @@ impl Feed {
 
     async fn watch(&self, at: usize) -> Result<(), ApiError> {
         // A connection for the watch alone: events that wait in it must not stand before the answer below.
-        let mut events = NodeClient::new(self.nodes[at].socket().await, TIMEOUT).watch(Interest::Blocks).await?;
+        let mut events = self.nodes[at].sibling(self.nodes[at].socket().await, TIMEOUT).watch(Interest::Blocks).await?;
         // The first event shows that the watch has begun. It tells of new blocks only.
         events.next().await?;
         let height = self.nodes[at].status().await?.height;

@@ -37,6 +37,7 @@ pub async fn figures(app: &App) -> Registry {
         figures.set("node_up", "The node at this socket answers", &[("socket", &socket)], f64::from(told.is_some()));
         if let Some((status, diagnosis)) = told {
             figures.node(&socket, &status, &diagnosis);
+            figures.cluster(&status, app.bank.cluster());
         }
     }
     for (socket, asked) in relays {
@@ -136,6 +137,13 @@ impl Figures {
             }
         }
         self.members(node, status, diagnosis);
+    }
+
+    /// `pinned` is the cluster that the gateway serves.
+    fn cluster(&mut self, status: &StatusReply, pinned: Option<[u8; 32]>) {
+        let is_other = pinned.is_some_and(|cluster| cluster != status.cluster_id);
+        let means = "The node belongs to another cluster than the one this gateway serves";
+        self.set("node_other_cluster", means, &[("node", &status.node)], f64::from(is_other));
     }
 
     /// The members as the node sees them, itself included.
@@ -269,6 +277,7 @@ mod tests {
         };
         figures.set("node_up", "", &[("socket", "s")], 1.0);
         figures.node("s", &status(), &diagnosis());
+        figures.cluster(&status(), Some([0xcd; 32]));
         figures.relay("r", &relay);
         let mut text = String::new();
         encode(&mut text, &figures.registry()).unwrap();
@@ -280,6 +289,7 @@ mod tests {
         let page = page();
         for line in [
             "raftbank_node_has_leader{node=\"n1\"} 0.0",
+            "raftbank_node_other_cluster{node=\"n1\"} 1.0",
             "raftbank_node_role{node=\"n1\",role=\"leader\"} 1.0",
             "raftbank_node_uptime_seconds{node=\"n1\"} 1.5",
             "raftbank_node_sync_seconds{node=\"n1\",quantile=\"0.99\"} 0.002",

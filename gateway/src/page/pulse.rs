@@ -122,7 +122,9 @@ impl Pulse {
 
 /// Asks everybody at once. Also returns which of the gateway's nodes leads, with its height.
 async fn look(app: &App) -> (Look, Option<(usize, u64)>) {
-    let nodes = app.nodes.iter().map(async |(_, node)| timeout(PATIENCE, node.status()).await.ok()?.ok());
+    let is_ours = |status: &StatusReply| app.bank.cluster().is_none_or(|cluster| cluster == status.cluster_id);
+    let nodes =
+        app.nodes.iter().map(async |(_, node)| timeout(PATIENCE, node.status()).await.ok()?.ok().filter(is_ours));
     let (nodes, faults) = tokio::join!(join_all(nodes), faults(app));
     let leader = nodes.iter().enumerate().filter_map(|(at, node)| Some((at, node.as_ref()?)));
     let leader = leader.filter(|(_, node)| node.role == NodeRole::Leader).max_by_key(|(_, node)| node.term);

@@ -12,6 +12,7 @@ use raftbank_wire::client::{ClientError, Connection};
 use tokio::sync::{Mutex, mpsc};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use crate::pin::{ClusterPin, OTHER_CLUSTER, is_other_cluster};
 use crate::retry::{Heard, Next, Retry};
 use crate::submit::Barrier;
 
@@ -24,9 +25,13 @@ const TRIES_MAX: u32 = 3;
 const PATIENCE_MAX: Duration = Duration::from_secs(3_600);
 
 /// The way to a daemon, or to the first of several that answers. Clones share the connection.
+///
+/// A client stays with the cluster that it reached first: nodes of any other are skipped, and reported as
+/// [`OTHER_CLUSTER`] if none of its own answers. So are sockets that lead to different clusters from the start.
 #[derive(Clone, Debug)]
 pub struct Client<Q: Question> {
     way: Arc<Mutex<Way<Q>>>,
+    pin: Option<Arc<ClusterPin>>,
     /// How many daemons there are to ask.
     daemons: usize,
     timeout: Duration,
@@ -65,10 +70,11 @@ impl<Q: Question> Client<Q> {
     /// There are none.
     pub fn of_any(sockets: Vec<PathBuf>, timeout: Duration) -> Self {
         assert!(!sockets.is_empty(), "a client has somebody to ask");
-        let daemons = sockets.len();
+        let (daemons, pin) = (sockets.len(), Some(Arc::new(ClusterPin::new(sockets.clone()))));
         let way = Way { sockets, connection: None, failed: None };
         Self {
             way: Arc::new(Mutex::new(way)),
+            pin,
             daemons,
             timeout,
             pace: None,
@@ -77,6 +83,22 @@ impl<Q: Question> Client<Q> {
             spent: Duration::ZERO,
             barrier: Arc::default(),
         }
+    }
+
+    /// Like [`Client::new`], with a connection of its own, but bound to the same cluster as this client.
+    #[must_use]
+    pub fn sibling(&self, socket: impl Into<PathBuf>, timeout: Duration) -> Self {
+        Self { pin: self.pin.clone(), ..Self::new(socket, timeout) }
+    }
+
+    /// Like [`Client::new`], but for monitoring: it accepts a daemon of any cluster.
+    pub fn of_any_cluster(socket: impl Into<PathBuf>, timeout: Duration) -> Self {
+        Self { pin: None, ..Self::new(socket, timeout) }
+    }
+
+    /// The identity of the cluster that this client is bound to, once it has reached a node.
+    pub fn cluster(&self) -> Option<[u8; 32]> {
+        self.pin.as_ref()?.cluster()
     }
 
     /// On the same connection, with another timeout.
@@ -170,7 +192,7 @@ impl<Q: Question> Client<Q> {
         {
             return Err(error.clone());
         }
-        let connected = way.connect(deadline).await;
+        let connected = way.connect(self.pin.as_deref(), deadline).await;
         way.failed = connected.as_ref().err().map(|error| (Instant::now(), error.clone()));
         way.connection = connected.as_ref().ok().cloned();
         connected
@@ -227,7 +249,7 @@ impl<Q: Question> Client<Q> {
                     }
                 }
                 Err(error) if !patient => return Err(unreachable::<Q>(&error)),
-                Err(error) if self.patient => failed = Some(unreachable::<Q>(&error)),
+                Err(error) if self.patient || is_other_cluster(&error) => failed = Some(unreachable::<Q>(&error)),
                 Err(_) => {}
             }
             sleep(RETRY_EVERY.min(left())).await;
@@ -275,18 +297,32 @@ impl<Q: Question> Client<Q> {
 }
 
 impl<Q: Question> Way<Q> {
-    /// Connects to the first daemon that answers; what is told of several is why the first does not.
-    async fn connect(&mut self, deadline: Instant) -> Result<Connection<Q>, ClientError> {
+    /// Connects to the first daemon that answers; what is told of several is why the first does not, or that one
+    /// belongs to another cluster.
+    async fn connect(&mut self, pin: Option<&ClusterPin>, deadline: Instant) -> Result<Connection<Q>, ClientError> {
         let mut first = None;
         for at in 0..self.sockets.len() {
             // One that is stopped leaves time for those behind it.
             let left = deadline.saturating_duration_since(Instant::now());
             let share = left / u32::try_from(self.sockets.len() - at).unwrap_or(u32::MAX);
-            match Connection::connect(&self.sockets[at], share).await {
+            let (socket, until) = (&self.sockets[at], Instant::now() + share);
+            let checked = async {
+                let connection = Connection::connect(socket, share).await?;
+                if let Some(pin) = pin {
+                    pin.check(socket, &connection, until.saturating_duration_since(Instant::now())).await?;
+                }
+                Ok::<_, ClientError>(connection)
+            };
+            match checked.await {
                 Ok(connection) => {
                     self.sockets[..=at].rotate_right(1);
                     return Ok(connection);
                 }
+                // Without a pin the nodes disagree, whichever is asked.
+                Err(error) if is_other_cluster(&error) && pin.is_some_and(|pin| pin.cluster().is_none()) => {
+                    return Err(error);
+                }
+                Err(error) if is_other_cluster(&error) => first = Some(error),
                 Err(error) => {
                     first.get_or_insert(error);
                 }
@@ -301,6 +337,9 @@ fn unreachable<Q: Question>(error: &ClientError) -> ApiError {
     match error {
         ClientError::Refused { code, message } if code == "wrong_socket" => {
             ApiError::new(FailKind::Usage, code, message.clone())
+        }
+        ClientError::Refused { code, message } if code == OTHER_CLUSTER => {
+            ApiError::new(FailKind::NotExecuted, code, message.clone())
         }
         // It runs, and says itself what is the matter.
         ClientError::Refused { message, .. } => ApiError::new(FailKind::NotExecuted, "turned_away", message.clone()),

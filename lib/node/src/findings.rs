@@ -6,7 +6,8 @@
 use std::collections::BTreeMap;
 
 use raftbank_consensus::{Engine, NodeId, Status};
-use raftbank_wire::api::{Finding, Level};
+use raftbank_wire::api::{Finding, Level, RelayConnection};
+use raftbank_wire::relay_problem::RelayProblem;
 
 use super::Node;
 use super::calls::Place;
@@ -62,7 +63,7 @@ impl<E: Engine> Node<E> {
         let all = self.peers.missing(&self.cx).is_empty();
         let all = all.then(|| Finding::ok("cluster.majority", format!("all {members} members are reachable")));
         let relays = self.peers.relays();
-        let relay = (!relays.is_empty() && relays.iter().all(|relay| relay.connected) && members > 1)
+        let relay = (!relays.is_empty() && relays.iter().all(works) && members > 1)
             .then(|| Finding::ok("relay.link", format!("the node is connected to {}", relays_named(relays.len()))));
         [relay, all, leader].into_iter().flatten().collect()
     }
@@ -79,6 +80,7 @@ impl<E: Engine> Node<E> {
         if behind.is_none() {
             self.troubles.is_level(self.highest().map_or(0, |(_, height)| height));
         }
+        let [other_cluster, stale_relay, wrong_secret] = RelayProblem::ALL.map(|problem| self.relay_problem(problem));
         let found = [
             self.denies_committed(),
             disputed,
@@ -87,6 +89,9 @@ impl<E: Engine> Node<E> {
             self.refused_by_others(),
             self.refuses_others(),
             self.removed(),
+            other_cluster,
+            stale_relay,
+            wrong_secret,
             self.without_relay(),
             self.without_members(),
             self.without_leader(),
@@ -180,13 +185,34 @@ impl<E: Engine> Node<E> {
         Some((same.map(|(id, _)| id).collect(), why))
     }
 
+    /// Also for a lone member, which needs no relay: after `--refound` it may be the only node that sees the old cluster.
+    fn relay_problem(&self, problem: RelayProblem) -> Option<Finding> {
+        let relays = self.peers.relays();
+        let affected = relays.iter().filter_map(|relay| Some((&relay.address, relay.refused.as_deref()?)));
+        let affected = affected.filter(|(_, why)| RelayProblem::of(why) == Some(problem));
+        let lines: Vec<String> = affected.map(|(address, why)| format!("{address}: {why}")).collect();
+        if lines.is_empty() {
+            return None;
+        }
+        // Two clusters may be accepting payments from the same accounts, however well this one works.
+        let finding = match problem != RelayProblem::OtherCluster && relays.iter().any(works) {
+            true => Finding::warning,
+            false => Finding::problem,
+        };
+        Some(finding(problem.check(), lines.join("; "), problem.remedy()))
+    }
+
     fn without_relay(&self) -> Option<Finding> {
         let lost: Vec<_> = self.peers.relays().iter().filter(|relay| !relay.connected).collect();
         let is_alone = self.cx.known().len() <= 1;
         if is_alone || lost.is_empty() && self.peers.is_linked() {
             return None;
         }
-        let (check, remedy) = ("relay.link", "on the relay's machine: systemctl status raftbank-relayd");
+        let check = "relay.link";
+        let remedy = match lost.iter().find_map(|relay| RelayProblem::of(relay.refused.as_deref()?)) {
+            Some(problem) => problem.remedy(),
+            None => "on the relay's machine: systemctl status raftbank-relayd".to_owned(),
+        };
         let names: Vec<&str> = lost.iter().map(|relay| relay.address.as_str()).collect();
         let why =
             lost.iter().find_map(|relay| relay.refused.as_deref()).map(|why| format!(": {why}")).unwrap_or_default();
@@ -366,6 +392,10 @@ impl Trouble {
         let remedy = finding.remedy.as_deref().unwrap_or_default();
         Some(format!("{}: {}{again} -> {remedy}", finding.check, finding.message))
     }
+}
+
+fn works(relay: &RelayConnection) -> bool {
+    relay.connected && relay.refused.is_none()
 }
 
 fn relays_named(count: usize) -> &'static str {

@@ -120,8 +120,7 @@ impl Survey {
         let is_done = |(_, since_ms): &(Asker, u64)| {
             let is_settled =
                 |id: NodeId| peers.level(id) == Some(LEVEL_MIN) || self.answer_of(id, *since_ms, cx).is_some();
-            cx.members().iter().all(|(number, _)| is_settled(NodeId(number)))
-                || cx.since_ms(*since_ms) >= wait_ms(cx)
+            cx.members().iter().all(|(number, _)| is_settled(NodeId(number))) || cx.since_ms(*since_ms) >= wait_ms(cx)
         };
         let (done, waiting) = self.waiting.iter().partition(|waiting| is_done(waiting));
         self.waiting = waiting;

@@ -60,7 +60,7 @@ impl FromStr for Secret {
     type Err = SecretError;
 
     fn from_str(text: &str) -> Result<Self, SecretError> {
-        let text = text.trim_end();
+        let text = text.trim_start_matches('\u{feff}').trim();
         let digit = |byte: u8| char::from(byte).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
         let (pairs, rest) = text.as_bytes().as_chunks::<2>();
         let bytes: Option<Vec<u8>> = pairs.iter().map(|[high, low]| Some(digit(*high)? << 4 | digit(*low)?)).collect();
@@ -220,7 +220,11 @@ pub async fn ask(
     let handshake = builder(secret).local_private_key(key).and_then(Builder::build_initiator);
     let mut handshake = handshake.expect("the secret and the key are there");
     talk.say(&mut handshake, &VERSION.to_be_bytes()).await?;
-    talk.hear_version(&mut handshake).await?;
+    // A relay hangs up on a first message that it cannot decrypt.
+    talk.hear_version(&mut handshake).await.map_err(|error| match error {
+        AdmissionError::Frame(FrameError::Closed) => AdmissionError::Stranger,
+        error => error,
+    })?;
     talk.say(&mut handshake, &encode(hello)).await?;
     let seal = Seal::new(handshake.into_stateless_transport_mode().map_err(|_| AdmissionError::Stranger)?);
     let content = seal.open(&talk.read().await?).ok_or(AdmissionError::Stranger)?;
@@ -331,7 +335,7 @@ mod tests {
         let (mut node, mut relay) = duplex(1 << 10);
         let listening = tokio::spawn(async move { listen(&mut relay, &secret(3), LIMIT).await.unwrap_err() });
         let error = ask(&mut node, (&secret(4), &[9; 32]), &hello(), LIMIT).await.unwrap_err();
-        assert!(matches!(error, AdmissionError::Frame(FrameError::Closed)), "{error}");
+        assert!(matches!(error, AdmissionError::Stranger), "{error}");
         assert!(matches!(listening.await.unwrap(), AdmissionError::Stranger));
     }
 

@@ -73,6 +73,11 @@ pub trait Question: Serialize + DeserializeOwned + Clone + Debug + Send + Sync +
         1
     }
 
+    /// The request whose reply names the daemon's cluster ([`Reply::cluster`]), if it belongs to one.
+    fn about_cluster() -> Option<Self> {
+        None
+    }
+
     /// Says who asks, where that makes a difference.
     fn set_author(&mut self, _: &str) {}
 
@@ -84,6 +89,11 @@ pub trait Question: Serialize + DeserializeOwned + Clone + Debug + Send + Sync +
 pub trait Reply: Serialize + DeserializeOwned + Debug + From<ApiError> + Send + 'static {
     /// The daemon's word that it failed.
     fn error(&self) -> Option<&ApiError>;
+
+    /// The cluster identity in a reply to [`Question::about_cluster`].
+    fn cluster(&self) -> Option<[u8; 32]> {
+        None
+    }
 
     /// That word is an error.
     ///

@@ -22,7 +22,7 @@ use crate::frame::{Frame, Patience, REPLY_BYTES_MAX, REQUEST_BYTES_MAX, Ticket, 
 use crate::hello::{ClientHello, ServerHello, greet};
 use crate::queue::Queue;
 use crate::quiet;
-use crate::software::{LEVEL_MAX, Software};
+use crate::software::{LEVEL_MAX, Software, announced_cluster};
 
 /// Name and version that servers are told.
 const SOFTWARE: &str = concat!("raftbank-wire/", env!("CARGO_PKG_VERSION"));
@@ -88,6 +88,7 @@ struct Inner<Q: Question> {
     /// As many calls as the server takes at a time.
     permits: Semaphore,
     server: Software,
+    cluster: Option<[u8; 32]>,
     patience: Duration,
 }
 
@@ -125,9 +126,9 @@ impl<Q: Question> Connection<Q> {
         let hello = ClientHello { software: Software::announce(SOFTWARE, LEVEL_MAX), daemon: Q::DAEMON };
         let left = deadline.saturating_duration_since(Instant::now());
         let greeting = timeout_at(deadline, greet(&mut stream, &hello, left)).await;
-        let (server, in_flight_max, patience_ms) = match greeting {
+        let (server, cluster, in_flight_max, patience_ms) = match greeting {
             Ok(Ok(ServerHello::Welcome { software, in_flight_max, patience_ms })) => {
-                (Software::parse(&software), in_flight_max, patience_ms)
+                (Software::parse(&software), announced_cluster(&software), in_flight_max, patience_ms)
             }
             Ok(Ok(ServerHello::Refuse { code, message })) => return Err(ClientError::Refused { code, message }),
             Ok(Err(error)) => return Err(unreachable(format!("handshake: {error}"))),
@@ -140,12 +141,25 @@ impl<Q: Question> Connection<Q> {
         tokio::spawn(converse(stream, Arc::clone(&shared)));
         let permits = Semaphore::new(in_flight_max.clamp(1, 1 << 16) as usize);
         let patience = Duration::from_millis(patience_ms.into());
-        Ok(Self { inner: Arc::new(Inner { shared, permits, server, patience }) })
+        Ok(Self { inner: Arc::new(Inner { shared, permits, server, cluster, patience }) })
     }
 
     /// The server's name and version.
     pub fn server(&self) -> &str {
         &self.inner.server.name
+    }
+
+    /// The identity of the server's cluster; `None` for a relay. A node of level 1 does not announce it and is asked.
+    ///
+    /// # Errors
+    /// That node does not answer within `limit`.
+    pub async fn cluster(&self, limit: Duration) -> Result<Option<[u8; 32]>, ClientError> {
+        let Some(question) = Q::about_cluster().filter(|_| self.inner.server.level == 1) else {
+            return Ok(self.inner.cluster);
+        };
+        let unknown = |why: String| ClientError::NotSent(format!("the node does not name its cluster: {why}"));
+        let reply = self.call(&question, limit).await.map_err(|error| unknown(error.to_string()))?;
+        Ok(reply.into_result().map_err(|error| unknown(error.message))?.cluster())
     }
 
     /// The answer to a request that the server cannot know, which is therefore not sent.

@@ -73,7 +73,7 @@ pub enum Control {
     LinkUp(u16),
     /// The member with this number has gone. A fault that was set on purpose is not told.
     LinkDown(u16),
-    /// A node to the relay: these are the members now.
+    /// Either way: these are the members now, as far as the sender knows.
     Members(Roster),
     /// Either way: these faults are ordered.
     Faults(Faults),

@@ -33,6 +33,7 @@ pub mod paths;
 mod properties;
 pub mod queue;
 mod quiet;
+pub mod relay_problem;
 pub mod server;
 pub mod software;
 pub mod user_names;

@@ -12,11 +12,12 @@ use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
-use crate::admission::{Answer, Hello, Roster, Secret, ask};
+use crate::admission::{AdmissionError, Answer, Hello, Roster, Secret, ask};
 use crate::control::{self, Control, Seal};
 use crate::faults::Faults;
 use crate::frame::{Frame, FrameError, PEER_BYTES_MAX, Patience, next_tagged};
 use crate::queue::Queue;
+use crate::relay_problem::RelayProblem;
 use crate::software::Software;
 
 /// Bytes that are read from the socket at a time.
@@ -27,6 +28,10 @@ const GOOD_AFTER: Duration = Duration::from_secs(1);
 const AHEAD_MAX: Duration = Duration::from_secs(24 * 3_600);
 /// Tries after a loss before the pauses between them grow.
 const QUICK_TRIES: u32 = 20;
+/// Consecutive handshakes that must be cut short before the secret is blamed: a relay that is killed cuts one short too.
+const WRONG_SECRET_TRIES: u32 = 3;
+/// Consecutive pings at which the relay's member list must be behind: during a member change it lags for a moment.
+const STALE_PINGS: u32 = 3;
 
 /// How a link behaves. [`LinkConfig::new`] gives values for a local network.
 #[derive(Clone)]
@@ -91,6 +96,8 @@ pub enum LinkEvent {
     Disconnected,
     /// The relay does not let this node in, and why, in a sentence. It is asked again later.
     Refused(String),
+    /// The link has diagnosed a [`RelayProblem`]. `None`: the last problem or refusal no longer applies.
+    Problem(Option<String>),
     /// The member with this number is connected to the relay.
     PeerUp(u16),
     /// The member with this number has left the relay.
@@ -237,6 +244,8 @@ enum End {
     Failed(String),
     /// The relay said no.
     Refused(String),
+    /// The handshake ended as it does with a wrong secret.
+    Stranger,
 }
 
 async fn run(config: LinkConfig, introduction: Arc<Mutex<Introduction>>, sender: LinkSender, events: Events) {
@@ -244,6 +253,7 @@ async fn run(config: LinkConfig, introduction: Arc<Mutex<Introduction>>, sender:
     let mut key = keys.next().copied().unwrap_or_default();
     let mut pause = Pause::new(config.backoff, QUICK_TRIES);
     let mut refused_pause = Pause::new(config.refused_backoff, 0);
+    let (mut strangers, mut has_problem) = (0_u32, false);
     loop {
         let started = Instant::now();
         let end = tokio::select! {
@@ -263,20 +273,30 @@ async fn run(config: LinkConfig, introduction: Arc<Mutex<Introduction>>, sender:
                 return;
             }
         }
-        let wait = match end {
+        strangers = if matches!(end, End::Stranger) { strangers.saturating_add(1) } else { 0 };
+        let (wait, event) = match end {
             End::Unwanted => return,
             End::Failed(what) => {
                 tracing::warn!(address = config.address, "the relay: {what}; trying again");
-                pause.next()
+                (pause.next(), (has_problem && !was_connected).then_some(LinkEvent::Problem(None)))
+            }
+            End::Stranger => {
+                let message = RelayProblem::WrongSecret.message("the handshake failed");
+                tracing::warn!(address = config.address, "{message}; trying again");
+                (pause.next(), (strangers == WRONG_SECRET_TRIES).then_some(LinkEvent::Problem(Some(message))))
             }
             End::Refused(message) => {
                 key = keys.next().copied().unwrap_or_default();
-                if events.send(LinkEvent::Refused(message)).await.is_err() {
-                    return;
-                }
-                refused_pause.next()
+                (refused_pause.next(), Some(LinkEvent::Refused(message)))
             }
         };
+        has_problem &= !was_connected;
+        if let Some(event) = event {
+            has_problem = event != LinkEvent::Problem(None);
+            if events.send(event).await.is_err() {
+                return;
+            }
+        }
         tokio::select! {
             () = events.sender.closed() => return,
             () = sleep(wait) => {}
@@ -328,6 +348,7 @@ async fn attempt(
     let (connected, seal) = match ask(&mut stream, (&config.secret, key), &hello, config.handshake).await {
         Ok((Answer::Welcome { connected }, seal)) => (connected, seal),
         Ok((Answer::Refuse { message, .. }, _)) => return End::Refused(message),
+        Err(AdmissionError::Stranger) => return End::Stranger,
         Err(error) => return End::Failed(format!("handshake: {error}")),
     };
     let queue = Queue::new(config.queue_frames_max, config.queue_bytes_max);
@@ -351,7 +372,8 @@ async fn attempt(
                 return End::Unwanted;
             }
         }
-        read(&mut BufReader::with_capacity(READ_BYTES, reader), config, (&queue, seal), sender, events).await
+        read(&mut BufReader::with_capacity(READ_BYTES, reader), config, (&queue, seal), introduction, sender, events)
+            .await
     };
     tokio::select! {
         end = reading => end,
@@ -362,10 +384,34 @@ async fn attempt(
     }
 }
 
+/// Whether a relay keeps up with member changes. A stale one still admits the members that it knows, but never the new ones.
+#[derive(Default)]
+struct RelayMembers {
+    /// The version of its list. Relays of level 1 do not send it.
+    version: Option<u64>,
+    pings_behind: u32,
+}
+
+impl RelayMembers {
+    /// Called at each ping with the node's own version. Returns an event when the verdict changes.
+    fn compare(&mut self, own: u64) -> Option<LinkEvent> {
+        let theirs = self.version?;
+        if theirs >= own {
+            return (std::mem::take(&mut self.pings_behind) >= STALE_PINGS).then_some(LinkEvent::Problem(None));
+        }
+        self.pings_behind = self.pings_behind.saturating_add(1);
+        (self.pings_behind == STALE_PINGS).then(|| {
+            let detail = format!("its member list has version {theirs}, and this node's has {own}");
+            LinkEvent::Problem(Some(RelayProblem::StaleMembers.message(&detail)))
+        })
+    }
+}
+
 async fn read<R>(
     reader: &mut BufReader<R>,
     config: &LinkConfig,
     (queue, seal): (&Queue, &Seal),
+    introduction: &Mutex<Introduction>,
     sender: &LinkSender,
     events: &Events,
 ) -> End
@@ -374,6 +420,7 @@ where
 {
     let patience = Patience { idle: Some(config.idle), frame: config.frame };
     let mut asked: Option<Instant> = None;
+    let mut members = RelayMembers::default();
     loop {
         let (tag, payload) = match next_tagged(reader, PEER_BYTES_MAX, patience).await {
             Ok(frame) => frame,
@@ -398,7 +445,9 @@ where
                     if says.iter().any(|control| queue.push_over(control.frame()).is_err()) {
                         return End::Failed("the connection was closed".to_owned());
                     }
-                    continue;
+                    let own = introduction.lock().unwrap_or_else(PoisonError::into_inner).hello.roster.version;
+                    let Some(event) = members.compare(own) else { continue };
+                    event
                 }
                 Some(Control::Pong) => {
                     sender.set_round_trip(asked.take().map(|asked| asked.elapsed()).or(sender.round_trip()));
@@ -411,7 +460,11 @@ where
                 Some(Control::LinkUp(member)) => LinkEvent::PeerUp(member),
                 Some(Control::LinkDown(member)) => LinkEvent::PeerDown(member),
                 Some(Control::Faults(faults)) => LinkEvent::Faults(faults),
-                Some(Control::Members(_) | Control::Elsewhere(_)) | None => continue,
+                Some(Control::Members(roster)) => {
+                    members.version = Some(roster.version);
+                    continue;
+                }
+                Some(Control::Elsewhere(_)) | None => continue,
             }
         };
         if events.send(event).await.is_err() {

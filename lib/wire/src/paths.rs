@@ -117,13 +117,17 @@ impl Paths {
                 PathEvent::Relays
             }
             LinkEvent::Disconnected => {
-                relay.connection.connected = false;
+                (relay.connection.connected, relay.connection.refused) = (false, None);
                 relay.members.clear();
                 self.tell_elsewhere();
                 PathEvent::Relays
             }
             LinkEvent::Refused(why) => {
                 relay.connection.refused = Some(why);
+                PathEvent::Relays
+            }
+            LinkEvent::Problem(problem) => {
+                relay.connection.refused = problem;
                 PathEvent::Relays
             }
             LinkEvent::PeerUp(member) => {

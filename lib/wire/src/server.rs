@@ -29,7 +29,7 @@ use crate::hello::{self, ClientHello, HelloError, ServerHello};
 use crate::old_clients::{Listed, OldProcesses};
 use crate::queue::{Queue, Rejected};
 use crate::quiet;
-use crate::software::{LEVEL_MAX, Software};
+use crate::software::{LEVEL_MAX, Software, announce_cluster};
 use crate::user_names::{User, UserNames};
 
 /// Longest path of a Unix socket, in bytes (`sockaddr_un` less its final zero).
@@ -63,6 +63,8 @@ const READ_BYTES: usize = 64 << 10;
 pub struct ServerConfig {
     /// Name and version that clients are told.
     pub software: String,
+    /// A node's cluster identity, which clients compare when they fail over.
+    pub cluster: Option<[u8; 32]>,
     /// Most connections at a time.
     pub connections_max: usize,
     /// So many more get only the superuser and the user that this daemon runs as.
@@ -86,6 +88,7 @@ impl ServerConfig {
     pub fn new(software: impl Into<String>) -> Self {
         Self {
             software: software.into(),
+            cluster: None,
             connections_max: 512,
             reserved: 32,
             in_flight_max: 1_024,
@@ -476,7 +479,8 @@ async fn shake_hands(stream: &mut UnixStream, config: &ServerConfig, daemon: Dae
         Ok(client) => {
             let in_flight_max = u32::try_from(config.in_flight_max).unwrap_or(u32::MAX);
             let patience_ms = u32::try_from(config.patience.as_millis()).unwrap_or(u32::MAX);
-            let software = Software::announce(&config.software, LEVEL_MAX);
+            let cluster = config.cluster.as_ref().map(announce_cluster).unwrap_or_default();
+            let software = Software::announce(&config.software, LEVEL_MAX) + &cluster;
             let hello = ServerHello::Welcome { software, in_flight_max, patience_ms };
             hello::write(stream, &hello, config.handshake).await?;
             Ok(Software::parse(&client.software))

@@ -8,6 +8,7 @@ use crate::api::{SOFTWARE_BYTES_MAX, printable};
 /// The highest feature level whose messages this build knows.
 pub const LEVEL_MAX: u32 = 2;
 const MARKER: &str = " level=";
+const CLUSTER_MARKER: &str = " cluster=";
 
 /// A program at the other end of a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,9 +33,29 @@ impl Software {
     }
 }
 
+/// What a node appends to its announcement to name its cluster.
+pub(crate) fn announce_cluster(cluster: &[u8; 32]) -> String {
+    cluster.iter().fold(CLUSTER_MARKER.to_owned(), |text, byte| text + &format!("{byte:02x}"))
+}
+
+/// The cluster that an announcement names.
+pub(crate) fn announced_cluster(text: &str) -> Option<[u8; 32]> {
+    let digits = text.split_once(CLUSTER_MARKER)?.1;
+    let bytes = (0..32).map(|at| u8::from_str_radix(digits.get(2 * at..2 * at + 2)?, 16).ok());
+    bytes.collect::<Option<Vec<u8>>>()?.try_into().ok()
+}
+
 #[cfg(test)]
 mod tests {
-    use super::Software;
+    use super::{Software, announce_cluster, announced_cluster};
+
+    #[test]
+    fn a_node_announces_its_cluster_after_its_level() {
+        let text = Software::announce("raftbankd/0.3.0", 2) + &announce_cluster(&[0x0b; 32]);
+        assert_eq!(text, format!("raftbankd/0.3.0 level=2 cluster={}", "0b".repeat(32)));
+        assert_eq!((Software::parse(&text).level, announced_cluster(&text)), (2, Some([0x0b; 32])));
+        assert_eq!(announced_cluster(&text[..text.len() - 1]), None);
+    }
 
     #[test]
     fn a_program_that_announces_no_level_has_level_1() {

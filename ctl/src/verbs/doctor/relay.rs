@@ -4,6 +4,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use raftbank_wire::api::Finding;
+use raftbank_wire::relay_problem::RelayProblem;
 
 use super::view::View;
 
@@ -19,15 +20,13 @@ pub async fn check(view: &View) -> Vec<Finding> {
     findings
 }
 
-fn remedy(why: &str) -> &'static str {
-    if why.contains("another bank") {
-        "compare the genesis.toml of all nodes: raftbankd --check-config prints the cluster id"
-    } else if why.contains("secret") {
-        "give it the relay.secret of the others"
+fn remedy(why: &str) -> String {
+    if let Some(problem) = RelayProblem::of(why) {
+        problem.remedy()
     } else if why.contains("two processes") {
-        "two processes run as this node: stop one of them, on whichever machine it is"
+        "two processes run as this node: stop one of them, on whichever machine it is".to_owned()
     } else {
-        "see who is a member, and with which key: bankctl member; raftbankd --key, on its machine"
+        "see who is a member, and with which key: bankctl member; raftbankd --key, on its machine".to_owned()
     }
 }
 

@@ -42,7 +42,7 @@ pub struct RelayConnection {
     pub address: String,
     /// The relay has let the node in and has not gone since.
     pub connected: bool,
-    /// Why it last did not; none: it has since, or did not say.
+    /// Why it does not let the node in, or, if connected, why it cannot serve the current members.
     pub refused: Option<String>,
 }
 

@@ -256,6 +256,10 @@ impl Question for NodeRequest {
     type Reply = NodeReply;
     const DAEMON: Daemon = Daemon::Node;
 
+    fn about_cluster() -> Option<Self> {
+        Some(Self::Status)
+    }
+
     fn writes(&self) -> bool {
         matches!(
             self,
@@ -496,6 +500,10 @@ impl From<WriteResult> for NodeReply {
 impl Reply for NodeReply {
     fn error(&self) -> Option<&ApiError> {
         if let Self::Failed(error) = self { Some(error) } else { None }
+    }
+
+    fn cluster(&self) -> Option<[u8; 32]> {
+        if let Self::Status(status) = self { Some(status.cluster_id) } else { None }
     }
 }
 

@@ -261,3 +261,18 @@ fn pauses_grow_only_after_the_quick_tries() {
         within(pause.next(), Duration::from_millis(whole));
     }
 }
+
+#[test]
+fn a_relay_is_stale_only_while_its_member_list_stays_behind() {
+    let mut members = RelayMembers::default();
+    assert!((0..9).all(|_| members.compare(5).is_none()), "a relay of level 1 sends no list");
+    members.version = Some(4);
+    assert_eq!([members.compare(5), members.compare(5)], [None, None]);
+    members.version = Some(5);
+    assert_eq!(members.compare(5), None, "it caught up in time");
+    let events: Vec<LinkEvent> = (0..9).filter_map(|_| members.compare(7)).collect();
+    let [LinkEvent::Problem(Some(message))] = &events[..] else { panic!("{events:?}") };
+    assert_eq!(RelayProblem::of(message), Some(RelayProblem::StaleMembers));
+    members.version = Some(8);
+    assert_eq!([members.compare(7), members.compare(7)], [Some(LinkEvent::Problem(None)), None]);
+}

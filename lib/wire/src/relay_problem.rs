@@ -1,0 +1,83 @@
+//! Relay problems that need an operator.
+//!
+//! [`RelayConnection::refused`](crate::api::RelayConnection::refused) is released as free text and cannot take a code, so
+//! each problem is recognised by the first words of its message.
+
+/// Makes a relay learn the members anew.
+const RESET: &str = "rm /var/lib/raftbank-relay/members && systemctl restart raftbank-relayd (on the relay's machine; the \
+                     file is in its relay.data_dir)";
+
+/// Why a relay does not serve a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RelayProblem {
+    /// The relay has another cluster identity than the node, as after `--refound`.
+    OtherCluster,
+    /// The relay's member list is older than the node's, and no majority of that list has confirmed the newer one.
+    StaleMembers,
+    /// The relay keeps closing the connection after the first handshake message.
+    WrongSecret,
+}
+
+impl RelayProblem {
+    /// All of them, the most dangerous first.
+    pub const ALL: [Self; 3] = [Self::OtherCluster, Self::StaleMembers, Self::WrongSecret];
+
+    /// The problem that a message describes.
+    pub fn of(message: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|problem| message.starts_with(problem.prefix()))
+    }
+
+    /// The message for this problem, which [`RelayProblem::of`] recognises.
+    pub fn message(self, detail: &str) -> String {
+        format!("{}: {detail}", self.prefix())
+    }
+
+    /// The name of its finding.
+    pub fn check(self) -> &'static str {
+        match self {
+            Self::OtherCluster => "relay.cluster",
+            Self::StaleMembers => "relay.members",
+            Self::WrongSecret => "relay.secret",
+        }
+    }
+
+    /// How to repair it.
+    pub fn remedy(self) -> String {
+        match self {
+            Self::OtherCluster => format!(
+                "after --refound, stop every node that still has its old data directory; then, if this relay serves the old \
+                 cluster: {RESET}. Otherwise compare relay.addresses and genesis.toml on all nodes"
+            ),
+            Self::StaleMembers => format!("reset the relay's member list: {RESET}"),
+            Self::WrongSecret => {
+                "copy /etc/raftbank/relay.secret from a machine that works, then: systemctl restart raftbankd \
+                                  (or raftbank-relayd, if no node gets in). Check relay.addresses too"
+                    .to_owned()
+            }
+        }
+    }
+
+    /// Never changes: relays of other versions send these words.
+    fn prefix(self) -> &'static str {
+        match self {
+            Self::OtherCluster => "this relay serves another bank",
+            Self::StaleMembers => "this relay missed member changes",
+            Self::WrongSecret => "this relay has another secret (relay.secret), or is no raftbank relay",
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::RelayProblem;
+
+    #[test]
+    fn a_problem_is_recognised_by_its_message() {
+        for problem in RelayProblem::ALL {
+            assert_eq!(RelayProblem::of(&problem.message("why")), Some(problem));
+        }
+        let released = "this relay serves another bank: compare the genesis.toml of all nodes, engine and salt too";
+        assert_eq!(RelayProblem::of(released), Some(RelayProblem::OtherCluster));
+        assert_eq!(RelayProblem::of("n2 is connected already"), None);
+    }
+}
