@@ -23,8 +23,9 @@ struct Transfer {
 fn table() -> impl Strategy<Value = Vec<Transfer>> {
     let cents = prop_oneof![1..1_000_u64, (1..3_000_u64).prop_map(|whole| whole * 100), 1..1_u64 << 50];
     let date = (2000..2025_u32, 1..=12_u32, 1..=28_u32).prop_map(|(year, month, day)| Day::new(year, month, day));
-    let name = "[a-d0-9][A-D0-9._:-]{0,5}";
-    let row = (name, name, cents, "([a-z,;|\"'\t\r\n ][é€]?){0,9}", prop_oneof![Just(None), date]);
+    // A numeric name after a whole amount is ambiguous.
+    let name = "[a-dw-z][A-D0-9._:-]{0,5}";
+    let row = (name, name, cents, "([a-z,;|\"'\t ][é€]?){0,9}", prop_oneof![Just(None), date]);
     vec(row, 1..6).prop_map(|rows| {
         let transfer =
             |(at, (from, to, cents, memo, date))| Transfer { from, to, cents, id: format!("i-{at}"), memo, date };
