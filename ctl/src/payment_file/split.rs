@@ -2,7 +2,7 @@
 //!
 //! `alice,bob,12,50` can be either. It is taken as two cells only if the file shows that numbers belong in that column.
 
-use raftbank_ledger::RequestId;
+use raftbank_ledger::{Account, RequestId};
 
 use super::amount::{is_digits, plain, split_unit};
 use super::layout::Layout;
@@ -32,6 +32,12 @@ impl Suspect {
         if !tail.value().starts_with(|c: char| c.is_ascii_digit()) || !(unit.is_empty() || currency::is_currency(unit))
         {
             return None;
+        }
+        // A split moves the later cells one to the right, so the accounts among them must be found there.
+        let amount_at = layout.position(Column::Amount)?;
+        let accounts = [Column::From, Column::To].into_iter().filter_map(|column| layout.position(column));
+        for at in accounts.filter(|at| *at > amount_at) {
+            Account::parse(record.cells.get(at + 1)?.value()).ok()?;
         }
         let joined = format!("{},{}", head.value(), tail.value());
         let (number, _) = split_unit(&joined);

@@ -80,6 +80,7 @@ fn files_that_the_first_release_read_correctly_give_the_same_requests() {
         ("a,b,12,20240117\na,b,7,1042\n", "20240117 a b 12.00; 1042 a b 7.00"),
         ("a,b,\"12\",50\n", "50 a b 12.00"),
         ("from,to,amount,id\na,b,1,USD\n", "USD a b 1.00"),
+        ("from,amount,to\n100,5,200\n", "p:2 100 200 5.00"),
         ("", ""),
     ]);
     assert_eq!(read_as(&batch::SCHEMA, asset("KWD", 3), b"a,b,1.250\n", ""), Ok(vec!["p:1 a b 1.250".to_owned()]));
@@ -153,6 +154,7 @@ fn an_amount_that_may_be_split_at_a_comma_is_refused() {
     doubt("a,b,1,250.00\na,c,12,50\n", 1, flag, "250.00 a b 1.00; 50 a c 12.00");
     doubt("a,b,3.50\na,b,12,5\n", 2, flag, "p:1 a b 3.50; 5 a b 12.00");
     doubt("a,b,12.50,17\na,b,1,250\n", 2, flag, "17 a b 12.50; 250 a b 1.00");
+    doubt("from,amount,to,memo\na,12,50,b\n", 2, flag, "p:2 a 50 12.00 [b]");
     doubt("a,b,12,25\na,b,3,75\n", 1, flag, "25 a b 12.00; 75 a b 3.00");
     doubt("from,to,amount,memo\na,b,12,50\n", 2, flag, "p:2 a b 12.00 [50]");
     doubt("from,to,amount,id\na,b,1,250.00\n", 2, flag, "250.00 a b 1.00");
