@@ -15,14 +15,14 @@ use crate::{AccountAfter, NodeClient};
 
 /// How long the node's role is remembered.
 const ROLE_TTL: Duration = Duration::from_secs(1);
-/// If the quorum has not answered by then, the node is asked whether it has the write already.
+/// If the quorum has not answered by then, the node is asked whether it has the write already, and still has a leader.
 const LOCAL_LOOKUP_AFTER: Duration = Duration::from_millis(50);
 
 /// What concurrent writes of one client share, so that they need one read between them.
 #[derive(Debug, Default)]
 pub(crate) struct Barrier {
-    /// Whether the node leads, and when it said so.
-    leads: Option<(Instant, bool)>,
+    /// Whether the node would forward a write at once, and when it said so.
+    forwards: Option<(Instant, bool)>,
     /// The quorum's height, and when that read started.
     height: Option<(Instant, u64)>,
 }
@@ -90,19 +90,40 @@ impl NodeClient {
 
     async fn quorum_height_since(&self, begun: Instant) -> Result<u64, ApiError> {
         let mut barrier = self.barrier.lock().await;
-        if barrier.leads.is_none_or(|(at, _)| at.elapsed() >= ROLE_TTL) {
-            let leads = self.status().await?.role == NodeRole::Leader;
-            barrier.leads = Some((Instant::now(), leads));
+        if barrier.forwards.is_none_or(|(at, _)| at.elapsed() >= ROLE_TTL) {
+            let forwards = self.forwards().await?;
+            barrier.forwards = Some((Instant::now(), forwards));
         }
-        match *barrier {
-            // A leader forwards nothing.
-            Barrier { leads: Some((_, true)), .. } => Ok(0),
-            Barrier { height: Some((started, height)), .. } if started >= begun => Ok(height),
-            _ => {
-                let (started, height) = (Instant::now(), self.newest_height().await?);
+        if matches!(barrier.forwards, Some((_, false))) {
+            return Ok(0);
+        }
+        if let Some((_, height)) = barrier.height.filter(|(started, _)| *started >= begun) {
+            return Ok(height);
+        }
+        let started = Instant::now();
+        let leader_lost = async {
+            sleep(LOCAL_LOOKUP_AFTER).await;
+            while self.forwards().await.unwrap_or(true) {
+                sleep(LOCAL_LOOKUP_AFTER).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            height = self.newest_height() => {
+                let height = height?;
                 barrier.height = Some((started, height));
                 Ok(height)
             }
+            () = leader_lost => {
+                barrier.forwards = Some((Instant::now(), false));
+                Ok(0)
+            }
         }
+    }
+
+    /// A leader forwards nothing. A node without one keeps the write, where `bankctl queue` shows it, so no copy is lost.
+    async fn forwards(&self) -> Result<bool, ApiError> {
+        let status = self.status().await?;
+        Ok(status.role != NodeRole::Leader && status.leader.is_some())
     }
 }
