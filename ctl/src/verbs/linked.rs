@@ -63,7 +63,6 @@ pub async fn run(context: &mut Context, args: LinkedArgs) -> Result<(), Failure>
         payment_file::print_totals(context.out, &priced);
         return Ok(());
     }
-    // Leg `n` is on line `rows[n].0.line`.
     let leg = |(row, amount): &(Row, Money)| Leg {
         from: row.from.clone(),
         to: row.to.clone(),
@@ -71,7 +70,12 @@ pub async fn run(context: &mut Context, args: LinkedArgs) -> Result<(), Failure>
         memo: row.memo.clone(),
     };
     let legs = rows.iter().map(leg).collect();
-    writes::send(context, args.id, DateArg { date }, Operation::Linked { legs }).await
+    writes::send(context, args.id, DateArg { date }, Operation::Linked { legs }).await.map_err(|mut failure| {
+        if let Some((row, _)) = failure.culprit.leg.and_then(|leg| rows.get(leg)) {
+            failure.message = format!("line {}: {}", row.line, failure.message);
+        }
+        failure
+    })
 }
 
 /// One request has one value date: the rows that state one must agree with each other and with `--date`.

@@ -229,7 +229,7 @@ impl State {
 
     /// The accounts as they are now. Cheap enough to take between two blocks, however many there are.
     pub fn account_snapshot(&self) -> crate::AccountSnapshot {
-        let whole_units = self.assets().iter().next().is_none().then_some(crate::Asset::NONE);
+        let whole_units = self.assets().iter().next().is_none().then_some(Asset::NONE);
         self.bank.registry.accounts.snapshot(self.tip.height, self.assets().iter().chain(whole_units))
     }
 

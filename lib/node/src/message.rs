@@ -52,7 +52,6 @@ impl Envelope {
 }
 
 /// The content of a frame. Append-only, like everything in it.
-#[expect(clippy::large_enum_variant, reason = "it is encoded or taken apart at once")]
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Body {
     /// Consensus.

@@ -220,13 +220,13 @@ fn remove_unfinished(sled_dir: &Path) -> Result<(), StoreError> {
 }
 
 /// Reads the whole file. That finds bad sectors before sled does, and lets sled read from the page cache.
-fn check_readable(file: &File) -> std::io::Result<()> {
+fn check_readable(file: &File) -> io::Result<()> {
     let (mut buffer, mut offset) = (vec![0; 1 << 20], 0);
     loop {
         match std::os::unix::fs::FileExt::read_at(file, &mut buffer, offset) {
             Ok(0) => return Ok(()),
             Ok(count) => offset += count as u64,
-            Err(error) if error.kind() == std::io::ErrorKind::Interrupted => {}
+            Err(error) if error.kind() == ErrorKind::Interrupted => {}
             Err(error) => return Err(error),
         }
     }

@@ -446,12 +446,11 @@ fn leaders_queues_and_keys() {
     let finalize = NodeRequest::Finalize { id: "f".into(), level: 2, force: true, timeout_ms: 7 };
     check(finalize, variant(31).text("f").short(2).byte(1).short(7));
     check(NodeRequest::AllAccounts { at: None, height_min: 9 }, variant(32).byte(0).long(9));
-    let query =
-        crate::api::AccountQuery { after: "a".into(), contains: "b".into(), patterns: vec!["c*".into()], limit: 5 };
+    let query = AccountQuery { after: "a".into(), contains: "b".into(), patterns: vec!["c*".into()], limit: 5 };
     let golden = variant(33).text("a").text("b").long(1).text("c*").short(5).long(9);
     check(NodeRequest::AccountPage { query, height_min: 9 }, golden);
     let accounts = vec![("a".into(), b"s".to_vec())];
-    let page = crate::api::AccountPageReply { height: 9, accounts, more: 3, sums: vec![b"t".to_vec()] };
+    let page = AccountPageReply { height: 9, accounts, more: 3, sums: vec![b"t".to_vec()] };
     check(NodeReply::AccountPage(page), variant(29).long(9).long(1).text("a").text("s").long(3).long(1).text("t"));
     check(keys(None), variant(24).text("k").byte(0).byte(1).short(7));
     check(keys(Some(b"k1".to_vec())), variant(24).text("k").byte(1).text("k1").byte(1).short(7));
