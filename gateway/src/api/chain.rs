@@ -175,20 +175,10 @@ pub async fn shown(caller: &Caller, id: &str) -> Result<Shown, Problem> {
 
 /// Get the newest head of the chain that a majority has signed.
 #[utoipa::path(get, path = "/v1/checkpoint", tag = "proofs",
-    responses((status = 200, description = "Keep one now and then: it shows later that nothing was rewritten.", body = NewestCheckpoint), Problems))]
-async fn checkpoint(caller: Caller, _: NoQuery) -> Result<Json<NewestCheckpoint>, Problem> {
+    responses((status = 200, description = "Keep one now and then: it shows later that nothing was rewritten.", body = CheckpointBody), Problems))]
+async fn checkpoint(caller: Caller, _: NoQuery) -> Result<Json<CheckpointBody>, Problem> {
     let (checkpoint, is_current) = caller.bank().current_checkpoint(0).await?;
-    Ok(Json(NewestCheckpoint { checkpoint: CheckpointBody::from(&checkpoint), stale: (!is_current).then_some(true) }))
-}
-
-/// A checkpoint, and whether it is current.
-#[derive(serde::Serialize, utoipa::ToSchema)]
-struct NewestCheckpoint {
-    #[serde(flatten)]
-    checkpoint: CheckpointBody,
-    /// Present if no quorum answered, so that newer blocks may exist.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    stale: Option<bool>,
+    Ok(Json(CheckpointBody { stale: (!is_current).then_some(true), ..CheckpointBody::from(&checkpoint) }))
 }
 
 /// Get the public keys of the members that vote.

@@ -20,6 +20,9 @@ bodies! {
         signers: Vec<String>,
         /// The checkpoint, as a file.
         note: String,
+        ;
+        /// Present if no quorum answered, so that newer blocks may exist.
+        stale: bool,
     }
 
     /// The public keys of the members that vote.
@@ -87,6 +90,7 @@ impl From<&Checkpoint> for CheckpointBody {
             root: head.root.to_string(),
             signers: checkpoint.signatures.iter().map(|line| signer(&line.name).to_owned()).collect(),
             note: checkpoint.to_string(),
+            stale: None,
         }
     }
 }
