@@ -234,7 +234,7 @@ pub async fn submit(
     }
     let node = &context.node;
     let asked = context.answer(async {
-        if is_remainder { node.submit_remainder(&request).await } else { node.submit(&request).await }
+        if is_remainder { node.submit_remainder(&request).await } else { node.write_with_balances(&request).await }
     });
     let mut reply = asked.await.map_err(|error| failed(&id, error));
     if let Err(failure) = &mut reply
