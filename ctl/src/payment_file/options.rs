@@ -61,7 +61,8 @@ pub enum Column {
     Memo,
     #[value(aliases = ["value date", "value_date", "value-date"])]
     Date,
-    #[value(alias = "currency")]
+    #[value(aliases = ["currency", "currency code", "currency_code", "currency-code", "currencycode", "ccy"])]
+    #[value(aliases = ["asset code", "asset_code"])]
     Asset,
     Skip,
 }

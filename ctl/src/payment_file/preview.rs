@@ -22,7 +22,7 @@ pub fn print_row(out: Out, row: &Row, amount: Money, is_recorded: bool) {
             Some(format!("{from} -> {to}  {amount}")),
             date.clone(),
             (!memo.is_empty()).then(|| format!("{memo:?}")),
-            is_recorded.then(|| "(already recorded)".to_owned()),
+            is_recorded.then(|| "(already recorded, as paid or as refused)".to_owned()),
         ];
         parts.into_iter().flatten().collect::<Vec<_>>().join("  ")
     });
@@ -32,6 +32,9 @@ pub fn print_totals(out: Out, priced: &Priced) {
     if let Some((line, account)) = &priced.unknown {
         note(&format!("warning: line {line}: there is no account {account}"));
     }
+    if let Some(line) = priced.mismatch {
+        note(&format!("warning: line {line}: the accounts have different assets, so the ledger will refuse this row"));
+    }
     if out.is_json() {
         let total = |(asset, sum): (&raftbank_ledger::Asset, &_)| (asset.to_string(), json!(asset.show(*sum)));
         let totals: Map<String, Value> = priced.totals.iter().map(total).collect();
@@ -39,6 +42,7 @@ pub fn print_totals(out: Out, priced: &Priced) {
     }
     out.tell(&match priced.transfers {
         0 => "dry run: no transfers".to_owned(),
+        1 => format!("dry run: 1 transfer of {}; nothing was executed", priced.totals_text()),
         count => format!("dry run: {count} transfers of {} in all; nothing was executed", priced.totals_text()),
     });
 }

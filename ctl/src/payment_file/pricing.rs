@@ -21,12 +21,15 @@ pub struct Priced {
     pub totals: BTreeMap<Asset, Balance>,
     /// The first account that the node does not know, and its line.
     pub unknown: Option<(u64, Account)>,
+    /// The first line whose accounts have different assets.
+    pub mismatch: Option<u64>,
 }
 
 impl Priced {
     pub async fn new(mut file: PaymentFile, node: &NodeClient) -> Result<Self, Failure> {
         let (count, repeats) = (file.row_count(), std::mem::take(&mut file.repeats));
         let (mut amounts, mut totals, mut unknown) = (Vec::with_capacity(count), BTreeMap::new(), None);
+        let mut mismatch = None;
         let mut show = progress("rows checked");
         let mut rows = file.rows()?;
         loop {
@@ -50,12 +53,15 @@ impl Priced {
                 if unknown.is_none() && (payer.is_none() || payee.is_none()) {
                     unknown = Some((row.line, if payer.is_none() { row.from.clone() } else { row.to.clone() }));
                 }
+                if payer.zip(payee).is_some_and(|(payer, payee)| payer != payee) {
+                    mismatch.get_or_insert(row.line);
+                }
                 amounts.push(amount);
             }
             show(amounts.len() as u64, count as u64);
         }
         drop(rows);
-        Ok(Self { file, amounts, transfers: count - repeats.len(), totals, unknown })
+        Ok(Self { file, amounts, transfers: count - repeats.len(), totals, unknown, mismatch })
     }
 
     /// The rows with their amounts, from the first.

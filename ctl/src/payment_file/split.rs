@@ -66,6 +66,10 @@ pub struct NextColumn {
     last: u128,
     has_gaps: bool,
     is_unordered: bool,
+    has_blank: bool,
+    /// The amount before the first number, and whether a later one differs from it.
+    first_amount: String,
+    amounts_differ: bool,
     /// Some number follows an amount that it cannot be a part of, as in `12.50,17`.
     has_proof: bool,
     /// The widest row in which the cell is other text; 0 if there is none.
@@ -75,19 +79,20 @@ pub struct NextColumn {
 impl NextColumn {
     pub fn note(&mut self, record: &Record, layout: &Layout) {
         self.rows += 1;
-        let text = neighbours(record, layout).map_or("", |[_, tail]| tail.value());
+        let (amount, text) = neighbours(record, layout).map_or(("", ""), |[head, tail]| (head.value(), tail.value()));
         match text.parse::<u128>() {
             Ok(number) if is_digits(text) => {
                 if self.numbers == 0 {
-                    self.first = number;
+                    (self.first, self.first_amount) = (number, amount.to_owned());
                 } else {
+                    self.amounts_differ |= amount != self.first_amount;
                     self.is_unordered |= number <= self.last;
                     self.has_gaps |= number.saturating_sub(self.last) > 1;
                 }
                 (self.numbers, self.last) = (self.numbers + 1, number);
                 self.has_proof = self.has_proof || Suspect::find(record, layout).is_none();
             }
-            _ if text.is_empty() => {}
+            _ if text.is_empty() => self.has_blank = true,
             _ => self.text_width = self.text_width.max(record.cells.len()),
         }
     }
@@ -100,12 +105,19 @@ impl NextColumn {
         if !is_digits(value(at)) || (layout.is_named && record.cells.len() > layout.columns.len()) {
             return false;
         }
-        let is_counter =
-            self.text_width == 0 && !self.is_unordered && self.numbers >= if self.has_gaps { ASCENDING_MIN } else { 2 };
+        // `1,100`, `1,250`, `1,300` ascend as well: a list that is sorted by amount.
+        let is_sorted_list = self.has_gaps && !self.amounts_differ && !self.has_proof;
+        let numbers_min = if self.has_gaps { ASCENDING_MIN } else { 2 };
+        let is_counter = self.text_width == 0 && !self.is_unordered && !is_sorted_list && self.numbers >= numbers_min;
         if layout.columns.get(at) != Some(&Column::Id) {
             return is_counter && self.first == 1;
         }
         if layout.is_named {
+            // With a prefix, ids are optional. If some rows have none, those with a number may be the split ones.
+            let is_sporadic = reading.id_prefix.is_some() && self.has_blank && !self.has_proof;
+            if !is_counter && (is_sporadic || matches!(value(at), "00" | "000")) {
+                return false;
+            }
             // Unless the other rows have ids such as `inv-1`, and this one has such an id one cell further right.
             let next = value(at + 1);
             let is_id = RequestId::parse(next).is_ok() && next.contains(|c: char| c.is_ascii_digit());

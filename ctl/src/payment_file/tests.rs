@@ -159,6 +159,11 @@ fn an_amount_that_may_be_split_at_a_comma_is_refused() {
     doubt("from,to,amount,memo\na,b,12,50\n", 2, flag, "p:2 a b 12.00 [50]");
     doubt("from,to,amount,id\na,b,1,250.00\n", 2, flag, "250.00 a b 1.00");
     doubt("from,to,amount,id,memo\na,b,2,i-1\na,b,1,250,i-2\n", 3, flag, "i-1 a b 2.00; 250 a b 1.00 [i-2]");
+    for rows in ["a,b,1,250\na,b,900\na,b,2,500", "a,b,1,000"] {
+        refused(format!("from,to,amount,id\n{rows}\n"), &["line 2", "split at its comma"]);
+    }
+    let sorted = [100, 200, 250, 300, 500, 600, 750, 800].map(|rest| format!("a,b,1,{rest}\n"));
+    refused(sorted.concat(), &["line 1", "split at its comma"]);
     for row in
         ["1,250", "1,250,000.00", "1.250,00", "1 250,00", "0,50", "12,50 €", "$1,250.00", "1,25,000", "12,50,x,m"]
     {
@@ -245,6 +250,14 @@ fn a_currency_is_checked_and_never_taken_for_an_id() {
     let legs = |file: &str| read_as(&linked::SCHEMA, asset("EUR", 2), file.as_bytes(), "");
     assert!(legs("a,b,1,USD\n").is_err_and(|why| why.contains("in the place of the memo")));
     assert_eq!(legs("a,b,1,EUR\n"), Ok(vec!["- a b 1.00 [EUR]".to_owned()]));
+}
+
+#[test]
+fn a_currency_column_is_checked_under_its_usual_names() {
+    for name in ["Currency Code", "currency_code", "CCY", "Asset Code"] {
+        assert_eq!(read(format!("from,to,amount,{name}\na,b,1.50,EUR\n"), "").unwrap(), "p:2 a b 1.50");
+        refused(format!("from,to,amount,{name}\na,b,1.50,USD\n"), &["line 2", "USD"]);
+    }
 }
 
 #[test]
