@@ -92,7 +92,9 @@ async fn beside_a_relay_the_samples_of_a_node_are_no_problem() {
         }
         async {
             let findings = examine(Arc::new(view.without_samples())).await;
-            findings.into_iter().filter(|finding| finding.level == Level::Problem).collect::<Vec<_>>()
+            // The relay's own file is checked only if a `raftbank-relayd` happens to be in PATH.
+            let of_node = findings.into_iter().filter(|finding| finding.check != "config.relay");
+            of_node.filter(|finding| finding.level == Level::Problem).collect::<Vec<_>>()
         }
     };
     assert!(levels(&problems(false).await).contains(&("config.salt", Level::Problem)));
