@@ -26,6 +26,8 @@ const TORN: &str = "torn tails above the mark: cut, and said";
 
 /// Of the bytes that were written, one is damaged at a time: each of so many.
 const FLIP_EVERY: usize = 7;
+/// sled sometimes rewrites a whole page with its large values. Flipping every seventh byte of that takes many minutes.
+const FLIPS_MAX: usize = 200;
 
 /// What was done, and what was not found.
 #[derive(Debug, Default)]
@@ -216,7 +218,8 @@ fn older_peer(template: &Template) -> Result<u64> {
     let (whole, after) = (Files::read(&dir)?, fs::read(dir.join(db))?);
     let written = (0..after.len()).filter(|at| before.get(*at) != after.get(*at));
     let (mut flips, mut refused) = (0, 0);
-    for at in written.step_by(FLIP_EVERY) {
+    let step = FLIP_EVERY.max(written.clone().count().div_ceil(FLIPS_MAX));
+    for at in written.step_by(step) {
         fs::remove_dir_all(&dir)?;
         whole.write(&dir)?;
         let mut damaged = after.clone();
