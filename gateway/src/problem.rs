@@ -84,7 +84,9 @@ impl Problem {
     #[must_use]
     pub fn blaming(self, culprit: &Culprit) -> Self {
         let account = culprit.account.as_ref().map(ToString::to_string).or(self.account);
-        Self { detail: culprit.describe(&self.detail), leg: culprit.leg, account, ..self }
+        // Programs print the detail of a single payment as it is, so there only the field names the account.
+        let detail = if culprit.leg.is_some() { culprit.describe(&self.detail) } else { self.detail };
+        Self { detail, leg: culprit.leg, account, ..self }
     }
 
     /// About this one of several linked transfers.

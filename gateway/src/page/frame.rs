@@ -106,7 +106,12 @@ pub fn says_problem(problem: &Problem) -> Markup {
             (says_bad("The ledger is unavailable right now. Reload this page in a moment to try again."))
             p.faint { "For the operator: " (visible(&problem.detail)) }
         },
-        _ => says_bad(&problem.detail),
+        _ => match &problem.account {
+            Some(account) if problem.height.is_some() && problem.leg.is_none() => {
+                says_bad(&format!("{}: {account}", problem.detail))
+            }
+            _ => says_bad(&problem.detail),
+        },
     }
 }
 
