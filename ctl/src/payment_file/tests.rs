@@ -255,7 +255,7 @@ fn a_currency_is_checked_and_never_taken_for_an_id() {
 #[test]
 fn a_currency_column_is_checked_under_its_usual_names() {
     for name in ["Currency Code", "currency_code", "CCY", "Asset Code"] {
-        assert_eq!(read(format!("from,to,amount,{name}\na,b,1.50,EUR\n"), "").unwrap(), "p:2 a b 1.50");
+        assert_eq!(read(format!("from,to,amount,{name}\na,b,1.50,EUR\n"), "").as_deref(), Ok("p:2 a b 1.50"));
         refused(format!("from,to,amount,{name}\na,b,1.50,USD\n"), &["line 2", "USD"]);
     }
 }
