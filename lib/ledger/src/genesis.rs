@@ -8,10 +8,10 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 use crate::asset::{ASSETS_KEY, ASSETS_MAX, Asset, AssetError, Assets, Money};
-use crate::bank::{Bank, Place};
 use crate::block::{Block, Entry, HEADER_VERSION, Header, transaction_root};
 use crate::bytes::{DecodeError, Reader, put_text8};
 use crate::hash::Hash;
+use crate::ledger::{Ledger, Place};
 use crate::level::{self, LEVEL_MAX, LEVEL_MIN};
 use crate::members::{MEMBERS_KEY, MemberKey, Members, VOTERS_MAX};
 use crate::names::{Account, NameError, NodeName, RequestId};
@@ -317,7 +317,7 @@ impl Genesis {
             batch.push(request);
             labels.push(label);
         }
-        let executed = Bank::default().run(Place { height: 0, time_ms: self.time_ms, seed: 0 }, &[], batch, None);
+        let executed = Ledger::default().run(Place { height: 0, time_ms: self.time_ms, seed: 0 }, &[], batch, None);
         let entries = executed.entries();
         for (entry, what) in entries.iter().zip(labels) {
             if let Outcome::Refused(refusal) = entry.outcome {

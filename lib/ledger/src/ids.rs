@@ -1,8 +1,8 @@
 //! The request ids of a chain, with what became of each. There are as many as there were requests, so they are kept short: an
 //! id takes its own length, its record, and some ten bytes to find it.
 
-use crate::bank::IdRecord;
 use crate::index::{Index, Short};
+use crate::ledger::IdRecord;
 use crate::names::RequestId;
 use crate::slab::Slab;
 
@@ -138,8 +138,8 @@ mod tests {
     use proptest::prelude::*;
 
     use super::{Ids, PIECE};
-    use crate::bank::IdRecord;
     use crate::hash::Hash;
+    use crate::ledger::IdRecord;
     use crate::names::RequestId;
     use crate::outcome::Outcome;
 

@@ -12,20 +12,21 @@ extern crate raftbank_planted;
 mod accounts;
 mod amount;
 mod asset;
-mod bank;
 mod block;
+mod books;
 mod bytes;
 pub mod counts;
 mod day;
 mod genesis;
 mod hash;
-mod history;
 mod ids;
 mod index;
+mod ledger;
 mod level;
 pub mod log_tree;
 mod members;
 pub mod merkle;
+mod movement;
 mod names;
 mod outcome;
 mod pending;
@@ -47,17 +48,17 @@ mod violation;
 pub use accounts::{AccountSnapshot, AccountState, OVERDRAFT_UNLIMITED};
 pub use amount::{Amount, AmountError, BALANCE_MAX, Balance};
 pub use asset::{ASSETS_KEY, ASSETS_MAX, Asset, AssetError, Assets, Money};
-pub use bank::{Decision, Executed, IdRecord, value_key};
 pub use block::{
     BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, Block, Entry, HEADER_VERSION, Header, VERSION_PLAUSIBLE_MAX, header_hash_of,
     transaction_root,
 };
+pub use books::Books;
 pub use bytes::DecodeError;
 pub use day::Day;
 pub use genesis::{Engine, GENESIS_KEY, Genesis, GenesisAccount, GenesisError, GenesisInfo, GenesisTransfer, Number};
 pub use hash::{Hash, HashError};
-pub use history::{Books, Movement, accounts_named, movements, postings};
 pub use ids::Ids;
+pub use ledger::{Decision, Executed, IdRecord, value_key};
 pub use level::{LEVEL_KEY, LEVEL_MAX, LEVEL_MIN, level_raised_by};
 pub use log_tree::{LogNode, LogTree};
 pub use members::{
@@ -65,6 +66,7 @@ pub use members::{
     NOTE_BYTES_MAX, VOTERS_MAX,
 };
 pub use merkle::MerkleError;
+pub use movement::{Movement, accounts_named, movements, postings};
 pub use names::{Account, Author, NameError, NodeName, RequestId};
 pub use outcome::{Outcome, Refusal};
 pub use pending::{EXPIRED_PER_BLOCK, Pending, PendingStatus, Pendings, pending_key};

@@ -9,11 +9,11 @@ use std::ops::Bound;
 use crate::accounts::AccountState;
 use crate::amount::Balance;
 use crate::asset::{Asset, Assets};
-use crate::bank::{Bank, Decision, Executed, IdRecord, Place};
 use crate::block::{Block, HEADER_VERSION, Header, transaction_root};
 use crate::genesis::{Engine, Genesis};
 use crate::hash::Hash;
 use crate::ids::Ids;
+use crate::ledger::{Decision, Executed, IdRecord, Ledger, Place};
 use crate::level;
 use crate::log_tree::{LogNode, LogTree};
 use crate::members::{MEMBERS_KEY, Members};
@@ -81,7 +81,7 @@ impl Executed {
 /// The state after the last applied block.
 #[derive(Clone, Debug)]
 pub struct State {
-    bank: Bank,
+    ledger: Ledger,
     log: LogTree,
     tip: Tip,
     cluster_id: Hash,
@@ -98,18 +98,18 @@ impl State {
     /// The block is none that a genesis file makes.
     pub fn new(genesis: &Block) -> Result<(Self, Delta), Violation> {
         let info = Genesis::from_block(genesis)?;
-        let mut bank = Bank::default();
+        let mut ledger = Ledger::default();
         let place = Place { height: 0, time_ms: info.time_ms, seed: 0 };
         let requests = genesis.entries.iter().map(|entry| &entry.request);
-        let executed = bank.run(place, &[], requests, Some(genesis.header.transaction_root));
+        let executed = ledger.run(place, &[], requests, Some(genesis.header.transaction_root));
         compare(genesis, &executed)?;
         let hash = genesis.hash();
         let tip = Tip { height: 0, hash, time_ms: info.time_ms, term: 0, state_root: executed.state_root };
-        bank.adopt(executed)?;
+        ledger.adopt(executed)?;
         let mut tree = LogTree::default();
         let log = tree.push(hash);
         let state = Self {
-            bank,
+            ledger,
             log: tree,
             tip: tip.clone(),
             cluster_id: hash,
@@ -124,9 +124,9 @@ impl State {
     /// influence on any result. Accounts and ids that were salted before stay as they are.
     pub fn salt_tables(&mut self, salt: u64) {
         self.salt = salt;
-        if self.bank.ids.salt_of() == 0 {
-            self.bank.registry.accounts.salt(salt);
-            self.bank.ids.salt(salt);
+        if self.ledger.ids.salt_of() == 0 {
+            self.ledger.registry.accounts.salt(salt);
+            self.ledger.ids.salt(salt);
         }
     }
 
@@ -157,12 +157,12 @@ impl State {
 
     /// The feature level: which verbs and rules the next block may use.
     pub fn level(&self) -> u32 {
-        self.bank.level(&[])
+        self.ledger.level(&[])
     }
 
     /// An account; `world` is always there.
     pub fn account(&self, account: &Account) -> Option<AccountState> {
-        self.bank.registry.account(account)
+        self.ledger.registry.account(account)
     }
 
     /// An account's balance; `world` always has one.
@@ -172,23 +172,23 @@ impl State {
 
     /// What is counted.
     pub fn assets(&self) -> &Assets {
-        &self.bank.registry.assets
+        &self.ledger.registry.assets
     }
 
     /// What was given back of a payment.
     pub fn returned(&self, id: &RequestId) -> Option<&Returned> {
-        self.bank.registry.returned.get(id)
+        self.ledger.registry.returned.get(id)
     }
 
     /// An account with the proof that leads to the state root of the tip. `None`, with its proof, for an account
     /// that does not exist; `world` exists from its first use on.
     pub fn prove(&self, account: &Account) -> (Option<AccountState>, StateProof) {
-        self.bank.prove(account)
+        self.ledger.prove(account)
     }
 
     /// A key's value.
     pub fn value(&self, key: &[u8]) -> Option<&[u8]> {
-        self.bank.values.get(key).map(Vec::as_slice)
+        self.ledger.values.get(key).map(Vec::as_slice)
     }
 
     /// The values whose keys begin with `prefix`, of these those behind the key `after`, in order of key.
@@ -198,59 +198,59 @@ impl State {
         after: Option<&'a [u8]>,
     ) -> impl Iterator<Item = (&'a [u8], &'a [u8])> {
         let from = after.filter(|after| *after >= prefix).map_or(Bound::Included(prefix), Bound::Excluded);
-        let values = self.bank.values.range::<[u8], _>((from, Bound::Unbounded));
+        let values = self.ledger.values.range::<[u8], _>((from, Bound::Unbounded));
         values.map(|(key, value)| (key.as_slice(), value.as_slice())).take_while(|(key, _)| key.starts_with(prefix))
     }
 
     /// Who is in the bank.
     pub fn members(&self) -> &Members {
-        &self.bank.registry.members
+        &self.ledger.registry.members
     }
 
     /// What proves that [`State::members`] is the list of the tip's state root.
     pub fn prove_members(&self) -> StateProof {
-        self.bank.prove_value(MEMBERS_KEY)
+        self.ledger.prove_value(MEMBERS_KEY)
     }
 
     /// What is kept of a request.
     pub fn request(&self, id: &RequestId) -> Option<&IdRecord> {
-        self.bank.ids.get(id)
+        self.ledger.ids.get(id)
     }
 
     /// How many accounts there are, `world` included once it was used.
     pub fn account_count(&self) -> usize {
-        self.bank.registry.accounts.len()
+        self.ledger.registry.accounts.len()
     }
 
     /// All accounts in order of name, `world` included once it was used. Costs in all of them.
     pub fn accounts(&self) -> impl Iterator<Item = (&Account, AccountState)> {
-        self.bank.registry.accounts.sorted()
+        self.ledger.registry.accounts.sorted()
     }
 
     /// The accounts as they are now. Cheap enough to take between two blocks, however many there are.
     pub fn account_snapshot(&self) -> crate::AccountSnapshot {
         let whole_units = self.assets().iter().next().is_none().then_some(Asset::NONE);
-        self.bank.registry.accounts.snapshot(self.tip.height, self.assets().iter().chain(whole_units))
+        self.ledger.registry.accounts.snapshot(self.tip.height, self.assets().iter().chain(whole_units))
     }
 
     /// All values, in order of key.
     pub fn values(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
-        self.bank.values.iter().map(|(key, value)| (key.as_slice(), value.as_slice()))
+        self.ledger.values.iter().map(|(key, value)| (key.as_slice(), value.as_slice()))
     }
 
     /// All ids.
     pub fn ids(&self) -> &Ids {
-        &self.bank.ids
+        &self.ledger.ids
     }
 
     /// All pending transfers, and what they hold.
     pub fn pendings(&self) -> &Pendings {
-        &self.bank.registry.pendings
+        &self.ledger.registry.pendings
     }
 
     /// What the applied state knows of a request: its first outcome, or that its id stands for another one.
     pub fn decide(&self, request: &Request) -> Option<Decision> {
-        self.bank.decide(request)
+        self.ledger.decide(request)
     }
 
     /// What this batch would do as the next block, made at this Unix time. A block's time is never before that of the
@@ -260,7 +260,7 @@ impl State {
         let time_ms = if planted!(TimeGoesBack) { clock_ms } else { clock_ms.max(self.tip.time_ms) };
         let expiry_ms = if planted!(ExpiryByClock) { clock_ms } else { time_ms };
         let place = Place::behind(&self.tip.hash, self.tip.height + 1, expiry_ms, self.salt);
-        let mut executed = self.bank.run(place, &[], batch, None);
+        let mut executed = self.ledger.run(place, &[], batch, None);
         executed.time_ms = time_ms;
         executed
     }
@@ -274,7 +274,7 @@ impl State {
     ) -> Executed {
         let time_ms = if planted!(TimeGoesBack) { time_ms } else { time_ms.max(header.time_ms) };
         let place = Place::behind(&header.hash(), header.height + 1, time_ms, self.salt);
-        self.bank.run(place, &[executed], batch, None)
+        self.ledger.run(place, &[executed], batch, None)
     }
 
     /// Reads a block of this chain from its bytes, and checks all of it that needs no execution: canonical form, cluster,
@@ -314,10 +314,10 @@ impl State {
         let (header, tip) = (&block.header, below.as_ref().unwrap_or(&self.tip));
         self.check_follows(tip, header)?;
         let under: Vec<&Executed> = under.iter().map(|(_, executed)| *executed).collect();
-        level::check(block, self.bank.level(&under))?;
+        level::check(block, self.ledger.level(&under))?;
         let place = Place::behind(&tip.hash, tip.height + 1, header.time_ms, self.salt);
         let requests = block.entries.iter().map(|entry| &entry.request);
-        let executed = self.bank.run(place, &under, requests, Some(header.transaction_root));
+        let executed = self.ledger.run(place, &under, requests, Some(header.transaction_root));
         compare(block, &executed)?;
         Ok(executed)
     }
@@ -361,7 +361,7 @@ impl State {
             term: header.term,
             state_root: executed.state_root,
         };
-        self.bank.adopt(executed)?;
+        self.ledger.adopt(executed)?;
         let log = self.log.push(tip.hash);
         self.tip = tip.clone();
         Ok(Delta { log, tip })
@@ -369,10 +369,10 @@ impl State {
 
     /// Damages a balance without touching the tree, as a flipped bit in memory would. For tests that a damaged node
     /// cannot do harm.
-    #[doc(hidden)]
+    #[cfg(any(test, feature = "testing"))]
     pub fn corrupt_balance_for_tests(&mut self, account: &Account, balance: Balance) {
         let state = self.account(account).unwrap_or(AccountState::new(Asset::NONE, 0));
-        self.bank.registry.accounts.set(account, state.with_balance(balance));
+        self.ledger.registry.accounts.set(account, state.with_balance(balance));
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{EXPIRED_PER_BLOCK, Pending, PendingStatus, Pendings};
 use crate::amount::Balance;
-use crate::bank::Executed;
+use crate::ledger::Executed;
 use crate::names::{Account, RequestId};
 use crate::outcome::Refusal;
 
@@ -41,7 +41,7 @@ impl<'a> PendingRun<'a> {
         // What the blocks below have changed, the newest of each. A transfer that is open there was made there.
         let mut below: BTreeMap<&RequestId, &Pending> = BTreeMap::new();
         for executed in self.under {
-            below.extend(&executed.pendings.rows);
+            below.extend(&executed.effects.pendings.rows);
         }
         let time = self.time_ms;
         let still = self.base.due.iter().take_while(|(expires_ms, _)| *expires_ms <= time);
@@ -54,7 +54,7 @@ impl<'a> PendingRun<'a> {
     }
 
     fn get(&self, id: &RequestId) -> Option<&Pending> {
-        let below = || self.under.iter().rev().find_map(|below| below.pendings.rows.get(id));
+        let below = || self.under.iter().rev().find_map(|below| below.effects.pendings.rows.get(id));
         self.changes.rows.get(id).or_else(below).or_else(|| self.base.rows.get(id))
     }
 
@@ -65,7 +65,7 @@ impl<'a> PendingRun<'a> {
 
     /// What the account holds.
     pub fn held(&self, account: &Account) -> Balance {
-        let below = || self.under.iter().rev().find_map(|below| below.pendings.held.get(account));
+        let below = || self.under.iter().rev().find_map(|below| below.effects.pendings.held.get(account));
         let held = self.changes.held.get(account).or_else(below).or_else(|| self.base.held.get(account));
         held.copied().unwrap_or(0)
     }

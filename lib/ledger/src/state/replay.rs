@@ -1,12 +1,10 @@
-//! The state made again from its blocks, which were all executed before.
-//!
-//! Nothing is executed here: a block says what became of its requests, and so it is entered. At the end the state root
-//! tells whether balances, values and pending transfers are those that the last block was made on.
+//! Rebuilds a state from blocks that were executed before. Outcomes are taken from the blocks, and the state root is
+//! computed and compared only once, at the end.
 
 use super::{Delta, State, Tip};
-use crate::bank::{Bank, IdRecord};
 use crate::block::Block;
 use crate::ids::Ids;
+use crate::ledger::IdRecord;
 use crate::level;
 use crate::registry::Registry;
 use crate::request::Request;
@@ -38,13 +36,12 @@ impl Replay {
         level::check(block, state.level())?;
         let requests = block.entries.iter().map(|entry| &entry.request);
         let digests = Request::digests(requests.clone());
-        state.bank.fetch(requests);
-        let bank = &mut state.bank;
-        let Bank { registry, values, .. } = bank;
-        registry.enter(block, |key, value| drop(values.insert(key.to_vec(), value.to_vec())));
+        state.ledger.fetch(requests);
+        let ledger = &mut state.ledger;
+        ledger.replay(block, state.salt);
         for ((entry, digest), index) in block.entries.iter().zip(digests).zip(0..) {
             let record = IdRecord { height: header.height, index, digest, outcome: entry.outcome };
-            if !bank.ids.insert(&entry.request.id, record) {
+            if !ledger.ids.insert(&entry.request.id, record) {
                 return Err(Violation::IdTwice(entry.request.id.to_string()));
             }
         }
@@ -55,9 +52,9 @@ impl Replay {
 
     /// How many accounts, values and pending transfers there are: what [`Replay::finish`] costs.
     pub fn leaves(&self) -> u64 {
-        let bank = &self.0.bank;
-        let Registry { accounts, pendings, returned, .. } = &bank.registry;
-        (accounts.len() + pendings.rows().len() + returned.len() + bank.values.len()) as u64
+        let ledger = &self.0.ledger;
+        let Registry { accounts, pendings, returned, .. } = &ledger.registry;
+        (accounts.len() + pendings.rows().len() + returned.len() + ledger.values.len()) as u64
     }
 
     /// The state after the last block. Costs in all accounts and values.
@@ -66,13 +63,13 @@ impl Replay {
     /// It is not the one that the block speaks of.
     pub fn finish(self) -> Result<State, Violation> {
         let Self(mut state) = self;
-        state.bank.plant();
-        let (expected, found) = (state.bank.root(), state.tip.state_root);
+        state.ledger.tree = state.ledger.build_tree();
+        let (expected, found) = (state.ledger.root(), state.tip.state_root);
         if found != expected {
             return Err(Violation::StateRoot { expected, found });
         }
         if planted!(IdsLostAtRestart) {
-            state.bank.ids = Ids::default();
+            state.ledger.ids = Ids::default();
         }
         Ok(state)
     }

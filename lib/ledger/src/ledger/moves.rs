@@ -1,7 +1,7 @@
 //! What moves more than one transfer's money at once, in two steps, or back: linked transfers, pending ones with their
 //! posting and voiding, and reversals.
 
-use super::Run;
+use super::{Mode, Run};
 use crate::amount::{BALANCE_MAX, Balance};
 use crate::asset::Money;
 use crate::names::{Account, RequestId};
@@ -93,7 +93,7 @@ impl Run<'_> {
     ) -> Result<(), Refusal> {
         let Original { id, date, operation } = original;
         let known = self.record(id).filter(|known| known.outcome == Outcome::Committed);
-        if known.is_none_or(|known| known.digest != operation.digest(*date)) {
+        if self.mode == Mode::Execute && known.is_none_or(|known| known.digest != operation.digest(*date)) {
             return Err(Refusal::UnknownRequest);
         }
         let payment = operation.payment();
@@ -103,8 +103,8 @@ impl Run<'_> {
             (_, Some((.., whole))) => whole.amount.get(),
             (_, None) => 0,
         };
-        let below = || self.under.iter().rev().find_map(|below| below.returned.get(id));
-        let before = self.returned.get(id).or_else(below).or_else(|| self.bank.registry.returned.get(id));
+        let below = || self.under.iter().rev().find_map(|below| below.effects.returned.get(id));
+        let before = self.returned.get(id).or_else(below).or_else(|| self.ledger.registry.returned.get(id));
         let before = before.filter(|_| !planted!(ReversalNotCounted)).map_or(0, |returned| returned.amount);
         let part = returned::part(operation, amount);
         if part > went - before {

@@ -1,86 +1,10 @@
-//! The past, read from blocks that are known to be good: balances at a height, and what a request moved.
-//!
-//! Nothing is executed: a block says what became of each request, and whoever does not trust that verifies the chain first
-//! ([`Verifier`](crate::Verifier)).
+//! Which money a request moves, and which accounts it names.
 
-use std::collections::BTreeMap;
-
-use crate::accounts::AccountState;
 use crate::amount::Balance;
-use crate::asset::{Assets, Money};
-use crate::bank::value_key;
-use crate::block::Block;
-use crate::hash::Hash;
-use crate::members::{MEMBERS_KEY, Members};
-use crate::names::{Account, RequestId};
-use crate::pending::{Pending, Pendings};
-use crate::registry::{Registry, account_key};
+use crate::asset::Money;
+use crate::names::Account;
+use crate::pending::Pending;
 use crate::request::{Leg, Operation};
-use crate::returned::Returned;
-use crate::smt::{Smt, StateProof};
-
-/// Accounts and values after the blocks that were applied, from block 0 on without a gap.
-#[derive(Clone, Debug, Default)]
-pub struct Books {
-    registry: Registry,
-    /// Keys in the state tree, with the hashes of their values.
-    values: BTreeMap<Hash, Hash>,
-}
-
-impl Books {
-    /// Enters what the committed requests of a block did, after what its time alone did to pending transfers.
-    pub fn apply(&mut self, block: &Block) {
-        let Self { registry, values } = self;
-        registry.enter(block, |key, value| _ = values.insert(value_key(key), Hash::of(&[value])));
-    }
-
-    /// All pending transfers.
-    pub fn pendings(&self) -> &Pendings {
-        &self.registry.pendings
-    }
-
-    /// Who is in the bank.
-    pub fn members(&self) -> &Members {
-        &self.registry.members
-    }
-
-    /// What is counted.
-    pub fn assets(&self) -> &Assets {
-        &self.registry.assets
-    }
-
-    /// What was given back of a payment.
-    pub fn returned(&self, id: &RequestId) -> Option<&Returned> {
-        self.registry.returned.get(id)
-    }
-
-    /// An account; `None` if it does not exist yet. `world` exists from its first use on.
-    pub fn account(&self, account: &Account) -> Option<AccountState> {
-        self.registry.accounts.get(account)
-    }
-
-    /// All accounts in order of their names.
-    pub fn accounts(&self) -> impl Iterator<Item = (&Account, AccountState)> {
-        self.registry.accounts.sorted()
-    }
-
-    /// The state tree, to be compared with the last block's state root and to prove balances. Costs in all keys.
-    pub fn tree(&self) -> Smt {
-        let mut tree = Smt::default();
-        tree.set(self.registry.leaves().chain(self.values.iter().map(|(key, value)| (*key, *value))).collect());
-        tree
-    }
-
-    /// What proves an account's state, or that there is none, in such a tree.
-    pub fn prove(tree: &Smt, account: &Account) -> StateProof {
-        tree.prove(&account_key(account))
-    }
-
-    /// What proves the list of members in such a tree.
-    pub fn prove_members(tree: &Smt) -> StateProof {
-        tree.prove(&value_key(MEMBERS_KEY))
-    }
-}
 
 /// Money that a request moves, or would have moved if the bank had not refused it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

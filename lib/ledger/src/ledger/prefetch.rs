@@ -1,6 +1,6 @@
 //! What is read of a bank before a batch is executed.
 
-use super::Bank;
+use super::Ledger;
 use crate::index::Short;
 use crate::names::Account;
 use crate::request::{Operation, Request};
@@ -8,7 +8,7 @@ use crate::request::{Operation, Request};
 /// With fewer requests than this there is little to fetch at a time.
 const FEW: usize = 4;
 
-impl Bank {
+impl Ledger {
     /// Reads what a batch will look for, one thing after the other and without waiting for what is in it. With many accounts
     /// it comes from memory that is in no cache, and the processor fetches several at a time; the execution would wait for
     /// each. Finding something here decides nothing: whatever is done looks for it again.

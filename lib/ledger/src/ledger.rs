@@ -1,0 +1,242 @@
+//! The ledger's contents, and how a block changes them. A batch is first executed without touching the ledger, and its
+//! effects are adopted once the block is committed.
+
+mod accounts;
+mod executed;
+mod moves;
+mod prefetch;
+mod run;
+
+use std::borrow::Borrow;
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use arrayvec::ArrayVec;
+
+pub use self::executed::{Decision, Executed, IdRecord};
+pub(crate) use self::executed::{Effects, Place, Slot};
+use self::run::{Mode, Run};
+use crate::accounts::AccountState;
+use crate::amount::Balance;
+use crate::asset::{ASSETS_MAX, Asset};
+use crate::block::{BLOCK_REQUESTS_MAX, Block, put_entry};
+use crate::hash::Hash;
+use crate::ids::Ids;
+use crate::level::LEVEL_MIN;
+use crate::merkle;
+use crate::names::Account;
+use crate::outcome::Outcome;
+use crate::pending;
+use crate::registry::{Registry, account_key};
+use crate::request::Request;
+use crate::returned;
+use crate::smt::{Smt, StateProof, TreeUpdate};
+use crate::violation::Violation;
+
+const VALUE_DOMAIN: &[u8] = b"raftbank/value/1\n";
+
+/// The ledger state, without its position in the chain.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Ledger {
+    pub registry: Registry,
+    pub values: BTreeMap<Vec<u8>, Vec<u8>>,
+    pub ids: Ids,
+    pub tree: Smt,
+}
+
+impl Ledger {
+    /// What is known of a request.
+    pub fn decide(&self, request: &Request) -> Option<Decision> {
+        self.ids.get(&request.id).map(|record| repeat(record, request.digest()))
+    }
+
+    /// A state tree over the current contents. Hashes all of them.
+    pub fn build_tree(&self) -> Smt {
+        let mut tree = Smt::default();
+        tree.set(self.registry.leaves().chain(value_leaves(&self.values)).collect());
+        tree
+    }
+
+    /// The account in the state tree, or that it is not there, with the hashes that lead to the root.
+    pub fn prove(&self, account: &Account) -> (Option<AccountState>, StateProof) {
+        (self.registry.accounts.get(account), self.tree.prove(&account_key(account)))
+    }
+
+    /// What proves the value of a key, or that there is none.
+    pub fn prove_value(&self, key: &[u8]) -> StateProof {
+        self.tree.prove(&value_key(key))
+    }
+
+    /// The feature level after these blocks, which are executed and not yet adopted.
+    pub fn level(&self, under: &[&Executed]) -> u32 {
+        under.iter().rev().find_map(|below| below.effects.level).or(self.registry.level).unwrap_or(LEVEL_MIN)
+    }
+
+    /// The state root.
+    pub fn root(&self) -> Hash {
+        self.tree.root()
+    }
+
+    /// Executes a batch as the next block, on top of the blocks before it that are executed and not yet adopted (the oldest
+    /// first). `root` is the transaction root of a block that was made elsewhere; without it the block is made here.
+    pub fn run<R: Borrow<Request>>(
+        &self,
+        place: Place,
+        under: &[&Executed],
+        batch: impl IntoIterator<Item = R>,
+        root: Option<Hash>,
+    ) -> Executed {
+        let Place { height, time_ms, .. } = place;
+        let batch: Vec<R> = batch.into_iter().collect();
+        let capacity = batch.len().min(BLOCK_REQUESTS_MAX);
+        let digests = Request::digests(batch.iter().map(Borrow::borrow));
+        self.fetch(batch.iter().map(Borrow::borrow));
+        let mut run = Run::new(self, under, place, capacity, Mode::Execute);
+        let mut decisions = Vec::with_capacity(capacity);
+        let mut places = Vec::new();
+        let mut body = Vec::new();
+        for (request, digest) in batch.iter().zip(digests) {
+            let request = request.borrow();
+            if let Some(record) = run.record(&request.id) {
+                decisions.push(repeat(record, digest));
+                continue;
+            }
+            let outcome = match run.apply(request) {
+                Ok(()) => Outcome::Committed,
+                Err(refusal) => Outcome::Refused(refusal),
+            };
+            let index = u32::try_from(run.ids.rows().len()).expect("batches are bounded");
+            if root.is_none() {
+                let begin = put_entry(&mut body, request, outcome);
+                places.push(begin..body.len());
+            }
+            run.ids.push(request.id.clone(), IdRecord { height, index, digest, outcome });
+            decisions.push(Decision::Included { index, outcome });
+        }
+        let (effects, ids) = run.finish();
+        let mut state = Vec::with_capacity(AccountState::BYTES_MAX);
+        let leaf = |(account, _, after): (&Account, &Slot, AccountState)| {
+            state.clear();
+            after.encode_into(&mut state);
+            (account_key(account), Hash::of(&[&state]))
+        };
+        let mut changed: Vec<(Hash, Hash)> = effects.changed().map(leaf).collect();
+        changed.extend(value_leaves(&effects.values));
+        changed.extend(pending::leaves(&effects.pendings.rows).chain(returned::leaves(&effects.returned)));
+        let below: Vec<&TreeUpdate> = under.iter().map(|below| &below.tree).collect();
+        let tree = self.tree.plan(&below, changed);
+        Executed {
+            transaction_root: root.unwrap_or_else(|| root_of(&body, places)),
+            state_root: tree.root(),
+            body,
+            decisions,
+            height,
+            time_ms,
+            effects,
+            ids,
+            tree,
+        }
+    }
+
+    /// Applies an executed batch.
+    ///
+    /// # Errors
+    /// Money came from nowhere: a balance is not the one on which the batch was executed; or an account holds what it
+    /// does not have. Nothing is changed then.
+    pub fn adopt(&mut self, executed: Executed) -> Result<(), Violation> {
+        self.check_sums(&executed.effects)?;
+        self.apply(executed.effects);
+        self.tree.apply(executed.tree);
+        for (id, record) in executed.ids.into_rows() {
+            assert!(self.ids.insert(&id, record), "an id stands for one request");
+        }
+        if planted!(IdExpires) {
+            let mut ids = std::mem::take(&mut self.ids).sorted();
+            ids.retain(|(_, record)| record.height + 8 > executed.height);
+            self.ids = ids.into_iter().collect();
+        }
+        Ok(())
+    }
+
+    /// Applies the requests that a block records as committed. Ids and the state tree are left to the caller, who learns
+    /// from the state root whether the block told the truth.
+    pub fn replay(&mut self, block: &Block, salt: u64) {
+        let place = Place::behind(&block.header.previous, block.header.height, block.header.time_ms, salt);
+        let mut run = Run::new(self, &[], place, block.entries.len(), Mode::Replay);
+        for entry in block.entries.iter().filter(|entry| entry.outcome == Outcome::Committed) {
+            let _ = run.apply(&entry.request);
+        }
+        let (effects, _) = run.finish();
+        self.apply(effects);
+    }
+
+    fn apply(&mut self, effects: Effects) {
+        let registry = &mut self.registry;
+        for (account, slot, after) in effects.changed() {
+            match registry.number(account, slot.number) {
+                Some(number) => registry.accounts.put(number, after),
+                None => registry.accounts.open(account, after),
+            }
+        }
+        registry.members = effects.members.unwrap_or(std::mem::take(&mut registry.members));
+        registry.assets = effects.assets.unwrap_or(std::mem::take(&mut registry.assets));
+        registry.level = effects.level.or(registry.level);
+        registry.returned.extend(effects.returned);
+        registry.pendings.adopt(effects.pendings);
+        self.values.extend(effects.values);
+    }
+
+    /// Double entry: what one account gains another of the same asset loses. No payment takes an account below what it may
+    /// owe, and what an account holds is the sum of its pending transfers.
+    fn check_sums(&self, effects: &Effects) -> Result<(), Violation> {
+        let (registry, changes) = (&self.registry, &effects.pendings);
+        registry.pendings.check_changes(changes)?;
+        let mut moved: ArrayVec<(Asset, Balance), ASSETS_MAX> = ArrayVec::new();
+        for (account, slot, after) in effects.changed() {
+            let before = registry.number(account, slot.number).map_or(0, |number| registry.accounts.at(number).balance);
+            match moved.iter_mut().find(|(asset, _)| *asset == after.asset) {
+                Some((_, sum)) => *sum += after.balance - before,
+                None => moved.push((after.asset, after.balance - before)),
+            }
+            let held = changes.held.get(account).copied().unwrap_or_else(|| registry.pendings.held(account));
+            if after.balance - held >= -Balance::from(after.overdraft()) || account.is_world() || slot.has_new_terms {
+                continue;
+            }
+            // Its overdraft was lowered once. Then it may owe too much, and never more than before.
+            let before = slot.before.unwrap_or(0) - registry.pendings.held(account);
+            if after.balance - held < before {
+                return Err(Violation::Overdrawn { account: account.to_string(), balance: after.balance, held });
+            }
+        }
+        match moved.iter().find(|(_, sum)| *sum != 0) {
+            Some((_, sum)) => Err(Violation::Unbalanced(*sum)),
+            None => Ok(()),
+        }
+    }
+}
+
+/// The transaction root of the entries that are at these places.
+fn root_of(body: &[u8], places: Vec<Range<usize>>) -> Hash {
+    let mut leaves = Vec::with_capacity(places.len());
+    merkle::leaf_hashes(places.into_iter().map(|place| &body[place]), &mut leaves);
+    merkle::root(&leaves)
+}
+
+fn repeat(record: &IdRecord, digest: Hash) -> Decision {
+    if record.digest == digest {
+        let outcome = if planted!(DuplicateSaysCommitted) { Outcome::Committed } else { record.outcome };
+        Decision::Duplicate { height: record.height, index: record.index, outcome }
+    } else {
+        Decision::IdReused
+    }
+}
+
+/// The leaves of the state tree for these values.
+fn value_leaves(values: &BTreeMap<Vec<u8>, Vec<u8>>) -> impl Iterator<Item = (Hash, Hash)> {
+    values.iter().map(|(key, value)| (value_key(key), Hash::of(&[value])))
+}
+
+/// The key in the state tree of a key of the key-value store.
+pub fn value_key(key: &[u8]) -> Hash {
+    Hash::of(&[VALUE_DOMAIN, key])
+}

@@ -1,0 +1,127 @@
+//! A membership change and its canonical bytes.
+
+use super::{MemberKey, MemberNumber, NOTE_BYTES_MAX};
+use crate::bytes::{DecodeError, Reader, put_bytes16, put_text8};
+use crate::hash::Hash;
+use crate::names::NodeName;
+
+/// A change of the members.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MemberChange {
+    /// Lets a member in, without a vote at first. If there is one of this name, its disk was lost: the new one takes its
+    /// place.
+    Add {
+        /// Its name.
+        name: NodeName,
+        /// Its key.
+        key: MemberKey,
+        /// It becomes a voter once it has caught up.
+        votes: bool,
+    },
+    /// A member has caught up, and votes from now on.
+    Promote {
+        /// Its number.
+        number: MemberNumber,
+    },
+    /// A member leaves.
+    Remove {
+        /// Its name.
+        name: NodeName,
+    },
+    /// A member has a new key.
+    Rekey {
+        /// Its name.
+        name: NodeName,
+        /// The new key.
+        key: MemberKey,
+    },
+    /// A majority of the voters before the last change of the voters has signed a head that covers it.
+    Signed {
+        /// The checkpoint, a signed note. Its signatures are checked by the members before they acknowledge the block.
+        note: String,
+    },
+    /// The majority of the voters is lost for good, and one member goes on alone. Nobody has signed that: whoever checks
+    /// what the bank says has to learn of it in another way. So the bank is another one from then on.
+    Refound {
+        /// The member that is left.
+        number: MemberNumber,
+        /// What the bank is known by from now on, drawn by chance.
+        identity: Hash,
+    },
+}
+
+impl MemberChange {
+    /// What it does, in one word.
+    pub fn kind(&self) -> &'static str {
+        match self {
+            Self::Add { .. } => "add",
+            Self::Promote { .. } => "promote",
+            Self::Remove { .. } => "remove",
+            Self::Rekey { .. } => "rekey",
+            Self::Signed { .. } => "signed",
+            Self::Refound { .. } => "refound",
+        }
+    }
+
+    pub(crate) fn encode_into(&self, out: &mut Vec<u8>) {
+        match self {
+            Self::Add { name, key, votes } => {
+                out.push(1);
+                put_text8(out, name.as_str());
+                out.extend_from_slice(&key.0);
+                out.push(u8::from(*votes));
+            }
+            Self::Promote { number } => {
+                out.push(2);
+                out.extend_from_slice(&number.to_be_bytes());
+            }
+            Self::Remove { name } => {
+                out.push(3);
+                put_text8(out, name.as_str());
+            }
+            Self::Rekey { name, key } => {
+                out.push(4);
+                put_text8(out, name.as_str());
+                out.extend_from_slice(&key.0);
+            }
+            Self::Signed { note } => {
+                out.push(5);
+                put_bytes16(out, note.as_bytes());
+            }
+            Self::Refound { number, identity } => {
+                out.push(6);
+                out.extend_from_slice(&number.to_be_bytes());
+                out.extend_from_slice(&identity.0);
+            }
+        }
+    }
+
+    pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let kind = reader.u8("the change")?;
+        let name = |reader: &mut Reader<'_>| {
+            NodeName::parse(reader.text8("member")?).map_err(|error| DecodeError::field("member", error))
+        };
+        let key = |reader: &mut Reader<'_>| reader.array("a member's key").map(MemberKey);
+        Ok(match kind {
+            1 => Self::Add {
+                name: name(reader)?,
+                key: key(reader)?,
+                votes: match reader.u8("votes")? {
+                    0 => false,
+                    1 => true,
+                    other => return Err(DecodeError::field("votes", format!("{other} is neither 0 nor 1"))),
+                },
+            },
+            2 => Self::Promote { number: reader.u16("a member's number")? },
+            3 => Self::Remove { name: name(reader)? },
+            4 => Self::Rekey { name: name(reader)?, key: key(reader)? },
+            5 => Self::Signed { note: crate::bytes::utf8(reader.bytes16(NOTE_BYTES_MAX, "note")?, "note")?.to_owned() },
+            6 => Self::Refound {
+                number: reader.u16("a member's number")?,
+                identity: Hash(reader.array("the identity")?),
+            },
+            0 => return Err(DecodeError::field("the change", "0 is none")),
+            other => return Err(DecodeError::newer("membership change", other)),
+        })
+    }
+}

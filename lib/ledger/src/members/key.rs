@@ -1,0 +1,57 @@
+//! A member's public key.
+
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+use crate::hash::Hash;
+
+/// A member's Ed25519 public key. In texts it is 64 hexadecimal digits.
+///
+/// It is opaque here: whether it is a good one is checked by whoever lets a member in.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct MemberKey(pub [u8; 32]);
+
+/// A text that is no public key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("a member's key has 64 hexadecimal digits in lower case: `raftbankd --key` prints it")]
+pub struct MemberKeyError;
+
+impl FromStr for MemberKey {
+    type Err = MemberKeyError;
+
+    fn from_str(text: &str) -> Result<Self, MemberKeyError> {
+        let Hash(bytes) = text.parse().map_err(|_| MemberKeyError)?;
+        // One spelling for each key.
+        let key = Self(bytes);
+        if key.to_string() == text { Ok(key) } else { Err(MemberKeyError) }
+    }
+}
+
+impl fmt::Display for MemberKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Hash(self.0).fmt(f)
+    }
+}
+
+impl fmt::Debug for MemberKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "MemberKey({self})")
+    }
+}
+
+impl TryFrom<String> for MemberKey {
+    type Error = MemberKeyError;
+
+    fn try_from(text: String) -> Result<Self, MemberKeyError> {
+        text.parse()
+    }
+}
+
+impl From<MemberKey> for String {
+    fn from(key: MemberKey) -> Self {
+        key.to_string()
+    }
+}

@@ -1,0 +1,100 @@
+//! The limits on a request that its types do not enforce.
+
+use super::{Operation, Original};
+use crate::accounts::OVERDRAFT_UNLIMITED;
+use crate::asset::{Asset, Money};
+use crate::bytes::DecodeError;
+use crate::day::Day;
+use crate::hash::Hash;
+use crate::members::{MemberChange, NOTE_BYTES_MAX};
+
+/// Longest memo, in bytes of UTF-8.
+pub const MEMO_BYTES_MAX: usize = 256;
+/// Longest key, in bytes; the shortest has one.
+pub const KEY_BYTES_MAX: usize = 256;
+/// Longest value, in bytes.
+pub const VALUE_BYTES_MAX: usize = 64 * 1024;
+
+/// Fewest legs of a linked transfer.
+pub const LEGS_MIN: usize = 2;
+/// Most legs of a linked transfer. With the longest names and memos they take 51 KiB.
+pub const LEGS_MAX: usize = 128;
+/// Longest timeout of a pending transfer, in milliseconds: 366 days. The shortest is 1.
+pub const TIMEOUT_MS_MAX: u64 = 366 * 24 * 60 * 60 * 1_000;
+
+impl Original {
+    /// Checks that it can be reversed, and that this much is a part of it.
+    fn check(&self, amount: Option<Money>) -> Result<(), DecodeError> {
+        // Its memos and bounds are those of a request.
+        self.operation.check()?;
+        self.operation.check_date(self.date)?;
+        let fits = match (&self.operation, amount) {
+            (Operation::Linked { .. }, None) => true,
+            (operation, Some(amount)) => operation.payment().is_some_and(|(.., whole)| whole.asset == amount.asset),
+            _ => false,
+        };
+        if fits { Ok(()) } else { Err(DecodeError::field("original", "it cannot be reversed by this much")) }
+    }
+}
+
+impl Operation {
+    /// Checks the bounds that its types do not.
+    pub(super) fn check(&self) -> Result<(), DecodeError> {
+        let bounded = |field, found: usize, min: usize, max: usize, unit: &str| match found {
+            _ if (min..=max).contains(&found) => Ok(()),
+            _ if min == 0 => Err(DecodeError::field(field, format!("{found} {unit}; at most {max} are allowed"))),
+            _ => Err(DecodeError::field(field, format!("{found} {unit}; {min} to {max} are allowed"))),
+        };
+        let memo_fits = |memo: &str| bounded("memo", memo.len(), 0, MEMO_BYTES_MAX, "bytes");
+        match self {
+            Self::Transfer { memo, .. }
+            | Self::Credit { memo, .. }
+            | Self::Debit { memo, .. }
+            | Self::Post { memo, .. } => memo_fits(memo)?,
+            Self::Reverse { original, amount, memo } => {
+                original.check(*amount)?;
+                memo_fits(memo)?;
+            }
+            Self::Open { overdraft, .. } | Self::Overdraft { overdraft, .. } if *overdraft > OVERDRAFT_UNLIMITED => {
+                return Err(DecodeError::field("overdraft", format!("{overdraft}; at most {OVERDRAFT_UNLIMITED}")));
+            }
+            Self::Asset(Asset::NONE) => return Err(DecodeError::field("asset", "a code is expected")),
+            Self::Put { key, value } => {
+                bounded("key", key.len(), 1, KEY_BYTES_MAX, "bytes")?;
+                bounded("value", value.len(), 0, VALUE_BYTES_MAX, "bytes")?;
+            }
+            Self::Linked { legs } => {
+                bounded("legs", legs.len(), LEGS_MIN, LEGS_MAX, "transfers")?;
+                legs.iter().try_for_each(|leg| memo_fits(&leg.memo))?;
+            }
+            Self::Pending { timeout_ms, memo, .. } => {
+                if !(1..=TIMEOUT_MS_MAX).contains(timeout_ms) {
+                    let why = format!("{timeout_ms} ms; 1 to {TIMEOUT_MS_MAX} (366 days) are allowed");
+                    return Err(DecodeError::field("timeout", why));
+                }
+                memo_fits(memo)?;
+            }
+            Self::Member(MemberChange::Signed { note }) => {
+                bounded("note", note.len(), 0, NOTE_BYTES_MAX, "bytes")?;
+            }
+            Self::Member(MemberChange::Refound { identity: Hash::ZERO, .. }) => {
+                return Err(DecodeError::field("identity", "zeros are none"));
+            }
+            Self::Open { .. }
+            | Self::Void { .. }
+            | Self::Member(_)
+            | Self::Overdraft { .. }
+            | Self::Close { .. }
+            | Self::Asset(_) => {}
+        }
+        Ok(())
+    }
+
+    /// Checks that it can have this value date.
+    pub(super) fn check_date(&self, date: Option<Day>) -> Result<(), DecodeError> {
+        if date.is_some() && !self.moves_money() {
+            return Err(DecodeError::field("date", format!("a request of the kind {} has none", self.verb())));
+        }
+        Ok(())
+    }
+}
