@@ -4,11 +4,13 @@
 //! The others know its public part. With it the node signs heads of the chain, and encrypts what it sends. The file keeps the
 //! keys before, the newest first: they are needed until the others know the new one, and to sign that very change.
 
-use std::fs::{self, File, OpenOptions, Permissions};
+use std::fs::{self, File, Permissions};
 use std::io::{ErrorKind, Read, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
+use atomic_write_file::AtomicWriteFile;
+use atomic_write_file::unix::OpenOptionsExt as _;
 use raftbank_ledger::{MemberKey, NodeName};
 use raftbank_proofs::{KeyKind, SignerKey};
 use raftbank_service::Failure;
@@ -57,20 +59,11 @@ pub fn renew(path: &Path) -> Result<SignerKey, Failure> {
     let before = if path.exists() { load(path)? } else { Vec::new() };
     let key = SignerKey::new(NAME, KeyKind::Node, &folder::seed()?).expect("a name");
     let keys: String = [&key].into_iter().chain(&before).take(KEYS_MAX).map(SignerKey::secret).collect();
-    let (temporary, owner) = (path.with_extension("new"), fs::metadata(path).ok().map(|meta| meta.uid()));
     let write = || {
-        // What an interrupted start has left may have another mode.
-        match fs::remove_file(&temporary) {
-            Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
-            _ => {}
-        }
-        let mut file = OpenOptions::new().write(true).create_new(true).mode(MODE).open(&temporary)?;
-        fchown(&file, owner, None)?;
+        // The previous file's mode may be too wide. Its owner is kept.
+        let mut file = AtomicWriteFile::options().mode(MODE).preserve_mode(false).preserve_owner(true).open(path)?;
         file.write_all(keys.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&temporary, path)?;
-        let folder = path.parent().filter(|parent| !parent.as_os_str().is_empty());
-        File::open(folder.unwrap_or(Path::new(".")))?.sync_all()
+        file.commit()
     };
     write().map_err(|source| Failure::of_setting("node.key", path, source))?;
     Ok(key)

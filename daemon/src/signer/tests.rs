@@ -15,8 +15,6 @@ fn a_key_is_made_for_its_owner_only_and_the_one_before_stays() {
     let path = dir.path().join("node.key");
     let failure = load(&path).expect_err("there is none");
     assert!(failure.exit_code() == 2 && failure.to_string().contains("--new-key"), "{failure}");
-    // What an interrupted start has left is replaced.
-    fs::write(dir.path().join("node.new"), "half a k").expect("written");
     let keys: Vec<_> = (0..10).map(|_| public(&renew(&path).expect("made"))).collect();
     assert_eq!(mode(&path), 0o600);
     let known: Vec<_> = load(&path).expect("read").iter().map(public).collect();
