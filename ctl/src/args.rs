@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use raftbank_api::When;
 use raftbank_client::{Span, when};
 use raftbank_ledger::Day;
-use raftbank_wire::api::When;
 
 /// How results are printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -1,8 +1,8 @@
 //! How a command fails: a kind that decides the exit code, a stable code, a sentence, and what to do next.
 
 use clap::error::ErrorKind;
+use raftbank_api::{ApiError, FailKind, OLD_CLIENTS, UPGRADE_REQUIRED};
 use raftbank_client::Culprit;
-use raftbank_wire::api::{ApiError, FailKind, OLD_CLIENTS, UPGRADE_REQUIRED};
 
 /// A failed command.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -9,8 +9,8 @@ use std::io::{self, Read, Write};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use raftbank_api::{FailKind, NEWER_VERSION};
 use raftbank_proofs::{CHECKPOINT_BYTES_MAX, Checkpoint, KEYS_BYTES_MAX, Keys, ProofError, normalize, read_limit};
-use raftbank_wire::api::{FailKind, NEWER_VERSION};
 
 use crate::failure::Failure;
 

@@ -9,8 +9,8 @@ mod input;
 use std::collections::VecDeque;
 use std::panic::resume_unwind;
 
+use raftbank_api::FailKind;
 use raftbank_client::account;
-use raftbank_wire::api::FailKind;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 

@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+use raftbank_api::Finding;
 use raftbank_consensus::{NodeId, Role, Term};
 use raftbank_service::notify;
-use raftbank_wire::api::Finding;
 
 use raftbank_node::Node;
 
@@ -136,8 +136,8 @@ pub(crate) fn grouped(number: u64) -> String {
 mod tests {
     use std::time::{Duration, Instant};
 
+    use raftbank_api::Finding;
     use raftbank_consensus::{NodeId, Role};
-    use raftbank_wire::api::Finding;
 
     use super::{Picture, Status, grouped};
 

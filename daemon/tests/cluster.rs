@@ -3,10 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use raftbank_api::{ApiError, Interest, MemberPart, NodeReply, NodeRequest, WatchEvent, When, WriteOutcome, Written};
 use raftbank_ledger::{AccountState, Block};
-use raftbank_wire::api::{
-    ApiError, Interest, MemberPart, NodeReply, NodeRequest, WatchEvent, When, WriteOutcome, Written,
-};
 use tokio::time::timeout;
 
 use crate::common::{Bank, ended_with, text, transfer, write};

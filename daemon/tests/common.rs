@@ -7,12 +7,12 @@ use std::process::{Child, Command, Output, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
+use raftbank_api::{NodeReply, NodeRequest, StatusReply, WriteOutcome, Written};
 use raftbank_client::NodeClient;
 use raftbank_ledger::{Account, Amount, MemberChange, NodeName, Operation, Request, RequestId};
 use raftbank_relayd::config::{Config, Log, Relay};
 use raftbank_relayd::hub::Hub;
 use raftbank_relayd::{conn, secret};
-use raftbank_wire::api::{NodeReply, NodeRequest, StatusReply, WriteOutcome, Written};
 use raftbank_wire::client::{ClientError, NodeConnection};
 use tempfile::TempDir;
 use tokio::net::TcpListener;

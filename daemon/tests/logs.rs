@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use raftbank_wire::api::{NodeReply, NodeRequest, Written};
+use raftbank_api::{NodeReply, NodeRequest, Written};
 use raftbank_wire::client::{ClientError, NodeConnection};
 
 use crate::common::{Bank, ended_with, transfer, write};

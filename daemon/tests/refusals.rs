@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest};
 use raftbank_ledger::{Request, RequestId};
-use raftbank_wire::api::{ApiError, FailKind, NodeReply, NodeRequest};
 
 use crate::common::{Bank, ended_with, transfer};
 

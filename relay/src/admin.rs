@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use raftbank_wire::api::{ApiError, FailKind, RelayReply, RelayRequest};
+use raftbank_api::{ApiError, FailKind, RelayReply, RelayRequest};
 use raftbank_wire::server::Incoming;
 use tokio::sync::mpsc;
 

@@ -7,10 +7,10 @@
 
 use std::collections::BTreeMap;
 
+use raftbank_api::relay_problem::RelayProblem;
 use raftbank_wire::admission::{Hello, Place, Roster};
 use raftbank_wire::faults::Faults;
 use raftbank_wire::hello::Greeting;
-use raftbank_wire::relay_problem::RelayProblem;
 use serde::{Deserialize, Serialize};
 
 /// Why a node has to stay out.

@@ -10,11 +10,11 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use raftbank_api::software::{LEVEL_MAX, Software};
 use raftbank_wire::admission::{self, AdmissionError, Answer, Asking, Secret};
 use raftbank_wire::control::{self, Control, Seal};
 use raftbank_wire::frame::{FrameError, PEER_BYTES_MAX, Patience, next_tagged};
 use raftbank_wire::server::ACCEPT_ADVICE;
-use raftbank_wire::software::{LEVEL_MAX, Software};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::tcp::OwnedReadHalf;
 use tokio::net::{TcpListener, TcpStream};

@@ -5,7 +5,7 @@
 
 use std::time::{Duration, Instant};
 
-use raftbank_wire::api::{LinkCommand, LinkCut, LinkReply, PartitionCommand};
+use raftbank_api::{LinkCommand, LinkCut, LinkReply, PartitionCommand};
 use raftbank_wire::faults::{CUTS_MAX, Fault, FaultKind as Kind, Faults as Told};
 use rand::{Rng, RngExt};
 use thiserror::Error;

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use raftbank_api::{LinkCommand, LinkReply, PartitionCommand, PartitionReply, RelayCounters, RelayRequest};
 use raftbank_wire::admission::{Hello, Place, Roster};
-use raftbank_wire::api::{LinkCommand, LinkReply, PartitionCommand, PartitionReply, RelayCounters, RelayRequest};
 use raftbank_wire::control::{self, Control};
 use raftbank_wire::queue::Queue;
 use rand::SeedableRng;

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use raftbank_api::{LinkCommand, LinkReply, PartitionCommand, PartitionReply, RelayDiagnosis, RelayStatusReply};
 use raftbank_service::watchdog::Watchdog;
 use raftbank_wire::admission::Hello;
-use raftbank_wire::api::{LinkCommand, LinkReply, PartitionCommand, PartitionReply, RelayDiagnosis, RelayStatusReply};
 use raftbank_wire::control::Control;
 use raftbank_wire::faults::Elsewhere;
 use raftbank_wire::queue::Queue;

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Instant;
 
-use raftbank_wire::api::{Refused, RefusedNode, printable};
+use raftbank_api::{Refused, RefusedNode, printable};
 
 use crate::admission::Refusal;
 

@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
+use raftbank_api::{LinkCommand, LinkReply, PartitionCommand, PartitionReply, RelayCounters, RelayMember};
 use raftbank_wire::admission::{Place, Roster};
-use raftbank_wire::api::{LinkCommand, LinkReply, PartitionCommand, PartitionReply, RelayCounters, RelayMember};
 use raftbank_wire::control::{self, Control};
 use raftbank_wire::faults::Faults as Told;
 use raftbank_wire::frame::Frame;

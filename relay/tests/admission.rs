@@ -1,7 +1,7 @@
 //! Who may connect: the members of one bank who know the secret, each of them once.
 
+use raftbank_api::{RelayReply, RelayRequest};
 use raftbank_wire::admission::{Answer, Hello, Roster, ask};
-use raftbank_wire::api::{RelayReply, RelayRequest};
 use raftbank_wire::control::Control;
 use raftbank_wire::link::LinkEvent;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -4,8 +4,8 @@
 
 use std::time::{Duration, Instant};
 
+use raftbank_api::{ApiError, FailKind, LinkCommand, PartitionCommand, PartitionReply, RelayReply, RelayRequest};
 use raftbank_wire::admission::Hello;
-use raftbank_wire::api::{ApiError, FailKind, LinkCommand, PartitionCommand, PartitionReply, RelayReply, RelayRequest};
 use raftbank_wire::client::{ClientError, NodeConnection};
 use raftbank_wire::control::Control;
 use raftbank_wire::faults::Elsewhere;

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::mpsc as threads;
 
+use raftbank_api::{LinkCommand, PartitionCommand, PartitionReply, RelayReply, RelayRequest, RelayStatusReply};
+use raftbank_channel::public;
 use raftbank_wire::admission::{Answer, Hello, Place, Roster, Secret, ask};
-use raftbank_wire::api::{LinkCommand, PartitionCommand, PartitionReply, RelayReply, RelayRequest, RelayStatusReply};
-use raftbank_wire::channel::public;
 use raftbank_wire::client::Connection;
 use raftbank_wire::faults::Faults;
 use raftbank_wire::link::{Introduction, LinkConfig, LinkEvent, LinkSender, spawn_link};

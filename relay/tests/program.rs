@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Output;
 
-use raftbank_wire::api::LinkCommand;
+use raftbank_api::LinkCommand;
 
 use crate::common::{Relay, configure, exchange, program};
 

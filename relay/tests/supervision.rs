@@ -4,7 +4,7 @@ use std::os::unix::net::UnixDatagram;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raftbank_wire::api::LinkCommand;
+use raftbank_api::LinkCommand;
 
 use crate::common::Relay;
 use crate::shared::{Supervisor, WATCHDOG, freeze};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use raftbank_wire::api::{LinkCommand, PartitionCommand};
+use raftbank_api::{LinkCommand, PartitionCommand};
 
 use crate::cluster::{Cluster, name};
 

@@ -13,10 +13,10 @@ use std::process::{Child, Command, ExitStatus};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use raftbank_api::{MemberPart, NodeRole, StatusReply};
 use raftbank_client::{NodeClient, RelayClient};
 use raftbank_ledger::{MemberChange, Operation, Request, RequestId};
 use raftbank_wire::admission::Secret;
-use raftbank_wire::api::{MemberPart, NodeRole, StatusReply};
 use raftbank_wire::client::NodeConnection;
 
 pub use plan::Plan;

@@ -9,8 +9,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, WriteOutcome, Written};
 use raftbank_ledger::{Account, Amount, Leg, Money, Operation, Original, Request, RequestId};
-use raftbank_wire::api::{ApiError, FailKind, NodeReply, NodeRequest, WriteOutcome, Written};
 use raftbank_wire::client::NodeConnection;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;

@@ -4,11 +4,11 @@
 
 use std::time::Duration;
 
+use raftbank_api::LinkCommand;
 use raftbank_tests::ask::{TIMEOUT, clear, heal, partition};
 use raftbank_tests::cluster::{Cluster, Plan, name};
 use raftbank_tests::history::{self, History};
 use raftbank_tests::load::{Fate, transfer, write};
-use raftbank_wire::api::LinkCommand;
 
 /// Three nodes that all answer.
 async fn cluster(plan: Plan) -> Cluster {

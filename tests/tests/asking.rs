@@ -8,10 +8,10 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
+use raftbank_api::LinkCommand;
 use raftbank_tests::ask::{heal, partition};
 use raftbank_tests::binaries::program;
 use raftbank_tests::cluster::{Cluster, PATIENCE, Plan};
-use raftbank_wire::api::LinkCommand;
 use serde_json::Value;
 
 /// Begins `bankctl` for whoever answers at one of these sockets, and gives it something to read.

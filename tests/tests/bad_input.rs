@@ -7,6 +7,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use raftbank_api::{FailKind, NodeRequest, Reply};
 use raftbank_ledger::{Account, Amount, Operation, Request, RequestId};
 use raftbank_tests::ask::TIMEOUT;
 use raftbank_tests::binaries::program;
@@ -14,7 +15,6 @@ use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::history::{self, History};
 use raftbank_tests::load::{Fate, transfer, write};
 use raftbank_tests::members::public;
-use raftbank_wire::api::{FailKind, NodeRequest, Reply};
 
 /// One command that must fail.
 struct Case {

@@ -3,13 +3,13 @@
 
 use std::time::{Duration, Instant};
 
+use raftbank_api::FailKind;
 use raftbank_ledger::Block;
 use raftbank_tests::ask::{TIMEOUT, clear, cut, heal, partition};
 use raftbank_tests::cluster::{Cluster, PATIENCE, Plan, name};
 use raftbank_tests::history::{self, History};
 use raftbank_tests::load::{Attempt, Fate, Load, LoadPlan, moment, transfer, write};
 use raftbank_tests::long;
-use raftbank_wire::api::FailKind;
 
 /// Long enough for a node to notice that nobody hears it, short enough to wait for.
 const SHORT: Duration = Duration::from_secs(1);

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
+use raftbank_api::{AccountQuery, Many, NodeRequest, When};
 use raftbank_ledger::{Account, Asset, Operation, Request, RequestId};
 use raftbank_tests::ask::{heal, partition};
 use raftbank_tests::cluster::{Cluster, Plan};
-use raftbank_wire::api::{AccountQuery, Many, NodeRequest, When};
 
 /// With the longest names, these rows are 8.5 MB: more than a reply or a frame between nodes holds.
 const ACCOUNTS: usize = 80_000;

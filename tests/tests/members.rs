@@ -5,13 +5,13 @@ use std::fs;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use raftbank_api::{Interest, WatchEvent};
 use raftbank_tests::binaries::program;
 use raftbank_tests::cluster::{Cluster, PATIENCE, Plan, name};
 use raftbank_tests::history::{self, History};
 use raftbank_tests::load::{Load, LoadPlan};
 use raftbank_tests::{long, members};
 use raftbank_wire::admission::{Answer, Hello, Place, Roster, Secret, ask};
-use raftbank_wire::api::{Interest, WatchEvent};
 use raftbank_wire::faults::Faults;
 use tokio::net::TcpStream;
 

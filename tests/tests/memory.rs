@@ -7,6 +7,9 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use raftbank_api::{
+    AccountsReply, NodeReply, NodeRequest, PartitionCommand, PartitionReply, RelayReply, RelayRequest, ValueReply,
+};
 use raftbank_codec::{decode, encode};
 use raftbank_ledger::{
     Account, AccountState, Amount, Asset, Assets, Block, Engine, Entry, Genesis, GenesisAccount, Operation, Original,
@@ -15,9 +18,6 @@ use raftbank_ledger::{
 use raftbank_node::message::{Body, CallName, Envelope};
 use raftbank_tests::members::founders;
 use raftbank_wire::admission::{Answer, Hello, Place, Roster};
-use raftbank_wire::api::{
-    AccountsReply, NodeReply, NodeRequest, PartitionCommand, PartitionReply, RelayReply, RelayRequest, ValueReply,
-};
 use raftbank_wire::faults::Faults;
 use raftbank_wire::frame::{Patience, read_frame, read_tagged};
 

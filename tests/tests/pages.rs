@@ -167,10 +167,10 @@ fn every_message_is_described() -> Result<()> {
     let text = page("reference/wire.md")?;
     let mut wrong = Vec::new();
     for (file, name, heading) in [
-        ("lib/wire/src/api/node.rs", "NodeRequest", "### Requests"),
-        ("lib/wire/src/api/node.rs", "NodeReply", "### Replies"),
-        ("lib/wire/src/api/relay.rs", "RelayRequest", "### Requests to the relay"),
-        ("lib/wire/src/api/relay.rs", "RelayReply", "### Replies of the relay"),
+        ("lib/api/src/request.rs", "NodeRequest", "### Requests"),
+        ("lib/api/src/reply.rs", "NodeReply", "### Replies"),
+        ("lib/api/src/relay.rs", "RelayRequest", "### Requests to the relay"),
+        ("lib/api/src/relay.rs", "RelayReply", "### Replies of the relay"),
         ("lib/node/src/message.rs", "Body", "## Node to node"),
         ("lib/consensus/src/message.rs", "Body", "## Consensus"),
     ] {

@@ -6,6 +6,7 @@ use std::fs;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use raftbank_api::{ApiError, BalanceAtReply, FailKind, MemberStatus, NodeReply, NodeRequest, VerifiedReply};
 use raftbank_ledger::{AccountState, Block, Hash, NodeName, merkle};
 use raftbank_proofs::{
     BalanceProof, Checkpoint, ConsistencyProof, Head, KeyKind, Keys, LogProof, VerifierKey, node_key_name,
@@ -14,7 +15,6 @@ use raftbank_tests::ask::{TIMEOUT, heal, partition};
 use raftbank_tests::binaries::program;
 use raftbank_tests::cluster::{Cluster, PATIENCE, Plan, name};
 use raftbank_tests::load::{Fate, transfer, write};
-use raftbank_wire::api::{ApiError, BalanceAtReply, FailKind, MemberStatus, NodeReply, NodeRequest, VerifiedReply};
 use raftbank_wire::client::NodeConnection;
 
 /// How long a lonely node may wait for a checkpoint that does not come.

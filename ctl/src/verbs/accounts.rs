@@ -1,10 +1,10 @@
 //! `accounts`: all balances, of now or of an earlier day; the trial balance.
 
 use clap::Args;
+use raftbank_api::When;
 use raftbank_client::bodies::AccountsBody;
 use raftbank_client::{TrialBalance, when};
 use raftbank_ledger::{Account, AccountState};
-use raftbank_wire::api::When;
 
 use crate::context::Context;
 use crate::failure::Failure;

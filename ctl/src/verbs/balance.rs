@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use raftbank_api::When;
 use raftbank_client::bodies::{AccountBody, BalanceBody, BalanceProofBody, BalanceThenBody};
 use raftbank_client::{AccountNow, Span, account, when};
 use raftbank_ledger::Account;
-use raftbank_wire::api::When;
 
 use super::accounts::terms;
 use super::checkpoint;

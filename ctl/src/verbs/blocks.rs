@@ -3,10 +3,10 @@
 use std::fmt::Display;
 
 use clap::Args;
+use raftbank_api::When;
 use raftbank_client::when;
 use raftbank_ledger::{Block, Entry, Header, Outcome};
 use raftbank_proofs::block_json;
-use raftbank_wire::api::When;
 use serde_json::json;
 
 use crate::args::{Format, SpanArg, height};

@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use raftbank_api::FailKind;
 use raftbank_client::NodeClient;
 use raftbank_proofs::{Checkpoint, ConsistencyProof, Head};
-use raftbank_wire::api::FailKind;
 use serde_json::json;
 
 use crate::context::Context;

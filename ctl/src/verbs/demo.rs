@@ -5,9 +5,9 @@ use std::io::{IsTerminal, stdin, stdout};
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use raftbank_api::{FailKind, PartitionCommand, StatusReply, VerifiedReply, WriteOutcome, Written};
 use raftbank_client::{NodeClient, RelayClient};
 use raftbank_ledger::{Account, Amount, Asset, Engine, Money, Operation, Request, RequestId};
-use raftbank_wire::api::{FailKind, PartitionCommand, StatusReply, VerifiedReply, WriteOutcome, Written};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 use tokio::signal::ctrl_c;

@@ -8,8 +8,8 @@ mod tests;
 use std::cmp::Ordering;
 
 use clap::Args;
+use raftbank_api::FailKind;
 use raftbank_ledger::{Block, Books, Hash};
-use raftbank_wire::api::FailKind;
 use serde_json::{Value, json};
 
 use self::side::{Item, Remarks, Side};

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use raftbank_api::{FailKind, LinkCommand, LinkReply, PartitionCommand, PartitionReply};
 use raftbank_client::RelayClient;
-use raftbank_wire::api::{FailKind, LinkCommand, LinkReply, PartitionCommand, PartitionReply};
 use serde_json::{Value, json};
 
 use crate::args::duration;

@@ -5,8 +5,8 @@ use std::io::{IsTerminal, stdout};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
+use raftbank_api::{KeysReply, ValueReply};
 use raftbank_ledger::KEY_BYTES_MAX;
-use raftbank_wire::api::{KeysReply, ValueReply};
 use serde_json::{Value, json};
 
 use crate::args::{Format, number};

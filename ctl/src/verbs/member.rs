@@ -5,10 +5,10 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use raftbank_api::{FailKind, MemberDiagnosis, MemberPart, MemberStatus, StatusReply, WriteOutcome};
 use raftbank_client::bodies::MembersBody;
 use raftbank_client::{NodeClient, request};
 use raftbank_ledger::{MemberChange, MemberKey, MemberKeyError, NodeName, Operation};
-use raftbank_wire::api::{FailKind, MemberDiagnosis, MemberPart, MemberStatus, StatusReply, WriteOutcome};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 

@@ -1,8 +1,8 @@
 //! `queue`: the requests that wait or are in flight at the node.
 
+use raftbank_api::{NodeRequest, QueuePlace, QueueReply, QueueRow};
 use raftbank_ledger::Request;
 use raftbank_proofs::request_json;
-use raftbank_wire::api::{NodeRequest, QueuePlace, QueueReply, QueueRow};
 use serde_json::{Value, json};
 
 use super::get;

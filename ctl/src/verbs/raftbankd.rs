@@ -3,7 +3,7 @@
 use std::ffi::OsStr;
 use std::process::{Command, ExitStatus, Stdio};
 
-use raftbank_wire::api::FailKind;
+use raftbank_api::FailKind;
 
 use crate::failure::Failure;
 use crate::local::command;

@@ -1,10 +1,10 @@
 //! `statement`: what an account had, what came and went, and what is left.
 
 use clap::Args;
+use raftbank_api::When;
 use raftbank_client::bodies::StatementBody;
 use raftbank_client::{Report, Span, account};
 use raftbank_ledger::{Balance, Day};
-use raftbank_wire::api::When;
 use serde_json::{Value, json};
 
 use super::postings;

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use raftbank_api::{RelayConnection, StatusReply};
 use raftbank_client::bodies::StatusBody;
-use raftbank_wire::api::{RelayConnection, StatusReply};
 
 use super::doctor::level;
 use crate::context::Context;

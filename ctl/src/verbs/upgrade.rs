@@ -1,7 +1,7 @@
 //! `upgrade`: the state of a rolling upgrade, and finalizing it.
 
 use clap::{Args, Subcommand};
-use raftbank_wire::api::{MemberPart, MemberVersion, RelayVersion, UpgradeReply};
+use raftbank_api::{MemberPart, MemberVersion, RelayVersion, UpgradeReply};
 use serde_json::{Value, json};
 
 use super::writes::random_id;

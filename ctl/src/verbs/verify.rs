@@ -5,10 +5,10 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use raftbank_api::{FailKind, VerifiedReply};
 use raftbank_client::signer;
 use raftbank_ledger::Hash;
 use raftbank_proofs::{Checkpoint, Head, Keys};
-use raftbank_wire::api::{FailKind, VerifiedReply};
 use serde_json::json;
 
 use super::raftbankd;

@@ -1,8 +1,8 @@
 //! `watch`: what happens, until the node ends or Ctrl-C.
 
+use raftbank_api::{Interest, WatchEvent};
 use raftbank_client::{account_state, when};
 use raftbank_ledger::Asset;
-use raftbank_wire::api::{Interest, WatchEvent};
 use serde_json::{Value, json};
 
 use crate::context::Context;

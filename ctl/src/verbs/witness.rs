@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
+use raftbank_api::FailKind;
 use raftbank_proofs::{Checkpoint, Keys};
-use raftbank_wire::api::FailKind;
 use serde_json::json;
 
 use self::state::State;

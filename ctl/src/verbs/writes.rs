@@ -5,10 +5,10 @@ use std::io::Read;
 use std::path::Path;
 
 use clap::Args;
+use raftbank_api::{ApiError, FailKind, WriteOutcome, Written};
 use raftbank_client::bodies::WrittenBody;
 use raftbank_client::{AccountAfter, Decided, account, money, request, request_id};
 use raftbank_ledger::{Account, Money, Operation, RequestId, VALUE_BYTES_MAX};
-use raftbank_wire::api::{ApiError, FailKind, WriteOutcome, Written};
 
 use super::accounts::terms;
 use crate::args::{AssetArg, DateArg, Format, IdArg, MemoArg};

@@ -3,13 +3,14 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use raftbank_wire::api::NodeReply;
+use raftbank_api::NodeReply;
+use raftbank_query::Sink;
 use raftbank_wire::server::Responder;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{Instant, sleep};
 
 use super::Report;
-use super::direct::{Answer, Client};
+use super::direct::Answer;
 
 /// Well below a client's default timeout of 5 s between two replies.
 const KEEPALIVE_EVERY: Duration = Duration::from_secs(1);
@@ -23,12 +24,13 @@ pub struct Caller {
     progress: Mutex<(u64, u64, Instant)>,
 }
 
-impl Client for Caller {
+impl Sink for Caller {
     fn send(&self, reply: &NodeReply) {
         if let NodeReply::Progress { done, total } = reply {
             *self.progress.lock().unwrap_or_else(PoisonError::into_inner) = (*done, *total, Instant::now());
         }
-        Client::send(&self.responder, reply);
+        // A client that does not keep up only misses some progress.
+        let _ = self.responder.send(reply);
     }
 
     fn send_blocking(&self, reply: &NodeReply) -> bool {
@@ -47,7 +49,7 @@ impl Caller {
             sleep(KEEPALIVE_EVERY).await;
             let (done, total, at) = *self.progress.lock().unwrap_or_else(PoisonError::into_inner);
             if sends_progress && at.elapsed() < KEEPALIVE_MAX {
-                Client::send(&self.responder, &NodeReply::Progress { done, total });
+                let _ = self.responder.send(&NodeReply::Progress { done, total });
             }
         }
     }

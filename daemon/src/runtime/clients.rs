@@ -3,18 +3,19 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use raftbank_api::{AccountQuery, ApiError, FailKind, NodeReply, NodeRequest, OldClient};
 use raftbank_ledger::{Block, NodeName, State};
 use raftbank_proofs::Join;
+use raftbank_query::listing;
 use raftbank_store::SledReader;
 use raftbank_wire::admission::Secret;
-use raftbank_wire::api::{AccountQuery, ApiError, FailKind, NodeReply, NodeRequest, OldClient};
 use raftbank_wire::old_clients::{OldProcess, OldProcesses};
 use raftbank_wire::server::{Incoming, Responder};
 use tokio::sync::{Semaphore, mpsc, watch};
 
 use super::direct::{self, Answer, failed};
 use super::rights::Rights;
-use super::{Report, background, listing};
+use super::{Report, background};
 use raftbank_node::{Event, Node};
 
 /// Reads of blocks at a time; further ones wait.
@@ -141,7 +142,9 @@ impl Clients {
             | NodeRequest::Consistency { .. } => &self.reads,
             NodeRequest::Verify { .. } => &self.verifications,
             NodeRequest::BalanceAt { account, height } if height.is_none_or(|height| height == head) => {
-                responder.finish(&direct::balance_now(account, node.state()));
+                if let Some(reply) = Answer::from(raftbank_query::balance_now(account, node.state())).last {
+                    responder.finish(&reply);
+                }
                 return None;
             }
             NodeRequest::BalanceAt { .. }
@@ -176,11 +179,11 @@ impl Clients {
         let turn = Arc::clone(if is_stream { &self.lists } else { &self.pages });
         tokio::spawn(background::run(turn, responder, is_stream, self.reports.clone(), move |caller| {
             let last = match &query {
-                Some(query) => Some(listing::page(&snapshot, query)),
+                Some(query) => Ok(listing::page(&snapshot, query)),
                 None => listing::all(&snapshot, caller),
             };
             drop(pinned);
-            Answer { last, report: None }
+            last.into()
         }));
     }
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use raftbank_wire::api::{Diagnosis, FolderFigures, NodeReply, SyncFigures};
+use raftbank_api::{Diagnosis, FolderFigures, NodeReply, SyncFigures};
 use raftbank_wire::server::Responder;
 use tokio::sync::Semaphore;
 

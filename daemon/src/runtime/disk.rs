@@ -9,9 +9,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use raftbank_api::SyncFigures;
 use raftbank_consensus::Write;
 use raftbank_store::{Batch, Store, StoreError};
-use raftbank_wire::api::SyncFigures;
 use tokio::sync::Notify;
 
 use super::sync_times::SyncTimes;

@@ -9,7 +9,6 @@ pub mod clients;
 pub mod diagnosis;
 pub mod direct;
 pub mod disk;
-mod listing;
 pub mod miner;
 pub mod notices;
 pub mod rights;
@@ -18,6 +17,7 @@ pub mod sync_times;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use raftbank_api::{NodeReply, NodeRequest, RelayConnection, printable};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Header, Member, MemberRole, Members};
 use raftbank_proofs::encryption_key;
@@ -25,7 +25,6 @@ use raftbank_service::Failure;
 use raftbank_service::watchdog::Watchdog;
 use raftbank_store::{Batch, Reader, SledReader, StoreError};
 use raftbank_wire::admission::{Place, Roster};
-use raftbank_wire::api::{NodeReply, NodeRequest, RelayConnection, printable};
 use raftbank_wire::link::LinkEvent;
 use raftbank_wire::paths::{PathEvent, Paths};
 use raftbank_wire::server::Incoming;
@@ -164,9 +163,13 @@ impl Ports for Runtime {
 
     fn says(&mut self, to: NodeId, content: &[u8], sealed: Option<&[u8]>) {
         if let Some(sealed) = sealed.filter(|_| tracing::enabled!(tracing::Level::TRACE)) {
-            let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
             let end = sealed.len().saturating_sub(FRAME_NAME_BYTES);
-            tracing::trace!(frame = hex(&sealed[end..]), content = hex(content), "to {}", self.node.name(to));
+            tracing::trace!(
+                frame = hex::encode(&sealed[end..]),
+                content = hex::encode(content),
+                "to {}",
+                self.node.name(to)
+            );
         }
     }
 

@@ -3,8 +3,8 @@
 //! Whoever can open the socket may write and read. Root and the user that the node runs as may do everything. Gateways
 //! speak for people of their own: they may name the author, and nothing else beyond what everybody may.
 
+use raftbank_api::NodeRequest;
 use raftbank_ledger::{Author, Privilege, Verb};
-use raftbank_wire::api::NodeRequest;
 
 /// What the users of this machine may do.
 pub struct Rights {
@@ -93,8 +93,8 @@ pub fn name_of(uid: u32) -> String {
 
 #[cfg(test)]
 mod tests {
+    use raftbank_api::NodeRequest;
     use raftbank_ledger::{Asset, Operation, Request, RequestId, Verb};
-    use raftbank_wire::api::NodeRequest;
 
     use super::Rights;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raftbank_wire::api::SyncFigures;
+use raftbank_api::SyncFigures;
 
 /// So many of the last syncs are remembered.
 pub const WINDOW: usize = 512;

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Finding;
+use crate::Finding;
 
 /// A node's health.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

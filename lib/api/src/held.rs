@@ -24,6 +24,6 @@ pub struct HeldRow {
     /// The id of the request that made it.
     pub id: String,
     /// The ledger's canonical bytes of it.
-    #[serde(with = "crate::bytes")]
+    #[serde(with = "serde_bytes")]
     pub pending: Vec<u8>,
 }

@@ -3,16 +3,25 @@
 //! Shapes only: requests and blocks travel as the ledger's canonical bytes, names as plain text that the receiver
 //! checks. Released types are append-only, because the encoding is positional: a new variant goes to the end of its enum,
 //! a struct never gains a field, and a reply uses only variants that the request's level knows.
+#![forbid(unsafe_code)]
 
 mod account_page;
 mod diagnosis;
 mod finding;
 mod held;
+mod history;
 mod many;
-mod node;
 mod queue;
 mod relay;
+pub mod relay_problem;
+mod reply;
+mod request;
+pub mod software;
+mod state;
+mod status;
 mod upgrade;
+mod watch;
+mod write;
 
 use std::fmt::Debug;
 
@@ -27,21 +36,30 @@ pub use diagnosis::{
 };
 pub use finding::{Finding, Level};
 pub use held::{HELD_ROWS_MAX, HeldReply, HeldRow};
+pub use history::{BalanceAtReply, MovedReply, MovementRow, VerifiedReply, When};
 pub use many::{MANY_BYTES_MAX, MANY_REQUESTS_MAX, Many, ManyError, unpack};
-pub use node::{
-    ASSETS_ASKED_MAX, AccountsReply, BalanceAfter, BalanceAtReply, BalanceReply, Interest, KEYS_ROWS_MAX, KeysReply,
-    MemberPart, MemberStatus, MovedReply, MovementRow, NodeReply, NodeRequest, NodeRole, StatusReply, ValueReply,
-    VerifiedReply, WatchEvent, When, WriteOutcome, WriteResult, Written,
-};
 pub use queue::{QUEUE_ROWS_MAX, QueuePlace, QueueReply, QueueRow};
 pub use relay::{
     LinkCommand, LinkCut, LinkReply, PartitionCommand, PartitionReply, RefusedNode, RelayCounters, RelayDiagnosis,
     RelayMember, RelayReply, RelayRequest, RelayStatusReply,
 };
+pub use reply::NodeReply;
+pub use request::{ASSETS_ASKED_MAX, NodeRequest};
+pub use state::{AccountsReply, BalanceReply, KEYS_ROWS_MAX, KeysReply, ValueReply};
+pub use status::{MemberPart, MemberStatus, NodeRole, StatusReply};
 pub use upgrade::{
     ALREADY_FINALIZED, MemberVersion, NEWER_VERSION, OLD_CLIENTS, OLD_CLIENTS_MAX, OldClient, RelayVersion,
     UNSUPPORTED, UPGRADE_REQUIRED, UpgradeReply,
 };
+pub use watch::{Interest, WatchEvent};
+pub use write::{BalanceAfter, WriteOutcome, WriteResult, Written};
+
+/// Size limit of a client's request frame, in bytes after the length prefix.
+pub const REQUEST_BYTES_MAX: u32 = 1 << 20;
+/// Size limit of a response frame, in bytes after the length prefix.
+pub const REPLY_BYTES_MAX: u32 = 8 << 20;
+/// Size limit of a frame between a node and a relay, in bytes after the length prefix.
+pub const PEER_BYTES_MAX: u32 = 8 << 20;
 
 /// The code of a refusal whose daemon is about to end: another one may soon serve its socket.
 pub const STOPPING: &str = "stopping";

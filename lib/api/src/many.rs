@@ -2,7 +2,7 @@
 
 use thiserror::Error;
 
-use crate::frame::REQUEST_BYTES_MAX;
+use crate::REQUEST_BYTES_MAX;
 
 /// Most requests of a batch.
 pub const MANY_REQUESTS_MAX: usize = 8_192;

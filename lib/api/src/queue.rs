@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::NodeRequest;
+use crate::NodeRequest;
 
 /// Most rows of an answer.
 pub const QUEUE_ROWS_MAX: usize = 1_000;

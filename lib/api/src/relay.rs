@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{ApiError, Daemon, Question, Refused, Reply};
+use crate::{ApiError, Daemon, Question, Refused, Reply};
 
 /// What a client asks the relay.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -1,6 +1,6 @@
 //! Relay problems that need an operator.
 //!
-//! [`RelayConnection::refused`](crate::api::RelayConnection::refused) is released as free text and cannot take a code, so
+//! [`RelayConnection::refused`](crate::RelayConnection::refused) is released as free text and cannot take a code, so
 //! each problem is recognised by the first words of its message.
 
 /// Makes a relay learn the members anew.

@@ -3,7 +3,7 @@
 //! The handshakes of level 1 cannot take another field, but each has a free-text name and version. The level is appended
 //! to that text, as in `raftbankd/0.3.0 level=2`. A program of level 1 only displays it, and appends nothing.
 
-use crate::api::{SOFTWARE_BYTES_MAX, printable};
+use crate::{SOFTWARE_BYTES_MAX, printable};
 
 /// The highest feature level whose messages this build knows.
 pub const LEVEL_MAX: u32 = 2;
@@ -34,15 +34,14 @@ impl Software {
 }
 
 /// What a node appends to its announcement to name its cluster.
-pub(crate) fn announce_cluster(cluster: &[u8; 32]) -> String {
-    cluster.iter().fold(CLUSTER_MARKER.to_owned(), |text, byte| text + &format!("{byte:02x}"))
+pub fn announce_cluster(cluster: &[u8; 32]) -> String {
+    format!("{CLUSTER_MARKER}{}", hex::encode(cluster))
 }
 
 /// The cluster that an announcement names.
-pub(crate) fn announced_cluster(text: &str) -> Option<[u8; 32]> {
+pub fn announced_cluster(text: &str) -> Option<[u8; 32]> {
     let digits = text.split_once(CLUSTER_MARKER)?.1;
-    let bytes = (0..32).map(|at| u8::from_str_radix(digits.get(2 * at..2 * at + 2)?, 16).ok());
-    bytes.collect::<Option<Vec<u8>>>()?.try_into().ok()
+    hex::decode(digits.get(..64)?).ok()?.try_into().ok()
 }
 
 #[cfg(test)]

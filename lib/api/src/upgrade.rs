@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::MemberPart;
+use crate::MemberPart;
 
 /// Error code: the daemon does not know the request. The connection stays open.
 pub const UNSUPPORTED: &str = "unsupported";

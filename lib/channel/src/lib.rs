@@ -21,10 +21,12 @@
 //! | sealed: the content in pieces of 65,519 bytes, each with 16 more. The last one is shorter, so none can be missing | any |
 //!
 //! Numbers are big-endian. The nonce of a piece is the frame's number times 256 plus the piece's.
+#![forbid(unsafe_code)]
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 
+use raftbank_planted::planted;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha20Rng;
 use snow::params::{CipherChoice, DHChoice, HashChoice, NoiseParams};

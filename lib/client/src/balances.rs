@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use raftbank_api::{ApiError, FailKind, When};
 use raftbank_ledger::{Account, AccountState, Asset, Balance};
-use raftbank_wire::api::{ApiError, FailKind, When};
 
 use crate::when::until_now;
 use crate::{Accounts, NodeClient};

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use raftbank_api::{ApiError, Daemon, FailKind, NEWER_VERSION, Question, Reply, UPGRADE_REQUIRED};
 use raftbank_ledger::DecodeError;
-use raftbank_wire::api::{ApiError, Daemon, FailKind, NEWER_VERSION, Question, Reply, UPGRADE_REQUIRED};
 use raftbank_wire::client::{ClientError, Connection};
 use tokio::sync::{Mutex, mpsc};
 use tokio::time::{Instant, sleep, timeout, timeout_at};

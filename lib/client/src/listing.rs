@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use raftbank_api::{AccountPageReply, AccountQuery, ApiError, NodeReply, NodeRequest, UNSUPPORTED, When};
 use raftbank_ledger::{Account, AccountState, Asset, Balance};
-use raftbank_wire::api::{AccountPageReply, AccountQuery, ApiError, NodeReply, NodeRequest, UNSUPPORTED, When};
 
 use crate::accounts::{account_rows, accounts};
 use crate::client::{answer, unexpected};

@@ -1,7 +1,7 @@
 //! Amounts as people write them: with the decimals of an asset, which the bank knows.
 
+use raftbank_api::{ApiError, FailKind};
 use raftbank_ledger::{Account, AmountError, Asset, Assets, Money, Operation, Pending, RequestId, movements};
-use raftbank_wire::api::{ApiError, FailKind};
 
 use crate::NodeClient;
 use crate::requests::misused;

@@ -1,10 +1,10 @@
 //! What a node is asked.
 
-use raftbank_ledger::{Block, Hash, Request};
-use raftbank_wire::api::{
+use raftbank_api::{
     ApiError, Diagnosis, FailKind, Interest, KeysReply, Many, NodeReply, NodeRequest, QueueReply, StatusReply,
     ValueReply, VerifiedReply, WatchEvent, When, WriteResult, Written,
 };
+use raftbank_ledger::{Block, Hash, Request};
 
 use crate::accounts::{self, AccountAfter};
 use crate::client::{answer, newer, unexpected};

@@ -1,54 +1,9 @@
-//! Money that was moved, payment by payment: for searches and exports.
+//! Fetches payments for searches and exports.
 
-use raftbank_ledger::{Account, Day, Money, Movement, Operation, Outcome, RequestId, movements};
-use raftbank_wire::api::ApiError;
+use raftbank_api::ApiError;
+use raftbank_ledger::Account;
 
-use crate::{Moved, NodeClient, Span};
-
-/// One request that moved money.
-#[derive(Clone, Debug)]
-pub struct Payment {
-    /// The day that it counts for.
-    pub date: Day,
-    /// Height of its block.
-    pub height: u64,
-    /// Its place in the block.
-    pub index: u32,
-    /// Its id.
-    pub id: RequestId,
-    /// Its verb.
-    pub verb: &'static str,
-    /// Who asked for it; empty if nobody has said so.
-    pub by: String,
-    /// The pending transfer that it posts.
-    pub pending: Option<RequestId>,
-    /// Who made that, if somebody else had to post it; else empty.
-    pub held_by: String,
-    /// The payment that it gives money back of.
-    pub reverses: Option<RequestId>,
-    /// More than one for linked transfers.
-    pub parts: Vec<Part>,
-}
-
-impl Payment {
-    /// The id of the pending transfer that it posts; else empty.
-    pub fn holds(&self) -> &str {
-        self.pending.as_ref().map_or("", RequestId::as_str)
-    }
-}
-
-/// What one account paid another.
-#[derive(Clone, Debug)]
-pub struct Part {
-    /// Who paid.
-    pub from: Account,
-    /// Who was paid.
-    pub to: Account,
-    /// How much.
-    pub amount: Money,
-    /// What it is for.
-    pub memo: String,
-}
+use crate::{NodeClient, Payment, Span};
 
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
@@ -63,40 +18,9 @@ impl NodeClient {
         let mut stream = self.movements(account, span.bounds(), progress).await?;
         let mut payments = Vec::new();
         while let Ok(moved) = stream.next().await? {
-            payments.extend(payment(&moved));
+            payments.extend(Payment::of(&moved));
         }
         payments.sort_by_key(|payment| (payment.date, payment.height, payment.index));
         Ok(payments)
     }
-}
-
-fn payment(moved: &Moved) -> Option<Payment> {
-    let Moved { height, index, time_ms, entry, hold } = moved;
-    let request = &entry.request;
-    let (pending, kept) = hold.as_ref().map(|(pending, memo)| (pending, memo.as_str())).unzip();
-    let mut parts = Vec::new();
-    if entry.outcome == Outcome::Committed {
-        movements(&request.operation, pending, |Movement { from, to, amount, memo }| {
-            // A post that says nothing has the memo of what it posts.
-            let memo = if memo.is_empty() { kept.unwrap_or_default() } else { memo }.to_owned();
-            parts.push(Part { from: from.clone(), to: to.clone(), amount, memo });
-        });
-    }
-    let (reverses, posts) = match &request.operation {
-        Operation::Reverse { original, .. } => (Some(original.id.clone()), None),
-        Operation::Post { pending, .. } => (None, Some(pending.clone())),
-        _ => (None, None),
-    };
-    (!parts.is_empty()).then(|| Payment {
-        date: request.date.unwrap_or_else(|| Day::of(*time_ms)),
-        height: *height,
-        index: *index,
-        id: request.id.clone(),
-        verb: request.verb(),
-        by: request.by.as_ref().map(ToString::to_string).unwrap_or_default(),
-        pending: posts,
-        held_by: pending.and_then(|pending| pending.not_by.as_ref()).map(ToString::to_string).unwrap_or_default(),
-        reverses,
-        parts,
-    })
 }

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use raftbank_api::Question;
 use raftbank_ledger::Hash;
-use raftbank_wire::api::Question;
 use raftbank_wire::client::{ClientError, Connection};
 use tokio::task::JoinSet;
 

@@ -1,11 +1,11 @@
 //! Proofs put together from a node's answers, none of which is believed: each proof is checked before it is handed on.
 
+use raftbank_api::{ApiError, FailKind, MemberPart, StatusReply};
 use raftbank_ledger::{Account, Hash, NodeName, merkle};
 use raftbank_proofs::{
     BalanceProof, Checkpoint, ConsistencyProof, Head, KeyKind, Keys, LogProof, ProofError, Receipt, VerifierKey,
     node_key_name,
 };
-use raftbank_wire::api::{ApiError, FailKind, MemberPart, StatusReply};
 
 use crate::{AccountProven, Found, NodeClient};
 

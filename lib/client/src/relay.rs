@@ -1,6 +1,6 @@
 //! What the relay is asked.
 
-use raftbank_wire::api::{
+use raftbank_api::{
     ApiError, LinkCommand, LinkReply, PartitionCommand, PartitionReply, RelayDiagnosis, RelayReply, RelayRequest,
     RelayStatusReply,
 };

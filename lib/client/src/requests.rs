@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use raftbank_api::{ApiError, FailKind};
 use raftbank_ledger::{
     Account, Amount, Asset, Block, Day, Entry, Money, Operation, Original, Outcome, PendingStatus, Request, RequestId,
 };
-use raftbank_wire::api::{ApiError, FailKind};
 use tokio::time::{Instant, sleep};
 
 use crate::{NodeClient, money};

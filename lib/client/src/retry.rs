@@ -2,7 +2,7 @@
 //! and to whomever it is sent; and what may be said in the end depends on whether any copy of it was ever handed to a
 //! daemon that did not say what became of it.
 
-use raftbank_wire::api::{ApiError, FailKind, NodeReply, Reply};
+use raftbank_api::{ApiError, FailKind, NodeReply, Reply};
 
 /// On a busy machine the answer takes that long to arrive.
 const WAY_BACK_MS: u64 = 200;
@@ -106,7 +106,7 @@ impl Retry {
 
 #[cfg(test)]
 mod tests {
-    use raftbank_wire::api::{STOPPING, WriteOutcome, Written};
+    use raftbank_api::{STOPPING, WriteOutcome, Written};
 
     use super::*;
 

@@ -1,7 +1,7 @@
 //! All that the bank knows of one request: what became of a pending transfer, and what was given back of a payment.
 
+use raftbank_api::{ApiError, When};
 use raftbank_ledger::{Asset, Operation, Outcome, Pending, Request, RequestId, accounts_named};
-use raftbank_wire::api::{ApiError, When};
 
 use crate::NodeClient;
 use crate::requests::Found;

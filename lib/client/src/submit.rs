@@ -7,8 +7,8 @@
 use std::future::pending;
 use std::time::Duration;
 
+use raftbank_api::{ApiError, Many, NodeRole, WriteResult, Written};
 use raftbank_ledger::{Operation, Request, RequestId};
-use raftbank_wire::api::{ApiError, Many, NodeRole, WriteResult, Written};
 use tokio::time::{Instant, sleep};
 
 use crate::{AccountAfter, NodeClient};

@@ -1,7 +1,7 @@
 //! Rolling upgrades: the chain's feature level, and raising it.
 
+use raftbank_api::{ALREADY_FINALIZED, ApiError, NodeReply, NodeRequest, UpgradeReply, WriteOutcome};
 use raftbank_ledger::RequestId;
-use raftbank_wire::api::{ALREADY_FINALIZED, ApiError, NodeReply, NodeRequest, UpgradeReply, WriteOutcome};
 
 use crate::NodeClient;
 use crate::client::answer;

@@ -9,8 +9,8 @@ use jiff::civil::Date;
 use jiff::fmt::temporal::Pieces;
 use jiff::tz::{AmbiguousOffset, TimeZone};
 use jiff::{SignedDuration, Timestamp, Zoned};
+use raftbank_api::{ApiError, When};
 use raftbank_ledger::Day;
-use raftbank_wire::api::{ApiError, When};
 
 use crate::requests::misused;
 
@@ -226,7 +226,7 @@ pub fn clock(time_ms: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use raftbank_wire::api::When;
+    use raftbank_api::When;
 
     use super::{Span, TIME_MS_MAX, TimeZone, before, later_day, latest_today, local, utc, when};
 

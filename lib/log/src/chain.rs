@@ -8,7 +8,7 @@ use raftbank_ledger::{Hash, LogNode};
 
 /// Places of blocks, and nodes of the log tree.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Chain {
+pub struct Chain {
     blocks: u64,
     /// Height and record index of the first block of each run without a gap.
     runs: Vec<(u64, Index)>,

@@ -7,12 +7,12 @@ use raftbank_ledger::{Block, Hash, Replay, State, Violation};
 use std::hash::{BuildHasher, Hasher, RandomState};
 
 /// A number that nobody else knows: whoever could choose ids that are slow to find would make every start slow, for ever.
-pub(crate) fn random_salt() -> u64 {
+pub fn random_salt() -> u64 {
     RandomState::new().build_hasher().finish().max(1)
 }
 
 /// What follows from the records so far.
-pub(crate) struct Derived {
+pub struct Derived {
     cluster_id: Hash,
     salt: u64,
     chain: Chain,

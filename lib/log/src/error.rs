@@ -7,7 +7,7 @@ use std::{
 };
 
 /// What to do about a damaged folder: the same sentence wherever damage is found.
-pub(crate) const REJOIN_ADVICE: &str = "keep the folder as evidence: move it away, then let the other members fill a new one (`bankctl member add` with this node's name, on one of theirs); nothing in it was changed on purpose and nothing was cut";
+const REJOIN_ADVICE: &str = "keep the folder as evidence: move it away, then let the other members fill a new one (`bankctl member add` with this node's name, on one of theirs); nothing in it was changed on purpose and nothing was cut";
 
 /// An error of the store. The variants differ in what the process must do, see [`StoreError::exit_code`].
 #[derive(Debug, thiserror::Error)]
@@ -114,12 +114,12 @@ impl StoreError {
     }
 
     /// Corruption with the usual advice.
-    pub(crate) fn corrupt(what: impl Into<String>) -> StoreError {
+    pub fn corrupt(what: impl Into<String>) -> StoreError {
         StoreError::Corrupt { what: what.into(), advice: REJOIN_ADVICE.to_owned() }
     }
 
     /// An error of the operating system on `path`.
-    pub(crate) fn io(doing: &str, path: &Path, source: io::Error) -> StoreError {
+    pub fn io(doing: &str, path: &Path, source: io::Error) -> StoreError {
         StoreError::Io { what: format!("{doing} {}", path.display()), source }
     }
 }

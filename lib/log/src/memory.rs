@@ -7,12 +7,13 @@
 use crate::{
     derive::Derived,
     error::StoreError,
-    meta::{self, Meta},
-    shape::{Members, Shape, check_hard},
+    meta::Meta,
+    shape::{Peers, Shape, check_hard},
     types::{Batch, Expected, Opened, Reader, Store},
 };
 use raftbank_consensus::{Durable, Entry, HardState, Index, Record, Term, Write};
 use raftbank_ledger::{Block, Hash, Violation};
+use raftbank_planted::planted;
 use std::{
     io,
     path::{Path, PathBuf},
@@ -39,7 +40,7 @@ pub struct MemoryReader(MemoryDisk);
 pub struct MemoryImage {
     meta: Meta,
     hard: HardState,
-    members: Members,
+    members: Peers,
     /// From the genesis block on.
     records: Vec<Record>,
 }
@@ -50,7 +51,7 @@ enum Step {
     Cut(Index),
     Append(Record),
     /// All that is known of them.
-    Members(Members),
+    Members(Peers),
 }
 
 /// What the disk must hold at least, and up to where that is known to be committed: the high-water mark.
@@ -88,9 +89,9 @@ impl MemoryDisk {
     /// # Errors
     /// `Mismatch` if `meta` names another cluster than `genesis` makes, `Corrupt` if `genesis` does not execute.
     pub fn create(meta: &Meta, genesis: &Block) -> Result<MemoryDisk, StoreError> {
-        meta::check_new(meta, &name(), genesis)?;
+        meta.check_genesis(&name(), genesis)?;
         let record = Record { index: 0, term: 0, entry: Some(Entry::from(genesis.encode())), members: None };
-        let (hard, members) = (HardState::default(), Members::default());
+        let (hard, members) = (HardState::default(), Peers::default());
         let image = MemoryImage { meta: meta.clone(), hard, members, records: vec![record] };
         let mark = Mark { hard, members: 0, last_index: 0, committed: 0 };
         Ok(MemoryDisk(Arc::new(Mutex::new(Inner {
@@ -116,7 +117,7 @@ impl MemoryDisk {
         if inner.in_use {
             return Err(StoreError::InUse { dir: name() });
         }
-        meta::check(&inner.current.meta, &name(), &expected.cluster_id, &expected.node)?;
+        inner.current.meta.check(&name(), &expected.cluster_id, &expected.node)?;
         inner.check_mark()?;
         let opened = inner.opened()?;
         // What an open hands out counts as durable, so it is made durable, as on a real disk.

@@ -8,7 +8,7 @@ use raftbank_ledger::Hash;
 use std::collections::BTreeMap;
 
 /// A term never goes back, and within a term a vote is given once.
-pub(crate) fn check_hard(old: &HardState, new: &HardState) -> Result<(), StoreError> {
+pub fn check_hard(old: &HardState, new: &HardState) -> Result<(), StoreError> {
     let vote_changed = new.term == old.term && old.vote.is_some() && new.vote != old.vote;
     if new.term < old.term || vote_changed {
         return Err(StoreError::corrupt(format!("term and vote were to go from {old:?} back to {new:?}")));
@@ -19,14 +19,14 @@ pub(crate) fn check_hard(old: &HardState, new: &HardState) -> Result<(), StoreEr
 /// What this node knows of the other members, and decides from. It is stored as a whole, so that no part of it can be older
 /// than the rest; the high-water mark has the version, so that all of it cannot be older than what was promised.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Members {
+pub struct Peers {
     /// Raised with each change.
     pub version: u64,
     /// Incarnations that were accepted.
     pub peers: BTreeMap<NodeId, u64>,
 }
 
-impl Members {
+impl Peers {
     /// Takes over what a batch says of them. True if that is news.
     pub fn take(&mut self, batch: &Batch) -> bool {
         let mut changed = false;
@@ -40,10 +40,12 @@ impl Members {
 
 /// What both stores keep in memory about the log and the chain: it follows from the records.
 #[derive(Debug, Default)]
-pub(crate) struct Shape {
+pub struct Shape {
     /// The terms of records 1 to the last: each run begins where the term changes.
     pub runs: Vec<TermRun>,
+    /// Index of the last record.
     pub last_index: Index,
+    /// Index of the last applied record.
     pub applied: Index,
     /// Of the applied records.
     pub chain: Chain,

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use raftbank_ledger::{Account, AccountState, Decision, Operation, Outcome, Request, RequestId, State, accounts_named};
-use raftbank_wire::api::{
+use raftbank_api::{
     ApiError, BalanceAfter, BalanceReply, FailKind, KeysReply, NodeReply, ValueReply, WriteOutcome, WriteResult,
     Written,
 };
+use raftbank_ledger::{Account, AccountState, Decision, Operation, Outcome, Request, RequestId, State, accounts_named};
 
 use super::calls::{Call, Place};
 use super::kind::{Kind, Read};

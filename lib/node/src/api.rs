@@ -1,10 +1,10 @@
 //! What goes into a [`Node`](super::Node) and what comes out of it.
 
+use raftbank_api::{NodeReply, NodeRequest, OldClient, RelayConnection};
 use raftbank_consensus::{NodeId, Record, Role, Term, Timers};
 use raftbank_ledger::{Account, AccountState, Balance, Hash, Header, Members, NodeName};
+use raftbank_log::Batch;
 use raftbank_proofs::SignerKey;
-use raftbank_store::Batch;
-use raftbank_wire::api::{NodeReply, NodeRequest, OldClient, RelayConnection};
 
 /// The time at which an event happens. `mono_ms` never goes back and drives every deadline; `wall_ms` (Unix time) only
 /// stamps blocks and is compared with the peers' clocks.

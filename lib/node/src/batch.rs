@@ -3,9 +3,9 @@
 
 use std::collections::VecDeque;
 
+use raftbank_api::{MANY_BYTES_MAX, MANY_REQUESTS_MAX};
 use raftbank_consensus::{Index, Term};
 use raftbank_ledger::{BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, Decision, Executed, Header, Request};
-use raftbank_wire::api::{MANY_BYTES_MAX, MANY_REQUESTS_MAX};
 
 use super::Action;
 use super::calls::{CallId, Calls};

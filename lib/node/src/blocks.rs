@@ -1,6 +1,6 @@
 //! How a leader makes blocks, and how every node applies them once they are committed.
 
-use raftbank_consensus::{Engine, Entry, Index, Input, NodeId, Record, Term};
+use raftbank_consensus::{Entry, Index, Input, NodeId, Record, Term};
 use raftbank_ledger::{Executed, Hash, Request, Violation, pow};
 
 use super::Node;
@@ -8,7 +8,7 @@ use super::batch::{Built, Proposal, Waiters};
 use super::calls::{CallId, Origin};
 use super::members::roster;
 
-impl<E: Engine> Node<E> {
+impl Node {
     /// Makes the next block, if this node leads, something waits and no block is in flight.
     pub(super) fn build_block(&mut self) {
         while self.office.proposes() && !self.batcher.is_mining() {

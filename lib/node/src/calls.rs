@@ -6,9 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use raftbank_api::{ApiError, BalanceAfter, FailKind, NodeReply, Reply};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Account, Balance, Decision, Executed, Request, RequestId, State, postings};
-use raftbank_wire::api::{ApiError, BalanceAfter, FailKind, NodeReply, Reply};
 
 use super::Notice;
 use super::answers::{answers, balances, decided, repeats, set_repeats, without_outcome};

@@ -10,8 +10,8 @@ use raftbank_ledger::{
     Account, AccountState, Balance, Block, Delta, Executed, Hash, Header, MemberChange, Members, Operation, Outcome,
     State, Violation,
 };
+use raftbank_log::StateWrite;
 use raftbank_proofs::{Checkpoint, Head, is_key};
-use raftbank_store::StateWrite;
 
 use super::Notice;
 use super::context::Context;
@@ -108,6 +108,7 @@ impl Chain {
         self.applied + self.checked.len() as u64
     }
 
+    #[cfg(any(test, feature = "fuzzing"))]
     pub fn corrupt_balance_for_tests(&mut self, account: &Account, balance: Balance) {
         self.state.corrupt_balance_for_tests(account, balance);
     }

@@ -11,8 +11,8 @@
 //!   And if only this node is wrong, the bank goes on without it, or after an election: what an older term has left is
 //!   never refused for its time.
 
+use raftbank_api::Finding;
 use raftbank_consensus::NodeId;
-use raftbank_wire::api::Finding;
 
 use super::context::Context;
 use super::findings::span;

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use raftbank_api::PEER_BYTES_MAX;
+use raftbank_api::software::Software;
+use raftbank_api::{FailKind, NodeReply, WatchEvent};
 use raftbank_consensus::{Message, NodeId};
 use raftbank_ledger::{Hash, LEVEL_MIN, Member, MemberRole, Members, level_raised_by};
 use raftbank_proofs::{KeyKind, VerifierKey, node_key_name};
-use raftbank_wire::api::{FailKind, NodeReply, WatchEvent};
-use raftbank_wire::frame::PEER_BYTES_MAX;
-use raftbank_wire::software::Software;
 
 use super::answers::failed;
 use super::message::{Body, CallName, Envelope};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use raftbank_consensus::{Group, Index, Message, NodeId, Write};
-use raftbank_store::{Batch, StateWrite};
+use raftbank_log::{Batch, StateWrite};
 
 use super::Action;
 use super::context::Context;

@@ -4,18 +4,18 @@
 //! are ready are stepped before the actions are performed, so that requests that arrive together travel together and
 //! one sync serves all that waits.
 //!
-//! It also seals what a node sends to the others, and opens what they send ([`raftbank_wire::channel`]). Small messages for the
+//! It also seals what a node sends to the others, and opens what they send ([`raftbank_channel`]). Small messages for the
 //! same peer share a frame: to seal, carry and open one costs more than what stands in it.
 
 use std::collections::{BTreeMap, VecDeque};
 
+use raftbank_api::NodeReply;
+use raftbank_channel::{Channels, Identity};
 pub use raftbank_consensus::Load;
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Header;
+use raftbank_log::Batch;
 use raftbank_proofs::encryption_key;
-use raftbank_store::Batch;
-use raftbank_wire::api::NodeReply;
-use raftbank_wire::channel::{Channels, Identity};
 
 use crate::{Action, Event, LinkChange, Node, Notice, Now};
 
@@ -124,7 +124,7 @@ impl Driver {
     }
 
     /// For tests: seals what a member that lies wants to say beside its honest process.
-    #[doc(hidden)]
+    #[cfg(any(test, feature = "fuzzing"))]
     pub fn seal(&mut self, to: NodeId, content: &[u8]) -> Option<Vec<u8>> {
         self.channels.seal(to.0, &pack(vec![content.to_vec()]))
     }

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_consensus::{Engine, NodeId, Status};
-use raftbank_wire::api::{Finding, Level, RelayConnection};
-use raftbank_wire::relay_problem::RelayProblem;
+use raftbank_api::relay_problem::RelayProblem;
+use raftbank_api::{Finding, Level, RelayConnection};
+use raftbank_consensus::{NodeId, Status};
 
 use super::Node;
 use super::calls::Place;
@@ -49,7 +49,7 @@ struct Trouble {
     again: u64,
 }
 
-impl<E: Engine> Node<E> {
+impl Node {
     /// What is wrong; causes first.
     pub fn findings(&self) -> Vec<Finding> {
         self.troubles.told.clone()

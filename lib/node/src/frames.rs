@@ -1,9 +1,9 @@
 //! What a node makes of each frame of the others, and of its link to them.
 
-use raftbank_consensus::{Engine, Input, Message, NodeId};
+use raftbank_api::ApiError;
+use raftbank_consensus::{Input, Message, NodeId};
 use raftbank_ledger::Hash;
-use raftbank_store::Batch;
-use raftbank_wire::api::ApiError;
+use raftbank_log::Batch;
 
 use super::disk::Awaited;
 use super::message::Body;
@@ -11,7 +11,7 @@ use super::peers::{Heard, Refusal};
 use super::status::relay_event;
 use super::{LinkChange, Node};
 
-impl<E: Engine> Node<E> {
+impl Node {
     pub(super) fn frame(&mut self, from: NodeId, payload: &[u8]) {
         match self.peers.open(from, payload, &mut self.cx) {
             Some(Heard::Said(body)) => self.said(from, body),

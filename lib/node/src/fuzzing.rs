@@ -13,10 +13,10 @@ mod rules;
 
 use std::collections::BTreeMap;
 
+use raftbank_api::{NodeRequest, RelayConnection};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Block, Hash};
 use raftbank_proofs::Head;
-use raftbank_wire::api::{NodeRequest, RelayConnection};
 
 pub use self::forge::Victim;
 use self::machine::Machine;

@@ -10,10 +10,10 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use raftbank_api::{FailKind, NodeReply};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Hash, LogTree, Member, MemberNumber, Members};
 use raftbank_proofs::{Checkpoint, Head, SignatureLine};
-use raftbank_wire::api::{FailKind, NodeReply};
 
 use super::answers::failed;
 use super::calls::TIMEOUT_MS_MAX;

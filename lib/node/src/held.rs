@@ -1,8 +1,7 @@
 //! What accounts hold for pending transfers, as this node's applied state has it.
 
-use raftbank_consensus::Engine;
+use raftbank_api::{ASSETS_ASKED_MAX, FailKind, HELD_ROWS_MAX, HeldReply, HeldRow, NodeReply};
 use raftbank_ledger::{Account, Pending, RequestId};
-use raftbank_wire::api::{ASSETS_ASKED_MAX, FailKind, HELD_ROWS_MAX, HeldReply, HeldRow, NodeReply};
 
 use super::Node;
 use super::answers::failed;
@@ -10,7 +9,7 @@ use super::answers::failed;
 /// Most pending transfers that one question looks at: the node answers nobody else meanwhile.
 const LOOKED_AT_MAX: usize = 10_000;
 
-impl<E: Engine> Node<E> {
+impl Node {
     /// The open ones, of this payer or payee or of all, in the order in which they expire, behind `after`.
     pub(super) fn held(&self, account: Option<&str>, after: Option<(u64, String)>) -> NodeReply {
         let account = match account.map(Account::parse).transpose() {

@@ -3,11 +3,11 @@
 use std::fmt::{self, Display};
 use std::slice;
 
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED, UPGRADE_REQUIRED};
 use raftbank_ledger::{
     Account, Author, Decision, DecodeError, LEVEL_MIN, MemberChange, NodeName, Operation, Request, RequestId, State,
 };
 use raftbank_proofs::is_key;
-use raftbank_wire::api::{ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED, UPGRADE_REQUIRED};
 
 use super::answers::{decided, failed};
 use super::many::Many;

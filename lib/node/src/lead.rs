@@ -4,9 +4,9 @@
 //! leadership over (Raft thesis §3.10), and the question goes on to the next leader, as all that waits does. So the member
 //! itself answers, once a majority has confirmed that it leads.
 
-use raftbank_consensus::{Engine, Input, NodeId};
+use raftbank_api::{ApiError, FailKind};
+use raftbank_consensus::{Input, NodeId};
 use raftbank_ledger::{MemberRole, NodeName};
-use raftbank_wire::api::{ApiError, FailKind};
 
 use super::Node;
 use super::calls::{CallId, Place};
@@ -23,7 +23,7 @@ pub(super) struct Handover {
     pub calls: Vec<CallId>,
 }
 
-impl<E: Engine> Node<E> {
+impl Node {
     /// This node leads, and a client wants this member to.
     pub(super) fn lead(&mut self, id: CallId, name: &NodeName) {
         if *name == self.cx.config().name {

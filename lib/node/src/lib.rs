@@ -76,8 +76,8 @@ mod watchers;
 
 use std::collections::{BTreeMap, VecDeque};
 
-use raftbank_consensus::{self as consensus, Engine, Input, NodeId, Output, Protocol, Record, Replica, Role, Term};
-use raftbank_ledger::{self as ledger, Account, Balance, Hash, MemberKey, Members, State, Violation, header_hash_of};
+use raftbank_consensus::{self as consensus, Input, NodeId, Output, Protocol, Record, Replica, Role, Term};
+use raftbank_ledger::{self as ledger, Hash, MemberKey, Members, State, Violation, header_hash_of};
 use raftbank_proofs::{Checkpoint, SignerKey};
 
 pub use self::api::{Action, Event, LinkChange, NodeConfig, Notice, Now};
@@ -100,7 +100,7 @@ use self::reads::Reads;
 use self::survey::Survey;
 use self::watchers::Watchers;
 
-const _: () = assert!(ledger::LEVEL_MAX == raftbank_wire::software::LEVEL_MAX, "rules and messages share their levels");
+const _: () = assert!(ledger::LEVEL_MAX == raftbank_api::software::LEVEL_MAX, "rules and messages share their levels");
 
 /// How long a clean stop may take, in milliseconds.
 const SHUTDOWN_MS: u64 = 2_000;
@@ -119,9 +119,9 @@ pub fn protocol(engine: ledger::Engine) -> Protocol {
 
 /// One node of the bank. See the module's documentation.
 #[derive(Debug)]
-pub struct Node<E: Engine = Replica> {
+pub struct Node {
     cx: Context,
-    engine: E,
+    engine: Replica,
     /// What the engine is to hear next.
     inputs: VecDeque<Input>,
     office: Office,
@@ -139,7 +139,7 @@ pub struct Node<E: Engine = Replica> {
     troubles: Troubles,
 }
 
-impl<E: Engine> Node<E> {
+impl Node {
     /// Opens a node on what its store holds; `met` are the incarnations of others. Perform the returned actions before the
     /// first event.
     pub fn open(
@@ -169,7 +169,7 @@ impl<E: Engine> Node<E> {
             checks_records: true,
         };
         let office = Office::new(durable.hard.term);
-        let (engine, output) = E::open(engine_config, durable);
+        let (engine, output) = Replica::open(engine_config, durable);
         let mut node = Self {
             engine,
             inputs: VecDeque::new(),
@@ -527,14 +527,14 @@ impl<E: Engine> Node<E> {
     }
 
     /// What consensus says of itself, for tests.
-    #[doc(hidden)]
+    #[cfg(any(test, feature = "fuzzing"))]
     pub fn engine_status(&self) -> consensus::Status {
         self.engine.status()
     }
 
     /// Damages a balance in memory, as a flipped bit would, for simulations.
-    #[doc(hidden)]
-    pub fn corrupt_balance_for_tests(&mut self, account: &Account, balance: Balance) {
+    #[cfg(any(test, feature = "fuzzing"))]
+    pub fn corrupt_balance_for_tests(&mut self, account: &ledger::Account, balance: ledger::Balance) {
         self.chain.corrupt_balance_for_tests(account, balance);
     }
 }

@@ -8,8 +8,8 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
+use raftbank_api::{ApiError, FailKind, unpack};
 use raftbank_ledger::{Account, Author, Balance, DecodeError, LEVEL_MIN, Privilege, Request, Verb, postings};
-use raftbank_wire::api::{ApiError, FailKind, unpack};
 
 use super::kind::{not_a_plain_write, undecodable};
 

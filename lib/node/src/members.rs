@@ -9,9 +9,9 @@
 //! - It puts onto the chain that the old voters have signed a change of the voters. Until then these don't change again.
 //! - It gives a vote to a new member that has caught up.
 
-use raftbank_consensus::{self as consensus, Engine, NodeId};
+use raftbank_api::{ApiError, FailKind};
+use raftbank_consensus::{self as consensus, NodeId};
 use raftbank_ledger::{Author, MemberChange, MemberRole, Members, Operation, Request, RequestId};
-use raftbank_wire::api::{ApiError, FailKind};
 
 use super::Node;
 use super::calls::{CallId, Origin};
@@ -40,7 +40,7 @@ pub(super) fn is_close(peer: &consensus::PeerStatus, leader: &consensus::Status)
     peer.matched > 0 && peer.matched + BEHIND_MAX >= leader.last_index
 }
 
-impl<E: Engine> Node<E> {
+impl Node {
     /// The applied state has other members than before.
     pub(super) fn members_changed(&mut self) {
         let members = self.chain.state().members();

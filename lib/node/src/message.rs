@@ -5,9 +5,9 @@
 
 use std::fmt;
 
+use raftbank_api::{NodeReply, NodeRequest, OldClient, Question, Reply};
 use raftbank_codec::{CodecError, decode, encode};
 use raftbank_consensus::Message;
-use raftbank_wire::api::{NodeReply, NodeRequest, OldClient, Question, Reply};
 use serde::{Deserialize, Serialize};
 
 use super::peers::Refusal;
@@ -74,7 +74,7 @@ pub enum Body {
     Beacon {
         /// The sender's applied height.
         height: u64,
-        /// Name, version and feature level of its program ([`raftbank_wire::software`]).
+        /// Name, version and feature level of its program ([`raftbank_api::software`]).
         software: String,
         /// The version of the newest list of members that it knows.
         members: u64,

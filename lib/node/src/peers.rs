@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use raftbank_api::RelayConnection;
+use raftbank_api::software::Software;
 use raftbank_consensus::NodeId;
-use raftbank_wire::api::RelayConnection;
-use raftbank_wire::software::Software;
 use serde::{Deserialize, Serialize};
 
 use super::context::Context;

@@ -1,7 +1,6 @@
 //! What waits at this node, for people who want to know why nothing moves.
 
-use raftbank_consensus::Engine;
-use raftbank_wire::api::{NodeReply, NodeRequest, QUEUE_ROWS_MAX, QueuePlace, QueueReply, QueueRow, unpack};
+use raftbank_api::{NodeReply, NodeRequest, QUEUE_ROWS_MAX, QueuePlace, QueueReply, QueueRow, unpack};
 
 use super::Node;
 use super::calls::{Call, Origin, Place};
@@ -11,7 +10,7 @@ use super::kind::Kind;
 /// Most bytes of requests in an answer, but for the last one.
 const BYTES_MAX: usize = 4 << 20;
 
-impl<E: Engine> Node<E> {
+impl Node {
     /// The oldest calls first.
     pub(super) fn queue(&self) -> NodeReply {
         let (mut rows, mut bytes, mut total) = (Vec::new(), 0, 0);

@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use raftbank_consensus::{BarrierId, Engine, Index, Input};
-use raftbank_wire::api::{AccountsReply, BalanceReply, FailKind, KEYS_ROWS_MAX, KeysReply, NodeReply, ValueReply};
-use raftbank_wire::frame::REPLY_BYTES_MAX;
+use raftbank_api::REPLY_BYTES_MAX;
+use raftbank_api::{AccountsReply, BalanceReply, FailKind, KEYS_ROWS_MAX, KeysReply, NodeReply, ValueReply};
+use raftbank_consensus::{BarrierId, Index, Input};
 
 use super::Node;
 use super::answers::failed;
@@ -72,7 +72,7 @@ impl Reads {
     }
 }
 
-impl<E: Engine> Node<E> {
+impl Node {
     /// Answers the confirmed reads whose index the state has reached.
     pub(super) fn serve_reads(&mut self) {
         while let Some(calls) = self.reads.served(self.chain.applied()) {

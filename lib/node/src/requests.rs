@@ -1,8 +1,8 @@
 //! What becomes of a request: it is answered at once, or becomes a call (see [`super::calls`]), which goes to the leader.
 
-use raftbank_consensus::{Engine, NodeId};
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, Question, STOPPING};
+use raftbank_consensus::NodeId;
 use raftbank_ledger::{Executed, RequestId};
-use raftbank_wire::api::{ApiError, FailKind, NodeReply, NodeRequest, Question, STOPPING};
 
 use super::Node;
 use super::answers::failed;
@@ -15,7 +15,7 @@ use super::upgrade::Gate;
 const IS_STOPPING: &str = "this node is stopping; ask another one";
 const IS_OVERLOADED: &str = "too many requests are in flight at this node; ask again in a moment";
 
-impl<E: Engine> Node<E> {
+impl Node {
     /// A client of this node asks.
     pub(super) fn api(&mut self, token: u64, request: NodeRequest) {
         let reply = match request {

@@ -1,11 +1,11 @@
 //! What a node tells about itself and the others: `status`, `doctor` and `watch`. What the runtime measures it adds itself.
 
-use raftbank_consensus::{Engine, NodeId, Role};
-use raftbank_ledger::{Member, MemberRole};
-use raftbank_wire::api::{
+use raftbank_api::{
     Diagnosis, Dropped, Interest, MemberDiagnosis, MemberPart, MemberStatus, NodeReply, NodeRole, Refused,
     RelayConnection, StatusReply, WatchEvent,
 };
+use raftbank_consensus::{NodeId, Role};
+use raftbank_ledger::{Member, MemberRole};
 
 use super::Node;
 use super::peers::Refusal;
@@ -23,7 +23,7 @@ pub(super) fn member_part(member: &Member) -> MemberPart {
     }
 }
 
-impl<E: Engine> Node<E> {
+impl Node {
     pub(super) fn status(&self) -> NodeReply {
         let (state, engine) = (self.chain.state(), self.engine.status());
         NodeReply::Status(StatusReply {

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
+use raftbank_api::{OLD_CLIENTS_MAX, OldClient, printable};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::LEVEL_MIN;
-use raftbank_wire::api::{OLD_CLIENTS_MAX, OldClient, printable};
 
 use super::calls::CallId;
 use super::context::Context;

@@ -22,9 +22,9 @@ mod two_phase;
 mod upgrade;
 mod watching;
 
+use raftbank_api::{ApiError, BalanceReply, FailKind, NodeReply, NodeRequest, WriteOutcome, Written};
 use raftbank_consensus::{NodeId, Role};
 use raftbank_ledger::{Operation, Request, RequestId};
-use raftbank_wire::api::{ApiError, BalanceReply, FailKind, NodeReply, NodeRequest, WriteOutcome, Written};
 
 use self::bank::{Bank, account, balance, balance_of, credit, genesis, is_committed, open, read, transfer};
 use super::message::{Body, FRAME_BYTES_MAX};

@@ -3,12 +3,12 @@
 //! As with membership changes, the leader judges the present state of the cluster before it takes the request. Its
 //! refusals are not recorded, so members of a lower level never see them and the request's id stays free.
 
-use raftbank_consensus::{Engine, NodeId};
-use raftbank_ledger::LEVEL_MIN;
-use raftbank_wire::api::{
+use raftbank_api::{
     ALREADY_FINALIZED, ApiError, FailKind, Finding, MemberVersion, NodeReply, OLD_CLIENTS, RelayConnection,
     RelayVersion, UPGRADE_REQUIRED, UpgradeReply,
 };
+use raftbank_consensus::NodeId;
+use raftbank_ledger::LEVEL_MIN;
 
 use super::Node;
 use super::calls::CallId;
@@ -27,7 +27,7 @@ pub(super) enum Gate {
     Refused(ApiError),
 }
 
-impl<E: Engine> Node<E> {
+impl Node {
     /// The leader decides, because a follower's own level may lag. A follower refuses only what its leader is too old to
     /// understand.
     pub(super) fn gate(&self, id: CallId) -> Gate {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_wire::api::{FailKind, Interest, NodeReply, WatchEvent};
+use raftbank_api::{FailKind, Interest, NodeReply, WatchEvent};
 
 use super::context::Context;
 use super::{Action, Notice};

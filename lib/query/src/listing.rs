@@ -2,32 +2,35 @@
 
 use std::collections::BTreeMap;
 
+use raftbank_api::{ACCOUNT_ROWS_MAX, AccountPageReply, AccountQuery, AccountsReply, NodeReply};
 use raftbank_ledger::{Account, AccountSnapshot, AccountState, Asset, Balance};
-use raftbank_wire::api::{ACCOUNT_ROWS_MAX, AccountPageReply, AccountQuery, AccountsReply, NodeReply};
 
-use super::direct::Client;
+use crate::source::deliver;
+use crate::{Error, Sink};
 
 /// Sends rows in messages of bounded size, at least one so that the client learns the height. Returns the closing
-/// reply, or `None` if the client is gone.
-pub fn stream(height: u64, rows: impl Iterator<Item = (String, Vec<u8>)>, client: &impl Client) -> Option<NodeReply> {
+/// reply.
+pub(crate) fn stream(
+    height: u64,
+    rows: impl Iterator<Item = (String, Vec<u8>)>,
+    sink: &impl Sink,
+) -> Result<NodeReply, Error> {
     let (mut rows, mut count) = (rows.peekable(), 0);
     loop {
         let accounts: Vec<_> = rows.by_ref().take(ACCOUNT_ROWS_MAX).collect();
         count += accounts.len() as u64;
-        if !client.send_blocking(&NodeReply::Accounts(AccountsReply { height, accounts })) {
-            return None;
-        }
+        deliver(sink, &NodeReply::Accounts(AccountsReply { height, accounts }))?;
         if rows.peek().is_none() {
-            return Some(NodeReply::End { count });
+            return Ok(NodeReply::End { count });
         }
     }
 }
 
 /// Streams every account in name order.
-pub fn all(snapshot: &AccountSnapshot, client: &impl Client) -> Option<NodeReply> {
+pub fn all(snapshot: &AccountSnapshot, sink: &impl Sink) -> Result<NodeReply, Error> {
     let mut rows: Vec<_> = snapshot.rows().map(|(account, state)| (account.as_str(), state)).collect();
     rows.sort_unstable_by_key(|(name, _)| *name);
-    stream(snapshot.height, rows.into_iter().map(encoded), client)
+    stream(snapshot.height, rows.into_iter().map(encoded), sink)
 }
 
 /// One page, with the sums over all accounts.

@@ -3,7 +3,7 @@
 //! A new file is only there after a power cut if the folder that names it was synced, too; the same holds for that
 //! folder in its parent. A file that must change as a whole is written beside the old one and renamed over it.
 
-use crate::error::StoreError;
+use raftbank_log::StoreError;
 use std::{
     ffi::OsString,
     fs::{self, DirBuilder, File, OpenOptions},

@@ -77,7 +77,7 @@ pub fn marks_and_metas() -> [Vec<u8>; 4] {
     };
     let meta = |number| {
         meta::encode(
-            &meta::Meta {
+            &crate::Meta {
                 cluster_id: raftbank_ledger::Hash([0x11; 32]),
                 node: raftbank_ledger::NodeName::parse("n1").expect("a name"),
                 incarnation: 7,

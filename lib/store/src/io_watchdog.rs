@@ -20,21 +20,21 @@ use std::{
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
 /// Looks until it is dropped.
-pub(crate) struct Lookout {
+pub(crate) struct IoWatchdog {
     db: sled::Db,
     /// Dropped to end the thread; nothing is ever sent.
     end: Option<Sender<Infallible>>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Lookout {
+impl IoWatchdog {
     /// Starts the thread. `config` is what `db` was opened with: it has sled's note.
-    pub fn start(db: &sled::Db, config: &sled::Config) -> io::Result<Lookout> {
+    pub fn start(db: &sled::Db, config: &sled::Config) -> io::Result<IoWatchdog> {
         let (end, ended) = mpsc::channel();
         let (watched, config) = (db.clone(), config.clone());
         let thread =
-            thread::Builder::new().name("store-lookout".to_owned()).spawn(move || watch(&watched, &config, &ended))?;
-        Ok(Lookout { db: db.clone(), end: Some(end), thread: Some(thread) })
+            thread::Builder::new().name("store-watchdog".to_owned()).spawn(move || watch(&watched, &config, &ended))?;
+        Ok(IoWatchdog { db: db.clone(), end: Some(end), thread: Some(thread) })
     }
 }
 
@@ -50,7 +50,7 @@ fn watch(db: &sled::Db, config: &sled::Config, ended: &Receiver<Infallible>) {
     }
 }
 
-impl Drop for Lookout {
+impl Drop for IoWatchdog {
     fn drop(&mut self) {
         // sled writes what it still holds when it is let go, and waits for it. That must happen while somebody looks.
         let _ = quiet::catch(|| self.db.flush());

@@ -1,25 +1,19 @@
-//! Durable state of a node: term and vote, the log, and whose they are.
+//! A node's data directory: term, vote and the log, stored in sled.
 //!
-//! [`SledStore`] keeps them in a folder, [`MemoryDisk`] in memory for simulations; both keep the same promises, which
-//! one suite of tests checks on both. The promises and their reasons are in `docs/internals/storage.md`.
+//! [`SledStore`] implements the traits of [`raftbank_log`]. `docs/internals/storage.md` states the guarantees.
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 #[macro_use]
 extern crate raftbank_planted;
 
-mod chain;
 pub mod counts;
 mod crashsafe;
-mod derive;
-mod engine;
-mod error;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzzing;
-mod lookout;
+mod io_watchdog;
 mod mark;
-mod memory;
 mod meta;
 mod progress;
 #[cfg(test)]
@@ -27,15 +21,15 @@ mod properties;
 mod quiet;
 mod record;
 mod rows;
-mod shape;
+mod sled_db;
 mod sled_store;
-mod types;
 
-#[doc(hidden)]
-pub use engine::sled_for_tests;
-pub use error::StoreError;
-pub use memory::{MemoryDisk, MemoryImage, MemoryReader, MemoryStore};
-pub use meta::{FORMAT, FORMAT_MIN, Meta};
 pub use progress::Progress;
+pub use raftbank_log::{
+    Batch, Expected, FORMAT, FORMAT_MIN, Meta, Opened, Reader, StateWrite, Store, StoreError, Walk,
+};
+#[cfg(feature = "testing")]
+pub use raftbank_log::{MemoryDisk, MemoryImage, MemoryReader, MemoryStore};
+#[cfg(feature = "testing")]
+pub use sled_db::sled_for_tests;
 pub use sled_store::{FolderCopy, Salvage, SledReader, SledStore};
-pub use types::{Batch, Expected, Opened, Reader, StateWrite, Store, Walk};

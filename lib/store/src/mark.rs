@@ -11,7 +11,8 @@
 //! members' version u64 · last index u64 · digest of the last record [32] · committed u64 · hash of the last
 //! block up to there [32] · closed u8 (0/1) · CRC-32 of all before.
 
-use crate::{counts, crashsafe, error::StoreError};
+use crate::{counts, crashsafe};
+use raftbank_log::StoreError;
 use std::{
     fs::{File, OpenOptions},
     os::unix::fs::FileExt,

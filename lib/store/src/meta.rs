@@ -4,16 +4,11 @@
 //! node id (u8 length, then bytes) · CRC-32 of all before. Magic, format and the final CRC stay where they are in every
 //! later format, so that an older program can say "newer format" rather than "damaged".
 
-use crate::{crashsafe, error::StoreError};
-use raftbank_ledger::{Block, Hash, LEVEL_MIN, MemberNumber, NodeName, State};
+use crate::crashsafe;
+use raftbank_ledger::{Hash, LEVEL_MIN, NodeName};
+use raftbank_log::StoreError;
+use raftbank_log::{FORMAT, FORMAT_MIN, Meta};
 use std::{fs, io::ErrorKind, path::Path};
-
-/// The newest format of a data directory. Raised with any change that an older program would misread.
-///
-/// Format 8 has the layout of format 7, but its log may contain blocks of feature level 2.
-pub const FORMAT: u32 = 8;
-/// The oldest format that this build opens.
-pub const FORMAT_MIN: u32 = 7;
 
 /// The oldest format that can hold blocks of a feature level. A directory stays in it, so that an upgrade can be rolled
 /// back until it is finalized.
@@ -25,20 +20,6 @@ const MAGIC: [u8; 8] = *b"RAFTBANK";
 const FIXED_BYTES: usize = 8 + 4 + 32 + 8 + 2 + 1;
 /// More than the longest valid file; a larger one is not read at all.
 const META_BYTES_MAX: u64 = 4096;
-
-/// Identity of a data folder.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Meta {
-    /// Hash of block 0.
-    pub cluster_id: Hash,
-    /// The node this folder belongs to.
-    pub node: NodeName,
-    /// The number under which the bank knows the node. It comes back under another one after its disk was lost.
-    pub number: MemberNumber,
-    /// Random number drawn when the folder was made. The others meet a number with one folder only: a second one has
-    /// forgotten what the first one promised.
-    pub incarnation: u64,
-}
 
 /// Writes the file as a whole, synced.
 pub(crate) fn write(path: &Path, meta: &Meta, format: u32) -> Result<(), StoreError> {
@@ -61,25 +42,6 @@ pub(crate) fn read(path: &Path, dir: &Path) -> Result<Option<(Meta, u32)>, Store
         Decoded::Meta(meta, format) => Ok(Some((meta, format))),
         Decoded::OtherFormat(found) => Err(StoreError::Format { dir: dir.to_owned(), found }),
         Decoded::Damaged => Err(damaged()),
-    }
-}
-
-/// Compares with what the configuration asks for.
-pub(crate) fn check(meta: &Meta, dir: &Path, cluster_id: &Hash, node: &NodeName) -> Result<(), StoreError> {
-    let differs = |what, expected: String, found: String| {
-        let dir = dir.to_owned();
-        if expected == found { Ok(()) } else { Err(StoreError::Mismatch { dir, what, expected, found }) }
-    };
-    differs("cluster id", cluster_id.to_string(), meta.cluster_id.to_string())?;
-    differs("node id", node.to_string(), meta.node.to_string())
-}
-
-/// Checks what a new folder is to be made of, and returns its format.
-pub(crate) fn check_new(meta: &Meta, dir: &Path, genesis: &Block) -> Result<u32, StoreError> {
-    check(meta, dir, &genesis.hash(), &meta.node)?;
-    match State::new(genesis) {
-        Ok((state, _)) => Ok(format_for(state.level())),
-        Err(error) => Err(StoreError::corrupt(format!("the genesis block does not execute: {error}"))),
     }
 }
 
@@ -214,11 +176,11 @@ mod tests {
         }
 
         let other = Hash([0x22; 32]);
-        let error = check(&meta(), dir.path(), &other, &meta().node).unwrap_err();
+        let error = meta().check(dir.path(), &other, &meta().node).unwrap_err();
         assert!(error.to_string().contains(&other.to_string()), "{error}");
         assert!(error.to_string().contains(&meta().cluster_id.to_string()), "{error}");
-        let error = check(&meta(), dir.path(), &meta().cluster_id, &NodeName::parse("n2").unwrap()).unwrap_err();
+        let error = meta().check(dir.path(), &meta().cluster_id, &NodeName::parse("n2").unwrap()).unwrap_err();
         assert!(error.to_string().contains("node id n1") && error.to_string().contains("n2"), "{error}");
-        check(&meta(), dir.path(), &meta().cluster_id, &meta().node).unwrap();
+        meta().check(dir.path(), &meta().cluster_id, &meta().node).unwrap();
     }
 }

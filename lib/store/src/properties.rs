@@ -4,13 +4,13 @@
 use crate::fuzzing::{record_parts, respell_mark, respell_meta, respell_record, respell_row, sealed, with_checksum};
 use crate::record::PART_BYTES;
 use crate::rows;
-use crate::shape::Members;
 use crate::{Meta, mark, meta};
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 use raftbank_codec::hostile::{assert_notices_damage, assert_one_spelling, damaged};
 use raftbank_consensus::{Entry, HardState, NodeId, Record};
 use raftbank_ledger::{Hash, NodeName};
+use raftbank_log::shape::Peers;
 
 fn any_record() -> impl Strategy<Value = Record> {
     (any::<u64>(), any::<u64>(), proptest::option::of(vec(any::<u8>(), 0..40)))
@@ -52,7 +52,7 @@ fn any_row() -> impl Strategy<Value = (Vec<u8>, Vec<u8>)> {
             (vec![rows::HARD], rows::seal_hard(&HardState { term, vote: vote.map(NodeId) }))
         }),
         (any::<u64>(), btree_map(any::<u16>().prop_map(NodeId), any::<u64>(), 0..4))
-            .prop_map(|(version, peers)| (vec![rows::MEMBERS], rows::seal_members(&Members { version, peers }))),
+            .prop_map(|(version, peers)| (vec![rows::MEMBERS], rows::seal_members(&Peers { version, peers }))),
     ]
 }
 

@@ -10,8 +10,8 @@
 //! All values but those of `r` end with the CRC-32 of key and value. Everything else follows from the log: balances,
 //! values, pending transfers, request ids, the places of blocks and the log tree.
 
-use crate::shape::Members;
 use raftbank_consensus::{HardState, Index, NodeId};
+use raftbank_log::shape::Peers;
 
 pub(crate) const RECORD: u8 = b'r';
 pub(crate) const OWNER: u8 = b'o';
@@ -82,7 +82,7 @@ pub(crate) fn unseal_hard(value: &[u8]) -> Option<HardState> {
 }
 
 /// What is known of the other members, sealed.
-pub(crate) fn seal_members(members: &Members) -> Vec<u8> {
+pub(crate) fn seal_members(members: &Peers) -> Vec<u8> {
     let mut payload = members.version.to_be_bytes().to_vec();
     for (node, incarnation) in &members.peers {
         payload.extend_from_slice(&node.0.to_be_bytes());
@@ -92,9 +92,9 @@ pub(crate) fn seal_members(members: &Members) -> Vec<u8> {
 }
 
 /// The same read back.
-pub(crate) fn unseal_members(value: &[u8]) -> Option<Members> {
+pub(crate) fn unseal_members(value: &[u8]) -> Option<Peers> {
     let mut input = unseal(&[MEMBERS], value)?;
-    let mut members = Members { version: u64::from_be_bytes(take(&mut input)?), ..Members::default() };
+    let mut members = Peers { version: u64::from_be_bytes(take(&mut input)?), ..Peers::default() };
     while !input.is_empty() {
         let node = NodeId(u16::from_be_bytes(take(&mut input)?));
         let in_order = members.peers.last_key_value().is_none_or(|(last, _)| *last < node);
@@ -144,12 +144,12 @@ mod tests {
         assert_eq!(unseal_owner(&seal_owner(5)), Some(5));
 
         let peers = BTreeMap::from([(NodeId(1), 5), (NodeId(2), 6)]);
-        let members = Members { version: 9, peers };
+        let members = Peers { version: 9, peers };
         let mut payload = b"\0\0\0\0\0\0\0\x09\0\x01\0\0\0\0\0\0\0\x05\0\x02\0\0\0\0\0\0\0\x06".to_vec();
         assert_eq!(seal_members(&members), sealed(b"m", &payload));
         assert_eq!(unseal_members(&sealed(b"m", &payload)), Some(members));
         assert_eq!(unseal_members(&sealed(b"m", &payload[..payload.len() - 1])), None);
-        // Members out of order.
+        // Peers out of order.
         payload.swap(9, 19);
         assert_eq!(unseal_members(&sealed(b"m", &payload)), None);
     }

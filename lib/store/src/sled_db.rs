@@ -7,9 +7,10 @@
 //! - no more than [`UNSYNCED_BYTES_MAX`] are written between two syncs: sled reuses a segment once its successor was
 //!   *written*, and a power cut must not find the old copy overwritten while the new one is only in the page cache;
 //! - recovery takes a failed read for the end of the log and zeroes the rest, so the file is read once beforehand;
-//! - a write that fails late wakes nobody in sled, so somebody looks after those who wait: see [`crate::lookout`].
+//! - a write that fails late wakes nobody in sled, so somebody looks after those who wait: see [`crate::io_watchdog`].
 
-use crate::{counts, crashsafe, error::StoreError, lookout::Lookout, quiet};
+use crate::{counts, crashsafe, io_watchdog::IoWatchdog, quiet};
+use raftbank_log::StoreError;
 use std::{
     fs::{File, OpenOptions},
     io::{self, ErrorKind},
@@ -42,9 +43,9 @@ pub(crate) struct Tree {
 }
 
 /// The writable side: one per folder.
-pub(crate) struct Engine {
+pub(crate) struct SledDb {
     /// Dropped first: it lets go of sled while somebody still looks.
-    _lookout: Lookout,
+    _watchdog: IoWatchdog,
     tree: Tree,
     /// Our own handle on sled's file `db`, for the syncs that count.
     handle: File,
@@ -54,9 +55,9 @@ pub(crate) struct Engine {
     dirty: bool,
 }
 
-impl Engine {
+impl SledDb {
     /// Opens or makes sled's files in `sled_dir`. `data_dir` is only for messages.
-    pub fn open(sled_dir: &Path, data_dir: &Path) -> Result<Engine, StoreError> {
+    pub fn open(sled_dir: &Path, data_dir: &Path) -> Result<SledDb, StoreError> {
         let handle_path = sled_dir.join("db");
         let existing = handle_path.try_exists().map_err(|error| StoreError::io("reading", &handle_path, error))?;
         let handle = if existing {
@@ -76,10 +77,10 @@ impl Engine {
             Some(handle) => handle,
             None => open_handle(&handle_path)?,
         };
-        let lookout = Lookout::start(&db, &config)
+        let watchdog = IoWatchdog::start(&db, &config)
             .map_err(|error| StoreError::io("starting the thread that looks after", sled_dir, error))?;
-        let mut engine = Engine {
-            _lookout: lookout,
+        let mut engine = SledDb {
+            _watchdog: watchdog,
             tree: Tree { db, config, dir: data_dir.to_owned() },
             handle,
             handle_path,
@@ -174,7 +175,7 @@ fn config(sled_dir: &Path) -> sled::Config {
 ///
 /// # Errors
 /// `InUse`, `Corrupt`, `Io`.
-#[doc(hidden)]
+#[cfg(feature = "testing")]
 pub fn sled_for_tests(data_dir: &Path) -> Result<sled::Db, StoreError> {
     open_locked(&config(&data_dir.join("sled")), data_dir)
 }
@@ -320,14 +321,14 @@ mod tests {
         let base = tempfile::tempdir().unwrap();
         let sled_dir = base.path().join("sled");
         {
-            let mut engine = Engine::open(&sled_dir, base.path()).unwrap();
+            let mut engine = SledDb::open(&sled_dir, base.path()).unwrap();
             (0..100_u8).for_each(|number| engine.insert(&[b'k', number], vec![number]).unwrap());
             engine.remove(b"k\x07").unwrap();
             assert!(engine.dirty);
             engine.sync().unwrap();
             assert!(!engine.dirty);
         }
-        let engine = Engine::open(&sled_dir, base.path()).unwrap();
+        let engine = SledDb::open(&sled_dir, base.path()).unwrap();
         let rows: Vec<u8> = engine.tree().scan(vec![b'k', 5]..).unwrap().map(|row| row.unwrap().1[0]).collect();
         assert_eq!(rows, [5, 6].into_iter().chain(8..100).collect::<Vec<u8>>());
         assert_eq!(engine.tree().get(&[b'k', 99]).unwrap().unwrap(), &[99]);
@@ -336,7 +337,7 @@ mod tests {
     #[test]
     fn much_written_at_once_is_synced_on_the_way() {
         let base = tempfile::tempdir().unwrap();
-        let mut engine = Engine::open(&base.path().join("sled"), base.path()).unwrap();
+        let mut engine = SledDb::open(&base.path().join("sled"), base.path()).unwrap();
         for number in 0..100_u8 {
             engine.insert(&[number], vec![number; 65536]).unwrap();
             assert!(engine.unsynced_bytes <= UNSYNCED_BYTES_MAX);
@@ -347,8 +348,8 @@ mod tests {
     fn opening_twice_says_in_use() {
         let base = tempfile::tempdir().unwrap();
         let sled_dir = base.path().join("sled");
-        let _first = Engine::open(&sled_dir, base.path()).unwrap();
-        let Err(error) = Engine::open(&sled_dir, base.path()) else { panic!("opened twice") };
+        let _first = SledDb::open(&sled_dir, base.path()).unwrap();
+        let Err(error) = SledDb::open(&sled_dir, base.path()) else { panic!("opened twice") };
         assert!(matches!(error, StoreError::InUse { .. }), "{error}");
     }
 }

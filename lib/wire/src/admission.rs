@@ -10,7 +10,7 @@
 //! | node | [`Hello`], encrypted with its key |
 //! | relay | [`Answer`] |
 //!
-//! Each is a frame of its own. What the relay carries after that is sealed by the nodes: see [`crate::channel`].
+//! Each is a frame of its own. What the relay carries after that is sealed by the nodes: see `raftbank-channel`.
 
 use std::fmt;
 use std::str::FromStr;

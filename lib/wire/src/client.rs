@@ -16,13 +16,13 @@ use tokio::net::UnixStream;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::api::{ApiError, FailKind, NodeRequest, Question, Reply};
 use crate::envelope::{self, CONNECTION_ID, KIND_CANCEL, KIND_REQUEST, KIND_STREAM};
 use crate::frame::{Frame, Patience, REPLY_BYTES_MAX, REQUEST_BYTES_MAX, Ticket, next_frame};
 use crate::hello::{ClientHello, ServerHello, greet};
 use crate::queue::Queue;
 use crate::quiet;
-use crate::software::{LEVEL_MAX, Software, announced_cluster};
+use raftbank_api::software::{LEVEL_MAX, Software, announced_cluster};
+use raftbank_api::{ApiError, FailKind, NodeRequest, Question, Reply};
 
 /// Name and version that servers are told.
 const SOFTWARE: &str = concat!("raftbank-wire/", env!("CARGO_PKG_VERSION"));

@@ -79,7 +79,7 @@ pub enum Control {
     Faults(Faults),
     /// A node to the relay: how far its other relays are.
     Elsewhere(Vec<Elsewhere>),
-    /// The relay to a node, after the welcome: its announcement ([`crate::software`]). Nodes of every level skip control
+    /// The relay to a node, after the welcome: its announcement ([`raftbank_api::software`]). Nodes of every level skip control
     /// frames that they do not know. A relay of level 1 closes the connection instead, so a node may send a new kind only
     /// after this.
     Software(String),

@@ -12,12 +12,8 @@ use thiserror::Error;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 use tokio::time::timeout;
 
-/// Longest request of a client, in bytes after the length.
-pub const REQUEST_BYTES_MAX: u32 = 1 << 20;
-/// Longest reply to a client, in bytes after the length.
-pub const REPLY_BYTES_MAX: u32 = 8 << 20;
-/// Longest frame between a node and the relay, in bytes after the length.
-pub const PEER_BYTES_MAX: u32 = 8 << 20;
+pub use raftbank_api::{PEER_BYTES_MAX, REPLY_BYTES_MAX, REQUEST_BYTES_MAX};
+
 /// Longest frame of a handshake, in bytes after the length.
 pub const HANDSHAKE_BYTES_MAX: u32 = 4_096;
 /// Longest frame of a node's handshake with a relay, in bytes after the length: it names all members and faults.

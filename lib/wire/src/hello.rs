@@ -14,11 +14,11 @@ use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::time::timeout;
 
-use crate::api::Daemon;
 use crate::frame::{ADMISSION_BYTES_MAX, Frame, FrameError, HANDSHAKE_BYTES_MAX, Patience, read_frame};
+use raftbank_api::Daemon;
 
 /// Version of the handshake, and of the relay's file `members`. It never changes, because released programs refuse any
-/// other: what a program supports is told by [`crate::software`].
+/// other: what a program supports is told by [`raftbank_api::software`].
 const VERSION: u16 = 1;
 /// Magic and version.
 const PREFIX_BYTES: usize = 10;

@@ -1,22 +1,14 @@
 //! Frames, handshakes and typed clients on Unix and TCP sockets.
 //!
-//! Shapes, not meaning: what a message says is the business of those who exchange it.
+//! This crate moves messages. [`raftbank_api`] defines them.
 //!
-//! - [`frame`] and [`queue`]: bounded frames, and bounded queues of them in front of a socket.
-//! - [`api`], [`client`], [`server`]: what clients ask on Unix sockets, and both ends of that.
-//! - [`admission`], [`control`], [`link`]: the TCP connection of a node to a relay; [`paths`]: several of them; [`faults`]:
-//!   what relays are told to do to frames.
-//! - [`channel`]: what nodes send each other through relays, sealed from end to end.
+//! - [`frame`] and [`queue`]: length-prefixed frames, and bounded queues of them in front of a socket.
+//! - [`client`] and [`server`]: both ends of a Unix socket.
+//! - [`admission`], [`control`] and [`link`]: a node's TCP connection to a relay. [`paths`] combines several.
+//! - [`faults`]: the faults that relays inject.
 #![forbid(unsafe_code)]
 
-#[macro_use]
-extern crate raftbank_planted;
-
 pub mod admission;
-pub mod api;
-#[doc(hidden)]
-pub mod bytes;
-pub mod channel;
 pub mod client;
 pub mod control;
 mod envelope;
@@ -33,7 +25,9 @@ pub mod paths;
 mod properties;
 pub mod queue;
 mod quiet;
-pub mod relay_problem;
 pub mod server;
-pub mod software;
 pub mod user_names;
+
+// The types in the signatures of `raftbank-client` were released under this path.
+#[doc(hidden)]
+pub use raftbank_api as api;

@@ -17,8 +17,8 @@ use crate::control::{self, Control, Seal};
 use crate::faults::Faults;
 use crate::frame::{Frame, FrameError, PEER_BYTES_MAX, Patience, next_tagged};
 use crate::queue::Queue;
-use crate::relay_problem::RelayProblem;
-use crate::software::Software;
+use raftbank_api::relay_problem::RelayProblem;
+use raftbank_api::software::Software;
 
 /// Bytes that are read from the socket at a time.
 const READ_BYTES: usize = 64 << 10;

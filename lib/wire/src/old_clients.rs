@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::net::UnixStream;
 use tokio::sync::watch;
 
-use crate::api::{SOFTWARE_BYTES_MAX, printable};
-use crate::software::Software;
+use raftbank_api::software::Software;
+use raftbank_api::{SOFTWARE_BYTES_MAX, printable};
 
 /// The process behind one such connection.
 #[derive(Clone, Debug, PartialEq, Eq)]

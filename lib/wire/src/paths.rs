@@ -1,7 +1,7 @@
 //! The ways from a node to the others: a link to each of up to three relays.
 //!
 //! Any of the relays can die, hang or lose frames, so what is small goes through all of them, and the second copy is dropped
-//! by whoever gets it ([`crate::channel`]). What is large takes one way: that on which the last fresh frame of its receiver has
+//! by whoever gets it (`raftbank-channel`). What is large takes one way: that on which the last fresh frame of its receiver has
 //! come. A relay may carry small frames only, by a fault or on purpose. So what has to be sent again goes through all of them,
 //! and the way on which it was lost is avoided for a while.
 
@@ -12,10 +12,10 @@ use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 
 use crate::admission::{Hello, Roster};
-use crate::api::RelayConnection;
 use crate::control::Control;
 use crate::faults::{Elsewhere, Faults};
 use crate::link::{Introduction, LinkConfig, LinkEvent, LinkSender, spawn_link};
+use raftbank_api::RelayConnection;
 
 /// Most relays of a node.
 pub const RELAYS_MAX: usize = 3;

@@ -22,15 +22,15 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
-use crate::api::{ApiError, Daemon, FailKind, Question, Reply};
 use crate::envelope::{self, CONNECTION_ID, KIND_CANCEL, KIND_STREAM, LAST, MORE};
 use crate::frame::{Frame, FrameError, Patience, REPLY_BYTES_MAX, REQUEST_BYTES_MAX, next_frame};
 use crate::hello::{self, ClientHello, HelloError, ServerHello};
 use crate::old_clients::{Listed, OldProcesses};
 use crate::queue::{Queue, Rejected};
 use crate::quiet;
-use crate::software::{LEVEL_MAX, Software, announce_cluster};
 use crate::user_names::{User, UserNames};
+use raftbank_api::software::{LEVEL_MAX, Software, announce_cluster};
+use raftbank_api::{ApiError, Daemon, FailKind, Question, Reply};
 
 /// Longest path of a Unix socket, in bytes (`sockaddr_un` less its final zero).
 pub const SOCKET_PATH_BYTES_MAX: usize = 107;

@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use raftbank_wire::api::{LinkCommand, PartitionCommand};
+use raftbank_api::{LinkCommand, PartitionCommand};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use raftbank_api::{LinkCommand, PartitionCommand};
 use raftbank_wire::admission::{Place, Roster};
-use raftbank_wire::api::{LinkCommand, PartitionCommand};
 use raftbank_wire::control;
 use raftbank_wire::queue::Queue;
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Result, ensure};
+use raftbank_api::{Many, NodeRequest};
 use raftbank_ledger::{Account, Amount, Asset, Engine, Genesis, GenesisAccount, Operation, Request, RequestId};
-use raftbank_wire::api::{Many, NodeRequest};
 
 use super::record::Counts;
 use super::tally::{KINDS, Meter, written};

@@ -4,12 +4,12 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
+use raftbank_api::{NodeReply, NodeRequest, RelayConnection, WriteOutcome, WriteResult, Written};
 use raftbank_consensus::{NodeId, Role};
 use raftbank_ledger::{Block, Genesis, Header};
 use raftbank_node::driver::{Driver, Load, Ports};
 use raftbank_node::{AHEAD_REQUESTS_MIN, Event as NodeEvent, LinkChange, NONCES_INLINE, Node, NodeConfig, Notice, Now};
 use raftbank_store::{Batch, Expected, Meta, Opened, Reader, SledReader, SledStore, Store};
-use raftbank_wire::api::{NodeReply, NodeRequest, RelayConnection, WriteOutcome, WriteResult, Written};
 
 use super::tally::{Meter, Part, Tally};
 use crate::kernel::{Dice, Kernel, Weather};

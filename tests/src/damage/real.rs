@@ -7,11 +7,11 @@ use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use raftbank_api::StatusReply;
 use raftbank_client::NodeClient;
 use raftbank_ledger::Hash;
 use raftbank_store::Meta;
 use raftbank_wire::admission::Secret;
-use raftbank_wire::api::StatusReply;
 
 use super::judge::{ADVICE, Judged, Verdict};
 use super::kinds::Damage;

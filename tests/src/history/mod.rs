@@ -14,8 +14,8 @@ mod model;
 use std::collections::BTreeMap;
 use std::ops::AddAssign;
 
+use raftbank_api::{AccountsReply, BalanceReply};
 use raftbank_ledger::{AccountState, Block, DecodeError, Operation, Verifier};
-use raftbank_wire::api::{AccountsReply, BalanceReply};
 
 pub use self::cluster::{blocks, check};
 pub use self::model::Model;

@@ -3,10 +3,10 @@
 //! again ([`raftbank_client::retry`]) decides. Now and then a client asks for an old request once more, or uses an old id
 //! for something else.
 
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, ValueReply, WatchEvent, WriteOutcome, Written};
 use raftbank_client::retry::{Heard, Next, Retry};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{AccountState, Request};
-use raftbank_wire::api::{ApiError, FailKind, NodeReply, NodeRequest, ValueReply, WatchEvent, WriteOutcome, Written};
 
 use super::event::Event;
 use super::many;

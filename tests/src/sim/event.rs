@@ -2,10 +2,10 @@
 
 use std::rc::Rc;
 
+use raftbank_api::{NodeReply, NodeRequest};
 use raftbank_consensus::NodeId;
 use raftbank_node::LinkChange;
 use raftbank_node::driver::Load;
-use raftbank_wire::api::{NodeReply, NodeRequest};
 
 /// Something that will happen.
 #[derive(Debug)]

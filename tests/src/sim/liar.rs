@@ -12,12 +12,12 @@
 
 use std::rc::Rc;
 
+use raftbank_api::NodeRequest;
 use raftbank_consensus::{Entry, Message, NodeId, Role, Term};
 use raftbank_ledger::Block;
 use raftbank_node::fuzzing::{Victim, lie};
 use raftbank_node::message::{Body, Envelope};
 use raftbank_store::Reader;
-use raftbank_wire::api::NodeRequest;
 use raftbankd::verify;
 
 use super::event::Event;

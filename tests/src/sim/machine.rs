@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use raftbank_api::NodeReply;
 use raftbank_consensus::{NodeId, Timers, Write};
 use raftbank_ledger::{Block, Hash, Header, LEVEL_MAX, Members, NodeName, RequestId};
 use raftbank_node::driver::{Driver, Load, Ports};
@@ -10,7 +11,6 @@ use raftbank_proofs::Checkpoint;
 use raftbank_store::{
     Batch, Expected, MemoryDisk, MemoryImage, MemoryReader, MemoryStore, Meta, Opened, Reader, StoreError,
 };
-use raftbank_wire::api::NodeReply;
 
 use crate::members::signer;
 

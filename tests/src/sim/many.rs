@@ -1,8 +1,8 @@
 //! Writes that travel as batches: what a client asks for, once more behind it, and an old request of the same client now
 //! and then. The first counts as if it had been sent alone; the others must be told as repeats.
 
+use raftbank_api::{Many, NodeReply, NodeRequest, WriteResult, Written};
 use raftbank_ledger::{Operation, Request};
-use raftbank_wire::api::{Many, NodeReply, NodeRequest, WriteResult, Written};
 
 use crate::rules::{Violation, violated};
 

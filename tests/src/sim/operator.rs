@@ -1,9 +1,9 @@
 //! Whoever looks after the members: puts a new machine in the place of one that was lost, and in some banks lets members
 //! come and go, and gives them new keys. As with the command line, a change is asked for until its outcome is known.
 
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, WriteOutcome, Written};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{MemberChange, MemberRole, Members, NodeName, Operation, Request, RequestId};
-use raftbank_wire::api::{ApiError, FailKind, NodeReply, NodeRequest, WriteOutcome, Written};
 
 use super::event::Event;
 use super::machine::{Machine, TICK_MS};

@@ -1,8 +1,8 @@
 //! Processes on their machines: how they begin and end, and what becomes of their writes.
 
+use raftbank_api::{Interest, NodeRequest};
 use raftbank_consensus::NodeId;
 use raftbank_store::{Store, StoreError};
-use raftbank_wire::api::{Interest, NodeRequest};
 
 use super::event::Event;
 use super::machine::TICK_MS;

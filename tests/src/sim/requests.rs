@@ -1,10 +1,10 @@
 //! What simulated clients ask for: every verb, on few names, so that refusals and conflicts are common.
 
+use raftbank_api::NodeRequest;
 use raftbank_ledger::{
     Account, Amount, Asset, Author, Day, Engine, Genesis, GenesisAccount, Leg, Money, Number, OVERDRAFT_UNLIMITED,
     Operation, Original, Request, RequestId,
 };
-use raftbank_wire::api::NodeRequest;
 
 use crate::kernel::Dice;
 use crate::members::founders;

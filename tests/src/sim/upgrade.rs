@@ -4,9 +4,9 @@
 //! - **No finalize too early**: a level record is never written while a member has yet to be upgraded.
 //! - **An old binary is sent nothing that it would misread**: no level record reaches its log.
 
+use raftbank_api::NodeRequest;
 use raftbank_consensus::{NodeId, Write};
 use raftbank_ledger::{LEVEL_MAX, LEVEL_MIN, level_raised_by};
-use raftbank_wire::api::NodeRequest;
 
 use super::event::Event;
 use super::operator::OPERATOR;

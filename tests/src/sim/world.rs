@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
+use raftbank_api::{NodeRequest, RelayConnection};
 use raftbank_consensus::{NodeId, Term};
 use raftbank_ledger::{Engine, Genesis, LEVEL_MAX, LEVEL_MIN, Members};
 use raftbank_node::{self as node, LinkChange, Notice};
 use raftbank_store::{Reader, Store};
-use raftbank_wire::api::{NodeRequest, RelayConnection};
 
 use super::client::Client;
 use super::counts::Counts;

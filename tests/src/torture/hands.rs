@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use raftbank_wire::api::LinkCommand;
+use raftbank_api::LinkCommand;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 

@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
+use raftbank_api::{NodeReply, NodeRequest};
 use raftbank_tests::ask::TIMEOUT;
-use raftbank_wire::api::{NodeReply, NodeRequest};
 use raftbank_wire::client::NodeConnection;
 
 use super::cluster::{NODES, Restored, succeed};

@@ -5,12 +5,12 @@ use std::net::TcpStream;
 use std::os::unix::net::{UnixListener, UnixStream};
 
 use anyhow::{Context, Result, bail, ensure};
+use raftbank_api::{NodeReply, NodeRequest, RelayReply, RelayRequest};
+use raftbank_channel::{Channels, Identity, public};
 use raftbank_codec::{decode, encode};
 use raftbank_node::message::Envelope;
 use raftbank_tests::cluster::PATIENCE;
 use raftbank_wire::admission::{Answer, Hello};
-use raftbank_wire::api::{NodeReply, NodeRequest, RelayReply, RelayRequest};
-use raftbank_wire::channel::{Channels, Identity, public};
 use raftbank_wire::client::NodeConnection;
 use raftbank_wire::control::Control;
 use serde::Serialize;

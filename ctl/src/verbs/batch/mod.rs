@@ -8,9 +8,9 @@ use std::collections::VecDeque;
 use std::iter::Peekable;
 use std::path::Path;
 
+use raftbank_api::Many;
 use raftbank_client::request;
 use raftbank_ledger::{Money, Operation, Request};
-use raftbank_wire::api::Many;
 
 use self::tally::Tally;
 use super::faults::{self, Fault};

@@ -5,9 +5,9 @@
 
 use std::ops::RangeInclusive;
 
+use raftbank_api::FailKind;
 use raftbank_client::NodeClient;
 use raftbank_ledger::{Entry, Operation, Outcome, Request, RequestId};
-use raftbank_wire::api::FailKind;
 use tokio::task::JoinSet;
 
 use super::transfer;

@@ -1,7 +1,7 @@
 //! Prints the result of each row of a batch, and counts them for the summary and the exit code.
 
+use raftbank_api::FailKind;
 use raftbank_client::bodies::WrittenBody;
-use raftbank_wire::api::FailKind;
 use serde_json::json;
 
 use crate::args::Format;

@@ -18,8 +18,8 @@ use std::io::{IsTerminal, Write};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use raftbank_api::FailKind;
 use raftbank_client::NodeClient;
-use raftbank_wire::api::FailKind;
 use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;

@@ -3,9 +3,9 @@
 
 use std::ops::Range;
 
+use raftbank_api::{FailKind, Many};
 use raftbank_client::NodeClient;
 use raftbank_ledger::{Asset, Operation, Request};
-use raftbank_wire::api::{FailKind, Many};
 
 use super::source::{account, amount, request};
 use super::tally::Fate;

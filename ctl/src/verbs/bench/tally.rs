@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
-use raftbank_wire::api::{ApiError, FailKind, WriteOutcome, WriteResult, Written};
+use raftbank_api::{ApiError, FailKind, WriteOutcome, WriteResult, Written};
 
 use crate::failure::Failure;
 

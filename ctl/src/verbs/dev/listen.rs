@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use raftbank_api::{Interest, WatchEvent};
 use raftbank_client::{NodeClient, when};
-use raftbank_wire::api::{Interest, WatchEvent};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::sleep;

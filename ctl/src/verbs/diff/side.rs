@@ -4,10 +4,10 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
+use raftbank_api::FailKind;
 use raftbank_client::NodeClient;
 use raftbank_ledger::Block;
 use raftbank_proofs::parse_block;
-use raftbank_wire::api::FailKind;
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, ChildStdout, Command};

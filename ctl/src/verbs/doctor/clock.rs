@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use raftbank_wire::api::Finding;
+use raftbank_api::Finding;
 
 use super::view::View;
 use crate::local::command::{self, Ran};

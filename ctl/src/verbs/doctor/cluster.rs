@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_wire::api::{Diagnosis, Dropped, Finding, Level, MemberDiagnosis};
+use raftbank_api::{Diagnosis, Dropped, Finding, Level, MemberDiagnosis};
 
 use super::view::View;
 use crate::output::hex;

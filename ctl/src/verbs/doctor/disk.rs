@@ -5,11 +5,11 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use raftbank_wire::api::FolderFigures;
+use raftbank_api::FolderFigures;
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
 
-use raftbank_wire::api::Finding;
+use raftbank_api::Finding;
 
 use super::view::View;
 use crate::local::files;
@@ -249,7 +249,7 @@ mod tests {
     use std::path::Path;
     use std::time::Duration;
 
-    use raftbank_wire::api::Level;
+    use raftbank_api::Level;
     use rustix::io::Errno;
 
     use super::{inodes, judge, kind, measure, mount_of, room, unmeasured};

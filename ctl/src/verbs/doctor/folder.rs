@@ -5,8 +5,8 @@ use std::io::{ErrorKind, Read};
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::Path;
 
+use raftbank_api::Finding;
 use raftbank_ledger::Private;
-use raftbank_wire::api::Finding;
 
 use super::view::View;
 use crate::local::absent::OTHER_NODES;

@@ -17,8 +17,8 @@ mod view;
 use std::sync::Arc;
 
 use clap::Args;
+use raftbank_api::{FailKind, Finding, Level};
 use raftbank_client::bodies::FindingBody;
-use raftbank_wire::api::{FailKind, Finding, Level};
 use serde_json::{Value, json};
 
 pub use self::view::{ConfigArgs, View};

@@ -3,8 +3,8 @@
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use raftbank_wire::api::Finding;
-use raftbank_wire::relay_problem::RelayProblem;
+use raftbank_api::Finding;
+use raftbank_api::relay_problem::RelayProblem;
 
 use super::view::View;
 
@@ -43,7 +43,7 @@ async fn reachable(address: &str, view: &View) -> Finding {
 /// Nodes that the relay of this machine does not let in.
 fn refused(view: &View) -> Vec<Finding> {
     let Ok(diagnosis) = &view.relay_diagnosis else { return Vec::new() };
-    let node = |node: &raftbank_wire::api::RefusedNode| {
+    let node = |node: &raftbank_api::RefusedNode| {
         let check = if node.refused.code == "other_cluster" { "cluster.genesis" } else { "relay.refused" };
         let ago = node.refused.ago_ms / 1_000;
         let message = format!("the relay does not let {} in, {ago} s ago: {}", node.node, node.refused.message);

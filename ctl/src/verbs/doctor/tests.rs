@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raftbank_wire::api::{Diagnosis, Finding, Level, MemberDiagnosis, RelayDiagnosis, RelayStatusReply};
+use raftbank_api::{Diagnosis, Finding, Level, MemberDiagnosis, RelayDiagnosis, RelayStatusReply};
 
 use super::{View, as_json, as_text, clock, cluster, examine, folder};
 use crate::args::Format;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use raftbank_wire::api::Finding;
+use raftbank_api::Finding;
 
 use super::view::View;
 use crate::local::files::NodeFile;
@@ -79,7 +79,7 @@ fn judge(check: &'static str, seen: &Seen, anew: &str) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use raftbank_wire::api::Level;
+    use raftbank_api::Level;
 
     use super::{judge, writable};
     use crate::local::files::NodeFile;

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use raftbank_api::{Diagnosis, Finding, RelayDiagnosis};
 use raftbank_client::{ApiError, NodeClient, RelayClient};
-use raftbank_wire::api::{Diagnosis, Finding, RelayDiagnosis};
 
 use crate::context::Context;
 use crate::local::absent::{self, Why};

@@ -4,11 +4,11 @@ mod beancount;
 mod hledger;
 
 use clap::{Args, ValueEnum};
+use raftbank_api::When;
 use raftbank_client::bodies::{PaymentBody, PaymentsBody};
 use raftbank_client::{NodeClient, Part, Payment, Span, when};
 use raftbank_ledger::{Account, Amount, Day, Money, RequestId};
 use raftbank_proofs::block_json;
-use raftbank_wire::api::When;
 
 use super::{blocks, find};
 use crate::args::SpanArg;

@@ -1,14 +1,14 @@
 //! Over a bank whose payments are of days before and after those on which they were entered, and whose holds outlive months.
 
+use raftbank_api::REPLY_BYTES_MAX;
+use raftbank_api::{AccountsReply, FailKind, MovedReply, MovementRow, NodeReply, NodeRequest, When};
 use raftbank_ledger::{
     Account, AccountState, Amount, Asset, Balance, Day, Entry, Leg, Money, Operation, Original, Pending, Request,
     postings,
 };
-use raftbank_wire::api::{AccountsReply, FailKind, MovedReply, MovementRow, NodeReply, NodeRequest, When};
-use raftbank_wire::frame::REPLY_BYTES_MAX;
 
-use super::super::tests::{Chain, Taker, code};
-use super::super::{Answer, answer};
+use super::tests::{Chain, Taker, code};
+use super::{Answer, answer};
 use crate::tests::{account, request};
 
 const DAY: u64 = 86_400_000;

@@ -1,5 +1,6 @@
 use std::cell::RefCell;
 
+use raftbank_api::{ApiError, BalanceAtReply, FailKind, NodeReply, NodeRequest, VerifiedReply, When};
 use raftbank_consensus::{Entry, Record, Write};
 use raftbank_ledger::{
     AccountState, Amount, Asset, Block, Books, Hash, Operation, PlaceInTree, Request, State, StateProof, account_key,
@@ -8,9 +9,10 @@ use raftbank_ledger::{
 use raftbank_store::{
     Batch, Expected, MemoryDisk, MemoryReader, MemoryStore, Meta, Reader, StateWrite, Store, StoreError,
 };
-use raftbank_wire::api::{ApiError, BalanceAtReply, FailKind, NodeReply, NodeRequest, VerifiedReply, When};
 
-use super::{Answer, Client, Report, answer};
+use raftbank_query::Sink;
+
+use super::{Answer, Report, answer};
 use crate::tests::{account, genesis, n1, next_block_of, request};
 
 /// A client that takes so many replies before it goes.
@@ -25,7 +27,7 @@ impl Taker {
     }
 }
 
-impl Client for Taker {
+impl Sink for Taker {
     fn send(&self, reply: &NodeReply) {
         self.send_blocking(reply);
     }

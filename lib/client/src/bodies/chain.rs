@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use raftbank_api::Written;
 use raftbank_ledger::{Balance, Block, Entry, Leg, Operation, RequestId};
 use raftbank_proofs::{block_json, entry_json};
-use raftbank_wire::api::Written;
 
 use crate::{AccountAfter, Hold, Returned, Shown};
 

@@ -1,7 +1,7 @@
 //! A node, and the members of its bank.
 
+use raftbank_api::{Finding, MemberPart, MemberStatus, RelayConnection, StatusReply};
 use raftbank_ledger::Hash;
-use raftbank_wire::api::{Finding, MemberPart, MemberStatus, RelayConnection, StatusReply};
 
 bodies! {
     /// A node, and the others as it sees them.

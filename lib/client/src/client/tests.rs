@@ -3,12 +3,12 @@
 
 use std::path::Path;
 
-use raftbank_ledger::{
-    Account, AccountState, Amount, Asset, Assets, Entry, Operation, Outcome, Pending, Request, RequestId,
-};
-use raftbank_wire::api::{
+use raftbank_api::{
     ASSETS_ASKED_MAX, BalanceReply, MovedReply, MovementRow, NodeReply, NodeRequest, PartitionCommand, STOPPING, When,
     WriteOutcome, Written,
+};
+use raftbank_ledger::{
+    Account, AccountState, Amount, Asset, Assets, Entry, Operation, Outcome, Pending, Request, RequestId,
 };
 use raftbank_wire::server::{Incoming, Server, ServerConfig, bind, spawn};
 use tempfile::TempDir;

@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use raftbank_api::{WriteOutcome, Written};
 use raftbank_ledger::{Account, Asset, Balance, Money, Operation, Pending, movements};
-use raftbank_wire::api::{WriteOutcome, Written};
 use tokio::time::{Instant, timeout_at};
 
 use super::rewind::Standing;

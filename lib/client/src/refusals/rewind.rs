@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use raftbank_api::Written;
 use raftbank_ledger::{Account, Balance, Operation, Outcome, Pending, postings};
-use raftbank_wire::api::Written;
 use tokio::sync::Semaphore;
 
 use crate::NodeClient;

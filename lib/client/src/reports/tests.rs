@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
+use raftbank_api::FailKind;
 use raftbank_ledger::{
     Account, Amount, Asset, Block, Engine, Genesis, GenesisAccount, Leg, MemberKey, Money, NodeName, Operation,
     Original, Outcome, Pending, Request, RequestId, State, accounts_named,
 };
-use raftbank_wire::api::FailKind;
 
-use super::{Moved, Posting, add_up, differs, post};
+use super::{Posting, add_up, differs, post};
+use crate::Moved;
 use crate::bodies::PostingBody;
 
 fn account(name: &str) -> Account {

@@ -2,11 +2,11 @@
 //!
 //! A message of consensus cannot be made from outside, so it is spelled byte by byte, as its golden tests have it.
 
+use raftbank_api::{ApiError, BalanceReply, FailKind, NodeReply, ValueReply, WriteOutcome, Written};
 use raftbank_consensus::{Members, NodeId};
 use raftbank_ledger::{AccountState, Asset, Block, Hash, Header, NodeName, State, pow};
+use raftbank_log::{MemoryReader, Reader};
 use raftbank_proofs::{Checkpoint, Head};
-use raftbank_store::{MemoryReader, Reader};
-use raftbank_wire::api::{ApiError, BalanceReply, FailKind, NodeReply, ValueReply, WriteOutcome, Written};
 
 use super::super::Node;
 use super::super::members::roster;

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use raftbank_api::NodeRequest;
 use raftbank_consensus::{NodeId, Timers};
 use raftbank_ledger::{Balance, Block, Engine, Genesis, Hash, MemberKey, NodeName, pow};
+use raftbank_log::{Batch, Expected, MemoryDisk, MemoryReader, MemoryStore, Meta, Opened, Reader, Store};
 use raftbank_proofs::{KeyKind, SignerKey, node_key_name};
-use raftbank_store::{Batch, Expected, MemoryDisk, MemoryReader, MemoryStore, Meta, Opened, Reader, Store};
-use raftbank_wire::api::NodeRequest;
 
 use super::super::message::Envelope;
 use super::super::{AHEAD_REQUESTS_MIN, Action, Event, GATHER_CALLS_MIN, NONCES_INLINE, Node, NodeConfig, Notice, Now};

@@ -1,14 +1,14 @@
 //! What clients ask, and which answers belong to it.
 
+use raftbank_api::{
+    ApiError, BalanceAfter, BalanceReply, FailKind, HELD_ROWS_MAX, HeldReply, HeldRow, Interest, KeysReply, Many,
+    NodeReply, NodeRequest, QueueReply, SOFTWARE_BYTES_MAX, ValueReply, WatchEvent, unpack,
+};
 use raftbank_ledger::{
     Account, AccountState, Amount, Asset, Author, Balance, Hash, Leg, MemberChange, MemberKey, Money, NodeName,
     OVERDRAFT_UNLIMITED, Operation, Original, Pending, Request, RequestId,
 };
 use raftbank_proofs::Checkpoint;
-use raftbank_wire::api::{
-    ApiError, BalanceAfter, BalanceReply, FailKind, HELD_ROWS_MAX, HeldReply, HeldRow, Interest, KeysReply, Many,
-    NodeReply, NodeRequest, QueueReply, SOFTWARE_BYTES_MAX, ValueReply, WatchEvent, unpack,
-};
 
 use super::Program;
 use super::machine::{name, signer};
@@ -276,7 +276,7 @@ pub(super) fn check_reply(request: &NodeRequest, reply: &NodeReply, last: bool) 
             Checkpoint::parse(note).expect("a checkpoint can be read").head.size >= *size_min
         }
         (NodeRequest::Diagnose, NodeReply::Diagnosis(diagnosis)) => {
-            let bounded = |member: &raftbank_wire::api::MemberDiagnosis| {
+            let bounded = |member: &raftbank_api::MemberDiagnosis| {
                 member.software.as_ref().is_none_or(|software| software.len() <= SOFTWARE_BYTES_MAX)
             };
             !diagnosis.members.is_empty() && diagnosis.members.iter().all(bounded)

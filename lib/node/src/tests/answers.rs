@@ -1,7 +1,7 @@
 //! What a node says without an outcome, and what it calls a repeat.
 
+use raftbank_api::{ApiError, FailKind, NodeReply, Written};
 use raftbank_ledger::{Operation, RequestId};
-use raftbank_wire::api::{ApiError, FailKind, NodeReply, Written};
 
 use super::super::Event;
 use super::bank::{Bank, credit, is_committed, open};

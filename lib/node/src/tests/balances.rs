@@ -1,7 +1,7 @@
 //! Writes whose answers tell what the accounts have afterwards.
 
+use raftbank_api::{NodeReply, NodeRequest, WriteOutcome};
 use raftbank_ledger::{Leg, Operation, RequestId};
-use raftbank_wire::api::{NodeReply, NodeRequest, WriteOutcome};
 
 use super::bank::{Bank, account, balance_of, credit, money, open, read, request, transfer};
 use crate::Event;

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use raftbank_api::{Diagnosis, NodeReply, NodeRequest, StatusReply, WatchEvent, WriteOutcome, Written};
 use raftbank_consensus::{Durable, HardState, NodeId, Record, Role, TermRun, Write};
 use raftbank_ledger::{
     Account, AccountState, Amount, Asset, Balance, Block, MemberChange, Money, Operation, Request, RequestId, State,
     pow,
 };
 use raftbank_proofs::SignerKey;
-use raftbank_wire::api::{Diagnosis, NodeReply, NodeRequest, StatusReply, WatchEvent, WriteOutcome, Written};
 
 use crate::fuzzing::linked;
 use crate::fuzzing::machine::{self, config};

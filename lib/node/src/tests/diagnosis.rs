@@ -1,7 +1,7 @@
 //! What a node's diagnosis shows of its peers: versions, clocks, and why one is not heard.
 
+use raftbank_api::SOFTWARE_BYTES_MAX;
 use raftbank_consensus::NodeId;
-use raftbank_wire::api::SOFTWARE_BYTES_MAX;
 
 use super::super::Event;
 use super::super::message::Body;

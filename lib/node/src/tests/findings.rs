@@ -1,7 +1,7 @@
 //! Whoever is refused, disputed, behind or alone says so itself: in `status`, in `doctor` and once in its log.
 
+use raftbank_api::{Finding, Level, NodeReply, NodeRequest, RelayConnection};
 use raftbank_consensus::NodeId;
-use raftbank_wire::api::{Finding, Level, NodeReply, NodeRequest, RelayConnection};
 
 use super::super::fuzzing::linked;
 use super::super::message::{Body, Envelope};

@@ -1,9 +1,9 @@
 //! Signed heads: who signs what, whose signatures count, and what becomes of lies.
 
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Hash;
 use raftbank_proofs::{Checkpoint, Head, KeyKind, Keys, SignerKey};
-use raftbank_wire::api::{ApiError, FailKind, NodeReply, NodeRequest};
 
 use super::super::message::Body;
 use super::super::{Event, LinkChange};

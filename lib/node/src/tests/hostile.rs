@@ -3,8 +3,8 @@
 
 use proptest::collection::vec;
 use proptest::prelude::*;
+use raftbank_api::NodeRequest;
 use raftbank_codec::hostile::{assert_one_spelling, assert_survives_damage};
-use raftbank_wire::api::NodeRequest;
 
 use super::super::message::{Body, CallName, Envelope, FRAME_BYTES_MAX};
 use crate::fuzzing;
@@ -26,7 +26,7 @@ fn any_body() -> impl Strategy<Value = Body> {
             }),
             Just(NodeRequest::Status),
         ];
-    let reply = raftbank_wire::api::NodeReply::End { count: 7 };
+    let reply = raftbank_api::NodeReply::End { count: 7 };
     prop_oneof![
         (call(), request).prop_map(|(call, request)| Body::Forward { call, request }),
         (call(), any::<bool>()).prop_map(move |(call, some)| Body::Answer { call, reply: some.then(|| reply.clone()) }),

@@ -1,7 +1,7 @@
 //! What belongs to an earlier process of a node, or to another question, does not reach who asks now.
 
+use raftbank_api::{AccountsReply, ValueReply};
 use raftbank_ledger::{AccountState, Asset};
-use raftbank_wire::api::{AccountsReply, ValueReply};
 
 use super::*;
 use crate::fuzzing::linked;

@@ -1,10 +1,10 @@
 //! Batches: one frame, one answer, an outcome for each request.
 
-use raftbank_consensus::Role;
-use raftbank_ledger::{Hash, MemberChange, Operation};
-use raftbank_wire::api::{
+use raftbank_api::{
     ApiError, BalanceReply, FailKind, Many, NodeReply, NodeRequest, WriteOutcome, WriteResult, Written,
 };
+use raftbank_consensus::Role;
+use raftbank_ledger::{Hash, MemberChange, Operation};
 
 use super::super::AHEAD_REQUESTS_MIN;
 use super::bank::{Bank, account, balance, balance_of, credit, money, open, request, transfer};

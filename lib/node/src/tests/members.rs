@@ -1,8 +1,8 @@
 //! Members come, go, lose their disks and get new keys.
 
+use raftbank_api::{Level, MemberPart, NodeRole};
 use raftbank_ledger::{MemberChange, MemberKey, MemberRole, Members};
 use raftbank_proofs::{Checkpoint, Keys};
-use raftbank_wire::api::{Level, MemberPart, NodeRole};
 
 use super::bank::signer;
 use super::*;

@@ -1,6 +1,6 @@
 //! What waits at a node, as it tells people.
 
-use raftbank_wire::api::{KEYS_ROWS_MAX, KeysReply, QUEUE_ROWS_MAX, QueuePlace, QueueReply, QueueRow};
+use raftbank_api::{KEYS_ROWS_MAX, KeysReply, QUEUE_ROWS_MAX, QueuePlace, QueueReply, QueueRow};
 
 use super::many::pack;
 use super::*;

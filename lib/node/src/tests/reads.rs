@@ -2,10 +2,10 @@
 
 use std::collections::VecDeque;
 
+use raftbank_api::{BalanceReply, NodeReply};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Header;
-use raftbank_store::Batch;
-use raftbank_wire::api::{BalanceReply, NodeReply};
+use raftbank_log::Batch;
 
 use super::bank::{Bank, account, balance, balance_of, credit, is_committed, open};
 use crate::driver::{Driver, Load, Ports};

@@ -1,7 +1,7 @@
 //! Pending transfers at nodes: what is held is told.
 
+use raftbank_api::{ApiError, BalanceReply, HeldReply, NodeReply, NodeRequest, WriteOutcome, Written};
 use raftbank_ledger::{Operation, Pending, RequestId};
-use raftbank_wire::api::{ApiError, BalanceReply, HeldReply, NodeReply, NodeRequest, WriteOutcome, Written};
 
 use super::bank::{Bank, account, balance_of, credit, is_committed, money, open};
 

@@ -1,7 +1,7 @@
 //! Clusters of mixed levels, and finalizing.
 
+use raftbank_api::{Many, OldClient, UpgradeReply};
 use raftbank_ledger::{MemberChange, MemberKey, Request, RequestId};
-use raftbank_wire::api::{Many, OldClient, UpgradeReply};
 
 use super::bank::{request, signer};
 use super::*;

@@ -1,6 +1,6 @@
 //! Clients that are told what happens at a node, each what it wants to know.
 
-use raftbank_wire::api::{Interest, NodeRequest, NodeRole, WatchEvent};
+use raftbank_api::{Interest, NodeRequest, NodeRole, WatchEvent};
 
 use super::bank::{Bank, balance_of, credit, is_committed};
 use crate::Event;

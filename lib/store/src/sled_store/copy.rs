@@ -5,7 +5,7 @@ use super::{
     layout::{Layout, Standing, file_type},
     open,
 };
-use crate::{error::StoreError, types::Opened};
+use raftbank_log::{Opened, StoreError};
 use rustix::fs::{FlockOperation, flock};
 use std::{
     fs::{self, File},

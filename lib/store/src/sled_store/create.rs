@@ -6,20 +6,18 @@
 use super::layout::{Layout, Standing};
 use crate::{
     crashsafe,
-    engine::Engine,
-    error::StoreError,
     mark::{Mark, MarkFile},
-    meta::{self, Meta},
-    record, rows,
-    shape::Members,
+    meta, record, rows,
+    sled_db::SledDb,
 };
 use raftbank_consensus::{Entry, HardState, Record};
 use raftbank_ledger::Block;
+use raftbank_log::{Meta, StoreError, shape::Peers};
 use std::{fs, io::ErrorKind, path::Path};
 
 pub(super) fn create(dir: &Path, meta: &Meta, genesis: &Block) -> Result<(), StoreError> {
     let layout = Layout::new(dir);
-    let format = meta::check_new(meta, dir, genesis)?;
+    let format = meta::format_for(meta.check_genesis(dir, genesis)?);
     match layout.standing()? {
         Standing::Folder | Standing::Foreign => return Err(StoreError::AlreadyThere { dir: dir.to_owned() }),
         Standing::Unfinished => clear(&layout)?,
@@ -33,12 +31,12 @@ pub(super) fn create(dir: &Path, meta: &Meta, genesis: &Block) -> Result<(), Sto
         return Err(StoreError::corrupt("the genesis block is too long to store"));
     };
     {
-        let mut engine = Engine::open(&layout.sled(), dir)?;
-        parts.into_iter().try_for_each(|(key, value)| engine.insert(&key, value))?;
-        engine.insert(&[rows::OWNER], rows::seal_owner(meta.incarnation))?;
-        engine.insert(&[rows::HARD], rows::seal_hard(&HardState::default()))?;
-        engine.insert(&[rows::MEMBERS], rows::seal_members(&Members::default()))?;
-        engine.sync()?;
+        let mut sled = SledDb::open(&layout.sled(), dir)?;
+        parts.into_iter().try_for_each(|(key, value)| sled.insert(&key, value))?;
+        sled.insert(&[rows::OWNER], rows::seal_owner(meta.incarnation))?;
+        sled.insert(&[rows::HARD], rows::seal_hard(&HardState::default()))?;
+        sled.insert(&[rows::MEMBERS], rows::seal_members(&Peers::default()))?;
+        sled.sync()?;
     }
     sync_tree(&layout.sled())?;
     let mark = Mark {

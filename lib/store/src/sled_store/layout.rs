@@ -1,6 +1,6 @@
 //! Names of the files in a data folder.
 
-use crate::error::StoreError;
+use raftbank_log::StoreError;
 use std::{
     fs,
     io::ErrorKind,

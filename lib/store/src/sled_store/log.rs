@@ -1,12 +1,12 @@
 //! Reading the log's rows.
 
 use crate::{
-    engine::{Scan, Tree},
-    error::StoreError,
     record::{self, Head, RecordDigest, Stored},
     rows,
+    sled_db::{Scan, Tree},
 };
 use raftbank_consensus::{Index, Term};
+use raftbank_log::StoreError;
 use std::iter::Peekable;
 
 /// Reads records one after the other. Each must be whole, and belong behind the one before.

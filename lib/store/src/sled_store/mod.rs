@@ -16,19 +16,20 @@ pub use reader::SledReader;
 pub use salvage::Salvage;
 
 use crate::{
-    engine::Engine,
-    error::StoreError,
     mark::{Mark, MarkFile},
-    meta::{self, Meta},
+    meta,
     progress::Progress,
     record::{self, RecordDigest},
     rows,
-    shape::{Members, Shape, check_hard},
-    types::{Batch, Expected, Opened, Store},
+    sled_db::SledDb,
 };
 use layout::{Layout, Standing};
 use raftbank_consensus::{HardState, Index, Record, Write};
 use raftbank_ledger::{Block, MemberNumber, level_raised_by};
+use raftbank_log::{
+    Batch, Expected, Meta, Opened, Store, StoreError,
+    shape::{Peers, Shape, check_hard},
+};
 use std::{
     path::Path,
     sync::{Arc, PoisonError, RwLock},
@@ -36,7 +37,7 @@ use std::{
 
 /// The writing side of a data folder.
 pub struct SledStore {
-    engine: Engine,
+    sled: SledDb,
     mark: MarkFile,
     layout: Layout,
     meta: Meta,
@@ -45,7 +46,7 @@ pub struct SledStore {
     /// Locked for writing while rows change, so that a reader never sees half a splice.
     shape: Arc<RwLock<Shape>>,
     hard: HardState,
-    members: Members,
+    members: Peers,
     last_digest: RecordDigest,
     /// Something was written that is promised as soon as it is synced, and the synced mark does not vouch for it: a term, a
     /// vote, or what is known of the other members.
@@ -145,7 +146,7 @@ impl SledStore {
             }
         }
         if self.members.take(batch) {
-            self.engine.insert(&[rows::MEMBERS], rows::seal_members(&self.members))?;
+            self.sled.insert(&[rows::MEMBERS], rows::seal_members(&self.members))?;
             self.promise_pending = true;
         }
         batch.state.iter().try_for_each(|write| shape.apply(write))
@@ -153,7 +154,7 @@ impl SledStore {
 
     fn write_hard(&mut self, hard: HardState) -> Result<(), StoreError> {
         check_hard(&self.hard, &hard)?;
-        self.engine.insert(&[rows::HARD], rows::seal_hard(&hard))?;
+        self.sled.insert(&[rows::HARD], rows::seal_hard(&hard))?;
         self.promise_pending |= hard != self.hard;
         self.hard = hard;
         Ok(())
@@ -170,7 +171,7 @@ impl SledStore {
             let Some((digest, parts)) = record::rows_of(record, shape.term_at(shape.last_index)) else {
                 return Err(StoreError::corrupt(format!("the entry of record {} is too long to store", record.index)));
             };
-            parts.into_iter().try_for_each(|(key, value)| self.engine.insert(&key, value))?;
+            parts.into_iter().try_for_each(|(key, value)| self.sled.insert(&key, value))?;
             self.last_digest = digest;
             shape.push(record.index, record.term);
         }
@@ -190,20 +191,20 @@ impl SledStore {
 
     /// Removes all records from `from` on. The mark gives up its promise before.
     fn cut(&mut self, from: Index) -> Result<(), StoreError> {
-        let (last_index, last_digest) = (from - 1, log::digest_at(self.engine.tree(), from - 1)?);
+        let (last_index, last_digest) = (from - 1, log::digest_at(self.sled.tree(), from - 1)?);
         if self.mark.current().last_index >= from {
             self.mark.lower(Mark { last_index, last_digest, ..*self.mark.current() })?;
         }
         // From the end on: whatever a crash leaves is a log without a gap.
-        let keys = log::keys(self.engine.tree(), from)?;
-        keys.iter().rev().try_for_each(|key| self.engine.remove(key))?;
+        let keys = log::keys(self.sled.tree(), from)?;
+        keys.iter().rev().try_for_each(|key| self.sled.remove(key))?;
         self.last_digest = last_digest;
         Ok(())
     }
 
     fn sync_all(&mut self) -> Result<(), StoreError> {
         // sled first: the mark must never promise what sled does not hold.
-        self.engine.sync()?;
+        self.sled.sync()?;
         self.mark.write(self.current_mark(false))?;
         if self.promise_pending {
             self.mark.sync()?;

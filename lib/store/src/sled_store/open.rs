@@ -10,19 +10,20 @@ use super::{
 };
 use crate::{
     crashsafe,
-    derive::{Derived, random_salt},
-    engine::{Engine, Tree},
-    error::StoreError,
     mark::{Mark, MarkFile},
-    meta::{self, Meta},
+    meta,
     progress::{Counter, OnProgress, Progress},
     record::RecordDigest,
     rows,
-    shape::{Members, Shape},
-    types::{Expected, Opened, Store},
+    sled_db::{SledDb, Tree},
 };
 use raftbank_consensus::{Durable, HardState, Index, Record};
 use raftbank_ledger::{State, Violation};
+use raftbank_log::{
+    Expected, Meta, Opened, Store, StoreError,
+    derive::{Derived, random_salt},
+    shape::{Peers, Shape},
+};
 use std::sync::{Arc, RwLock};
 
 pub(super) fn open(
@@ -51,7 +52,7 @@ pub(super) fn identify(layout: &Layout, expected: Option<&Expected>) -> Result<(
         )));
     };
     if let Some(expected) = expected {
-        meta::check(&meta, &layout.shown, &expected.cluster_id, &expected.node)?;
+        meta.check(&layout.shown, &expected.cluster_id, &expected.node)?;
     }
     Ok((meta, format))
 }
@@ -61,7 +62,7 @@ struct Files {
     layout: Layout,
     meta: Meta,
     format: u32,
-    engine: Engine,
+    sled: SledDb,
     mark: MarkFile,
     /// The mark as it was found: what this node has promised.
     promised: Mark,
@@ -72,7 +73,7 @@ fn open_files(layout: Layout, meta: Meta, format: u32, on_progress: OnProgress<'
     layout.check_sled()?;
     let bytes = std::fs::metadata(layout.sled().join("db")).map_or(0, |found| found.len());
     on_progress(Progress::Opening { bytes });
-    let engine = Engine::open(&layout.sled(), &layout.shown)?;
+    let sled = SledDb::open(&layout.sled(), &layout.shown)?;
     // sled renames a snapshot file while it opens.
     crashsafe::sync_dir(&layout.sled())?;
     let found = MarkFile::open(&layout.mark())?;
@@ -83,7 +84,7 @@ fn open_files(layout: Layout, meta: Meta, format: u32, on_progress: OnProgress<'
     }
     // Banks begin with the same block, and nodes of one bank may hold the same log, term and vote: only this row tells
     // sled's files from those of another folder of the bank.
-    let tree = engine.tree();
+    let tree = sled.tree();
     match tree.get(&[rows::OWNER])?.and_then(|value| rows::unseal_owner(&value)) {
         Some(incarnation) if incarnation == meta.incarnation => {}
         Some(_) => return Err(tree.corrupt("sled's files are those of another folder")),
@@ -91,18 +92,18 @@ fn open_files(layout: Layout, meta: Meta, format: u32, on_progress: OnProgress<'
     }
     let torn = "one slot of the high-water mark was torn or damaged; the other one was used";
     let notes = if found.bad_slots > 0 { vec![torn.to_owned()] } else { Vec::new() };
-    Ok(Files { layout, meta, format, engine, mark: found.file, promised, notes })
+    Ok(Files { layout, meta, format, sled, mark: found.file, promised, notes })
 }
 
 /// Term, vote and what is known of the other members are no older than what was promised.
 struct Promised {
     files: Files,
     hard: HardState,
-    members: Members,
+    members: Peers,
 }
 
 fn check_promises(files: Files) -> Result<Promised, StoreError> {
-    let (tree, promised) = (files.engine.tree(), &files.promised);
+    let (tree, promised) = (files.sled.tree(), &files.promised);
     let hard = tree.get(&[rows::HARD])?.and_then(|value| rows::unseal_hard(&value));
     let hard = hard.ok_or_else(|| tree.corrupt("term and vote are missing or damaged"))?;
     let members = tree.get(&[rows::MEMBERS])?.and_then(|value| rows::unseal_members(&value));
@@ -141,7 +142,7 @@ struct Logged {
 }
 
 fn read_log(promised: Promised, on_progress: OnProgress<'_>) -> Result<Logged, StoreError> {
-    let (tree, mark) = (promised.files.engine.tree().clone(), promised.files.promised);
+    let (tree, mark) = (promised.files.sled.tree().clone(), promised.files.promised);
     let derived = Derived::new(promised.files.meta.cluster_id, random_salt());
     let (shape, last_digest, tail, torn) = (Shape::default(), [0; 32], Vec::new(), Vec::new());
     let mut found = Logged { promised, shape, last_digest, derived, tail, torn };
@@ -242,13 +243,12 @@ fn make_state(logged: Logged, on_progress: OnProgress<'_>) -> Result<Whole, Stor
     let Logged { promised, mut shape, last_digest, derived, tail, torn } = logged;
     on_progress(Progress::Hashing { leaves: derived.leaves() });
     let state;
-    (shape.chain, state) =
-        derived.finish().map_err(|why| no_state(promised.files.engine.tree(), shape.applied, &why))?;
+    (shape.chain, state) = derived.finish().map_err(|why| no_state(promised.files.sled.tree(), shape.applied, &why))?;
     shape.head = state.tip().hash;
     if shape.head.0 != promised.files.promised.head
         && !planted!(MarkNotChecked | ReplaySkipped | DamageTakenForTornTail)
     {
-        let (index, tree) = (shape.applied, promised.files.engine.tree());
+        let (index, tree) = (shape.applied, promised.files.sled.tree());
         return Err(tree.corrupt(format!("the blocks up to record {index} are not those that were applied there")));
     }
     Ok(Whole { promised, shape, last_digest, state, tail, torn })
@@ -258,11 +258,11 @@ fn make_state(logged: Logged, on_progress: OnProgress<'_>) -> Result<Whole, Stor
 struct Clean(Whole);
 
 fn cut_torn_tail(mut whole: Whole) -> Result<Clean, StoreError> {
-    let Files { engine, notes, promised: mark, .. } = &mut whole.promised.files;
+    let Files { sled, notes, promised: mark, .. } = &mut whole.promised.files;
     if !whole.torn.is_empty() {
         // From the end on: what is left if that is interrupted is a torn tail again.
-        whole.torn.iter().rev().try_for_each(|key| engine.remove(key))?;
-        engine.sync()?;
+        whole.torn.iter().rev().try_for_each(|key| sled.remove(key))?;
+        sled.sync()?;
         notes.push(format!(
             "a torn tail after record {} was cut; nothing of it was ever acknowledged (the high-water mark stands at {})",
             whole.shape.last_index, mark.last_index
@@ -273,7 +273,7 @@ fn cut_torn_tail(mut whole: Whole) -> Result<Clean, StoreError> {
 
 fn hand_over(Clean(whole): Clean) -> Result<(SledStore, SledReader, Opened), StoreError> {
     let Whole { promised: Promised { files, hard, members }, shape, last_digest, state, tail, .. } = whole;
-    let Files { layout, meta, format, engine, mark, promised, mut notes } = files;
+    let Files { layout, meta, format, sled, mark, promised, mut notes } = files;
     if !promised.closed {
         notes.push(format!(
             "the node was not stopped cleanly; its log reaches record {}, the high-water mark {}, and records up to {} are \
@@ -297,9 +297,9 @@ fn hand_over(Clean(whole): Clean) -> Result<(SledStore, SledReader, Opened), Sto
         notes,
     };
     let shared = Arc::new(RwLock::new(shape));
-    let reader = SledReader { tree: engine.tree().clone(), shape: Arc::clone(&shared) };
+    let reader = SledReader { tree: sled.tree().clone(), shape: Arc::clone(&shared) };
     let mut store = SledStore {
-        engine,
+        sled,
         mark,
         layout,
         meta,
@@ -311,7 +311,7 @@ fn hand_over(Clean(whole): Clean) -> Result<(SledStore, SledReader, Opened), Sto
         promise_pending: false,
         failed: false,
     };
-    // All of this is durable: the engine synced what it found. From here on the mark vouches for it.
+    // All of this is durable: the sled synced what it found. From here on the mark vouches for it.
     store.sync_mark()?;
     Ok((store, reader, opened))
 }

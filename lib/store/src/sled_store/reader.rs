@@ -1,9 +1,10 @@
 //! Reading while the node runs.
 
 use super::log::Log;
-use crate::{engine::Tree, error::StoreError, shape::Shape, types::Reader};
+use crate::sled_db::Tree;
 use raftbank_consensus::{Entry, Index, Record};
 use raftbank_ledger::Hash;
+use raftbank_log::{Reader, StoreError, shape::Shape};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
 /// The reading side of a data folder. While one of these lives, the folder stays locked.

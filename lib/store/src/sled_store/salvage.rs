@@ -1,11 +1,9 @@
 //! Reading what can be read of a folder, also of one that no node would start from, to compare it with a healthy one.
 
 use super::{copy, layout::Layout, log::Log, open};
-use crate::{
-    engine::{Engine, Tree},
-    error::StoreError,
-};
+use crate::sled_db::{SledDb, Tree};
 use raftbank_consensus::{Index, Record};
+use raftbank_log::StoreError;
 use std::path::Path;
 use tempfile::TempDir;
 
@@ -16,7 +14,7 @@ pub struct Salvage {
     pub applied: Result<Index, String>,
     tree: Tree,
     // Dropped in this order: sled lets go of its files before they are removed.
-    _engine: Engine,
+    _sled: SledDb,
     _copy: TempDir,
 }
 
@@ -33,11 +31,11 @@ impl Salvage {
         let copy = copy::copied(dir)?;
         let layout = Layout::copy_of(dir, copy.path());
         layout.check_sled()?;
-        let (engine, applied) = match open::open(layout.clone(), None, &mut |_| ()) {
-            Ok((store, _, opened)) => (store.engine, Ok(opened.applied)),
-            Err(error) => (Engine::open(&layout.sled(), &layout.shown)?, Err(error.to_string())),
+        let (sled, applied) = match open::open(layout.clone(), None, &mut |_| ()) {
+            Ok((store, _, opened)) => (store.sled, Ok(opened.applied)),
+            Err(error) => (SledDb::open(&layout.sled(), &layout.shown)?, Err(error.to_string())),
         };
-        Ok(Self { applied, tree: engine.tree().clone(), _engine: engine, _copy: copy })
+        Ok(Self { applied, tree: sled.tree().clone(), _sled: sled, _copy: copy })
     }
 
     /// A record of the log; `None` if there is none, or no more.

@@ -52,7 +52,7 @@ fn the_mark_is_lowered_and_synced_before_the_log_is_cut() {
     store.sync().unwrap();
     store.write(&no_ops(6, 7, 2)).unwrap();
     assert_eq!(store.mark.current().last_index, 5);
-    assert_eq!(store.mark.current().last_digest, log::digest_at(store.engine.tree(), 5).unwrap());
+    assert_eq!(store.mark.current().last_digest, log::digest_at(store.sled.tree(), 5).unwrap());
     assert!(!store.mark.is_dirty());
     store.sync().unwrap();
     assert_eq!(store.mark.current().last_index, 7);

@@ -9,10 +9,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::values;
-use crate::api::{NodeRequest, RelayRequest};
 use crate::envelope::{self, KIND_REQUEST};
 use crate::frame::{Frame, REPLY_BYTES_MAX};
 use crate::fuzzing::{respell_reply, respell_reply_head, respell_request, respell_request_head};
+use raftbank_api::{NodeRequest, RelayRequest};
 
 /// Bytes that get past the variant's number more often than chance would let them.
 fn noise() -> impl Strategy<Value = Vec<u8>> {

@@ -10,10 +10,10 @@ use proptest::prelude::*;
 use raftbank_codec::hostile::{assert_notices_damage, assert_one_spelling};
 use tokio::io::{AsyncRead, ReadBuf};
 
-use crate::api::Daemon;
 use crate::frame::{Frame, FrameError, Patience, read_frame, read_tagged};
 use crate::fuzzing::{respell_client_hello, respell_control, respell_server_hello};
 use crate::hello::{ClientHello, ServerHello, spell};
+use raftbank_api::Daemon;
 
 const PATIENT: Patience = Patience { idle: None, frame: Duration::from_secs(3_600) };
 

@@ -4,7 +4,7 @@ use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
 
-use crate::api::{
+use raftbank_api::{
     AccountsReply, ApiError, BalanceAfter, BalanceReply, FailKind, HeldReply, HeldRow, Interest, KeysReply,
     LinkCommand, LinkCut, LinkReply, MemberPart, MemberStatus, MovedReply, MovementRow, NodeReply, NodeRequest,
     NodeRole, PartitionCommand, PartitionReply, QueuePlace, QueueReply, QueueRow, RelayCounters, RelayDiagnosis,

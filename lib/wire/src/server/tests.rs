@@ -10,11 +10,11 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
-use crate::api::{BalanceReply, Interest, NodeReply, NodeRequest, RelayRequest, When};
 use crate::client::{ClientError, Connection, NodeConnection};
 use crate::envelope::parse_reply;
 use crate::frame::read_frame;
 use crate::hello::{ClientHello, greet};
+use raftbank_api::{BalanceReply, Interest, NodeReply, NodeRequest, RelayRequest, When};
 
 const LIMIT: Duration = Duration::from_secs(20);
 const PATIENT: Patience = Patience { idle: Some(LIMIT), frame: LIMIT };

@@ -5,7 +5,7 @@ use proptest::option;
 use proptest::prelude::*;
 
 use super::text;
-use crate::api::{
+use raftbank_api::{
     Diagnosis, Dropped, Finding, FolderFigures, Level, MemberDiagnosis, Refused, RefusedNode, RelayConnection,
     SyncFigures,
 };
