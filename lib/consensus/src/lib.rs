@@ -6,9 +6,6 @@
 //! be simulated and replayed from one seed. `docs/internals/consensus.md` describes the protocol and its limits.
 #![forbid(unsafe_code)]
 
-#[macro_use]
-extern crate raftbank_planted;
-
 mod api;
 mod entry;
 mod log;

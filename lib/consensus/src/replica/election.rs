@@ -8,9 +8,10 @@
 use std::collections::BTreeMap;
 
 use super::paxos::Fetching;
+use super::rules::{self, VoteRequest};
 use super::{NUMBER_MAX, Replica, State};
 use crate::message::{Body, LogEnd};
-use crate::{HardState, NodeId, Protocol, Term};
+use crate::{HardState, NodeId, Term};
 
 /// Who is for this node.
 #[derive(Debug)]
@@ -37,11 +38,6 @@ impl Replica {
             || self.leader_heard.is_some_and(|heard| self.now - heard < u64::from(self.timers.election_ticks_min))
     }
 
-    /// By its log, this candidate may lead. Raft: it lacks nothing that this node's has (§3.6.1).
-    fn may_win(&self, end: LogEnd) -> bool {
-        self.protocol == Protocol::Paxos || end >= self.log.end() || planted!(NoLogCheck)
-    }
-
     pub(super) fn election_timeout(&mut self) {
         if !self.may_campaign() {
             self.become_follower(self.hard.term, None);
@@ -50,10 +46,10 @@ impl Replica {
             // Nobody was asked yet, because this node's own vote is still on its way to a slow disk. Another campaign
             // would wait behind this one.
             self.reset_election_timer();
-        } else if self.lists.others().is_empty() || planted!(NoPreVote) {
-            self.campaign(false);
-        } else {
+        } else if rules::needs_pre_vote(&self.lists.others()) {
             self.ask_pre_votes();
+        } else {
+            self.campaign(false);
         }
     }
 
@@ -91,9 +87,10 @@ impl Replica {
                 let message = crate::Message { term: self.hard.term + 1, body: Body::PreVote(end) };
                 self.out.eager.push((peer, message));
             }
-            State::Candidate(_) if planted!(VoteRequestNotSynced) => self.eager(peer, Body::Vote(end)),
-            State::Candidate(poll) if poll.transfer => self.gated(peer, Body::TransferVote(end)),
-            State::Candidate(_) => self.gated(peer, Body::Vote(end)),
+            State::Candidate(poll) => {
+                let (delivery, request) = rules::vote_request(end, poll.transfer);
+                self.send(peer, delivery, request);
+            }
             State::Follower(_) | State::Leader(_) => {}
         }
     }
@@ -116,7 +113,8 @@ impl Replica {
     }
 
     pub(super) fn pre_vote_asked(&mut self, from: NodeId, asked: Term, end: LogEnd) {
-        let granted = asked > self.hard.term && self.may_win(end) && !self.leader_is_alive();
+        let electable = rules::is_electable(self.protocol, end, self.log.end());
+        let granted = asked > self.hard.term && electable && !self.leader_is_alive();
         self.eager(from, Body::PreVoteReply { asked, granted });
     }
 
@@ -137,10 +135,10 @@ impl Replica {
         }
     }
 
-    /// `transfer`: the leader told this candidate to campaign, so that it is no reason to refuse that the leader is alive.
-    /// In all else its request is one like any other.
-    pub(super) fn vote_asked(&mut self, from: NodeId, term: Term, end: LogEnd, transfer: bool) {
-        if self.leader_is_alive() && !transfer {
+    /// RequestVote (§3.4). It is ignored while a leader is alive, unless that leader started a leadership transfer.
+    pub(super) fn vote_asked(&mut self, term: Term, request: VoteRequest) {
+        let from = request.candidate;
+        if self.leader_is_alive() && !request.transfer {
             return;
         }
         if term < self.hard.term {
@@ -150,21 +148,14 @@ impl Replica {
         if term > self.hard.term {
             self.become_follower(term, None);
         }
-        let free = match self.hard.vote {
-            _ if planted!(PromisesTwice) => !matches!(self.state, State::Leader(_)),
-            _ if transfer && planted!(TransferVotesTwice) => !matches!(self.state, State::Leader(_)),
-            Some(candidate) => candidate == from,
-            None => self.leader().is_none(), // that term already has a leader: no use in another candidate
-        };
-        if free && self.may_win(end) {
+        if rules::is_vote_available(self, request)
+            && rules::is_electable(self.protocol, request.log_end, self.log.end())
+        {
             self.become_follower(term, None); // a node that asks for itself stops asking
             self.hard.vote = Some(from);
             self.reset_election_timer();
-            let granted = Body::VoteReply(Some(self.log.end()));
-            if planted!(VoteNotSynced) {
-                return self.eager(from, granted);
-            }
-            self.gated(from, granted);
+            let (delivery, grant) = rules::vote_grant(self.log.end());
+            self.send(from, delivery, grant);
         } else {
             self.eager(from, Body::VoteReply(None));
         }

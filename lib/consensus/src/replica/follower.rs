@@ -1,8 +1,9 @@
 //! A follower: takes records from the leader of its term, and acknowledges what it has verified and made durable.
 
+use super::rules::{self, Merge};
 use super::{NUMBER_MAX, Replica, State};
 use crate::message::{Append, AppendReply, Body, Conflict};
-use crate::{Event, Index, NodeId, Record, Term, Write};
+use crate::{Event, Index, NodeId, Term, Write};
 
 #[derive(Debug, Default)]
 pub(super) struct Follower {
@@ -38,15 +39,9 @@ impl Follower {
 impl Replica {
     /// AppendEntries (§3.5).
     pub(super) fn append(&mut self, from: NodeId, term: Term, append: Append) {
-        let term = if planted!(OlderTermAccepted) { term.max(self.hard.term) } else { term };
-        if term < self.hard.term {
-            // Depose it; but vouch for nothing, not even for having heard it.
-            self.eager(from, Body::Stale);
-            if planted!(StaleReplyVouches) {
-                self.answer_append(from, append.round, None, true, true);
-            }
-            return;
-        }
+        let Some(term) = rules::accepted_term(self.hard.term, term) else {
+            return rules::reject_stale_append(self, from, &append);
+        };
         if !well_formed(term, &append) {
             return;
         }
@@ -100,53 +95,31 @@ impl Replica {
         Some(format!("a record {index} of term {term} in place of one that {what}"))
     }
 
-    /// Takes records that fit. Those already held are not written again: a delayed message must not cut off what came
-    /// after it.
+    /// Merges an append that passed the consistency check into the log, and advances the commit index.
     fn take(&mut self, mut append: Append) {
         self.leave_out_disputed(&mut append);
         let State::Follower(follower) = &mut self.state else { unreachable!("made a follower just now") };
-        let end = append.prev_index + append.records.len() as u64;
-        // A leader has every committed record (leader completeness, §3.6.3): they need no comparison.
-        let verified = follower.verified.max(end).max(self.log.commit());
-        let held = |record: &&Record| match planted!(AppendTruncates) {
-            true => record.index <= self.log.commit(),
-            false => self.log.term_at(record.index) == Some(record.term),
-        };
-        let held = append.records.iter().take_while(held).count();
-        let new: Vec<Record> = append.records.into_iter().skip(held).collect();
-        let verified = if planted!(AppendTruncates) && !new.is_empty() { end } else { verified };
-        if let Some(first) = new.first().filter(|_| !planted!(AppendTruncates)) {
-            assert!(first.index > follower.verified, "a leader contradicts its own log at {}", first.index);
-        }
+        let Merge { skip, verified } = rules::merge(&self.log, follower.verified, &append);
         follower.verified = verified;
-        self.splice(new);
-        let known = if planted!(HeartbeatCommits) { self.log.last_index() } else { verified };
-        let commit = append.commit.min(known);
-        if commit > self.log.commit() {
+        self.splice(append.records.into_iter().skip(skip).collect());
+        if let Some(commit) = rules::follower_commit(&self.log, verified, append.commit) {
             self.commit_to(commit);
         }
     }
 
-    /// Answers the leader: at once if that promises nothing that is not durable, else together with the next sync. One that
-    /// does not ask is not told the same again.
-    fn answer_append(&mut self, to: NodeId, round: u64, conflict: Option<Conflict>, asks: bool, carries_records: bool) {
-        let own_hard = self.hard_synced == self.hard;
-        let disputed = self.disputes();
+    /// Replies to an append. Unless the leader `asks` for a reply, one that repeats the previous reply is suppressed.
+    pub(super) fn answer_append(
+        &mut self,
+        to: NodeId,
+        round: u64,
+        conflict: Option<Conflict>,
+        asks: bool,
+        carries_records: bool,
+    ) {
+        let State::Follower(Follower { verified, .. }) = self.state else { return };
+        let reply = AppendReply { verified, acknowledged: verified, round, conflict, disputed: self.disputes() };
+        let (delivery, reply) = rules::acknowledge(self, reply, carries_records);
         let State::Follower(follower) = &mut self.state else { return };
-        let believes = planted!(AckLastIndex) && conflict.is_none();
-        let verified = if believes { self.log.last_index() } else { follower.verified };
-        let mine = verified;
-        let durable = mine.min(self.log.synced());
-        // A heartbeat is answered at once even while records are being synced, so that a slow disk deposes nobody.
-        let hasty = planted!(AckBeforeSync);
-        let at_once = hasty || own_hard && (durable == mine || !carries_records);
-        let reply = AppendReply {
-            verified,
-            acknowledged: if at_once && !hasty { durable } else { mine },
-            round,
-            conflict,
-            disputed,
-        };
         let repeats = |told: &AppendReply| {
             reply.acknowledged <= told.acknowledged
                 && AppendReply { acknowledged: told.acknowledged, ..reply.clone() } == *told
@@ -155,11 +128,7 @@ impl Replica {
             return;
         }
         follower.told = Some(reply.clone());
-        if at_once {
-            self.eager(to, Body::AppendReply(reply));
-        } else {
-            self.gated(to, Body::AppendReply(reply));
-        }
+        self.send(to, delivery, Body::AppendReply(reply));
     }
 
     /// The record that the leader of this term is told to be disputed.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use super::progress::Progress;
 use super::reads::Read;
 use super::transfer::Transfer;
-use super::{Replica, State};
+use super::{Replica, State, rules};
 use crate::message::{AppendReply, Conflict};
 use crate::{Entry, Event, Index, Members, NodeId, Record, Role, Term};
 
@@ -79,10 +79,9 @@ impl Replica {
 
     pub(super) fn leader_tick(&mut self) {
         let now = self.now;
-        let timeout = u64::from(self.timers.election_ticks_max);
         let State::Leader(leader) = &mut self.state else { return };
         let heard = self.lists.reached(leader, now, |peer| peer.heard);
-        if now - heard >= timeout && !planted!(NoCheckQuorum) {
+        if rules::has_lost_quorum(now - heard, self.timers) {
             // Check-quorum (§6.2): whoever still asks this node should look for another leader.
             return self.become_follower(self.hard.term, None);
         }
@@ -114,32 +113,25 @@ impl Replica {
     }
 
     pub(super) fn propose(&mut self, term: Term, last_index: Index, entry: Entry, members: Option<Box<Members>>) {
-        // Before its no-op is committed, a leader does not know all changes of members that are (the correction of 2015).
-        let serves = self.serves() || planted!(ChangeBeforeNoop) && matches!(self.state, State::Leader(_));
-        // The change before this one has to be committed, too.
-        let early = members.is_some() && last_index != self.log.commit() && !planted!(ChangeBeforeNoop);
         let stale = term != self.hard.term || last_index != self.log.last_index();
-        if !serves || self.is_transferring() || stale || early {
+        if !rules::may_propose(self, members.is_some()) || self.is_transferring() || stale {
             self.out.events.push(Event::Refused(entry));
             return;
         }
-        let leaps = members.as_ref().is_some_and(|members| !self.lists.now().is_near(members));
-        assert!(!leaps || planted!(TwoVotersInABlock), "one voter changes at a time: {members:?}");
-        self.splice(vec![Record { index: last_index + 1, term, entry: Some(entry), members }]);
-        if planted!(LeaderCountsUnsynced) {
-            self.count_commit();
+        if let Some(members) = &members {
+            assert!(rules::is_single_change(self.lists.now(), members), "more than one voter changes: {members:?}");
         }
+        rules::append_proposal(self, Record { index: last_index + 1, term, entry: Some(entry), members });
     }
 
     /// A follower has answered an append of this term.
     pub(super) fn append_answered(&mut self, from: NodeId, reply: &AppendReply) {
         let last_index = self.log.last_index();
         let State::Leader(leader) = &mut self.state else { return };
-        let round_possible = reply.round <= leader.round || planted!(StaleReplyVouches);
         let asked = |conflict: Conflict| conflict.index <= conflict.refused && conflict.refused <= last_index;
         let possible = reply.verified <= last_index
             && reply.acknowledged <= reply.verified
-            && round_possible
+            && rules::is_known_round(leader.round, reply)
             && reply.conflict.is_none_or(asked);
         let Some(peer) = leader.peers.get_mut(&from) else { return };
         if !possible {
@@ -151,14 +143,11 @@ impl Replica {
         self.count_disputes();
     }
 
-    /// Moves the commit index to what a majority holds durably, if that is a record of this term: an older one could
-    /// still be replaced (§3.6.2, figure 3.7).
+    /// Advances the commit index after a sync or an acknowledgement.
     pub(super) fn count_commit(&mut self) {
         let State::Leader(leader) = &mut self.state else { return };
-        let own = if planted!(LeaderCountsUnsynced) { self.log.last_index() } else { self.log.synced() };
-        let index = self.lists.reached(leader, own, |peer| peer.matched);
-        let of_this_term = planted!(OlderTermCommit) || self.log.term_at(index) == Some(self.hard.term);
-        if index > self.log.commit() && of_this_term {
+        let on_quorum = self.lists.reached(leader, rules::own_match_index(&self.log), |peer| peer.matched);
+        if let Some(index) = rules::leader_commit(&self.log, self.hard.term, on_quorum) {
             if !self.tells_commits_late {
                 leader.poke_all();
             }

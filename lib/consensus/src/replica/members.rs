@@ -6,7 +6,7 @@
 
 use super::leader::Leader;
 use super::progress::Progress;
-use super::{Replica, State};
+use super::{Replica, State, rules};
 use crate::{Index, Members, NodeId, Record, Term};
 
 /// The lists of members that this node's log has.
@@ -30,14 +30,12 @@ impl Lists {
     }
 
     fn count(&mut self) {
-        let voters = self.now().voters.len();
-        self.quorum = if planted!(HalfIsQuorum) { voters.div_ceil(2) } else { voters / 2 + 1 };
+        self.quorum = rules::quorum(self.now().voters.len());
     }
 
     /// The list in force.
     pub fn now(&self) -> &Members {
-        let in_force = if planted!(ChangeAtCommit) { self.all.first() } else { self.all.last() };
-        &in_force.expect("there is always one").1
+        rules::effective_members(&self.all).expect("the committed membership is always present")
     }
 
     /// A record is appended.
@@ -89,7 +87,7 @@ impl Lists {
 
     /// These are a majority together with this node, if it has a vote and `own` is true.
     pub fn are_majority<'a>(&self, granted: impl Iterator<Item = &'a NodeId>, own: bool) -> bool {
-        let others = granted.filter(|id| self.now().voters.contains(id) || planted!(LearnerCounts)).count();
+        let others = granted.filter(|id| rules::counts_for_quorum(self.now(), **id)).count();
         others + usize::from(own && self.votes()) >= self.quorum
     }
 
@@ -101,8 +99,7 @@ impl Lists {
     /// The highest value that a majority of the voters has reached, this node at `own`.
     pub fn reached(&self, leader: &Leader, own: u64, of: impl Fn(&Progress) -> u64) -> u64 {
         let value = |id: &NodeId| if *id == self.id { own } else { leader.peers.get(id).map_or(0, &of) };
-        let learners = if planted!(LearnerCounts) { &self.now().learners[..] } else { &[] };
-        let mut values: Vec<u64> = self.now().voters.iter().chain(learners).map(value).collect();
+        let mut values: Vec<u64> = rules::quorum_members(self.now()).map(value).collect();
         values.sort_unstable_by(|a, b| b.cmp(a));
         values[self.quorum - 1]
     }
@@ -117,10 +114,8 @@ impl Lists {
             if let Some(next) = &record.members {
                 // A bank that was founded anew has that in its log. Only who comes later can get it.
                 let is_past = |members: &Members| next.voters.len() == 1 && !members.has(self.id);
-                let leaps = members.is_some_and(|members| !members.is_near(next) && !is_past(members));
-                let leaps = leaps && !planted!(TwoVotersInABlock);
-                let is_early = term != record.term && !planted!(ChangeBeforeNoop);
-                if leaps || is_early || !next.is_possible() {
+                let leaps = members.is_some_and(|members| !rules::is_single_change(members, next) && !is_past(members));
+                if leaps || !rules::change_follows_noop(term, record) || !next.is_possible() {
                     return Some(record.index);
                 }
                 members = Some(next);

@@ -10,6 +10,8 @@
 //! 2. A leader commits by counting only records of its own term (§3.6.2), and counts only what a follower verified
 //!    against this very leader's log.
 //! 3. Answers prove something only within the term and the round they were given for.
+//!
+//! `rules/plain.rs` states these and the other rules of the protocol, one function each.
 
 mod election;
 mod follower;
@@ -18,6 +20,7 @@ mod members;
 mod paxos;
 mod progress;
 mod reads;
+mod rules;
 #[cfg(test)]
 mod tests;
 mod transfer;
@@ -31,6 +34,7 @@ use self::election::Poll;
 use self::follower::{Disputed, Follower};
 use self::leader::Leader;
 use self::members::Lists;
+use self::rules::VoteRequest;
 use crate::log::Log;
 use crate::message::Body;
 use crate::{
@@ -101,6 +105,15 @@ enum State {
     Leader(Box<Leader>),
 }
 
+/// When a message may be sent.
+#[derive(Clone, Copy, Debug)]
+enum Delivery {
+    /// At once.
+    Eager,
+    /// Once everything written so far is durable.
+    Gated,
+}
+
 /// What becomes true once a group is durable.
 #[derive(Debug)]
 struct Syncing {
@@ -115,7 +128,7 @@ impl Engine for Replica {
             config;
         assert!(timers.are_possible(), "1 <= heartbeat < shortest election timeout <= longest: {timers:?}");
         let lists = Lists::open(id, durable.committed, durable.members.clone(), &durable.tail);
-        let hard = HardState { vote: durable.hard.vote.filter(|_| !planted!(VoteForgotten)), ..durable.hard };
+        let hard = rules::recovered_hard_state(&durable);
         let log = Log::open(durable, cache_bytes_max);
         assert!(log.last_term() <= hard.term, "a record of term {} in a log of term {}", log.last_term(), hard.term);
         let mut raft = Self {
@@ -147,9 +160,7 @@ impl Engine for Replica {
         };
         raft.members_changed();
         raft.reset_election_timer();
-        if planted!(ReplaysUndecided) {
-            raft.commit_to(raft.log.last_index());
-        }
+        raft.commit_to(rules::recovered_commit(&raft.log));
         let output = raft.finish();
         (raft, output)
     }
@@ -239,26 +250,27 @@ impl Replica {
         // From anyone: this node's list of members may be older than the sender's (§4.1).
         let Message { term, body } = message;
         let before = self.hard.term;
-        let leaps = |term: Term| term > before.saturating_add(TERMS_AT_ONCE_MAX) && !planted!(TermUnbounded);
-        if leaps(term) && self.now < self.leap_due {
+        if rules::is_term_jump(before, term) && self.now < self.leap_due {
             return; // as if it were lost: a liar must not lead farther in a minute than the others can follow in one
         }
         self.heard_of(from, term, body);
-        if leaps(self.hard.term) {
+        if rules::is_term_jump(before, self.hard.term) {
             self.leap_due = self.now + u64::from(self.timers.heartbeat_ticks);
         }
     }
 
     fn heard_of(&mut self, from: NodeId, term: Term, body: Body) {
-        let newest = self.hard.term.saturating_add(TERMS_SLEPT_MAX);
-        if term > newest.min(NUMBER_MAX) && !planted!(TermUnbounded) {
-            return self.far_term(from, term, newest.min(NUMBER_MAX), &body);
+        let limit = self.hard.term.saturating_add(TERMS_SLEPT_MAX).min(NUMBER_MAX);
+        if !rules::is_term_plausible(term, limit) {
+            return self.far_term(from, term, limit, &body);
         }
         match body {
             Body::PreVote(end) => self.pre_vote_asked(from, term, end),
             Body::PreVoteReply { asked, granted } => self.pre_vote_answered(from, term, asked, granted),
-            Body::Vote(end) => self.vote_asked(from, term, end, false),
-            Body::TransferVote(end) => self.vote_asked(from, term, end, true),
+            Body::Vote(log_end) => self.vote_asked(term, VoteRequest { candidate: from, log_end, transfer: false }),
+            Body::TransferVote(log_end) => {
+                self.vote_asked(term, VoteRequest { candidate: from, log_end, transfer: true })
+            }
             Body::TimeoutNow(end) => self.told_to_campaign(from, term, end),
             Body::VoteReply(granted) => self.vote_answered(from, term, granted),
             Body::Fetch(after) => self.fetch_asked(from, term, after),
@@ -267,10 +279,7 @@ impl Replica {
             Body::AppendReply(reply) if term == self.hard.term => self.append_answered(from, &reply),
             // Of an older term: it says nothing about this one. Of a newer term: no member answers like that.
             Body::AppendReply(_) => {}
-            Body::Stale if term > self.hard.term && planted!(LeaderKeepsLeading) && self.role() == Role::Leader => {
-                self.hard = HardState { term, vote: Some(self.id) };
-            }
-            Body::Stale if term > self.hard.term => self.become_follower(term, None),
+            Body::Stale if term > self.hard.term => rules::step_down(self, term),
             Body::Stale => {}
         }
     }
@@ -325,11 +334,15 @@ impl Replica {
     }
 
     fn eager(&mut self, to: NodeId, body: Body) {
-        self.out.eager.push((to, Message { term: self.hard.term, body }));
+        self.send(to, Delivery::Eager, body);
     }
 
-    fn gated(&mut self, to: NodeId, body: Body) {
-        self.out.gated.push((to, Message { term: self.hard.term, body }));
+    fn send(&mut self, to: NodeId, delivery: Delivery, body: Body) {
+        let queue = match delivery {
+            Delivery::Eager => &mut self.out.eager,
+            Delivery::Gated => &mut self.out.gated,
+        };
+        queue.push((to, Message { term: self.hard.term, body }));
     }
 
     /// Cuts the log from the first record's index on if it reaches there, and appends.
@@ -421,8 +434,7 @@ impl Replica {
             State::PreCandidate(_) => assert!(self.may_campaign()),
             State::Candidate(_) => assert!(self.hard.vote == Some(self.id) && self.may_campaign()),
             State::Leader(leader) => {
-                let synced = self.hard_synced.term == self.hard.term || planted!(LeaderKeepsLeading);
-                assert!(synced && self.hard.vote == Some(self.id));
+                assert!(rules::is_term_durable(self.hard, self.hard_synced) && self.hard.vote == Some(self.id));
                 assert!(self.eligible);
                 assert!(leader.first_index <= log.last_index(), "a leader has its no-op");
             }

@@ -10,7 +10,7 @@
 //! each, the candidate holds what a follower of an earlier leader could hold, too.
 
 use super::follower::well_formed;
-use super::{Replica, State};
+use super::{Replica, State, rules};
 use crate::message::{Append, Body, LogEnd};
 use crate::{Event, Index, Load, NodeId, Protocol, Record, Term};
 
@@ -31,10 +31,7 @@ impl Replica {
         let (own, patience) = (self.log.end(), self.fetch_patience());
         let State::Candidate(poll) = &mut self.state else { return false };
         let asked = poll.fetching.as_ref().map(|fetching| fetching.from);
-        let best = match planted!(AdoptsFirstLog) {
-            true => poll.granted.iter().next(),
-            false => poll.granted.iter().max_by_key(|(id, end)| (**end, Some(**id) == asked)),
-        };
+        let best = rules::log_to_adopt(&poll.granted, asked);
         let better = best.filter(|(_, end)| self.protocol == Protocol::Paxos && **end > own);
         let Some((from, _)) = better.map(|(id, end)| (*id, *end)) else {
             poll.fetching = None;
@@ -118,7 +115,7 @@ impl Replica {
         }
     }
 
-    fn fetch(&mut self, from: NodeId, after: LogEnd) {
+    pub(super) fn fetch(&mut self, from: NodeId, after: LogEnd) {
         if let State::Candidate(poll) = &mut self.state
             && let Some(fetching) = poll.fetching.as_mut().filter(|fetching| fetching.from == from)
         {
@@ -147,15 +144,6 @@ impl Replica {
         {
             fetching.until = until;
         }
-        if planted!(AdoptsHalfALog | PromisesOfOldMembers) {
-            let is_enough = planted!(AdoptsHalfALog) || !self.lacks_records();
-            return if is_enough { self.become_leader() } else { self.fetch(from, self.log.end()) };
-        }
-        // With the log come its members: those who voted must be a majority of these.
-        self.count_votes();
-        if self.lacks_records() {
-            let last_term = self.log.term_at(end).expect("taken just now");
-            self.fetch(from, LogEnd { last_term, last_index: end });
-        }
+        rules::continue_adoption(self, from, end);
     }
 }

@@ -7,9 +7,9 @@
 
 use std::collections::VecDeque;
 
-use super::{Replica, State};
+use super::{Replica, State, rules};
 use crate::log::{Log, record_bytes};
-use crate::message::{Append, AppendReply, Body};
+use crate::message::{AppendReply, Body};
 use crate::{Index, Load, NodeId, Record};
 
 /// Appends with records in flight to one peer.
@@ -208,12 +208,7 @@ impl Replica {
         if !peer.probing {
             peer.sent(&records);
         }
-        let prev_term = self.log.term_at(prev_index).expect("a leader sends what follows its own records");
-        let mut commit = self.log.commit();
-        if planted!(FollowersOneBehind) && records.is_empty() {
-            commit = 0;
-        }
-        self.eager(to, Body::Append(Append { prev_index, prev_term, commit, round, records }));
+        self.eager(to, Body::Append(rules::append_request(&self.log, prev_index, round, records)));
     }
 
     /// The driver has read records that the cache had dropped.

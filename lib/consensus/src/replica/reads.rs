@@ -3,7 +3,7 @@
 //! moment. Rounds order those moments; they count within a term, and only an answer of that term vouches for them.
 
 use super::leader::Leader;
-use super::{Replica, State};
+use super::{Replica, State, rules};
 use crate::{BarrierId, Event, Index};
 
 /// Reads in flight; more are refused.
@@ -12,23 +12,17 @@ const READS_MAX: usize = 1024;
 /// A read that waits for its round to be confirmed.
 #[derive(Debug)]
 pub(super) struct Read {
-    id: BarrierId,
-    index: Index,
-    round: u64,
+    pub id: BarrierId,
+    pub index: Index,
+    pub round: u64,
 }
 
 impl Replica {
     pub(super) fn read_barrier(&mut self, id: BarrierId) {
-        let commit = self.log.commit();
-        // Before its no-op is committed a leader does not know the commit index (§6.4, step 1).
-        let serves = self.serves() || planted!(ReadBeforeNoop);
-        match &mut self.state {
-            State::Leader(leader) if serves && leader.reads.len() < READS_MAX => {
+        match (rules::read_index(self, id), &mut self.state) {
+            (Some(read), State::Leader(leader)) if leader.reads.len() < READS_MAX => {
                 leader.new_round();
-                let silent = self.now - self.lists.reached(leader, self.now, |peer| peer.heard);
-                let leased = planted!(LeaseRead) && silent < u64::from(self.timers.election_ticks_min);
-                let round = if planted!(ReadWithoutQuorum) || leased { 0 } else { leader.round };
-                leader.reads.push_back(Read { id, index: commit, round });
+                leader.reads.push_back(read);
                 self.confirm_reads();
             }
             _ => self.out.events.push(Event::ReadRefused(id)),

@@ -8,7 +8,7 @@
 //! the next, unless only that one is wished for.
 
 use super::leader::Leader;
-use super::{Replica, State};
+use super::{Replica, State, rules};
 use crate::message::{Body, LogEnd};
 use crate::{Event, NodeId, Term};
 
@@ -119,12 +119,10 @@ impl Replica {
         self.eager(to, Body::TimeoutNow(end));
     }
 
-    /// The leader wants this node to take over. Only the leader that this node follows can mean it, in the term in which
-    /// it leads, and only while this node's log is all that the leader's is.
+    /// TimeoutNow: the leader asks this follower to start an election immediately.
     pub(super) fn told_to_campaign(&mut self, from: NodeId, term: Term, end: LogEnd) {
-        let State::Follower(follower) = &self.state else { return };
-        let is_current = term == self.hard.term && follower.leader == Some(from) && end == self.log.end();
-        if (is_current || planted!(StaleTimeoutNow)) && self.may_campaign() {
+        let is_follower = matches!(self.state, State::Follower(_));
+        if is_follower && rules::obeys_timeout_now(self, from, term, end) && self.may_campaign() {
             self.campaign(true);
         }
     }

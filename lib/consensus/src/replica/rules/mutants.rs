@@ -1,0 +1,212 @@
+//! Every mutant of this crate. Each function returns the result of its namesake in `plain.rs`, unless the mutation suite
+//! has enabled a mutant that breaks the rule. In a shipped build `planted!` is the constant `false`.
+
+use std::collections::BTreeMap;
+
+use raftbank_planted::planted;
+
+use super::plain::{self, Merge, VoteRequest};
+use crate::log::Log;
+use crate::message::{Append, AppendReply, Body, LogEnd};
+use crate::replica::reads::Read;
+use crate::replica::{Delivery, Replica, State};
+use crate::{BarrierId, Durable, HardState, Index, Members, NodeId, Protocol, Record, Role, Term, Timers};
+
+// Quorums and membership.
+
+pub fn quorum(voters: usize) -> usize {
+    if planted!(HalfIsQuorum) { voters.div_ceil(2) } else { plain::quorum(voters) }
+}
+
+pub fn quorum_members(members: &Members) -> impl Iterator<Item = &NodeId> {
+    let learners = if planted!(LearnerCounts) { &members.learners[..] } else { &[] };
+    plain::quorum_members(members).iter().chain(learners)
+}
+
+pub fn counts_for_quorum(members: &Members, id: NodeId) -> bool {
+    plain::counts_for_quorum(members, id) || planted!(LearnerCounts)
+}
+
+pub fn effective_members(in_log: &[(Index, Members)]) -> Option<&Members> {
+    if planted!(ChangeAtCommit) { in_log.first().map(|(_, members)| members) } else { plain::effective_members(in_log) }
+}
+
+pub fn is_single_change(old: &Members, new: &Members) -> bool {
+    plain::is_single_change(old, new) || planted!(TwoVotersInABlock)
+}
+
+pub fn change_follows_noop(previous_term: Term, change: &Record) -> bool {
+    plain::change_follows_noop(previous_term, change) || planted!(ChangeBeforeNoop)
+}
+
+// Terms and restarts.
+
+pub fn recovered_hard_state(durable: &Durable) -> HardState {
+    let hard = plain::recovered_hard_state(durable);
+    if planted!(VoteForgotten) { HardState { vote: None, ..hard } } else { hard }
+}
+
+pub fn recovered_commit(log: &Log) -> Index {
+    if planted!(ReplaysUndecided) { log.last_index() } else { plain::recovered_commit(log) }
+}
+
+pub fn is_term_plausible(term: Term, limit: Term) -> bool {
+    plain::is_term_plausible(term, limit) || planted!(TermUnbounded)
+}
+
+pub fn is_term_jump(current: Term, term: Term) -> bool {
+    plain::is_term_jump(current, term) && !planted!(TermUnbounded)
+}
+
+/// Guards an assertion. The mutant must get past it, so that it is a test that catches it.
+pub fn is_term_durable(current: HardState, synced: HardState) -> bool {
+    plain::is_term_durable(current, synced) || planted!(LeaderKeepsLeading)
+}
+
+// Elections.
+
+pub fn needs_pre_vote(other_voters: &[NodeId]) -> bool {
+    plain::needs_pre_vote(other_voters) && !planted!(NoPreVote)
+}
+
+pub fn is_electable(protocol: Protocol, candidate: LogEnd, voter: LogEnd) -> bool {
+    plain::is_electable(protocol, candidate, voter) || planted!(NoLogCheck)
+}
+
+pub fn is_vote_available(voter: &Replica, request: VoteRequest) -> bool {
+    let votes_again = planted!(PromisesTwice) || request.transfer && planted!(TransferVotesTwice);
+    if votes_again { voter.role() != Role::Leader } else { plain::is_vote_available(voter, request) }
+}
+
+pub fn vote_request(log_end: LogEnd, transfer: bool) -> (Delivery, Body) {
+    if planted!(VoteRequestNotSynced) {
+        return (Delivery::Eager, Body::Vote(log_end));
+    }
+    plain::vote_request(log_end, transfer)
+}
+
+pub fn vote_grant(log_end: LogEnd) -> (Delivery, Body) {
+    let (delivery, body) = plain::vote_grant(log_end);
+    (if planted!(VoteNotSynced) { Delivery::Eager } else { delivery }, body)
+}
+
+pub fn log_to_adopt(votes: &BTreeMap<NodeId, LogEnd>, fetching: Option<NodeId>) -> Option<(&NodeId, &LogEnd)> {
+    if planted!(AdoptsFirstLog) { votes.first_key_value() } else { plain::log_to_adopt(votes, fetching) }
+}
+
+pub fn obeys_timeout_now(follower: &Replica, from: NodeId, term: Term, leader_end: LogEnd) -> bool {
+    plain::obeys_timeout_now(follower, from, term, leader_end) || planted!(StaleTimeoutNow)
+}
+
+pub fn has_lost_quorum(silent_ticks: u64, timers: Timers) -> bool {
+    plain::has_lost_quorum(silent_ticks, timers) && !planted!(NoCheckQuorum)
+}
+
+// Appends.
+
+pub fn may_propose(leader: &Replica, changes_members: bool) -> bool {
+    if planted!(ChangeBeforeNoop) { leader.role() == Role::Leader } else { plain::may_propose(leader, changes_members) }
+}
+
+pub fn append_request(log: &Log, prev_index: Index, round: u64, records: Vec<Record>) -> Append {
+    let append = plain::append_request(log, prev_index, round, records);
+    if planted!(FollowersOneBehind) && append.records.is_empty() { Append { commit: 0, ..append } } else { append }
+}
+
+pub fn accepted_term(current: Term, term: Term) -> Option<Term> {
+    if planted!(OlderTermAccepted) { Some(term.max(current)) } else { plain::accepted_term(current, term) }
+}
+
+pub fn merge(log: &Log, verified: Index, append: &Append) -> Merge {
+    if !planted!(AppendTruncates) {
+        return plain::merge(log, verified, append);
+    }
+    let skip = append.records.iter().take_while(|record| record.index <= log.commit()).count();
+    let end = append.prev_index + append.records.len() as u64;
+    let truncates = skip < append.records.len();
+    Merge { skip, verified: if truncates { end } else { verified.max(end).max(log.commit()) } }
+}
+
+pub fn acknowledge(follower: &Replica, mut reply: AppendReply, carries_records: bool) -> (Delivery, AppendReply) {
+    if planted!(AckBeforeSync) {
+        return (Delivery::Eager, reply);
+    }
+    if planted!(AckLastIndex) && reply.conflict.is_none() {
+        reply.verified = follower.log.last_index();
+        reply.acknowledged = reply.verified;
+    }
+    plain::acknowledge(follower, reply, carries_records)
+}
+
+// Commits.
+
+pub fn own_match_index(log: &Log) -> Index {
+    if planted!(LeaderCountsUnsynced) { log.last_index() } else { plain::own_match_index(log) }
+}
+
+pub fn leader_commit(log: &Log, term: Term, on_quorum: Index) -> Option<Index> {
+    if planted!(OlderTermCommit) {
+        return (on_quorum > log.commit()).then_some(on_quorum);
+    }
+    plain::leader_commit(log, term, on_quorum)
+}
+
+pub fn follower_commit(log: &Log, verified: Index, leader_commit: Index) -> Option<Index> {
+    let verified = if planted!(HeartbeatCommits) { log.last_index() } else { verified };
+    plain::follower_commit(log, verified, leader_commit)
+}
+
+// Reads.
+
+pub fn read_index(replica: &Replica, id: BarrierId) -> Option<Read> {
+    let State::Leader(leader) = &replica.state else { return None };
+    if planted!(ReadBeforeNoop) {
+        return Some(Read { id, index: replica.log.commit(), round: leader.round + 1 });
+    }
+    let read = plain::read_index(replica, id)?;
+    let holds_lease = || {
+        let heard = replica.lists.reached(leader, replica.now, |peer| peer.heard);
+        replica.now - heard < u64::from(replica.timers.election_ticks_min)
+    };
+    // Round 0 counts as confirmed from the start.
+    let skips_round = planted!(ReadWithoutQuorum) || planted!(LeaseRead) && holds_lease();
+    Some(if skips_round { Read { round: 0, ..read } } else { read })
+}
+
+pub fn is_known_round(latest: u64, reply: &AppendReply) -> bool {
+    plain::is_known_round(latest, reply) || planted!(StaleReplyVouches)
+}
+
+// State transitions.
+
+pub fn step_down(replica: &mut Replica, term: Term) {
+    if planted!(LeaderKeepsLeading) && replica.role() == Role::Leader {
+        replica.hard = HardState { term, vote: Some(replica.id) };
+    } else {
+        plain::step_down(replica, term);
+    }
+}
+
+pub fn reject_stale_append(follower: &mut Replica, from: NodeId, append: &Append) {
+    plain::reject_stale_append(follower, from);
+    if planted!(StaleReplyVouches) {
+        follower.answer_append(from, append.round, None, true, true);
+    }
+}
+
+pub fn append_proposal(leader: &mut Replica, record: Record) {
+    plain::append_proposal(leader, record);
+    if planted!(LeaderCountsUnsynced) {
+        leader.count_commit();
+    }
+}
+
+pub fn continue_adoption(candidate: &mut Replica, from: NodeId, end: Index) {
+    if !planted!(AdoptsHalfALog | PromisesOfOldMembers) {
+        plain::continue_adoption(candidate, from, end);
+    } else if planted!(AdoptsHalfALog) || !candidate.lacks_records() {
+        candidate.become_leader();
+    } else {
+        candidate.fetch(from, candidate.log.end());
+    }
+}
