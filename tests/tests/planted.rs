@@ -22,7 +22,8 @@ fn shipped_programs_have_no_trace_of_them() {
     for name in ["raftbankd", "raftbank-relayd"] {
         let program = program(name).unwrap();
         assert_eq!(held(&program, &[name]), [name], "its own name is in it");
-        let traces: Vec<&str> = Bug::ALL.into_iter().map(Bug::name).chain([VARIABLE]).collect();
+        let mutants = Bug::ALL.into_iter().flat_map(|bug| [bug.name(), bug.describe()]);
+        let traces: Vec<&str> = mutants.chain([VARIABLE]).collect();
         assert_eq!(held(&program, &traces), [""; 0], "{name} was built with planted bugs");
     }
 }

@@ -1,4 +1,6 @@
-//! The list of bugs.
+//! The list of mutants.
+//!
+//! The methods are `#[inline]`, so their strings are compiled only into the crates that call them: the test suites.
 
 macro_rules! bugs {
     ($($bug:ident $name:literal $what:literal)*) => {
@@ -13,11 +15,13 @@ macro_rules! bugs {
             pub const ALL: [Self; [$($name),*].len()] = [$(Self::$bug),*];
 
             /// Its name, as the suite and the environment spell it.
+            #[inline]
             pub fn name(self) -> &'static str {
                 match self { $(Self::$bug => $name,)* }
             }
 
             /// What goes wrong, and who shipped it.
+            #[inline]
             pub fn describe(self) -> &'static str {
                 match self { $(Self::$bug => $what,)* }
             }
@@ -27,13 +31,9 @@ macro_rules! bugs {
 
 impl Bug {
     /// The bug of that name.
+    #[inline]
     pub fn find(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|bug| bug.name() == name)
-    }
-
-    /// From 1.
-    pub(crate) fn number(self) -> u8 {
-        self as u8 + 1
     }
 }
 

@@ -1,16 +1,22 @@
-//! Bugs that can be planted into the bank, one at a time, to see whether its tests catch them. Real replicated systems
+//! Mutants: deliberate bugs that are enabled one at a time to check that the tests catch them. Real replicated systems
 //! have shipped each of them, or one much like it.
 //!
-//! The other crates ask by [`planted!`]. Without the feature `planted-bugs`, which no shipped build has, that is `false`.
+//! Other crates mark the place of a mutant with [`planted!`]. Without the feature `planted-bugs`, which no shipped build
+//! has, the macro is the constant `false` and the code that selects a mutant is not compiled.
 #![forbid(unsafe_code)]
 
 mod bugs;
-
-use std::sync::atomic::{AtomicU8, Ordering};
+#[cfg(any(feature = "planted-bugs", test))]
+mod selection;
 
 pub use bugs::Bug;
+#[cfg(any(feature = "planted-bugs", test))]
+pub use selection::{flip, is};
 
-/// True while that bug, or one of those, is planted. With `flips` it shows every other time, on whichever node that is.
+/// The environment variable that names the mutant to enable. Only builds with the feature `planted-bugs` read it.
+pub const VARIABLE: &str = "RAFTBANK_PLANTED_BUG";
+
+/// True if that mutant, or one of those, is enabled. With `flips`, true on every other evaluation in the process.
 #[cfg(feature = "planted-bugs")]
 #[macro_export]
 macro_rules! planted {
@@ -22,66 +28,22 @@ macro_rules! planted {
     };
 }
 
-/// Nothing is planted in this build.
+/// Always `false` in this build. A name that is not a [`Bug`] is still a compile error.
 #[cfg(not(feature = "planted-bugs"))]
 #[macro_export]
 macro_rules! planted {
-    ($($bug:tt)+) => {
-        false
+    ($bug:ident, flips) => {
+        $crate::planted!($bug)
     };
-}
-
-/// Names the planted bug of a process that was not told otherwise.
-pub const VARIABLE: &str = "RAFTBANK_PLANTED_BUG";
-
-const NONE: u8 = 0;
-const UNREAD: u8 = u8::MAX;
-
-static SELECTED: AtomicU8 = AtomicU8::new(UNREAD);
-
-/// Plants this bug in this process, or none.
-pub fn select(bug: Option<Bug>) {
-    SELECTED.store(bug.map_or(NONE, Bug::number), Ordering::Relaxed);
-}
-
-/// Plants the bug that [`VARIABLE`] names; none if it is not set. Done by itself when [`is`] is first asked.
-///
-/// # Panics
-/// If no bug has that name: a suite that plants nothing would prove nothing.
-pub fn select_from_env() {
-    let named = std::env::var(VARIABLE).ok().filter(|name| !name.is_empty());
-    select(named.map(|name| Bug::find(&name).unwrap_or_else(|| panic!("{VARIABLE}={name}: no bug has that name"))));
-}
-
-/// True while this bug is planted.
-pub fn is(bug: Bug) -> bool {
-    let mut selected = SELECTED.load(Ordering::Relaxed);
-    if selected == UNREAD {
-        select_from_env();
-        selected = SELECTED.load(Ordering::Relaxed);
-    }
-    selected == bug.number()
-}
-
-/// True every other time: what a map's order or a thread's pace decides in a real process.
-pub fn flip() -> bool {
-    static COUNT: AtomicU8 = AtomicU8::new(0);
-    COUNT.fetch_add(1, Ordering::Relaxed) % 2 == 1
+    ($($bug:ident)|+) => {{
+        $(const _: $crate::Bug = $crate::Bug::$bug;)+
+        false
+    }};
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn at_most_one_bug_is_planted() {
-        for bug in Bug::ALL {
-            select(Some(bug));
-            assert!(Bug::ALL.into_iter().all(|other| is(other) == (other == bug)));
-        }
-        select(None);
-        assert!(!Bug::ALL.into_iter().any(is));
-    }
 
     #[test]
     fn names_are_unique_and_lead_back() {
