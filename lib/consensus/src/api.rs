@@ -1,8 +1,9 @@
 //! The face of the engine: what goes in, what comes out, and what the driver owes for each.
 //!
-//! The driver's duties, in the order of an [`Output`]: send `eager` at once; hand `writes` to the store as one group;
-//! when that group and all before it are durable, send its `gated` messages and step [`Input::Synced`]. Losing,
-//! repeating, delaying or reordering any message is allowed at any time. Sending a gated message early is not.
+//! The driver's duties, in the order of an [`Output`]: send `eager` at once; validate each new record in `writes` and
+//! step [`Input::Checked`] or [`Input::Dispute`], before any other input; hand `writes` to the store as one group; when
+//! that group and all before it are durable, send its `gated` messages and step [`Input::Synced`]. Losing, repeating,
+//! delaying or reordering any message is allowed at any time. Sending a gated message early is not.
 
 use serde::{Deserialize, Serialize};
 
@@ -134,9 +135,6 @@ pub struct Config {
     /// by then, or when it is asked to ([`Input::TellCommits`]), and not in a message of its own at once. Saves most of the
     /// messages while one write follows another.
     pub tells_commits_late: bool,
-    /// The driver checks every record: none is committed here before [`Input::Checked`] has named it, whatever a leader
-    /// says. Else all records are taken as they come.
-    pub checks_records: bool,
 }
 
 impl Timers {
@@ -224,7 +222,8 @@ pub enum Input {
     /// wrote the record, whose `gated` messages must not be sent: then nobody has heard of it, and it is cut off as if
     /// it had been lost on its way, and not taken again unless it is committed. Ignored for a record that is durable.
     Dispute(Index),
-    /// With [`Config::checks_records`]: the driver has checked all records up to this one, and they may be committed.
+    /// The driver has validated all records up to this one. No record is committed on this node before that, whatever the
+    /// leader says. Covers this node's own proposals and [`Durable::tail`] too.
     Checked(Index),
 }
 
@@ -337,7 +336,7 @@ pub struct Status {
     pub last_index: Index,
     /// The commit index.
     pub committed: Index,
-    /// The same, were all records checked ([`Config::checks_records`]).
+    /// What the commit index would be if the driver had validated every record ([`Input::Checked`]).
     pub decided: Index,
     /// Leader, the no-op of its term is committed, and no transfer is under way.
     pub can_propose: bool,

@@ -31,6 +31,8 @@ pub struct Server {
     pub chain: Vec<u64>,
     /// Each list of members that it has, with the index of its record.
     pub lists: Vec<(usize, Members)>,
+    /// The driver has checked the log up to here.
+    pub checked: Index,
     pub applied: Index,
     /// Reads in flight, with what had to be visible to each.
     pub reads: BTreeMap<BarrierId, Index>,
@@ -59,6 +61,7 @@ impl Server {
             terms: vec![0],
             chain: vec![GENESIS],
             lists: Vec::new(),
+            checked: 0,
             applied: 0,
             reads: BTreeMap::new(),
             next_read: 1,
@@ -93,6 +96,7 @@ impl Server {
         let image = self.disk.durable.clone();
         (self.terms, self.chain, self.lists) = (vec![0], vec![GENESIS], Vec::new());
         image.records.iter().for_each(|record| self.push(record));
+        self.checked = image.applied;
         self.applied = image.applied;
         self.role = Role::Follower;
         self.term = image.hard.term;
@@ -126,6 +130,7 @@ impl Server {
             );
         }
         let cut = self.terms.len() - keep;
+        self.checked = self.checked.min(from - 1);
         self.terms.truncate(keep);
         self.chain.truncate(keep);
         self.lists.retain(|(index, _)| *index < keep);
@@ -140,10 +145,23 @@ impl Server {
         self.chain.push(chain_after(self.chain[self.chain.len() - 1], record));
     }
 
+    /// Checks the next record of the log, unless that is the `disputed` one. Returns its index.
+    pub fn check_next(&mut self, disputed: Option<Index>) -> Option<Index> {
+        let next = self.checked + 1;
+        if next as usize >= self.terms.len() || disputed == Some(next) {
+            return None;
+        }
+        self.checked = next;
+        Some(next)
+    }
+
     /// Takes note that records are applied.
     pub fn apply(&mut self, record: &Record) -> Result<(), Violation> {
         if record.index != self.applied + 1 {
             violated!("{:?} commits {} after {}: each exactly once, in order", self.id, record.index, self.applied);
+        }
+        if record.index > self.checked {
+            violated!("{:?} commits record {}, but has checked only up to {}", self.id, record.index, self.checked);
         }
         self.applied = record.index;
         self.disk.write(Item { applied: Some(record.index), ..Item::default() });

@@ -223,7 +223,6 @@ impl World {
             cache_bytes_max: self.cache_bytes_max,
             // Members need not agree on it; those with even numbers save messages.
             tells_commits_late: node.0.is_multiple_of(2),
-            checks_records: false,
         };
         let phase = self.kernel.dice.below(TICK_US);
         let server = self.server_mut(node);
@@ -245,11 +244,19 @@ impl World {
     }
 
     pub(super) fn step(&mut self, node: NodeId, input: Input) -> Result<(), Violation> {
+        match self.feed(node, input)? {
+            Some(output) => self.absorb(node, output),
+            None => Ok(()),
+        }
+    }
+
+    /// Steps the node's engine. `None` if the node is down.
+    fn feed(&mut self, node: NodeId, input: Input) -> Result<Option<Output>, Violation> {
         let now_us = self.kernel.now_us;
         if !matches!(input, Input::Tick | Input::Receive { .. }) {
             self.kernel.line(format_args!("{node:?} {input:?}"));
         }
-        let Some(engine) = self.server_mut(node).engine.as_mut() else { return Ok(()) };
+        let Some(engine) = self.server_mut(node).engine.as_mut() else { return Ok(None) };
         // Drivers hold quiet ticks back: nothing may be lost by that.
         let quiet = if input == Input::Tick { engine.quiet_ticks() } else { 0 };
         let output = engine.step(input);
@@ -258,10 +265,29 @@ impl World {
         }
         let status = engine.status();
         self.kernel.trace.mix(&[now_us, u64::from(node.0), status.term, status.last_index, status.committed]);
-        self.absorb(node, output)
+        Ok(Some(output))
     }
 
+    /// Handles an output in the same order as the shipped node: new records are checked one by one before any other input,
+    /// and only then does the sync start.
     fn absorb(&mut self, node: NodeId, output: Output) -> Result<(), Violation> {
+        let disputed = self.perform(node, output)?;
+        while let Some(index) = self.server_mut(node).check_next(disputed) {
+            let Some(output) = self.feed(node, Input::Checked(index))? else { break };
+            if !output.writes.is_empty() {
+                violated!("{node:?} writes {:?} because record {index} passed its check", output.writes);
+            }
+            self.perform(node, output)?;
+        }
+        self.sync(node);
+        match disputed {
+            Some(index) => self.step(node, Input::Dispute(index)),
+            None => Ok(()),
+        }
+    }
+
+    /// Sends, writes and applies what an output says. Returns the new record that will fail its check, if any.
+    fn perform(&mut self, node: NodeId, output: Output) -> Result<Option<Index>, Violation> {
         let Output { group, writes, eager, mut gated, loads, events } = output;
         if group.is_some() == (writes.is_empty() && gated.is_empty()) {
             violated!("{node:?} numbers a group that is empty, or does not number one that is not");
@@ -302,11 +328,7 @@ impl World {
             let (peer, from, bytes_max) = (load.peer, load.from, load.bytes_max);
             self.later(delay_us, Event::Load { node, epoch, peer, from, bytes_max });
         }
-        self.sync(node);
-        match disputed {
-            Some(index) => self.step(node, Input::Dispute(index)),
-            None => Ok(()),
-        }
+        Ok(disputed)
     }
 
     /// A record that this output takes from a leader, and for which this node computes another result.
@@ -315,7 +337,7 @@ impl World {
             Write::Splice { from, records } if !records.is_empty() => Some(*from),
             _ => None,
         })?;
-        // Only what comes right after the applied state is executed before it is acknowledged.
+        // The fault is injected only at the record right after the applied state.
         let server = self.server(node);
         let checks = server.applied + 1 == from && server.status().is_some_and(|status| status.role != Role::Leader);
         if !checks || !self.disputes() {

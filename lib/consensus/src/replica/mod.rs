@@ -124,8 +124,7 @@ struct Syncing {
 
 impl Engine for Replica {
     fn open(config: Config, durable: Durable) -> (Self, Output) {
-        let Config { protocol, id, seed, timers, chunk_bytes_max, cache_bytes_max, tells_commits_late, checks_records } =
-            config;
+        let Config { protocol, id, seed, timers, chunk_bytes_max, cache_bytes_max, tells_commits_late } = config;
         assert!(timers.are_possible(), "1 <= heartbeat < shortest election timeout <= longest: {timers:?}");
         let lists = Lists::open(id, durable.committed, durable.members.clone(), &durable.tail);
         let hard = rules::recovered_hard_state(&durable);
@@ -143,7 +142,7 @@ impl Engine for Replica {
             hard,
             hard_written: hard,
             hard_synced: hard,
-            checked: if checks_records { log.commit() } else { Index::MAX },
+            checked: log.commit(),
             decided: log.commit(),
             log,
             syncing: VecDeque::new(),
@@ -366,9 +365,7 @@ impl Replica {
         self.lists.cut(from);
         self.members_changed();
         self.decided = self.decided.min(from - 1);
-        if self.checked != Index::MAX {
-            self.checked = self.checked.min(from - 1);
-        }
+        self.checked = self.checked.min(from - 1);
         for syncing in &mut self.syncing {
             syncing.last_index = syncing.last_index.min(from - 1);
         }

@@ -1,6 +1,6 @@
-//! What the drivers of the nodes do: sync, crash, start again, propose, load, dispute.
+//! What the drivers of the nodes do: sync, crash, start again, propose, load.
 
-use raftbank_consensus::{Engine, Entry, Index, Input, Members, Record, Term, Write};
+use raftbank_consensus::{Engine, Entry, Index, Input, Members, Record, Term};
 
 use super::Name;
 use super::wire;
@@ -60,17 +60,6 @@ impl World {
             &format!("is to append {text} after {last_index} in term {term}"),
             Input::Propose { term, last_index, entry, members: members.map(Box::new) },
         )
-    }
-
-    pub fn dispute(&mut self, node: Name, index: Index) -> Done {
-        // The driver's part: what was to be acknowledged with that write is not sent.
-        let brings = |write: &Write| matches!(write, Write::Splice { records, .. } if records.iter().any(|record| record.index == index));
-        for unsynced in &mut self.node(node)?.disk.queue {
-            if unsynced.writes.iter().any(brings) {
-                unsynced.gated.clear();
-            }
-        }
-        self.step(node, &format!("disputes {index}"), Input::Dispute(index))
     }
 
     pub fn load(&mut self, node: Name, records: Option<usize>) -> Done {

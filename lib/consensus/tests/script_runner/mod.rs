@@ -2,6 +2,7 @@
 //! reader's hands. What a command prints: what happened to a node, and indented what the node made of it. `->` is a
 //! message that leaves, `after #2 ->` one that leaves once group 2 is durable.
 
+mod checks;
 mod disk;
 mod driver;
 mod mail;
@@ -137,7 +138,9 @@ pub enum Command {
     },
     /// Asks for a linearizable read.
     Read { node: Name, id: BarrierId },
-    /// The driver computed another result for a record that it has just been given.
+    /// The record fails the driver's check the next time that this node receives it.
+    Reject { node: Name, index: Index },
+    /// The driver disputes a record that is in the log already.
     Dispute { node: Name, index: Index },
     /// A leader is to hand over to another.
     Transfer { node: Name },
@@ -221,6 +224,7 @@ impl World {
             Command::Read { node, id } => {
                 self.step(*node, &format!("is asked for read {id}"), Input::ReadBarrier(*id))?
             }
+            Command::Reject { node, index } => _ = self.node(*node)?.rejects.insert(*index),
             Command::Dispute { node, index } => self.dispute(*node, *index)?,
             Command::Transfer { node } => self.step(*node, "is to hand over", Input::TransferLeadership(None))?,
             Command::Eligible { node, eligible } => {

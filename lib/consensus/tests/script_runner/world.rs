@@ -9,6 +9,7 @@ use raftbank_consensus::{
 };
 
 use super::Name;
+use super::checks::accept;
 use super::disk::{Disk, Image, Unsynced};
 use super::mail::Letter;
 use super::print::role_text;
@@ -25,6 +26,8 @@ pub struct Node {
     pub slow: bool,
     pub config: Config,
     pub loads: VecDeque<Load>,
+    /// Records that fail its driver's next check of them.
+    pub rejects: BTreeSet<Index>,
     /// Last record it has called committed since it started.
     committed: Index,
 }
@@ -87,11 +90,10 @@ impl World {
                 chunk_bytes_max,
                 cache_bytes_max,
                 tells_commits_late: false,
-                checks_records: false,
             };
             let durable = Image { members: self.founders.clone(), ..Image::default() };
             let (engine, disk, loads) = (None, Disk { durable, ..Disk::default() }, VecDeque::new());
-            self.nodes.push(Node { engine, disk, slow: false, config, loads, committed: 0 });
+            self.nodes.push(Node { engine, disk, slow: false, config, loads, rejects: BTreeSet::new(), committed: 0 });
             self.open(name(*node));
         }
         self.out.clear();
@@ -114,7 +116,10 @@ impl World {
         config.seed += 1; // it must differ between starts
         loads.clear();
         *committed = disk.durable.applied;
-        let (raft, output) = Replica::open(config.clone(), disk.durable.durable());
+        let durable = disk.durable.durable();
+        let tail = durable.committed + 1..=durable.last_index;
+        let (mut raft, mut output) = Replica::open(config.clone(), durable);
+        tail.for_each(|index| accept(&mut raft, index, &mut output));
         *engine = Some(raft);
         self.line(&format!("n{} starts", node.0 + 1));
         self.absorb(node, output);
@@ -128,7 +133,16 @@ impl World {
         Ok(())
     }
 
-    pub fn absorb(&mut self, node: Name, output: Output) {
+    /// Handles an output as the node does: new records are checked before the next input.
+    pub fn absorb(&mut self, node: Name, mut output: Output) {
+        let rejected = self.check(node, &mut output);
+        self.perform(node, output);
+        if let Some(index) = rejected {
+            self.dispute(node, index).expect("the node is up");
+        }
+    }
+
+    fn perform(&mut self, node: Name, output: Output) {
         let Output { group, writes, eager, gated, loads, events } = output;
         for event in events {
             self.event(node, event);

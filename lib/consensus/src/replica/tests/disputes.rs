@@ -6,16 +6,9 @@ use super::*;
 fn disputed_by(followers: &[usize]) -> Net {
     let mut net = Net::new(3);
     net.elect(0);
-    followers.iter().for_each(|node| net.hang_disk(*node));
+    net.rejects.extend(followers.iter().map(|node| (*node, 2)));
     net.propose(0);
     net.deliver_if(|_, to, _| to == id(0) || followers.contains(&to.place()));
-    for node in followers {
-        // The driver's part: what was to be acknowledged with that write is not sent.
-        net.hung[*node].as_mut().unwrap().iter_mut().for_each(|output| output.gated.clear());
-        net.step(*node, Input::Dispute(2));
-        net.free_disk(*node);
-    }
-    net.deliver();
     net
 }
 
@@ -38,6 +31,24 @@ fn a_disputed_record_that_the_others_commit_is_taken_after_all() {
     net.tick_all(30);
     assert_eq!([0, 1, 2].map(|node| net.committed(node)), [2, 2, 2]);
     assert_eq!((net.role(0), net.term(0)), (Role::Leader, 1));
+}
+
+#[test]
+fn a_record_that_fails_the_check_is_not_committed_on_the_leaders_word() {
+    let mut net = Net::new(3);
+    net.elect(0);
+    net.isolate(1);
+    net.propose(0);
+    net.deliver();
+    assert_eq!((net.committed(0), net.last(1)), (2, 1));
+    net.cut.clear();
+    net.rejects = vec![(1, 2); 100];
+    net.tick_all(20);
+    assert!(net.rejects.len() < 100, "the record has arrived");
+    assert_eq!((net.last(1), net.committed(1)), (1, 1));
+    net.rejects.clear();
+    net.tick_all(20);
+    assert_eq!(net.committed(1), 2);
 }
 
 #[test]

@@ -14,7 +14,7 @@ use std::collections::VecDeque;
 use super::Replica;
 use crate::{
     Config, Durable, Engine, Entry, Event, HardState, Index, Input, Load, Members, Message, NodeId, Output, Protocol,
-    Record, Role, Status, Term, TermRun, Timers,
+    Record, Role, Status, Term, TermRun, Timers, Write,
 };
 
 const TIMERS: Timers = Timers { heartbeat_ticks: 2, election_ticks_min: 10, election_ticks_max: 20 };
@@ -29,6 +29,8 @@ struct Net {
     hung: Vec<Option<Vec<Output>>>,
     /// Loads that nobody has answered yet, with who asked.
     wanted: Vec<(usize, Load)>,
+    /// Records that fail the driver's check at a node, once each.
+    rejects: Vec<(usize, Index)>,
     /// One direction of a link each.
     cut: Vec<(NodeId, NodeId)>,
 }
@@ -46,7 +48,6 @@ fn config(node: usize) -> Config {
         chunk_bytes_max: 1 << 20,
         cache_bytes_max: 1 << 20,
         tells_commits_late: false,
-        checks_records: false,
     }
 }
 
@@ -76,6 +77,7 @@ impl Net {
             said: vec![Vec::new(); members],
             hung: vec![None; members],
             wanted: Vec::new(),
+            rejects: Vec::new(),
             cut: Vec::new(),
         };
         for (node, durable) in durable.into_iter().enumerate() {
@@ -83,9 +85,11 @@ impl Net {
             adjust(&mut config);
             let founders = Members { voters: (0..members).map(id).collect(), learners: Vec::new() };
             let members = if durable.members == Members::default() { founders } else { durable.members.clone() };
+            let tail: Vec<Index> = durable.tail.iter().map(|record| record.index).collect();
             let (raft, output) = Replica::open(config, Durable { members, ..durable });
             net.nodes.push(raft);
             net.absorb(node, output);
+            tail.into_iter().for_each(|index| net.step(node, Input::Checked(index)));
         }
         net
     }
@@ -102,10 +106,32 @@ impl Net {
         if output.group.is_none() {
             return;
         }
+        let rejected = self.check(node, &output.writes);
+        let dispute = rejected.map(|index| {
+            output.gated.clear(); // it would acknowledge the rejected record
+            self.nodes[node].step(Input::Dispute(index))
+        });
         match &mut self.hung[node] {
             Some(waiting) => waiting.push(output),
             None => self.durable(node, output),
         }
+        if let Some(output) = dispute {
+            self.absorb(node, output);
+        }
+    }
+
+    /// Checks new records one by one, as the node does. Returns the first that fails.
+    fn check(&mut self, node: usize, writes: &[Write]) -> Option<Index> {
+        for write in writes {
+            let Write::Splice { records, .. } = write else { continue };
+            for Record { index, .. } in records {
+                if let Some(at) = self.rejects.iter().position(|reject| *reject == (node, *index)) {
+                    return Some(self.rejects.remove(at).1);
+                }
+                self.step(node, Input::Checked(*index));
+            }
+        }
+        None
     }
 
     fn durable(&mut self, node: usize, output: Output) {
