@@ -166,7 +166,6 @@ impl Node {
             chunk_bytes_max: CHUNK_BYTES_MAX,
             cache_bytes_max: CACHE_BYTES_MAX,
             tells_commits_late: true,
-            checks_records: true,
         };
         let office = Office::new(durable.hard.term);
         let (engine, output) = Replica::open(engine_config, durable);
