@@ -145,29 +145,6 @@ impl Timers {
     }
 }
 
-/// A consensus engine: a pure function from its history of inputs to outputs.
-pub trait Engine: Sized {
-    /// Starts from what the store holds.
-    ///
-    /// # Panics
-    /// If the timers are not possible, or `durable` contradicts itself.
-    fn open(config: Config, durable: Durable) -> (Self, Output);
-
-    /// Takes one input.
-    ///
-    /// # Panics
-    /// If the driver breaks its side (a group completes out of order), or if the cluster is provably broken (a leader
-    /// contradicts a committed record, two leaders in one term): going on could only make it worse.
-    fn step(&mut self, input: Input) -> Output;
-
-    /// How this node sees itself and its peers.
-    fn status(&self) -> Status;
-
-    /// So many of the next ticks will only be counted, unless another input comes before them: each gives an empty output.
-    /// A driver may hold them back and feed them together, before the next input of any other kind but [`Input::Synced`].
-    fn quiet_ticks(&self) -> u32;
-}
-
 /// What happens to a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use raftbank_consensus::{
-    BarrierId, Config, Engine, Index, Members, NodeId, Output, Record, Replica, Role, Status, Term, Write,
+    BarrierId, Config, Index, Members, NodeId, Output, Record, Replica, Role, Status, Term, Write,
 };
 
 use super::check::{GENESIS, chain_after};

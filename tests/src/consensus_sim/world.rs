@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 
 use raftbank_consensus::{
-    Config, Engine, Entry, Event as Said, Index, Input, Members, Message, NodeId, Output, Protocol, Role, Term, Timers,
-    Write,
+    Config, Entry, Event as Said, Index, Input, Members, Message, NodeId, Output, Protocol, Role, Term, Timers, Write,
 };
 
 use raftbank_node::protocol;

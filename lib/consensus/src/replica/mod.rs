@@ -38,8 +38,8 @@ use self::rules::VoteRequest;
 use crate::log::Log;
 use crate::message::Body;
 use crate::{
-    Config, Durable, Engine, Event, Group, HardState, Index, Input, Message, NodeId, Output, PeerStatus, Protocol,
-    Record, Role, Status, Term, Timers, Write,
+    Config, Durable, Event, Group, HardState, Index, Input, Message, NodeId, Output, PeerStatus, Protocol, Record,
+    Role, Status, Term, Timers, Write,
 };
 
 /// Terms and indexes above this are no honest member's: 2^62 elections take longer than the sun has.
@@ -52,7 +52,7 @@ const TERMS_AT_ONCE_MAX: Term = 16;
 /// Most voters of a cluster.
 const VOTERS_MAX: usize = 7;
 
-/// One member of a cluster.
+/// One member of a cluster. Its outputs are a pure function of the inputs that it has been given.
 #[derive(Debug)]
 pub struct Replica {
     id: NodeId,
@@ -122,8 +122,12 @@ struct Syncing {
     hard: HardState,
 }
 
-impl Engine for Replica {
-    fn open(config: Config, durable: Durable) -> (Self, Output) {
+impl Replica {
+    /// Starts from the state that the store recovered.
+    ///
+    /// # Panics
+    /// If the timers are invalid or `durable` is inconsistent.
+    pub fn open(config: Config, durable: Durable) -> (Self, Output) {
         let Config { protocol, id, seed, timers, chunk_bytes_max, cache_bytes_max, tells_commits_late } = config;
         assert!(timers.are_possible(), "1 <= heartbeat < shortest election timeout <= longest: {timers:?}");
         let lists = Lists::open(id, durable.committed, durable.members.clone(), &durable.tail);
@@ -164,7 +168,12 @@ impl Engine for Replica {
         (raft, output)
     }
 
-    fn step(&mut self, input: Input) -> Output {
+    /// Processes one input.
+    ///
+    /// # Panics
+    /// If the driver breaks its contract (a group completes out of order) or a safety invariant no longer holds.
+    /// Continuing could only do more harm.
+    pub fn step(&mut self, input: Input) -> Output {
         match input {
             Input::Tick => self.tick(),
             Input::Receive { from, message } => self.receive(from, message),
@@ -185,7 +194,8 @@ impl Engine for Replica {
         self.finish()
     }
 
-    fn status(&self) -> Status {
+    /// This node's view of itself and its peers.
+    pub fn status(&self) -> Status {
         let peers = self.peers.iter().map(|id| match &self.state {
             State::Leader(leader) => {
                 let peer = leader.peer(*id);
@@ -207,7 +217,9 @@ impl Engine for Replica {
         }
     }
 
-    fn quiet_ticks(&self) -> u32 {
+    /// How many of the next ticks will produce an empty output, unless another input arrives first. A driver may defer
+    /// them and step them together, before the next input other than [`Input::Synced`].
+    pub fn quiet_ticks(&self) -> u32 {
         // The tick that reaches this moment does something.
         let due = match &self.state {
             State::Follower(_) => self.election_due,
@@ -216,9 +228,7 @@ impl Engine for Replica {
         };
         u32::try_from(due.saturating_sub(self.now + 1)).unwrap_or(u32::MAX)
     }
-}
 
-impl Replica {
     fn role(&self) -> Role {
         match &self.state {
             State::Follower(_) => Role::Follower,

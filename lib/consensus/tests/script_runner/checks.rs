@@ -1,7 +1,7 @@
 //! The driver's check of each new record. A record that passes gets no line in the trace: what it lets the node commit
 //! is printed with the input that brought it.
 
-use raftbank_consensus::{Engine, Event, Index, Input, Output, Replica, Write};
+use raftbank_consensus::{Event, Index, Input, Output, Replica, Write};
 
 use super::Name;
 use super::world::{Done, Node, World};

@@ -1,6 +1,6 @@
 //! What the drivers of the nodes do: sync, crash, start again, propose, load.
 
-use raftbank_consensus::{Engine, Entry, Index, Input, Members, Record, Term};
+use raftbank_consensus::{Entry, Index, Input, Members, Record, Term};
 
 use super::Name;
 use super::wire;

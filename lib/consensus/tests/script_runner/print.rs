@@ -1,6 +1,6 @@
 //! What is printed.
 
-use raftbank_consensus::{Engine, NodeId, Role, Term};
+use raftbank_consensus::{NodeId, Role, Term};
 
 use super::Name;
 use super::wire;

@@ -1,6 +1,6 @@
 //! Time that passes, and the short ways through an exchange.
 
-use raftbank_consensus::{Engine, Input, Output, Role};
+use raftbank_consensus::{Input, Output, Role};
 
 use super::Name;
 use super::world::{Done, Node, World};

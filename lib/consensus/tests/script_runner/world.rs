@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::error::Error;
 
 use raftbank_consensus::{
-    Config, Engine, Event, Index, Input, Load, Members, NodeId, Output, Protocol, Record, Replica, Role, Term, Timers,
-    Write,
+    Config, Event, Index, Input, Load, Members, NodeId, Output, Protocol, Record, Replica, Role, Term, Timers, Write,
 };
 
 use super::Name;

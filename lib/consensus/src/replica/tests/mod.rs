@@ -13,8 +13,8 @@ use std::collections::VecDeque;
 
 use super::Replica;
 use crate::{
-    Config, Durable, Engine, Entry, Event, HardState, Index, Input, Load, Members, Message, NodeId, Output, Protocol,
-    Record, Role, Status, Term, TermRun, Timers, Write,
+    Config, Durable, Entry, Event, HardState, Index, Input, Load, Members, Message, NodeId, Output, Protocol, Record,
+    Role, Status, Term, TermRun, Timers, Write,
 };
 
 const TIMERS: Timers = Timers { heartbeat_ticks: 2, election_ticks_min: 10, election_ticks_max: 20 };
