@@ -16,8 +16,8 @@ use tokio::sync::Notify;
 
 use crate::admission::{Admission, Agreed, Bank, Refusal};
 use crate::config::Config;
+use crate::data_dir;
 use crate::faults::FaultError;
-use crate::folder;
 use crate::refusals::Refusals;
 use crate::router::Router;
 
@@ -36,7 +36,7 @@ pub struct Hub {
     /// A node has told how far the other relays are.
     elsewhere: Notify,
     /// Where the list of members is kept.
-    folder: PathBuf,
+    data_dir: PathBuf,
     started: Instant,
 }
 
@@ -86,7 +86,7 @@ impl Hub {
             }),
             sooner: Notify::new(),
             elsewhere: Notify::new(),
-            folder: config.relay.data_dir.clone(),
+            data_dir: config.relay.data_dir.clone(),
             started: Instant::now(),
         }))
     }
@@ -139,11 +139,9 @@ impl Hub {
             tracing::info!(version = bank.roster.version, "the members are {}", members.join(", "));
             state.router.set_members(&bank.roster);
             state.router.tell_members(&bank.roster);
-            if let Err(error) = folder::write(&self.folder, &bank) {
-                let folder = self.folder.display();
-                tracing::warn!(
-                    "the list of members cannot be kept in {folder}: {error}. It is learnt anew after a restart"
-                );
+            if let Err(error) = data_dir::write(&self.data_dir, &bank) {
+                let dir = self.data_dir.display();
+                tracing::warn!("cannot save the member list in {dir}: {error}; it will be relearned after a restart");
             }
         }
         if let Some(faults) = agreed.faults {
@@ -347,9 +345,7 @@ fn behind(elsewhere: &BTreeMap<u16, Vec<Elsewhere>>, version: u64) -> Vec<String
 
 /// The refusal of a second connection of the same member.
 pub fn already_connected(node: &str) -> Refusal {
-    let message = format!(
-        "{node} is connected already, and that connection is alive: two processes must not run as the same node"
-    );
+    let message = format!("{node} already has a live connection: two processes must not run as the same node");
     Refusal { code: "already_connected", message }
 }
 

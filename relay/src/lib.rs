@@ -2,7 +2,7 @@
 //!
 //! - [`args`], [`config`]: the command line and the configuration.
 //! - [`faults`], [`groups`], [`router`], [`admission`]: what becomes of a message and who may connect, without I/O.
-//! - [`folder`], [`secret`]: the relay's files.
+//! - [`data_dir`], [`secret`]: the relay's files.
 //! - [`hub`], [`conn`], [`admin`]: the nodes' TCP connections and the operator's Unix socket.
 //! - [`server`]: the program's life from start to end.
 //!
@@ -17,8 +17,8 @@ pub mod admission;
 pub mod args;
 pub mod config;
 pub mod conn;
+pub mod data_dir;
 pub mod faults;
-pub mod folder;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzzing;

@@ -17,7 +17,7 @@ use tokio::sync::mpsc;
 use crate::args::Args;
 use crate::config::Config;
 use crate::hub::{Hub, SOFTWARE};
-use crate::{admin, conn, folder, secret};
+use crate::{admin, conn, data_dir, secret};
 
 /// Requests of operators that wait.
 const REQUESTS_MAX: usize = 64;
@@ -47,7 +47,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
-        .map_err(Failure::io("the asynchronous runtime cannot be started"))?;
+        .map_err(Failure::io("cannot start the async runtime"))?;
     Ok(match runtime.block_on(live(&args.config, &config, &logging)) {
         Ok(()) => logging.end(0, "stopped as asked"),
         Err(failure) => logging.end(failure.exit_code(), &failure.to_string()),
@@ -57,11 +57,11 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
 /// What the configuration says, a line each.
 fn report(config: &Config) -> String {
     let relay = &config.relay;
-    let messages = if config.log.messages { "all are logged" } else { "not logged" };
+    let messages = if config.log.messages { "logged" } else { "not logged" };
     let lines = [
         ("listen", relay.listen.to_string()),
         ("secret", relay.secret.display().to_string()),
-        ("folder", relay.data_dir.display().to_string()),
+        ("directory", relay.data_dir.display().to_string()),
         ("socket", relay.socket.display().to_string()),
         ("messages", messages.to_owned()),
     ];
@@ -76,13 +76,14 @@ async fn live(path: &Path, config: &Config, logging: &Logging) -> Result<(), Fai
         // Nobody listens: the relay is ending already.
         let _ = signal_sender.blocking_send(signal);
     })?;
-    let (secret, folder) = (secret::load(&config.relay.secret)?, &config.relay.data_dir);
-    std::fs::create_dir_all(folder).map_err(|source| Failure::of_setting("relay.data_dir", folder, source))?;
-    let bank = folder::read(folder).unwrap_or_else(|error| {
-        tracing::warn!("the list of members in {} cannot be read: {error}. It is learnt anew", folder.display());
+    let (secret, dir) = (secret::load(&config.relay.secret)?, &config.relay.data_dir);
+    std::fs::create_dir_all(dir).map_err(|source| Failure::of_setting("relay.data_dir", dir, source))?;
+    let bank = data_dir::read(dir).unwrap_or_else(|error| {
+        tracing::warn!("cannot read the member list in {}: {error}; relearning it from the nodes", dir.display());
         None
     });
-    let hub = Hub::new(config, bank).map_err(|error| Failure::io("no random numbers")(io::Error::other(error)))?;
+    let hub = Hub::new(config, bank)
+        .map_err(|error| Failure::io("cannot read the system's random number generator")(io::Error::other(error)))?;
     let listener = TcpListener::bind(config.relay.listen).await.map_err(cannot_listen(config))?;
     let address = listener.local_addr().map_err(cannot_listen(config))?;
     // Last: this leaves a file behind.
@@ -97,7 +98,7 @@ async fn live(path: &Path, config: &Config, logging: &Logging) -> Result<(), Fai
     tracing::info!(
         %address,
         socket = %config.relay.socket.display(),
-        "{SOFTWARE} starts, and carries nothing before a majority of the members has come"
+        "{SOFTWARE} starting; it forwards no messages until a quorum of members has connected"
     );
     let mut say = notify::ready as fn(&str);
     let tell = |summary: &str| {
@@ -117,7 +118,7 @@ async fn live(path: &Path, config: &Config, logging: &Logging) -> Result<(), Fai
 
 /// A port becomes free again, and an address may come with the network. The right to a port does not come by itself.
 fn cannot_listen(config: &Config) -> impl Fn(io::Error) -> Failure {
-    let what = format!("relay.listen = \"{}\" cannot be listened on", config.relay.listen);
+    let what = format!("cannot listen on relay.listen = \"{}\"", config.relay.listen);
     move |source| Failure::io(&what)(source)
 }
 

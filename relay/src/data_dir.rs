@@ -1,10 +1,12 @@
-//! The relay's folder: the file `members`, so that a relay that starts knows whom to let in. If it is lost, the relay learns it
-//! from the next nodes that come, as it did the first time.
+//! The relay's data directory. Its only file, `members`, lets a restarted relay admit nodes immediately. If the file is
+//! lost, the relay relearns the member list from the nodes that connect.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, ErrorKind, Read, Write};
 use std::path::Path;
 
+use atomic_write_file::AtomicWriteFile;
+use atomic_write_file::unix::OpenOptionsExt;
 use raftbank_wire::frame::ADMISSION_BYTES_MAX;
 use raftbank_wire::hello;
 
@@ -12,10 +14,10 @@ use crate::admission::Bank;
 
 const FILE_NAME: &str = "members";
 
-/// Reads the bank that this relay served before; `None` if there is no file.
+/// Reads the stored cluster id and member list; `None` if there is no file.
 ///
 /// # Errors
-/// It cannot be read, or is damaged.
+/// The file is unreadable or corrupt.
 pub fn read(dir: &Path) -> io::Result<Option<Bank>> {
     let file = match File::open(dir.join(FILE_NAME)) {
         Ok(file) => file,
@@ -27,32 +29,35 @@ pub fn read(dir: &Path) -> io::Result<Option<Bank>> {
     hello::parse(&bytes).map(Some).map_err(|error| io::Error::new(ErrorKind::InvalidData, error))
 }
 
-/// Writes it, as a whole.
+/// Replaces the file atomically, and syncs both it and the directory.
 ///
 /// # Errors
-/// The disk's.
+/// Any I/O error. The file then holds either the old or the new list.
 pub fn write(dir: &Path, bank: &Bank) -> io::Result<()> {
-    let (path, temporary) = (dir.join(FILE_NAME), dir.join("members.new"));
-    let mut file = File::create(&temporary)?;
+    // The systemd unit's system call filter forbids chown.
+    let mut file = AtomicWriteFile::options().preserve_owner(false).open(dir.join(FILE_NAME))?;
     file.write_all(&hello::spell(bank))?;
-    file.sync_all()?;
-    fs::rename(temporary, path)
+    file.commit()
 }
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
+    use std::fs;
+
     use raftbank_wire::admission::{Place, Roster};
 
     use super::*;
 
     #[test]
-    fn a_bank_is_read_as_it_was_written() {
+    fn the_member_list_round_trips_and_corruption_is_detected() {
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(read(dir.path()).unwrap(), None);
         let place = |number: u16| Place { number, name: "n".repeat(64), key: [7; 32], votes: true };
         let bank = Bank { cluster_id: [1; 32], roster: Roster { version: 3, members: (1..40).map(place).collect() } };
+        fs::write(dir.path().join(FILE_NAME), "an earlier list").unwrap();
         write(dir.path(), &bank).unwrap();
+        assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1, "no temporary file is left");
         assert_eq!(read(dir.path()).unwrap(), Some(bank));
         let path = dir.path().join(FILE_NAME);
         let mut bytes = fs::read(&path).unwrap();
