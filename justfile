@@ -1,10 +1,10 @@
-# Shortcuts. Every line also works without just; docs/internals/testing.md explains the suites.
+# Shortcuts: every command also works without just. docs/internals/testing.md describes the test suites.
 
-# The checks that every change must pass
+# Run the checks that every change must pass
 ci:
     .ci/run
 
-# The long checks, all or some: `just extended seeds mutants`
+# Run all or some of the long checks: `just extended seeds mutants`
 extended *parts:
     .ci/extended {{parts}}
 
@@ -12,98 +12,98 @@ extended *parts:
 demo:
     cargo build --release && target/release/bankctl demo
 
-# The README's test command
+# Run the Rust tests
 test:
     cargo test --workspace
 
-# Formatting, clippy, rustdoc, and the Python, shell and JavaScript linters
+# Check formatting; run clippy, rustdoc and the Python, shell and JavaScript linters
 lint:
     cargo fmt --all --check
     cargo clippy --workspace --all-targets -- -D warnings
     RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps
     .ci/lint
 
-# Licences, sources and advisories of the dependencies
+# Check the licences, sources and security advisories of dependencies
 deny:
     cargo deny check
 
-# The verifier in Python: known answers, and every published vector
+# Test the Python verifier against known answers and the published vectors
 verifier:
     python3 -m unittest discover -s verifier/tests
 
-# The Python client, against the release build
+# Test the Python client against the release build
 python:
     cd clients/python && python3 -m unittest discover -s tests
 
-# The page in a real browser (chromium and chromium-driver)
+# Test the web UI in a browser (needs chromium and chromium-driver)
 browser *arguments:
     tests/browser/run {{arguments}}
 
-# Ask a real gateway what its description allows, and what it does not (schemathesis)
+# Test a real gateway against its OpenAPI description with valid and invalid requests (needs schemathesis)
 openapi seconds="60":
     tests/openapi/run --seconds {{seconds}}
 
-# Simulate whole banks: `just sim 100000`
+# Run the deterministic cluster simulator: `just sim 100000`
 sim seeds="2000":
     cargo run --release -p raftbank-tests -- sim --seeds {{seeds}}
 
-# Plant bugs and see whether they are caught: `just mutants --only ack-before-sync`
+# Check that the tests catch each mutant: `just mutants --only ack-before-sync`
 mutants *arguments:
     cargo run --release -p raftbank-tests -- mutants {{arguments}}
 
-# Real clusters and every fault there is (root for the disks' faults)
+# Inject faults into real clusters (disk faults need root)
 torture minutes="5":
     cargo run --release -p raftbank-tests -- torture --minutes {{minutes}}
 
-# Damage a stopped node's files
+# Corrupt a stopped node's files and check how it reacts
 damage count="10000":
     cargo run --release -p raftbank-tests -- damage --count {{count}}
 
-# Fuzz every decoder (cargo-fuzz and a nightly toolchain)
+# Fuzz every decoder (needs cargo-fuzz and a nightly toolchain)
 fuzz seconds="60":
     tests/fuzz/run --seconds {{seconds}}
 
-# Cut the power (root)
+# Simulate power cuts (needs root)
 powercut cuts="20":
     cargo run --release -p raftbank-tests -- powercut --cuts {{cuts}}
     cargo run --release -p raftbank-tests -- powercut --cuts {{cuts}} --without-sync
 
-# The Debian package
+# Build the Debian package
 deb:
     packaging/build-deb
 
-# Install the package on real systemd hosts; kill, hang, fill, cut, upgrade (root)
+# Test the package on systemd hosts: kills, hangs, full disks, partitions, upgrades (needs root)
 systemd *arguments:
     tests/systemd/run {{arguments}}
 
-# Break a bank, and see which alerts Prometheus raises
+# Break a cluster and check which alerts Prometheus raises
 monitoring:
     tests/monitoring/run
 
-# What a transfer costs in hashes, allocations, syncs, bytes, frames and instructions, against the record (valgrind)
+# Compare a transfer's hashes, allocations, syncs, bytes, frames and instructions with the baseline (needs valgrind)
 counts:
     tests/counts/run
 
-# Record these counts anew
+# Record a new baseline for `just counts`
 counts-record:
     tests/counts/run --record
 
-# Banks of growing size, their figures and plots: an hour
+# Measure and plot how a growing ledger performs (takes an hour)
 growth:
     tests/bench/grow
 
-# In rounds, beside etcd and PostgreSQL where they are installed: `just bench --runs 5 --seconds 5`
+# Benchmark in rounds, alongside etcd and PostgreSQL if installed: `just bench --runs 5 --seconds 5`
 bench *arguments:
     tests/bench/run {{arguments}}
 
-# Measure a running bank: `just measure --mode read` (sockets by --socket)
+# Benchmark a running cluster: `just measure --mode read` (select nodes with --socket)
 measure *arguments:
     cargo run --release -p bankctl -- bench {{arguments}}
 
-# What trees, proofs and signatures cost
+# Benchmark Merkle trees, proofs and signatures
 bench-proofs:
     cargo run --release -p raftbank-tests -- proofs
 
-# Write the published test vectors anew
+# Regenerate the published test vectors
 vectors:
     cargo run -p raftbank-tests -- vectors

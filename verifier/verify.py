@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Checks what a raftbank gives away: exports of its chain, receipts, balance proofs, checkpoints, consistency proofs.
+"""Verifies raftbank chain exports, receipts, balance proofs, checkpoints and consistency proofs offline.
 
-Written from docs/reference/formats.md alone and sharing no code with raftbank, so that one finds the mistakes of the
-other. Needs Python 3.11 and nothing else. The sections here have the names they have there.
+An independent implementation of docs/reference/formats.md: it shares no code with raftbank, so each exposes the
+other's mistakes. Requires only Python 3.11. Its sections are named after those of the specification.
 
-Exit codes: 0 what was checked holds, and is said; 6 it does not, and why; 2 wrong usage, a file that cannot be read,
-or one that a newer version of raftbank has written.
+Exit codes: 0 valid (prints what was proven); 6 invalid (prints why); 2 usage error, unreadable file, or a file
+written by a newer version of raftbank.
 """
 import argparse
 import base64
@@ -75,12 +75,12 @@ def H(data):
     return sha256(data).digest()
 
 def name(pattern, text, what):
-    need(pattern.fullmatch(text), f"{show(text)} is no {what}")
+    need(pattern.fullmatch(text), f"{show(text)} is not a valid {what}")
     return text
 
 def decimal(text, low, high, what):
     # Not int(): that takes spaces, signs, underscores, leading zeros and the digits of any script.
-    need(re.fullmatch(r"0|-?[1-9][0-9]{0,38}", text), f"{what} {show(text)} is no decimal number")
+    need(re.fullmatch(r"0|-?[1-9][0-9]{0,38}", text), f"{what} {show(text)} is not a decimal number")
     need(low <= int(text) <= high, f"{what} {text} is not in {low} to {high}")
     return int(text)
 
@@ -109,7 +109,7 @@ def asset_of(code, decimals):
     if (code, decimals) == NO_ASSET:
         return NO_ASSET
     need(decimals <= 18, f"{decimals} decimals, more than 18")
-    return Asset(name(CODE, code, "code of an asset"), decimals)
+    return Asset(name(CODE, code, "asset code"), decimals)
 
 class Money(namedtuple("Money", "units asset")):
     def __str__(self):
@@ -125,11 +125,11 @@ class Money(namedtuple("Money", "units asset")):
 def money_of(text, code, low, high, what):
     """What a number with all decimals of its asset says."""
     number = re.fullmatch(r"(-?)(0|[1-9][0-9]{0,38})(?:\.([0-9]{1,18}))?", text)
-    need(number, f"{what} {show(text)} is no number of this format")
+    need(number, f"{what} {show(text)} is not a valid number")
     sign, whole, part = number.groups(default="")
     money = Money(int(sign + whole + part), asset_of(code, len(part)))
     need(low <= money.units <= high, f"{what} {text} is out of range")
-    need(money.asset.spell(money.units) == text, f"{what} {text} has another spelling")
+    need(money.asset.spell(money.units) == text, f"{what} {text} is not in canonical form")
     return money
 
 def spell_overdraft(overdraft, asset):
@@ -139,7 +139,7 @@ def overdraft_of(text, asset):
     if text == "unlimited":
         return I63
     overdraft = money_of(text, asset.code, 0, I63 - 1, "the overdraft")
-    need(overdraft.asset == asset, f"the overdraft {text} has not the decimals of its asset")
+    need(overdraft.asset == asset, f"the overdraft {text} does not have its asset's decimal places")
     return overdraft.units
 
 class Fields:
@@ -178,7 +178,7 @@ def unb64(text, what, size=None):
         data = base64.b64decode(text, validate=True)
     except ValueError:
         raise Invalid(f"{what}: {show(text)} is not base64") from None
-    need(b64(data) == text, f"{what}: {show(text)} is not the one spelling of these bytes")
+    need(b64(data) == text, f"{what}: {show(text)} is not canonical base64")
     need(size is None or len(data) == size, f"{what} has {len(data)} bytes, not {size}")
     return data
 
@@ -210,17 +210,17 @@ def parts_of(data, what, count=1):
         raise Invalid(f"{what} is not UTF-8") from None
     need(text.endswith("\n"), f"the last line of {what} does not end with a line feed")
     parts = text[:-1].split("\n\n") if count > 1 else [text[:-1]]
-    need(len(parts) == count, f"{what} has {len(parts)} parts with an empty line between them, not {count}")
+    need(len(parts) == count, f"{what} has {len(parts)} blank-line-separated parts, not {count}")
     return [part.split("\n") for part in parts]
 
 def field(lines, label):
     """Takes the line `label rest` from the front and returns the rest."""
     start = label + " "
-    need(lines and lines[0].startswith(start), f"a line is missing that begins with {show(start)}")
+    need(lines and lines[0].startswith(start), f"missing a line that begins with {show(start)}")
     return lines.pop(0)[len(start):]
 
 def same_spelling(spelled, data, what):
-    need(spelled.encode() == data, f"{what} is not spelled as what it means is spelled")
+    need(spelled.encode() == data, f"{what} is not in canonical form")
 
 # ---- Ed25519 (RFC 8032), strict: one spelling of each point and number, no points of small order
 
@@ -422,7 +422,7 @@ class Entry(namedtuple("Entry", "id by operation outcome encoded json")):
 
 def parse_json(text):
     def no_number(text):
-        raise Invalid(f"{show(text)} is no number of this format")
+        raise Invalid(f"{show(text)} is not a valid number")
 
     try:  # What this takes too much - a key twice, spaces, other escapes - shows when the spelling is compared.
         return json.loads(text, parse_int=lambda text: decimal(text, 0, U64, "the number"), parse_float=no_number,
@@ -437,12 +437,12 @@ def spell_json(value):
 def item(source, key, kind=str):
     need(isinstance(source, dict), "an object is missing")
     value = source.get(key)
-    need(type(value) is kind, f'"{key}" is missing or of the wrong kind')  # type(): a bool is an int as well
+    need(type(value) is kind, f'"{key}" is missing or of the wrong type')  # type(): a bool is an int as well
     return value
 
 def text_of(source, key, most):
     text = item(source, key)
-    need(not re.search("[\ud800-\udfff]", text), f"a {key} has half of a surrogate pair")
+    need(not re.search("[\ud800-\udfff]", text), f"a {key} has an unpaired surrogate")
     need(len(text.encode()) <= most, f"a {key} is too long")
     return text
 
@@ -450,7 +450,7 @@ def memo_of(source):
     return text_of(source, "memo", 256)
 
 def hash_of(source, key):
-    need(re.fullmatch("[0-9a-f]{64}", item(source, key)), f'"{key}" has not 64 lower-case digits')
+    need(re.fullmatch("[0-9a-f]{64}", item(source, key)), f'"{key}" is not 64 lower-case hex digits')
     return bytes.fromhex(source[key])
 
 def account_of(source, key="account"):
@@ -464,11 +464,11 @@ def day_of(source):
     if "date" not in source:
         return 0, {}
     text = item(source, "date")
-    need(re.fullmatch("[0-9]{4}-[0-9]{2}-[0-9]{2}", text), f"{show(text)} is no day")
+    need(re.fullmatch("[0-9]{4}-[0-9]{2}-[0-9]{2}", text), f"{show(text)} is not a valid date")
     try:
         day = date(*map(int, text.split("-")))
     except ValueError:
-        raise Invalid(f"{text} is no day") from None
+        raise Invalid(f"{text} is not a valid date") from None
     need(day.year >= 1970, f"{text} is before 1970")
     return int(text.replace("-", "")), {"date": text}
 
@@ -499,7 +499,7 @@ def change_of(source):
             body += sized("H", value)
         else:
             value = hash_of(source, key)
-            need(key == "key" or value != ZEROS, "zeros are no identity")
+            need(key == "key" or value != ZEROS, "an identity cannot be all zeros")
             body += value
         arguments.append(value)
         spelled[key] = value.hex() if isinstance(value, bytes) else value
@@ -516,7 +516,7 @@ def terms_of(source):
 
 def put_of(source):
     key, value = (unb64(item(source, key), key) for key in ("key_base64", "value_base64"))
-    need(1 <= len(key) <= 256 and len(value) <= 65_536, "a key or value is too long, or a key empty")
+    need(1 <= len(key) <= 256 and len(value) <= 65_536, "a key or value is too long, or a key is empty")
     spelled = {"key_base64": b64(key), "value_base64": b64(value)}
     with suppress(ValueError):
         spelled["key"] = key.decode("utf-8")
@@ -557,19 +557,19 @@ def close_of(source):
     return (account,), sized("B", account), {"account": account}
 
 def new_asset_of(source):
-    asset = asset_of(name(CODE, item(source, "asset"), "code of an asset"), item(source, "decimals", int))
+    asset = asset_of(name(CODE, item(source, "asset"), "asset code"), item(source, "decimals", int))
     return (asset,), asset.encode(), asset.json()
 
 def reverse_of(source):
     id_, memo = name(ACCOUNT, item(source, "reverses"), "request id"), memo_of(source)
     original = item(source, "original", dict)
     need_known(READ, item(original, "verb"), "verb")
-    need(item(original, "verb") in REVERSIBLE, f"a request of the kind {show(original['verb'])} is not reversed")
+    need(item(original, "verb") in REVERSIBLE, f"a {show(original['verb'])} request cannot be refunded")
     payment, amount = operation_of(original), None
-    need(("amount" in source) == (payment.verb != "linked"), "linked transfers go back as a whole, others by an amount")
+    need(("amount" in source) == (payment.verb != "linked"), "only refunds of linked transfers omit the amount")
     if "amount" in source:
         amount = amount_of(source)
-        need(amount.asset == payment.arguments[2].asset, "the payment is of another asset")
+        need(amount.asset == payment.arguments[2].asset, "the payment is in a different asset")
     return ((id_, payment, amount),
             sized("B", id_) + payment.encoded + struct.pack(">Q", amount.units if amount else 0) + sized("H", memo),
             {"reverses": id_, "original": payment.json, "memo": memo} | (amount.json() if amount else {}))
@@ -583,7 +583,7 @@ def operation_of(source):
     verb = item(source, "verb")
     need_known(READ, verb, "verb")
     (day, dated), (arguments, body, spelled) = day_of(source), READ[verb](source)
-    need(not day or verb in DATED, f"a request of the kind {verb} has no value date")
+    need(not day or verb in DATED, f"a {verb} request cannot have a value date")
     return Operation(verb, arguments, struct.pack(">BI", 1 + list(READ).index(verb), day) + body,
                      {"verb": verb} | dated | spelled)
 
@@ -591,7 +591,7 @@ def entry_of(source):
     """An entry from its JSON object. Members that are none of ours are not seen here: the spelling shows them."""
     outcome, id_, by = item(source, "outcome"), name(ACCOUNT, item(source, "id"), "request id"), item(source, "by")
     need_known(OUTCOMES, outcome, "outcome")
-    need(not by or ACCOUNT.fullmatch(by), f"{show(by)} is no author")
+    need(not by or ACCOUNT.fullmatch(by), f"{show(by)} is not a valid author")
     operation = operation_of(source)
     verb, asked = operation.encoded[:1], operation.encoded[1:]
     request = verb + sized("B", id_) + sized("B", by) + asked
@@ -622,7 +622,7 @@ class Header(namedtuple("Header", FIELDS)):
 def header_decode(data):
     if len(data) >= 4 and 1 < (version := int.from_bytes(data[:4], "big")) <= MAX_VERSION:
         raise Newer(f"block version {version}")
-    need(len(data) > 84 and len(data) == 84 + 1 + data[84] + 85, f"{len(data)} bytes are no header")
+    need(len(data) > 84 and len(data) == 84 + 1 + data[84] + 85, f"{len(data)} bytes is not a valid header length")
     start, end = struct.unpack(">I32sQ32sQ", data[:84]), struct.unpack(">QI32s32sBQ", data[-85:])
     return Header(*start, data[85:-85].decode("latin-1"), *end).check()
 
@@ -718,9 +718,9 @@ def members_decode(data):
     version, next_, unsigned, identity = fields.number(8), fields.number(2), fields.number(8), fields.take(32)
     for _ in range(fields.number(1)):
         number = fields.number(2)
-        need(max(all_, default=0) < number < next_, "the members are not in the order of their numbers")
+        need(max(all_, default=0) < number < next_, "the members are not sorted by number")
         all_[number] = Member(fields.node(), fields.take(32), fields.number(1))
-        need(all_[number].role in (VOTER, JOINING, LEARNER), "a member has a role that there is not")
+        need(all_[number].role in (VOTER, JOINING, LEARNER), "a member has an unknown role")
     fields.end()
     for what in ("name", "key"):
         need(len({getattr(member, what) for member in all_.values()}) == len(all_), f"two members have the same {what}")
@@ -778,7 +778,7 @@ def assets_decode(data):
     fields, assets = Fields(data, "the assets"), {}
     while fields.left:
         code, decimals = fields.text8().decode("latin-1"), fields.number(1)
-        need(max(assets, default="") < code, "the assets are not in the order of their codes")
+        need(max(assets, default="") < code, "the assets are not sorted by code")
         assets[code] = asset_of(code, decimals)
     need(1 <= len(assets) <= MAX_ASSETS, f"{len(assets)} assets, not 1 to {MAX_ASSETS}")
     return assets
@@ -1016,7 +1016,7 @@ class Bank:
 def check_genesis(header, entries):
     """Whether it is as a genesis file makes it. Returns the members and the assets."""
     need((header.cluster_id, header.previous) == (ZEROS, ZEROS) and (header.term, header.nonce) == (0, 0)
-         and header.proposer == "genesis", "cluster id, previous, term, nonce or proposer is not that of block 0")
+         and header.proposer == "genesis", "cluster id, previous, term, nonce or proposer is wrong for block 0")
     for entry in entries:
         need_level(entry)
     verbs = [entry.verb for entry in entries]
@@ -1025,32 +1025,32 @@ def check_genesis(header, entries):
         puts.pop()
     known = ["put", "open", "credit", "transfer"]
     need(set(verbs) <= set(known) and verbs == sorted(verbs, key=known.index) and len(puts) in (2, 3),
-         "the requests are not those of a block 0")
+         "the requests are not valid for block 0")
     for index, entry in enumerate(entries):
-        need(entry.id == f"genesis:{index}" and entry.outcome == "committed", f"request {index} is not as in a block 0")
+        need(entry.id == f"genesis:{index}" and entry.outcome == "committed", f"request {index} is invalid in block 0")
         need(entry.json.get("memo", "") == "", "a credit or transfer of block 0 has a memo")
         need(not entry.by and "date" not in entry.json, "a request of block 0 has an author or a value date")
     opened = [entry.arguments[0] for entry in entries if entry.verb == "open"]
     credited = [entry.arguments[1] for entry in entries if entry.verb == "credit"]
     need(credited == [account for account in opened if account in set(credited)],
-         "the credits are not one an account in the order of the accounts")
+         "the credits are not one per account, in account order")
     (first, parameters), (second, members), *assets = (entry.arguments for entry in puts)
-    need((first, second) == (b"raftbank/genesis", MEMBERS), "the parameters or the members have another key")
-    need(not assets or assets[0][0] == ASSETS, "the assets have another key")
+    need((first, second) == (b"raftbank/genesis", MEMBERS), "the parameters or the members have the wrong key")
+    need(not assets or assets[0][0] == ASSETS, "the assets have the wrong key")
     fields = Fields(parameters, "the parameters")
     for text in (fields.text8(), fields.text8()):
-        need(1 <= len(text) <= 128, "the name or salt of the bank has not 1 to 128 bytes")
-        need(text.decode("utf-8", "ignore").encode() == text, "the name or salt of the bank is not UTF-8")
-        need(not re.search("[\x00-\x1f\x7f-\x9f]", text.decode()), "the bank's name or salt has control characters")
+        need(1 <= len(text) <= 128, "the cluster name or salt is not 1 to 128 bytes")
+        need(text.decode("utf-8", "ignore").encode() == text, "the cluster name or salt is not UTF-8")
+        need(not re.search("[\x00-\x1f\x7f-\x9f]", text.decode()), "the cluster name or salt has control characters")
     difficulty, time = fields.number(1), fields.number(8)
     if fields.left == b"\x01":  # the members agree by Paxos
         fields.take(1)
     fields.end()
     need(difficulty <= 24, "the difficulty is above 24")
-    need((header.difficulty, header.time_ms) == (difficulty, time), "difficulty or time is not that of the parameters")
+    need((header.difficulty, header.time_ms) == (difficulty, time), "difficulty or time does not match the parameters")
     members = members_decode(members)
     founders = dict(enumerate(sorted(member._replace(role=VOTER) for member in members.all.values()), 1))
-    need(members == Members(1, len(founders) + 1, 0, ZEROS, founders), "no bank begins with these members")
+    need(members == Members(1, len(founders) + 1, 0, ZEROS, founders), "the initial member list is invalid")
     return members, assets_decode(assets[0][1]) if assets else {"": NO_ASSET}
 
 # ---- Checkpoints
@@ -1071,8 +1071,8 @@ class Checkpoint(namedtuple("Checkpoint", "origin size root signers witnesses sp
 
 def check_checkpoint(text, signatures, keys):
     """The checkpoint with these lines of text and of signatures; it counts."""
-    need(len(text) == 3, f"the text of a checkpoint has 3 lines, not {len(text)}")
-    need(text[0] == keys.origin, f"the checkpoint is of {show(text[0])}, the keys are of {keys.origin}")
+    need(len(text) == 3, f"a checkpoint's text must have 3 lines, not {len(text)}")
+    need(text[0] == keys.origin, f"the checkpoint is for {show(text[0])}, but the keys are for {keys.origin}")
     size, root = decimal(text[1], 1, U64, "the tree size"), unb64(text[2], "the root", 32)
     body = f"{text[0]}\n{size}\n{b64(root)}\n"
     spelled, signers, witnesses, voters = body + "\n", [], [], keys.voters_of(size)
@@ -1080,27 +1080,27 @@ def check_checkpoint(text, signatures, keys):
     need(len(signatures) <= 32, "a checkpoint has more than 32 signatures")
     for line in signatures:
         words = line.split(" ")
-        need(len(words) == 3 and words[0] == "\u2014" and words[1], f"{show(line)} is no signature line")
+        need(len(words) == 3 and words[0] == "\u2014" and words[1], f"{show(line)} is not a signature line")
         data = unb64(words[2], "a signature")
         need(len(data) >= 4, f"the signature of {show(words[1])} has no key ID")
         spelled += f"\u2014 {words[1]} {b64(data)}\n"
         key = known.get((words[1], data[:4]))
         if key is None:  # C2SP: signatures of unknown keys must be ignored
             continue
-        need(key not in seen, f"{show(key.name)} has signed already")
+        need(key not in seen, f"{show(key.name)} has signed twice")
         seen.add(key)
         message, signature = body.encode(), data[4:]
         if key.kind == 4:
-            need(len(signature) == 8 + 64, "a cosignature has not 76 bytes")
+            need(len(signature) == 8 + 64, "a cosignature is not 76 bytes")
             time, signature = int.from_bytes(signature[:8], "big"), signature[8:]
             need(time <= I63, "the time of a cosignature is above 2^63 - 1")
             message = f"cosignature/v1\ntime {time}\n".encode() + message
-        need(ed25519_verify(key.public, message, signature), f"the signature of {show(key.name)} does not hold")
+        need(ed25519_verify(key.public, message, signature), f"the signature of {show(key.name)} is invalid")
         (witnesses if key.kind == 4 else signers).append(show(key.name)[1:-1].removeprefix(keys.origin + "/"))
     nodes, missing = len(voters), [key.name for key in keys.witnesses if key not in seen]
-    hint = (". Other signatures are of a key that does not count for this head. If members have changed, an old keys file "
-            "is brought up to date by: bankctl keys --since FILE") if len(seen) < len(signatures) else ""
-    need(len(signers) >= nodes // 2 + 1, f"signed by {len(signers)} of {nodes} nodes: no majority{hint}")
+    hint = (". Other signatures are from keys that are not valid for this head. If the membership has changed, "
+            "update the keys file with: bankctl keys --since FILE") if len(seen) < len(signatures) else ""
+    need(len(signers) >= nodes // 2 + 1, f"signed by {len(signers)} of {nodes} nodes: no quorum{hint}")
     need(not missing, f"the cosignature of {show(missing[0] if missing else '')} is missing")
     return Checkpoint(keys.origin, size, root, signers, witnesses, spelled)
 
@@ -1118,7 +1118,7 @@ def spell_hashes(hashes):
 # ---- Keys file
 
 def key_of(key_name, kind, public):
-    name(KEY_NAME, key_name, "name of a key")
+    name(KEY_NAME, key_name, "key name")
     need(point_decode(public), f"the key of {show(key_name)} is not a point, or a weak one")
     return Key(key_name, H(key_name.encode() + b"\n" + bytes([kind]) + public)[:4], kind, public)
 
@@ -1126,23 +1126,23 @@ def check_keys(data):
     nodes, witnesses, changes = [], [], []
     for line in parts_of(data, "the keys file")[0]:
         if line.startswith("change "):
-            changes.append(unb64(line.removeprefix("change "), "a change of the voters"))
+            changes.append(unb64(line.removeprefix("change "), "a voter change"))
         elif line and not line.startswith("#"):
-            need(line.count("+") >= 2, f"the line {show(line)} of the keys file is no verifier key")
+            need(line.count("+") >= 2, f"the line {show(line)} of the keys file is not a verifier key")
             key_name, id_, public = line.split("+", 2)
             kind, *public = unb64(public, "a key of the keys file", 33)
             need(kind in (1, 4), f"the key of {show(key_name)} is of type {kind}, neither node nor witness")
             key = key_of(key_name, kind, bytes(public))
             need(id_ == key.id.hex(), f"{show(key_name)} has the key ID {key.id.hex()}, not {show(id_)}")
             for other in nodes + witnesses:
-                need(key.name != other.name and key.public != other.public, f"a name or key twice: {show(key_name)}")
+                need(key.name != other.name and key.public != other.public, f"name or key twice: {show(key_name)}")
             (nodes if kind == 1 else witnesses).append(key)
     need(1 <= len(nodes) <= 7, f"the keys file has {len(nodes)} nodes, not 1 to 7")
     need(len(witnesses) <= 16, f"the keys file has {len(witnesses)} witnesses, more than 16")
     origin = nodes[0].name.rpartition("/")[0]
     need(re.fullmatch("raftbank/[0-9a-f]{64}", origin), f"{show(nodes[0].name)} is not the key name of a node")
     for key in nodes:
-        need(key.name.startswith(origin + "/"), "the nodes of the keys file are not of one bank")
+        need(key.name.startswith(origin + "/"), "the nodes of the keys file belong to different clusters")
         name(NODE, key.name.removeprefix(origin + "/"), "node name")
     keys = Keys(origin, tuple(nodes), tuple(witnesses))
     for change in changes:
@@ -1152,20 +1152,20 @@ def check_keys(data):
 def check_change(data, keys):
     """A change of the voters, signed by those before it. Returns its height and the keys of those who vote since."""
     need_version(data, "voters")
-    lines, *proof = parts_of(data, "the change of the voters", 4)
-    need(lines.pop(0) == "raftbank voters v1", "the first line is not that of a change of the voters")
+    lines, *proof = parts_of(data, "the voter change", 4)
+    need(lines.pop(0) == "raftbank voters v1", "the first line does not identify a voter change")
     members = members_decode(unb64(field(lines, "members"), "the members"))
     header, path = header_decode(unb64(field(lines, "block"), "the header")), hash_lines(lines)
     key, value = value_key(MEMBERS), members.encode()
-    need(state_root_by(state_leaf(key, value)[0], key, path) == header.state_root, "the block has other members")
+    need(state_root_by(state_leaf(key, value)[0], key, path) == header.state_root, "the members do not match the block")
     before = Keys(keys.origin, keys.voters_of(U64))
     rest, checkpoint = check_block_proof(header, *proof, before)
     # Here an unknown signer is not ignored: it shows that the keys file lacks an earlier change.
-    need(len(checkpoint.signers) == len(proof[2]), "a change of the voters is signed by a key that does not count for it")
+    need(len(checkpoint.signers) == len(proof[2]), "a voter change is signed by a key that is not valid for it")
     spelled = f"raftbank voters v1\nmembers {b64(value)}\nblock {b64(header.encode())}\n{spell_hashes(path)}{rest}"
-    same_spelling(spelled, data, "the change of the voters")
+    same_spelling(spelled, data, "the voter change")
     last = keys.changes[-1][0] if keys.changes else 0
-    need(members.unsigned > last, f"this is no change of the voters behind block {last}")
+    need(members.unsigned > last, f"this is not a voter change after block {last}")
     voters = members.voters().values()
     return members.unsigned, tuple(key_of(f"{keys.origin}/{voter.name}", 1, voter.key) for voter in voters)
 
@@ -1173,9 +1173,9 @@ def check_change(data, keys):
 
 def check_block_proof(header, proof, text, signatures, keys):
     """Whether the header is of a block in the log; the tlog-proof spelled anew, and its checkpoint."""
-    need(proof.pop(0) == "c2sp.org/tlog-proof@v1", "the second part is no tlog-proof")
+    need(proof.pop(0) == "c2sp.org/tlog-proof@v1", "the second part is not a tlog-proof")
     index, path = decimal(field(proof, "index"), 0, U64, "the index"), hash_lines(proof)
-    need(index == header.height, f"the proof is for block {index}, the header is that of block {header.height}")
+    need(index == header.height, f"the proof is for block {index}, but the header is for block {header.height}")
     checkpoint = check_checkpoint(text, signatures, keys)
     root = inclusion(leaf(header.hash()), index, checkpoint.size, path)
     need(root == checkpoint.root, "the proof of the block does not lead to the root of the checkpoint")
@@ -1183,13 +1183,13 @@ def check_block_proof(header, proof, text, signatures, keys):
 
 def request_of(text):
     entry = entry_of(parse_json(text))
-    need(spell_json(entry.json) == text, "the request is not spelled as what it means is spelled")
+    need(spell_json(entry.json) == text, "the request is not in canonical form")
     return entry
 
 def check_receipt(data, keys, request=None):
     need_version(data, "receipt")
     lines, *proof = parts_of(data, "the receipt", 4)
-    need(lines.pop(0) == "raftbank receipt v1", "the first line is not that of a receipt")
+    need(lines.pop(0) == "raftbank receipt v1", "the first line does not identify a receipt")
     given = None if request is None else request_of("\n".join(parts_of(request, "the request")[0]))
     if lines and lines[0].startswith("request-leaf "):
         entry, leaf_hash = given, unb64(field(lines, "request-leaf"), "the leaf", 32)
@@ -1200,7 +1200,7 @@ def check_receipt(data, keys, request=None):
     need(given is None or leaf(given.encoded) == leaf_hash, "the receipt is for another request than the one given")
     if entry is not None:
         is_short = len(f"request {spell_json(entry.json)}".encode()) <= 700
-        need(is_short == spelled.startswith("request "), "a request stands in its receipt up to 700 bytes, not above")
+        need(is_short == spelled.startswith("request "), "requests up to 700 bytes must be inlined, others not")
     index = decimal(field(lines, "index"), 0, U32, "the index")
     header = header_decode(unb64(field(lines, "block"), "the header"))
     path = hash_lines(lines)
@@ -1210,17 +1210,17 @@ def check_receipt(data, keys, request=None):
     spelled = f"raftbank receipt v1\n{spelled}index {index}\nblock {b64(header.encode())}\n{spell_hashes(path)}{rest}"
     same_spelling(spelled, data, "the receipt")
     if entry is None:
-        raise Usage("this receipt holds only a hash of its request: give the request with --request")
+        raise Usage("this receipt contains only a hash of its request: pass the request with --request")
     return (f"ok: block {header.height} of {checkpoint.origin} holds {entry.says()}, as request {index}; "
             + checkpoint.says())
 
 def check_balance(data, keys):
     need_version(data, "balance")
     lines, *proof = parts_of(data, "the balance proof", 4)
-    need(lines.pop(0) == "raftbank balance v1", "the first line is not that of a balance proof")
+    need(lines.pop(0) == "raftbank balance v1", "the first line does not identify a balance proof")
     account = name(ACCOUNT, field(lines, "account"), "account name")
     key, other = unb64(field(lines, "key"), "the key", 32), None
-    need(key == account_key(account), "the key is not that of the account")
+    need(key == account_key(account), "the key does not match the account")
     balance = field(lines, "balance")
     if balance == "none":
         root, state, said = ZEROS, "none", f"there was no account {account}"
@@ -1242,7 +1242,7 @@ def check_balance(data, keys):
     path = hash_lines(lines)
     if other is not None:
         shares = all(bit_of(other, depth) == bit_of(key, depth) for depth in range(len(path)))
-        need(other[:32] != key and shares, "the other leaf is the account's, or does not stand in its place")
+        need(other[:32] != key and shares, "the other leaf is the account's, or is not on its path")
     need(state_root_by(root, key, path) == header.state_root, "the proof does not lead to the state root of the block")
     rest, checkpoint = check_block_proof(header, *proof, keys)
     same_spelling(spelled + spell_hashes(path) + rest, data, "the balance proof")
@@ -1266,7 +1266,7 @@ def check_export(stream, cluster=None, keys=None, checkpoint=None):
     bank, log, last, refused = Bank(), Tree(), None, 0
     while line := stream.readline(MAX_LINE + 1):
         try:
-            need(line.endswith(b"\n"), f"the line does not end, or has more than {MAX_LINE} bytes")
+            need(line.endswith(b"\n"), f"the line is unterminated or has more than {MAX_LINE} bytes")
             header, entries = block_of(line)
             if last is None:
                 (bank.members, bank.assets), id_ = check_genesis(header, entries), header.hash()
@@ -1280,11 +1280,11 @@ def check_export(stream, cluster=None, keys=None, checkpoint=None):
         log.append(leaf(header.hash()))
         origin = bank.members.origin(id_)
         if checkpoint and checkpoint.size == log.size:
-            need(checkpoint.origin == origin, f"the checkpoint is of {checkpoint.origin}, the chain of {origin}")
-            need(checkpoint.root == log.root(), f"the first {log.size} blocks are not those of the checkpoint")
+            need(checkpoint.origin == origin, f"the checkpoint is for {checkpoint.origin}, but the chain is {origin}")
+            need(checkpoint.root == log.root(), f"the first {log.size} blocks do not match the checkpoint")
             need({(key.name, key.public) for key in keys.voters_of(log.size)}
                  == {(f"{origin}/{voter.name}", voter.key) for voter in voters},
-                 f"the keys are not those of all members that voted before block {header.height}")
+                 f"the keys do not match the full set of voters before block {header.height}")
         refused += sum(entry.outcome != "committed" for entry in entries)
         last = header
     need(last, "the export is empty")
@@ -1312,18 +1312,18 @@ def check_block(last, header, entries, bank):
     need(size <= MAX_BLOCK, f"the block has {size} bytes")
     need(header.height == (last.height + 1 if last else 0), f"height {header.height} is not next")
     if last:
-        need(header.previous == last.hash(), '"previous" is not the hash of the block before')
+        need(header.previous == last.hash(), '"previous" is not the hash of the previous block')
         cluster_id = last.cluster_id if last.height else last.hash()
         need(header.cluster_id == cluster_id, "the cluster id is not the hash of block 0")
         need(header.term >= last.term and header.time_ms >= last.time_ms, "term or time is below the last block's")
-        need(header.difficulty == last.difficulty, "the difficulty is not that of block 0")
+        need(header.difficulty == last.difficulty, "the difficulty differs from that of block 0")
         need(int.from_bytes(header.hash(), "big") >> 256 - header.difficulty == 0, "the hash lacks the proof-of-work")
     tree = Tree()
     for entry in entries:
         tree.append(leaf(entry.encoded))
-    need(tree.root() == header.transaction_root, "the transaction root is not that of the requests")
+    need(tree.root() == header.transaction_root, "the transaction root does not match the requests")
     root = bank.root_after(entries, header.height, header.time_ms)
-    need(root == header.state_root, "the state root is not that of the state after the block")
+    need(root == header.state_root, "the state root does not match the state after the block")
 
 # ---- Commands
 
@@ -1348,9 +1348,9 @@ def run(args):
 
 def arguments():
     def cluster(text):
-        return text if re.fullmatch("[0-9a-f]{64}", text) else parser.error("--cluster takes 64 lower-case digits")
+        return text if re.fullmatch("[0-9a-f]{64}", text) else parser.error("--cluster takes 64 lower-case hex digits")
 
-    parser = argparse.ArgumentParser(description="Checks what a raftbank gives away; - is stdin.")
+    parser = argparse.ArgumentParser(description="Verify raftbank exports and proofs offline. Use - to read stdin.")
     commands = parser.add_subparsers(dest="command", required=True)
     for command in ("export", "receipt", "balance", "checkpoint", "consistency"):
         sub = commands.add_parser(command, allow_abbrev=False)
@@ -1358,13 +1358,13 @@ def arguments():
             sub.add_argument(file, metavar=file.upper())
         sub.add_argument("--keys", metavar="FILE", required=command != "export")
         if command == "receipt":
-            sub.add_argument("--request", metavar="FILE", help="the request as JSON, if the receipt does not hold it")
+            sub.add_argument("--request", metavar="FILE", help="the request as JSON, if the receipt has only its hash")
         if command == "export":
-            sub.add_argument("--checkpoint", metavar="FILE", help="a head that the chain has to contain")
-            sub.add_argument("--cluster", metavar="HEX", type=cluster, help="the cluster id that the chain has to have")
+            sub.add_argument("--checkpoint", metavar="FILE", help="a signed checkpoint that the chain must contain")
+            sub.add_argument("--cluster", metavar="HEX", type=cluster, help="the expected cluster id")
     args = parser.parse_args()
     if args.command == "export" and bool(args.checkpoint) != bool(args.keys):
-        parser.error("--checkpoint and --keys need each other")
+        parser.error("--checkpoint and --keys must be used together")
     return args
 
 def main():

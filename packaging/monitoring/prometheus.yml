@@ -1,10 +1,10 @@
-# How Prometheus watches a bank: take these parts over into /etc/prometheus/prometheus.yml.
+# Example scrape configuration for a raftbank cluster. Merge it into /etc/prometheus/prometheus.yml.
 rule_files: [/usr/share/raftbank/monitoring/raftbank.rules.yml]
 
 scrape_configs:
-  - job_name: raftbank # the alerts ask for this name; a second bank gets another Prometheus
+  - job_name: raftbank # the alert rules require this name; use a separate Prometheus for each cluster
     scheme: https
-    # A job has one token, so every gateway must know it. On one machine:
+    # A job has a single token, so every gateway must accept it. On one machine:
     #     raftbank-httpd token add prometheus --role metrics
     # Put the output into the credentials file, and copy /var/lib/raftbank-httpd/tokens.toml to the other machines.
     # Only a gateway on Prometheus's own machine needs neither the token nor https.

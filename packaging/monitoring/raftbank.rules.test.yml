@@ -233,7 +233,7 @@ tests:
           - exp_labels: { severity: "warning", node: "n1", quantile: "0.5" }
             exp_annotations:
               summary: The disk of n1 is slow
-              description: Half of its syncs take longer than 80ms. Each payment waits for one.
+              description: Median fsync latency is 80ms. Every payment waits for an fsync.
               runbook: docs/guide/alerts.md#raftbanksyncsslow
   # n2 has much to do, and does it.
   - name: RaftbankQueueGrows
@@ -289,8 +289,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: "warning", instance: "a" }
             exp_annotations:
-              summary: The certificate of a ends soon
-              description: It has 12d 23h 59m 0s left. After that no program connects any more.
+              summary: The certificate of a expires soon
+              description: It has 12d 23h 59m 0s left. Clients cannot connect once it expires.
               runbook: docs/guide/alerts.md#raftbankcertificateends
   - name: RaftbankTokensUnreadable
     interval: 1m
@@ -333,8 +333,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: "warning", instance: "m1", node: "n1" }
             exp_annotations:
-              summary: A part of the bank on m1 ends again and again
-              description: n1 was started 4 times within 15 minutes.
+              summary: A raftbank process on m1 keeps restarting
+              description: n1 restarted 4 times within 15 minutes.
               runbook: docs/guide/alerts.md#raftbankrestarts
   # As the nodes see it together, these are six. One is nothing.
   - name: RaftbankElections

@@ -1,11 +1,11 @@
-# Alerts for a bank, for Prometheus. The job that scrapes the gateways has to be called raftbank; see prometheus.yml beside
-# this file.
+# Prometheus alert rules for a raftbank cluster. The job that scrapes the gateways must be named raftbank; see
+# prometheus.yml in this directory.
 #
-# `runbook` names the part of a page that says what to do. The package has the pages in /usr/share/doc/raftbank.
+# `runbook` links to the section that says what to do. The package installs the docs in /usr/share/doc/raftbank.
 #
-# severity: critical   payments don't work, or soon won't: wake somebody
-#           warning    the bank goes on: look at it today
-#           info       when there is time
+# severity: critical   payments are failing or soon will: page someone
+#           warning    the cluster is still serving: investigate today
+#           info       not urgent
 groups:
   - name: raftbank
     rules:
@@ -14,8 +14,8 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The bank has no leader
-          description: No node knows a leader. Nothing is paid until a majority of the nodes hear each other.
+          summary: The cluster has no leader
+          description: No node sees a leader. Payments cannot commit until a quorum of nodes can reach each other.
           runbook: docs/guide/alerts.md#raftbanknoleader
 
       - alert: RaftbankStandsStill
@@ -23,16 +23,16 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: Requests wait at {{ $labels.node }}, and no block comes
-          description: "{{ $value }} requests or more have waited for two minutes. The node has seen no new block meanwhile."
+          summary: Commits are stalled on {{ $labels.node }}
+          description: At least {{ $value }} requests have been pending for two minutes without a new block.
           runbook: docs/guide/alerts.md#raftbankstandsstill
 
       - alert: RaftbankBooksDiffer
         expr: raftbank_node_finding{check=~"cluster.disputed|cluster.denied"}
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.node }} computes another result than another node"
-          description: The books or the memory of one of them are damaged. Don't restart or delete anything yet.
+          summary: "{{ $labels.node }} has diverged from another node"
+          description: One of them has corrupt ledger data or faulty memory. Do not restart or delete anything yet.
           runbook: docs/guide/alerts.md#raftbankbooksdiffer
 
       - alert: RaftbankClusterSplit
@@ -56,11 +56,11 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The disk of {{ $labels.node }} is nearly full
-          description: A node that cannot write stops, and comes back once there is room.
+          description: A node exits when it cannot write, and recovers once space is available.
           runbook: docs/guide/alerts.md#raftbankdiskfull
 
       - alert: RaftbankMajorityAtRisk
-        # As any node sees it that has a leader: so many voters are left that none of them can be missed.
+        # Some node that has a leader can reach only a bare quorum of voters.
         expr: |
           max by (job) (
             sum by (job, instance, node) (raftbank_node_member_reachable{part="voter"})
@@ -71,8 +71,8 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: If one more node is lost, the bank stands still
-          description: Only {{ $value }} of the nodes that vote hear each other, and as many are needed.
+          summary: One more node failure will cause quorum loss
+          description: Only {{ $value }} voters are reachable, the minimum for a quorum.
           runbook: docs/guide/alerts.md#raftbankmajorityatrisk
 
       - alert: RaftbankNodeDown
@@ -81,7 +81,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A node on {{ $labels.instance }} is down
-          description: Nobody answers at {{ $labels.socket }}.
+          description: No response on {{ $labels.socket }}.
           runbook: docs/guide/alerts.md#raftbanknodedown
 
       - alert: RaftbankNodeCutOff
@@ -89,8 +89,8 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.node }} is cut off from the bank"
-          description: It runs and hears no leader, while others have one. It answers nothing but local reads.
+          summary: "{{ $labels.node }} is partitioned from the cluster"
+          description: It is running but cannot reach the leader that other nodes see. It serves only local reads.
           runbook: docs/guide/alerts.md#raftbanknodecutoff
 
       - alert: RaftbankMemberLags
@@ -101,8 +101,8 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.member }} lags behind"
-          description: It can be reached, and lacks {{ $value }} blocks.
+          summary: "{{ $labels.member }} is lagging"
+          description: It is reachable but {{ $value }} blocks behind.
           runbook: docs/guide/alerts.md#raftbankmemberlags
 
       - alert: RaftbankRelayDown
@@ -110,8 +110,8 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: The relay at {{ $labels.relay }} cannot be reached
-          description: "{{ $value }} nodes have no connection to it. If they have another relay, that one carries everything."
+          summary: The relay at {{ $labels.relay }} is unreachable
+          description: "{{ $value }} nodes are not connected to it. Their traffic uses the remaining relays, if any."
           runbook: docs/guide/alerts.md#raftbankrelaydown
 
       - alert: RaftbankNodeWithoutRelay
@@ -120,7 +120,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.node }} has lost all relays"
-          description: It hears no other node.
+          description: It cannot communicate with any other node.
           runbook: docs/guide/alerts.md#raftbanknodewithoutrelay
 
       - alert: RaftbankRelayStale
@@ -128,7 +128,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: A relay has missed member changes
+          summary: A relay has missed membership changes
           description: >-
             It cannot carry the current members' traffic. `bankctl status` names it. On its machine:
             `rm /var/lib/raftbank-relay/members && systemctl restart raftbank-relayd`
@@ -144,7 +144,7 @@ groups:
           runbook: docs/guide/alerts.md#raftbankrelaysecretwrong
 
       - alert: RaftbankDiskFills
-        # With the figures of a few minutes anything can be predicted.
+        # Require three hours of samples: a prediction from a few minutes is noise.
         expr: |
           predict_linear(raftbank_node_disk_free_bytes[6h], 4 * 86400) < 0
           and raftbank_node_disk_free_bytes offset 3h
@@ -152,7 +152,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The disk of {{ $labels.node }} will be full within four days
-          description: That is so if it goes on to fill as in the last six hours.
+          description: This is extrapolated from its growth over the last six hours.
           runbook: docs/guide/alerts.md#raftbankdiskfills
 
       - alert: RaftbankSyncsSlow
@@ -163,7 +163,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The disk of {{ $labels.node }} is slow
-          description: Half of its syncs take longer than {{ $value | humanizeDuration }}. Each payment waits for one.
+          description: Median fsync latency is {{ $value | humanizeDuration }}. Every payment waits for an fsync.
           runbook: docs/guide/alerts.md#raftbanksyncsslow
 
       - alert: RaftbankQueueGrows
@@ -171,24 +171,24 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: More is asked of {{ $labels.node }} than it can do
-          description: "{{ $value }} requests wait for an answer, and there are more and more of them."
+          summary: "{{ $labels.node }} is overloaded"
+          description: "{{ $value }} requests are pending, and the queue is growing."
           runbook: docs/guide/alerts.md#raftbankqueuegrows
 
       - alert: RaftbankOutcomesUnknown
         expr: increase(raftbank_http_answers_total{outcome="unknown"}[10m]) > 5
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} could not tell what became of some requests"
-          description: About {{ $value | humanize }} in ten minutes. Whoever asked has to ask again with the same id.
+          summary: "{{ $labels.instance }} reported requests with an unknown outcome"
+          description: About {{ $value | humanize }} in ten minutes. Clients must retry with the same idempotency key.
           runbook: docs/guide/alerts.md#raftbankoutcomesunknown
 
       - alert: RaftbankGatewayFails
         expr: increase(raftbank_http_answers_total{outcome="failed"}[10m]) > 0
         labels: { severity: warning }
         annotations:
-          summary: The gateway {{ $labels.instance }} has failed to answer
-          description: It answered with status 500. That is a bug, or damage that a node has found.
+          summary: The gateway {{ $labels.instance }} is returning internal errors
+          description: It responded with status 500, which indicates a bug or corruption detected by a node.
           runbook: docs/guide/alerts.md#raftbankgatewayfails
 
       - alert: RaftbankGatewayDown
@@ -196,16 +196,16 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: The gateway {{ $labels.instance }} does not answer
-          description: Programs cannot pay through it, and nobody sees how the nodes on its machine are.
+          summary: The gateway {{ $labels.instance }} is down
+          description: Clients cannot use it, and the nodes on its machine are not being monitored.
           runbook: docs/guide/alerts.md#raftbankgatewaydown
 
       - alert: RaftbankCertificateEnds
         expr: (raftbank_http_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400
         labels: { severity: warning }
         annotations:
-          summary: The certificate of {{ $labels.instance }} ends soon
-          description: It has {{ $value | humanizeDuration }} left. After that no program connects any more.
+          summary: The certificate of {{ $labels.instance }} expires soon
+          description: It has {{ $value | humanizeDuration }} left. Clients cannot connect once it expires.
           runbook: docs/guide/alerts.md#raftbankcertificateends
 
       - alert: RaftbankTokensUnreadable
@@ -214,17 +214,17 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The gateway {{ $labels.instance }} cannot read its tokens file
-          description: It uses the tokens that it read last, so revoked tokens still work and new ones do not.
+          description: It keeps using the last tokens it loaded, so revoked tokens still work and new ones do not.
           runbook: docs/guide/alerts.md#raftbanktokensunreadable
 
       - alert: RaftbankClockOff
-        # Each clock as most of the others see it.
+        # The median of the offsets that the other nodes measure.
         expr: abs(quantile by (job, member) (0.5, raftbank_node_member_clock_offset_seconds)) > 1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: The clock of {{ $labels.member }} is wrong
-          description: It is {{ $value | humanizeDuration }} off the clocks of the others.
+          summary: The clock of {{ $labels.member }} is skewed
+          description: It differs from the other members' clocks by {{ $value | humanizeDuration }}.
           runbook: docs/guide/alerts.md#raftbankclockoff
 
       - alert: RaftbankRestarts
@@ -234,28 +234,28 @@ groups:
           or changes(process_start_time_seconds{job="raftbank"}[15m]) > 2
         labels: { severity: warning }
         annotations:
-          summary: A part of the bank on {{ $labels.instance }} ends again and again
-          description: "{{ or $labels.node $labels.socket \"The gateway\" }} was started {{ $value }} times within 15 minutes."
+          summary: A raftbank process on {{ $labels.instance }} keeps restarting
+          description: "{{ or $labels.node $labels.socket \"The gateway\" }} restarted {{ $value }} times within 15 minutes."
           runbook: docs/guide/alerts.md#raftbankrestarts
 
       - alert: RaftbankElections
         expr: max by (job) (changes(raftbank_node_term[15m])) > 5
         labels: { severity: warning }
         annotations:
-          summary: The leader changes again and again
-          description: There were {{ $value }} elections within 15 minutes. In each of them payments wait for a moment.
+          summary: Leader elections are frequent
+          description: There were {{ $value }} elections within 15 minutes. Each one briefly delays payments.
           runbook: docs/guide/alerts.md#raftbankelections
 
       - alert: RaftbankFramesDamaged
         expr: sum by (job, member) (increase(raftbank_node_frames_damaged_total[1h])) > 0
         labels: { severity: warning }
         annotations:
-          summary: What {{ $labels.member }} says arrives damaged, or cannot be true
-          description: The other nodes have dropped it. Nothing of it was believed.
+          summary: Messages from {{ $labels.member }} are corrupt or invalid
+          description: The other nodes dropped these messages without acting on them.
           runbook: docs/guide/alerts.md#raftbankframesdamaged
 
       - alert: RaftbankNodeReports
-        # What has an alert of its own is left out.
+        # Excludes findings that have their own alert.
         expr: |
           raftbank_node_finding{
             level="problem",
@@ -265,7 +265,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.node }} reports a problem: {{ $labels.check }}"
-          description: "`bankctl status`, on its machine, says what is wrong and what helps."
+          description: Run `bankctl status` on its machine for the cause and the remedy.
           runbook: docs/guide/alerts.md#raftbanknodereports
 
       - alert: RaftbankFaultsSet
@@ -273,8 +273,8 @@ groups:
         for: 30m
         labels: { severity: info }
         annotations:
-          summary: Somebody has cut or slowed the network on purpose
-          description: That is set at the relay {{ $labels.socket }} on {{ $labels.instance }}. Is the drill over?
+          summary: Network fault injection is active
+          description: Faults are set on the relay {{ $labels.socket }} on {{ $labels.instance }}. Clear them if the test is over.
           runbook: docs/guide/alerts.md#raftbankfaultsset
 
       - alert: RaftbankVersionsMixed
@@ -282,6 +282,6 @@ groups:
         for: 6h
         labels: { severity: info }
         annotations:
-          summary: The nodes run {{ $value }} versions
-          description: That is normal during an upgrade. Is it finished?
+          summary: The nodes are running {{ $value }} different versions
+          description: This is normal during a rolling upgrade. Check whether one was left unfinished.
           runbook: docs/guide/alerts.md#raftbankversionsmixed

@@ -85,8 +85,7 @@ impl Admission {
     /// It belongs to another bank, or is no member of this one.
     pub fn check(&self, hello: &Hello, key: &[u8; 32]) -> Result<Place, Refusal> {
         if self.bank.as_ref().is_some_and(|bank| bank.cluster_id != hello.cluster_id) {
-            let detail =
-                "one of the two clusters was refounded, or genesis.toml or relay.addresses differ between the nodes";
+            let detail = "either a new cluster was forced with --refound, or genesis.toml or relay.addresses differ between the nodes";
             return Err(Refusal { code: "other_cluster", message: RelayProblem::OtherCluster.message(detail) });
         }
         // Whoever is the first to come says itself who is a member. That counts only once a majority of those says so.
@@ -96,11 +95,11 @@ impl Admission {
             let (known, told) = (roster.version, hello.roster.version);
             let message = if known < told {
                 RelayProblem::StaleMembers.message(&format!(
-                    "its member list has version {known} and this node's has {told}, so the node is on no list of members here"
+                    "its member list (version {known}) is older than this node's (version {told}) and does not include this node"
                 ))
             } else {
-                "this node's key is on no list of members: it was removed, or has another key. `bankctl member`, at a member, \
-                 shows them"
+                "this node's key is not in the member list: the node was removed or its key has changed. Run \
+                 `bankctl member` on a current member to see the list"
                     .to_owned()
             };
             Refusal { code: "not_a_member", message }

@@ -9,31 +9,31 @@ pub const CONFIG_PATH: &str = "/etc/raftbank/relayd.toml";
 
 const EXAMPLES: &str = "\
 Examples:
-  raftbank-relayd --config relayd.toml --check-config     say what is wrong with the configuration, change nothing
+  raftbank-relayd --config relayd.toml --check-config     validate the configuration and exit
   raftbank-relayd --config relayd.toml                    run the relay
-  raftbank-relayd --new-secret > relay.secret              the secret for all relays and nodes of a bank
-  bankctl partition set n1,n2/n3 --for 30s                separate n3 for half a minute
-  bankctl link delay 1s..5s                               delay each message by its own random time
+  raftbank-relayd --new-secret > relay.secret             generate the cluster's shared secret
+  bankctl partition set n1,n2/n3 --for 30s                isolate n3 for 30 seconds
+  bankctl link delay 1s..5s                               delay each message by a random time
 
 Exit codes:
-  0  stopped as asked    1  internal error; port in use    2  wrong usage or configuration; socket in use
+  0  clean shutdown    1  internal error or port in use    2  usage or configuration error, or socket in use
 
-Signals: SIGTERM and SIGINT stop; SIGHUP reads [log] again and rebuilds the log writers.";
+Signals: SIGTERM and SIGINT stop the relay; SIGHUP reloads [log] and reopens the log files.";
 
-/// The relay all nodes of a raftbank talk through: it carries messages by node id, with faults on request.
+/// The raftbank relay: routes messages between nodes and can inject network faults.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "raftbank-relayd", version, after_help = EXAMPLES)]
 pub struct Args {
-    /// The configuration, in TOML. Each key can be overridden: RAFTBANK_RELAYD_LOG__LEVEL=debug sets `level` of
-    /// `[log]`.
+    /// The TOML configuration file. Environment variables override any key: RAFTBANK_RELAYD_LOG__LEVEL=debug sets
+    /// `level` in `[log]`.
     #[arg(long, value_name = "FILE", default_value = CONFIG_PATH)]
     pub config: PathBuf,
 
-    /// Print a new secret for relay.secret, and exit. All relays and nodes of a bank have the same.
+    /// Print a new secret for relay.secret and exit. All relays and nodes of a cluster must share it.
     #[arg(long)]
     pub new_secret: bool,
 
-    /// Validate the configuration, print what it says, and exit.
+    /// Validate the configuration, print a summary and exit.
     #[arg(long)]
     pub check_config: bool,
 }

@@ -65,7 +65,7 @@ impl Settings for Config {
     fn check(&self) -> Result<(), String> {
         for (key, path) in [("relay.secret", &self.relay.secret), ("relay.data_dir", &self.relay.data_dir)] {
             if path.as_os_str().is_empty() {
-                return Err(format!("{key} is empty: give a path"));
+                return Err(format!("{key} is empty: set it to a path"));
             }
         }
         check_socket("relay.socket", &self.relay.socket)

@@ -73,7 +73,7 @@ pub async fn accept(hub: Arc<Hub>, listener: TcpListener, secret: Secret) {
         let (stream, peer) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {
-                tracing::warn!("a node's connection cannot be accepted: {error}; {ACCEPT_ADVICE}");
+                tracing::warn!("cannot accept a node connection: {error}; {ACCEPT_ADVICE}");
                 sleep(ACCEPT_PAUSE).await;
                 continue;
             }
@@ -89,9 +89,11 @@ pub async fn accept(hub: Arc<Hub>, listener: TcpListener, secret: Secret) {
             known.known(number);
             match asking {
                 Ok(Ok(asking)) => serve(&hub, stream, peer, asking).await,
-                Ok(Err(AdmissionError::Frame(FrameError::Closed))) => tracing::debug!("{peer} connected and left"),
-                Ok(Err(error)) => tracing::warn!(%peer, "a connection is closed without an answer: {error}"),
-                Err(_) => tracing::warn!(%peer, "a connection is closed without an answer: it said nothing in time"),
+                Ok(Err(AdmissionError::Frame(FrameError::Closed))) => {
+                    tracing::debug!("{peer} disconnected during the handshake")
+                }
+                Ok(Err(error)) => tracing::warn!(%peer, "closing a connection without a response: {error}"),
+                Err(_) => tracing::warn!(%peer, "closing a connection without a response: the handshake timed out"),
             }
         });
         strangers.came(number, task.abort_handle());
@@ -103,17 +105,17 @@ async fn serve(hub: &Hub, stream: TcpStream, peer: SocketAddr, asking: Asking) {
     let session = match admit(hub, &asking).await {
         Ok(session) => session,
         Err(refusal) => {
-            tracing::warn!(%peer, "node {:?} is refused: {}", asking.hello.node, refusal.message);
+            tracing::warn!(%peer, "refused node {:?}: {}", asking.hello.node, refusal.message);
             hub.refused(&asking.hello.node, &refusal);
             return refuse(stream, asking, refusal).await;
         }
     };
     let (software, incarnation) = (&asking.hello.software, asking.hello.incarnation);
     let node = asking.hello.node.clone();
-    tracing::info!(?software, incarnation = format_args!("{incarnation:016x}"), "{node} has connected from {peer}");
+    tracing::info!(?software, incarnation = format_args!("{incarnation:016x}"), "{node} connected from {peer}");
     let reason = carry(hub, &session, stream, asking).await;
     hub.disconnect(&session);
-    tracing::info!("{node} has gone: {reason}");
+    tracing::info!("{node} disconnected: {reason}");
 }
 
 /// Lets a node in. One that is connected already is asked for a sign of life first, and replaced if it gives none.
@@ -123,7 +125,7 @@ async fn admit(hub: &Hub, Asking { hello, key, .. }: &Asking) -> Result<Session,
         return hub.connect(hello, key, None);
     }
     if timeout(PROBE_LIMIT, hub.probe(hello.number)).await.is_err() {
-        tracing::warn!("{} gives no sign of life and is replaced by its new connection", hello.node);
+        tracing::warn!("replacing the unresponsive connection of {} with its new one", hello.node);
         return hub.connect(hello, key, present);
     }
     // It answered, or its end was noticed meanwhile, as after a kill and a quick restart.
@@ -154,7 +156,7 @@ async fn carry(hub: &Hub, session: &Session, mut stream: TcpStream, asking: Aski
     tokio::select! {
         reason = read(hub, session, reader, seal) => reason,
         result = session.queue.write_to(&mut writer, STALL_LIMIT) => match result {
-            Ok(()) => "it was replaced, or did not read what was sent".to_owned(),
+            Ok(()) => "the connection was replaced, or the node stopped reading".to_owned(),
             Err(error) if is_gone(&error) => "the connection was closed".to_owned(),
             Err(error) => error.to_string(),
         },
@@ -179,10 +181,10 @@ async fn read(hub: &Hub, session: &Session, reader: OwnedReadHalf, seal: &Seal) 
             }
             let control = opened.and_then(|payload| Control::parse(&payload));
             if !control.is_some_and(|control| hub.told(session, control)) {
-                return "it sent a control frame that no node sends".to_owned();
+                return "it sent an unexpected control frame".to_owned();
             }
         } else if !hub.route(session, tag, payload) {
-            return "it was replaced".to_owned();
+            return "the connection was replaced".to_owned();
         }
     }
 }

@@ -201,9 +201,7 @@ impl Faults {
                 let until = end(now, *for_ms)?;
                 let cuts = self.set.iter().filter(|(kind, _)| matches!(kind, Kind::Cut { .. })).count();
                 if cuts + 2 > CUTS_MAX {
-                    return Err(FaultError(format!(
-                        "there are {cuts} cuts already: at most {CUTS_MAX} can be set at a time"
-                    )));
+                    return Err(FaultError(format!("{cuts} cuts are already set: the limit is {CUTS_MAX}")));
                 }
                 self.put(Kind::Cut { from: a.clone(), to: b.clone() }, until);
                 if !one_way {
@@ -219,8 +217,8 @@ impl Faults {
                 let (min, max) = (*min_ms, *max_ms);
                 if min > max || max > DELAY_MS_MAX {
                     return Err(FaultError(format!(
-                        "a delay of {min}..{max} ms is not possible: the first must not be larger than the second, \
-                         and the second not larger than {DELAY_MS_MAX}"
+                        "invalid delay {min}..{max} ms: the minimum must not exceed the maximum, \
+                         and the maximum must not exceed {DELAY_MS_MAX}"
                     )));
                 }
                 self.put(Kind::Delay(min, max), end(now, *for_ms)?);
@@ -228,7 +226,7 @@ impl Faults {
             LinkCommand::Loss { percent, for_ms } => {
                 // Not a range check: NaN is in no range and in no comparison.
                 if !(0.0..=100.0).contains(percent) {
-                    return Err(FaultError(format!("a loss of {percent} is not possible: give 0 to 100 percent")));
+                    return Err(FaultError(format!("invalid loss rate {percent}: expected 0 to 100 percent")));
                 }
                 self.put(Kind::Loss(*percent), end(now, *for_ms)?);
             }
@@ -319,7 +317,7 @@ impl Faults {
     }
 
     fn knows_members(&self) -> Result<(), FaultError> {
-        let why = "no member has come to this relay yet, and it learns their names from them: start the nodes first";
+        let why = "this relay does not know the members yet, because none has connected: start the nodes first";
         if self.members.is_empty() { Err(FaultError(why.to_owned())) } else { Ok(()) }
     }
 
@@ -342,7 +340,7 @@ fn end(now: Instant, for_ms: Option<u64>) -> Result<Option<Instant>, FaultError>
     match for_ms {
         None => Ok(None),
         Some(ms @ 1..=FOR_MS_MAX) => Ok(Some(now + Duration::from_millis(ms))),
-        Some(ms) => Err(FaultError(format!("a fault cannot last {ms} ms: give 1 ms to 30 days"))),
+        Some(ms) => Err(FaultError(format!("invalid fault duration {ms} ms: expected 1 ms to 30 days"))),
     }
 }
 

@@ -12,7 +12,7 @@ pub const GROUPS_BYTES_MAX: usize = 1_024;
 pub fn parse(text: &str, members: &[String]) -> Result<Vec<Vec<String>>, FaultError> {
     let wrong = |what: String| Err(FaultError(what));
     if text.len() > GROUPS_BYTES_MAX {
-        return wrong(format!("the groups are {} bytes long: at most {GROUPS_BYTES_MAX} are read", text.len()));
+        return wrong(format!("the groups are {} bytes long: the limit is {GROUPS_BYTES_MAX}", text.len()));
     }
     let mut groups = Vec::new();
     let mut missing: Vec<&str> = members.iter().map(String::as_str).collect();
@@ -20,7 +20,7 @@ pub fn parse(text: &str, members: &[String]) -> Result<Vec<Vec<String>>, FaultEr
         let mut names = Vec::new();
         for name in group.split(',').map(str::trim) {
             if name.is_empty() {
-                return wrong(format!("\"{text}\" has an empty place: write groups as in n1,n2/n3"));
+                return wrong(format!("\"{text}\" has an empty node name: write groups as in n1,n2/n3"));
             }
             if !members.iter().any(|member| member == name) {
                 return wrong(format!("there is no node \"{name}\": the members are {}", members.join(", ")));
@@ -36,7 +36,7 @@ pub fn parse(text: &str, members: &[String]) -> Result<Vec<Vec<String>>, FaultEr
     if missing.is_empty() {
         return Ok(groups);
     }
-    wrong(format!("{} is missing: name every node exactly once, as in n1,n2/n3", missing.join(", ")))
+    wrong(format!("the groups omit {}: name every node exactly once, as in n1,n2/n3", missing.join(", ")))
 }
 
 #[cfg(test)]
@@ -60,11 +60,11 @@ mod tests {
     fn everything_else_is_an_error_with_a_reason() {
         let long = "n1,".repeat(1_000);
         for (reason, texts) in [
-            ("n3 is missing", &["n1,n2"][..]),
-            ("n2, n3 is missing", &["n1"]),
+            ("omit n3:", &["n1,n2"][..]),
+            ("omit n2, n3:", &["n1"]),
             ("n1 is named twice", &["n1,n2/n3,n1", "n1,n1/n2/n3"]),
             ("the members are n1, n2, n3", &["n1,n2/n4", "n1;n2/n3", "0;1-2", "n1-n2/n3", "N1,n2/n3", "n1,n2\\n3"]),
-            ("an empty place", &["", "/", "n1,n2/", "n1,,n2/n3", "n1,n2//n3", ",n1,n2/n3"]),
+            ("an empty node name", &["", "/", "n1,n2/", "n1,,n2/n3", "n1,n2//n3", ",n1,n2/n3"]),
             ("3000 bytes long", &[&long]),
         ] {
             for text in texts {

@@ -239,7 +239,7 @@ impl Router {
     /// Does what time brings: faults end, delayed messages go on.
     pub fn advance(&mut self, now: Instant) {
         for ended in self.faults.expire(now) {
-            tracing::info!("{ended} has ended by itself");
+            tracing::info!("{ended} has expired");
         }
         while let Some(entry) = self.held.first_entry() {
             if entry.key().0 > now {
@@ -328,7 +328,7 @@ impl Router {
         self.faults.take(told, now);
         self.purge();
         self.tell_faults(now);
-        tracing::info!("the faults that were ordered at another relay hold here, too");
+        tracing::info!("applying the faults that were set on another relay");
     }
 
     /// A partition, a cut, a delay or a loss is set.
@@ -341,8 +341,8 @@ impl Router {
         let names: Vec<&str> = self.connected().into_iter().map(|number| self.name(number)).collect();
         let members = self.members.len();
         let connected = match names.len() {
-            0 if !self.is_open => "no member has come yet".to_owned(),
-            _ if !self.is_open => format!("{} connected, waiting for a majority of the members", names.join(", ")),
+            0 if !self.is_open => "no member has connected yet".to_owned(),
+            _ if !self.is_open => format!("{} connected, waiting for a quorum", names.join(", ")),
             0 => format!("no member of {members} connected"),
             count if count == members => format!("all {members} members connected"),
             _ => format!("{} of {members} members connected", names.join(", ")),

@@ -28,6 +28,8 @@ pub fn load(path: &Path) -> Result<Secret, Failure> {
 pub fn make() -> Result<Secret, Failure> {
     let mut bytes = [0; 32];
     let filled = SysRng.try_fill_bytes(&mut bytes);
-    filled.map_err(|error| Failure::io("no random numbers")(std::io::Error::other(error)))?;
+    filled.map_err(|error| {
+        Failure::io("cannot read the system's random number generator")(std::io::Error::other(error))
+    })?;
     Ok(Secret::new(bytes))
 }

@@ -32,7 +32,7 @@ async fn who_knows_the_secret_and_is_no_member_learns_and_changes_nothing() {
         let (code, message) = refused(&relay, 77, own).await;
         assert!(code == "not_a_member" && !message.contains("n1"), "{code}: {message}");
     }
-    relay.line("is on no list of members").await;
+    relay.line("does not include this node").await;
     exchange(&mut nodes, "undisturbed").await;
     // And the operator is told.
     let RelayReply::Diagnosis(found) = relay.operator().await.ask(RelayRequest::Diagnose).await else { panic!() };
@@ -109,9 +109,9 @@ async fn a_node_that_is_alive_is_not_replaced() {
     let mut nodes = relay.three().await;
     let mut double = relay.attempt(2, hello(2));
     let LinkEvent::Refused(message) = double.next().await else { panic!("not refused") };
-    assert!(message.contains("n2 is connected already"), "{message}");
+    assert!(message.contains("n2 already has a live connection"), "{message}");
     exchange(&mut nodes, "undisturbed").await;
-    // Once the first has gone, the second is let in.
+    // Once the first disconnected, the second is let in.
     let [n1, n2, n3] = nodes;
     drop(n2);
     loop {
@@ -132,7 +132,7 @@ async fn a_dead_connection_gives_way() {
     let mut dead = relay.raw(2).await;
     let mut alive = relay.attempt(2, hello(2));
     assert_eq!(alive.next().await, LinkEvent::Connected);
-    relay.line("gives no sign of life").await;
+    relay.line("replacing the unresponsive connection").await;
     let mut rest = Vec::new();
     // The dead one's connection is closed; what it was sent before are the relay's pings.
     let _ = timeout(LONG, dead.read_to_end(&mut rest)).await.unwrap();

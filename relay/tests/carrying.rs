@@ -73,7 +73,7 @@ async fn each_fault_does_what_it_says_until_it_ends() {
     let reply = operator.partition("n1/n2/n3", Some(300)).await;
     assert!(matches!(reply, RelayReply::Partition(PartitionReply { heals_in_ms: Some(1..=300), .. })), "{reply:?}");
     operator.until(|status| !status.faults).await;
-    relay.line("the partition has ended by itself").await;
+    relay.line("the partition has expired").await;
     exchange(&mut nodes, "healed by itself").await;
 
     operator.link(LinkCommand::Cut { a: "n1".into(), b: "n2".into(), one_way: true, for_ms: None }).await;

@@ -73,7 +73,7 @@ impl Relay {
             }
         });
         let line = lines.recv_timeout(LONG).unwrap();
-        assert!(line.contains("starts, and carries nothing"), "{line}");
+        assert!(line.contains("starting; it forwards no messages"), "{line}");
         let address = line.split("address=").nth(1).unwrap().split(' ').next().unwrap().parse().unwrap();
         Self { child, address, socket, config, lines, dir }
     }

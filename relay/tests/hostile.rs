@@ -61,7 +61,7 @@ async fn nodes_that_break_the_protocol_are_closed() {
         let mut stream = relay.raw(3).await;
         let _ = stream.write_all(bytes).await;
         closed(&mut stream).await;
-        let line = relay.line("n3 has gone").await;
+        let line = relay.line("n3 disconnected").await;
         assert!(line.contains(word), "{line}");
         n1.send(1, "undisturbed");
         n2.hears(0, "undisturbed").await;
@@ -98,8 +98,8 @@ async fn whoever_falls_silent_or_stops_halfway_is_closed() {
         for event in [LinkEvent::PeerUp(3), LinkEvent::PeerUp(2), LinkEvent::PeerDown(3), LinkEvent::PeerDown(2)] {
             assert_eq!(n1.next().await, event);
         }
-        relay.line("n3 has gone: nothing was heard").await;
-        let line = relay.line("n2 has gone").await;
+        relay.line("n3 disconnected: nothing was heard").await;
+        let line = relay.line("n2 disconnected").await;
         assert!(line.contains("not completed"), "{line}");
     };
     tokio::join!(half, slow, silent, members);

@@ -33,9 +33,9 @@ async fn the_supervisor_is_told_who_is_connected_and_which_faults_are_set() {
     };
     let ready = supervisor.next();
     assert!(ready.contains("READY=1") && ready.contains("STATUS=listening on 127.0.0.1:"), "{ready}");
-    assert!(ready.contains("no member has come yet"), "{ready}");
+    assert!(ready.contains("no member has connected yet"), "{ready}");
     let node = relay.node(2).await;
-    told("; n2 connected, waiting for a majority of the members\n").await;
+    told("; n2 connected, waiting for a quorum\n").await;
     let other = relay.node(1).await;
     told("; n1, n2 of 3 members connected\n").await;
     drop(other);

@@ -38,7 +38,8 @@ class Balances(Case):
         depth = len(made.state_proof(state, key)[1])
         same = next(name for name in map("gh{}".format, range(100_000))
                     if all(made.bit(made.account_key(name), n) == made.bit(key, n) for n in range(depth)))
-        self.refused("the key is not", verify.check_balance, proof.replace(ghost.encode(), same.encode()), keys())
+        self.refused("the key does not match", verify.check_balance, proof.replace(ghost.encode(),
+                     same.encode()), keys())
         other = proof.replace(ghost.encode(), same.encode()).replace(b64(key).encode(), b64(made.account_key(same)).encode())
         self.assertEqual(other, self.proof(same))
         self.assertIn(f"there was no account {same};", verify.check_balance(other, keys()))

@@ -42,11 +42,11 @@ class Checkpoints(Case):
     def test_majority(self):
         for nodes in [("n1", "n2"), ("n3", "n1"), ("n2", "n1", "n3")]:
             self.assertEqual(tuple(self.check(checkpoint(SIZE, nodes)).signers), nodes)
-        self.refused("1 of 3 nodes: no majority", self.check, checkpoint(SIZE, ("n2",)))
-        self.refused("has signed already", self.check, checkpoint(SIZE, ("n2", "n2")))
-        self.refused("has signed already", self.check, checkpoint(SIZE, ("n1", "n2", "n1")))
+        self.refused("1 of 3 nodes: no quorum", self.check, checkpoint(SIZE, ("n2",)))
+        self.refused("has signed twice", self.check, checkpoint(SIZE, ("n2", "n2")))
+        self.refused("has signed twice", self.check, checkpoint(SIZE, ("n1", "n2", "n1")))
         self.assertEqual(self.check(checkpoint(SIZE, ("n1", "n2", "n4"))).signers, ["n1", "n2"])
-        self.refused("no majority.*does not count for this head", self.check, checkpoint(SIZE, ("n1", "n4")))
+        self.refused("no quorum.*not valid for this head", self.check, checkpoint(SIZE, ("n1", "n4")))
         text = (example().checkpoint_text(SIZE) + "\n").encode()
         for changed in (text, text + b"\n", text[:-1]):
             with self.assertRaises(verify.Invalid):
@@ -64,12 +64,12 @@ class Checkpoints(Case):
         self.check(signed(f"{origin}\n18446744073709551615\n{root}\n"))
         for why, text in [
             ("3 lines, not 4", f"{origin}\n8\n{root}\nmore\n"), ("3 lines, not 2", f"{origin}\n8\n"),
-            ("is not in 1 to", f"{origin}\n0\n{root}\n"), ("no decimal", f"{origin}\n08\n{root}\n"),
+            ("is not in 1 to", f"{origin}\n0\n{root}\n"), ("not a decimal", f"{origin}\n08\n{root}\n"),
             ("is not in 1 to", f"{origin}\n18446744073709551616\n{root}\n"), ("is not in 1 to", f"{origin}\n-8\n{root}\n"),
-            ("no decimal", f"{origin}\n8 \n{root}\n"), ("no decimal", f"{origin}\n٨\n{root}\n"),
-            ("is of", f"raftbank/{'0' * 64}\n8\n{root}\n"), ("is of", f"{origin.upper()}\n8\n{root}\n"),
+            ("not a decimal", f"{origin}\n8 \n{root}\n"), ("not a decimal", f"{origin}\n٨\n{root}\n"),
+            ("is for", f"raftbank/{'0' * 64}\n8\n{root}\n"), ("is for", f"{origin.upper()}\n8\n{root}\n"),
             ("base64", f"{origin}\n8\n{root[:-1]}\n"), ("base64", f"{origin}\n8\n {root}\n"),
-            ("not 32", f"{origin}\n8\n{b64(bytes(33))}\n"), ("one spelling", f"{origin}\n8\n{'A' * 42}B=\n"),
+            ("not 32", f"{origin}\n8\n{b64(bytes(33))}\n"), ("not canonical base64", f"{origin}\n8\n{'A' * 42}B=\n"),
             ("base64", f"{origin}\n8\n{'_' * 43}=\n"),
         ]:
             self.refused(why, self.check, signed(text))
@@ -91,7 +91,7 @@ class Checkpoints(Case):
         same_key = made.verifier_key("w", 4, node_seed("n1"))
         weak = "w+" + made.key_id("w", 4, bytes(32)).hex() + "+" + b64(b"\x04" + bytes(32)) + "\n"
         for why, text in [
-            ("not of one bank", lines[0] + made.verifier_key(f"raftbank/{'0' * 64}/n2", 1, seed)),
+            ("different clusters", lines[0] + made.verifier_key(f"raftbank/{'0' * 64}/n2", 1, seed)),
             ("twice", lines[0] + lines[0]), ("twice", lines[0] + same_key),
             ("twice", lines[0] + made.verifier_key(f"{origin}/n1", 1, seed)),
             ("twice", lines[0] + made.verifier_key(f"{origin}/n1", 4, seed)), ("weak", lines[0] + weak),
@@ -99,12 +99,13 @@ class Checkpoints(Case):
             ("8 nodes", example().keys(nodes=[f"n{n}" for n in range(1, 9)]).decode()),
             ("17 witnesses", example().keys(witnesses=[f"w{n}" for n in range(17)]).decode()),
             ("key ID", lines[0].replace("+", "+0", 1)), ("key ID", lines[0][:-1].replace("+", "+A", 1) + "\n"),
-            ("no verifier key", "x\n"), ("no verifier key", " \n"), ("no verifier key", lines[0] + "\t\n"),
+            ("not a verifier key", "x\n"), ("not a verifier key", " \n"), ("not a verifier key", lines[0] + "\t\n"),
             ("not the key name", made.verifier_key("raftbank/n1", 1, seed)),
-            ("no node name", made.verifier_key(f"{origin}/a:b", 1, seed)),
-            ("no node name", made.verifier_key(f"{origin}/", 1, seed)),
+            ("not a valid node name", made.verifier_key(f"{origin}/a:b", 1, seed)),
+            ("not a valid node name", made.verifier_key(f"{origin}/", 1, seed)),
             ("not the key name", made.verifier_key(f"{origin.upper()}/n1", 1, seed)),
-            *[("no name of a key", lines[0] + made.verifier_key(name, 4, seed)) for name in ("a b", "", "é", "a\x7f", "w" * 129)],
+            *[("not a valid key name", lines[0] + made.verifier_key(name, 4, seed))
+              for name in ("a b", "", "é", "a\x7f", "w" * 129)],
             ("type 2", lines[0] + made.verifier_key("w", 2, seed)), ("base64", lines[0][:-1] + " \n"),
             ("not 33", lines[0][:-5] + "\n"), ("line feed", lines[0][:-1]),
         ]:

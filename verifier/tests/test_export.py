@@ -30,24 +30,24 @@ class Export(Case):
         for place in range(len(lines)):
             self.refused("twice|is not next", check_export, b"".join(lines[:place + 1] + lines[place:]))
         data = b"".join(lines)
-        self.refused("not spelled", check_export, data.replace(b"\n", b"\r\n"))
-        self.refused("not spelled", check_export, data.replace(b'"amount":"5"', b'"amount": "5"'))
-        self.refused("not spelled", check_export, data.replace(b'"memo":"rent"', b'"memo":"\\u0072ent"'))
-        self.refused("not spelled", check_export, data.replace(b'"schema":1', b'"schema":1,"schema":1'))
-        self.refused("not spelled", check_export, data.replace(b'"schema":1', b'"schema":0'))
-        self.refused("not spelled", check_export, data.replace(b'"schema":1', b'"schema":true'))
-        self.refused("not spelled", check_export, data.replace(b"\\u001f", b"\\u001F"))
-        self.refused("not spelled|not JSON", check_export, b" " + data)
+        self.refused("not in canonical form", check_export, data.replace(b"\n", b"\r\n"))
+        self.refused("not in canonical form", check_export, data.replace(b'"amount":"5"', b'"amount": "5"'))
+        self.refused("not in canonical form", check_export, data.replace(b'"memo":"rent"', b'"memo":"\\u0072ent"'))
+        self.refused("not in canonical form", check_export, data.replace(b'"schema":1', b'"schema":1,"schema":1'))
+        self.refused("not in canonical form", check_export, data.replace(b'"schema":1', b'"schema":0'))
+        self.refused("not in canonical form", check_export, data.replace(b'"schema":1', b'"schema":true'))
+        self.refused("not in canonical form", check_export, data.replace(b"\\u001f", b"\\u001F"))
+        self.refused("not in canonical form|not JSON", check_export, b" " + data)
         self.refused("not JSON|not UTF-8", check_export, b"\xef\xbb\xbf" + data)
         self.refused("not JSON", check_export, data + b"\n")
-        self.refused("does not end", check_export, data[:-1])
+        self.refused("is unterminated", check_export, data[:-1])
         hash_ = example().blocks[0]["hash"].hex().encode()
         for other in (b"z" * 64, hash_.upper(), hash_[:-1], hash_ + b"00", hash_[:-1] + b" ", b""):
-            self.refused('"hash" has not 64', check_export, data.replace(b'"hash":"' + hash_, b'"hash":"' + other))
+            self.refused('"hash" is not 64', check_export, data.replace(b'"hash":"' + hash_, b'"hash":"' + other))
         self.refused('"hash" is not the hash', check_export, data.replace(b'"hash":"' + hash_, b'"hash":"' + b"0" * 64))
         self.refused("is empty", check_export, b"")
         with unittest.mock.patch.object(verify, "MAX_LINE", len(lines[0]) - 1):
-            self.refused("the line does not end, or has more", check_export, data)
+            self.refused("the line is unterminated or has more", check_export, data)
 
     def test_a_cut_end_needs_a_checkpoint(self):
         cut = b"".join(example().export().splitlines(keepends=True)[:-1])
@@ -60,16 +60,16 @@ class Export(Case):
         self.refused("the cluster id is", check_export, other.export(), cluster=example().cluster.hex())
         others = verify.check_keys(other.keys())
         head = verify.checkpoint_file(other.checkpoint(1), others)
-        self.refused("the checkpoint is of", check_export, example().export(), keys=others, checkpoint=head)
+        self.refused("the checkpoint is for", check_export, example().export(), keys=others, checkpoint=head)
         few = verify.check_keys(example().keys(nodes=["n1", "n2"]))
         head = verify.checkpoint_file(checkpoint(), few)
-        self.refused("not those of all members", check_export, example().export(), keys=few, checkpoint=head)
+        self.refused("do not match the full set of voters", check_export, example().export(), keys=few, checkpoint=head)
 
     def test_another_history_of_the_same_bank(self):
         other = made.Bank()
         other.block([("committed", "transfer", "r2", "alice", "bob", 6, "rent")])
         head = verify.checkpoint_file(other.checkpoint(2), keys())
-        self.refused("not those of the checkpoint", check_export, example().export(), keys=keys(), checkpoint=head)
+        self.refused("do not match the checkpoint", check_export, example().export(), keys=keys(), checkpoint=head)
 
     def test_rules_of_blocks(self):
         """Blocks that are whole in themselves - hash, proof-of-work, transaction root - and break one rule."""
@@ -77,8 +77,9 @@ class Export(Case):
         zero = bytes(32)
         for why, changes in [
             ("version 0", {"version": 0}), ("cluster id", {"cluster_id": zero}), ("height 2 is not next", {"height": 2}),
-            ("height 0 is not next", {"height": 0}), ('"previous"', {"previous": zero}), ("no node name", {"proposer": "a:b"}),
-            ("no node name", {"proposer": "n" * 33}), ("no node name", {"proposer": ""}),
+            ("height 0 is not next", {"height": 0}), ('"previous"', {"previous": zero}),
+            ("not a valid node name", {"proposer": "a:b"}),
+            ("not a valid node name", {"proposer": "n" * 33}), ("not a valid node name", {"proposer": ""}),
             ("time is below", {"time": 999}), ("the difficulty", {"difficulty": 3}),
             ("the transaction root", {"transaction_root": zero}), ("the state root", {"state_root": zero}),
         ]:
@@ -111,10 +112,10 @@ class Export(Case):
             ("is same_account", [("unknown_account", "transfer", "t", "x", "x", 1)]),
             ("the amount", [("unknown_account", "debit", "t", "x", 0)]),
             ("the amount", [("unknown_account", "debit", "t", "x", 2**63)]),
-            ("no account name", [("unknown_account", "debit", "t", "a b", 1)]),
-            ("no account name", [("unknown_account", "debit", "t", "a\n", 1)]),
-            ("no account name", [("unknown_account", "debit", "t", "a" * 65, 1)]),
-            ("no request id", [("unknown_account", "debit", "", "a", 1)]),
+            ("not a valid account name", [("unknown_account", "debit", "t", "a b", 1)]),
+            ("not a valid account name", [("unknown_account", "debit", "t", "a\n", 1)]),
+            ("not a valid account name", [("unknown_account", "debit", "t", "a" * 65, 1)]),
+            ("not a valid request id", [("unknown_account", "debit", "", "a", 1)]),
             ("memo is too long", [("committed", "transfer", "t", "alice", "bob", 1, "é" * 128 + "x")]),
             ("too long", [("committed", "put", "t", b"", b"")]),
             ("too long", [("committed", "put", "t", b"k" * 257, b"")]),
@@ -156,35 +157,36 @@ class Export(Case):
         check_export(block_0(more=fine))
         check_export(block_0(parameters(more=b"\x01")))  # a bank on Paxos
         for why, data in [
-            ("of block 0", block_0(term=1)), ("of block 0", block_0(nonce=1)), ("of block 0", block_0(proposer="n1")),
-            ("of block 0", block_0(previous=b"1" * 32)), ("of block 0", block_0(cluster_id=b"1" * 32)),
-            ("of the parameters", block_0(time=1001)), ("of the parameters", block_0(difficulty=5)),
+            ("wrong for block 0", block_0(term=1)), ("wrong for block 0", block_0(nonce=1)),
+            ("wrong for block 0", block_0(proposer="n1")),
+            ("wrong for block 0", block_0(previous=b"1" * 32)), ("wrong for block 0", block_0(cluster_id=b"1" * 32)),
+            ("match the parameters", block_0(time=1001)), ("match the parameters", block_0(difficulty=5)),
             ("above 24", block_0(parameters(difficulty=25), difficulty=25)), ("too long", block_0(parameters(more=b"x"))),
             ("too short", block_0(parameters()[:-1])), ("too short", block_0(b"")),
             ("1 to 128", block_0(parameters(name=b""))), ("1 to 128", block_0(parameters(salt=b"x" * 129))),
             ("UTF-8", block_0(parameters(name=b"\xff"))), ("control", block_0(parameters(name="a\x9fb".encode()))),
-            ("another key", block_0(keys=(b"raftbank/genesi", b"raftbank/members"))),
-            ("another key", block_0(keys=(b"raftbank/members", b"raftbank/genesis"))),
-            ("begins with these", block_0(second=members(lambda members: members.change(0, "promote", 1)))),
-            ("begins with these", block_0(second=members(names=("n2", "n1")))),
-            ("begins with these", block_0(second=members(lambda members: members.enter("n3", "3" * 64, 3)))),
+            ("the wrong key", block_0(keys=(b"raftbank/genesi", b"raftbank/members"))),
+            ("the wrong key", block_0(keys=(b"raftbank/members", b"raftbank/genesis"))),
+            ("initial member list", block_0(second=members(lambda members: members.change(0, "promote", 1)))),
+            ("initial member list", block_0(second=members(names=("n2", "n1")))),
+            ("initial member list", block_0(second=members(lambda members: members.enter("n3", "3" * 64, 3)))),
             ("too few", block_0(second=members(names=()))), ("too many", block_0(second=members(names=map("n{}".format, range(1, 9))))),
-            ("not as in a block 0", block_0(more=[b])),
-            ("not as in a block 0", block_0(more=[("account_exists", "open", "genesis:2", "world")])),
+            ("is invalid in block 0", block_0(more=[b])),
+            ("is invalid in block 0", block_0(more=[("account_exists", "open", "genesis:2", "world")])),
             ("memo", block_0(more=[*fine[:3], (*fine[3], "hello")])),
-            ("not those of a block 0", block_0(more=[a, entry(3, "put", b"k", b"v")])),
-            ("another key", block_0(more=[entry(2, "put", b"k", b"v")])),
+            ("are not valid for block 0", block_0(more=[a, entry(3, "put", b"k", b"v")])),
+            ("the wrong key", block_0(more=[entry(2, "put", b"k", b"v")])),
             ("0 assets", block_0(more=[entry(2, "put", b"raftbank/assets", b"")])),
-            ("order of their codes", block_0(more=[entry(2, "put", b"raftbank/assets", b"\x03USD\x02\x03EUR\x02")])),
-            ("order of their codes", block_0(more=[entry(2, "put", b"raftbank/assets", b"\x03EUR\x02\x03EUR\x03")])),
-            ("order of their codes", block_0(more=[entry(2, "put", b"raftbank/assets", bytes(2))])),
+            ("not sorted by code", block_0(more=[entry(2, "put", b"raftbank/assets", b"\x03USD\x02\x03EUR\x02")])),
+            ("not sorted by code", block_0(more=[entry(2, "put", b"raftbank/assets", b"\x03EUR\x02\x03EUR\x03")])),
+            ("not sorted by code", block_0(more=[entry(2, "put", b"raftbank/assets", bytes(2))])),
             ("more than 18", block_0(more=[entry(2, "put", b"raftbank/assets", b"\x03EUR\x13")])),
-            ("no code", block_0(more=[entry(2, "put", b"raftbank/assets", b"\x03eur\x02")])),
+            ("not a valid asset code", block_0(more=[entry(2, "put", b"raftbank/assets", b"\x03eur\x02")])),
             ("author or a value date", block_0(more=[(*a, {"by": "kim"})])),
             ("author or a value date", block_0(more=[*fine[:3], (*fine[3], {"date": "2026-11-30"})])),
-            ("not those of a block 0", block_0(more=[entry(2, "member", "remove", "n2")])),
-            ("not those of a block 0", block_0(more=[a, entry(3, "credit", "a", 1), entry(4, "open", "b")])),
-            ("not those of a block 0", block_0(more=[*fine, entry(6, "debit", "a", 9)])),
+            ("are not valid for block 0", block_0(more=[entry(2, "member", "remove", "n2")])),
+            ("are not valid for block 0", block_0(more=[a, entry(3, "credit", "a", 1), entry(4, "open", "b")])),
+            ("are not valid for block 0", block_0(more=[*fine, entry(6, "debit", "a", 9)])),
             ("credits", block_0(more=[a, b, entry(4, "credit", "b", 1), entry(5, "credit", "a", 1)])),
             ("credits", block_0(more=[a, entry(3, "credit", "a", 1), entry(4, "credit", "a", 1)])),
         ]:

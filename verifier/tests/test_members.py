@@ -63,10 +63,10 @@ class Changes(Case):
             ("is too_many_members", [member(f"a{n}", "add", f"l{n}", f"{n:064}", False) for n in range(33)]),
             ("is reserved_key", [("committed", "put", "a", b"raftbank/members", b"")]),
             ("is committed", [("reserved_key", "put", "a", b"raftbank", b"")]),
-            ("no node name", [member("a", "remove", "n 1")]),
+            ("not a valid node name", [member("a", "remove", "n 1")]),
             ("note is too long", [member("a", "signed", "x" * 4_097, outcome="nothing_to_sign")]),
             ("zeros", [member("a", "refound", 1, "0" * 64)]),
-            ('"key" has not 64', [member("a", "rekey", "n1", "AB" * 32)]),
+            ('"key" is not 64', [member("a", "rekey", "n1", "AB" * 32)]),
         ]:
             bank = made.Bank()
             bank.apply = lambda *_: None  # it is refused before its state is looked at
@@ -119,7 +119,7 @@ class Heads(Case):
                 for signers in itertools.combinations("1234", count):
                     head = bank.checkpoint(size, [f"n{n}" for n in signers])
                     if len(set(signers) & set(voters)) <= len(voters) // 2:
-                        self.refused("no majority", verify.checkpoint_file, head, keys)
+                        self.refused("no quorum", verify.checkpoint_file, head, keys)
                     else:
                         verify.checkpoint_file(head, keys)
 
@@ -134,7 +134,8 @@ class Heads(Case):
                 self.assertIn(f"contains the head of size {size} ", said)
             for fewer in range(len(signers)):
                 some = verify.check_keys(bank.keys(nodes=signers[:fewer] + signers[fewer + 1:]))
-                self.refused("not those of all members", check_export, bank.export(), keys=some, checkpoint=head)
+                self.refused("do not match the full set of voters", check_export, bank.export(),
+                             keys=some, checkpoint=head)
         # An old receipt holds by the new file
         for keys in (verify.check_keys(bank.keys()), followed()):
             verify.check_receipt(bank.receipt(1, 0, 3, bank.checkpoint(3, ("n1", "n2"))), keys)
@@ -148,7 +149,7 @@ class Heads(Case):
         last, first = (verify.checkpoint_file(bank.checkpoint(size, ["n2"]), alone) for size in (8, 9))
         for head in (last, first):
             check_export(bank.export(), keys=alone, checkpoint=head)
-        self.refused("the checkpoint is of", verify.checkpoint_file, bank.checkpoint(9, ["n2", "n3"]), old)
+        self.refused("the checkpoint is for", verify.checkpoint_file, bank.checkpoint(9, ["n2", "n3"]), old)
         # A receipt of an old request, from the bank as it is now
         verify.check_receipt(bank.receipt(7, 0, 9, bank.checkpoint(9, ["n2"])), alone)
 
@@ -162,15 +163,15 @@ class FollowedKeys(Case):
 
     def test_changes_that_do_not_follow(self):
         bank, (first, second) = changed()
-        self.refused("does not count", followed, [second, first])
-        self.refused("does not count", followed, [second])
-        self.refused("no majority", followed, [first, first])
+        self.refused("not valid for", followed, [second, first])
+        self.refused("not valid for", followed, [second])
+        self.refused("no quorum", followed, [first, first])
         all_three = bank.change(2, bank.checkpoint(3, ("n1", "n2", "n3")))
-        self.refused("no change of the voters behind block 2", followed, [all_three, all_three])
-        self.refused("no change of the voters behind block 0", followed, [bank.change(3, bank.checkpoint(4))])
+        self.refused("not a voter change after block 2", followed, [all_three, all_three])
+        self.refused("not a voter change after block 0", followed, [bank.change(3, bank.checkpoint(4))])
         self.refused("1 of 3", followed, [bank.change(2, bank.checkpoint(3, ["n2"]))])
-        self.refused("does not count", followed, [bank.change(2, bank.checkpoint(3, ["n1", "n2", "n4"]))])
-        self.refused("does not count", followed, [bank.change(2, bank.checkpoint(3, ("n1", "n2"), ("w",)))])
+        self.refused("not valid for", followed, [bank.change(2, bank.checkpoint(3, ["n1", "n2", "n4"]))])
+        self.refused("not valid for", followed, [bank.change(2, bank.checkpoint(3, ("n1", "n2"), ("w",)))])
         # The head may cover more than the change.
         later = bank.change(2, bank.checkpoint(4, ("n1", "n2")), 4)
         self.assertEqual(followed([later]).changes, followed([first]).changes)
@@ -178,7 +179,7 @@ class FollowedKeys(Case):
         parts = {name: change.split(b"\n") for name, change in (("first", first), ("second", second))}
         for place in (1, 2):
             mixed = parts["first"][:place] + parts["second"][place:place + 1] + parts["first"][place + 1:]
-            self.refused("has other members", followed, [b"\n".join(mixed)])
+            self.refused("members do not match", followed, [b"\n".join(mixed)])
         for other in (first + b"\n", first[:-1], first.replace(b"v1", b"v0", 1), first.replace(b"\n", b"\r\n"), b""):
             with self.assertRaises(verify.Invalid):
                 followed([other])
@@ -189,7 +190,7 @@ class FollowedKeys(Case):
         other.block([member("a", "remove", "n3")])
         text = other.checkpoint_text(2)
         head = (text + "\n" + bank.signature("n1", text) + bank.signature("n2", text)).encode()
-        self.refused("the checkpoint is of", followed, [other.change(1, head)])
+        self.refused("the checkpoint is for", followed, [other.change(1, head)])
 
     def test_a_voter_with_a_weak_key(self):
         bank = made.Bank()

@@ -60,7 +60,7 @@ class Receipts(Case):
         other = made.Bank(salt="other")
         data = other.receipt(0, 1, 1, other.checkpoint(1))
         verify.check_receipt(data, verify.check_keys(other.keys()))
-        self.refused("the checkpoint is of", verify.check_receipt, data, keys())
+        self.refused("the checkpoint is for", verify.check_receipt, data, keys())
         # The same block proven to a checkpoint of another size, or of another history of the same bank
         self.refused("hashes|does not lead", check_receipt, 1, 0,
                      receipt(1, 0).replace(checkpoint(8), checkpoint(7)))

@@ -1,4 +1,4 @@
-"""Pays with a raftbank, exactly once, whatever breaks on the way. Begin with `Bank`."""
+"""Client for the raftbank HTTP API, with idempotent retries. Start with `Bank`."""
 from .answers import Account, Balance, Committed, Event, Hold, Movement, Posting, Request, Statement, Status
 from .bank import Amount, Bank, Transfer
 from .errors import BankError, IdReused, NotExecuted, Refused, Unknown, WrongUsage

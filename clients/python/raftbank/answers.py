@@ -1,4 +1,4 @@
-"""What the bank answers. Amounts are decimals; what does not apply is None, or empty."""
+"""Response types. Amounts are decimals; fields that do not apply are None or empty."""
 import dataclasses
 import functools
 import typing
@@ -13,13 +13,13 @@ _hints: Callable[[Any], dict[str, Any]] = functools.cache(typing.get_type_hints)
 
 @dataclass(frozen=True)
 class Committed:
-    """A request that is done, for ever."""
+    """A durably committed request."""
 
     id: str
     height: int  # of its block
-    index: int  # its place in the block
-    duplicate: bool  # it was done before you asked, under the same id
-    balances: Mapping[str, Decimal] = field(default_factory=dict)  # what the accounts concerned have now
+    index: int  # its position in the block
+    duplicate: bool  # an earlier call with the same id had already committed it
+    balances: Mapping[str, Decimal] = field(default_factory=dict)  # current balances of the affected accounts
 
 
 @dataclass(frozen=True)
@@ -35,15 +35,15 @@ class Account:
 
 @dataclass(frozen=True)
 class Balance(Account):
-    """An account as it is now."""
+    """An account's current balance."""
 
-    held: Decimal = Decimal(0)  # for holds that are open
-    available: Decimal = Decimal(0)  # what can be spent
+    held: Decimal = Decimal(0)  # reserved by open holds
+    available: Decimal = Decimal(0)  # the amount that can be spent
 
 
 @dataclass(frozen=True)
 class Movement:
-    """Money that went from one account to another."""
+    """A movement of money between two accounts."""
 
     from_: str
     to: str
@@ -54,7 +54,7 @@ class Movement:
 
 @dataclass(frozen=True)
 class Hold(Movement):
-    """Money that is held for a payment, or was."""
+    """A hold (pending transfer), open or resolved."""
 
     id: str = ""
     status: str = ""  # "pending", "posted", "voided" or "expired"
@@ -63,24 +63,24 @@ class Hold(Movement):
 
 @dataclass(frozen=True)
 class Request:
-    """A request with its outcome. Its verb decides which of the other fields it has."""
+    """A request with its outcome. Its verb determines which optional fields are set."""
 
     id: str
     verb: str  # "transfer", "credit", "pending", "post", "reverse", …
-    outcome: str  # "committed", or why the bank refused it
+    outcome: str  # "committed", or the refusal code
     height: int
     time_ms: int
-    by: str = ""  # who asked for it: the name of the token
+    by: str = ""  # the name of the token that submitted it
     from_: Optional[str] = None
     to: Optional[str] = None
     account: Optional[str] = None
     amount: Optional[Decimal] = None
     asset: Optional[str] = None
     memo: str = ""
-    transfers: list[Movement] = field(default_factory=list)  # those of a linked request
-    reverses: Optional[str] = None  # the payment that it gives money back of
+    transfers: list[Movement] = field(default_factory=list)  # the legs of a linked request
+    reverses: Optional[str] = None  # the id of the payment that it refunds
     returned: Optional[str] = None  # how much of it was refunded; "all" for linked transfers
-    hold: Optional[Hold] = None  # the one that it made, posted or voided, or that has expired
+    hold: Optional[Hold] = None  # the hold that was created, posted, voided or expired
 
     @property
     def returned_amount(self) -> Optional[Decimal]:
@@ -94,24 +94,24 @@ class Request:
 
 @dataclass(frozen=True)
 class Event(Request):
-    """Something that happened: a request, or a hold that has expired (`verb` is "expire")."""
+    """A ledger event: a request, or the expiry of a hold (`verb` is "expire")."""
 
     cursor: str = ""  # opaque: `events(after=…)` resumes after it
-    movements: list[Movement] = field(default_factory=list)  # all money that it has moved
+    movements: list[Movement] = field(default_factory=list)  # all money that it moved
 
 
 @dataclass(frozen=True)
 class Posting:
-    """A line of an account's history."""
+    """An entry in an account's history."""
 
     id: str
     verb: str
-    outcome: str  # "committed", or why the bank refused it
+    outcome: str  # "committed", or the refusal code
     height: int
     time_ms: int
-    date: str  # the day that it counts for
+    date: str  # the value date
     change: Decimal
-    balance: Decimal  # after it
+    balance: Decimal  # after this posting
     by: str = ""
     memo: str = ""
     counterpart: Optional[str] = None  # the other account
@@ -124,7 +124,7 @@ class Posting:
 
 @dataclass(frozen=True)
 class Statement:
-    """What an account had, what came and went, and what is left."""
+    """An account statement: opening balance, money in, money out and closing balance."""
 
     account: str
     opening: Decimal
@@ -137,7 +137,7 @@ class Statement:
 
 @dataclass(frozen=True)
 class Status:
-    """The node that answers."""
+    """The status of the responding node."""
 
     node: str
     role: str

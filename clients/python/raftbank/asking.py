@@ -1,4 +1,4 @@
-"""The rule for asking again: a payment goes out under its id until the bank has decided, or the time is over."""
+"""Retries: a request is resent with the same idempotency key until its outcome is final or the timeout expires."""
 import random
 import re
 import time
@@ -20,7 +20,7 @@ def ask(link: Link, timeout: float, method: str, path: str, body: Optional[Json]
     """What the gateway answers, within `timeout` seconds. A payment has an `id`, a question has none."""
     # HTTP strips blanks and the gateway strips quotes: it would pay under another id than the caller keeps.
     if id is not None and not re.fullmatch(r"[A-Za-z0-9._:-]{1,64}", id):
-        raise WrongUsage(f"an id is 1 to 64 of a-z A-Z 0-9 . _ : - and {id[:80]!r} is not", "bad_id", id)
+        raise WrongUsage(f"invalid id {id[:80]!r}: use 1 to 64 characters from a-z A-Z 0-9 . _ : -", "bad_id", id)
     asked = _Asked(id)
     headers = {} if id is None else {"Idempotency-Key": id}
     for left in _attempts(timeout, [asked]):
@@ -66,7 +66,7 @@ class _Asked:
     def __init__(self, id: Optional[str]) -> None:
         self.id = id
         self.is_settled = False
-        self.outcome: Union[Json, BankError] = NotExecuted("the time was over before it was sent", "timeout", id)
+        self.outcome: Union[Json, BankError] = NotExecuted("timed out before the request was sent", "timeout", id)
         self.wait = 0.0
         # An attempt may have been executed. Then "not executed" speaks of a later one, and settles nothing.
         self._is_unsure = False
@@ -84,7 +84,7 @@ class _Asked:
     def heard(self, status: int, body: Json) -> None:
         """The answer to an attempt."""
         # Without a code it does not come from the gateway, but from a proxy before it. That knows nothing of payments.
-        code, message = body.get("code"), str(body.get("detail", f"the answer was {status}, and not from a raftbank"))
+        code, message = body.get("code"), str(body.get("detail", f"HTTP {status}, not from a raftbank gateway"))
         if status in (200, 201) and body and self.id in (None, body.get("id")):
             self.is_settled, self.outcome = True, body
             if self._is_unsure and "duplicate" in body:
@@ -92,7 +92,7 @@ class _Asked:
         elif code and status == 422:
             self._end(Refused, code, message)
         elif code and status == 409:
-            self._end(IdReused, code, f"the id {self.id} was used for something else: your program has to be corrected")
+            self._end(IdReused, code, f"the id {self.id} was already used for a different request: fix the caller")
         elif status == 429 or (code and status == 503):  # a proxy that limits the rate has not passed it on
             self._again(NotExecuted, code or "http_429", message)
         elif status in (200, 201, 408) or status >= 500:
@@ -105,7 +105,7 @@ class _Asked:
     def _wrong(self, code: str, message: str) -> None:
         """Nothing that another attempt would mend. It speaks of this one alone."""
         if self._is_unsure:
-            self._end(Unknown, code, f"{message}. But an earlier attempt may have been executed")
+            self._end(Unknown, code, f"{message}. However, an earlier attempt may have been executed")
         else:
             self._end(WrongUsage, code, message)
 
@@ -116,7 +116,7 @@ class _Asked:
         # A question changes nothing, whatever became of it.
         self._is_unsure |= kind is Unknown and self.id is not None
         if self._is_unsure:
-            self.outcome = Unknown(f"nobody knows yet whether this was done: {message}", code, self.id)
+            self.outcome = Unknown(f"the outcome is unknown: {message}", code, self.id)
         else:
             self.outcome = NotExecuted(message, code, self.id)
 

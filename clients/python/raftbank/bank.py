@@ -1,4 +1,4 @@
-"""The bank, as a program sees it: one method for each thing that it can do."""
+"""The client: one method for each operation of the HTTP API."""
 import reprlib
 import secrets
 import ssl
@@ -23,7 +23,7 @@ BATCH_MAX = 1_000
 
 @dataclass(frozen=True)
 class Transfer:
-    """A payment of a batch, which needs an `id`, or one of linked transfers, which share one."""
+    """One transfer in a batch, where it needs an `id`, or one leg of linked transfers, which share an id."""
 
     from_: str
     to: str
@@ -34,15 +34,16 @@ class Transfer:
 
 
 class Bank:
-    """A bank behind its gateway.
+    """A client for one raftbank gateway.
 
-    Every method that changes something takes an `id`, and the bank executes each id once, for ever. If you give none,
-    it is random; it stands in the answer and in every error. Each call sends itself again under its id, for up to
-    `timeout` seconds. It ends with an answer or a `BankError`.
+    Every write takes an `id`, its idempotency key: the ledger executes each id at most once, and ids never expire. If
+    you omit it, a random one is generated and included in the result and in every error. A call retries with the same
+    id for up to `timeout` seconds, then returns a result or raises a `BankError`.
 
-    Methods that move money take an `asset`, such as "EUR". If the amount would be in another one, nothing is executed.
+    Methods that move money take an optional `asset`, such as "EUR". If the amount would be in a different asset,
+    nothing is executed.
 
-    Threads can share a Bank. It keeps a connection for each call that is under way at the same time.
+    A Bank is thread-safe. It keeps one connection for each concurrent call.
     """
 
     def __init__(self, url: str, token: str, *, timeout: float = 30.0, tls: Optional[ssl.SSLContext] = None) -> None:
@@ -50,7 +51,7 @@ class Bank:
         self._timeout = timeout
 
     def close(self) -> None:
-        """Closes the connections. A later call opens one again."""
+        """Closes the connections. A later call reconnects."""
         self._link.close()
 
     def __enter__(self) -> "Bank":
@@ -63,34 +64,34 @@ class Bank:
 
     def transfer(self, from_: str, to: str, amount: Amount, memo: str = "", *, id: Optional[str] = None,
                  asset: Optional[str] = None) -> Committed:
-        """Moves money."""
+        """Transfers money between two accounts."""
         return self._write("transfers", id, _transfer(Transfer(from_, to, amount, memo, asset=asset)))
 
     def transfers(self, transfers: Iterable[Transfer]) -> list[Union[Committed, Refused]]:
-        """Many payments, and what the bank decided for each, in their order. Much faster than one after the other.
+        """Submits a batch and returns each transfer's outcome, in order. Much faster than one call per transfer.
 
-        If something else happens to one of them, that is raised, and the others may be done. So call again with all of
-        them; after a `WrongUsage`, correct the one that it names first.
+        Any error other than a refusal is raised, and the other transfers may have committed. Retry the whole batch;
+        after a `WrongUsage`, first fix the transfer that it names.
         """
         rows = [_transfer(each) for each in transfers]
         if any("id" not in row for row in rows):
-            raise ValueError("each transfer of a batch needs an id")
+            raise ValueError("every transfer in a batch needs an id")
         parts = [rows[first:first + BATCH_MAX] for first in range(0, len(rows), BATCH_MAX)]
         answers = [each for part in parts for each in ask_many(self._link, self._timeout, "/v1/transfers/batch", part)]
         return [each if isinstance(each, Refused) else read(Committed, each) for each in answers]
 
     def linked(self, transfers: Iterable[Transfer], *, id: Optional[str] = None) -> Committed:
-        """Several transfers as one: all of them or none. Each sees what those before it left."""
+        """Executes several transfers atomically. Each sees the balances left by the previous ones."""
         rows = [_transfer(each) for each in transfers]
         if any("id" in row for row in rows):
-            raise ValueError("linked transfers have one id together")
+            raise ValueError("linked transfers share one id: pass it to linked(), not to each Transfer")
         return self._write("transfers/linked", id, {"transfers": rows})
 
     def refund(self, payment: str, amount: Optional[Amount] = None, memo: str = "", *,
                id: Optional[str] = None, asset: Optional[str] = None) -> Committed:
-        """Gives money back along a payment: a part of it, or without an amount what is left of it.
+        """Refunds part of a payment or, if `amount` is omitted, all that has not been refunded yet.
 
-        That is all of it, less what went back before. So never more goes back than went.
+        Refunds can never total more than the original payment.
         """
         body = {"amount": _amount(amount), "memo": memo, "asset": asset}
         return self._write(f"requests/{quote(payment, safe='')}/reverse", id, body)
@@ -99,80 +100,80 @@ class Bank:
 
     def credit(self, account: str, amount: Amount, memo: str = "", *, id: Optional[str] = None,
                asset: Optional[str] = None) -> Committed:
-        """Cash comes in."""
+        """Deposits money into an account from outside the ledger."""
         return self._write("credits", id, {"account": account, "amount": _amount(amount), "memo": memo, "asset": asset})
 
     def debit(self, account: str, amount: Amount, memo: str = "", *, id: Optional[str] = None,
               asset: Optional[str] = None) -> Committed:
-        """Cash goes out."""
+        """Withdraws money from an account to outside the ledger."""
         return self._write("debits", id, {"account": account, "amount": _amount(amount), "memo": memo, "asset": asset})
 
-    # Money that is held first
+    # Holds
 
     def hold(self, from_: str, to: str, amount: Amount, seconds: int, memo: str = "", *, four_eyes: bool = False,
              id: Optional[str] = None, asset: Optional[str] = None) -> Committed:
-        """Holds money until it is posted or voided, or the time is over. `four_eyes`: somebody else has to post it."""
+        """Reserves money until the hold is posted, voided or expires. With `four_eyes`, someone else must post it."""
         body = _transfer(Transfer(from_, to, amount, memo, asset=asset))
         return self._write("holds", id, {**body, "expires_in_s": seconds, "four_eyes": four_eyes})
 
     def post(self, hold: str, amount: Optional[Amount] = None, memo: str = "", *,
              id: Optional[str] = None, asset: Optional[str] = None) -> Committed:
-        """Takes the money that the hold with this id has, all of it or less. The rest is free again."""
+        """Posts (captures) a hold in full or in part, and releases the remainder."""
         body = {"amount": _amount(amount), "memo": memo, "asset": asset}
         return self._write(f"holds/{quote(hold, safe='')}/post", id, body)
 
     def void(self, hold: str, *, id: Optional[str] = None) -> Committed:
-        """Frees the money that the hold with this id has."""
+        """Voids a hold, releasing the reserved money."""
         return self._write(f"holds/{quote(hold, safe='')}/void", id, {})
 
     # Accounts
 
     def open(self, account: str, *, asset: Optional[str] = None, overdraft: Optional[Amount] = None,
              id: Optional[str] = None) -> Committed:
-        """Opens an account. `asset`: if the bank has several. `overdraft`: an amount, or "unlimited"."""
+        """Opens an account. Pass `asset` if the ledger has several. `overdraft` is an amount or "unlimited"."""
         return self._write("accounts", id, {"account": account, "asset": asset, "overdraft": _amount(overdraft)})
 
     def balance(self, account: str) -> Balance:
-        """What an account has, with all that was confirmed before you ask."""
+        """Returns an account's balance, reflecting every write acknowledged before the call."""
         return self._read(Balance, f"accounts/{quote(account, safe='')}")
 
     def accounts(self) -> Iterator[Account]:
-        """All accounts, by name."""
+        """Iterates over all accounts, ordered by name."""
         return self._pages(Account, "accounts", "accounts")
 
     def history(self, account: str) -> Iterator[Posting]:
-        """All that happened to an account, the oldest first. What the bank refused is there, too."""
+        """Iterates over an account's history, oldest first, including refused requests."""
         return self._pages(Posting, f"accounts/{quote(account, safe='')}/history", "postings")
 
     def statement(self, account: str, from_: Optional[str] = None, to: Optional[str] = None) -> Statement:
-        """Opening balance, movements, closing balance. Both ends are dates such as "2026-11-30", and belong to it."""
+        """Returns an account statement. `from_` and `to` are inclusive dates such as "2026-11-30"."""
         return self._read(Statement, f"accounts/{quote(account, safe='')}/statement", {"from": from_, "to": to})
 
     # The chain
 
     def request(self, id: str) -> Request:
-        """A request, and what came of it. To learn whether a payment was made, send it again instead."""
+        """Looks up a request and its outcome. To resolve an `Unknown`, retry the payment with the same id instead."""
         return self._read(Request, f"requests/{quote(id, safe='')}")
 
     def receipt(self, id: str) -> str:
-        """The proof that a request is in the chain, as a file that anyone can check."""
+        """Returns the text of a receipt: proof that the request is in the chain, verifiable offline."""
         return str(self._ask(f"requests/{quote(id, safe='')}/receipt")["receipt"])
 
     def status(self) -> Status:
-        """The node that answers, and whom it follows."""
+        """Returns the status of the responding node, including its current leader."""
         return self._read(Status, "status")
 
     def events(self, after: Optional[str] = None, *, from_: int = 0, silence: float = 30.0) -> Iterator[Event]:
-        """All that happens, for ever: each event once, in the order of the chain, over as many connections as it takes.
+        """Streams events indefinitely, each once and in chain order, reconnecting as needed.
 
-        `after` is the `cursor` of the last event that you have. With None, the events begin with the block `from_`. A
-        connection that is silent for `silence` seconds is given up; the gateway says something every 10.
+        `after` is the `cursor` of the last event you processed. If it is None, the stream starts at block `from_`. A
+        connection that is idle for `silence` seconds is replaced; the gateway sends a keep-alive every 10 seconds.
 
         Raises `WrongUsage` with the code `unknown_cursor` if the cursor is not in this ledger, as after a restore
         from a backup.
         """
         if after == "":  # what a file has that was cut off: all events once more would be a bad surprise
-            raise ValueError("`after` is empty, and no cursor: to begin with the block `from_`, give None")
+            raise ValueError("`after` is empty: pass a cursor, or None to start at block `from_`")
         events = follow(self._link, f"/v1/events?from={from_}", after, silence)
         return (read(Event, {**body, "cursor": cursor}) for cursor, body in events)
 
@@ -207,7 +208,7 @@ def _transfer(transfer: Transfer) -> dict[str, Any]:
 
 def _id(id: object) -> str:
     if not isinstance(id, str):
-        raise TypeError(f"an id is a str, and {reprlib.repr(id)} is of type {type(id).__name__}: nothing was sent")
+        raise TypeError(f"id must be a str, but {reprlib.repr(id)} is of type {type(id).__name__}: nothing was sent")
     return id
 
 
@@ -219,7 +220,7 @@ def _amount(amount: Optional[Amount]) -> Optional[str]:
         return str(amount)
     if not isinstance(amount, Decimal):
         raise TypeError(f"{reprlib.repr(amount)} is a {type(amount).__name__}, which can be off by a cent: "
-                        'give Decimal("12.50"), "12.50" or a whole number')
+                        'pass Decimal("12.50"), "12.50" or an int')
     if not amount.is_finite() or abs(amount.adjusted()) > 40:  # written out, 1E+999999999 would fill the memory
-        raise ValueError(f"{amount} is no amount")
+        raise ValueError(f"{amount} is not a valid amount")
     return format(amount, "f")

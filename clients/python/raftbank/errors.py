@@ -1,11 +1,11 @@
-"""What a call can end with, if it is not done."""
+"""The exceptions that calls raise."""
 from typing import Optional
 
 
 class BankError(Exception):
-    """The call is not done. `code` is for programs, the text for people, `id` is that of the payment.
+    """Base class of all errors. `code` is stable and machine-readable; `id` is the request's idempotency key.
 
-    `account`, and for linked transfers `leg` (from 0), say what the error is about. They are None if that is not known.
+    `account` and, for linked transfers, the zero-based `leg` locate the error. They are None if unknown.
     """
 
     leg: Optional[int] = None
@@ -23,31 +23,31 @@ class BankError(Exception):
 
 
 class Refused(BankError):
-    """The bank has decided: no. This id gets the same answer for ever; a new attempt needs a new id."""
+    """The ledger refused the request. This is final for this id; a new attempt needs a new id."""
 
 
 class NotExecuted(BankError):
-    """Nothing happened in this call. Call again later, with the same id.
+    """This call had no effect. Retry later with the same id.
 
-    It speaks of this call alone: after an `Unknown`, only a result, a `Refused` or an `IdReused` settles it.
+    It says nothing about earlier calls: only a result, a `Refused` or an `IdReused` resolves an earlier `Unknown`.
     """
 
 
 class Unknown(BankError):
-    """Nobody knows yet whether this was done, and it may still happen. Call again with the same `id` until you know."""
+    """The outcome is unknown: the request may have committed, or still may. Retry with the same `id` to find out."""
 
 
 class WrongUsage(BankError):
-    """Nothing happened in this call, and it has to be corrected: a bad amount, say, or a token that may not do this.
+    """This call had no effect and must be corrected: for example, an invalid amount or a token without permission.
 
-    Or the gateway can't find what it is about, such as the hold. Once that is mended, the same id can be used again.
-    An unknown account can also be `Refused`, which is for ever.
+    Also raised if the gateway cannot find what the call refers to, such as a hold. The id can be reused after the fix.
+    An unknown account can also cause `Refused`, which is final.
     """
 
 
 class IdReused(WrongUsage):
-    """This id was used for something else, such as the same order with another amount. Correct your program.
+    """The id was already used for a different request, such as the same order with another amount. Fix the caller.
 
-    Nothing happened in this call, but do not call it declined, and do not try a new id: what was done under this id may
-    have paid the order. `Bank.request` tells what it was.
+    This call had no effect, but do not treat it as declined or retry with a new id: the earlier request may have paid
+    the order. `Bank.request` returns that request.
     """

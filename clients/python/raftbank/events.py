@@ -1,4 +1,4 @@
-"""What happens in the bank, one event after the other, over as many connections as it takes."""
+"""The event stream, resumed across reconnects."""
 import http.client
 import json
 import logging
@@ -28,7 +28,7 @@ def follow(link: Link, path: str, after: Optional[str], silence: float) -> Itera
                 headers["Last-Event-ID"] = cursor
             with closing(link.stream(path, headers, silence)) as response:
                 _check(response)
-                why = "the gateway has ended it"
+                why = "the gateway closed the stream"
                 for name, id, data in _events(response):
                     after = id or after
                     if name == "unavailable":
@@ -48,7 +48,7 @@ def follow(link: Link, path: str, after: Optional[str], silence: float) -> Itera
             raise WrongUsage(str(error), "untrusted_certificate") from error
         except (NotSent, NoAnswer, OSError, http.client.HTTPException) as error:
             why = str(error) or type(error).__name__
-        log.info("the events go on over a new connection: %s", why)
+        log.info("reconnecting the event stream: %s", why)
         time.sleep(pause * random.uniform(0.5, 1))
         pause = min(2 * pause, PAUSE_MAX_S)
 
@@ -58,7 +58,7 @@ def _check(response: http.client.HTTPResponse) -> None:
     if response.status == 200 and response.headers.get_content_type() == "text/event-stream":
         return
     problem = read_object(response)
-    message = str(problem.get("detail", f"the answer was {response.status}, and no events"))
+    message = str(problem.get("detail", f"expected an event stream, got HTTP {response.status}"))
     if response.status in (408, 429) or response.status >= 500:
         raise NoAnswer(message)
     raise WrongUsage(message, str(problem.get("code", f"http_{response.status}")))

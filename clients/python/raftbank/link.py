@@ -1,4 +1,4 @@
-"""The way to the gateway: one request goes out, one answer comes back. Nothing here knows what they mean."""
+"""HTTP transport to the gateway. It does not interpret requests or responses."""
 import functools
 import http.client
 import io
@@ -50,11 +50,11 @@ class Link:
     def __init__(self, url: str, token: str, tls: Optional[ssl.SSLContext]) -> None:
         parts = urlsplit(url)
         if parts.scheme not in ("http", "https") or not parts.hostname or parts.username or parts.query:
-            raise ValueError(f"{url!r} is no address such as https://bank.example:8645")
+            raise ValueError(f"{url!r} is not a gateway URL such as https://bank.example:8645")
         if parts.scheme == "http" and parts.hostname not in LOOPBACK:
-            raise ValueError(f"{url!r} would show the token to the network: use https")
+            raise ValueError(f"{url!r} would send the token in cleartext: use https")
         if not token or not token.isascii() or not token.isprintable():
-            raise ValueError("the token is empty, or not what `raftbank-httpd token add` has printed")
+            raise ValueError("the token is empty, or is not one printed by `raftbank-httpd token add`")
         self._host, self._port, self._path = parts.hostname, parts.port, parts.path.rstrip("/")
         self._tls = (tls or ssl.create_default_context()) if parts.scheme == "https" else None
         self._headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json",
@@ -71,7 +71,7 @@ class Link:
             response = self._send(connection, method, path, data, headers, until)
             answer = Answer(response.status, response.headers, read_object(response))
             if 300 <= answer.status < 400:
-                answer.body["detail"] = f"the server sends you to {response.headers.get('Location')}: is that the bank?"
+                answer.body["detail"] = f"redirected to {response.headers.get('Location')}: check the gateway URL"
             if response.will_close:
                 connection.close()
             else:
@@ -81,7 +81,7 @@ class Link:
             # Also when the caller is interrupted: the next request must not read this one's answer.
             connection.close()
             if isinstance(error, (OSError, http.client.HTTPException)):
-                raise NoAnswer(f"the connection broke: {error or type(error).__name__}") from error
+                raise NoAnswer(f"connection lost: {error or type(error).__name__}") from error
             raise
 
     def stream(self, path: str, headers: Mapping[str, str], timeout: float) -> http.client.HTTPResponse:
@@ -94,7 +94,7 @@ class Link:
             return response
         except (OSError, http.client.HTTPException) as error:
             connection.close()
-            raise NoAnswer(f"the connection broke: {error or type(error).__name__}") from error
+            raise NoAnswer(f"connection lost: {error or type(error).__name__}") from error
 
     def close(self) -> None:
         """Closes the idle connections."""
@@ -133,11 +133,11 @@ class Link:
             connection.connect()
         except ssl.SSLCertVerificationError as error:
             connection.close()
-            raise Untrusted(f"the certificate of {self._host} is not trusted: {error.verify_message}. If the bank has "
-                            "one of its own, pass `tls`") from error
+            raise Untrusted(f"the certificate of {self._host} is not trusted: {error.verify_message}. To trust a "
+                            "private CA, pass `tls`") from error
         except OSError as error:
             connection.close()
-            raise NotSent(f"no connection to {self._host}: {error}") from error
+            raise NotSent(f"cannot connect to {self._host}: {error}") from error
         return connection
 
 
@@ -182,7 +182,7 @@ def read_object(response: http.client.HTTPResponse) -> dict[str, Any]:
     while chunk := response.read(CHUNK_BYTES):
         data += chunk
         if len(data) > ANSWER_BYTES_MAX:
-            raise http.client.HTTPException("the answer is too long")
+            raise http.client.HTTPException("the response is too long")
     try:
         value = json.loads(data)
     except (ValueError, RecursionError):

@@ -27,7 +27,11 @@ pub fn damaged(good: &[u8]) -> impl Iterator<Item = Vec<u8>> + '_ {
 /// If they are another spelling.
 pub fn assert_one_spelling(bytes: &[u8], respell: impl Fn(&[u8]) -> Option<Vec<u8>>) -> bool {
     let Some(again) = respell(bytes) else { return false };
-    assert_eq!(hex(&again), hex(bytes), "accepted bytes (right) are not how their value is spelled (left)");
+    assert_eq!(
+        hex::encode(&again),
+        hex::encode(bytes),
+        "accepted bytes (right) are not how their value is spelled (left)"
+    );
     true
 }
 
@@ -36,7 +40,7 @@ pub fn assert_one_spelling(bytes: &[u8], respell: impl Fn(&[u8]) -> Option<Vec<u
 /// # Panics
 /// If that is not true.
 pub fn assert_survives_damage(good: &[u8], respell: impl Fn(&[u8]) -> Option<Vec<u8>>) {
-    assert!(assert_one_spelling(good, &respell), "refused: {}", hex(good));
+    assert!(assert_one_spelling(good, &respell), "refused: {}", hex::encode(good));
     for bytes in damaged(good) {
         assert_one_spelling(&bytes, &respell);
     }
@@ -47,14 +51,10 @@ pub fn assert_survives_damage(good: &[u8], respell: impl Fn(&[u8]) -> Option<Vec
 /// # Panics
 /// If one is.
 pub fn assert_notices_damage(good: &[u8], respell: impl Fn(&[u8]) -> Option<Vec<u8>>) {
-    assert!(assert_one_spelling(good, &respell), "refused: {}", hex(good));
+    assert!(assert_one_spelling(good, &respell), "refused: {}", hex::encode(good));
     for bytes in damaged(good) {
-        assert!(respell(&bytes).is_none(), "damage passed: {}\ninstead of {}", hex(&bytes), hex(good));
+        assert!(respell(&bytes).is_none(), "damage passed: {}\ninstead of {}", hex::encode(&bytes), hex::encode(good));
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[cfg(test)]

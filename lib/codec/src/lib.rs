@@ -17,7 +17,7 @@ pub use crate::excerpt::excerpt;
 
 /// Bytes that are no value of the wanted type.
 #[derive(Debug, thiserror::Error)]
-#[error("these bytes are not well-formed: {0}")]
+#[error("malformed data: {0}")]
 pub struct CodecError(#[from] bincode::Error);
 
 impl CodecError {

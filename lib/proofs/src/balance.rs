@@ -49,7 +49,7 @@ impl BalanceProof {
         lines.version("balance", 1)?;
         let account = Account::parse(lines.field("account")?).map_err(|error| ProofError::malformed(WHAT, error))?;
         if text::hash(WHAT, lines.field("key")?)? != account_key(&account) {
-            return Err(ProofError::malformed(WHAT, "its key is not that of the account"));
+            return Err(ProofError::malformed(WHAT, "its key does not match the account"));
         }
         let state = match lines.field("balance")? {
             "none" => None,
@@ -73,12 +73,12 @@ impl BalanceProof {
             (None, Some((key, value))) => PlaceInTree::Other { key, value },
             (None, None) => PlaceInTree::Empty,
             (Some(_), Some(_)) => {
-                return Err(ProofError::malformed(WHAT, "where there is a balance, no other leaf can stand"));
+                return Err(ProofError::malformed(WHAT, "it has both a balance and another leaf"));
             }
         };
         let proof = StateProof { end, siblings: self.siblings.clone() };
         if proof.root(&account_key(&self.account))? != self.header.state_root {
-            return Err(ProofError::NotProven("the state after the block does not say so".to_owned()));
+            return Err(ProofError::NotProven("the proof does not match the block's state root".to_owned()));
         }
         Ok(ProvenBalance { signers: self.log.check(&self.header, keys)? })
     }
@@ -86,7 +86,7 @@ impl BalanceProof {
 
 /// Reads `12.50 EUR`, or a whole number, and the overdraft.
 fn state(balance: &str, overdraft: &str) -> Result<AccountState, ProofError> {
-    let wrong = |what: &str| ProofError::malformed(WHAT, format!("its {what} cannot be read"));
+    let wrong = |what: &str| ProofError::malformed(WHAT, format!("its {what} is invalid"));
     let (number, code) = balance.split_once(' ').unwrap_or((balance, ""));
     let asset = Asset::with_decimals_of(number, code).map_err(|_| wrong("balance"))?;
     let balance = number.replacen('.', "", 1).parse().map_err(|_| wrong("balance"))?;
@@ -100,9 +100,9 @@ fn state(balance: &str, overdraft: &str) -> Result<AccountState, ProofError> {
 fn other_leaf(text: &str) -> Result<(Hash, Hash), ProofError> {
     let bytes = text::unbase64(WHAT, text)?;
     let (key, value) =
-        bytes.split_at_checked(32).ok_or_else(|| ProofError::malformed(WHAT, "the other leaf is none"))?;
+        bytes.split_at_checked(32).ok_or_else(|| ProofError::malformed(WHAT, "the other leaf is invalid"))?;
     let hash =
-        |bytes: &[u8]| bytes.try_into().map(Hash).map_err(|_| ProofError::malformed(WHAT, "the other leaf is none"));
+        |bytes: &[u8]| bytes.try_into().map(Hash).map_err(|_| ProofError::malformed(WHAT, "the other leaf is invalid"));
     Ok((hash(key)?, hash(value)?))
 }
 

@@ -83,10 +83,10 @@ impl Checkpoint {
         let mut lines = Lines::new(WHAT, text, CHECKPOINT_BYTES_MAX)?;
         let cluster = lines.next()?;
         let cluster = cluster.strip_prefix("raftbank/").and_then(|hex| hex.parse().ok());
-        let cluster_id = cluster.ok_or_else(|| ProofError::malformed(WHAT, "its origin is not that of a raftbank"))?;
+        let cluster_id = cluster.ok_or_else(|| ProofError::malformed(WHAT, "its origin is not a raftbank cluster"))?;
         let size = text::decimal(WHAT, lines.next()?)?;
         if size == 0 {
-            return Err(ProofError::malformed(WHAT, "there is no bank without a block"));
+            return Err(ProofError::malformed(WHAT, "its size must be at least 1"));
         }
         let root = text::hash(WHAT, lines.next()?)?;
         lines.exactly("")?;
@@ -110,7 +110,7 @@ impl Checkpoint {
     pub fn check<'a>(&self, keys: &'a Keys) -> Result<Vec<&'a str>, ProofError> {
         if self.head.cluster_id != keys.cluster_id() {
             return Err(ProofError::Keys(format!(
-                "the checkpoint is of {}, the keys file of {}",
+                "the checkpoint is for {}, but the keys file is for {}",
                 origin(&self.head.cluster_id),
                 keys.origin()
             )));
@@ -137,7 +137,7 @@ impl Checkpoint {
                 return Err(ProofError::Signature(format!("{} has signed twice", line.name)));
             }
             if !key.verify(&text, &line.signature) {
-                return Err(ProofError::Signature(format!("the signature of {} does not hold", line.name)));
+                return Err(ProofError::Signature(format!("the signature of {} is invalid", line.name)));
             }
             match key.kind() {
                 KeyKind::Node => nodes += 1,
@@ -149,8 +149,8 @@ impl Checkpoint {
         if nodes < wanted {
             let mut why = format!("{nodes} of {of} nodes have signed; {wanted} are needed");
             if unknown > 0 {
-                why += ". Other signatures are of keys that the keys file does not have for that time. If members have changed \
-                        since, `bankctl keys --since` brings it up to date";
+                why += ". Other signatures are from keys that the keys file does not list for that height. If the membership \
+                        has changed, update the file with `bankctl keys --since`";
             }
             return Err(ProofError::Signature(why));
         }

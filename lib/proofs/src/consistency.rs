@@ -45,12 +45,12 @@ impl ConsistencyProof {
     pub fn check<'a>(&self, old: &Head, keys: Option<&'a Keys>) -> Result<Vec<&'a str>, ProofError> {
         let new = &self.new.head;
         if old.cluster_id != new.cluster_id {
-            return Err(ProofError::NotProven("the two checkpoints are of different banks".to_owned()));
+            return Err(ProofError::NotProven("the two checkpoints are from different clusters".to_owned()));
         }
         if old.size != self.old_size {
             let (asked, size) = (old.size, self.old_size);
             return Err(ProofError::NotProven(format!(
-                "the older checkpoint has size {asked}, the proof is of {size}"
+                "the older checkpoint has size {asked}, but the proof is for size {size}"
             )));
         }
         merkle::check_consistency((old.size, old.root), (new.size, new.root), &self.hashes)?;

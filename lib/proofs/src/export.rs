@@ -52,7 +52,7 @@ impl<R: BufRead> Export<R> {
             return Ok(None);
         }
         let Some(text) = self.buffer.strip_suffix(b"\n") else {
-            return Err(wrong("this line does not end, or is too long for a block"));
+            return Err(wrong("this line is unterminated or too long for a block"));
         };
         let text = std::str::from_utf8(text).map_err(|_| wrong("this line is not UTF-8"))?;
         parse_block(text).map(Some).map_err(|error| ExportError::Line { line, error })

@@ -54,7 +54,7 @@ impl Join {
         let mut relays = Vec::new();
         while let Some(relay) = lines.optional_field("relay")? {
             if relays.len() == RELAYS_MAX {
-                return Err(wrong(&"it names too many relays"));
+                return Err(wrong(&"it lists too many relays"));
             }
             relays.push(relay.to_owned());
         }
@@ -64,7 +64,7 @@ impl Join {
         let genesis = genesis.map_err(|error| ProofError::undecodable(WHAT, error))?;
         let number = MemberNumber::try_from(number).map_err(|error| wrong(&error))?;
         if members.get(number).is_none_or(|member| member.name != node) {
-            return Err(wrong(&"the new member is not among the members in it"));
+            return Err(wrong(&"the new member is not in its member list"));
         }
         let join = Self { node, number, level, relays, secret, members, genesis };
         text::same(WHAT, text, &join.to_string())?;

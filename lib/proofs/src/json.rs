@@ -216,7 +216,7 @@ impl Fields {
     }
 
     fn wrong(&self, field: &str) -> ProofError {
-        ProofError::malformed(self.what, format!("its {field:?} is missing or cannot be"))
+        ProofError::malformed(self.what, format!("its {field:?} is missing or invalid"))
     }
 
     /// A name that is not among the `known` ones. A later version may have added it, unless it is not spelled like a name,

@@ -50,17 +50,14 @@ fn check_name(name: &str) -> Result<(), ProofError> {
     if (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(fine) {
         return Ok(());
     }
-    let why = format!("{name:?}: a key's name is 1 to {NAME_BYTES_MAX} printable ASCII characters without space and +");
+    let why =
+        format!("{name:?}: a key name must be 1 to {NAME_BYTES_MAX} printable ASCII characters other than space and +");
     Err(ProofError::malformed("a key", why))
 }
 
 fn key_id(name: &str, kind: KeyKind, public: &VerifyingKey) -> [u8; 4] {
     let Hash([a, b, c, d, ..]) = Hash::of(&[name.as_bytes(), b"\n", &[kind.byte()], public.as_bytes()]);
     [a, b, c, d]
-}
-
-fn hex([a, b, c, d]: [u8; 4]) -> String {
-    format!("{a:02x}{b:02x}{c:02x}{d:02x}")
 }
 
 /// True if these bytes are a public key that signatures can be checked with.
@@ -150,7 +147,7 @@ impl VerifierKey {
 impl fmt::Display for VerifierKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let data = [&[self.kind.byte()][..], self.key.as_bytes()].concat();
-        write!(f, "{}+{}+{}", self.name, hex(self.id()), text::base64(&data))
+        write!(f, "{}+{}+{}", self.name, hex::encode(self.id()), text::base64(&data))
     }
 }
 
@@ -197,7 +194,7 @@ impl SignerKey {
     /// One line, in the encoding of Go's `sumdb/note`: for a file that only its owner can read.
     pub fn secret(&self) -> String {
         let data = [&[self.kind.byte()][..], self.key.as_bytes()].concat();
-        format!("PRIVATE+KEY+{}+{}+{}\n", self.name, hex(self.verifier().id()), text::base64(&data))
+        format!("PRIVATE+KEY+{}+{}+{}\n", self.name, hex::encode(self.verifier().id()), text::base64(&data))
     }
 
     /// The public part.

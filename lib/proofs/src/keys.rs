@@ -53,13 +53,13 @@ impl Keys {
         for node in &nodes {
             let bank = bank_of(node.name()).ok_or_else(|| wrong(format!("{} is not a node's key", node.name())))?;
             if *cluster_id.get_or_insert(bank) != bank {
-                return Err(wrong("its nodes are of several banks".to_owned()));
+                return Err(wrong("its nodes belong to different clusters".to_owned()));
             }
         }
         let all: Vec<&VerifierKey> = nodes.iter().chain(&witnesses).collect();
         for (at, key) in all.iter().enumerate() {
             if all[..at].iter().any(|other| other.name() == key.name() || other.public() == key.public()) {
-                return Err(wrong(format!("{} or its key is in it twice", key.name())));
+                return Err(wrong(format!("{} or its key is listed twice", key.name())));
             }
         }
         // There is a node, and it has set this.
@@ -94,11 +94,11 @@ impl Keys {
     /// A majority of those who voted before has not signed it.
     pub fn follow(&mut self, proof: VotersProof) -> Result<(), ProofError> {
         if proof.log.checkpoint.head.cluster_id != self.cluster_id {
-            return Err(ProofError::Keys("a change of the voters is of another bank".to_owned()));
+            return Err(ProofError::Keys("a voter change belongs to a different cluster".to_owned()));
         }
         let (height, voters) = proof.check(self.nodes())?;
         if self.changes.last().is_some_and(|last| height <= last.height) {
-            return Err(ProofError::Keys("the changes of the voters are not in their order".to_owned()));
+            return Err(ProofError::Keys("the voter changes are out of order".to_owned()));
         }
         self.changes.push(Change { height, voters, proof });
         Ok(())

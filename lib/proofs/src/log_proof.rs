@@ -39,7 +39,9 @@ impl LogProof {
         let hash = header.hash();
         if header.height != self.height {
             let (block, proof) = (header.height, self.height);
-            return Err(ProofError::NotProven(format!("the block has height {block}, the proof is of {proof}")));
+            return Err(ProofError::NotProven(format!(
+                "the block has height {block}, but the proof is for height {proof}"
+            )));
         }
         let head = &self.checkpoint.head;
         let root = merkle::root_by_inclusion(merkle::leaf_hash(&hash.0), self.height, head.size, &self.hashes)?;

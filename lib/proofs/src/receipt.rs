@@ -75,10 +75,10 @@ impl Receipt {
             None => ReceiptRequest::Whole(parse_entry(lines.field("request")?)?),
         };
         if matches!(request, ReceiptRequest::Whole(_)) && request_line(&request).len() > REQUEST_LINE_MAX {
-            return Err(ProofError::malformed(WHAT, "a request as long as this is not written out in a receipt"));
+            return Err(ProofError::malformed(WHAT, "its request is too long to be inlined in a receipt"));
         }
         let index = text::decimal(WHAT, lines.field("index")?)?;
-        let index = u32::try_from(index).map_err(|_| ProofError::malformed(WHAT, "no block has so many requests"))?;
+        let index = u32::try_from(index).map_err(|_| ProofError::malformed(WHAT, "its index is out of range"))?;
         let header = read_header(WHAT, &mut lines)?;
         let hashes = lines.hashes(32)?;
         let receipt = Self { request, index, header, hashes, log: LogProof::read(lines)? };
@@ -97,7 +97,7 @@ impl Receipt {
             (ReceiptRequest::Leaf(leaf), Some(entry)) if merkle::leaf_hash(&entry.encode()) == *leaf => entry,
             (_, Some(_)) => return Err(ProofError::NotProven("the receipt is for another request".to_owned())),
             (ReceiptRequest::Leaf(_), None) => {
-                let why = "the request is too long for a receipt; it has to be given apart";
+                let why = "the request is too long for a receipt and must be supplied separately";
                 return Err(ProofError::NotProven(why.to_owned()));
             }
         };

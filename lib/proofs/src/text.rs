@@ -50,7 +50,7 @@ impl<'a> Lines<'a> {
     /// The next line, without its line feed.
     pub fn next(&mut self) -> Result<&'a str, ProofError> {
         let (line, rest) =
-            self.rest.split_once('\n').ok_or_else(|| ProofError::malformed(self.what, "it ends too early"))?;
+            self.rest.split_once('\n').ok_or_else(|| ProofError::malformed(self.what, "it is truncated"))?;
         self.rest = rest;
         Ok(line)
     }
@@ -118,5 +118,5 @@ pub(crate) fn same(what: &'static str, text: &str, printed: &str) -> Result<(), 
     if text == printed {
         return Ok(());
     }
-    Err(ProofError::malformed(what, "it is not spelled as it should be"))
+    Err(ProofError::malformed(what, "it is not in canonical form"))
 }

@@ -10,7 +10,7 @@ use crate::log_proof::LogProof;
 use crate::receipt::{PROOF_BYTES_MAX, read_header};
 use crate::text::{self, Lines, base64, unbase64};
 
-const WHAT: &str = "the proof of who votes";
+const WHAT: &str = "the voter change proof";
 const FIRST_LINE: &str = "raftbank voters v1";
 
 /// Who votes since a change. It is the list of members after a block, and a head that covers this block.
@@ -52,13 +52,13 @@ impl VotersProof {
         let value = Hash::of(&[&self.members.encode()]);
         let proof = StateProof { end: PlaceInTree::Value(value), siblings: self.siblings.clone() };
         if proof.root(&value_key(MEMBERS_KEY))? != self.header.state_root {
-            return Err(ProofError::NotProven("the state after the block has other members".to_owned()));
+            return Err(ProofError::NotProven("the member list does not match the block's state root".to_owned()));
         }
         self.log.check(&self.header, None)?;
         // Here an unknown signer is not ignored: it shows that the keys file lacks an earlier change.
         if self.log.checkpoint.signed_by(before, &[])?.len() < self.log.checkpoint.signatures.len() {
             return Err(ProofError::Signature(
-                "a change of the voters is signed by a key that did not vote before it".into(),
+                "a voter change is signed by a key that was not a voter before the change".into(),
             ));
         }
         let changed = self.members.unsigned();

@@ -135,9 +135,9 @@ fn wrong(path: &Path, what: &str) -> Failure {
 /// It is empty or too long.
 pub fn check_socket(key: &str, path: &Path) -> Result<(), String> {
     match path.as_os_str().len() {
-        0 => Err(format!("{key} is empty: give a path")),
+        0 => Err(format!("{key} is empty: set it to a path")),
         1..=SOCKET_PATH_BYTES_MAX => Ok(()),
-        length => Err(format!("{key} is {length} bytes long: a socket's path may have {SOCKET_PATH_BYTES_MAX}")),
+        length => Err(format!("{key} is {length} bytes long: the limit for a socket path is {SOCKET_PATH_BYTES_MAX}")),
     }
 }
 

@@ -54,23 +54,23 @@ impl Fault {
     fn advice(self) -> &'static str {
         match self {
             Self::Full => {
-                "; the disk is full: free space on this file system, 32 MiB at least, or enlarge it, then start the node again; \
-                 nothing that was acknowledged is lost"
+                "; the disk is full: free at least 32 MiB on this file system or enlarge it, then restart the node; \
+                 no acknowledged data is lost"
             }
             Self::Quota => {
-                "; the quota of the user that this runs as is used up: free space or raise the quota, then start the node \
-                 again; nothing that was acknowledged is lost"
+                "; the service user's disk quota is exceeded: free space or raise the quota, then restart the node; \
+                 no acknowledged data is lost"
             }
             Self::ReadOnly => {
-                "; the file system is read-only: the kernel's log (dmesg) says why; repair it and mount it for writing, \
-                 then start the node again; nothing that was acknowledged is lost"
+                "; the file system is read-only: check the kernel log (dmesg), repair and remount it read-write, \
+                 then restart the node; no acknowledged data is lost"
             }
             Self::Failed => {
-                "; the disk failed: look at the kernel's log (dmesg), repair or replace the disk, then start the node again; \
-                 if its folder is lost, let the bank take it in again: `bankctl member add`"
+                "; the disk failed: check the kernel log (dmesg), repair or replace the disk, then restart the node; \
+                 if its data directory is lost, rejoin it with `bankctl member add`"
             }
             Self::Descriptors => {
-                "; no more files can be opened: raise the limit, with LimitNOFILE= in the unit or with `ulimit -n`"
+                "; out of file descriptors: raise the limit with LimitNOFILE= in the unit or with `ulimit -n`"
             }
         }
     }
@@ -89,8 +89,8 @@ pub(crate) fn cause(key: &str, path: &Path, what: &str, error: &io::Error) -> Op
         ErrorKind::PermissionDenied => {
             let (user, path) = (user(rustix::process::geteuid().as_raw()), path.display());
             Some(Failure::Usage(format!(
-                "{what}: {error}; this runs as the user {user}, to whom {path} and all in it must belong: as root, \
-                 `chown -R {user} {path}`, then start it again; the disk is well"
+                "{what}: {error}; the process runs as user {user}, who must own {path} and its contents: run \
+                 `chown -R {user} {path}` as root, then restart it; this is not a disk failure"
             )))
         }
         ErrorKind::StorageFull => without_inodes(path)
@@ -106,8 +106,8 @@ fn without_inodes(path: &Path) -> Option<String> {
     // Some file systems make inodes as they need them, and have no figure.
     (figures.f_files > 0 && figures.f_favail == 0 && figures.f_bavail > 0).then(|| {
         format!(
-            "the file system has space, but no inodes left for new files: `df -i {}` shows it; remove files, most likely \
-             many small ones, then start the node again; nothing that was acknowledged is lost",
+            "the file system has free space but no inodes left (see `df -i {}`): remove files, most likely \
+             many small ones, then restart the node; no acknowledged data is lost",
             there.display()
         )
     })
@@ -152,9 +152,9 @@ fn outside_unit(key: &str, path: &Path) -> Option<String> {
     is_closed_here_only(there)?.then(|| {
         let folder = if there == path && !path.is_dir() { path.parent().unwrap_or(there) } else { there };
         format!(
-            "{key} = \"{}\" is outside the folders that the unit may write: the disk is well, but mounted read-only for this \
-             process. Use a folder that the unit makes (below /var/lib, /var/log or /run), or allow this one: `systemctl edit` \
-             the unit, with the lines [Service] and ReadWritePaths={}, and restart it",
+            "{key} = \"{}\" is outside the directories that the systemd unit may write to: the disk is healthy, but mounted \
+             read-only for this process. Use a directory that the unit creates (under /var/lib, /var/log or /run), or run \
+             `systemctl edit` on the unit, add the lines [Service] and ReadWritePaths={}, and restart it",
             path.display(),
             folder.display()
         )

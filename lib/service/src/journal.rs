@@ -87,7 +87,8 @@ impl Journal {
         let work = move || {
             let hand_over = |entry: &[u8]| socket.send_to(entry, SOCKET).is_ok();
             // Through the queue like any other line, and into the files, too.
-            let tell = |lost| tracing::warn!("{lost} lines are not in the journal: it did not take them in time");
+            let tell =
+                |lost| tracing::warn!("dropped {lost} log lines because the journal did not accept them in time");
             work(&jobs, &load, hand_over, tell);
         };
         std::thread::Builder::new().name("journal".to_owned()).spawn(work)?;

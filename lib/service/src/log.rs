@@ -55,7 +55,7 @@ impl TryFrom<String> for Level {
             "info" => LevelFilter::INFO,
             "debug" => LevelFilter::DEBUG,
             "trace" => LevelFilter::TRACE,
-            _ => return Err(format!("write off, error, warn, info, debug or trace, and not \"{name}\",")),
+            _ => return Err(format!("invalid log level \"{name}\" (expected off, error, warn, info, debug or trace)")),
         }))
     }
 }
@@ -99,7 +99,7 @@ pub fn init(name: &'static str, about: &[(&str, &str)], level: Level, dir: &Path
     let layers = Registry::default().with(filter).with(lines).with(journal.clone()).with(repeats.clone());
     layers.try_init().map_err(|error| Failure::Usage(format!("logging is already set up: {error}")))?;
     if let Some(error) = without {
-        tracing::warn!("the journal's socket cannot be used, so lines go to standard error: {error}");
+        tracing::warn!("cannot use the journal socket, logging to standard error instead: {error}");
     }
     Ok(Logging { name, filter: filter_handle, file, journal, repeats })
 }

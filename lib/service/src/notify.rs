@@ -1,7 +1,8 @@
 //! Word to the supervisor (`sd_notify(3)`). Without one, that is without `NOTIFY_SOCKET`, nothing happens.
 //!
 //! A supervisor that does not read must not hold a daemon up. So what can be said again later is dropped when its socket is
-//! full, and what cannot waits for a second at most.
+//! full, and what cannot waits for a second at most. The `sd-notify` crate does not fit: its sends block without a
+//! timeout, and it does not support abstract socket names.
 
 use std::ffi::{OsStr, OsString};
 use std::io;
@@ -75,7 +76,7 @@ fn status_of(line: &str) -> String {
 fn tell(supervisor: Option<&OsStr>, text: &str, wait: Option<Duration>) -> bool {
     let sent = supervisor.map_or(Ok(()), |name| send(name, text, wait));
     if let Err(error) = &sent {
-        tracing::debug!("the supervisor cannot be told: {error}");
+        tracing::debug!("cannot notify the service manager: {error}");
     }
     sent.is_ok()
 }

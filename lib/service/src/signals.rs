@@ -21,7 +21,7 @@ pub enum Signal {
 /// # Errors
 /// The signal handlers or the thread cannot be set up.
 pub fn watch(mut handler: impl FnMut(Signal) + Send + 'static) -> Result<(), Failure> {
-    let failed = |error| Failure::io("signals cannot be watched")(error);
+    let failed = |error| Failure::io("cannot install signal handlers")(error);
     let mut signals = Signals::new([SIGTERM, SIGINT, SIGHUP]).map_err(failed)?;
     let work = move || {
         signals.forever().for_each(|signal| handler(if signal == SIGHUP { Signal::Reload } else { Signal::Stop }))

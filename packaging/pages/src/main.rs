@@ -14,7 +14,7 @@ use clap_mangen::roff::{Roff, roman};
 #[derive(Debug, Parser)]
 #[command(name = "pages")]
 struct Args {
-    /// Where to write; made if it is not there.
+    /// Output directory; created if missing.
     dir: PathBuf,
 }
 
@@ -107,9 +107,9 @@ fn sections(text: &str) -> Roff {
 }
 
 fn write(path: &Path, bytes: &[u8]) -> Result<()> {
-    let dir = path.parent().context("a file in a folder")?;
-    fs::create_dir_all(dir).with_context(|| format!("{} cannot be made", dir.display()))?;
-    fs::write(path, bytes).with_context(|| format!("{} cannot be written", path.display()))
+    let dir = path.parent().context("the output path has no parent directory")?;
+    fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
+    fs::write(path, bytes).with_context(|| format!("cannot write {}", path.display()))
 }
 
 #[cfg(test)]
