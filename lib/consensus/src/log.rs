@@ -35,7 +35,7 @@ impl Log {
     pub fn open(durable: Durable, cache_bytes_max: usize) -> Self {
         let Durable { hard: _, mut terms, last_index, committed, tail, members: _ } = durable;
         terms.retain(|run| run.first != 0); // the genesis block is implied
-        assert!(committed <= last_index, "committed {committed} beyond the log's end {last_index}");
+        assert!(committed <= last_index, "commit index {committed} is beyond the last index {last_index}");
         assert!(
             terms.windows(2).all(|pair| pair[0].first < pair[1].first && pair[0].term < pair[1].term)
                 && terms.first().map_or(last_index == 0, |run| run.first == 1 && run.term > 0)
@@ -58,7 +58,12 @@ impl Log {
             committed + 1
         );
         for record in tail {
-            assert_eq!(Some(record.term), log.term_at(record.index), "record {} and its run differ", record.index);
+            assert_eq!(
+                Some(record.term),
+                log.term_at(record.index),
+                "the term of record {} does not match its term run",
+                record.index
+            );
             log.cache_bytes += record_bytes(&record);
             log.cache.push_back(record);
         }
@@ -130,8 +135,11 @@ impl Log {
     /// # Panics
     /// If it leaves a gap or its term goes back.
     pub fn push(&mut self, record: Record) {
-        assert_eq!(record.index, self.last_index + 1, "a log has no gaps");
-        assert!(record.term >= self.last_term() && record.term > 0, "terms in a log never go back");
+        assert_eq!(record.index, self.last_index + 1, "the log must not have gaps");
+        assert!(
+            record.term >= self.last_term() && record.term > 0,
+            "terms in the log must be positive and must not decrease"
+        );
         if record.term != self.last_term() {
             self.runs.push(TermRun { first: record.index, term: record.term });
         }
@@ -145,7 +153,7 @@ impl Log {
     /// # Panics
     /// If that would remove a committed record.
     pub fn cut(&mut self, from: Index) {
-        assert!(from > self.commit, "record {from} is committed (up to {}) and was to be cut", self.commit);
+        assert!(from > self.commit, "cannot truncate at record {from}: the log is committed up to {}", self.commit);
         while self.last_index >= from {
             let record = self.cache.pop_back().expect("records after the commit index are in memory");
             self.cache_bytes -= record_bytes(&record);
@@ -162,7 +170,11 @@ impl Log {
     /// # Panics
     /// If it goes back or beyond the end.
     pub fn commit_to(&mut self, index: Index) -> Vec<Record> {
-        assert!(self.commit <= index && index <= self.last_index, "commit {} -> {index}", self.commit);
+        assert!(
+            self.commit <= index && index <= self.last_index,
+            "cannot move the commit index from {} to {index}",
+            self.commit
+        );
         let first = self.first_cached();
         let records = (self.commit + 1..=index).map(|at| self.cache[(at - first) as usize].clone()).collect();
         self.commit = index;

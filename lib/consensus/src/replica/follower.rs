@@ -76,7 +76,7 @@ impl Replica {
     pub(super) fn contradiction(&self, from: NodeId, term: Term, append: &Append) -> Option<String> {
         let verified = match (&self.state, self.leader()) {
             (_, Some(leader)) if term == self.hard.term && leader != from => {
-                return Some(format!("to lead in term {term}, which has another leader"));
+                return Some(format!("to be the leader of term {term}, which already has a different leader"));
             }
             (State::Follower(follower), Some(_)) if term == self.hard.term => follower.verified,
             _ => 0,
@@ -85,20 +85,20 @@ impl Replica {
         // Behind a gap nobody knows which members there were before.
         let follows = self.log.term_at(previous.0) == Some(previous.1);
         if follows && let Some(index) = self.lists.first_wrong(previous, &append.records) {
-            return Some(format!("a change of members in record {index} that no leader makes"));
+            return Some(format!("an invalid membership change in record {index}"));
         }
         let certain = verified.max(self.log.commit());
         let records = append.records.iter().map(|record| (record.index, record.term));
         let mut named = [(append.prev_index, append.prev_term)].into_iter().chain(records);
         let (index, term) = named.find(|(index, term)| *index <= certain && self.log.term_at(*index) != Some(*term))?;
-        let what = if index <= self.log.commit() { "is committed" } else { "it has sent before" };
-        Some(format!("a record {index} of term {term} in place of one that {what}"))
+        let what = if index <= self.log.commit() { "a committed record" } else { "a record that it sent earlier" };
+        Some(format!("that record {index} has term {term}, which conflicts with {what}"))
     }
 
     /// Merges an append that passed the consistency check into the log, and advances the commit index.
     fn take(&mut self, mut append: Append) {
         self.leave_out_disputed(&mut append);
-        let State::Follower(follower) = &mut self.state else { unreachable!("made a follower just now") };
+        let State::Follower(follower) = &mut self.state else { unreachable!("only a follower accepts an append") };
         let Merge { skip, verified } = rules::merge(&self.log, follower.verified, &append);
         follower.verified = verified;
         self.splice(append.records.into_iter().skip(skip).collect());

@@ -27,7 +27,7 @@ pub(super) struct Leader {
 
 impl Leader {
     pub fn peer(&self, id: NodeId) -> &Progress {
-        self.peers.get(&id).expect("every peer has its progress")
+        self.peers.get(&id).expect("the leader tracks the progress of every peer")
     }
 
     /// Begins a round: every peer hears from this leader in this step.
@@ -51,7 +51,10 @@ impl Replica {
     }
 
     pub(super) fn become_leader(&mut self) {
-        assert!(self.role() == Role::Candidate && self.hard_synced == self.hard, "elected by votes that are durable");
+        assert!(
+            self.role() == Role::Candidate && self.hard_synced == self.hard,
+            "only a candidate whose own vote is durable can become leader"
+        );
         let first_index = self.log.last_index() + 1;
         let peers = self.peers.iter().map(|id| (*id, Progress::new(first_index, self.now))).collect();
         let mut leader = Leader {
@@ -119,7 +122,10 @@ impl Replica {
             return;
         }
         if let Some(members) = &members {
-            assert!(rules::is_single_change(self.lists.now(), members), "more than one voter changes: {members:?}");
+            assert!(
+                rules::is_single_change(self.lists.now(), members),
+                "more than one voter changes at once: {members:?}"
+            );
         }
         rules::append_proposal(self, Record { index: last_index + 1, term, entry: Some(entry), members });
     }

@@ -22,7 +22,10 @@ pub(super) struct Lists {
 impl Lists {
     /// `committed` is the list as of that record; `tail` are the records behind it.
     pub fn open(id: NodeId, index: Index, committed: Members, tail: &[Record]) -> Self {
-        assert!(committed.is_possible(), "not 1 to 7 voters: {committed:?}");
+        assert!(
+            committed.is_possible(),
+            "invalid membership (needs 1 to 7 voters, and sorted, distinct ids): {committed:?}"
+        );
         let mut lists = Self { id, all: vec![(index, committed)], quorum: 0 };
         tail.iter().for_each(|record| lists.push(record));
         lists.count();

@@ -129,11 +129,19 @@ impl Replica {
     /// If the timers are invalid or `durable` is inconsistent.
     pub fn open(config: Config, durable: Durable) -> (Self, Output) {
         let Config { protocol, id, seed, timers, chunk_bytes_max, cache_bytes_max, tells_commits_late } = config;
-        assert!(timers.are_possible(), "1 <= heartbeat < shortest election timeout <= longest: {timers:?}");
+        assert!(
+            timers.are_possible(),
+            "timers must satisfy 1 <= heartbeat < minimum election timeout <= maximum: {timers:?}"
+        );
         let lists = Lists::open(id, durable.committed, durable.members.clone(), &durable.tail);
         let hard = rules::recovered_hard_state(&durable);
         let log = Log::open(durable, cache_bytes_max);
-        assert!(log.last_term() <= hard.term, "a record of term {} in a log of term {}", log.last_term(), hard.term);
+        assert!(
+            log.last_term() <= hard.term,
+            "the log ends in term {}, after the stored term {}",
+            log.last_term(),
+            hard.term
+        );
         let mut raft = Self {
             id,
             protocol,
@@ -300,7 +308,7 @@ impl Replica {
     /// each other again, and so must a new member, which begins with term 0. To the end of all terms it would take 2^42 such
     /// messages.
     fn far_term(&mut self, from: NodeId, term: Term, newest: Term, body: &Body) {
-        let what = format!("to be in term {term}, while this node is in term {}", self.hard.term);
+        let what = format!("to be in term {term}, implausibly far ahead of this node's term {}", self.hard.term);
         self.out.events.push(Event::Impossible { from, what });
         match body {
             _ if term > NUMBER_MAX => {}
@@ -313,7 +321,7 @@ impl Replica {
 
     /// Adopts the term if it is newer, and follows. The election timer goes on, unless this node led.
     fn become_follower(&mut self, term: Term, leader: Option<NodeId>) {
-        assert!(term >= self.hard.term, "a term never goes back");
+        assert!(term >= self.hard.term, "the term must not decrease");
         if term > self.hard.term {
             self.hard = HardState { term, vote: None };
         }
@@ -392,8 +400,8 @@ impl Replica {
     }
 
     fn synced(&mut self, group: Group) {
-        let syncing = self.syncing.pop_front().expect("a group that was never handed out cannot be durable");
-        assert_eq!(syncing.group, group, "groups become durable in order");
+        let syncing = self.syncing.pop_front().expect("a sync was reported, but no group is pending");
+        assert_eq!(syncing.group, group, "groups must become durable in order");
         self.hard_synced = syncing.hard;
         // A cut lowers it, and so it may lie below what an older group reached.
         self.log.set_synced(syncing.last_index.max(self.log.synced()));
@@ -434,8 +442,8 @@ impl Replica {
     fn check_invariants(&self) {
         let log = &self.log;
         assert!(log.commit() <= log.last_index() && log.synced() <= log.last_index());
-        assert!(log.first_cached() <= log.commit() + 1, "uncommitted records are in memory");
-        assert!(log.last_term() <= self.hard.term, "records are of known terms");
+        assert!(log.first_cached() <= log.commit() + 1, "uncommitted records must be cached");
+        assert!(log.last_term() <= self.hard.term, "the log must not be ahead of the current term");
         match &self.state {
             State::Follower(follower) => assert!(follower.verified <= log.last_index()),
             State::PreCandidate(_) => assert!(self.may_campaign()),
@@ -443,7 +451,7 @@ impl Replica {
             State::Leader(leader) => {
                 assert!(rules::is_term_durable(self.hard, self.hard_synced) && self.hard.vote == Some(self.id));
                 assert!(self.eligible);
-                assert!(leader.first_index <= log.last_index(), "a leader has its no-op");
+                assert!(leader.first_index <= log.last_index(), "the leader's no-op must be in its log");
             }
         }
     }
