@@ -33,7 +33,7 @@ enum Suite {
         /// Most seeds that a simulator looks at; the rarest two bugs need some 25,000 and 35,000
         #[arg(long, default_value_t = 60_000)]
         seeds: u64,
-        /// List the bugs, and what cannot be planted here
+        /// List the mutants and the tests expected to catch each
         #[arg(long)]
         list: bool,
     },
@@ -238,9 +238,6 @@ fn plant(only: &[String], seeds: u64, list: bool) -> Result<bool> {
         for bug in Bug::ALL {
             let hunters: Vec<_> = mutants::hunters(bug).iter().map(|hunter| hunter.name()).collect();
             println!("{:<26} {} [{}]", bug.name(), bug.describe(), hunters.join(", "));
-        }
-        for (what, why) in mutants::IMPOSSIBLE {
-            println!("not possible here: {what}: {why}");
         }
         return Ok(true);
     }

@@ -14,7 +14,7 @@ use anyhow::{Context, Result, ensure};
 use raftbank_planted::{Bug, VARIABLE};
 use serde_json::Value;
 
-pub use self::table::{IMPOSSIBLE, hunters};
+pub use self::table::hunters;
 use crate::binaries::workspace;
 
 /// No hunter takes this long; one that does hangs, and has caught nothing.

@@ -1,4 +1,4 @@
-//! Which hunters look for which bug, in this order; and which bugs of the lists cannot exist here.
+//! Which tests are expected to catch each mutant.
 
 use raftbank_planted::Bug;
 
@@ -88,27 +88,3 @@ pub fn hunters(bug: Bug) -> &'static [Hunter] {
         Bug::TypoHeals | Bug::PartitionLeaks => &[RELAY],
     }
 }
-
-/// What was asked for and cannot be planted here, with the reason.
-pub const IMPOSSIBLE: [(&str, &str); 8] = [
-    ("a verification that never reads the values", "they are stored only in the blocks, all of which it executes"),
-    (
-        "an applied index that is stored apart from the data it belongs to, a torn checkpoint",
-        "balances and values are stored nowhere: each start makes them again from the blocks",
-    ),
-    (
-        "an index adopted without its snapshot, a failed install of one",
-        "none is ever installed: every block is kept, and a node catches up by records",
-    ),
-    (
-        "the tail of a sealed log segment that is never synced",
-        "the log is one file of sled, and every sync is of the whole file: see sync-does-nothing",
-    ),
-    ("a read served before its index is applied", "records are applied in the step that commits them, before any read"),
-    (
-        "pickle and eval, a short read taken for a message",
-        "frames carry their length, and one bounded codec reads them",
-    ),
-    ("elections on the wall clock", "consensus has no clock but ticks, and ids are given by clients"),
-    ("busy loops, a key in the repository", "no behaviour of a node that a switch could change"),
-];
