@@ -85,7 +85,11 @@ impl App {
     /// Nobody answers, or too many pages are being read.
     pub async fn accounts(&self, query: AccountQuery, rights: &Rights) -> Result<AccountPage, ApiError> {
         let Ok(_turn) = timeout(self.bank.timeout(), self.pages.acquire()).await else {
-            return Err(ApiError::new(FailKind::NotExecuted, "timeout", "the accounts were not listed in time"));
+            return Err(ApiError::new(
+                FailKind::NotExecuted,
+                "timeout",
+                "timed out waiting to list the accounts; retry",
+            ));
         };
         let scopes = rights.accounts.iter().filter(|_| !rights.sees_all());
         let patterns = scopes.cloned().map(String::from).collect();

@@ -11,53 +11,53 @@ pub const CONFIG_PATH: &str = "/etc/raftbank/httpd.toml";
 
 const EXAMPLES: &str = "\
 Examples:
-  raftbank-httpd token add shop --role pay --account shop     a token for a program that pays from one account
-  raftbank-httpd token list                                   who has a token, and what it allows
-  raftbank-httpd --config httpd.toml --check-config           say what is wrong with the configuration, change nothing
-  raftbank-httpd --config httpd.toml                          serve
+  raftbank-httpd token add shop --role pay --account shop     create a token that can pay from one account
+  raftbank-httpd token list                                   list tokens and their permissions
+  raftbank-httpd --config httpd.toml --check-config           validate the configuration and exit
+  raftbank-httpd --config httpd.toml                          run the gateway
 
 Exit codes:
-  0  stopped as asked    1  internal error; port in use    2  wrong usage or configuration    7  a full or failed disk
+  0  clean shutdown    1  internal error or port in use    2  usage or configuration error    7  disk full or failed
 
-Signals: SIGTERM and SIGINT stop; SIGHUP reads tokens, certificate and [log] again.";
+Signals: SIGTERM and SIGINT shut down gracefully; SIGHUP reloads the tokens, the certificate and [log].";
 
 const ROLES: &str = "\
-Roles, of which a token can have several. All but `metrics` also read the token's accounts (without --account: all).
+A token can have several roles. Every role except `metrics` can also read the token's accounts (default: all).
   metrics  read /metrics and nothing else; every other role includes it
-  read     balances, statements and events
-  pay      pay from the accounts, refund what they were paid, and open or reopen accounts
-  cash     pay money in and out of the bank, through the account `world`
-  approve  post or void what somebody else has held for four eyes, payouts and top-ups included
-  audit    read everything, whatever accounts the token is limited to
-  operate  open accounts with an overdraft; the switchboard of a development cluster
+  read     read balances, statements and events
+  pay      pay from the accounts, refund payments they received, and open or reopen accounts
+  cash     deposit and withdraw money, through the `world` account
+  approve  post or void four-eyes holds created by another token, including payouts and top-ups
+  audit    read everything, regardless of --account
+  operate  open accounts with an overdraft; use the fault controls of a development cluster
 
 Examples:
   raftbank-httpd token add shop --role pay --account shop --account 'shop:*' --up-to 500 --ids shop:
   raftbank-httpd token add till-2 --role cash --up-to 1000
   raftbank-httpd token add prometheus --role metrics";
 
-/// HTTP, metrics and a page to look at, in front of the nodes of a raftbank.
+/// HTTP gateway for a raftbank cluster: JSON API, Prometheus metrics and web UI.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "raftbank-httpd", version, after_help = EXAMPLES)]
 pub struct Args {
-    /// The configuration, in TOML. Each key can be overridden: RAFTBANK_HTTPD_HTTP__LISTEN=127.0.0.1:8080 sets `listen` of
-    /// `[http]`.
+    /// Configuration file (TOML). Environment variables override its keys: RAFTBANK_HTTPD_HTTP__LISTEN=127.0.0.1:8080
+    /// sets `listen` in `[http]`.
     #[arg(long, global = true, value_name = "FILE", default_value = CONFIG_PATH)]
     pub config: PathBuf,
 
-    /// Validate the configuration, print what it says, and exit.
+    /// Validate the configuration, print a summary, and exit.
     #[arg(long)]
     pub check_config: bool,
 
-    /// What to do in place of serving.
+    /// A subcommand to run instead of the server.
     #[command(subcommand)]
     pub command: Option<Command>,
 }
 
-/// What to do in place of serving.
+/// A subcommand to run instead of the server.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Command {
-    /// Make, list and revoke the tokens that programs and people identify themselves with.
+    /// Create, list, renew and revoke API tokens.
     #[command(subcommand)]
     Token(TokenCommand),
 }
@@ -65,22 +65,22 @@ pub enum Command {
 /// `token`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum TokenCommand {
-    /// Make a token and print it, once: only its SHA-256 is kept.
+    /// Create a token and print its secret. The secret is shown only once; only its SHA-256 hash is stored.
     #[command(after_help = ROLES)]
     Add(AddArgs),
-    /// Give a token a new secret and print it. The old one works until you say `--end-old`.
+    /// Rotate a token's secret and print the new one. The old secret stays valid until you pass `--end-old`.
     Renew {
-        /// Its name.
+        /// Name of the token.
         name: String,
-        /// Nobody uses the old secret any more: end it. No new one is made.
+        /// Revoke the old secret to finish a rotation. Does not create a new one.
         #[arg(long)]
         end_old: bool,
     },
     /// List the tokens, without their secrets.
     List,
-    /// Take a token back. Within half a second nobody is served for it any more, and its open streams end.
+    /// Revoke a token. Takes effect within half a second, and closes the token's event streams.
     Revoke {
-        /// Its name.
+        /// Name of the token.
         name: String,
     },
 }
@@ -88,19 +88,20 @@ pub enum TokenCommand {
 /// `token add`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct AddArgs {
-    /// Who gets it. The bank keeps this name with each request as its author: 1–64 of a-z A-Z 0-9 . _ : -
+    /// Name of the token, recorded in the ledger as the author of its requests: 1–64 characters of a-z A-Z 0-9 . _ : -
     pub name: String,
-    /// What it may do; several with commas between them.
+    /// Roles to grant, separated by commas.
     #[arg(long = "role", value_enum, required = true, value_delimiter = ',', value_name = "ROLE")]
     pub roles: Vec<Role>,
-    /// Only for this account; may be given several times. `shop:*` are all that begin with `shop:`. If not given: all.
+    /// Restrict the token to this account (repeatable). `shop:*` matches every name that starts with `shop:`. Default:
+    /// all accounts.
     #[arg(long = "account", value_name = "NAME")]
     pub accounts: Vec<String>,
-    /// The most that one request may move, in whatever asset; linked transfers are added up. A larger single payment can
-    /// still be held for four eyes.
+    /// Maximum amount per request, in any asset; the legs of a linked transfer are summed. A larger single payment can
+    /// still be submitted as a four-eyes hold.
     #[arg(long, value_name = "AMOUNT")]
     pub up_to: Option<String>,
-    /// Its requests have ids that begin so, and nobody else's do: then nobody can take an id that it will need.
+    /// Reserve request ids with this prefix: the token must use it, and no other token can.
     #[arg(long, value_name = "PREFIX")]
     pub ids: Option<String>,
 }

@@ -101,7 +101,8 @@ impl AssetsOf {
         let Some(assets) = &self.0 else { return Ok((from, to, money::read(amount, Asset::NONE)?)) };
         let Some(asset) = assets.get(&from).or_else(|| assets.get(&to)) else {
             money::check(amount)?;
-            let problem = Problem::new(StatusCode::NOT_FOUND, "unknown_account", format!("there is no account {from}"));
+            let problem =
+                Problem::new(StatusCode::NOT_FOUND, "unknown_account", format!("account {from} does not exist"));
             return Err(Problem { account: Some(from.to_string()), ..problem });
         };
         Ok((from, to, money::read(amount, *asset)?))

@@ -59,14 +59,15 @@ impl Caller {
         let token = app.tokens.borrow().find(secret);
         let Some(token) = token else {
             if !app.limits.wrong_secret(peer) {
-                return Err(too_many("too many wrong tokens came from your address"));
+                return Err(too_many("too many invalid tokens from your address; retry later"));
             }
-            tracing::warn!(%peer, "refused: a token that nobody has");
-            let why = "no token has this secret: it was revoked, or is not complete";
+            tracing::warn!(%peer, "request rejected: unknown token");
+            let why = "invalid token: it was revoked, or the secret is wrong or truncated";
             return Err(Problem::new(StatusCode::UNAUTHORIZED, "unauthorized", why));
         };
         let place = app.limits.begin(&token.name);
-        let place = place.ok_or_else(|| too_many("your token asks for too much at a time"))?;
+        let place =
+            place.ok_or_else(|| too_many("this token exceeded its rate limit or has too many requests in flight"))?;
         Ok(Self { token, app: Arc::clone(app), _place: place })
     }
 
@@ -81,7 +82,7 @@ impl Caller {
     /// Others of this token are under way.
     pub fn report(&self) -> Result<Place<Author>, Problem> {
         let place = self.app.limits.report(&self.token.name);
-        place.ok_or_else(|| too_many("your token has several reports under way: wait for them"))
+        place.ok_or_else(|| too_many("this token has too many reports in flight; wait for one to finish"))
     }
 
     /// It may send a batch, or read blocks: a place among those of this token, to be kept until the answer is sent.
@@ -90,7 +91,7 @@ impl Caller {
     /// Too many others of this token are under way.
     pub fn large(&self) -> Result<Place<Author>, Problem> {
         let place = self.app.limits.large(&self.token.name);
-        place.ok_or_else(|| too_many("your token has many batches or blocks under way: wait for them"))
+        place.ok_or_else(|| too_many("this token has too many batches or block reads in flight; wait for one"))
     }
 
     /// It may send a batch of so many payments.
@@ -100,7 +101,7 @@ impl Caller {
     pub fn send_many(&self, payments: usize) -> Result<(), Problem> {
         let more = u32::try_from(payments).unwrap_or(u32::MAX).saturating_sub(1);
         let fits = self.app.limits.count(&self.token.name, more);
-        if fits { Ok(()) } else { Err(too_many("your token sends more payments a second than it may")) }
+        if fits { Ok(()) } else { Err(too_many("this batch exceeds the token's rate limit")) }
     }
 
     /// It has this role.
@@ -146,7 +147,7 @@ impl Caller {
     /// What is not allowed stands in the journal.
     fn told(&self, allowed: Result<(), Denied>) -> Result<(), Problem> {
         allowed.map_err(|denied| {
-            tracing::warn!(token = %self.token.name, "refused: {denied}");
+            tracing::warn!(token = %self.token.name, "request rejected: {denied}");
             denied.into()
         })
     }
@@ -171,7 +172,7 @@ fn bearer(parts: &Parts) -> Result<(&str, IpAddr), Problem> {
     let secret =
         value.and_then(|value| value.split_once(' ')).filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
     let Some((_, secret)) = secret else {
-        let why = "this needs a token: Authorization: Bearer TOKEN. `raftbank-httpd token add` makes one";
+        let why = "missing header Authorization: Bearer TOKEN; create a token with `raftbank-httpd token add`";
         return Err(Problem::new(StatusCode::UNAUTHORIZED, "unauthorized", why));
     };
     let peer = parts.extensions.get::<Peer>().map_or(IpAddr::from([0, 0, 0, 0]), |peer| peer.0);

@@ -53,7 +53,7 @@ pub struct Bank {
     /// Unix sockets of nodes. The leader is asked, or any that answers.
     #[serde(deserialize_with = "paths")]
     pub nodes: Vec<PathBuf>,
-    /// Unix sockets of relays, for the picture and the switchboard.
+    /// Unix sockets of relays, for the web UI's topology view and fault controls.
     #[serde(deserialize_with = "paths")]
     pub relays: Vec<PathBuf>,
 }
@@ -112,19 +112,19 @@ impl Settings for Config {
     fn check(&self) -> Result<(), String> {
         let Http { listen, certificate, key, tokens, .. } = &self.http;
         if certificate.as_os_str().is_empty() != key.as_os_str().is_empty() {
-            return Err("http.certificate and http.key belong together: give both, or none".to_owned());
+            return Err("http.certificate and http.key must be set together".to_owned());
         }
         if self.http.tls().is_none() && !listen.ip().is_loopback() {
             return Err(format!(
-                "http.listen = \"{listen}\" can be reached from other machines: give http.certificate and http.key, or \
-                 listen on 127.0.0.1"
+                "http.listen = \"{listen}\" is reachable from other machines and requires TLS: set \
+                 http.certificate and http.key, or listen on 127.0.0.1"
             ));
         }
         if tokens.as_os_str().is_empty() {
-            return Err("http.tokens is empty: give a path".to_owned());
+            return Err("http.tokens is empty: set it to the path of the tokens file".to_owned());
         }
         if self.bank.nodes.is_empty() {
-            return Err("bank.nodes is empty: give the socket of a node".to_owned());
+            return Err("bank.nodes is empty: list the socket of at least one node".to_owned());
         }
         for (key, sockets) in [("bank.nodes", &self.bank.nodes), ("bank.relays", &self.bank.relays)] {
             if sockets.len() > SOCKETS_MAX {
@@ -162,7 +162,7 @@ mod tests {
     fn what_is_wrong_is_named() {
         for (text, word) in [
             ("[http]\nlisten = \"0.0.0.0:80\"", "http.certificate"),
-            ("[http]\ncertificate = \"a.pem\"", "belong together"),
+            ("[http]\ncertificate = \"a.pem\"", "must be set together"),
             ("[http]\ntokens = \"\"", "http.tokens"),
             ("[http]\nport = 1", "port"),
             ("[bank]\nnodes = []", "bank.nodes"),

@@ -21,7 +21,7 @@ pub async fn follow(bank: &NodeClient, sockets: &[PathBuf]) {
         loop {
             match watch(bank, socket).await {
                 Err(error) if error.code == OTHER_CLUSTER => tracing::warn!("{error}"),
-                Err(error) => tracing::debug!("the role of a node is not known: {error}"),
+                Err(error) => tracing::debug!("cannot watch a node's role: {error}"),
                 Ok(()) => {}
             }
             sleep(PAUSE).await;

@@ -1,14 +1,16 @@
-//! HTTP, metrics and a page to look at, in front of the nodes of a raftbank.
+//! The HTTP gateway of a raftbank cluster: JSON API, Prometheus metrics and web UI.
 //!
-//! - [`args`], [`config`], [`program`]: the command line, the configuration, and the program's life.
-//! - [`listen`], [`tls`], [`proxy`], [`limits`]: connections, direct or through a reverse proxy, and what bounds them.
-//! - [`tokens`], [`tokens_file`], [`rights`], [`caller`]: who asks, and who may do what.
-//! - [`api`], [`events`]: what programs ask below `/v1`; [`problem`]: how they are told that something is wrong.
-//! - [`app`]: what all requests share; [`assets`]: what accounts count; [`leader`]: which node is asked.
-//! - [`metrics`]: what Prometheus reads; [`page`]: what people look at.
+//! Modules depend only on their own layer and those below it:
 //!
-//! The gateway keeps nothing but the file of its tokens. It asks the nodes on their Unix sockets as `bankctl` does, through
-//! `raftbank-client`, and can be killed, started and doubled at any time.
+//! 1. Process: [`program`] starts and stops the gateway, and [`listen`] accepts connections.
+//! 2. [`router`] mounts the handlers and adds middleware.
+//! 3. Handlers: [`api`] (`/v1`), [`ui`] and [`monitoring`]. [`caller`] authenticates their requests.
+//! 4. Shared state: [`app`] holds [`tokens`], [`tokens_file`], [`limits`], [`assets`], [`events`] and [`metrics`];
+//!    [`leader`] tracks which node to send requests to.
+//! 5. Types and rules: [`args`], [`config`], [`tls`], [`proxy`], [`rights`], [`problem`] and [`position`].
+//!
+//! The tokens file is the gateway's only persistent state. Like `bankctl`, it talks to nodes over their Unix sockets
+//! through `raftbank-client`, so instances can be killed, restarted and added at any time.
 #![forbid(unsafe_code)]
 // What utoipa makes of its attributes names things in full.
 #![allow(unused_qualifications)]
@@ -24,11 +26,14 @@ pub mod leader;
 pub mod limits;
 pub mod listen;
 pub mod metrics;
-pub mod page;
+pub mod monitoring;
+pub mod position;
 pub mod problem;
 pub mod program;
 pub mod proxy;
 pub mod rights;
+pub mod router;
 pub mod tls;
 pub mod tokens;
 pub mod tokens_file;
+pub mod ui;

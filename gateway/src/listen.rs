@@ -47,13 +47,13 @@ pub async fn serve(app: Arc<App>, listener: TcpListener, tls: Tls, router: Route
             Ok(accepted) => accepted,
             Err(error) => {
                 // Such as no more descriptors: some become free.
-                tracing::warn!("a connection cannot be taken: {error}");
+                tracing::warn!("cannot accept a connection: {error}");
                 sleep(ACCEPT_PAUSE).await;
                 continue;
             }
         };
         let Some(place) = app.limits.connect(peer.ip()) else {
-            tracing::warn!(peer = %peer.ip(), "refused: too many connections are open");
+            tracing::warn!(peer = %peer.ip(), "connection rejected: too many open connections");
             continue;
         };
         let (router, tls, stopping) = (router.clone(), tls.borrow().clone(), app.stopping.subscribe());
@@ -79,8 +79,8 @@ async fn begin(
         None => converse(stream, peer, router, stopping).await,
         Some(config) => match timeout(HANDSHAKE, TlsAcceptor::from(config).accept(stream)).await {
             Ok(Ok(stream)) => converse(stream, peer, router, stopping).await,
-            Ok(Err(error)) => tracing::debug!(%peer, "no TLS: {error}"),
-            Err(_) => tracing::debug!(%peer, "no TLS within {HANDSHAKE:?}"),
+            Ok(Err(error)) => tracing::debug!(%peer, "TLS handshake failed: {error}"),
+            Err(_) => tracing::debug!(%peer, "TLS handshake timed out after {HANDSHAKE:?}"),
         },
     }
 }
@@ -112,6 +112,6 @@ async fn converse(
         }
     };
     if let Err(error) = ended {
-        tracing::debug!(%peer, "a connection ended: {error}");
+        tracing::debug!(%peer, "connection closed: {error}");
     }
 }

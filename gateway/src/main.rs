@@ -1,4 +1,4 @@
-//! `raftbank-httpd`: HTTP in front of the nodes of a raftbank.
+//! `raftbank-httpd`: the HTTP gateway of a raftbank cluster.
 
 use std::process::ExitCode;
 

@@ -1,22 +1,11 @@
-//! What Prometheus reads: what this gateway is asked and answers, and how the nodes and relays are that it knows.
+//! The gateway's own Prometheus metrics. `monitoring` serves them, together with those of the nodes and relays.
 //!
-//! Labels have few values: no name, id or address of who asks is among them. The nodes are asked when Prometheus asks
-//! (`bank`), so nothing is out of date, and nobody is asked for nothing.
-
-mod bank;
+//! Labels have low cardinality: none carries an account, a request id or a client address.
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use axum::Router;
-use axum::extract::{MatchedPath, Request, State};
-use axum::http::Method;
-use axum::http::header::CONTENT_TYPE;
-use axum::middleware::Next;
-use axum::response::{IntoResponse, Response};
-use axum::routing::get;
-use prometheus_client::encoding::text::{encode_eof, encode_registry};
 use prometheus_client::encoding::{EncodeLabelSet, LabelSetEncoder};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -24,26 +13,18 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::{Registry, Unit};
-use utoipa::openapi::{OpenApi, PathItem};
 
-use crate::app::App;
-use crate::caller::{Caller, Peer};
-use crate::problem::Problem;
-use crate::proxy;
-
-/// From a read on the same machine to a write that waits for a new leader, in seconds.
+/// Latency buckets in seconds, from a local read to a write that waits for an election.
 const BUCKETS: [f64; 14] = [0.0005, 0.001, 0.002, 0.004, 0.008, 0.016, 0.032, 0.064, 0.125, 0.25, 0.5, 1.0, 2.5, 5.0];
-/// What OpenMetrics calls itself.
-const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-/// How requests end.
+/// Values of the `outcome` label.
 const OUTCOMES: [&str; 10] =
     ["committed", "ok", "denied", "not_found", "refused", "too_many", "usage", "not_executed", "unknown", "failed"];
 
-/// What is counted.
+/// The gateway's counters, gauges and histograms.
 #[derive(Debug)]
 pub struct Metrics {
     registry: Registry,
-    times: Family<Answer, Histogram, fn() -> Histogram>,
+    times: Family<RequestLabels, Histogram, fn() -> Histogram>,
     answers: Family<Outcome, Counter>,
     batched: Family<Outcome, Counter>,
     connections: Gauge,
@@ -54,53 +35,71 @@ pub struct Metrics {
 
 type Outcome = [(&'static str, &'static str); 1];
 
-/// What was asked, and how it ended.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Answer {
-    /// `None`: no part of the described interface, such as the page.
+struct RequestLabels {
+    /// The operation id; `None` for routes outside the API, such as the web UI.
     verb: Option<Arc<str>>,
     outcome: &'static str,
 }
 
-impl EncodeLabelSet for Answer {
+impl EncodeLabelSet for RequestLabels {
     fn encode(&self, encoder: &mut LabelSetEncoder<'_>) -> Result<(), std::fmt::Error> {
         [("verb", self.verb.as_deref().unwrap_or("other")), ("outcome", self.outcome)].encode(encoder)
     }
 }
 
 impl Metrics {
-    /// Nothing has happened yet.
+    /// Registers all metrics.
     pub fn new() -> Self {
         let mut registry = Registry::default();
         let buckets: fn() -> Histogram = || Histogram::new(BUCKETS);
         let times = Family::new_with_constructor(buckets);
         let (answers, batched) = (Family::<Outcome, Counter>::default(), Family::<Outcome, Counter>::default());
-        // Prometheus only sees a counter grow that was there before.
+        // Export zeros from the start: `rate()` misses the first increment of a new series.
         for outcome in OUTCOMES {
             drop(answers.get_or_create(&[("outcome", outcome)]));
             drop(batched.get_or_create(&[("outcome", outcome)]));
         }
         let (connections, streams, certificate) = (Gauge::default(), Gauge::default(), Gauge::default());
-        let about = "Time from a request to its answer";
+        let about = "HTTP request latency";
         registry.register_with_unit("raftbank_http_request_duration", about, Unit::Seconds, times.clone());
-        registry.register("raftbank_http_answers", "Answers to requests", answers.clone());
-        registry.register("raftbank_http_batch_transfers", "Transfers that came in batches", batched.clone());
-        registry.register("raftbank_http_connections", "Connections that are open", connections.clone());
-        registry.register("raftbank_http_event_streams", "Listeners of /v1/events", streams.clone());
-        let about = "When the certificate ends, in Unix time; 0: there is none";
+        registry.register("raftbank_http_answers", "HTTP responses by outcome", answers.clone());
+        registry.register("raftbank_http_batch_transfers", "Batched transfers by outcome", batched.clone());
+        registry.register("raftbank_http_connections", "Open client connections", connections.clone());
+        registry.register("raftbank_http_event_streams", "Open /v1/events streams", streams.clone());
+        let about = "Expiry of the TLS certificate in Unix time; 0 without TLS";
         registry.register("raftbank_http_certificate_expiry_timestamp_seconds", about, certificate.clone());
         let tokens_file_ok = Gauge::default();
-        let about = "0 while the tokens file cannot be read, so that revocations have no effect";
+        let about = "0 while the tokens file is unreadable and revocations do not take effect";
         registry.register("raftbank_http_tokens_file_ok", about, tokens_file_ok.clone());
         let version = Info::new([("version", env!("CARGO_PKG_VERSION"))]);
-        registry.register("raftbank_http_build", "The gateway's version", version);
+        registry.register("raftbank_http_build", "Gateway version", version);
         let started = Gauge::<i64>::default();
         started.set(SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_secs().cast_signed()));
-        registry.register("process_start_time_seconds", "When the gateway was started, in Unix time", started);
+        registry.register("process_start_time_seconds", "Start of the gateway in Unix time", started);
         Self { registry, times, answers, batched, connections, streams, certificate, tokens_file_ok }
     }
 
-    /// What became of the transfers of a batch, by the status that each would have had alone.
+    /// Records one response. `verb` is the operation id of its route, if it has one.
+    pub fn response(&self, verb: Option<Arc<str>>, status: u16, latency: Duration) {
+        let outcome = outcome(status);
+        self.answers.get_or_create(&[("outcome", outcome)]).inc();
+        self.times.get_or_create(&RequestLabels { verb, outcome }).observe(latency.as_secs_f64());
+    }
+
+    /// Sets the gauges that are sampled at scrape time.
+    pub fn sample(&self, connections: usize, streams: usize, tokens_file_ok: bool) {
+        self.connections.set(i64::try_from(connections).unwrap_or(i64::MAX));
+        self.streams.set(i64::try_from(streams).unwrap_or(i64::MAX));
+        self.tokens_file_ok.set(tokens_file_ok.into());
+    }
+
+    /// All metrics, for encoding.
+    pub fn registry(&self) -> &Registry {
+        &self.registry
+    }
+
+    /// Counts the transfers of a batch, by the status that each would have had as a single request.
     pub fn batch(&self, statuses: impl IntoIterator<Item = u16>) {
         let mut counts: HashMap<&'static str, u64> = HashMap::new();
         for status in statuses {
@@ -123,7 +122,7 @@ impl Default for Metrics {
     }
 }
 
-/// In a word, what an HTTP status says of a request.
+/// The `outcome` label for an HTTP status.
 fn outcome(status: u16) -> &'static str {
     match status {
         201 => "committed",
@@ -139,119 +138,9 @@ fn outcome(status: u16) -> &'static str {
     }
 }
 
-/// How the description calls its operations, by path.
-#[derive(Clone, Debug)]
-pub struct Verbs(Arc<HashMap<String, ByMethod>>);
-
-type ByMethod = Vec<(Method, Arc<str>)>;
-
-impl Verbs {
-    /// Those of this description.
-    pub fn of(description: &OpenApi) -> Self {
-        let named = |item: &PathItem| {
-            let verbs = [(Method::GET, &item.get), (Method::POST, &item.post)].into_iter();
-            verbs.filter_map(|(method, verb)| Some((method, verb.as_ref()?.operation_id.as_deref()?.into()))).collect()
-        };
-        Self(Arc::new(description.paths.paths.iter().map(|(path, item)| (path.clone(), named(item))).collect()))
-    }
-
-    fn find(&self, request: &Request) -> Option<Arc<str>> {
-        let verbs = self.0.get(request.extensions().get::<MatchedPath>()?.as_str())?;
-        verbs.iter().find(|(method, _)| method == request.method()).map(|(_, verb)| Arc::clone(verb))
-    }
-}
-
-/// Counts and times an answer.
-pub async fn count(State((app, verbs)): State<(Arc<App>, Verbs)>, request: Request, next: Next) -> Response {
-    let (began, verb) = (Instant::now(), verbs.find(&request));
-    let response = next.run(request).await;
-    let outcome = outcome(response.status().as_u16());
-    app.metrics.answers.get_or_create(&[("outcome", outcome)]).inc();
-    app.metrics.times.get_or_create(&Answer { verb, outcome }).observe(began.elapsed().as_secs_f64());
-    response
-}
-
-/// `/metrics`.
-pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/metrics", get(metrics))
-}
-
-/// Everything, for direct clients on this machine and for any token. There is nothing in it about accounts.
-async fn metrics(State(app): State<Arc<App>>, request: Request) -> Result<Response, Problem> {
-    let (parts, _) = request.into_parts();
-    let is_loopback = parts.extensions.get::<Peer>().is_some_and(|peer| peer.0.to_canonical().is_loopback());
-    if !is_loopback || proxy::is_proxied(&app.config.http, parts.version, &parts.headers) {
-        Caller::check_any_token(&app, &parts)?;
-    }
-    let bank = bank::figures(&app).await;
-    app.metrics.connections.set(i64::try_from(app.limits.connections()).unwrap_or(i64::MAX));
-    app.metrics.streams.set(i64::try_from(app.events.listeners()).unwrap_or(i64::MAX));
-    app.metrics.tokens_file_ok.set((!app.tokens_file.has_failed()).into());
-    let mut text = String::new();
-    let written = encode_registry(&mut text, &app.metrics.registry)
-        .and_then(|()| encode_registry(&mut text, &bank))
-        .and_then(|()| encode_eof(&mut text));
-    written.expect("a text takes everything");
-    Ok(([(CONTENT_TYPE, OPEN_METRICS)], text).into_response())
-}
-
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
-    use std::net::IpAddr;
-    use std::path::Path;
-
-    use axum::body::{Body, to_bytes};
-    use axum::http::StatusCode;
-    use raftbank_service::config::Settings;
-    use tower_service::Service;
-
-    use super::*;
-    use crate::api;
-    use crate::config::Config;
-    use crate::tokens::Tokens;
-
-    /// A gateway whose node is not there.
-    fn app() -> Arc<App> {
-        let config = Config::parse(Path::new(""), "[bank]\nnodes = [\"/nowhere/n1.sock\"]", &[]).unwrap();
-        App::new(config, Tokens::default())
-    }
-
-    async fn get(app: &Arc<App>, path: &str, peer: &str) -> (StatusCode, String) {
-        let mut request = Request::get(path).body(Body::empty()).unwrap();
-        request.extensions_mut().insert(Peer(peer.parse::<IpAddr>().unwrap()));
-        let response = api::router(app).call(request).await.unwrap();
-        let status = response.status();
-        (status, String::from_utf8(to_bytes(response.into_body(), 1 << 20).await.unwrap().to_vec()).unwrap())
-    }
-
-    #[tokio::test]
-    async fn this_machine_needs_no_token_and_a_dead_node_is_told() {
-        let app = app();
-        for (peer, allowed) in [("127.0.0.1", true), ("::ffff:127.0.0.1", true), ("::1", true), ("10.0.0.1", false)] {
-            let (status, text) = get(&app, "/metrics", peer).await;
-            assert_eq!(status.is_success(), allowed, "{peer}: {text}");
-            assert_eq!(text.contains("raftbank_node_up{socket=\"/nowhere/n1.sock\"} 0.0\n"), allowed, "{text}");
-        }
-    }
-
-    #[tokio::test]
-    async fn answers_are_counted_by_what_was_asked_and_how_it_ended() {
-        let app = app();
-        for path in ["/v1/accounts/alice", "/v1/accounts/bob", "/nothing/here"] {
-            get(&app, path, "10.0.0.1").await;
-        }
-        let (_, text) = get(&app, "/metrics", "127.0.0.1").await;
-        for line in [
-            "raftbank_http_request_duration_seconds_count{verb=\"balance\",outcome=\"denied\"} 2",
-            "raftbank_http_request_duration_seconds_count{verb=\"other\",outcome=\"not_found\"} 1",
-            "raftbank_http_answers_total{outcome=\"denied\"} 2",
-            "raftbank_http_answers_total{outcome=\"failed\"} 0",
-        ] {
-            assert!(text.lines().any(|found| found == line), "{line} is not in\n{text}");
-        }
-        assert!(text.ends_with("# EOF\n") && !text.contains("alice"), "{text}");
-    }
+    use super::{OUTCOMES, outcome};
 
     #[test]
     fn every_status_is_an_outcome_that_is_counted_from_the_start() {

@@ -10,34 +10,34 @@ use utoipa::ToSchema;
 
 use crate::rights::Denied;
 
-/// Why a request is not answered, or was refused.
+/// An error or a refusal, as RFC 9457 problem details.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub struct Problem {
-    /// The HTTP status again.
+    /// The HTTP status code.
     #[schema(minimum = 400, maximum = 599)]
     pub status: u16,
-    /// What the status means.
+    /// The reason phrase of the status.
     pub title: &'static str,
-    /// For programs, in snake case. Later versions may add codes: fall back on `status`.
+    /// Machine-readable error code. Later versions may add codes, so fall back on `status`.
     pub code: String,
-    /// For people: what is wrong, and what to do.
+    /// Human-readable cause and remedy. The wording may change.
     pub detail: String,
-    /// The id of a write.
+    /// The idempotency key of the write.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
-    /// Where the refusal stands in the chain: the height of its block. The answer to its id never changes.
+    /// Height of the block that records the refusal. If present, the outcome for this key is final.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub height: Option<u64>,
-    /// Its place in the block, from 0.
+    /// Zero-based index of the request in that block.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub index: Option<u32>,
-    /// The same was asked before, and refused then.
+    /// True if this is a retry of a request that was already refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub duplicate: Option<bool>,
-    /// Which of the linked transfers it is about, from 0. `detail` counts from 1.
+    /// Zero-based index of the leg at fault in a linked transfer. `detail` counts legs from 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leg: Option<usize>,
-    /// Which account it is about.
+    /// The account at fault.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub account: Option<String>,
 }
@@ -143,7 +143,10 @@ impl From<ApiError> for Problem {
             FailKind::Usage => StatusCode::BAD_REQUEST,
             // The gateway's own rights at the node: no program can do anything about them.
             FailKind::Refused if code == "not_permitted" => {
-                tracing::error!("the node refuses the gateway: {message}. Name its user in node.gateways of raftbankd");
+                tracing::error!(
+                    "the node rejected the gateway: {message}. Add the gateway's user to node.gateways \
+                     in the node's configuration"
+                );
                 StatusCode::SERVICE_UNAVAILABLE
             }
             FailKind::Refused => of_refusal(&code),

@@ -13,12 +13,12 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{interval, timeout};
 
-use crate::api;
 use crate::app::App;
 use crate::args::{Args, Command, TokenCommand};
 use crate::config::Config;
 use crate::leader;
 use crate::listen::{self, Tls};
+use crate::router::router;
 use crate::tls::Identity;
 use crate::tokens::{self, Tokens};
 
@@ -52,7 +52,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
-        .map_err(Failure::io("the asynchronous runtime cannot be started"))?;
+        .map_err(Failure::io("cannot start the async runtime"))?;
     // There is no better certificate to keep, and a wrong clock at boot must not leave the gateway down.
     if let Err(error) = dates {
         tracing::error!("clients will refuse to connect: {error}");
@@ -70,20 +70,20 @@ fn token(path: &Path, command: &TokenCommand) -> Result<u8, Failure> {
     match command {
         TokenCommand::Add(args) => {
             let secret = tokens::add(path, args.clone())?;
-            eprintln!("This is the token of {}. It is shown once; keep it like a password.", args.name);
+            eprintln!("Created token {}. The secret is shown only once; store it like a password.", args.name);
             println!("{secret}");
         }
         TokenCommand::Renew { name, end_old } => match tokens::renew(path, name, *end_old)? {
             Some(secret) => {
-                eprintln!("This is the new token of {name}. The old one works until: token renew {name} --end-old");
+                eprintln!("Renewed token {name}. The old secret stays valid until: token renew {name} --end-old");
                 println!("{secret}");
             }
-            None => eprintln!("The old token of {name} has ended."),
+            None => eprintln!("Revoked the old secret of token {name}."),
         },
         TokenCommand::List => print!("{}", tokens::list(path)?),
         TokenCommand::Revoke { name } => {
             tokens::revoke(path, name)?;
-            eprintln!("{name} has no token any more.");
+            eprintln!("Revoked token {name}.");
         }
     }
     Ok(0)
@@ -97,7 +97,7 @@ fn report(config: &Config, tokens: &Tokens) -> String {
     let tls = config
         .http
         .tls()
-        .map_or("none: only this machine is served".to_owned(), |(certificate, _)| certificate.display().to_string());
+        .map_or("none (loopback only)".to_owned(), |(certificate, _)| certificate.display().to_string());
     let lines = [
         ("listen", config.http.listen.to_string()),
         ("certificate", tls),
@@ -124,7 +124,7 @@ impl Gateway {
             let _ = signal_sender.blocking_send(signal);
         })?;
         let listen = self.app.config.http.listen;
-        let cannot_listen = format!("http.listen = \"{listen}\" cannot be listened on");
+        let cannot_listen = format!("cannot bind http.listen = \"{listen}\"");
         let listener = TcpListener::bind(listen).await.map_err(Failure::io(&cannot_listen))?;
         let address = listener.local_addr().map_err(Failure::io(&cannot_listen))?;
         let scheme = if self.app.config.http.tls().is_some() { "https" } else { "http" };
@@ -132,7 +132,7 @@ impl Gateway {
         notify::ready(&format!("serving {scheme}://{address}"));
         tokio::select! {
             () = self.until_stopped(&mut signals) => {}
-            () = listen::serve(Arc::clone(&self.app), listener, tls, api::router(&self.app)) => {}
+            () = listen::serve(Arc::clone(&self.app), listener, tls, router(&self.app)) => {}
             () = self.look_at_tokens() => {}
             () = self.app.events.follow() => {}
             () = leader::follow(&self.app.bank, &self.app.config.bank.nodes) => {}
@@ -148,7 +148,7 @@ impl Gateway {
     async fn until_stopped(&self, signals: &mut mpsc::Receiver<Signal>) {
         while let Some(Signal::Reload) = signals.recv().await {
             match self.reload() {
-                Ok(()) => tracing::info!("tokens, certificate and [log] were read again"),
+                Ok(()) => tracing::info!("reloaded the tokens, the certificate and [log]"),
                 Err(error) => tracing::error!("not reloaded: {error}"),
             }
         }
@@ -161,7 +161,7 @@ impl Gateway {
         let identity = config.http.tls().map(Identity::load).transpose()?;
         identity.as_ref().map_or(Ok(()), Identity::check_dates)?;
         if identity.is_some() != self.tls.borrow().is_some() {
-            return Err(Failure::Usage("to begin or end with TLS, restart the gateway".to_owned()));
+            return Err(Failure::Usage("enabling or disabling TLS requires a restart".to_owned()));
         }
         self.logging.reload(config.log.level, &config.log.dir)?;
         self.app.tokens_file.read(&self.app.tokens);

@@ -16,19 +16,19 @@ use thiserror::Error;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
-    /// Reads.
+    /// Read balances, statements and events.
     Read,
-    /// Pays from accounts, and opens them.
+    /// Pay from accounts, and open them.
     Pay,
-    /// Moves money in and out of the bank.
+    /// Deposit and withdraw money.
     Cash,
-    /// Posts or voids what somebody else has held for four eyes.
+    /// Post or void four-eyes holds created by another token.
     Approve,
-    /// Reads everything, whatever accounts the token is limited to.
+    /// Read everything, regardless of the token's account restrictions.
     Audit,
-    /// Gives overdrafts, and cuts links in a development cluster.
+    /// Grant overdrafts, and inject faults in a development cluster.
     Operate,
-    /// Reads `/metrics` and nothing else. Every other role includes it.
+    /// Read `/metrics` and nothing else. Every other role includes it.
     Metrics,
 }
 
@@ -133,30 +133,28 @@ pub struct Rights {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Denied {
     /// The role is missing.
-    #[error("this needs the role {0}, which your token does not have")]
+    #[error("this request requires the {0} role, which your token does not have")]
     Role(Role),
     /// The account is somebody else's business.
-    #[error("your token is limited to other accounts than {0}")]
+    #[error("your token has no access to account {0}")]
     Account(Account),
     /// The same, of an account that the request does not name.
-    #[error("this would move money of an account that your token is not for")]
+    #[error("this request would move money in an account that your token has no access to")]
     Foreign,
     /// Too much for one payment.
-    #[error("{0} is more than your token may move at once: ask somebody who may. A transfer can be held for four eyes")]
+    #[error("{0} exceeds your token's limit per request: use a token with a higher limit, or a four-eyes hold")]
     Limit(Money),
     /// Too much for the legs of a linked transfer together.
-    #[error(
-        "the legs add up to {0}, which is more than your token may move in one request: use a token with a higher limit"
-    )]
+    #[error("the legs total {0}, which exceeds your token's limit per request: use a token with a higher limit")]
     LinkedLimit(Money),
     /// An id that is meant for somebody else.
     #[error("{0}")]
     Id(String),
     /// The token was taken back while the request was under way.
-    #[error("your token was revoked, or its rights were changed, while the request was under way: nothing was done")]
+    #[error("your token was revoked or changed while the request was in flight; nothing was executed")]
     Revoked,
     /// Nobody may do that here.
-    #[error("`{0}` cannot be asked over HTTP")]
+    #[error("`{0}` is not available over HTTP")]
     Never(&'static str),
 }
 

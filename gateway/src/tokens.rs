@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, chown};
-use std::path::{Path, PathBuf};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
+use std::path::Path;
 use std::sync::Arc;
 
+use atomic_write_file::AtomicWriteFile;
+use atomic_write_file::unix::OpenOptionsExt as _;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use raftbank_client::ledger::{Author, Hash, RequestId};
@@ -29,7 +31,7 @@ const FILE_BYTES_MAX: u64 = 4 << 20;
 /// revocations and fail to start. To it, a metrics token has no roles and is limited to an account that cannot be opened.
 const METRICS_SCOPE: &str = "world:METRICSONLY";
 
-const HEAD: &str = "# Who may ask the bank over HTTP: written by `raftbank-httpd token`. Secrets are not in it.\n\n";
+const HEAD: &str = "# API tokens, managed by `raftbank-httpd token`. This file holds only hashes, no secrets.\n\n";
 
 /// A token, without its secret.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -79,7 +81,7 @@ impl Tokens {
         for mut token in tokens {
             if let Some(old) = token.old_sha256.take() {
                 let sha256 =
-                    old.parse().map_err(|_| Failure::Usage(format!("{}: {old:?} is no hash", path.display())))?;
+                    old.parse().map_err(|_| Failure::Usage(format!("{}: invalid hash {old:?}", path.display())))?;
                 by_sha256.insert(sha256, Arc::new(Token { sha256, ..token.clone() }));
             }
             by_sha256.insert(token.sha256, Arc::new(token));
@@ -108,10 +110,10 @@ impl Tokens {
         let begins = |prefix: &RequestId| id.as_str().starts_with(prefix.as_str());
         match &token.ids {
             Some(prefix) if !begins(prefix) => {
-                Err(Denied::Id(format!("the ids of your token begin with {prefix}, so {id} is none of them")))
+                Err(Denied::Id(format!("request id {id} must start with your token's prefix, {prefix}")))
             }
             None if self.prefixes.iter().any(begins) => {
-                Err(Denied::Id(format!("{id} belongs to another token: choose an id that begins otherwise")))
+                Err(Denied::Id(format!("request id {id} has a prefix reserved for another token; choose another id")))
             }
             _ => Ok(()),
         }
@@ -131,7 +133,7 @@ pub fn add(path: &Path, args: AddArgs) -> Result<String, Failure> {
     let wrong = |what: &str, why: String| Failure::Usage(format!("{what}: {why}"));
     let name = Author::parse(&args.name).map_err(|error| wrong("name", error.to_string()))?;
     if !name.is_known() {
-        return Err(wrong("name", format!("{name} looks like a number of a user: choose a name")));
+        return Err(wrong("name", format!("{name} looks like a numeric user id; choose another name")));
     }
     let accounts = args.accounts.into_iter().map(Scope::try_from).collect::<Result<_, _>>();
     let accounts = accounts.map_err(|why| wrong("--account", why))?;
@@ -142,7 +144,7 @@ pub fn add(path: &Path, args: AddArgs) -> Result<String, Failure> {
     if rights.is_metrics_only() && (!rights.accounts.is_empty() || rights.up_to.is_some() || ids.is_some()) {
         return Err(wrong(
             "--role metrics",
-            "it takes no --account, --up-to or --ids: it only reads /metrics".to_owned(),
+            "cannot be combined with --account, --up-to or --ids: it only reads /metrics".to_owned(),
         ));
     }
 
@@ -152,7 +154,7 @@ pub fn add(path: &Path, args: AddArgs) -> Result<String, Failure> {
     if tokens.iter().any(|token| token.name == name) {
         return Err(wrong(
             "name",
-            format!("{name} has a token. To make a new one: raftbank-httpd token revoke {name}"),
+            format!("token {name} already exists; to replace it, first run: raftbank-httpd token revoke {name}"),
         ));
     }
     let overlaps = |other: &RequestId, ids: &RequestId| {
@@ -162,7 +164,7 @@ pub fn add(path: &Path, args: AddArgs) -> Result<String, Failure> {
         && let Some(Token { name, ids: Some(other), .. }) =
             tokens.iter().find(|token| token.ids.as_ref().is_some_and(|other| overlaps(other, ids)))
     {
-        return Err(wrong("--ids", format!("{ids} and {other}, which {name} has, begin alike: choose another one")));
+        return Err(wrong("--ids", format!("prefix {ids} overlaps {other} of token {name}; choose another prefix")));
     }
     let secret = secret()?;
     tokens.push(Token { name, sha256: sha256(&secret), old_sha256: None, ids, rights });
@@ -172,7 +174,9 @@ pub fn add(path: &Path, args: AddArgs) -> Result<String, Failure> {
 
 fn secret() -> Result<String, Failure> {
     let mut random = [0; SECRET_BYTES];
-    SysRng.try_fill_bytes(&mut random).map_err(|error| Failure::io("no random numbers")(io::Error::other(error)))?;
+    SysRng
+        .try_fill_bytes(&mut random)
+        .map_err(|error| Failure::io("cannot generate a secret")(io::Error::other(error)))?;
     Ok(format!("{BEGINS}{}", URL_SAFE_NO_PAD.encode(random)))
 }
 
@@ -194,7 +198,7 @@ pub fn renew(path: &Path, name: &str, end_old: bool) -> Result<Option<String>, F
 }
 
 fn unknown(name: &str) -> Failure {
-    Failure::Usage(format!("no token has the name {name}; raftbank-httpd token list shows them"))
+    Failure::Usage(format!("token {name} does not exist; see raftbank-httpd token list"))
 }
 
 /// Takes a token back. Its ids stay reserved for one that takes its place.
@@ -289,14 +293,14 @@ fn unusable(path: &Path) -> impl FnOnce(io::Error) -> Failure {
 
 /// One writer at a time.
 fn lock(path: &Path) -> Result<File, Failure> {
-    let file =
-        OpenOptions::new().create(true).append(true).mode(0o600).open(beside(path, "lock")).map_err(unusable(path))?;
+    let file = OpenOptions::new()
+        .create(true)
+        .append(true)
+        .mode(0o600)
+        .open(path.with_extension("lock"))
+        .map_err(unusable(path))?;
     file.lock().map_err(unusable(path))?;
     Ok(file)
-}
-
-fn beside(path: &Path, extension: &str) -> PathBuf {
-    path.with_extension(extension)
 }
 
 fn read(path: &Path) -> Result<Stored, Failure> {
@@ -307,7 +311,7 @@ fn read(path: &Path) -> Result<Stored, Failure> {
         Err(error) => return Err(unusable(path)(error)),
     };
     if length > FILE_BYTES_MAX {
-        return Err(wrong(format!("it is longer than {FILE_BYTES_MAX} bytes")));
+        return Err(wrong(format!("the file exceeds {FILE_BYTES_MAX} bytes")));
     }
     let text = fs::read_to_string(path).map_err(unusable(path))?;
     toml::from_str(&text).map_err(|error| {
@@ -316,25 +320,22 @@ fn read(path: &Path) -> Result<Stored, Failure> {
     })
 }
 
-/// The old file or the new one is there, never half of one. It belongs to whoever owns the folder: the gateway, though root
-/// makes the tokens.
+/// Replaces the file atomically and durably. If root writes it, it is handed to the directory's owner, so that the
+/// gateway's user can still read it.
 fn write(path: &Path, stored: &Stored) -> Result<(), Failure> {
     let text = toml::to_string(stored).map_err(|error| Failure::Usage(error.to_string()))?;
-    let (new, folder) = (beside(path, "new"), path.parent().filter(|folder| !folder.as_os_str().is_empty()));
-    let folder = folder.unwrap_or(Path::new("."));
-    let written = || {
-        let _ = fs::remove_file(&new); // what an interrupted one has left
-        let mut file = OpenOptions::new().create_new(true).write(true).mode(0o600).open(&new)?;
-        let (owner, mine) = (fs::metadata(folder)?, file.metadata()?);
-        if (owner.uid(), owner.gid()) != (mine.uid(), mine.gid()) && mine.uid() == 0 {
-            chown(&new, Some(owner.uid()), Some(owner.gid()))?;
+    let directory = path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let replace = || {
+        // By default the crate copies mode and owner from the old file, which a restore may have left wrong.
+        let mut file = AtomicWriteFile::options().mode(0o600).preserve_mode(false).preserve_owner(false).open(path)?;
+        let (owner, created) = (fs::metadata(directory)?, file.metadata()?);
+        if (owner.uid(), owner.gid()) != (created.uid(), created.gid()) && created.uid() == 0 {
+            fchown(file.as_file(), Some(owner.uid()), Some(owner.gid()))?;
         }
         file.write_all(format!("{HEAD}{text}").as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&new, path)?;
-        File::open(folder)?.sync_all()
+        file.commit()
     };
-    written().map_err(unusable(path))
+    replace().map_err(unusable(path))
 }
 
 #[cfg(test)]
@@ -374,6 +375,17 @@ mod tests {
         let token = one.find(&newer).unwrap();
         revoke(&path, "shop").unwrap();
         assert!(!Tokens::load(&path).unwrap().have(&token) && revoke(&path, "shop").is_err());
+    }
+
+    #[test]
+    fn a_write_restores_the_mode_and_leaves_no_temporary_file() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("tokens.toml");
+        add(&path, args("first", None)).unwrap();
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).unwrap();
+        add(&path, args("second", None)).unwrap();
+        assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 2, "the tokens file and its lock");
     }
 
     #[test]

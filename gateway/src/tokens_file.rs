@@ -66,7 +66,10 @@ impl TokensFile {
             Err(error) => {
                 last.failed = true;
                 // The log counts repeats instead of printing them.
-                tracing::error!("the tokens stay as they were, revoked ones included; retrying: {error}");
+                tracing::error!(
+                    "cannot read the tokens file; retrying, and keeping the loaded tokens, revoked ones \
+                     included: {error}"
+                );
             }
         }
     }

@@ -21,8 +21,8 @@ class Bank:
             if line.startswith("ready"):
                 break
         else:
-            raise RuntimeError(f"the bank does not start: exit code {self.process.wait()}")
-        print(f"the bank is ready after {time.monotonic() - begun:.1f} s", flush=True)
+            raise RuntimeError(f"the cluster failed to start: exit code {self.process.wait()}")
+        print(f"the cluster is ready after {time.monotonic() - begun:.1f} s", flush=True)
         http = json.loads((self.folder / "cluster.json").read_text())["http"]
         self.url, self.token = http["url"], http["token"]
         return self

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import process from "node:process";
 import { runInThisContext } from "node:vm";
 
-const asset = name => readFileSync(new URL(`../../gateway/src/page/assets/${name}`, import.meta.url), "utf8");
+const asset = name => readFileSync(new URL(`../../gateway/src/ui/assets/${name}`, import.meta.url), "utf8");
 const { receipt, Invalid, Newer } = runInThisContext(
   `${asset("receipt.js")}\n${asset("request.js")}\n({ receipt, Invalid, Newer })`,
 );

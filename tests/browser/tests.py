@@ -12,16 +12,16 @@ PHONE, DESKTOP = 390, 1280
 HOSTILE = "<script>document.title='owned'</script>\u202e & \"co\""
 # All pages, each with something that it says.
 PAGES = {
-    "bank": ("/", "leads a bank"),
+    "bank": ("/", "is the leader of"),
     "accounts": ("/accounts", "alice"),
     "account": ("/account?name=alice", "Balance"),
-    "empty": ("/account?name=alice&month=2020-01", "Nothing came"),
+    "empty": ("/account?name=alice&month=2020-01", "No activity"),
     "payments": ("/payments", "Block"),
-    "block": ("/block?height=0", "state root"),
-    "pay": ("/pay", "What for"),
+    "block": ("/block?height=0", "State root"),
+    "pay": ("/pay", "Memo"),
     "holds": ("/holds", "Amount"),
-    "wrong": ("/account?name=nobody", "Back to the bank"),
-    "check": ("/check", "asks nobody"),
+    "wrong": ("/account?name=nobody", "Back to the overview"),
+    "check": ("/check", "entirely in your browser"),
 }
 SEND = """return fetch(arguments[0], {method: 'POST', body: new URLSearchParams(arguments[1])})
   .then(({status, url}) => [status, url])"""
@@ -60,7 +60,7 @@ class Page(unittest.TestCase):
         self.browser.fill(**fields)
         self.browser.click(f"[value={how}]")
         self.browser.click("button.main")
-        self.browser.says("Held, in block" if how != "now" else "Done, in block")
+        self.browser.says("Hold created in block" if how != "now" else "Committed in block")
         return self.browser.text("code")
 
     def balance(self, account):
@@ -68,13 +68,13 @@ class Page(unittest.TestCase):
 
     def test_only_who_has_a_token_sees_anything(self):
         browser = self.browser
-        browser.says("leads a bank")
+        browser.says("is the leader of")
         browser.click("header button")  # log out
-        browser.says("Your token")
+        browser.says("API token")
         for path in ["/", "/accounts", "/live"]:
             self.go(path)
             self.assertIn("/login?to=", browser.url())
-        self.log_in("raftbank_wrong", says="token has this secret")
+        self.log_in("raftbank_wrong", says="invalid token:")
         self.go("/login?to=%2Faccounts")
         browser.fill(token=self.bank.token)
         browser.click("main button")
@@ -87,15 +87,17 @@ class Page(unittest.TestCase):
         self.go("/accounts")
         browser.says("bob")
         self.assertNotIn("alice", browser.text())
-        for path, says in {"/account?name=alice": "limited to other accounts", "/block?height=0": "needs the role audit",
-                           "/payments": "for some accounts only", "/pay": "for looking only"}.items():
+        for path, says in {"/account?name=alice": "no access to account",
+                           "/block?height=0": "requires the audit role",
+                           "/payments": "restricted to certain accounts",
+                           "/pay": "not allowed to make transfers"}.items():
             self.go(path)
             browser.says(says)
         self.go("/")
-        browser.says("leads a bank")
-        self.assertNotIn("Cut off", browser.text())
+        browser.says("is the leader of")
+        self.assertNotIn("Isolate", browser.text())
         self.bank.httpd("token", "revoke", "clerk")
-        browser.says("Your token")
+        browser.says("API token")
 
     def test_a_payment_is_made_once_and_followed_to_its_block(self):
         browser, before = self.browser, self.balance("bob")
@@ -103,7 +105,7 @@ class Page(unittest.TestCase):
         browser.fill(**{"from": "alice"}, to="bob", amount="7", memo=HOSTILE)
         fields = browser.run("return new URLSearchParams(new FormData(document.querySelector('main form'))).toString()")
         browser.click("button.main")
-        browser.says("Done, in block")
+        browser.says("Committed in block")
         self.assertIn("<script>", browser.text(), "a memo is a text")
         self.assertIn("</script>\\u{202e} &", browser.text(), "and cannot reverse what follows")
         self.assertNotIn("owned", browser.run("return document.title"))
@@ -126,11 +128,11 @@ class Page(unittest.TestCase):
         browser, before = self.browser, self.balance("bob")
         payment = self.pay(**{"from": "alice"}, to="bob", amount="7")
         self.back()
-        browser.says("already been sent")
+        browser.says("already been submitted")
         self.shoot("sent")
         browser.fill(**{"from": "alice"}, to="bob", amount="8")
         browser.click("button.main")
-        browser.says("sent before with other details")
+        browser.says("already submitted with different details")
         self.back()
         browser.fill(**{"from": "alice"}, to="bob", amount="7")
         browser.click("button.main")
@@ -140,9 +142,9 @@ class Page(unittest.TestCase):
             browser.click("summary" if refunded == 2 else "a[href*='&refund=']")
             browser.fill(amount="2")
             browser.click("details button")
-            browser.says("reverse")
+            browser.says("refund of")
             self.back()
-            browser.says("already sent the refund")
+            browser.says("already submitted the refund")
             self.assertEqual(browser.text("details"), "")
             self.assertEqual(self.balance("bob"), before + 7 - refunded)
         self.shoot("refunded")
@@ -156,10 +158,10 @@ class Page(unittest.TestCase):
         browser.find("[role=alert]")
         browser.fill(amount="1")
         browser.click("button.main")
-        browser.says("Done, in block")
+        browser.says("Committed in block")
         payment = browser.text("code")
         browser.go(form)
-        browser.says(f"already been sent as {payment}")
+        browser.says(f"already been submitted as {payment}")
 
     def test_buttons_follow_the_rights_of_the_token(self):
         browser = self.browser
@@ -167,18 +169,18 @@ class Page(unittest.TestCase):
         top_up = self.pay(**{"from": "world"}, to="shop", amount="1", how="eyes")
         for name, rights, offered in [
             ("payer", ["--role", "pay", "--account", "alice"], []),
-            ("payee", ["--role", "pay", "--account", "shop"], ["Give it back", "Pay from here"]),
+            ("payee", ["--role", "pay", "--account", "shop"], ["Refund", "New transfer"]),
             ("reader", ["--role", "read"], []),
-            ("approver", ["--role", "approve"], ["Pay it"]),
+            ("approver", ["--role", "approve"], ["Post hold"]),
         ]:
             self.log_in(self.bank.httpd("token", "add", name, *rights).strip())
-            pages = {"Give it back": f"/request?id={payment}", "Pay from here": "/account?name=shop",
-                     "Pay it": f"/request?id={top_up}"}
+            pages = {"Refund": f"/request?id={payment}", "New transfer": "/account?name=shop",
+                     "Post hold": f"/request?id={top_up}"}
             for button, path in pages.items():
                 self.go(path)
                 self.assertEqual(button in browser.text(), button in offered, f"{name}: {button}")
         browser.click("[name=how][value=post] ~ button")
-        browser.says("1 of 1 was paid")
+        browser.says("1 of 1 posted")
 
     def test_names_and_dates_stay_whole_on_a_phone(self):
         for name in ("customer:north-17", "merchant:south-42"):
@@ -242,16 +244,16 @@ class Page(unittest.TestCase):
         self.go("/holds")
         browser.click(f"td a[href='/request?id={hold}']")
         browser.click("[name=how][value=post] ~ button")
-        browser.says("20 of 20 was paid")
+        browser.says("20 of 20 posted")
         self.assertEqual(self.balance("shop"), before + 20)
         browser.click("summary")
         browser.fill(amount="5")
         browser.click("details button")
-        browser.says("reverse")
+        browser.says("refund of")
         self.assertEqual(self.balance("shop"), before + 15)
         # What takes four eyes is not approved by who has asked for it.
         self.pay(**{"from": "alice"}, to="shop", amount="1", how="eyes")
-        browser.says("somebody else has to approve")
+        browser.says("someone else must approve")
 
     def test_a_partition_and_its_election_are_seen(self):
         browser = self.browser
@@ -265,7 +267,7 @@ class Page(unittest.TestCase):
         self.shoot("partition")
         self.pay(**{"from": "alice"}, to="bob", amount="1")
         self.go("/")
-        browser.says(f"{second} leads")
+        browser.says(f"{second} is the leader")
         # A line in the picture is as good as its button.
         browser.run("""document.querySelector('g[data-press] .cut ~ .hit')
           .dispatchEvent(new Event('click', {bubbles: true}))""")
@@ -298,13 +300,13 @@ class Page(unittest.TestCase):
                         list(text.replace("\n", "\r\n").encode(encoding)), (VECTORS / "keys.txt").read_text())
             browser.until(lambda: browser.run("return document.getElementById('receipt').value") == text)
             browser.run("check()")
-            browser.says("The receipt is genuine", "#result")
+            browser.says("The receipt is valid", "#result")
 
     def test_a_receipt_is_checked_and_a_forged_one_refused_also_offline(self):
         browser, keys = self.browser, self.bank.ctl("keys")
         self.pay(**{"from": "alice"}, to="bob", amount="3", memo="tea")
         browser.click("a[href^='/receipt?id=']")
-        browser.says("Check a receipt")
+        browser.says("Verify a receipt")
         receipt = browser.until(lambda: browser.run("return document.getElementById('receipt').value"))
         self.check(keys)
         browser.devtools("Browser.setDownloadBehavior", behavior="allow", downloadPath=browser.folder.name)
@@ -327,13 +329,13 @@ class Page(unittest.TestCase):
         if keys:
             browser.run("document.getElementById('keys').value = arguments[0]", keys)
         browser.click("#check button.main")
-        browser.says("The receipt is genuine", "#result")
+        browser.says("The receipt is valid", "#result")
         browser.says("tea", "#result")
         self.shoot("genuine")
         browser.run("""const field = document.getElementById('receipt');
           field.value = field.value.replace('"amount":"3"', '"amount":"4"')""")
         browser.click("#check button.main")
-        browser.says("This proves nothing", "#result")
+        browser.says("The receipt is not valid", "#result")
         self.shoot("forged")
 
     def test_all_but_the_live_parts_works_without_scripts(self):
@@ -356,7 +358,7 @@ class Page(unittest.TestCase):
         browser = self.browser
         browser.fill(account=longest)
         browser.click("form[action='/open'] button")
-        browser.says("Nothing came")
+        browser.says("No activity")
         huge = str(2**63 - 1 - 10**6)
         self.pay(**{"from": "world"}, to=longest, amount=huge, memo="m" * 200)
         self.pay(**{"from": "alice"}, to="shop", amount="2", how="hold")

@@ -16,15 +16,16 @@ use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::answers::{IdHeader, Lookups, Problems, Writes};
 use super::input::{Body, Checked, Key, Segment};
-use super::json;
-use super::paging::{Place, limit};
+use super::json::json;
+use super::paging::limit;
 use super::query::NoQuery;
+use super::responses::{IdHeader, Lookups, Problems, Writes};
 use super::write::{self, Done};
 use crate::app::App;
 use crate::caller::Caller;
 use crate::limits;
+use crate::position::Position;
 use crate::problem::Problem;
 
 /// Accounts, or postings, of a page: if nobody says so, and at most.
@@ -41,26 +42,26 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(proof))
 }
 
-/// A new account.
+/// An account to open.
 #[derive(Clone, Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewAccount {
-    /// Its name.
+    /// Account name.
     #[schema(pattern = "^[A-Za-z0-9._:-]{1,64}$")]
     pub account: String,
-    /// What it counts, for ever; may be left out if the bank has one asset, or none.
+    /// The account's asset, which cannot be changed later. Optional if the ledger has at most one asset.
     pub asset: Option<String>,
-    /// How far below 0 payments may take it: an amount, or `unlimited`.
+    /// How far the balance may go below 0: an amount, or `unlimited`.
     pub overdraft: Option<String>,
 }
 
-/// A page of the accounts.
+/// A page of accounts.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub struct AccountsPage {
-    /// Those of this page. Sums are those of all accounts, for who may see all of them.
+    /// The accounts on this page. The sums cover all accounts, and require a token that can read all of them.
     #[serde(flatten)]
     pub page: AccountsBody,
-    /// There are more: ask with `after` set to this.
+    /// Cursor of the next page, to pass as `after`; `null` on the last page.
     pub next: Option<String>,
 }
 
@@ -69,21 +70,21 @@ pub struct AccountsPage {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct Accounts {
-    /// Only those behind this name.
+    /// Return only accounts whose names sort after this one.
     after: Option<String>,
-    /// Most accounts of a page.
+    /// Page size. Default: 100.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<usize>,
 }
 
-/// A page of what happened to an account, the oldest first.
+/// A page of an account's history, oldest first.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub struct HistoryPage {
-    /// Its name.
+    /// Account name.
     pub account: String,
-    /// Refused requests are among them.
+    /// The postings, including refused requests.
     pub postings: Vec<PostingBody>,
-    /// There are more: ask with `after` set to this.
+    /// Cursor of the next page, to pass as `after`; `null` on the last page.
     pub next: Option<String>,
 }
 
@@ -92,21 +93,21 @@ pub struct HistoryPage {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct Postings {
-    /// Only what is behind this place: `next` of the page before.
+    /// Cursor: `next` from the previous page.
     after: Option<String>,
-    /// Most postings of a page; one with linked transfers can have more.
+    /// Page size. Default: 100. A page with linked transfers can exceed it.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<usize>,
 }
 
-/// A span of time.
+/// A period.
 #[derive(Clone, Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct Between {
-    /// Where it begins: a date such as `2026-11-01`, a time, a while back such as `-7d`, or the height of a block.
+    /// Start of the period: a date such as `2026-11-01`, a time, a relative time such as `-7d`, or a block height.
     from: Option<String>,
-    /// Where it ends; now if not given.
+    /// End of the period, in the same formats. Default: now.
     to: Option<String>,
 }
 
@@ -122,7 +123,7 @@ async fn open(caller: Caller, _: NoQuery, Key(id): Key, Body(body): Body<NewAcco
 
 /// List accounts with their balances.
 #[utoipa::path(get, path = "/v1/accounts", tag = "accounts", params(Accounts),
-    responses((status = 200, description = "In order of their names.", body = AccountsPage), Problems))]
+    responses((status = 200, description = "Accounts, sorted by name.", body = AccountsPage), Problems))]
 async fn list(
     State(app): State<Arc<App>>,
     caller: Caller,
@@ -138,12 +139,12 @@ async fn list(
     Ok(Json(AccountsPage { page: AccountsBody::from(&TrialBalance { height, rows, sums }), next }))
 }
 
-/// Look at an account.
+/// Get a balance.
 ///
-/// The balance has all that was confirmed before you ask.
+/// The read is linearizable: it reflects every write acknowledged before the request.
 #[utoipa::path(get, path = "/v1/accounts/{account}", tag = "accounts",
-    params(("account" = String, Path, description = "Its name. Write `.` as `~.` and `..` as `~..`.")),
-    responses((status = 200, description = "What it has now.", body = BalanceBody), Lookups))]
+    params(("account" = String, Path, description = "Account name. Write `.` as `~.` and `..` as `~..`.")),
+    responses((status = 200, description = "The current balance.", body = BalanceBody), Lookups))]
 async fn balance(caller: Caller, _: NoQuery, Segment(name): Segment) -> Result<Json<BalanceBody>, Problem> {
     let account = account(&name)?;
     caller.see(&account)?;
@@ -151,10 +152,10 @@ async fn balance(caller: Caller, _: NoQuery, Segment(name): Segment) -> Result<J
     Ok(Json(BalanceBody::from(&now.map_err(|error| Problem::from(error).of_lookup())?)))
 }
 
-/// Read what happened to an account.
+/// List an account's history.
 #[utoipa::path(get, path = "/v1/accounts/{account}/history", tag = "accounts",
-    params(("account" = String, Path, description = "Its name. Write `.` as `~.` and `..` as `~..`."), Postings),
-    responses((status = 200, description = "The oldest first.", body = HistoryPage), Lookups))]
+    params(("account" = String, Path, description = "Account name. Write `.` as `~.` and `..` as `~..`."), Postings),
+    responses((status = 200, description = "Postings, oldest first.", body = HistoryPage), Lookups))]
 async fn history(
     caller: Caller,
     Segment(name): Segment,
@@ -164,7 +165,7 @@ async fn history(
     caller.see(&account)?;
     let _place = caller.report()?;
     let limit = limit(query.limit, ROWS, ROWS_MAX)?;
-    let after = query.after.as_deref().map(str::parse::<Place>).transpose()?;
+    let after = query.after.as_deref().map(str::parse::<Position>).transpose()?;
     let lookup = |error| Problem::from(error).of_lookup();
     let bank = caller.bank();
     bank.catch_up().await?;
@@ -172,14 +173,14 @@ async fn history(
     let page = bank.history(&account, asset, after.map(|place| (place.height, place.index)), limit).await;
     let (postings, next) = page.map_err(lookup)?;
     let postings = postings.iter().map(|posting| PostingBody::new(posting, asset)).collect();
-    let next = next.map(|(height, index)| Place { height, index }.to_string());
+    let next = next.map(|(height, index)| Position { height, index }.to_string());
     Ok(Json(HistoryPage { account: name, postings, next }))
 }
 
-/// Get a statement of an account.
+/// Get an account statement.
 #[utoipa::path(get, path = "/v1/accounts/{account}/statement", tag = "accounts",
-    params(("account" = String, Path, description = "Its name. Write `.` as `~.` and `..` as `~..`."), Between),
-    responses((status = 200, description = "With opening and closing balance.", body = StatementBody), Lookups))]
+    params(("account" = String, Path, description = "Account name. Write `.` as `~.` and `..` as `~..`."), Between),
+    responses((status = 200, description = "Opening balance, postings and closing balance.", body = StatementBody), Lookups))]
 async fn statement(
     caller: Caller,
     Segment(name): Segment,
@@ -209,12 +210,12 @@ pub async fn report(caller: &Caller, account: Account, span: Span) -> Result<(Re
     Ok((report, place))
 }
 
-/// Prove what an account has.
+/// Get a balance proof.
 ///
-/// Anyone can check the proof, or that there is no such account, with the bank's public keys alone.
+/// Proves the balance, or that the account does not exist. Verifying it requires only the cluster's public keys.
 #[utoipa::path(get, path = "/v1/accounts/{account}/proof", tag = "proofs",
-    params(("account" = String, Path, description = "Its name. Write `.` as `~.` and `..` as `~..`.")),
-    responses((status = 200, description = "With what was confirmed before.", body = BalanceProofBody), Problems))]
+    params(("account" = String, Path, description = "Account name. Write `.` as `~.` and `..` as `~..`.")),
+    responses((status = 200, description = "Covers all acknowledged writes.", body = BalanceProofBody), Problems))]
 async fn proof(caller: Caller, _: NoQuery, Segment(name): Segment) -> Result<Json<BalanceProofBody>, Problem> {
     let account = account(&name)?;
     caller.see(&account)?;

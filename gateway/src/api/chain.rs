@@ -14,12 +14,12 @@ use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::answers::{Lookups, Problems};
 use super::holds::held;
 use super::input::{Checked, Segment};
-use super::json;
+use super::json::json;
 use super::paging::limit;
 use super::query::NoQuery;
+use super::responses::{Lookups, Problems};
 use crate::app::App;
 use crate::caller::Caller;
 use crate::problem::Problem;
@@ -49,9 +49,9 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct Blocks {
-    /// Height of the first; 0 if not given.
+    /// Height of the first block. Default: 0.
     from: Option<u64>,
-    /// Most blocks of a page. There are fewer if they have many requests.
+    /// Page size. Default: 20. A page ends early if its blocks hold many requests.
     #[param(minimum = 1, maximum = 100)]
     limit: Option<usize>,
 }
@@ -59,15 +59,17 @@ struct Blocks {
 /// A page of blocks.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub struct BlocksPage {
-    /// One after the other.
+    /// Consecutive blocks.
     pub blocks: Vec<BlockBody>,
-    /// There are more: ask with `from` set to this.
+    /// Height of the next page's first block, to pass as `from`; `null` on the last page.
     pub next: Option<u64>,
 }
 
-/// Read blocks.
+/// List blocks.
+///
+/// Requires a token that can read all accounts.
 #[utoipa::path(get, path = "/v1/blocks", tag = "chain", params(Blocks),
-    responses((status = 200, description = "In the order of the chain.", body = BlocksPage), Problems))]
+    responses((status = 200, description = "Blocks in ascending height.", body = BlocksPage), Problems))]
 async fn blocks(caller: Caller, Checked(Query(query)): Checked<Query<Blocks>>) -> Result<Response, Problem> {
     caller.see_all()?;
     let place = caller.large()?;
@@ -91,10 +93,12 @@ async fn blocks(caller: Caller, Checked(Query(query)): Checked<Query<Blocks>>) -
     Ok(json(&page, Some(place)))
 }
 
-/// Read one block.
+/// Get a block.
+///
+/// Requires a token that can read all accounts.
 #[utoipa::path(get, path = "/v1/blocks/{height}", tag = "chain",
-    params(("height" = u64, Path, description = "Its height; 0 is the first.")),
-    responses((status = 200, description = "With its requests.", body = BlockBody), Lookups))]
+    params(("height" = u64, Path, description = "Block height; the genesis block is 0.")),
+    responses((status = 200, description = "The block and its requests.", body = BlockBody), Lookups))]
 async fn block(caller: Caller, _: NoQuery, Checked(Path(height)): Checked<Path<u64>>) -> Result<Response, Problem> {
     caller.see_all()?;
     let place = caller.large()?;
@@ -112,21 +116,21 @@ async fn reach(bank: &NodeClient, wanted: u64) -> Result<u64, Problem> {
     Ok(bank.status().await?.height)
 }
 
-/// Look a request up.
+/// Get a request.
 ///
-/// It says what became of it, and what came of it later.
-#[utoipa::path(get, path = "/v1/requests/{id}", tag = "chain", params(("id" = String, Path, description = "Its id. Write `.` as `~.` and `..` as `~..`.")),
-    responses((status = 200, description = "With its outcome.", body = RequestBody), Lookups))]
+/// Returns its outcome, any refunds of it, and the current state of its hold.
+#[utoipa::path(get, path = "/v1/requests/{id}", tag = "chain", params(("id" = String, Path, description = "Request id. Write `.` as `~.` and `..` as `~..`.")),
+    responses((status = 200, description = "The request and its outcome.", body = RequestBody), Lookups))]
 async fn request(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Json<RequestBody>, Problem> {
     Ok(Json(RequestBody::from(&shown(&caller, &id).await?)))
 }
 
 /// Get a receipt.
 ///
-/// Anyone can check it with the bank's public keys alone, for ever.
+/// A receipt never expires, and can be verified offline with only the cluster's public keys.
 #[utoipa::path(get, path = "/v1/requests/{id}/receipt", tag = "proofs",
-    params(("id" = String, Path, description = "The request's id. Write `.` as `~.` and `..` as `~..`.")),
-    responses((status = 200, description = "Its outcome is proven, too.", body = ReceiptBody), Lookups))]
+    params(("id" = String, Path, description = "Request id. Write `.` as `~.` and `..` as `~..`.")),
+    responses((status = 200, description = "Proof of the request and its outcome.", body = ReceiptBody), Lookups))]
 async fn receipt(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Json<ReceiptBody>, Problem> {
     let found = found(&caller, &request_id(&id)?).await?;
     let receipt = caller.bank().receipt(&found, None).await?;
@@ -158,7 +162,7 @@ async fn found(caller: &Caller, id: &RequestId) -> Result<Found, Problem> {
     };
     let mut sees = false;
     accounts_named(&request.operation, hold.as_ref(), |account| sees |= rights.sees(account));
-    let denied = || Denied::Id(format!("{id} is about accounts that your token is not for")).into();
+    let denied = || Denied::Id(format!("request {id} involves only accounts that your token has no access to")).into();
     if sees { Ok(found) } else { Err(denied()) }
 }
 
@@ -173,33 +177,38 @@ pub async fn shown(caller: &Caller, id: &str) -> Result<Shown, Problem> {
     Ok(caller.bank().show(&id, |_, _| {}).await?)
 }
 
-/// Get the newest head of the chain that a majority has signed.
+/// Get the latest checkpoint.
+///
+/// A checkpoint is a head of the chain signed by a quorum. Store one periodically to prove later that history was not
+/// rewritten.
 #[utoipa::path(get, path = "/v1/checkpoint", tag = "proofs",
-    responses((status = 200, description = "Keep one now and then: it shows later that nothing was rewritten.", body = CheckpointBody), Problems))]
+    responses((status = 200, description = "The checkpoint.", body = CheckpointBody), Problems))]
 async fn checkpoint(caller: Caller, _: NoQuery) -> Result<Json<CheckpointBody>, Problem> {
     let (checkpoint, is_current) = caller.bank().current_checkpoint(0).await?;
     Ok(Json(CheckpointBody { stale: (!is_current).then_some(true), ..CheckpointBody::from(&checkpoint) }))
 }
 
-/// Get the public keys of the members that vote.
+/// Get the voters' public keys.
 ///
-/// Whoever checks a receipt decides by them whom to believe: compare them on a way that you trust.
+/// These keys are the trust anchor for receipts and proofs, so confirm them over a channel that you trust.
 #[utoipa::path(get, path = "/v1/keys", tag = "proofs",
-    responses((status = 200, description = "With the keys file.", body = KeysBody), Problems))]
+    responses((status = 200, description = "The keys, also as a keys file.", body = KeysBody), Problems))]
 async fn keys(caller: Caller, _: NoQuery) -> Result<Json<KeysBody>, Problem> {
     Ok(Json(KeysBody::from(&keys_of(&caller.bank().status().await?)?)))
 }
 
-/// List what the bank counts.
+/// List assets.
 #[utoipa::path(get, path = "/v1/assets", tag = "accounts",
-    responses((status = 200, description = "None if it counts whole units.", body = AssetsBody), Problems))]
+    responses((status = 200, description = "The assets; empty if the ledger has none.", body = AssetsBody), Problems))]
 async fn assets(caller: Caller, _: NoQuery) -> Result<Json<AssetsBody>, Problem> {
     Ok(Json(AssetsBody::from(&caller.bank().assets(&[]).await?.0)))
 }
 
-/// Look at the node that answers, and at the others as it sees them.
+/// Get the cluster status.
+///
+/// Reports the responding node and its view of the other members.
 #[utoipa::path(get, path = "/v1/status", tag = "chain",
-    responses((status = 200, description = "What is wrong is among its findings.", body = StatusBody), Problems))]
+    responses((status = 200, description = "The status, with any problems in `findings`.", body = StatusBody), Problems))]
 async fn status(State(app): State<Arc<App>>, _caller: Caller, _: NoQuery) -> Result<Json<StatusBody>, Problem> {
     Ok(Json(StatusBody::from(&app.bank.status().await?)))
 }

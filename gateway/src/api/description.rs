@@ -2,7 +2,11 @@
 
 use raftbank_client::ledger::{MEMO_BYTES_MAX, Refusal, Verb};
 use serde_json::{Value, json};
+use utoipa::Modify;
 use utoipa::openapi::OpenApi;
+use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
+
+use crate::problem::Problem;
 
 /// The codes of problems that are not the ledger's refusals.
 const CODES: &str = "\
@@ -13,6 +17,40 @@ const CODES: &str = "\
     slow_body stopping timeout too_many too_many_requests turned_away unauthorized unknown_block unknown_cursor unreachable \
     other_cluster unsupported upgrade_required user_lookup_timeout wrong_asset wrong_keys wrong_method wrong_socket";
 const HOLD_STATUSES: &str = "pending posted voided expired";
+
+/// The part of the document that belongs to no route.
+#[derive(utoipa::OpenApi)]
+#[openapi(
+    info(
+        title = "raftbank",
+        description = "HTTP API of raftbank, a replicated double-entry ledger with verifiable receipts.\n\nEvery \
+             write carries an idempotency key that you choose and store. A key executes at most once and \
+             never expires. Amounts are decimal strings, such as \"12.50\"."
+    ),
+    components(schemas(Problem, raftbank_client::bodies::WrittenBody)),
+    modifiers(&Security),
+    security(("token" = [])),
+    tags(
+        (name = "payments", description = "Transfers, deposits, withdrawals and refunds."),
+        (name = "holds", description = "Holds (pending transfers): reserve funds, then post or void them."),
+        (name = "accounts", description = "Accounts, balances and statements."),
+        (name = "chain", description = "Blocks, requests, events and cluster status."),
+        (name = "proofs", description = "Receipts and proofs that can be verified offline.")
+    )
+)]
+pub struct Description;
+
+struct Security;
+
+impl Modify for Security {
+    fn modify(&self, description: &mut OpenApi) {
+        let token = HttpBuilder::new()
+            .scheme(HttpAuthScheme::Bearer)
+            .description(Some("An API token, created with `raftbank-httpd token add`."));
+        let components = description.components.get_or_insert_with(Default::default);
+        components.add_security_scheme("token", SecurityScheme::Http(token.build()));
+    }
+}
 
 /// The document that is served.
 pub fn document(description: &OpenApi) -> String {
@@ -56,7 +94,7 @@ pub fn document(description: &OpenApi) -> String {
         let memo = property(&mut schemas[schema], "memo").expect("the schema has a memo");
         memo["x-maxBytes"] = json!(MEMO_BYTES_MAX);
         memo["description"] = json!(format!(
-            "{} The limit counts UTF-8 bytes: non-ASCII text reaches it with fewer characters than `maxLength`.",
+            "{} Non-ASCII text reaches the limit with fewer characters than `maxLength`.",
             memo["description"].as_str().unwrap_or_default()
         ));
     }

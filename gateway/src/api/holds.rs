@@ -12,10 +12,10 @@ use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::answers::{IdHeader, Lookups, Writes};
 use super::input::{Amount, Body, Checked, Key, Segment, day};
 use super::payments::money_between;
 use super::query::NoQuery;
+use super::responses::{IdHeader, Lookups, Writes};
 use super::write::{self, Done};
 use crate::app::App;
 use crate::caller::Caller;
@@ -26,50 +26,50 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
     OpenApiRouter::new().routes(routes!(hold, list)).routes(routes!(post)).routes(routes!(void))
 }
 
-/// Money that is held for a payment.
+/// A hold (pending transfer) to create.
 #[derive(Clone, Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewHold {
-    /// Who will pay.
+    /// The account to debit.
     #[schema(pattern = "^[A-Za-z0-9._:-]{1,64}$")]
     pub from: String,
-    /// Who will be paid.
+    /// The account to credit.
     #[schema(pattern = "^[A-Za-z0-9._:-]{1,64}$")]
     pub to: String,
-    /// At most how much.
+    /// The amount to reserve, which is the most that can be posted.
     pub amount: Amount,
-    /// The asset that the amount is meant to be in, such as `EUR`. If it is another one, nothing is executed.
+    /// The expected asset, such as `EUR`. If the amount would be in a different asset, nothing is executed.
     pub asset: Option<String>,
-    /// Seconds until the money is free again by itself: up to 366 days.
+    /// Seconds until the hold expires and releases its funds, up to 366 days.
     #[schema(minimum = 1, maximum = 31622400)]
     pub expires_in_s: u64,
-    /// What it is for: up to 256 bytes.
+    /// Free text, up to 256 bytes of UTF-8.
     #[serde(default)]
     #[schema(max_length = 256)]
     pub memo: String,
-    /// Somebody else has to post it.
+    /// If true, the hold must be posted by someone other than its creator.
     #[serde(default)]
     pub four_eyes: bool,
 }
 
-/// How a hold becomes a payment.
+/// Options for posting a hold.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Posting {
-    /// How much. If absent or `null`: all of it. The rest is free again.
+    /// The amount to post; the remainder is released. If absent or `null`: the full amount.
     pub amount: Option<Amount>,
-    /// The asset that the amount is meant to be in, such as `EUR`. If it is another one, nothing is executed.
+    /// The expected asset, such as `EUR`. If the amount would be in a different asset, nothing is executed.
     pub asset: Option<String>,
-    /// What it is for, if not what the hold says: up to 256 bytes.
+    /// Replaces the hold's memo. Up to 256 bytes of UTF-8.
     #[serde(default)]
     #[schema(max_length = 256)]
     pub memo: String,
-    /// The day that it counts for, such as 2026-11-30. If not given: the day on which it is done, in UTC.
+    /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.
     #[schema(format = Date)]
     pub date: Option<String>,
 }
 
-/// Nothing has to be said.
+/// An empty object.
 #[derive(Clone, Copy, Debug, Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Nothing {}
@@ -79,25 +79,25 @@ pub struct Nothing {}
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct Holds {
-    /// Only those from or to this account.
+    /// Return only holds from or to this account.
     account: Option<String>,
-    /// Only what is behind this place: `next` of the page before.
+    /// Cursor: `next` from the previous page.
     after: Option<String>,
 }
 
-/// A page of holds.
+/// A page of open holds.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub struct HoldsPage {
-    /// Those that are open.
+    /// The holds on this page.
     #[serde(flatten)]
     pub page: HoldsBody,
-    /// There may be more: ask with `after` set to this.
+    /// Cursor of the next page, to pass as `after`; `null` on the last page.
     pub next: Option<String>,
 }
 
-/// Hold money for a payment.
+/// Create a hold.
 ///
-/// The id is that of the hold from then on: post or void it, or its time runs out.
+/// Reserves funds until the hold is posted, is voided or expires. The idempotency key becomes the hold's id.
 #[utoipa::path(post, path = "/v1/holds", tag = "holds", request_body = NewHold, params(IdHeader), responses(Writes))]
 async fn hold(
     State(app): State<Arc<App>>,
@@ -114,9 +114,9 @@ async fn hold(
     write::send(&caller, id, None, operation, None).await
 }
 
-/// List the holds that are open.
+/// List open holds.
 #[utoipa::path(get, path = "/v1/holds", tag = "holds", params(Holds),
-    responses((status = 200, description = "In the order in which they expire.", body = HoldsPage), Lookups))]
+    responses((status = 200, description = "Holds, sorted by expiry.", body = HoldsPage), Lookups))]
 async fn list(caller: Caller, Checked(Query(query)): Checked<Query<Holds>>) -> Result<Json<HoldsPage>, Problem> {
     let of = query.account.as_deref().map(account).transpose()?;
     if let Some(account) = &of {
@@ -127,7 +127,7 @@ async fn list(caller: Caller, Checked(Query(query)): Checked<Query<Holds>>) -> R
         Some((text, parts)) => {
             let place = parts.and_then(|(ms, id)| Some((ms.parse().ok()?, RequestId::parse(id).ok()?.to_string())));
             let wrong =
-                || Problem::usage("bad_cursor", format!("{text:?} is no place: take it from the answer before"));
+                || Problem::usage("bad_cursor", format!("invalid cursor {text:?}; use `next` from the previous page"));
             Some(place.ok_or_else(wrong)?)
         }
     };
@@ -161,7 +161,9 @@ pub async fn open_holds(
     }
 }
 
-/// Move the money that is held.
+/// Post a hold.
+///
+/// Transfers all or part of the reserved funds, and releases the rest.
 #[utoipa::path(post, path = "/v1/holds/{id}/post", tag = "holds", request_body = Posting,
     params(("id" = String, Path, description = "The hold's id. Write `.` as `~.` and `..` as `~..`."), IdHeader), responses(Writes))]
 async fn post(
@@ -179,7 +181,9 @@ async fn post(
     write::send(&caller, id, date, operation, Some(&hold)).await
 }
 
-/// Free the money that is held.
+/// Void a hold.
+///
+/// Releases the reserved funds.
 #[utoipa::path(post, path = "/v1/holds/{id}/void", tag = "holds", request_body = Nothing,
     params(("id" = String, Path, description = "The hold's id. Write `.` as `~.` and `..` as `~..`."), IdHeader), responses(Writes))]
 async fn void(
@@ -208,6 +212,6 @@ pub async fn held(caller: &Caller, id: &RequestId) -> Result<Pending, Problem> {
         found = look().await?;
     }
     let none =
-        || Problem::new(axum::http::StatusCode::NOT_FOUND, "unknown_pending", format!("no hold has the id {id}"));
+        || Problem::new(axum::http::StatusCode::NOT_FOUND, "unknown_pending", format!("hold {id} does not exist"));
     found.map(|(_, pending)| pending).ok_or_else(none)
 }

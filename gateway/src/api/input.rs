@@ -39,7 +39,7 @@ impl<S: Send + Sync> FromRequest<S> for Whole {
         let limit = request.extensions().get::<BodyLimit>().map_or(BODY_BYTES_MAX, |limit| limit.0);
         DefaultBodyLimit::max(limit).apply(&mut request);
         let Ok(bytes) = timeout(BODY_TIME_MAX, Bytes::from_request(request, state)).await else {
-            let why = format!("the body did not come within {} seconds", BODY_TIME_MAX.as_secs());
+            let why = format!("the request body was not received within {} seconds", BODY_TIME_MAX.as_secs());
             return Err(Problem::new(StatusCode::REQUEST_TIMEOUT, "slow_body", why));
         };
         bytes.map(Self).map_err(|error| {
@@ -66,7 +66,7 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
         let bytes = if bytes.is_empty() { b"{}" } else { &*bytes };
         let body = serde_json::from_slice(bytes);
         body.map(Self).map_err(|error| {
-            let what = if error.is_data() { "the body is not what is expected" } else { "the body is no JSON" };
+            let what = if error.is_data() { "invalid request body" } else { "the body is not valid JSON" };
             Problem::usage("bad_json", format!("{what}: {error}"))
         })
     }
@@ -111,8 +111,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Key {
 fn key(headers: &HeaderMap) -> Result<RequestId, Problem> {
     let mut ids = headers.get_all(KEY).iter().map(|value| unquoted(&String::from_utf8_lossy(value.as_bytes())));
     let Some(id) = ids.next().transpose()? else {
-        let why =
-            "a write needs the header Idempotency-Key: the id that you keep it under. The same id executes only once";
+        let why = "writes require an Idempotency-Key header: a unique request id that makes retries safe";
         return Err(Problem::usage("missing_id", why));
     };
     if ids.any(|other| other.as_ref() != Ok(&id)) {
@@ -145,7 +144,7 @@ impl<'de> Deserialize<'de> for Amount {
             type Value = Amount;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("an amount as a text, such as \"12.50\"")
+                f.write_str("an amount as a string, such as \"12.50\"")
             }
 
             fn visit_str<E: Error>(self, text: &str) -> Result<Amount, E> {
@@ -173,7 +172,10 @@ impl PartialSchema for Amount {
         let number = ObjectBuilder::new().schema_type(SchemaType::Type(Type::Integer)).minimum(Some(1));
         let either = OneOfBuilder::new().item(text).item(number);
         either
-            .description(Some("With the decimals of its asset, such as \"12.50\"; further trailing zeros are accepted. Whole numbers may be JSON numbers."))
+            .description(Some(
+                "A decimal string in the asset's precision, such as \"12.50\"; extra trailing zeros \
+                 are accepted. Whole amounts may also be JSON integers.",
+            ))
             .into()
     }
 }
@@ -189,7 +191,7 @@ mod tests {
             |text: &str| serde_json::from_str::<Amount>(text).map(|amount| amount.0).map_err(|error| error.to_string());
         assert_eq!(read("\"12.50\""), Ok("12.50".to_owned()));
         assert_eq!((read("12"), read("-3")), (Ok("12".to_owned()), Ok("-3".to_owned())));
-        assert!(read("12.5").unwrap_err().contains("as a text"));
+        assert!(read("12.5").unwrap_err().contains("as a string"));
         assert!(read("null").is_err() && read("[1]").is_err());
     }
 }

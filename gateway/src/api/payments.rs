@@ -13,10 +13,10 @@ use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::answers::{IdHeader, Problems, Writes};
 use super::input::{Amount, Body, BodyLimit, Key, Segment, day};
-use super::json;
+use super::json::json;
 use super::query::NoQuery;
+use super::responses::{IdHeader, Problems, Writes};
 use super::write::{self, Done};
 use crate::app::App;
 use crate::assets::AssetsOf;
@@ -39,146 +39,147 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(reverse))
 }
 
-/// A payment from one account to another.
+/// A transfer between two accounts.
 #[derive(Clone, Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Transfer {
-    /// Who pays.
+    /// The account to debit.
     #[schema(pattern = "^[A-Za-z0-9._:-]{1,64}$")]
     pub from: String,
-    /// Who is paid.
+    /// The account to credit.
     #[schema(pattern = "^[A-Za-z0-9._:-]{1,64}$")]
     pub to: String,
-    /// How much.
+    /// The amount.
     pub amount: Amount,
-    /// The asset that the amount is meant to be in, such as `EUR`. If it is another one, nothing is executed.
+    /// The expected asset, such as `EUR`. If the amount would be in a different asset, nothing is executed.
     pub asset: Option<String>,
-    /// What it is for: up to 256 bytes.
+    /// Free text, up to 256 bytes of UTF-8.
     #[serde(default)]
     #[schema(max_length = 256)]
     pub memo: String,
-    /// The day that it counts for, such as 2026-11-30. If not given: the day on which it is done, in UTC.
+    /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.
     #[schema(format = Date)]
     pub date: Option<String>,
 }
 
-/// A payment of a batch.
+/// One transfer of a batch.
 #[derive(Clone, Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Row {
-    /// Its id: the same one executes only once.
+    /// The transfer's idempotency key.
     #[schema(pattern = "^[A-Za-z0-9._:-]{1,64}$")]
     pub id: String,
-    /// Who pays.
+    /// The account to debit.
     #[schema(pattern = "^[A-Za-z0-9._:-]{1,64}$")]
     pub from: String,
-    /// Who is paid.
+    /// The account to credit.
     #[schema(pattern = "^[A-Za-z0-9._:-]{1,64}$")]
     pub to: String,
-    /// How much.
+    /// The amount.
     pub amount: Amount,
-    /// The asset that the amount is meant to be in, such as `EUR`. If it is another one, nothing is executed.
+    /// The expected asset, such as `EUR`. If the amount would be in a different asset, nothing is executed.
     pub asset: Option<String>,
-    /// What it is for: up to 256 bytes.
+    /// Free text, up to 256 bytes of UTF-8.
     #[serde(default)]
     #[schema(max_length = 256)]
     pub memo: String,
-    /// The day that it counts for, such as 2026-11-30. If not given: the day on which it is done, in UTC.
+    /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.
     #[schema(format = Date)]
     pub date: Option<String>,
 }
 
-/// Many payments, each with an outcome of its own.
+/// Independent transfers, each with its own outcome.
 #[derive(Clone, Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Batch {
-    /// In the order in which they are done.
+    /// The transfers, in execution order.
     #[schema(min_items = 1, max_items = 8192)]
     pub transfers: Vec<Row>,
 }
 
-/// What became of a batch.
+/// The outcomes of a batch.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub struct Results {
-    /// One for each payment, in their order.
+    /// One result per transfer, in request order.
     pub results: Vec<RowResult>,
 }
 
-/// What became of a payment of a batch: it was done, or it is a problem whose `status` is what it would have had alone.
+/// The outcome of one transfer of a batch: committed, or a problem with the `status` it would have had on its own.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[serde(untagged)]
 pub enum RowResult {
-    /// It was done.
+    /// Committed.
     Done(WrittenBody),
-    /// It was refused, or has no outcome: `status` says which, as for a payment of its own.
+    /// Refused, not executed or unknown, as its `status` says.
     Problem(Problem),
 }
 
-/// A transfer that is done with others, or not at all.
+/// One leg of a linked transfer.
 #[derive(Clone, Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LinkedLeg {
-    /// Who pays.
+    /// The account to debit.
     #[schema(pattern = "^[A-Za-z0-9._:-]{1,64}$")]
     pub from: String,
-    /// Who is paid.
+    /// The account to credit.
     #[schema(pattern = "^[A-Za-z0-9._:-]{1,64}$")]
     pub to: String,
-    /// How much.
+    /// The amount.
     pub amount: Amount,
-    /// The asset that the amount is meant to be in, such as `EUR`. If it is another one, nothing is executed.
+    /// The expected asset, such as `EUR`. If the amount would be in a different asset, nothing is executed.
     pub asset: Option<String>,
-    /// What it is for: up to 256 bytes.
+    /// Free text, up to 256 bytes of UTF-8.
     #[serde(default)]
     #[schema(max_length = 256)]
     pub memo: String,
 }
 
-/// Several transfers: all of them or none.
+/// Transfers that commit atomically.
 #[derive(Clone, Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Linked {
-    /// Each is done on what those before it left.
+    /// The legs, in execution order. Each sees the balances left by the previous ones.
     #[schema(min_items = 2, max_items = 128)]
     pub transfers: Vec<LinkedLeg>,
-    /// The day that they count for, such as 2026-11-30. If not given: the day on which they are done, in UTC.
+    /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.
     #[schema(format = Date)]
     pub date: Option<String>,
 }
 
-/// Cash that comes in or goes out.
+/// A deposit or a withdrawal.
 #[derive(Clone, Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Cash {
-    /// Whose money it is.
+    /// Account name.
     #[schema(pattern = "^[A-Za-z0-9._:-]{1,64}$")]
     pub account: String,
-    /// How much.
+    /// The amount.
     pub amount: Amount,
-    /// The asset that the amount is meant to be in, such as `EUR`. If it is another one, nothing is executed.
+    /// The expected asset, such as `EUR`. If the amount would be in a different asset, nothing is executed.
     pub asset: Option<String>,
-    /// What it is for: up to 256 bytes.
+    /// Free text, up to 256 bytes of UTF-8.
     #[serde(default)]
     #[schema(max_length = 256)]
     pub memo: String,
-    /// The day that it counts for, such as 2026-11-30. If not given: the day on which it is done, in UTC.
+    /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.
     #[schema(format = Date)]
     pub date: Option<String>,
 }
 
-/// Money that goes back.
+/// Options for a refund.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Reversal {
-    /// How much. If absent or `null`: all that has not been refunded yet. Linked transfers only go back as a whole.
+    /// The amount to refund. If absent or `null`: everything not yet refunded. A linked transfer can only be refunded
+    /// in full.
     pub amount: Option<Amount>,
-    /// The asset that the amount is meant to be in, such as `EUR`. If it is another one, nothing is executed.
+    /// The expected asset, such as `EUR`. If the amount would be in a different asset, nothing is executed.
     pub asset: Option<String>,
-    /// Why: up to 256 bytes.
+    /// Free text, up to 256 bytes of UTF-8.
     #[serde(default)]
     #[schema(max_length = 256)]
     pub memo: String,
-    /// The day that it counts for, such as 2026-11-30. If not given: the day on which it is done, in UTC.
+    /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.
     #[schema(format = Date)]
     pub date: Option<String>,
 }
@@ -196,11 +197,11 @@ pub async fn money_between(
     app.assets.of([[from, to]]).await?.money_between(from, to, &amount.0)
 }
 
-/// Pay.
+/// Transfer money.
 ///
-/// The header `Idempotency-Key` is the payment's id for ever. Sent again with the same content it is not executed again, and
-/// answered as before, but with the balances of now. After a 503 this attempt did nothing. After a 504 nobody knows yet:
-/// send it again with the same id until the answer is 200, 201, 409 or 422.
+/// A retry with the same `Idempotency-Key` and body is not executed again: it returns the original outcome, with
+/// current balances. A 503 means that this attempt was not executed. A 504 means that the outcome is unknown: retry
+/// with the same key until the status is 200, 201, 409 or 422.
 #[utoipa::path(post, path = "/v1/transfers", tag = "payments", request_body = Transfer, params(IdHeader),
     responses(Writes))]
 async fn transfer(
@@ -217,11 +218,11 @@ async fn transfer(
     write::send(&caller, id, date, operation, None).await
 }
 
-/// Pay many times at once.
+/// Submit a batch of transfers.
 ///
-/// Each payment has an id and an outcome of its own. 503 and 504 speak of the whole batch: send it again as it is.
+/// Each transfer has its own idempotency key and outcome. A 503 or 504 applies to the whole batch: resend it unchanged.
 #[utoipa::path(post, path = "/v1/transfers/batch", tag = "payments", request_body = Batch,
-    responses((status = 200, description = "What became of each of them.", body = Results), Problems))]
+    responses((status = 200, description = "The outcome of each transfer.", body = Results), Problems))]
 async fn batch(
     State(app): State<Arc<App>>,
     caller: Caller,
@@ -233,7 +234,7 @@ async fn batch(
     body.extensions_mut().insert(BodyLimit(BATCH_BYTES_MAX));
     let Body(Batch { transfers: rows }) = Body::from_request(body, &app).await?;
     if !(1..=BATCH_MAX).contains(&rows.len()) {
-        let why = format!("a batch has 1 to {BATCH_MAX} transfers, and this one has {}", rows.len());
+        let why = format!("a batch must have 1 to {BATCH_MAX} transfers, but this one has {}", rows.len());
         return Err(Problem::usage("bad_batch", why));
     }
     caller.send_many(rows.len())?;
@@ -282,9 +283,11 @@ async fn send(caller: &Caller, parts: Vec<Many>) -> Result<Vec<WriteResult>, Api
         let count = part.len();
         let sent = match failed {
             false => caller.bank().submit_many(part).await,
-            true => {
-                Err(ApiError::new(FailKind::NotExecuted, "not_sent", "an earlier part of the batch has no outcome"))
-            }
+            true => Err(ApiError::new(
+                FailKind::NotExecuted,
+                "not_sent",
+                "not sent because an earlier part of the batch failed",
+            )),
         };
         match sent {
             Ok(sent) => results.extend(sent),
@@ -311,7 +314,7 @@ impl RowResult {
 
 /// The node has answered for fewer than it was asked.
 fn missing() -> ApiError {
-    ApiError::new(FailKind::Unknown, "outcome_unknown", "the node did not answer for this transfer")
+    ApiError::new(FailKind::Unknown, "outcome_unknown", "the node returned no result for this transfer")
 }
 
 impl Row {
@@ -324,7 +327,9 @@ impl Row {
     }
 }
 
-/// Pay several times, or not at all.
+/// Submit a linked transfer.
+///
+/// The legs are atomic: either all commit or none does.
 #[utoipa::path(post, path = "/v1/transfers/linked", tag = "payments", request_body = Linked, params(IdHeader),
     responses(Writes))]
 async fn linked(
@@ -355,7 +360,9 @@ async fn linked(
     write::send(&caller, id, date, operation, None).await
 }
 
-/// Take cash in.
+/// Deposit money.
+///
+/// Credits the account from `world`. Requires the `cash` role.
 #[utoipa::path(post, path = "/v1/credits", tag = "payments", request_body = Cash, params(IdHeader), responses(Writes))]
 async fn credit(
     State(app): State<Arc<App>>,
@@ -370,7 +377,9 @@ async fn credit(
     write::send(&caller, id, date, operation, None).await
 }
 
-/// Pay cash out.
+/// Withdraw money.
+///
+/// Debits the account to `world`. Requires the `cash` role.
 #[utoipa::path(post, path = "/v1/debits", tag = "payments", request_body = Cash, params(IdHeader), responses(Writes))]
 async fn debit(
     State(app): State<Arc<App>>,
@@ -392,9 +401,9 @@ impl Cash {
     }
 }
 
-/// Give money back.
+/// Refund a payment.
 ///
-/// It goes back to whoever paid it, from whoever was paid, and never more than went.
+/// Returns money from the payee to the payer. Refunds cannot total more than the original amount.
 #[utoipa::path(post, path = "/v1/requests/{id}/reverse", tag = "payments", request_body = Reversal,
     params(("id" = String, Path, description = "The payment's id. Write `.` as `~.` and `..` as `~..`."), IdHeader), responses(Writes))]
 async fn reverse(

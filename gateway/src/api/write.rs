@@ -6,7 +6,7 @@ use raftbank_client::bodies::WrittenBody;
 use raftbank_client::ledger::{Day, Operation, Pending, Request, RequestId};
 use raftbank_client::{Culprit, Decided, money};
 
-use super::json;
+use super::json::json;
 use crate::caller::Caller;
 use crate::problem::Problem;
 

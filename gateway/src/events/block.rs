@@ -15,25 +15,25 @@ use serde_json::json;
 use utoipa::ToSchema;
 
 use super::cursor::Cursor;
-use crate::api::paging::Place;
+use crate::position::Position;
 use crate::rights::Rights;
 
 /// A listener is handed about so many bytes at a time: one that does not read keeps no more.
 const PART_BYTES: usize = 64 << 10;
 
-/// Something that happened.
+/// A ledger event.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub struct EventBody {
-    /// The request. If a hold has expired, its id and the verb `expire`.
+    /// The request. For an expired hold: the hold's id and the verb `expire`.
     #[serde(flatten)]
     pub entry: EntryBody,
-    /// Height of its block.
+    /// Height of the block.
     pub height: u64,
-    /// Time of the block, in Unix milliseconds.
+    /// Block time in Unix milliseconds.
     pub time_ms: u64,
-    /// All money that it has moved.
+    /// Every movement of money that the request caused.
     pub movements: Vec<LegBody>,
-    /// The hold that it has made, posted or voided, or that has expired.
+    /// The hold that was created, posted or voided, or that expired.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hold: Option<HoldBody>,
 }
@@ -76,19 +76,19 @@ impl Events {
 
     /// The next ones that somebody may hear, from this index on, and the place behind them. `with_hash`: their ids carry
     /// the block's hash.
-    pub fn part(&self, rights: &Rights, first: u32, with_hash: bool) -> (String, Place) {
+    pub fn part(&self, rights: &Rights, first: u32, with_hash: bool) -> (String, Position) {
         let mut part = String::new();
         for (index, event) in (0..).zip(&self.all).skip(first as usize) {
             if part.len() >= PART_BYTES {
-                return (part, Place { height: self.height, index });
+                return (part, Position { height: self.height, index });
             }
             if rights.sees_all() || event.accounts.iter().any(|account| rights.sees(account)) {
                 let cursor =
-                    Cursor { place: Place { height: self.height, index }, hash: with_hash.then_some(self.hash) };
+                    Cursor { place: Position { height: self.height, index }, hash: with_hash.then_some(self.hash) };
                 let _ = write!(part, "id: {cursor}\ndata: {}\n\n", event.data);
             }
         }
-        (part, Place { height: self.height + 1, index: 0 })
+        (part, Position { height: self.height + 1, index: 0 })
     }
 
     /// About how much memory they take.
@@ -154,7 +154,7 @@ async fn holds(node: &NodeClient, block: &Block) -> Result<Holds, ApiError> {
 }
 
 fn behind() -> ApiError {
-    ApiError::new(FailKind::NotExecuted, "behind", "the node that answers has not got so far yet")
+    ApiError::new(FailKind::NotExecuted, "behind", "the node has not caught up to this block yet")
 }
 
 /// First what its time alone did, then its requests.

@@ -9,7 +9,7 @@ use std::str::FromStr;
 use raftbank_client::NodeClient;
 use raftbank_client::ledger::Hash;
 
-use crate::api::paging::Place;
+use crate::position::Position;
 use crate::problem::Problem;
 
 /// The index that stands for the end of a block.
@@ -18,7 +18,7 @@ const END: u32 = u32::MAX;
 /// `HEIGHT-INDEX`, or `HEIGHT-INDEX-HASH`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cursor {
-    pub place: Place,
+    pub place: Position,
     pub hash: Option<Hash>,
 }
 
@@ -58,7 +58,7 @@ impl Start {
     /// `unknown_cursor`: the position is not in this chain. Or no quorum answers.
     pub async fn find(bank: &NodeClient, last: Option<Cursor>, from: Option<u64>) -> Result<Self, Problem> {
         let head = bank.newest_height().await?;
-        let end_of = |height| Cursor { place: Place { height, index: END }, hash: None };
+        let end_of = |height| Cursor { place: Position { height, index: END }, hash: None };
         let Cursor { place, hash: stated } = match (last, from) {
             (Some(last), _) => last,
             (None, Some(0)) => return Ok(Self { head, after: None }),
@@ -86,11 +86,11 @@ impl Start {
     }
 
     /// The first event to send.
-    pub fn next(&self) -> Place {
+    pub fn next(&self) -> Position {
         match self.after.map(|after| after.place) {
-            None => Place { height: 0, index: 0 },
-            Some(Place { height, index: END }) => Place { height: height + 1, index: 0 },
-            Some(Place { height, index }) => Place { height, index: index + 1 },
+            None => Position { height: 0, index: 0 },
+            Some(Position { height, index: END }) => Position { height: height + 1, index: 0 },
+            Some(Position { height, index }) => Position { height, index: index + 1 },
         }
     }
 }

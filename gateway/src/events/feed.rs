@@ -80,7 +80,7 @@ impl Feed {
         let follow_node = async |at| {
             loop {
                 if let Err(error) = self.watch(at).await {
-                    tracing::debug!("a node is not watched: {error}");
+                    tracing::debug!("cannot watch a node for new blocks: {error}");
                 }
                 self.lost(at);
                 sleep(PAUSE).await;
@@ -99,19 +99,19 @@ impl Feed {
     }
 
     /// The height of the last block that some node has, as it changes.
-    pub(super) fn listen(&self) -> watch::Receiver<u64> {
+    pub(crate) fn listen(&self) -> watch::Receiver<u64> {
         let head = self.head.subscribe();
         self.wanted.notify_one();
         head
     }
 
     /// Changes when the feed can no longer vouch that it is current.
-    pub(super) fn outages(&self) -> watch::Receiver<&'static str> {
+    pub(crate) fn outages(&self) -> watch::Receiver<&'static str> {
         self.outage.subscribe()
     }
 
     /// What happened in the block at this height. After an error the next node is asked.
-    pub(super) async fn block(&self, height: u64) -> Result<Arc<Events>, ApiError> {
+    pub(crate) async fn block(&self, height: u64) -> Result<Arc<Events>, ApiError> {
         if let Some(events) = self.kept().get(height) {
             return Ok(events);
         }
@@ -173,7 +173,7 @@ impl Feed {
             if let Ok(quorum) = self.quorum.newest_height().await {
                 if quorum < seen {
                     self.seen.store(quorum, Ordering::Relaxed);
-                    self.outage.send_replace("the ledger has fewer blocks than before");
+                    self.outage.send_replace("the ledger's height has decreased");
                 }
                 // A node that is catching up still delivers.
                 if head >= last_quorum || head > last_head {
@@ -182,8 +182,8 @@ impl Feed {
                 (last_head, last_quorum) = (head, quorum);
             }
             if current_at.elapsed() >= self.quorum.timeout() {
-                tracing::warn!("event streams end: no node of this gateway keeps up with a quorum");
-                self.outage.send_replace("no node of this gateway keeps up with a quorum");
+                tracing::warn!("closing event streams: none of this gateway's nodes is in sync with a quorum");
+                self.outage.send_replace("none of this gateway's nodes is in sync with a quorum");
                 current_at = Instant::now();
             }
         }

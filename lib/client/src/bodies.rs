@@ -1,5 +1,5 @@
-//! Answers as JSON objects: what the gateway sends, and what `bankctl -o json` prints with a `schema`. Amounts are texts with
-//! all their decimals.
+//! The JSON bodies that the gateway returns and that `bankctl -o json` prints (with an added `schema` field). Amounts
+//! are decimal strings in the full precision of their asset.
 
 /// Makes structs. Fields behind a semicolon are missing in the object where there is nothing to say.
 macro_rules! bodies {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use raftbank_client::api::Many;
-use raftbank_client::ledger::{Account, Asset, Leg, Money, Operation, Request};
+use raftbank_client::ledger::{Account, Asset, Leg, Money, Operation, Refusal, Request};
 use raftbank_client::{Decided, account, money, request, request_id};
 use raftbank_tests::cluster::{Cluster, PATIENCE, Plan};
 use serde_json::{Value, json};
@@ -69,7 +69,7 @@ async fn over_http_and_in_bankctl() {
     std::fs::write(ctl.file("legs.csv"), "a0,b,1\nb,a2,9\n").unwrap();
     let file = ctl.file("legs.csv").display().to_string();
     let text = String::from_utf8(ctl.run(&["linked", &file]).unwrap().stderr).unwrap();
-    assert!(text.contains("leg 2: the account does not hold that much: b"), "{text}");
+    assert!(text.contains(&format!("leg 2: {}: b", Refusal::InsufficientFunds)), "{text}");
     let (_, object) = ctl.object(&["linked", &file]).unwrap();
     assert_eq!((&object["leg"], &object["account"]), (&json!(1), &json!("b")));
 }

@@ -10,69 +10,69 @@ use crate::{AccountNow, TrialBalance};
 bodies! {
     /// An account.
     struct AccountBody {
-        /// Its name.
+        /// Account name.
         account: String,
-        /// What it has.
+        /// Balance.
         balance: String,
         ;
-        /// What it counts; missing in a bank without assets.
+        /// Asset code; absent if the ledger has no assets.
         asset: String,
-        /// How far below 0 payments may take it, or `unlimited`; missing if it is 0.
+        /// How far the balance may go below 0, or `unlimited`; absent if there is no overdraft.
         overdraft: String,
-        /// It takes no money; missing if it does.
+        /// True if the account is closed; absent otherwise.
         closed: bool,
     }
 
-    /// An account as it is now.
+    /// An account's current balance.
     struct BalanceBody {
         /// The account.
         #[serde(flatten)]
         account: AccountBody,
-        /// What it holds of its balance for pending transfers.
+        /// The part of the balance reserved by holds.
         held: String,
-        /// What can be spent, with its overdraft.
+        /// The amount that can be spent, including the overdraft.
         available: String,
-        /// Net effect of the writes that are under way at the node that answers.
+        /// Net effect of the writes in flight at the responding node.
         pending: String,
-        /// Height of the last block in it.
+        /// Height of the last block included.
         height: u64,
-        /// One node has answered alone, and may be a moment behind.
+        /// True if a single node responded without consulting a quorum, so the balance may be stale.
         local: bool,
     }
 
-    /// An account as it was.
+    /// An account's past balance.
     struct BalanceThenBody {
         /// The account.
         #[serde(flatten)]
         account: AccountBody,
-        /// Height of the last block in it.
+        /// Height of the last block included.
         height: u64,
     }
 
-    /// All accounts.
+    /// A list of accounts.
     struct AccountsBody {
-        /// Height of the last block in them.
+        /// Height of the last block included.
         height: u64,
-        /// In order of their names.
+        /// The accounts, sorted by name.
         accounts: Vec<AccountBody>,
         ;
-        /// What all balances add up to: 0.
+        /// Sum of all balances, which is always 0.
         sum: String,
-        /// The same by asset, if there are several.
+        /// The sum per asset, if there are several assets.
         sums: BTreeMap<String, String>,
     }
 
-    /// What a bank counts.
+    /// An asset, such as a currency.
     struct AssetBody {
-        /// Its code.
+        /// Asset code.
         asset: String,
-        /// How many decimals its amounts have.
+        /// Number of decimal places.
         decimals: u8,
     }
 
-    /// All that a bank counts.
+    /// The ledger's assets.
     struct AssetsBody {
-        /// In order of their codes; none if the bank counts whole units.
+        /// Sorted by code; empty if the ledger counts plain whole units.
         assets: Vec<AssetBody>,
     }
 }

@@ -9,195 +9,197 @@ use raftbank_proofs::{block_json, entry_json};
 use crate::{AccountAfter, Hold, Returned, Shown};
 
 bodies! {
-    /// A write that was done.
+    /// A committed write.
     struct WrittenBody {
-        /// Its id.
+        /// Request id.
         id: String,
-        /// `committed`.
+        /// Always `committed`.
         outcome: String,
-        /// Height of its block.
+        /// Height of the block.
         height: u64,
-        /// Its place in the block, from 0.
+        /// Zero-based index of the request in its block.
         index: u32,
-        /// The same was asked before, and was done then.
+        /// True if this is a retry of a request that had already committed.
         duplicate: bool,
         ;
-        /// What the accounts concerned have now.
+        /// Current balances of the accounts involved.
         balances: BTreeMap<String, String>,
     }
 
-    /// What a request asks for. Which fields there are depends on the verb.
+    /// The operation of a request. Which fields are present depends on the verb.
     struct OperationBody {
-        /// What it is: `open`, `transfer`, `linked` and so on.
+        /// Type of the request: `open`, `transfer`, `linked` and so on.
         verb: String,
         ;
-        /// The day that it counts for.
+        /// Value date.
         date: String,
-        /// Who pays.
+        /// The debited account.
         from: String,
-        /// Who is paid.
+        /// The credited account.
         to: String,
-        /// The account that it is about.
+        /// The account that the request applies to.
         account: String,
-        /// How much.
+        /// The amount.
         amount: String,
-        /// Of what; missing in a bank without assets.
+        /// Asset code; absent if the ledger has no assets.
         asset: String,
-        /// How many decimals the asset has.
+        /// Number of decimal places of the asset.
         decimals: u8,
-        /// What it is for.
+        /// Memo.
         memo: String,
-        /// How far below 0 payments may take the account, or `unlimited`.
+        /// How far the balance may go below 0, or `unlimited`.
         overdraft: String,
-        /// Linked transfers.
+        /// The legs of a linked transfer.
         transfers: Vec<LegBody>,
-        /// The pending transfer that it posts or voids.
+        /// Id of the hold that is posted or voided.
         pending: String,
-        /// How long a pending transfer holds its money, in milliseconds.
+        /// Lifetime of a hold in milliseconds.
         timeout_ms: u64,
-        /// Somebody else has to post it.
+        /// True if the hold must be posted by someone other than its creator.
         four_eyes: bool,
-        /// The payment that it gives money back of.
+        /// Id of the payment that this request refunds.
         reverses: String,
-        /// That payment, as it was asked for.
+        /// The operation of the refunded payment.
         #[cfg_attr(feature = "openapi", schema(no_recursion))]
         original: Box<OperationBody>,
-        /// A key of the key-value store, if it is a text; of a member, its public key.
+        /// A key of the key-value store, if it is text; or a member's public key.
         key: String,
-        /// A key of the key-value store.
+        /// A key of the key-value store, in base64.
         key_base64: String,
-        /// Its value.
+        /// The key's value, in base64.
         value_base64: String,
-        /// What changes about the members.
+        /// Type of the membership change.
         change: String,
-        /// A member's name.
+        /// Member name.
         member: String,
-        /// A member's number.
+        /// Member number.
         number: u16,
-        /// The member gets a vote.
+        /// True if the member is to become a voter.
         votes: bool,
-        /// The signed statement about a change of the members.
+        /// The signed statement of a membership change.
         note: String,
-        /// The bank's identity from here on.
+        /// The cluster's new identity.
         identity: String,
     }
 
-    /// One of linked transfers.
+    /// A movement between two accounts, such as one leg of a linked transfer.
     struct LegBody {
-        /// Who pays.
+        /// The debited account.
         from: String,
-        /// Who is paid.
+        /// The credited account.
         to: String,
-        /// How much.
+        /// The amount.
         amount: String,
-        /// What it is for.
+        /// Memo.
         memo: String,
         ;
-        /// Of what; missing in a bank without assets.
+        /// Asset code; absent if the ledger has no assets.
         asset: String,
     }
 
-    /// A request with its outcome.
+    /// A request and its outcome.
     struct EntryBody {
-        /// Its id.
+        /// Request id.
         id: String,
-        /// Who asked for it; empty if nobody has said so.
+        /// Author of the request; empty if none was recorded.
         by: String,
-        /// `committed`, or why the bank refused.
+        /// `committed`, or the refusal code.
         outcome: String,
-        /// What it asks for.
+        /// The operation.
         #[serde(flatten)]
         operation: OperationBody,
     }
 
-    /// A request where it stands, and what came of it.
+    /// A request with its position in the chain, its refunds and its hold.
     struct RequestBody {
         /// The request.
         #[serde(flatten)]
         entry: EntryBody,
-        /// Height of its block.
+        /// Height of the block.
         height: u64,
-        /// Its place in the block, from 0.
+        /// Zero-based index of the request in its block.
         index: u32,
-        /// Time of the block, in Unix milliseconds.
+        /// Block time in Unix milliseconds.
         time_ms: u64,
         ;
-        /// How much of it was refunded, or `all` for linked transfers.
+        /// Total refunded, or `all` for a linked transfer.
         returned: String,
-        /// The same, always as a number: for linked transfers, the sum of their legs. Missing if those differ in asset.
+        /// The refunded amount, always numeric: for a linked transfer, the sum of its legs. Absent if the legs differ
+        /// in asset.
         returned_amount: String,
-        /// The last request that gave something back.
+        /// Id of the latest refund.
         reversed_by: String,
-        /// All requests that did so.
+        /// All refunds of this request.
         reversals: Vec<ReversalBody>,
-        /// The pending transfer that it made, posted or voided.
+        /// The hold that this request created, posted or voided.
         hold: HeldBody,
     }
 
-    /// A request that gave money back.
+    /// A refund.
     struct ReversalBody {
-        /// Its id.
+        /// Request id.
         id: String,
-        /// How much, or `all` for linked transfers.
+        /// The refunded amount, or `all` for a linked transfer.
         amount: String,
         ;
-        /// The same, always as a number: for linked transfers, the sum of their legs. Missing if those differ in asset.
+        /// The refunded amount, always numeric: for a linked transfer, the sum of its legs. Absent if the legs differ
+        /// in asset.
         returned_amount: String,
     }
 
-    /// A pending transfer, and what became of it.
+    /// A hold (pending transfer) and how it ended.
     struct HeldBody {
-        /// The id that it was made under.
+        /// Id of the request that created the hold.
         id: String,
-        /// Who pays.
+        /// The debited account.
         from: String,
-        /// Who is paid.
+        /// The credited account.
         to: String,
-        /// What was held.
+        /// The reserved amount.
         amount: String,
-        /// What it is for.
+        /// Memo.
         memo: String,
         /// `pending`, `posted`, `voided` or `expired`.
         status: String,
-        /// When its money is free again, in Unix milliseconds.
+        /// Expiry in Unix milliseconds.
         expires_ms: u64,
-        /// How much was moved.
+        /// The posted amount.
         posted: String,
-        /// The request that posted or voided it.
+        /// Id of the request that posted or voided the hold.
         ended_by: Option<String>,
         /// Height of that request's block.
         ended_height: Option<u64>,
-        /// Time of that block, in Unix milliseconds.
+        /// Time of that block in Unix milliseconds.
         ended_ms: Option<u64>,
     }
 
-    /// A block. The bytes that are hashed can be made from it.
+    /// A block, with everything needed to recompute its hash.
     struct BlockBody {
-        /// Its height.
+        /// Height of the block.
         height: u64,
-        /// Its hash.
+        /// Block hash.
         hash: String,
-        /// The hash of the block before.
+        /// Hash of the previous block.
         previous: String,
-        /// The term that it was made in.
+        /// Consensus term in which the block was proposed.
         term: u64,
-        /// The node that made it.
+        /// The node that proposed the block.
         proposer: String,
-        /// Its time, in Unix milliseconds.
+        /// Block time in Unix milliseconds.
         time_ms: u64,
-        /// The number that gives its hash enough zeros.
+        /// Proof-of-work nonce.
         nonce: u64,
-        /// How many zero bits that are.
+        /// Number of zero bits required of the hash.
         difficulty: u8,
-        /// The root of the tree over its requests.
+        /// Merkle root of the block's requests.
         transaction_root: String,
-        /// The root of the tree over accounts, keys and all else that the bank keeps.
+        /// Merkle root of the ledger state: accounts, keys and everything else.
         state_root: String,
-        /// The version of its format.
+        /// Block format version.
         version: u32,
-        /// The bank's identity.
+        /// Cluster identity.
         cluster_id: String,
-        /// Its requests, in the order in which they were executed.
+        /// The requests, in execution order.
         requests: Vec<EntryBody>,
     }
 }

@@ -1,98 +1,98 @@
-//! A node, and the members of its bank.
+//! Node status and cluster membership.
 
 use raftbank_api::{Finding, MemberPart, MemberStatus, RelayConnection, StatusReply};
 use raftbank_ledger::Hash;
 
 bodies! {
-    /// A node, and the others as it sees them.
+    /// A node's status and its view of the other members.
     struct StatusBody {
-        /// Its id.
+        /// Node name.
         node: String,
         /// `leader`, `follower`, `candidate` or `learner`.
         role: String,
-        /// The leader that it follows; itself if it leads.
+        /// The current leader, if known.
         leader: Option<String>,
-        /// Its term.
+        /// Current consensus term.
         term: u64,
-        /// Height of its last block.
+        /// Height of the node's last block.
         height: u64,
         /// Hash of that block.
         head: String,
-        /// All members, this one included.
+        /// All members, including this node.
         members: Vec<ReachBody>,
-        /// Its connections to the relays.
+        /// The node's relay connections.
         relays: Vec<RelayBody>,
-        /// What is wrong, causes first.
+        /// Detected problems, root causes first.
         findings: Vec<FindingBody>,
-        /// The bank's identity.
+        /// Cluster identity.
         cluster: String,
-        /// Requests that are under way at this node.
+        /// Requests in flight at this node.
         pending: u64,
-        /// Last index of its log that is in its state.
+        /// Last log index applied to the ledger.
         applied_index: u64,
-        /// Last index that it knows to be committed.
+        /// Highest log index known to be committed.
         commit_index: u64,
-        /// Last index of its log.
+        /// Last index in the node's log.
         last_index: u64,
-        /// Milliseconds since it started.
+        /// Uptime in milliseconds.
         uptime_ms: u64,
-        /// Name and version of its program.
+        /// Program name and version.
         software: String,
     }
 
-    /// How a node sees another one.
+    /// A member as seen by the responding node.
     struct ReachBody {
-        /// Its id.
+        /// Member name.
         id: String,
-        /// It was heard lately.
+        /// True if the member was heard from recently.
         reachable: bool,
-        /// Its height when it was last heard; 0 if never.
+        /// Last reported height; 0 if none.
         height: u64,
     }
 
     /// A connection to a relay.
     struct RelayBody {
-        /// Where the relay listens.
+        /// The relay's address.
         address: String,
-        /// The connection is there.
+        /// True if the connection is up.
         connected: bool,
     }
 
-    /// Something that was looked at, and how it is.
+    /// The result of a health check.
     struct FindingBody {
-        /// What was looked at.
+        /// Name of the check.
         check: String,
         /// `ok`, `note`, `warning` or `problem`.
         level: String,
-        /// What was found.
+        /// What the check found.
         message: String,
-        /// What helps.
+        /// Suggested fix.
         remedy: Option<String>,
     }
 
-    /// All members of a bank.
+    /// The cluster's membership.
     struct MembersBody {
-        /// Counts their changes.
+        /// Incremented by each membership change.
         version: u64,
-        /// In the order of their numbers.
+        /// The members, sorted by number.
         members: Vec<MemberBody>,
     }
 
-    /// A member of a bank.
+    /// A cluster member.
     struct MemberBody {
-        /// Its id.
+        /// Member name.
         id: String,
-        /// Its number, which no other member ever has.
+        /// Member number, which is never reused.
         number: u16,
         /// `voter` or `learner`.
         role: String,
-        /// It gets its vote once it has caught up.
+        /// True if the member becomes a voter once it has caught up.
         joining: bool,
-        /// Its public key.
+        /// Public key.
         key: String,
-        /// It was heard lately.
+        /// True if the member was heard from recently.
         reachable: bool,
-        /// Its height when it was last heard; 0 if never.
+        /// Last reported height; 0 if none.
         height: u64,
     }
 }

@@ -1,4 +1,4 @@
-//! What happened to accounts: histories, statements, payments, and transfers that wait.
+//! Histories, statements, payments and holds.
 
 use raftbank_ledger::{Account, Asset, Pending, RequestId};
 
@@ -6,162 +6,162 @@ use super::code;
 use crate::{Held, Part, Payment, Posting, Report, when};
 
 bodies! {
-    /// A movement of an account, or a request that names it and moves nothing.
+    /// A change to an account's balance, or a request that names the account without moving money.
     struct PostingBody {
-        /// Height of its block.
+        /// Height of the block.
         height: u64,
-        /// The request's place in the block, from 0.
+        /// Zero-based index of the request in its block.
         index: u32,
-        /// Time of the block, in Unix milliseconds.
+        /// Block time in Unix milliseconds.
         time_ms: u64,
-        /// The day that it counts for.
+        /// Value date.
         date: String,
-        /// The request's id.
+        /// Request id.
         id: String,
-        /// Who asked for it; empty if nobody has said so.
+        /// Author of the request; empty if none was recorded.
         by: String,
-        /// What the request is.
+        /// Type of the request.
         verb: String,
-        /// `committed`, or why the bank refused.
+        /// `committed`, or the refusal code.
         outcome: String,
-        /// What it did to the account.
+        /// Signed change of the balance.
         change: String,
-        /// The balance after it.
+        /// Balance after the posting.
         balance: String,
-        /// The other account, if there is one.
+        /// The other account, if any.
         counterpart: Option<String>,
-        /// What it is for.
+        /// Memo.
         memo: String,
         ;
-        /// What the account counts; missing in a bank without assets.
+        /// Asset code; absent if the ledger has no assets.
         asset: String,
-        /// Its place among linked transfers, from 0.
+        /// Zero-based index of the leg in a linked transfer.
         leg: usize,
-        /// The pending transfer that it posts or voids.
+        /// Id of the hold that is posted or voided.
         pending: String,
-        /// What a pending transfer holds.
+        /// The amount that a hold reserves.
         holds: String,
-        /// The payment that it gives money back of.
+        /// Id of the payment that this request refunds.
         reverses: String,
-        /// What was given back of it.
+        /// Total refunded.
         returned: String,
-        /// The last request that gave something back.
+        /// Id of the latest refund.
         reversed_by: String,
     }
 
-    /// All that happened to an account in a span of time.
+    /// An account's history over a period.
     struct HistoryBody {
-        /// Its name.
+        /// Account name.
         account: String,
-        /// First height.
+        /// First block height.
         from: u64,
-        /// Last height.
+        /// Last block height.
         to: u64,
-        /// How many older postings are not in the list.
+        /// Number of older postings omitted.
         left_out: usize,
-        /// Refused requests are among them.
+        /// The postings, including refused requests.
         postings: Vec<PostingBody>,
     }
 
-    /// An account over a span of time.
+    /// An account statement.
     struct StatementBody {
-        /// Its name.
+        /// Account name.
         account: String,
-        /// First height.
+        /// First block height.
         from: u64,
-        /// Last height.
+        /// Last block height.
         to: u64,
-        /// The balance before the first movement.
+        /// Opening balance.
         opening: String,
-        /// The balance after the last one.
+        /// Closing balance.
         closing: String,
-        /// What came.
+        /// Total money in.
         #[serde(rename = "in")]
         came: String,
-        /// What went.
+        /// Total money out.
         #[serde(rename = "out")]
         went: String,
-        /// All that changed the balance.
+        /// The postings that changed the balance.
         postings: Vec<PostingBody>,
         ;
-        /// What it counts; missing in a bank without assets.
+        /// Asset code; absent if the ledger has no assets.
         asset: String,
-        /// If the statement ends today: the sum of the payments dated after today. The current balance includes it, `closing`
+        /// If the statement ends today: the sum of future-dated payments. The current balance includes it; `closing`
         /// does not.
         later: String,
     }
 
-    /// A payment, or one of linked transfers.
+    /// A payment, or one leg of a linked transfer.
     struct PaymentBody {
-        /// The day that it counts for.
+        /// Value date.
         date: String,
-        /// Height of its block.
+        /// Height of the block.
         height: u64,
-        /// The request's place in the block, from 0.
+        /// Zero-based index of the request in its block.
         index: u32,
-        /// The request's id.
+        /// Request id.
         id: String,
-        /// What the request is.
+        /// Type of the request.
         verb: String,
-        /// Who paid.
+        /// The debited account.
         from: String,
-        /// Who was paid.
+        /// The credited account.
         to: String,
-        /// How much.
+        /// The amount.
         amount: String,
-        /// What it is for.
+        /// Memo.
         memo: String,
-        /// Who asked for it; empty if nobody has said so.
+        /// Author of the request; empty if none was recorded.
         by: String,
         ;
-        /// Of what; missing in a bank without assets.
+        /// Asset code; absent if the ledger has no assets.
         asset: String,
-        /// The pending transfer that it posts.
+        /// Id of the hold that is posted.
         pending: String,
-        /// Who made that, if somebody else had to post it.
+        /// Creator of that hold, if it required four eyes.
         held_by: String,
-        /// The payment that it gives money back of.
+        /// Id of the payment that this request refunds.
         reverses: String,
     }
 
-    /// Payments.
+    /// A list of payments.
     struct PaymentsBody {
-        /// In the order of the days that they count for.
+        /// Sorted by value date.
         payments: Vec<PaymentBody>,
     }
 
-    /// A pending transfer.
+    /// A hold (pending transfer).
     struct HoldBody {
-        /// The id that it was made under.
+        /// Id of the request that created the hold.
         id: String,
-        /// Who pays.
+        /// The debited account.
         from: String,
-        /// Who is paid.
+        /// The credited account.
         to: String,
-        /// What is held.
+        /// The reserved amount.
         amount: String,
-        /// When the money is free again, in Unix milliseconds.
+        /// Expiry in Unix milliseconds.
         expires_ms: u64,
-        /// The same as a date and a time in UTC.
+        /// Expiry as a UTC timestamp.
         expires: String,
         /// `pending`, `posted`, `voided` or `expired`.
         status: String,
         ;
-        /// Of what; missing in a bank without assets.
+        /// Asset code; absent if the ledger has no assets.
         asset: String,
-        /// Who must not post it.
+        /// Creator of a four-eyes hold, who cannot post it.
         not_by: String,
     }
 
-    /// Pending transfers.
+    /// A list of holds.
     struct HoldsBody {
-        /// Height of the last block in them.
+        /// Height of the last block included.
         height: u64,
-        /// Time of that block, in Unix milliseconds.
+        /// Block time in Unix milliseconds.
         time_ms: u64,
-        /// Only those from or to this account.
+        /// The account that the list is filtered by, if any.
         account: Option<String>,
-        /// In the order in which they expire.
+        /// The holds, sorted by expiry.
         pending: Vec<HoldBody>,
     }
 }

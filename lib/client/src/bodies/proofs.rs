@@ -1,4 +1,4 @@
-//! Proofs: the texts that anyone can check, and what they say.
+//! Checkpoints, keys, receipts and balance proofs, each with its verifiable text.
 
 use raftbank_proofs::{BalanceProof, Checkpoint, Keys, Receipt, ReceiptRequest, origin};
 
@@ -6,76 +6,76 @@ use super::EntryBody;
 use crate::{Found, signer};
 
 bodies! {
-    /// A head of the log tree that members have signed.
+    /// A signed head of the Merkle log of blocks.
     struct CheckpointBody {
-        /// The bank that it is of.
+        /// Identifies the cluster.
         origin: String,
-        /// How many blocks it covers.
+        /// Number of blocks covered.
         size: u64,
-        /// The height of the last of them.
+        /// Height of the last block covered.
         height: u64,
-        /// The root of the log tree over them.
+        /// Merkle root over those blocks.
         root: String,
-        /// Who has signed it.
+        /// Names of the signers.
         signers: Vec<String>,
-        /// The checkpoint, as a file.
+        /// The checkpoint in its file format.
         note: String,
         ;
-        /// Present if no quorum answered, so that newer blocks may exist.
+        /// Present if no quorum responded, so newer blocks may exist.
         stale: bool,
     }
 
-    /// The public keys of the members that vote.
+    /// The voters' public keys.
     struct KeysBody {
-        /// The bank that they are of.
+        /// Identifies the cluster.
         origin: String,
-        /// How many of them must sign.
+        /// Number of signatures required.
         majority: usize,
-        /// Each with its key.
+        /// The voters and their keys.
         members: Vec<KeyBody>,
-        /// The keys file.
+        /// Contents of the keys file.
         keys: String,
     }
 
     /// A member's public key.
     struct KeyBody {
-        /// The member's id.
+        /// Member name.
         id: String,
-        /// Its line of the keys file.
+        /// The member's line in the keys file.
         key: String,
     }
 
-    /// That a request is in the chain, with which outcome.
+    /// Proof that a request is in the chain, and of its outcome.
     struct ReceiptBody {
-        /// The request's id.
+        /// Request id.
         id: String,
-        /// `committed`, or why the bank refused.
+        /// `committed`, or the refusal code.
         outcome: String,
-        /// Height of its block.
+        /// Height of the block.
         height: u64,
-        /// Its place in the block, from 0.
+        /// Zero-based index of the request in its block.
         index: u32,
-        /// How many blocks the checkpoint covers that the receipt leads to.
+        /// Number of blocks covered by the proof's checkpoint.
         size: u64,
         /// The request.
         request: EntryBody,
-        /// The request is too long for a receipt, which holds only its hash: keep the request as well.
+        /// True if the request is too long for the receipt, which then holds only its hash: store `request` as well.
         request_apart: bool,
-        /// The receipt, as a file.
+        /// The receipt in its file format.
         receipt: String,
     }
 
-    /// What an account had after a block.
+    /// Proof of an account's balance after a block.
     struct BalanceProofBody {
-        /// Its name.
+        /// Account name.
         account: String,
-        /// What it had; `null` if there was no such account.
+        /// The balance; `null` if the account did not exist.
         balance: Option<String>,
-        /// The block's height.
+        /// Height of the block.
         height: u64,
-        /// How many blocks the checkpoint covers that the proof leads to.
+        /// Number of blocks covered by the proof's checkpoint.
         size: u64,
-        /// The proof, as a file.
+        /// The proof in its file format.
         proof: String,
     }
 }

@@ -1,27 +1,29 @@
-//! What people look at: the bank, its accounts and payments, in any browser.
+//! The web UI: cluster status, accounts, payments and receipts.
 //!
-//! All pages are drawn here and work without scripts. Scripts only keep the first page true (`bank`), and check
-//! receipts (`check`). Whatever a page shows or does goes the way that programs go, with the same rights.
+//! Pages are rendered on the server and work without JavaScript. Scripts only refresh the overview and verify receipts.
+//! Every read and write takes the same path as the API, with the same permissions.
 //!
-//! - `session`: who looks, and forms that only our own pages can send; `frame`: what all pages have in common.
-//! - `bank`, `pulse`, `picture`, `links`: nodes and relays, how quick they are, and the links between them.
-//! - `accounts`, `month`, `curve`: accounts, their statements, and lines that show how something went.
-//! - `chain`, `pay`, `holds`, `check`: payments, their blocks, and their receipts; `form_id`: why a form pays once.
+//! - `document`, `layout`, `error_page`, `chart`: shared markup. `session`: login and CSRF protection.
+//! - `overview`, `topology`, `status_poller`, `fault_controls`: the cluster's state, and fault injection.
+//! - `accounts`, `month`: accounts and their statements.
+//! - `chain`, `pay`, `holds`, `check`: payments, blocks and receipts. `form_id`: the idempotency keys of forms.
 
 mod accounts;
-mod bank;
 mod chain;
+mod chart;
 mod check;
-mod curve;
+mod document;
+mod error_page;
+mod fault_controls;
 mod form_id;
-mod frame;
 mod holds;
-mod links;
+mod layout;
 mod month;
+mod overview;
 mod pay;
-mod picture;
-mod pulse;
 mod session;
+mod status_poller;
+mod topology;
 
 use std::sync::Arc;
 
@@ -39,22 +41,22 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 /// Longest form, in bytes. Whoever logs in has no token yet.
 const FORM_BYTES_MAX: usize = 16 << 10;
 
-/// Everything that people look at.
+/// All routes of the web UI.
 pub fn router() -> Router<Arc<App>> {
     let header =
         |name: HeaderName, value| SetResponseHeaderLayer::if_not_present(name, HeaderValue::from_static(value));
     Router::new()
         .merge(session::router())
-        .merge(bank::router())
-        .merge(links::router())
+        .merge(overview::router())
+        .merge(fault_controls::router())
         .merge(accounts::router())
         .merge(chain::router())
         .merge(pay::router())
         .merge(holds::router())
         .merge(check::router())
-        .merge(frame::assets())
+        .merge(document::assets())
         .layer(axum::Extension(crate::api::input::BodyLimit(FORM_BYTES_MAX)))
-        .layer(Extension(Arc::<pulse::Pulse>::default()))
+        .layer(Extension(Arc::<status_poller::StatusPoller>::default()))
         .layer(header(CONTENT_SECURITY_POLICY, POLICY))
         // With `no-referrer`, browsers would also hide the `Origin` of the login form, which tells HTTP from HTTPS.
         .layer(header(REFERRER_POLICY, "same-origin"))

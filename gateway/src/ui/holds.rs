@@ -11,8 +11,9 @@ use raftbank_client::ledger::{Operation, Pending, PendingStatus, RequestId};
 use raftbank_client::{account as name, request_id};
 use serde::Deserialize;
 
+use super::error_page::ErrorPage;
 use super::form_id::fresh_id;
-use super::frame::{Trouble, account, guard, note, page, time};
+use super::layout::{account, guard, note, page, time};
 use super::session::{Sent, Visitor};
 use crate::api::holds::{held, open_holds};
 use crate::api::write;
@@ -42,7 +43,7 @@ pub fn router() -> Router<Arc<App>> {
     Router::new().route("/holds", get(all)).route("/end", post(end))
 }
 
-async fn all(visitor: Visitor, Query(Which { account: of, ms, id }): Query<Which>) -> Result<Markup, Trouble> {
+async fn all(visitor: Visitor, Query(Which { account: of, ms, id }): Query<Which>) -> Result<Markup, ErrorPage> {
     let of = if of.is_empty() { None } else { Some(name(&of)?) };
     if let Some(of) = &of {
         visitor.caller.see(of)?;
@@ -50,19 +51,19 @@ async fn all(visitor: Visitor, Query(Which { account: of, ms, id }): Query<Which
     let held = open_holds(&visitor.caller, of.as_ref(), ms.map(|ms| (ms, id))).await?;
     let body = html! {
         section.card {
-            @if let Some(of) = &of { p { "Only those of " (account(of.as_str())) ". " a href="/holds" { "Show all" } } }
-            @if held.rows.is_empty() { p.faint { "No money is held." } } @else {
+            @if let Some(of) = &of { p { "Showing holds of " (account(of.as_str())) ". " a href="/holds" { "Show all" } } }
+            @if held.rows.is_empty() { p.faint { "No open holds." } } @else {
                 div.table { table.holds {
-                    thead { tr { th { "What" } th.number { "Amount" } th { "Free again" } } }
+                    thead { tr { th { "Details" } th.number { "Amount" } th { "Expires" } } }
                     tbody { @for (id, pending) in &held.rows { tr {
                         td.name {
                             (account(pending.from.as_str())) " → " (account(pending.to.as_str()))
                             (note(id.as_str(), ""))
                         }
                         td.number { (pending.amount) }
-                        td data-label="Free again" {
+                        td data-label="Expires" {
                             (time(pending.expires_ms))
-                            @if let Some(by) = &pending.not_by { span.faint { "asked for by " (by) } }
+                            @if let Some(by) = &pending.not_by { span.faint { "requested by " (by) } }
                         }
                     } } }
                 } }
@@ -76,7 +77,7 @@ async fn all(visitor: Visitor, Query(Which { account: of, ms, id }): Query<Which
     Ok(page(&visitor, "/holds", "Holds", &body))
 }
 
-async fn end(Sent(visitor, End { id, hold, how }): Sent<End>) -> Result<Redirect, Trouble> {
+async fn end(Sent(visitor, End { id, hold, how }): Sent<End>) -> Result<Redirect, ErrorPage> {
     let (id, pending) = (request_id(&id)?, request_id(&hold)?);
     let hold = held(&visitor.caller, &pending).await?;
     let to = format!("/request?id={pending}");
@@ -95,15 +96,15 @@ pub fn actions(visitor: &Visitor, id: &RequestId, pending: &Pending) -> Markup {
     let post = check(Operation::Post { pending: id.clone(), amount: None, memo: String::new() });
     let is_own = pending.not_by.as_ref() == Some(name);
     let ways = [
-        ("post", "Pay it", "main", !is_own && post.is_ok()),
-        ("void", "Free the money", "", check(Operation::Void { pending: id.clone() }).is_ok()),
+        ("post", "Post hold", "main", !is_own && post.is_ok()),
+        ("void", "Void hold", "", check(Operation::Void { pending: id.clone() }).is_ok()),
     ];
     html! { @if pending.status == PendingStatus::Pending {
         section.card {
             @if is_own {
-                p { "You have asked for this, so somebody else has to approve it." }
+                p { "You created this four-eyes hold, so someone else must approve it." }
             } @else if let Err(denied) = &post {
-                p { "You cannot pay this hold: " (denied) "." }
+                p { "You cannot post this hold: " (denied) "." }
             }
             div.row { @for (how, label, class, _) in ways.into_iter().filter(|way| way.3) {
                 form method="post" action="/end" {

@@ -12,14 +12,15 @@ use base64::engine::general_purpose::STANDARD;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use raftbank_client::ledger::Hash;
 
-use super::frame::STYLE;
+use super::document::STYLE;
 use crate::app::App;
 
 const SCRIPT: &str =
     concat!(include_str!("assets/receipt.js"), include_str!("assets/request.js"), include_str!("assets/check.js"));
 
-const ABOUT_KEYS: &str = "They decide whom you believe. Get the keys file from the operator by a way that you trust, \
-                          not from this page. This browser remembers the last keys that fitted.";
+const ABOUT_KEYS: &str = "The keys are your trust anchor. Get the keys file from the operator over a channel that \
+     you trust, not from this site. The browser remembers the last keys that verified a \
+     receipt.";
 
 /// Only this script and this style run, and nothing is sent anywhere: also in the saved page.
 static POLICY: LazyLock<String> = LazyLock::new(|| {
@@ -50,29 +51,31 @@ fn document() -> Markup {
                 meta charset="utf-8";
                 meta http-equiv="Content-Security-Policy" content=(*POLICY);
                 meta name="viewport" content="width=device-width";
-                title { "Check a receipt · raftbank" }
+                title { "Verify a receipt · raftbank" }
                 style { (PreEscaped(STYLE)) }
             }
             body {
-                header.top { strong { "raftbank" } a #home href="/" { "Back to the bank" } }
+                header.top { strong { "raftbank" } a #home href="/" { "Back to the overview" } }
                 main {
-                    h1 { "Check a receipt" }
-                    p { "This page asks nobody. Your browser checks the signatures itself." }
+                    h1 { "Verify a receipt" }
+                    p { "Verification runs entirely in your browser. Nothing is sent to a server." }
                     section #result hidden aria-live="polite" { h2 #title {} dl #proven {} }
                     form #check .card {
-                        (given("receipt", "The receipt", 8, "Paste it, or choose the file."))
-                        (given("keys", "The bank's keys", 4, ABOUT_KEYS))
+                        (given("receipt", "Receipt", 8, "Paste the receipt, or choose a file."))
+                        (given("keys", "Cluster public keys", 4, ABOUT_KEYS))
                         details {
-                            summary { "The request, if it is too long for its receipt" }
-                            (given("request", "The request", 3, "A line of JSON."))
+                            summary { "Request (only if it is too long to be part of the receipt)" }
+                            (given("request", "Request", 3, "One line of JSON."))
                         }
                         div.row {
-                            button.main { "Check" }
+                            button.main { "Verify" }
                             button #save type="button" { "Save this page with the keys" }
                         }
-                        p.faint { "The saved page works without the bank and without a network." }
+                        p.faint { "The saved page works offline." }
                     }
-                    noscript { p.says.bad { "This needs JavaScript. Without it, use " code { "bankctl verify-receipt" } "." } }
+                    noscript { p.says.bad {
+                        "This page requires JavaScript. Alternatively, use " code { "bankctl verify-receipt" } "."
+                    } }
                 }
                 script { (PreEscaped(SCRIPT)) }
             }
@@ -94,8 +97,7 @@ fn given(id: &str, label: &str, rows: u8, about: &str) -> Markup {
 
 #[cfg(test)]
 mod tests {
-    use super::{POLICY, SCRIPT, document};
-    use crate::page::frame::STYLE;
+    use super::{POLICY, SCRIPT, STYLE, document};
 
     #[test]
     fn the_page_is_one_file_and_its_policy_fits_it() {

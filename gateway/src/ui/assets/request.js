@@ -13,7 +13,7 @@ const REVERSIBLE = ["transfer", "credit", "debit", "linked", "pending"];
 /** An object whose members are taken one after the other. None may be left. */
 class Members {
   constructor(source) {
-    need(source !== null && typeof source === "object" && !Array.isArray(source), "an object is missing");
+    need(source !== null && typeof source === "object" && !Array.isArray(source), "expected a JSON object");
     Object.assign(this, { source, left: new Set(Object.keys(source)) });
   }
   has(key) {
@@ -21,13 +21,13 @@ class Members {
   }
   take(key, type = "string") {
     const value = this.has(key) ? this.source[key] : undefined;
-    need(typeof value === type, `"${key}" is missing, or of the wrong kind`);
+    need(typeof value === type, `"${key}" is missing or has the wrong type`);
     this.left.delete(key);
     return value;
   }
   matching(pattern, key) {
     const text = this.take(key);
-    need(pattern.test(text), `${shown(text)} cannot be the ${key}`);
+    need(pattern.test(text), `invalid ${key}: ${shown(text)}`);
     return text;
   }
   name(key) {
@@ -35,7 +35,7 @@ class Members {
   }
   integer(key, size, most) {
     const value = this.take(key, "number");
-    need(Number.isInteger(value) && value >= 0 && value <= most, `${value} cannot be the ${key}`);
+    need(Number.isInteger(value) && value >= 0 && value <= most, `invalid ${key}: ${value}`);
     return number(size, value);
   }
   flag(key) {
@@ -43,7 +43,7 @@ class Members {
   }
   text(key, most) {
     const text = this.take(key);
-    need(text.isWellFormed() && utf8(text).length <= most, `the ${key} is too long, or no text`);
+    need(text.isWellFormed() && utf8(text).length <= most, `the ${key} is too long or not valid Unicode`);
     return sized(2, text);
   }
   memo() {
@@ -60,7 +60,7 @@ class Members {
   /** Units of a number with all decimals of its asset, and how many these are. */
   units(key, least) {
     const [, whole, part = ""] = /^(0|[1-9][0-9]{0,18})(?:\.([0-9]{1,18}))?$/.exec(this.take(key)) ?? [];
-    need(whole, `the ${key} is no number of this format`);
+    need(whole, `the ${key} is not a valid number`);
     const units = BigInt(whole + part);
     need(units >= least && units <= I63, `the ${key} is out of range`);
     return [units, part.length];
@@ -83,11 +83,11 @@ class Members {
       return joined([asset, number(8, I63)]);
     }
     const [units, decimals] = this.units("overdraft", 0n);
-    need(units < I63 && decimals === asset.at(-1), "the overdraft is not spelled as its asset asks for");
+    need(units < I63 && decimals === asset.at(-1), "the overdraft is not in its asset's canonical form");
     return joined([asset, number(8, units)]);
   }
   end() {
-    need(!this.left.size, `the request has something that does not belong to it: ${shown([...this.left].join(" "))}`);
+    need(!this.left.size, `the request has unexpected fields: ${shown([...this.left].join(" "))}`);
   }
 }
 
@@ -115,12 +115,12 @@ const VERBS = {
     } catch {
       // Then the object has the key in base64 only.
     }
-    need(text === undefined ? !of.has("key") : of.take("key") === text, "the key is given twice, and not as the same");
+    need(text === undefined ? !of.has("key") : of.take("key") === text, "key and key_base64 do not match");
     return [key, value];
   },
   linked(of) {
     const legs = of.take("transfers", "object");
-    need(Array.isArray(legs) && legs.length >= 2 && legs.length <= 128, "too few or too many transfers are linked");
+    need(Array.isArray(legs) && legs.length >= 2 && legs.length <= 128, "a linked transfer must have 2 to 128 legs");
     return [number(2, legs.length), ...legs.flatMap(leg => allOf(new Members(leg), transfer))];
   },
   pending: of => [...transfer(of), of.integer("timeout_ms", 8, 31_622_400_000), of.flag("four_eyes")],
@@ -136,9 +136,9 @@ const VERBS = {
   reverse(of) {
     const original = new Members(of.take("original", "object")), payment = operation(original);
     original.end();
-    need(REVERSIBLE.includes(original.source.verb), "this kind of request does not go back");
+    need(REVERSIBLE.includes(original.source.verb), "this kind of request cannot be refunded");
     const whole = original.source.verb === "linked", amount = whole ? new Uint8Array(8) : of.amount();
-    need(whole || same(of.counts, original.counts), "the payment is of another asset");
+    need(whole || same(of.counts, original.counts), "the refund and its payment have different assets");
     return [of.name("reverses"), ...payment, amount.subarray(-8), of.memo()];
   },
 };
@@ -156,7 +156,7 @@ function operation(of) {
   if (of.has("date")) {
     const text = of.matching(/^(19[7-9]|[2-9]\d\d)\d-\d\d-\d\d$/, "date"), day = new Date(`${text}T00:00:00Z`);
     const isDay = !isNaN(day) && day.toISOString().startsWith(text);
-    need(isDay && DATED.includes(verb), `${text} is no day, or does not belong here`);
+    need(isDay && DATED.includes(verb), `${text} is not a valid date, or this verb takes none`);
     date = Number(text.replaceAll("-", ""));
   }
   return [[code], number(4, date), ...VERBS[verb](of)];
@@ -173,7 +173,7 @@ function requestOf(text) {
   } catch {
     throw new Invalid("the request is not JSON");
   }
-  need(spelled === text, "the request is not spelled as what it means is spelled");
+  need(spelled === text, "the request is not in canonical form");
   const of = new Members(source), id = of.name("id"), by = of.take("by") ? of.name("by") : [0];
   const outcome = positionIn(OUTCOMES, of.take("outcome"), "outcome"), [verb, ...rest] = operation(of);
   of.end();

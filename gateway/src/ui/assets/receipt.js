@@ -11,7 +11,7 @@ class Invalid extends Error {}
 /** Nothing was checked: a later version may have added this. */
 class Newer extends Error {
   constructor(what) {
-    super(`written by a newer version of raftbank, or altered: this page does not know ${what}`);
+    super(`written by a newer version of raftbank, or altered: this page does not support ${what}`);
   }
 }
 
@@ -19,7 +19,7 @@ class Newer extends Error {
 function positionIn(names, name, what) {
   const isNear = known => known.length === name.length && [...known].filter((c, at) => c !== name[at]).length <= 1;
   if (!names.some(isNear) && /^[a-z_]{1,32}$/.test(name)) throw new Newer(`${what} ${shown(name)}`);
-  need(names.includes(name), `there is no ${what} ${shown(name)}`);
+  need(names.includes(name), `unknown ${what} ${shown(name)}`);
   return names.indexOf(name);
 }
 
@@ -63,7 +63,7 @@ function sized(size, data) {
 
 function decimal(text, most, what) {
   const fits = /^(0|[1-9][0-9]{0,19})$/.test(text) && BigInt(text) <= most;
-  need(fits, `${what} ${shown(text)} is no number of this format`);
+  need(fits, `${what} ${shown(text)} is not a valid number`);
   return BigInt(text);
 }
 
@@ -73,7 +73,7 @@ class Bytes {
     Object.assign(this, { left, what });
   }
   take(size) {
-    need(this.left.length >= size, `${this.what} has too few bytes`);
+    need(this.left.length >= size, `${this.what} is truncated`);
     const taken = this.left.subarray(0, size);
     this.left = this.left.subarray(size);
     return taken;
@@ -83,11 +83,11 @@ class Bytes {
   }
   node() {
     const name = ascii(this.take(Number(this.number(1))));
-    need(NODE.test(name), `${shown(name)} is no name of a node`);
+    need(NODE.test(name), `${shown(name)} is not a valid node name`);
     return name;
   }
   end() {
-    need(!this.left.length, `${this.what} has too many bytes`);
+    need(!this.left.length, `${this.what} has trailing bytes`);
   }
 }
 
@@ -100,7 +100,7 @@ function base64(text, what, size) {
   } catch {
     throw new Invalid(`${what} is not base64`);
   }
-  need(btoa(binary) === text, `${what} is not spelled as its bytes are`);
+  need(btoa(binary) === text, `${what} is not canonical base64`);
   need(size === undefined || binary.length === size, `${what} has ${binary.length} bytes, not ${size}`);
   return Uint8Array.from(binary, char => char.charCodeAt(0));
 }
@@ -141,18 +141,18 @@ function partsOf(text, count, what) {
   need(text.length <= FILE_MAX, `${what} is too long`);
   need(text.endsWith("\n"), `the last line of ${what} does not end with a line feed`);
   const parts = count > 1 ? text.slice(0, -1).split("\n\n") : [text.slice(0, -1)];
-  need(parts.length === count, `${what} has ${parts.length} parts with an empty line between them, not ${count}`);
+  need(parts.length === count, `${what} has ${parts.length} sections separated by blank lines, expected ${count}`);
   return parts.map(part => part.split("\n"));
 }
 
 /** Takes the line `label rest` from the front. */
 function field(lines, label) {
   const line = lines.shift() ?? "";
-  need(line.startsWith(label + " "), `there is ${shown(line)} where a line should begin with "${label}"`);
+  need(line.startsWith(label + " "), `expected a line starting with "${label}", found ${shown(line)}`);
   return line.slice(label.length + 1);
 }
 
-const hashes = lines => lines.map(line => base64(line, "a hash of a proof", 32));
+const hashes = lines => lines.map(line => base64(line, "a proof hash", 32));
 
 // ---- The log tree, and the transaction root: RFC 6962
 
@@ -177,10 +177,10 @@ async function rootBy(path, hash, index, size) {
 // ---- Header
 
 async function headerOf(text) {
-  const bytes = base64(text, "the header of the block"), from = new Bytes(bytes, "the header of the block");
+  const bytes = base64(text, "the block header"), from = new Bytes(bytes, "the block header");
   const version = from.number(4);
   if (version > 1n && version <= 255n) throw new Newer(`block version ${version}`);
-  need(version === 1n, `no block has version ${version}`);
+  need(version === 1n, `invalid block version ${version}`);
   from.take(32);
   const height = from.number(8);
   from.take(32 + 8);
@@ -202,8 +202,8 @@ function isStrong(point) {
 }
 
 async function keyOf(name, kind, key) {
-  need(/^[!-*,-~]{1,128}$/.test(name), `${shown(name)} is no name of a key`);
-  need(isStrong(key), `the key of ${name} is a weak one`);
+  need(/^[!-*,-~]{1,128}$/.test(name), `${shown(name)} is not a valid key name`);
+  need(isStrong(key), `the key of ${name} is weak`);
   return { name, kind, key, id: (await sha256(utf8(`${name}\n`), [kind], key)).subarray(0, 4) };
 }
 
@@ -212,24 +212,24 @@ async function keysOf(text) {
   const all = [], changes = [];
   for (const line of partsOf(text, 1, "the keys file")[0]) {
     if (line.startsWith("change ")) {
-      changes.push(base64(line.slice(7), "a change of the voters"));
+      changes.push(base64(line.slice(7), "a voter change"));
     } else if (line && !line.startsWith("#")) {
       const [, name, id, data] = /^([^+]*)\+([^+]*)\+(.*)$/.exec(line) ?? [];
-      need(name, `${shown(line)} is no line of a keys file`);
+      need(name, `${shown(line)} is not a valid line in a keys file`);
       const [kind, ...key] = base64(data, `the key of ${shown(name)}`, 33);
-      need(kind === 1 || kind === 4, `the key of ${shown(name)} is neither a node's nor a witness's`);
+      need(kind === 1 || kind === 4, `the key of ${shown(name)} is neither a node key nor a witness key`);
       all.push(await keyOf(name, kind, Uint8Array.from(key)));
-      need(hex(all.at(-1).id) === id, `the key of ${name} does not fit its ID`);
+      need(hex(all.at(-1).id) === id, `the key of ${name} does not match its ID`);
     }
   }
   const [nodes, witnesses] = [1, 4].map(kind => all.filter(key => key.kind === kind));
   const distinct = new Set(all.flatMap(({ name, key }) => [name, hex(key)])).size === 2 * all.length;
-  need(distinct, "a name or a key stands twice in the keys file");
+  need(distinct, "the keys file contains a duplicate name or key");
   need(nodes.length >= 1 && nodes.length <= 7 && witnesses.length <= 16, "the keys file has too few or too many keys");
   const origin = nodes[0].name.replace(/\/[^/]*$/, "");
   const fits = ({ name }) => name.startsWith(`${origin}/`) && NODE.test(name.slice(origin.length + 1));
   const isOne = /^raftbank\/[0-9a-f]{64}$/.test(origin) && nodes.every(fits);
-  need(isOne, "the nodes of the keys file are not those of one bank");
+  need(isOne, "the nodes in the keys file do not belong to a single cluster");
   const voters = [{ since: -1n, keys: nodes }];
   for (const change of changes) voters.push(await changeOf(change, origin, voters.at(-1)));
   return { origin, witnesses, voters };
@@ -238,8 +238,8 @@ async function keysOf(text) {
 /** Who votes after a change, which those before it have signed. */
 async function changeOf(data, origin, before) {
   checkVersion(textOf(data), "voters");
-  const [lines, ...proof] = partsOf(textOf(data), 4, "a change of the voters");
-  need(lines.shift() === "raftbank voters v1", "a change of the voters has another first line");
+  const [lines, ...proof] = partsOf(textOf(data), 4, "a voter change");
+  need(lines.shift() === "raftbank voters v1", "a voter change has an invalid first line");
   const list = base64(field(lines, "members"), "the members"), header = await headerOf(field(lines, "block"));
   const place = await sha256(utf8("raftbank/value/1\nraftbank/members")), path = hashes(lines);
   need(path.length <= 256, "a proof has too many hashes");
@@ -248,11 +248,11 @@ async function changeOf(data, origin, before) {
     const depth = path.length - 1 - at;
     root = await (place[depth >> 3] >> 7 - (depth & 7) & 1 ? join(other, root) : join(root, other));
   }
-  need(same(root, header.state), "the block has other members than a change of the voters says");
+  need(same(root, header.state), "the members in a voter change do not match its block");
   const voters = [{ since: -1n, keys: before.keys }];
   const { signers } = await checkBlock(header, proof, { origin, witnesses: [], voters });
   // Here an unknown signer is not ignored: it shows that the keys file lacks an earlier change.
-  need(signers.length === proof[2].length, "a change of the voters is signed by a key that did not vote before it");
+  need(signers.length === proof[2].length, "a voter change is signed by a key that was not a voter before it");
 
   const from = new Bytes(list, "the list of members"), keys = [];
   from.take(8 + 2);
@@ -264,7 +264,7 @@ async function changeOf(data, origin, before) {
     if (role === 1n) keys.push(await keyOf(`${origin}/${name}`, 1, key));
   }
   from.end();
-  need(keys.length && since > 0n && since > before.since, "a change of the voters is none, or not the next one");
+  need(keys.length && since > 0n && since > before.since, "a voter change is empty or out of order");
   return { since, keys };
 }
 
@@ -272,7 +272,7 @@ function textOf(bytes) {
   try {
     return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
   } catch {
-    throw new Invalid("something is not UTF-8");
+    throw new Invalid("the input is not valid UTF-8");
   }
 }
 
@@ -280,15 +280,15 @@ function textOf(bytes) {
 
 /** The checkpoint with these lines counts: a majority of the voters and all witnesses have signed it. */
 async function checkpointOf(text, signatures, { origin, witnesses, voters }) {
-  need(text.length === 3, `a checkpoint has 3 lines, not ${text.length}`);
-  need(text[0] === origin, "this is of another bank than the keys");
+  need(text.length === 3, `a checkpoint must have 3 lines, found ${text.length}`);
+  need(text[0] === origin, "the checkpoint and the keys belong to different clusters");
   const size = decimal(text[1], U64, "the size"), root = base64(text[2], "the root", 32);
   const { keys } = voters.findLast(({ since }) => since < size - 1n) ?? voters[0];
   need(signatures.length <= 32, "a checkpoint has more than 32 signatures");
   const signers = [];
   for (const line of signatures) {
     const [, name, data] = /^\u2014 ([^ ]+) ([^ ]+)$/.exec(line) ?? [];
-    need(name, `${shown(line)} is no signature`);
+    need(name, `${shown(line)} is not a valid signature line`);
     const what = `the signature of ${shown(name)}`, from = new Bytes(base64(data, what), what), id = from.take(4);
     const signer = [...keys, ...witnesses].find(key => key.name === name && same(key.id, id));
     if (!signer) continue; // C2SP: signatures of unknown keys must be ignored
@@ -298,24 +298,24 @@ async function checkpointOf(text, signatures, { origin, witnesses, voters }) {
     const key = await crypto.subtle.importKey("raw", signer.key, "Ed25519", false, ["verify"]);
     const holds = isStrong(signature.subarray(0, 32))
       && await crypto.subtle.verify("Ed25519", key, signature, utf8(`${time}${text.join("\n")}\n`));
-    need(holds, `the signature of ${name} does not hold`);
+    need(holds, `the signature of ${name} is invalid`);
     signers.push(signer);
   }
   const votes = signers.filter(({ kind }) => kind === 1).length;
   const hint = signers.length < signatures.length ? ". The other signers are not in the keys file: is it outdated?" : "";
-  need(2 * votes > keys.length, `${votes} of ${keys.length} nodes have signed: that is no majority${hint}`);
-  need(signers.length - votes === witnesses.length, "a witness that the keys file names has not signed");
+  need(2 * votes > keys.length, `${votes} of ${keys.length} nodes have signed, which is not a quorum${hint}`);
+  need(signers.length - votes === witnesses.length, "a witness listed in the keys file has not signed");
   return { size, root, signers: signers.map(({ name }) => name.replace(`${origin}/`, "")) };
 }
 
 /** The block is in the log that a checkpoint is of. */
 async function checkBlock(header, [proof, text, signatures], keys) {
-  need(proof.shift() === "c2sp.org/tlog-proof@v1", "the proof of the block has another first line");
+  need(proof.shift() === "c2sp.org/tlog-proof@v1", "the block proof has an invalid first line");
   const index = decimal(field(proof, "index"), U64, "the height");
-  need(index === header.height, "the proof is of another block");
+  need(index === header.height, "the proof is for a different block");
   const checkpoint = await checkpointOf(text, signatures, keys);
   const root = await rootBy(hashes(proof), await leaf(header.hash), index, checkpoint.size);
-  need(same(root, checkpoint.root), "the proof of the block does not lead to what the nodes have signed");
+  need(same(root, checkpoint.root), "the block proof does not lead to the signed checkpoint");
   return checkpoint;
 }
 
@@ -326,21 +326,21 @@ async function receipt(...files) {
   const [text, keysText, requestText] = files.map(file => file && normalized(file));
   checkVersion(text, "receipt");
   const keys = await keysOf(keysText), [lines, ...proof] = partsOf(text, 4, "the receipt");
-  need(lines.shift() === "raftbank receipt v1", "the first line is not that of a receipt");
+  need(lines.shift() === "raftbank receipt v1", "the first line is not a receipt header");
   const apart = lines[0]?.startsWith("request-leaf ");
   const hash = apart && base64(field(lines, "request-leaf"), "the hash of the request", 32);
   const line = apart || requestText ? partsOf(requestText || "\n", 1, "the request")[0].join("\n") : "";
-  need(!apart || line, "this receipt has only a hash of its request, which is a long one: give the request too");
+  need(!apart || line, "this receipt holds only the hash of its long request: provide the request too");
   const spelled = apart ? line : field(lines, "request");
-  need(apart || !line || line === spelled, "the receipt is of another request than the one given");
-  need(apart === utf8(`request ${spelled}`).length > 700, "a request stands in its receipt if it has up to 700 bytes");
+  need(apart || !line || line === spelled, "the receipt does not match the given request");
+  need(apart === utf8(`request ${spelled}`).length > 700, "a request must be inline exactly if it fits 700 bytes");
   const request = requestOf(spelled), ofRequest = await leaf(request.entry);
-  need(!apart || same(hash, ofRequest), "the receipt is of another request than the one given");
+  need(!apart || same(hash, ofRequest), "the receipt does not match the given request");
 
   const index = decimal(field(lines, "index"), 2n ** 32n - 1n, "the index");
   const header = await headerOf(field(lines, "block"));
   const root = await rootBy(hashes(lines), ofRequest, index, header.count);
-  need(same(root, header.transactions), "the request is not in the block, or was another one");
+  need(same(root, header.transactions), "the request is not in the block, or was altered");
   const { size, signers } = await checkBlock(header, proof, keys);
   return { request: request.source, height: header.height, index, time: header.time, size, signers };
 }

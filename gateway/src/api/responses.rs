@@ -1,4 +1,4 @@
-//! The parts of the description that many endpoints share.
+//! The parameters and responses that many routes share in the OpenAPI document.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use utoipa::{IntoParams, IntoResponses, ToSchema};
 use super::input::KEY;
 use crate::problem::{PROBLEM_JSON, Problem};
 
-/// The id of a write.
+/// The `Idempotency-Key` header.
 pub struct IdHeader;
 
 impl IntoParams for IdHeader {
@@ -20,8 +20,8 @@ impl IntoParams for IdHeader {
         use utoipa::openapi::{ObjectBuilder, Required, Type, schema::SchemaType};
         let id =
             ObjectBuilder::new().schema_type(SchemaType::Type(Type::String)).pattern(Some("^[A-Za-z0-9._:-]{1,64}$"));
-        let about = "The id of this write, for ever: choose it before you send, and keep it. The same id executes only once. \
-             It may be in double quotes, which are not part of it.";
+        let about = "Idempotency key, which becomes the request id. Choose and store it before sending. A key \
+             executes at most once and never expires. Surrounding double quotes are ignored.";
         let header = ParameterBuilder::new().name(KEY).parameter_in(ParameterIn::Header).required(Required::True);
         vec![header.description(Some(about)).schema(Some(id)).build()]
     }
@@ -35,49 +35,49 @@ fn problems(statuses: &[(u16, &str)]) -> BTreeMap<String, RefOr<Response>> {
     statuses.iter().map(|(status, about)| (status.to_string(), response(about))).collect()
 }
 
-/// What any question can be answered with.
+/// Errors that any route can return.
 pub struct Problems;
 
 impl IntoResponses for Problems {
     fn responses() -> BTreeMap<String, RefOr<Response>> {
         problems(&[
-            (400, "The request makes no sense."),
-            (401, "There is no token, or nobody has this one."),
-            (403, "The token does not allow it."),
-            (408, "The body came too slowly."),
-            (413, "The body is too long."),
-            (429, "Too many requests: ask again later."),
-            (503, "This attempt did nothing. Ask again, after the time that `Retry-After` gives."),
-            (504, "There is no answer yet. Payments of a batch may be done all the same: send it again as it is."),
+            (400, "The request is invalid."),
+            (401, "The token is missing, unknown or revoked."),
+            (403, "The token lacks permission."),
+            (408, "Timed out reading the request body."),
+            (413, "The request body is too large."),
+            (429, "A rate or concurrency limit was exceeded. Retry later."),
+            (503, "This attempt was not executed. Retry after the delay in `Retry-After`."),
+            (504, "Timed out. Transfers of a batch may still commit: resend the batch unchanged."),
         ])
     }
 }
 
-/// What is asked for may not be there.
+/// The same, plus 404.
 pub struct Lookups;
 
 impl IntoResponses for Lookups {
     fn responses() -> BTreeMap<String, RefOr<Response>> {
         let mut all = Problems::responses();
-        all.extend(problems(&[(404, "There is none.")]));
+        all.extend(problems(&[(404, "Not found.")]));
         all
     }
 }
 
-/// How a write ends.
+/// The responses of a write.
 pub struct Writes;
 
 impl IntoResponses for Writes {
     fn responses() -> BTreeMap<String, RefOr<Response>> {
         let mut all = Lookups::responses();
         all.extend(problems(&[
-            (404, "There is no such account, hold or payment. Nothing was done, and the id is still free."),
-            (409, "The id was used before, for something else."),
-            (422, "The bank refuses. The answer to this id never changes: a new attempt needs a new id."),
-            (503, "This attempt did nothing. Send it again with the same id."),
-            (504, "The outcome is unknown. Send it again with the same id, until the answer is 200, 201, 409 or 422."),
+            (404, "The account, hold or payment does not exist. Nothing was executed, and the key is unused."),
+            (409, "The idempotency key was already used for a different request."),
+            (422, "The ledger refused the request. This is final for the key: a new attempt needs a new key."),
+            (503, "This attempt was not executed. Retry with the same key."),
+            (504, "The outcome is unknown. Retry with the same key until the status is 200, 201, 409 or 422."),
         ]));
-        for (status, about) in [("201", "It was done."), ("200", "It had been done before, under the same id.")] {
+        for (status, about) in [("201", "Committed."), ("200", "Duplicate: already committed under this key.")] {
             let content = ContentBuilder::new().schema(Some(Ref::from_schema_name(WrittenBody::name()))).build();
             let response = ResponseBuilder::new().description(about).content("application/json", content).build();
             all.insert(status.to_owned(), response.into());

@@ -1,4 +1,4 @@
-//! How the bank is: looked at once a second for all who look, and not at all if nobody does.
+//! Polls the cluster's status once per second for all viewers of the overview page, and only while there are any.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::convert::Infallible;
@@ -17,139 +17,140 @@ use tokio::time::{interval, timeout};
 
 use crate::app::App;
 
-/// Between two looks.
-const EVERY: Duration = Duration::from_secs(1);
-/// For an answer. Who takes longer is not seen.
-const PATIENCE: Duration = Duration::from_millis(900);
-/// Nobody has looked for so long: then nobody looks any more.
-const IDLE: Duration = Duration::from_secs(10);
-/// Seconds that are kept.
-pub const SECONDS_MAX: usize = 120;
+/// Polling interval.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// A node or relay that takes longer is left out of the snapshot.
+const POLL_TIMEOUT: Duration = Duration::from_millis(900);
+/// Polling stops after this long without a viewer.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Length of the charts' history.
+pub const SAMPLES_MAX: usize = 120;
 
-/// The bank at a moment.
+/// The cluster's state at one poll.
 #[derive(Clone, Debug, Default)]
-pub struct Look {
-    /// All that the newest list of members names.
+pub struct Snapshot {
+    /// The members of the newest configuration.
     pub members: Vec<Member>,
-    /// The relays' addresses, each with the nodes that are connected to it.
+    /// Each relay's address, with the nodes connected to it.
     pub relays: BTreeMap<String, Vec<String>>,
-    /// Who does not reach whom, as a relay says.
+    /// Injected faults, as reported by a relay.
     pub faults: Option<Faults>,
-    /// What is wrong, causes first.
+    /// Current findings, root causes first.
     pub findings: Vec<Finding>,
-    /// The last ones, the newest at the end.
-    pub seconds: VecDeque<Second>,
+    /// Recent samples, oldest first.
+    pub samples: VecDeque<Sample>,
 }
 
-/// A node of the bank.
+/// One member of the cluster.
 #[derive(Clone, Debug)]
 pub struct Member {
-    /// Its id.
+    /// Node name.
     pub id: String,
-    /// What it does, in a word.
+    /// Its consensus role, `deposed` or `offline`.
     pub role: &'static str,
-    /// Its term, if it has answered itself.
+    /// Its term, if it responded itself.
     pub term: Option<u64>,
     /// Height of its last block.
     pub height: u64,
 }
 
-/// What keeps nodes from each other.
+/// The partition and link faults that are injected.
 #[derive(Clone, Debug)]
 pub struct Faults {
     partition: PartitionReply,
     links: LinkReply,
 }
 
-/// What a second was like. What could not be measured is missing.
+/// The measurements of one interval; `None` where one failed.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Second {
-    /// Requests that came into blocks.
+pub struct Sample {
+    /// Requests committed per second.
     pub requests: Option<f64>,
-    /// How long a read took that a majority confirms, in milliseconds.
+    /// Latency of a linearizable read.
     pub read_ms: Option<f64>,
 }
 
-/// The way to the newest look.
+/// Shares one polling task between all viewers.
 #[derive(Debug, Default)]
-pub struct Pulse {
-    looks: watch::Sender<Option<Arc<Look>>>,
-    /// When somebody asked last, and what looks.
+pub struct StatusPoller {
+    snapshots: watch::Sender<Option<Arc<Snapshot>>>,
+    /// Time of the last viewer's request, and the polling task.
     runner: Mutex<Option<(Instant, JoinHandle<()>)>>,
 }
 
-impl Pulse {
-    /// The newest look. The first takes a moment.
-    pub async fn now(self: &Arc<Self>, app: &Arc<App>) -> Arc<Look> {
-        let mut looks = self.looks.subscribe();
+impl StatusPoller {
+    /// The latest snapshot. Starts polling if necessary, and then waits briefly for the first one.
+    pub async fn latest(self: &Arc<Self>, app: &Arc<App>) -> Arc<Snapshot> {
+        let mut snapshots = self.snapshots.subscribe();
         {
             let mut runner = self.runner.lock().unwrap_or_else(PoisonError::into_inner);
             match &mut *runner {
                 Some((asked, task)) if !task.is_finished() => *asked = Instant::now(),
-                _ => *runner = Some((Instant::now(), tokio::spawn(Arc::clone(self).follow(Arc::clone(app))))),
+                _ => *runner = Some((Instant::now(), tokio::spawn(Arc::clone(self).run(Arc::clone(app))))),
             }
         }
-        let look = timeout(PATIENCE * 3, looks.wait_for(Option::is_some)).await;
-        look.ok().and_then(Result::ok).and_then(|look| look.clone()).unwrap_or_default()
+        let snapshot = timeout(POLL_TIMEOUT * 3, snapshots.wait_for(Option::is_some)).await;
+        snapshot.ok().and_then(Result::ok).and_then(|snapshot| snapshot.clone()).unwrap_or_default()
     }
 
     fn is_wanted(&self) -> bool {
         let mut runner = self.runner.lock().unwrap_or_else(PoisonError::into_inner);
-        let wanted = runner.as_ref().is_some_and(|(asked, _)| asked.elapsed() < IDLE);
+        let wanted = runner.as_ref().is_some_and(|(asked, _)| asked.elapsed() < IDLE_TIMEOUT);
         if !wanted {
-            // Whoever comes next begins anew, with nothing old.
-            self.looks.send_replace(None);
+            // The next viewer must not see a stale snapshot.
+            self.snapshots.send_replace(None);
             *runner = None;
         }
         wanted
     }
 
-    async fn follow(self: Arc<Self>, app: Arc<App>) {
-        let (mut turn, mut seconds, mut count) = (interval(EVERY), VecDeque::new(), Count::default());
+    async fn run(self: Arc<Self>, app: Arc<App>) {
+        let (mut ticks, mut samples, mut counter) = (interval(INTERVAL), VecDeque::new(), RequestCounter::default());
         while self.is_wanted() {
-            let ((mut look, leader), read_ms) = count.during(async { tokio::join!(look(&app), read(&app)) }).await;
-            seconds.push_back(Second { requests: count.rate(), read_ms });
-            if seconds.len() > SECONDS_MAX {
-                seconds.pop_front();
+            let ((mut snapshot, leader), read_ms) =
+                counter.during(async { tokio::join!(poll(&app), read_latency_ms(&app)) }).await;
+            samples.push_back(Sample { requests: counter.rate(), read_ms });
+            if samples.len() > SAMPLES_MAX {
+                samples.pop_front();
             }
-            look.seconds.clone_from(&seconds);
-            self.looks.send_replace(Some(Arc::new(look)));
-            count.follow(&app, leader).await;
-            count.during(turn.tick()).await;
+            snapshot.samples.clone_from(&samples);
+            self.snapshots.send_replace(Some(Arc::new(snapshot)));
+            counter.follow(&app, leader).await;
+            counter.during(ticks.tick()).await;
         }
     }
 }
 
-/// Asks everybody at once. Also returns which of the gateway's nodes leads, with its height.
-async fn look(app: &App) -> (Look, Option<(usize, u64)>) {
+/// Queries all nodes concurrently. Also returns the leader's index in `app.nodes`, and its height.
+async fn poll(app: &App) -> (Snapshot, Option<(usize, u64)>) {
     let is_ours = |status: &StatusReply| app.bank.cluster().is_none_or(|cluster| cluster == status.cluster_id);
     let nodes =
-        app.nodes.iter().map(async |(_, node)| timeout(PATIENCE, node.status()).await.ok()?.ok().filter(is_ours));
+        app.nodes.iter().map(async |(_, node)| timeout(POLL_TIMEOUT, node.status()).await.ok()?.ok().filter(is_ours));
     let (nodes, faults) = tokio::join!(join_all(nodes), faults(app));
     let leader = nodes.iter().enumerate().filter_map(|(at, node)| Some((at, node.as_ref()?)));
     let leader = leader.filter(|(_, node)| node.role == NodeRole::Leader).max_by_key(|(_, node)| node.term);
     let leader = leader.map(|(at, node)| (at, node.height));
     let nodes: Vec<StatusReply> = nodes.into_iter().flatten().collect();
-    (Look { faults, ..see(&nodes) }, leader)
+    (Snapshot { faults, ..merge(&nodes) }, leader)
 }
 
-/// Puts together what the nodes say.
-fn see(nodes: &[StatusReply]) -> Look {
+/// Merges the nodes' views into one.
+fn merge(nodes: &[StatusReply]) -> Snapshot {
     let Some(newest) = nodes.iter().max_by_key(|node| (node.members_version, node.term, node.height)) else {
-        return Look::default();
+        return Snapshot::default();
     };
     let term = nodes.iter().filter(|node| node.role == NodeRole::Leader).map(|node| node.term).max();
     let members = newest.members.iter().map(|member| {
         let id = member.id.clone();
         match nodes.iter().find(|node| node.node == id) {
-            // It does not know yet that others have chosen another one.
+            // It has not yet learned of the newer term.
             Some(node) if node.role == NodeRole::Leader && Some(node.term) < term => {
                 Member { id, role: "deposed", term: Some(node.term), height: node.height }
             }
             Some(node) => Member { id, role: node.role.as_str(), term: Some(node.term), height: node.height },
             None => {
                 let role = match member {
-                    _ if !member.reachable => "away",
+                    _ if !member.reachable => "offline",
                     _ if newest.leader.as_ref() == Some(&id) => "leader",
                     _ => "follower",
                 };
@@ -164,17 +165,17 @@ fn see(nodes: &[StatusReply]) -> Look {
             connected.extend(relay.connected.then(|| node.node.clone()));
         }
     }
-    Look { members: members.collect(), relays, findings: newest.findings.clone(), ..Look::default() }
+    Snapshot { members: members.collect(), relays, findings: newest.findings.clone(), ..Snapshot::default() }
 }
 
-/// What the first relay says that answers.
+/// The faults according to the first relay that responds.
 async fn faults(app: &App) -> Option<Faults> {
     for relay in &app.relays {
         let asked = async {
             let partition = relay.partition(PartitionCommand::Show).await.ok()?;
             Some(Faults { partition, links: relay.link(LinkCommand::Show).await.ok()? })
         };
-        if let Ok(Some(faults)) = timeout(PATIENCE, asked).await {
+        if let Ok(Some(faults)) = timeout(POLL_TIMEOUT, asked).await {
             return Some(faults);
         }
     }
@@ -182,47 +183,47 @@ async fn faults(app: &App) -> Option<Faults> {
 }
 
 impl Faults {
-    /// Nothing comes from one of them to the other.
-    pub fn part(&self, from: &str, to: &str) -> bool {
+    /// Whether traffic in this direction is blocked.
+    pub fn is_cut(&self, from: &str, to: &str) -> bool {
         let group =
             |node: &str| self.partition.groups.iter().position(|group| group.iter().any(|member| member == node));
         group(from) != group(to) || self.links.cuts.iter().any(|cut| cut.from == from && cut.to == to)
     }
 
-    /// There are some.
+    /// Whether any fault is injected.
     pub fn any(&self) -> bool {
         let LinkReply { cuts, delay_ms, loss_percent, .. } = &self.links;
         self.partition.groups.len() > 1 || !cuts.is_empty() || *delay_ms != (0, 0) || *loss_percent > 0.0
     }
 }
 
-/// How long the bank takes to answer what a majority has to confirm.
-async fn read(app: &App) -> Option<f64> {
+/// Times one linearizable read.
+async fn read_latency_ms(app: &App) -> Option<f64> {
     let begun = Instant::now();
-    let read = timeout(PATIENCE, app.bank.within(PATIENCE).get("raftbank/members", false)).await;
+    let read = timeout(POLL_TIMEOUT, app.bank.within(POLL_TIMEOUT).get("raftbank/members", false)).await;
     read.ok()?.ok()?;
     Some(begun.elapsed().as_secs_f64() * 1_000.0)
 }
 
-/// Counts the requests of new blocks, as the leader tells of them.
+/// Counts the requests in the blocks that the leader announces.
 #[derive(Default)]
-struct Count {
+struct RequestCounter {
     events: Option<(usize, Events)>,
-    /// Blocks up to here are counted, or older than the count.
+    /// Blocks up to this height are already counted, or predate the counter.
     height: u64,
     requests: u32,
     since: Option<Instant>,
 }
 
-impl Count {
-    /// Requests a second since this was asked last.
+impl RequestCounter {
+    /// Requests per second since the previous call.
     fn rate(&mut self) -> Option<f64> {
         let requests = std::mem::take(&mut self.requests);
         let since = self.since.replace(Instant::now())?;
         self.events.as_ref().map(|_| f64::from(requests) / since.elapsed().as_secs_f64().max(0.1))
     }
 
-    /// Listens to this node from now on.
+    /// Subscribes to the leader's blocks, unless already subscribed.
     async fn follow(&mut self, app: &App, leader: Option<(usize, u64)>) {
         let Some((at, height)) = leader else {
             self.events = None;
@@ -230,12 +231,12 @@ impl Count {
         };
         if self.events.as_ref().is_none_or(|(node, _)| *node != at) {
             self.height = self.height.max(height);
-            let events = timeout(PATIENCE, app.nodes[at].1.watch(Interest::Blocks)).await;
+            let events = timeout(POLL_TIMEOUT, app.nodes[at].1.watch(Interest::Blocks)).await;
             self.events = events.ok().and_then(Result::ok).map(|events| (at, events));
         }
     }
 
-    /// Counts while something else is done: whoever does not listen all the time is told no more.
+    /// Keeps counting while `work` runs, because a node drops a subscriber that stops reading.
     async fn during<T>(&mut self, work: impl Future<Output = T>) -> T {
         tokio::select! {
             done = work => done,

@@ -13,7 +13,8 @@ use raftbank_client::keys_of;
 use raftbank_client::ledger::{Block, Header, Operation, Outcome};
 use serde::Deserialize;
 
-use super::frame::{Trouble, account, note, page, request, text, time};
+use super::error_page::ErrorPage;
+use super::layout::{account, note, page, request, text, time};
 use super::session::Visitor;
 use super::{holds, pay};
 use crate::api::chain::shown;
@@ -66,15 +67,15 @@ pub fn router() -> Router<Arc<App>> {
         .route("/keys.txt", get(keys))
 }
 
-async fn newest(visitor: Visitor, Query(Before { before }): Query<Before>) -> Result<Markup, Trouble> {
+async fn newest(visitor: Visitor, Query(Before { before }): Query<Before>) -> Result<Markup, ErrorPage> {
     let find = html! {
         form.search action="/request" role="search" {
-            input name="id" required aria-label="Id of a payment" placeholder="Id of a payment";
+            input name="id" required aria-label="Request id" placeholder="Request id";
             button { "Find" }
         }
     };
     if visitor.caller.see_all().is_err() {
-        let why = "Your token is for some accounts only. Find a payment by its id, or on the page of its account.";
+        let why = "Your token is restricted to certain accounts. Look up a payment by id, or open its account.";
         return Ok(page(&visitor, "/payments", "Payments", &html! { section.card { (find) p.faint { (why) } } }));
     }
     let bank = visitor.caller.bank();
@@ -100,7 +101,7 @@ async fn newest(visitor: Visitor, Query(Before { before }): Query<Before>) -> Re
                         tr { th colspan="3" scope="rowgroup" { (block_name(&block.header)) } }
                         (rows(block, 0, OF_BLOCK_MAX))
                         @if block.entries.is_empty() {
-                            tr { td colspan="3" { span.faint { "The time of held money was over." } } }
+                            tr { td colspan="3" { span.faint { "No requests: this block only expired holds." } } }
                         }
                         @if let more @ 1.. = block.entries.len().saturating_sub(OF_BLOCK_MAX) {
                             tr { td colspan="3" { (link(block.header.height, &format!("{more} more in this block"))) } }
@@ -124,7 +125,7 @@ fn link(height: u64, text: &str) -> Markup {
 }
 
 fn head_row() -> Markup {
-    html! { thead { tr { th { "What" } th.number { "Amount" } th.wide { "By" } } } }
+    html! { thead { tr { th { "Details" } th.number { "Amount" } th.wide { "Author" } } } }
 }
 
 /// So many requests of a block from this one on.
@@ -160,9 +161,9 @@ fn what(operation: &OperationBody) -> Markup {
             @for leg in legs.iter().take(OF_BLOCK_MAX) {
                 (account(&leg.from)) " → " (account(&leg.to)) " " (leg.amount) br;
             }
-            @if legs.len() > OF_BLOCK_MAX { (legs.len()) " in all" }
+            @if legs.len() > OF_BLOCK_MAX { (legs.len()) " legs in total" }
         } @else {
-            (verb) " "
+            @if verb == "reverse" { "refund of" } @else { (verb) } " "
             @if let Some(of) = of { (account(of)) }
             @else if let Some(id) = pending.as_ref().or(reverses.as_ref()) { (request(id)) }
             @else { span.name { (text(member.as_ref().or(key.as_ref()).or(asset.as_ref()).map_or("", String::as_str))) } }
@@ -170,19 +171,19 @@ fn what(operation: &OperationBody) -> Markup {
     }
 }
 
-async fn block(visitor: Visitor, Query(OfBlock { height, from }): Query<OfBlock>) -> Result<Markup, Trouble> {
+async fn block(visitor: Visitor, Query(OfBlock { height, from }): Query<OfBlock>) -> Result<Markup, ErrorPage> {
     visitor.caller.see_all()?;
     let bank = visitor.caller.bank();
-    let block = bank.block(height).await.map_err(Trouble::of_lookup)?;
+    let block = bank.block(height).await.map_err(ErrorPage::of_lookup)?;
     let (header, count) = (&block.header, block.entries.len());
     let next = from.saturating_add(ROWS_MAX);
     let body = html! {
         section.card {
             dl {
-                dt { "made" } dd { (time(header.time_ms)) " by " (header.proposer) " in term " (header.term) }
-                dt { "hash" } dd.hash { (block.hash()) }
-                @if height > 0 { dt { "before" } dd.hash { (link(height - 1, &header.previous.to_string())) } }
-                dt { "state root" } dd.hash { (header.state_root) }
+                dt { "Proposed" } dd { (time(header.time_ms)) " by " (header.proposer) " in term " (header.term) }
+                dt { "Hash" } dd.hash { (block.hash()) }
+                @if height > 0 { dt { "Previous block" } dd.hash { (link(height - 1, &header.previous.to_string())) } }
+                dt { "State root" } dd.hash { (header.state_root) }
             }
         }
         section.card {
@@ -194,7 +195,7 @@ async fn block(visitor: Visitor, Query(OfBlock { height, from }): Query<OfBlock>
     Ok(page(&visitor, "/payments", &format!("Block {height}"), &body))
 }
 
-async fn one(visitor: Visitor, Query(One { id, refund }): Query<One>) -> Result<Markup, Trouble> {
+async fn one(visitor: Visitor, Query(One { id, refund }): Query<One>) -> Result<Markup, ErrorPage> {
     let shown = shown(&visitor.caller, id.trim()).await?;
     let body = RequestBody::from(&shown);
     let (entry, operation) = (&body.entry, &body.entry.operation);
@@ -202,30 +203,31 @@ async fn one(visitor: Visitor, Query(One { id, refund }): Query<One>) -> Result<
     let memo = operation.memo.as_deref().unwrap_or_default();
     let is_hold = done && matches!(shown.found.entry.request.operation, Operation::Pending { .. });
     let refund = if done {
-        pay::give_back(&visitor, &shown, refund.as_deref()).await
+        pay::refund_form(&visitor, &shown, refund.as_deref()).await
     } else {
         html! {}
     };
     let block = format!("block {}", body.height);
     let page_body = html! {
         p.says.(if done { "good" } else { "bad" }) {
-            @if is_hold { "Held" } @else if done { "Done" } @else { "Refused: " (in_words(&entry.outcome)) }
-            ", in "
+            @if is_hold { "Hold created" } @else if done { "Committed" }
+            @else { "Refused (" (in_words(&entry.outcome)) ")" }
+            " in "
             @if visitor.caller.token.rights.sees_all() { (link(body.height, &block)) } @else { (block) }
             "."
         }
         section.card {
             @if operation.amount.is_some() { p.big { (amount(operation)) } }
             dl {
-                dt { "what" } dd { (what(operation)) }
-                @if !memo.is_empty() { dt { "for" } dd { (text(memo)) } }
-                @if !entry.by.is_empty() { dt { "by" } dd { (entry.by) } }
-                dt { "time" } dd { (time(body.time_ms)) }
-                @if let Some(date) = &operation.date { dt { "counts for" } dd { (date) } }
-                dt { "id" } dd { code { (entry.id) } }
+                dt { "Type" } dd { @if operation.verb == "transfer" { "transfer " } (what(operation)) }
+                @if !memo.is_empty() { dt { "Memo" } dd { (text(memo)) } }
+                @if !entry.by.is_empty() { dt { "Author" } dd { (entry.by) } }
+                dt { "Time" } dd { (time(body.time_ms)) }
+                @if let Some(date) = &operation.date { dt { "Value date" } dd { (date) } }
+                dt { "Request id" } dd { code { (entry.id) } }
                 @if let Some(hold) = &body.hold { (ended(hold)) }
                 @if let Some(parts) = &body.reversals {
-                    dt { "given back" }
+                    dt { "Refunds" }
                     dd { @for part in parts { (part.amount) " by " (request(&part.id)) br; } }
                 }
             }
@@ -234,11 +236,11 @@ async fn one(visitor: Visitor, Query(One { id, refund }): Query<One>) -> Result<
         (refund)
         section.card {
             h2 { "Receipt" }
-            p { "It proves to anybody that this is in the books. Keep it." }
+            p { "The receipt proves that this request is in the ledger. Anyone can verify it offline." }
             div.row {
-                a.button href={ "/receipt?id=" (entry.id) } { "Check it in this browser" }
+                a.button href={ "/receipt?id=" (entry.id) } { "Verify in this browser" }
                 a href={ "/receipt?file=receipt&id=" (entry.id) } { "Download" }
-                a href={ "/receipt?file=request&id=" (entry.id) } { "Its request (JSON)" }
+                a href={ "/receipt?file=request&id=" (entry.id) } { "Download request (JSON)" }
             }
         }
     };
@@ -248,17 +250,17 @@ async fn one(visitor: Visitor, Query(One { id, refund }): Query<One>) -> Result<
 /// What became of a hold.
 fn ended(hold: &HeldBody) -> Markup {
     html! {
-        dt { "hold" }
+        dt { "Hold" }
         dd { @match hold.status.as_str() {
-            "pending" => { "until " (time(hold.expires_ms)) },
-            "posted" => { (hold.posted) " of " (hold.amount) " was paid" },
+            "pending" => { "open until " (time(hold.expires_ms)) },
+            "posted" => { (hold.posted) " of " (hold.amount) " posted" },
             status => { (status) },
         } @if let Some(by) = &hold.ended_by { " by " (request(by)) } }
     }
 }
 
 /// The receipt as a file, or on the way to the page that checks it. What follows a `#` never leaves the browser.
-async fn receipt(visitor: Visitor, Query(Wanted { id, file }): Query<Wanted>) -> Result<Response, Trouble> {
+async fn receipt(visitor: Visitor, Query(Wanted { id, file }): Query<Wanted>) -> Result<Response, ErrorPage> {
     let found = shown(&visitor.caller, &id).await?.found;
     let named = |kind: &str, text: String| {
         let name = format!("attachment; filename=\"{id}.{kind}\"");
@@ -284,7 +286,7 @@ async fn receipt(visitor: Visitor, Query(Wanted { id, file }): Query<Wanted>) ->
     Ok(Redirect::to(&to).into_response())
 }
 
-async fn keys(visitor: Visitor) -> Result<Response, Trouble> {
+async fn keys(visitor: Visitor) -> Result<Response, ErrorPage> {
     let keys = keys_of(&visitor.caller.bank().status().await?)?;
     let headers =
         [(CONTENT_TYPE, "text/plain; charset=utf-8"), (CONTENT_DISPOSITION, "attachment; filename=\"keys.txt\"")];

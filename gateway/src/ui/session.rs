@@ -16,7 +16,8 @@ use raftbank_client::ledger::Hash;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use super::frame::{Trouble, bare, says_bad};
+use super::document::bare;
+use super::error_page::{ErrorPage, alert};
 use crate::api::input::Whole;
 use crate::app::App;
 use crate::caller::{Caller, Peer};
@@ -80,7 +81,7 @@ impl FromRequestParts<Arc<App>> for Visitor {
         match Caller::with_secret(app, secret, peer(parts.extensions.get())) {
             Ok(caller) => Ok(Self { caller, guard: guard(secret) }),
             Err(problem) if problem.status == StatusCode::UNAUTHORIZED => Err(to_log_in(here)),
-            Err(problem) => Err(Trouble(problem).into_response()),
+            Err(problem) => Err(ErrorPage(problem).into_response()),
         }
     }
 }
@@ -92,20 +93,20 @@ impl<T: DeserializeOwned> FromRequest<Arc<App>> for Sent<T> {
         let (mut parts, body) = request.into_parts();
         let visitor = Visitor::from_request_parts(&mut parts, app).await?;
         let body = Whole::from_request(Request::from_parts(parts, body), app).await;
-        let Whole(body) = body.map_err(|problem| Trouble(problem).into_response())?;
+        let Whole(body) = body.map_err(|problem| ErrorPage(problem).into_response())?;
         // Their hashes are compared: how long that takes says nothing about them.
         let given = form::<Guard>(&body).map_or(Hash::ZERO, |form| Hash::of(&[form.guard.as_bytes()]));
         if given != Hash::of(&[visitor.guard.as_bytes()]) {
-            tracing::warn!(token = %visitor.caller.token.name, "refused: a form that is not ours");
-            let why = "this was not sent by a page of the bank. Log in again, and try once more";
-            return Err(Trouble(Problem::new(StatusCode::FORBIDDEN, "foreign_form", why)).into_response());
+            tracing::warn!(token = %visitor.caller.token.name, "form rejected: invalid CSRF token");
+            let why = "invalid CSRF token: the form is stale or came from another site. Log in and try again";
+            return Err(ErrorPage(Problem::new(StatusCode::FORBIDDEN, "foreign_form", why)).into_response());
         }
         Ok(Self(visitor, form(&body).map_err(IntoResponse::into_response)?))
     }
 }
 
 /// Reads the fields of a form. Those that nobody asks for do not matter.
-fn form<T: DeserializeOwned>(body: &[u8]) -> Result<T, Trouble> {
+fn form<T: DeserializeOwned>(body: &[u8]) -> Result<T, ErrorPage> {
     serde_urlencoded::from_bytes(body).map_err(|error| Problem::usage("bad_form", error.to_string()).into())
 }
 
@@ -163,7 +164,9 @@ async fn log_in(
     let token = token.trim();
     let caller = match fetch_site(&headers) {
         // Whoever is logged in with somebody else's token tells that one what they do.
-        Some("cross-site" | "same-site") => Err(Problem::new(StatusCode::FORBIDDEN, "foreign_form", "log in here")),
+        Some("cross-site" | "same-site") => {
+            Err(Problem::new(StatusCode::FORBIDDEN, "foreign_form", "cross-site login rejected"))
+        }
         _ => Caller::with_secret(&app, token, self::peer(peer.as_deref())),
     };
     match caller {
@@ -191,17 +194,17 @@ fn page(to: &str, problem: Option<&Problem>) -> Markup {
     bare(
         "Log in",
         &html! {
-            @if let Some(problem) = problem { (says_bad(&problem.detail)) }
+            @if let Some(problem) = problem { (alert(&problem.detail)) }
             form.card.fields method="post" action="/login" {
                 input type="hidden" name="to" value=(ours(to));
                 label {
-                    "Your token"
+                    "API token"
                     input type="password" name="token" required autofocus autocomplete="current-password";
                 }
                 button.main { "Log in" }
-                p.faint { "Whoever runs the bank makes one: " code { "raftbank-httpd token add NAME --role read" } }
+                p.faint { "An operator can create a token with " code { "raftbank-httpd token add NAME --role read" } }
             }
-            p { a href="/check" { "Check a receipt" } " without logging in." }
+            p { a href="/check" { "Verify a receipt" } " without logging in." }
         },
     )
 }

@@ -7,7 +7,7 @@ const live = document.getElementById("live"), lost = document.getElementById("lo
 async function look() {
   const answer = await fetch("/live", { signal: AbortSignal.timeout(5_000) });
   if (answer.redirected) return location.reload(); // logged out
-  if (!answer.ok) throw new Error(`the answer was ${answer.status}`);
+  if (!answer.ok) throw new Error(`unexpected HTTP status ${answer.status}`);
   const { body } = new DOMParser().parseFromString(await answer.text(), "text/html");
   const focus = document.activeElement?.id, now = [...body.children], before = [...live.children];
   if (live.matches(":active")) return; // a button is being pressed

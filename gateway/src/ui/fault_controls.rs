@@ -1,4 +1,4 @@
-//! The switchboard: cuts links between nodes of a development cluster, to watch what the bank makes of it.
+//! Fault controls: cut and restore links between the nodes of a development cluster.
 
 use std::sync::Arc;
 
@@ -12,10 +12,11 @@ use raftbank_client::api::{FailKind, LinkCommand, PartitionCommand};
 use raftbank_client::{ApiError, RelayClient};
 use serde::Deserialize;
 
-use super::frame::{Trouble, guard};
-use super::picture::pairs;
-use super::pulse::Look;
+use super::error_page::ErrorPage;
+use super::layout::guard;
 use super::session::{Sent, Visitor};
+use super::status_poller::Snapshot;
+use super::topology::pairs;
 use crate::app::App;
 use crate::problem::Problem;
 use crate::rights::Role;
@@ -37,23 +38,23 @@ pub fn router() -> Router<Arc<App>> {
     Router::new().route("/links", post(change))
 }
 
-/// There is a switchboard, and this visitor may use it.
-pub fn may(app: &App, visitor: &Visitor) -> bool {
+/// Whether the controls are enabled and this visitor may use them.
+pub fn is_available(app: &App, visitor: &Visitor) -> bool {
     app.config.page.switchboard && !app.relays.is_empty() && visitor.caller.token.rights.need(Role::Operate).is_ok()
 }
 
-async fn change(State(app): State<Arc<App>>, Sent(visitor, change): Sent<Change>) -> Result<Redirect, Trouble> {
+async fn change(State(app): State<Arc<App>>, Sent(visitor, change): Sent<Change>) -> Result<Redirect, ErrorPage> {
     visitor.caller.need(Role::Operate)?;
     if !app.config.page.switchboard {
-        let why = "links are cut in development clusters only: page.switchboard is false";
+        let why = "fault controls are for development clusters and are disabled: page.switchboard is false";
         return Err(Problem::new(StatusCode::FORBIDDEN, "no_switchboard", why).into());
     }
     let Change { what, one, other } = change;
-    tracing::warn!(token = %visitor.caller.token.name, "links between nodes: {what} {one} {other}");
-    let mut failed = ApiError::new(FailKind::Usage, "no_relay", "bank.relays names no relay");
-    // A fault that one relay is told of holds at all of them.
+    tracing::warn!(token = %visitor.caller.token.name, "fault injection from the web UI: {what} {one} {other}");
+    let mut failed = ApiError::new(FailKind::Usage, "no_relay", "no relay is configured in bank.relays");
+    // A fault set at one relay applies to all of them.
     for relay in &app.relays {
-        match at(relay, &what, &one, &other).await {
+        match apply(relay, &what, &one, &other).await {
             Ok(()) => return Ok(Redirect::to("/")),
             Err(error) if error.kind == FailKind::NotExecuted => failed = error,
             Err(error) => return Err(error.into()),
@@ -62,8 +63,8 @@ async fn change(State(app): State<Arc<App>>, Sent(visitor, change): Sent<Change>
     Err(failed.into())
 }
 
-/// Makes a change. `other` may be several nodes with commas between them.
-async fn at(relay: &RelayClient, what: &str, one: &str, other: &str) -> Result<(), ApiError> {
+/// Applies a change at one relay. `other` can be a comma-separated list of nodes.
+async fn apply(relay: &RelayClient, what: &str, one: &str, other: &str) -> Result<(), ApiError> {
     match what {
         "cut" => {
             for b in other.split(',').take(NODES_MAX) {
@@ -73,14 +74,14 @@ async fn at(relay: &RelayClient, what: &str, one: &str, other: &str) -> Result<(
         }
         "restore" => {
             relay.link(LinkCommand::Restore { a: one.to_owned(), b: other.to_owned() }).await?;
-            // `bankctl partition` may keep them apart as well.
+            // A `bankctl partition` could also be separating them.
             relay.partition(PartitionCommand::Heal).await?;
         }
         "heal" => {
             relay.partition(PartitionCommand::Heal).await?;
             relay.link(LinkCommand::Clear).await?;
         }
-        _ => return Err(ApiError::new(FailKind::Usage, "bad_form", "this changes nothing")),
+        _ => return Err(ApiError::new(FailKind::Usage, "bad_form", "unknown fault action")),
     }
     Ok(())
 }
@@ -98,29 +99,29 @@ fn button(visitor: &Visitor, id: &str, [what, one, other]: [&str; 3], label: &Ma
     }
 }
 
-/// Leaves a node alone.
-pub fn apart(visitor: &Visitor, look: &Look, node: &str) -> Markup {
-    let others: Vec<&str> = look.members.iter().map(|member| member.id.as_str()).filter(|id| *id != node).collect();
-    button(visitor, &format!("apart-{node}"), ["cut", node, &others.join(",")], &html! { "Cut off" })
+/// A button that cuts all links of a node.
+pub fn isolate_button(visitor: &Visitor, snapshot: &Snapshot, node: &str) -> Markup {
+    let others: Vec<&str> = snapshot.members.iter().map(|member| member.id.as_str()).filter(|id| *id != node).collect();
+    button(visitor, &format!("apart-{node}"), ["cut", node, &others.join(",")], &html! { "Isolate" })
 }
 
-/// All links.
-pub fn board(visitor: &Visitor, look: &Look) -> Markup {
-    let members = &look.members[..look.members.len().min(NODES_MAX)];
-    let part = |from, to| look.faults.as_ref().is_some_and(|faults| faults.part(from, to));
+/// One button per link.
+pub fn panel(visitor: &Visitor, snapshot: &Snapshot) -> Markup {
+    let members = &snapshot.members[..snapshot.members.len().min(NODES_MAX)];
+    let is_blocked = |from, to| snapshot.faults.as_ref().is_some_and(|faults| faults.is_cut(from, to));
     html! {
         section.card {
             div.row {
-                h2 { "Links" }
-                @if look.faults.as_ref().is_some_and(super::pulse::Faults::any) {
+                h2 { "Fault controls" }
+                @if snapshot.faults.as_ref().is_some_and(super::status_poller::Faults::any) {
                     (button(visitor, "heal", ["heal", "", ""], &html! { "Heal all" }))
                 }
             }
-            p.faint { "Press a line in the picture, or a button here. Then watch who leads." }
+            p.faint { "Click a link in the diagram, or a button below, to cut it and watch the failover." }
             div.row {
                 @for (one, other) in pairs(members.len()) {
                     @let (one, other) = (members[one].id.as_str(), members[other].id.as_str());
-                    @let is_cut = part(one, other) || part(other, one);
+                    @let is_cut = is_blocked(one, other) || is_blocked(other, one);
                     @let label = html! { (if is_cut { "Restore " } else { "Cut " }) (one) " – " (other) };
                     @let what = if is_cut { "restore" } else { "cut" };
                     (button(visitor, &format!("link-{one}-{other}"), [what, one, other], &label))

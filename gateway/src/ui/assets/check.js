@@ -39,12 +39,12 @@ function say(how, title, rows) {
 
 async function check() {
   if (!textIn("receipt") || !textIn("keys")) {
-    return say("bad", "Give both: the receipt and the keys.", []);
+    return say("bad", "Provide both the receipt and the keys.", []);
   }
   try {
     const proven = await receipt(textIn("receipt"), textIn("keys"), textIn("request"));
     const { request: { outcome, ...asked }, height, index, time, signers } = proven, done = outcome === "committed";
-    say("good", `The receipt is genuine. ${done ? "This was done:" : `The bank refused this (${outcome}):`}`, [
+    say("good", `The receipt is valid. The request was ${done ? "committed" : `refused (${outcome})`}:`, [
       ...Object.entries(asked).filter(([, value]) => value !== ""),
       ["block", `${height}, request ${index}`],
       ["time", new Date(time).toLocaleString()],
@@ -52,16 +52,16 @@ async function check() {
     ]);
     pinned(textIn("keys"));
   } catch (error) {
-    if (error instanceof Invalid) return say("bad", "This proves nothing.", [["why", error.message]]);
-    if (error instanceof Newer) return say("bad", "Nothing was checked.", [["why", error.message]]);
+    if (error instanceof Invalid) return say("bad", "The receipt is not valid.", [["reason", error.message]]);
+    if (error instanceof Newer) return say("bad", "Nothing was verified.", [["reason", error.message]]);
     if (!isSecureContext) {
-      const why = "Browsers check signatures only on https pages, on localhost and in saved files. " +
-        "Open this page by https, or save it and open the file.";
-      return say("bad", "Nothing was checked.", [["why", why]]);
+      const why = "Browsers verify signatures only on https pages, on localhost and in saved files. " +
+        "Open this page over https, or save it and open the file.";
+      return say("bad", "Nothing was verified.", [["reason", why]]);
     }
     const isOld = error.name === "NotSupportedError" || !globalThis.crypto?.subtle;
-    const old = "This browser cannot check signatures (Ed25519). Take a newer one, or bankctl verify-receipt.";
-    say("bad", "Nothing was checked.", [["why", isOld ? old : `${error}`]]);
+    const old = "This browser does not support Ed25519. Use a newer browser, or bankctl verify-receipt.";
+    say("bad", "Nothing was verified.", [["reason", isOld ? old : `${error}`]]);
   }
 }
 
@@ -87,7 +87,7 @@ for (const id of ["receipt", "keys", "request"]) {
       if (file) at(id).value = textOfFile(new Uint8Array(await file.arrayBuffer()));
     } catch (error) {
       at(id).value = "";
-      say("bad", "Nothing was checked.", [["why", error.message]]);
+      say("bad", "Nothing was verified.", [["reason", error.message]]);
     }
   });
 }

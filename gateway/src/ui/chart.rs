@@ -1,31 +1,31 @@
-//! A line that shows how something went.
+//! Line charts as inline SVG.
 
 use std::fmt::Write;
 
 use maud::{Markup, html};
 
-/// Width and height of the drawing. It is stretched to its place on the page.
+/// Size of the view box, which CSS stretches to fit.
 const SIZE: (f64, f64) = (600.0, 100.0);
-/// Points that a line needs at most: more could not be seen.
+/// More points than this could not be told apart.
 const POINTS_MAX: usize = 1_200;
 
-/// What a curve shows.
-pub struct Curve<'a> {
+/// A time series to draw.
+pub struct Chart<'a> {
     /// Its title.
     pub title: &'a str,
     /// The newest value, as text.
     pub now: &'a str,
-    /// Moments and values, in their order; `None`: it is not known.
+    /// Times and values, in time order. `None` leaves a gap.
     pub points: &'a [(f64, Option<f64>)],
-    /// A value holds until the next one.
+    /// Draw steps instead of slopes.
     pub steps: bool,
-    /// What stands below the left end, and below the right one.
+    /// Labels for both ends of the time axis.
     pub ends: [&'a str; 2],
-    /// The highest value as text, if it is to be seen.
+    /// Label for the maximum, if it is to be shown.
     pub top: Option<&'a str>,
 }
 
-impl Curve<'_> {
+impl Chart<'_> {
     /// Draws it.
     pub fn draw(&self) -> Markup {
         let values = || self.points.iter().filter_map(|(_, value)| *value);
@@ -41,7 +41,7 @@ impl Curve<'_> {
                 }
                 div.ends.faint {
                     span { (self.ends[0]) }
-                    @if let Some(top) = self.top { span { "up to " (top) } }
+                    @if let Some(top) = self.top { span { "max " (top) } }
                     span { (self.ends[1]) }
                 }
             }
@@ -52,7 +52,7 @@ impl Curve<'_> {
         let (first, last) =
             (self.points.first().map_or(0.0, |point| point.0), self.points.last().map_or(1.0, |point| point.0));
         let (mut line, mut before) = (String::new(), None::<f64>);
-        // Of too many points those are left out that stand beside another one.
+        // Downsample, but always keep the last point.
         let every = self.points.len().div_ceil(POINTS_MAX).max(1);
         let shown = self.points.iter().enumerate().filter(|(at, _)| at % every == 0 || at + 1 == self.points.len());
         for (_, (moment, value)) in shown {
@@ -61,7 +61,7 @@ impl Curve<'_> {
                 continue;
             };
             let (x, y) = (place(*moment, first, last, SIZE.0), SIZE.1 - place(*value, low, high, SIZE.1));
-            // Memory takes it.
+            // Writing to a `String` cannot fail.
             let _ = match before {
                 None => write!(line, "M{x:.1} {y:.1}h.1"),
                 Some(_) if self.steps => write!(line, "H{x:.1}V{y:.1}"),
@@ -79,24 +79,24 @@ fn place(value: f64, low: f64, high: f64, size: f64) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    use super::Curve;
+    use super::Chart;
 
-    fn curve<'a>(points: &'a [(f64, Option<f64>)], steps: bool) -> Curve<'a> {
-        Curve { title: "t", now: "5", points, steps, ends: ["a", "b"], top: None }
+    fn chart<'a>(points: &'a [(f64, Option<f64>)], steps: bool) -> Chart<'a> {
+        Chart { title: "t", now: "5", points, steps, ends: ["a", "b"], top: None }
     }
 
     #[test]
     fn what_is_not_known_is_a_gap() {
         let points = [(0.0, Some(0.0)), (1.0, Some(10.0)), (2.0, None), (3.0, Some(5.0)), (4.0, Some(10.0))];
-        assert_eq!(curve(&points, false).line(0.0, 10.0), "M0.0 100.0h.1L150.0 0.0M450.0 50.0h.1L600.0 0.0");
-        assert_eq!(curve(&points[..2], true).line(0.0, 10.0), "M0.0 100.0h.1H600.0V0.0");
+        assert_eq!(chart(&points, false).line(0.0, 10.0), "M0.0 100.0h.1L150.0 0.0M450.0 50.0h.1L600.0 0.0");
+        assert_eq!(chart(&points[..2], true).line(0.0, 10.0), "M0.0 100.0h.1H600.0V0.0");
     }
 
     #[test]
     fn any_number_of_points_can_be_drawn() {
         for count in [0_u32, 1, 100_000] {
             let points: Vec<_> = (0..count).map(|at| (f64::from(at), Some(-1.0))).collect();
-            let drawn = curve(&points, true).draw().into_string();
+            let drawn = chart(&points, true).draw().into_string();
             assert!(drawn.len() < 30_000 && !drawn.contains("NaN") && !drawn.contains("inf"), "{count}");
         }
     }

@@ -11,8 +11,9 @@ use raftbank_client::ledger::{Amount as Units, Leg, Money, Movement, Operation, 
 use raftbank_client::{Shown, request_id};
 use serde::Deserialize;
 
+use super::error_page::{ErrorPage, problem_alert};
 use super::form_id::{FormId, derived_id, fresh_id};
-use super::frame::{Trouble, guard, page, request, says_problem};
+use super::layout::{guard, page, request};
 use super::session::{Sent, Visitor};
 use crate::api::input::Amount;
 use crate::api::payments::money_between;
@@ -58,7 +59,11 @@ pub fn router() -> Router<Arc<App>> {
     Router::new().route("/pay", get(ask).post(pay)).route("/back", post(back))
 }
 
-async fn ask(visitor: Visitor, RawQuery(query): RawQuery, Query(payment): Query<Payment>) -> Result<Response, Trouble> {
+async fn ask(
+    visitor: Visitor,
+    RawQuery(query): RawQuery,
+    Query(payment): Query<Payment>,
+) -> Result<Response, ErrorPage> {
     if !may(&visitor) {
         return Ok(form(&visitor, &payment, &html! {}).into_response());
     }
@@ -70,7 +75,7 @@ async fn ask(visitor: Visitor, RawQuery(query): RawQuery, Query(payment): Query<
     let FormId { id, is_done } = FormId::resolve(&visitor, request_id(&payment.id)?.as_str()).await;
     let notice = html! { @if is_done {
         p.says role="status" {
-            "This form has already been sent as " (request(&id)) ". Sending it again pays nothing. "
+            "This form has already been submitted as " (request(&id)) ". Resubmitting it will not pay twice. "
             a href="/pay" { "Start a new payment" }
         }
     } };
@@ -96,7 +101,8 @@ async fn send(app: &App, visitor: &Visitor, payment: &Payment) -> Result<Request
     let (from, to, amount) = money_between(app, from.trim(), to.trim(), &amount).await?;
     let memo = memo.trim().to_owned();
     let operation = if how == "hold" || how == "eyes" {
-        let days: u64 = days.trim().parse().map_err(|_| Problem::usage("bad_argument", "give the number of days"))?;
+        let days: u64 =
+            days.trim().parse().map_err(|_| Problem::usage("bad_argument", "the expiry must be a number of days"))?;
         let four_eyes = how == "eyes";
         Operation::Pending { from, to, amount, timeout_ms: days.saturating_mul(DAY_MS), memo, four_eyes }
     } else {
@@ -109,26 +115,26 @@ async fn send(app: &App, visitor: &Visitor, payment: &Payment) -> Result<Request
 fn refusal(problem: &Problem) -> Markup {
     html! { @if problem.code == "id_reused" {
         p.says.bad role="alert" {
-            "This form was sent before with other details: " (request(problem.id.as_deref().unwrap_or_default()))
-            ". Nothing more was paid. Send it again only if you want a second payment."
+            "This form was already submitted with different details: " (request(problem.id.as_deref().unwrap_or_default()))
+            ". No further payment was made. Submit it again only if you want a second payment."
         }
     } @else {
-        (says_problem(problem))
+        (problem_alert(problem))
     } }
 }
 
 fn form(visitor: &Visitor, payment: &Payment, notice: &Markup) -> Markup {
     let Payment { id, from, to, amount, memo, how, days } = payment;
     let ways = [
-        ("now", "Pay now"),
-        ("hold", "Hold the money now, and pay later"),
-        ("eyes", "Hold the money until somebody else approves"),
+        ("now", "Immediate transfer"),
+        ("hold", "Hold: reserve now, post later"),
+        ("eyes", "Four-eyes hold: someone else must approve"),
     ];
     let [how, days] = [(how, "now"), (days, "7")].map(|(text, usual)| if text.is_empty() { usual } else { text });
     let body = html! {
         (notice)
         @if !may(visitor) {
-            p.says { "Your token is for looking only." }
+            p.says { "Your token is not allowed to make transfers." }
         } @else {
             form.card method="post" action={ "/pay?id=" (id) } { div.fields {
                 (guard(visitor))
@@ -137,19 +143,19 @@ fn form(visitor: &Visitor, payment: &Payment, notice: &Markup) -> Markup {
                     label { (label) input name=(name) value=(value) required maxlength="64" autocapitalize="off"; }
                 }
                 label { "Amount" input name="amount" value=(amount) required inputmode="decimal" autocomplete="off"; }
-                label { "What for" input name="memo" value=(memo) maxlength="256"; }
+                label { "Memo" input name="memo" value=(memo) maxlength="256"; }
                 fieldset {
-                    legend { "How" }
+                    legend { "Type" }
                     @for (value, label) in ways {
                         label.tick { input type="radio" name="how" value=(value) checked[value == how]; (label) }
                     }
                 }
-                label { "Days until held money is free again" input name="days" inputmode="numeric" value=(days); }
-                button.main { "Send" }
+                label { "Hold expiry (days)" input name="days" inputmode="numeric" value=(days); }
+                button.main { "Submit" }
             } }
         }
     };
-    page(visitor, "/pay", "Pay", &body)
+    page(visitor, "/pay", "New transfer", &body)
 }
 
 /// The visitor may move money.
@@ -157,18 +163,18 @@ fn may(visitor: &Visitor) -> bool {
     [Role::Pay, Role::Cash].iter().any(|role| visitor.caller.token.rights.need(*role).is_ok())
 }
 
-async fn back(Sent(visitor, Back { id, payment, amount, memo }): Sent<Back>) -> Result<Redirect, Trouble> {
+async fn back(Sent(visitor, Back { id, payment, amount, memo }): Sent<Back>) -> Result<Redirect, ErrorPage> {
     let (id, payment) = (request_id(&id)?, request_id(&payment)?);
     let amount = Some(amount.trim()).filter(|amount| !amount.is_empty());
     let operation = visitor.caller.bank().reversal(Some(&id), &payment, amount, memo).await;
-    let operation = operation.map_err(Trouble::of_lookup)?;
+    let operation = operation.map_err(ErrorPage::of_lookup)?;
     let to = format!("/request?id={id}");
     write::submit(&visitor.caller, id, None, operation, None, amount.is_none()).await?;
     Ok(Redirect::to(&to))
 }
 
 /// The refund form of a payment, if it can be refunded and the visitor may. `key` is the form's id in the page's URL, if any.
-pub async fn give_back(visitor: &Visitor, shown: &Shown, key: Option<&str>) -> Markup {
+pub async fn refund_form(visitor: &Visitor, shown: &Shown, key: Option<&str>) -> Markup {
     if !may_refund(visitor, shown) {
         return html! {};
     }
@@ -178,21 +184,21 @@ pub async fn give_back(visitor: &Visitor, shown: &Shown, key: Option<&str>) -> M
     let is_linked = matches!(payment.operation, Operation::Linked { .. });
     html! { @if is_done {
         p.says role="status" {
-            "You have already sent the refund " (request(&id)) ". "
+            "You have already submitted the refund " (request(&id)) ". "
             @if !is_linked { a href={ "/request?id=" (payment.id) "&refund=" (fresh_id(visitor)) } { "Refund more" } }
         }
     } @else {
         details.card open[key.is_some()] {
-            summary { "Give it back" }
+            summary { "Refund" }
             form.fields method="post" action="/back" {
                 (guard(visitor))
                 input type="hidden" name="id" value=(id);
                 input type="hidden" name="payment" value=(payment.id);
                 @if !is_linked {
-                    label { "Amount (empty: all that is left)" input name="amount" inputmode="decimal" autocomplete="off"; }
+                    label { "Amount (default: the remainder)" input name="amount" inputmode="decimal" autocomplete="off"; }
                 }
-                label { "Why" input name="memo" maxlength="256"; }
-                button { "Give back" }
+                label { "Memo" input name="memo" maxlength="256"; }
+                button { "Submit refund" }
             }
         }
     } }

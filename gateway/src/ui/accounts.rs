@@ -16,9 +16,10 @@ use raftbank_client::{Posting, Report, account as name, when};
 use serde::Deserialize;
 use tokio::task::block_in_place;
 
-use super::curve::Curve;
+use super::chart::Chart;
+use super::error_page::ErrorPage;
 use super::form_id::fresh_id;
-use super::frame::{Trouble, account, guard, note, page};
+use super::layout::{account, guard, note, page};
 use super::month::Month;
 use super::session::{Sent, Visitor};
 use crate::api::{accounts, write};
@@ -67,7 +68,7 @@ async fn all(
     State(app): State<Arc<App>>,
     visitor: Visitor,
     Query(Which { find, after }): Query<Which>,
-) -> Result<Markup, Trouble> {
+) -> Result<Markup, ErrorPage> {
     let (rights, limit) = (&visitor.caller.token.rights, u32::try_from(ROWS_MAX).unwrap_or(u32::MAX));
     let query = AccountQuery { after, contains: find.trim().to_owned(), limit, ..AccountQuery::default() };
     let found = app.accounts(query, rights).await?;
@@ -76,10 +77,10 @@ async fn all(
     let body = html! {
         section.card {
             form.search role="search" {
-                input name="find" value=(find) aria-label="Part of the name" placeholder="Part of the name";
+                input name="find" value=(find) aria-label="Search by name" placeholder="Search by name";
                 button { "Search" }
             }
-            @if rows.is_empty() { p.faint { "No account is called so." } } @else {
+            @if rows.is_empty() { p.faint { "No matching accounts." } } @else {
                 div.table { table {
                     thead { tr { th { "Account" } th.number { "Balance" } } }
                     tbody { @for row in &rows { tr {
@@ -118,7 +119,7 @@ async fn all(
     Ok(page(&visitor, "/accounts", "Accounts", &body))
 }
 
-async fn open(Sent(visitor, New { id, account, asset }): Sent<New>) -> Result<Redirect, Trouble> {
+async fn open(Sent(visitor, New { id, account, asset }): Sent<New>) -> Result<Redirect, ErrorPage> {
     let (id, account) = (raftbank_client::request_id(&id)?, name(&account)?);
     let code = Some(asset.as_str()).filter(|code| !code.is_empty());
     let asset = visitor.caller.bank().asset_to_open(&account, code).await?;
@@ -131,22 +132,22 @@ async fn open(Sent(visitor, New { id, account, asset }): Sent<New>) -> Result<Re
 async fn report(
     visitor: &Visitor,
     One { name: account, month }: &One,
-) -> Result<(Report, Month, Place<Author>), Trouble> {
+) -> Result<(Report, Month, Place<Author>), ErrorPage> {
     let month = match month.as_str() {
         "" => Month::now(),
         text => Month::parse(text)
-            .ok_or_else(|| Problem::usage("bad_range", format!("{text:?} is no month, such as 2026-11")))?,
+            .ok_or_else(|| Problem::usage("bad_range", format!("invalid month {text:?}; expected YYYY-MM")))?,
     };
     let (mut report, place) = accounts::report(&visitor.caller, name(account)?, month.span()).await?;
     report.postings.retain(|posting| posting.change != 0);
     Ok((report, month, place))
 }
 
-async fn one(visitor: Visitor, Query(which): Query<One>) -> Result<Markup, Trouble> {
+async fn one(visitor: Visitor, Query(which): Query<One>) -> Result<Markup, ErrorPage> {
     let (mut report, month, _place) = report(&visitor, &which).await?;
-    let now = visitor.caller.bank().balance(which.name.as_str(), false).await.map_err(Trouble::of_lookup)?;
+    let now = visitor.caller.bank().balance(which.name.as_str(), false).await.map_err(ErrorPage::of_lookup)?;
     // A month can be long: others are served meanwhile.
-    let (holds, now, curve) = (now.held != 0, BalanceBody::from(&now), block_in_place(|| curve(&report)));
+    let (holds, now, chart) = (now.held != 0, BalanceBody::from(&now), block_in_place(|| balance_chart(&report)));
     let (came, went) = report.sums();
     let (came, went) = (report.asset.show(came), report.asset.show(went));
     report.keep_newest(ROWS_MAX);
@@ -159,17 +160,17 @@ async fn one(visitor: Visitor, Query(which): Query<One>) -> Result<Markup, Troub
             div.row {
                 p.big { (now.account.balance) " " (asset) }
                 @if visitor.caller.token.rights.pays_from(&report.account) {
-                    a.button href={ "/pay?from=" (which.name) } { "Pay from here" }
+                    a.button href={ "/pay?from=" (which.name) } { "New transfer" }
                 }
             }
             dl {
-                @if now.available != now.account.balance { dt { "can be spent" } dd { (now.available) } }
+                @if now.available != now.account.balance { dt { "Available" } dd { (now.available) } }
                 @if holds {
-                    dt { "held" } dd { (now.held) " " a href={ "/holds?account=" (which.name) } { "for whom" } }
+                    dt { "On hold" } dd { (now.held) " " a href={ "/holds?account=" (which.name) } { "View holds" } }
                 }
-                @if let Some(later) = &statement.later { dt { "dated after today" } dd { (later) } }
-                @if let Some(overdraft) = &now.account.overdraft { dt { "overdraft" } dd { (overdraft) } }
-                @if now.account.closed == Some(true) { dt { "closed" } dd { "takes no money" } }
+                @if let Some(later) = &statement.later { dt { "Future-dated" } dd { (later) } }
+                @if let Some(overdraft) = &now.account.overdraft { dt { "Overdraft limit" } dd { (overdraft) } }
+                @if now.account.closed == Some(true) { dt { "Status" } dd { "Closed" } }
             }
         }
         section.card {
@@ -179,12 +180,12 @@ async fn one(visitor: Visitor, Query(which): Query<One>) -> Result<Markup, Troub
                 @if month < Month::now() || report.later != 0 { a href=(at(month.next())) { (month.next()) " →" } }
             }
             @if statement.postings.is_empty() {
-                p.faint { "Nothing came and nothing went. The balance was " (statement.closing) "." }
+                p.faint { "No activity in this month. The balance was " (statement.closing) "." }
             } @else {
-                (curve)
-                dl { dt { "came" } dd { (came) } dt { "went" } dd { (went) } }
+                (chart)
+                dl { dt { "Money in" } dd { (came) } dt { "Money out" } dd { (went) } }
                 div.table { (table(&statement, left_out)) }
-                p { a href={ "/statement.csv?name=" (which.name) "&month=" (month) } { "For a spreadsheet (CSV)" } }
+                p { a href={ "/statement.csv?name=" (which.name) "&month=" (month) } { "Download CSV" } }
             }
         }
     };
@@ -196,7 +197,7 @@ fn table(statement: &StatementBody, left_out: usize) -> Markup {
         html! { tr { th scope="row" colspan="2" { "Opening balance" } td {} td.number { (statement.opening) } } };
     html! {
         table {
-            thead { tr { th { "Day" } th { "With" } th.number { "Amount" } th.number { "Balance" } } }
+            thead { tr { th { "Day" } th { "Counterparty" } th.number { "Amount" } th.number { "Balance" } } }
             tbody {
                 tr { th scope="row" colspan="2" { "Closing balance" } td {} td.number { (statement.closing) } }
                 @for posting in statement.postings.iter().rev() { tr {
@@ -207,7 +208,7 @@ fn table(statement: &StatementBody, left_out: usize) -> Markup {
                     td.number { (balance) }
                 } }
                 @if left_out == 0 { (opening) } @else {
-                    tr { td colspan="4" .faint { (left_out) " older ones are in the spreadsheet only." } }
+                    tr { td colspan="4" .faint { (left_out) " older postings are only in the CSV download." } }
                 }
             }
         }
@@ -215,7 +216,7 @@ fn table(statement: &StatementBody, left_out: usize) -> Markup {
 }
 
 /// The balance from the first movement to the last one.
-fn curve(report: &Report) -> Markup {
+fn balance_chart(report: &Report) -> Markup {
     let (Some(first), Some(last)) = (report.postings.first(), report.postings.last()) else { return html! {} };
     // They stand by their value dates. One that counts for another day than that of its block has no time there.
     let time = |posting: &Posting| (posting.date == Day::of(posting.time_ms)).then_some(posting.time_ms as f64);
@@ -231,11 +232,11 @@ fn curve(report: &Report) -> Markup {
     points.push((moment + margin, Some(report.closing as f64)));
     let closing = report.asset.show(report.closing);
     let ends = [first, last].map(|posting| posting.date.to_string());
-    Curve { title: "Balance", now: &closing, points: &points, steps: true, ends: [&ends[0], &ends[1]], top: None }
+    Chart { title: "Balance", now: &closing, points: &points, steps: true, ends: [&ends[0], &ends[1]], top: None }
         .draw()
 }
 
-async fn csv(visitor: Visitor, Query(which): Query<One>) -> Result<Response, Trouble> {
+async fn csv(visitor: Visitor, Query(which): Query<One>) -> Result<Response, ErrorPage> {
     let (report, month, place) = report(&visitor, &which).await?;
     let text = place.until_sent(block_in_place(|| spreadsheet(&report)));
     let file = format!("attachment; filename=\"{}-{month}.csv\"", which.name);

@@ -1,0 +1,245 @@
+//! `/v1/events`: one server-sent event per request and per expired hold, in chain order.
+//!
+//! An event's id is its position in the chain, so a client can resume at any gateway and receives each event exactly
+//! once. No per-client state is kept: missed events are read from the blocks again.
+//!
+//! Version 1 of the stream, the default, carries data only in ledger events, because released clients treat all data as
+//! one. Version 2 adds the named events `ready` and `unavailable`, and block hashes in the ids.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::{Body, Bytes};
+use axum::extract::{Query, State};
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
+use axum::http::{HeaderMap, HeaderName, StatusCode};
+use axum::response::{IntoResponse, Response};
+use futures_util::stream::unfold;
+use raftbank_client::ledger::Hash;
+use serde::Deserialize;
+use serde_json::json;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout_at};
+use utoipa::IntoParams;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use super::input::Checked;
+use super::responses::Problems;
+use crate::app::App;
+use crate::caller::Caller;
+use crate::events::cursor::{Cursor, Start};
+use crate::events::{EventBody, Feed};
+use crate::position::Position;
+use crate::problem::Problem;
+use crate::tokens::Tokens;
+
+/// Longest silence on a stream, so that a client can detect a dead connection.
+const HEARTBEAT: Duration = Duration::from_secs(10);
+/// Pause before a failed block read is retried.
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
+/// The reconnection delay that clients are told to use.
+const RETRY_MS: u32 = 1_000;
+/// A header and not a query parameter, because older gateways refuse parameters that they do not know.
+const VERSION: &str = "event-stream-version";
+
+/// The event stream's route.
+pub fn routes() -> OpenApiRouter<Arc<App>> {
+    OpenApiRouter::new().routes(routes!(events))
+}
+
+#[derive(Clone, Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct From {
+    /// Height of the first block to stream, at most the ledger's height plus 1. Default: new events only.
+    from: Option<u64>,
+}
+
+/// Stream ledger events.
+///
+/// Server-sent events. Each event's data is a JSON object, and its id is a cursor: send the last one as `Last-Event-ID`
+/// to resume without gaps or duplicates. A cursor that is not in this ledger fails with 400 `unknown_cursor`. The
+/// stream ends when the gateway loses the quorum; reconnect, to another gateway if there is one.
+#[utoipa::path(get, path = "/v1/events", tag = "chain", params(From,
+        ("last-event-id" = Option<String>, Header, description = "Id of the last event received. Overrides `from`."),
+        ("event-stream-version" = Option<u8>, Header, minimum = 1, maximum = 2,
+            description = "With 2, ids include the block hash, the stream starts with a `ready` event, and an \
+                 `unavailable` event explains why it ends. Default: 1.")),
+    responses((status = 200, description = "One event per request, and one per expired hold.",
+        content_type = "text/event-stream", body = EventBody), Problems))]
+async fn events(
+    State(app): State<Arc<App>>,
+    caller: Result<Caller, Problem>,
+    query: Result<Checked<Query<From>>, Problem>,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    let version = Version::of(&headers);
+    let caller = match caller {
+        Err(problem) if version == Ok(Version::Two) && is_temporary(&problem) => {
+            return Ok(Version::Two.retry(&problem));
+        }
+        caller => caller?,
+    };
+    let (version, Checked(Query(From { from }))) = (version?, query?);
+    let last = headers.get("last-event-id").map(|id| id.to_str().unwrap_or("?").parse::<Cursor>()).transpose()?;
+    let is_from_now = last.is_none() && from.is_none();
+    let outage = app.events.outages();
+    let start = match Start::find(&caller.bank(), last, from).await {
+        // Version 1 has always answered 503 when it could not tell where "now" is.
+        Err(problem) if is_temporary(&problem) && (version == Version::Two || !is_from_now) => {
+            return Ok(version.retry(&problem));
+        }
+        start => start?,
+    };
+    let greeting = Bytes::from(version.greeting(&start, is_from_now));
+    let subscriber = Subscriber {
+        head: app.events.listen(),
+        tokens: app.tokens.subscribe(),
+        stopping: app.stopping.subscribe(),
+        feed: Arc::clone(&app.events),
+        next: start.next(),
+        last_block: start.after.and_then(|after| Some((after.place.height, after.hash?))),
+        failing_since: None,
+        outage,
+        caller,
+        version,
+    };
+    let greeting = futures_util::stream::once(async { Ok::<_, Infallible>(greeting) });
+    let events = unfold(Some(subscriber), |subscriber| async {
+        let mut subscriber = subscriber?;
+        Some(match subscriber.next_chunk().await? {
+            Ok(part) => (Ok(part), Some(subscriber)),
+            Err(problem) => (Ok(subscriber.version.farewell(&problem).into()), None),
+        })
+    });
+    Ok(stream(Body::from_stream(futures_util::StreamExt::chain(greeting, events))))
+}
+
+fn is_temporary(problem: &Problem) -> bool {
+    matches!(problem.status, 429 | 503 | 504)
+}
+
+fn stream(body: Body) -> Response {
+    // Without the last one, nginx holds events back until its buffer is full.
+    let headers = [
+        (CONTENT_TYPE, "text/event-stream"),
+        (CACHE_CONTROL, "no-store"),
+        (HeaderName::from_static("x-accel-buffering"), "no"),
+    ];
+    (headers, body).into_response()
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Version {
+    One,
+    Two,
+}
+
+impl Version {
+    fn of(headers: &HeaderMap) -> Result<Self, Problem> {
+        match headers.get(VERSION).map(|value| value.as_bytes()) {
+            None | Some(b"1") => Ok(Self::One),
+            Some(b"2") => Ok(Self::Two),
+            Some(_) => Err(Problem::usage("bad_request", "Event-Stream-Version must be 1 or 2")),
+        }
+    }
+
+    /// Gives the client a cursor, in case the connection breaks before the first event. Some libraries take an id only
+    /// from an event with data.
+    fn greeting(self, start: &Start, is_from_now: bool) -> String {
+        let id = match (self, start.after) {
+            (Self::Two, Some(after)) => format!("id: {after}\n"),
+            (Self::One, Some(after)) if is_from_now => format!("id: {}\n", after.place),
+            _ => String::new(),
+        };
+        match self {
+            Self::One => format!("retry: {RETRY_MS}\n{id}\n"),
+            Self::Two => format!("retry: {RETRY_MS}\n{id}event: ready\ndata: {}\n\n", json!({ "height": start.head })),
+        }
+    }
+
+    /// Says why the stream ends.
+    fn farewell(self, problem: &Problem) -> String {
+        let problem = serde_json::to_string(problem).unwrap_or_default();
+        match self {
+            Self::One => format!(": {problem}\n\n"),
+            Self::Two => format!("event: unavailable\ndata: {problem}\n\n"),
+        }
+    }
+
+    /// A stream that ends at once. An `EventSource` reconnects after that, and gives up for good after any other status.
+    fn retry(self, problem: &Problem) -> Response {
+        stream(format!("retry: {RETRY_MS}\n{}", self.farewell(problem)).into())
+    }
+}
+
+struct Subscriber {
+    feed: Arc<Feed>,
+    caller: Caller,
+    version: Version,
+    /// The next event to send.
+    next: Position,
+    /// Height and hash of the block that it is in, or has just left.
+    last_block: Option<(u64, Hash)>,
+    /// When reading the next block started to fail.
+    failing_since: Option<Instant>,
+    head: watch::Receiver<u64>,
+    outage: watch::Receiver<&'static str>,
+    tokens: watch::Receiver<Arc<Tokens>>,
+    stopping: watch::Receiver<bool>,
+}
+
+impl Subscriber {
+    /// What is sent next, or why the stream ends. `None`: the token was revoked, or the gateway is stopping.
+    async fn next_chunk(&mut self) -> Option<Result<Bytes, Problem>> {
+        let Self { feed, caller, version, next, last_block, failing_since, head, outage, tokens, stopping } = self;
+        let part = async {
+            let heartbeat = Instant::now() + HEARTBEAT;
+            // Heartbeats are also due while it scans blocks that hold nothing for this token.
+            while Instant::now() < heartbeat {
+                if timeout_at(heartbeat, head.wait_for(|head| *head >= next.height)).await.is_err() {
+                    break;
+                }
+                match feed.block(next.height).await {
+                    Ok(events) => {
+                        *failing_since = None;
+                        if let Some((height, hash)) = last_block.replace((events.height, events.hash))
+                            && hash != if height == events.height { events.hash } else { events.previous }
+                        {
+                            let why =
+                                format!("block {height} has been replaced: the ledger was restored from a backup");
+                            return Err(Problem::usage("unknown_cursor", why));
+                        }
+                        let part;
+                        (part, *next) = events.part(&caller.token.rights, next.index, *version == Version::Two);
+                        if !part.is_empty() {
+                            return Ok(part.into());
+                        }
+                    }
+                    Err(error) => {
+                        // Heartbeats would say that all is well.
+                        if failing_since.get_or_insert_with(Instant::now).elapsed() >= HEARTBEAT {
+                            return Err(error.into());
+                        }
+                        tracing::debug!("cannot read a block for an event stream; retrying: {error}");
+                        sleep(RETRY_PAUSE).await;
+                    }
+                }
+            }
+            Ok(Bytes::from_static(b":\n\n"))
+        };
+        let outage = async {
+            let _ = outage.changed().await;
+            Problem::new(StatusCode::SERVICE_UNAVAILABLE, "no_quorum", *outage.borrow())
+        };
+        tokio::select! {
+            biased;
+            () = async { _ = stopping.wait_for(|stopping| *stopping).await } => None,
+            () = async { _ = tokens.wait_for(|tokens| !tokens.have(&caller.token)).await } => None,
+            problem = outage => Some(Err(problem)),
+            part = part => Some(part),
+        }
+    }
+}

@@ -1,0 +1,20 @@
+//! JSON responses.
+
+use axum::http::HeaderValue;
+use axum::http::header::CONTENT_TYPE;
+use axum::response::Response;
+use raftbank_client::ledger::Author;
+use serde::Serialize;
+
+use crate::limits::Place;
+
+/// Like `axum::Json`, but faster. A large response counts against its token's limit (`place`) until it has been sent.
+pub fn json(body: &impl Serialize, place: Option<Place<Author>>) -> Response {
+    let bytes = serde_json::to_vec(body).expect("responses serialise to JSON");
+    let mut response = Response::new(match place {
+        Some(place) => place.until_sent(bytes).into(),
+        None => bytes.into(),
+    });
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    response
+}

@@ -1,0 +1,374 @@
+//! Metrics of the nodes and relays, collected at scrape time so that they are never stale.
+//!
+//! All are queried concurrently, each with its own deadline: one that is down or hung reports `up 0` and does not
+//! affect the others.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicU64;
+use std::time::Duration;
+
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use raftbank_client::api::{ApiError, Diagnosis, Level, MemberPart, RelayStatusReply, StatusReply};
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+
+use crate::app::App;
+
+/// Per node or relay. Well below Prometheus's default scrape timeout of 10 s.
+const DEADLINE: Duration = Duration::from_secs(2);
+/// Reasons for dropping a frame that indicate a faulty member or network.
+const INVALID_FRAME_CODES: [&str; 3] = ["damaged", "wrong_record", "impossible"];
+
+/// Queries every node and relay.
+pub async fn collect(app: &App) -> Registry {
+    let nodes = app.nodes.iter().map(|(socket, node)| {
+        let node = node.within(DEADLINE);
+        (socket.display().to_string(), query(async move { tokio::try_join!(node.status(), node.diagnose()) }))
+    });
+    let relays = app.config.bank.relays.iter().zip(&app.relays).map(|(socket, relay)| {
+        let relay = relay.within(DEADLINE);
+        (socket.display().to_string(), query(async move { relay.status().await }))
+    });
+    let (nodes, relays): (Vec<_>, Vec<_>) = (nodes.collect(), relays.collect());
+    let mut samples = Samples::default();
+    for (socket, task) in nodes {
+        let reply = task.await.ok().flatten();
+        samples.node_up(&socket, reply.is_some());
+        if let Some((status, diagnosis)) = reply {
+            samples.node(&socket, &status, &diagnosis);
+            samples.cluster(&status, app.bank.cluster());
+        }
+    }
+    for (socket, task) in relays {
+        let reply = task.await.ok().flatten();
+        samples.relay_up(&socket, reply.is_some());
+        if let Some(status) = reply {
+            samples.relay(&socket, &status);
+        }
+    }
+    samples.registry()
+}
+
+/// Starts a query immediately. It yields `None` on failure or at the deadline.
+fn query<T: Send + 'static>(
+    request: impl Future<Output = Result<T, ApiError>> + Send + 'static,
+) -> JoinHandle<Option<T>> {
+    tokio::spawn(async { timeout(DEADLINE, request).await.ok().and_then(Result::ok) })
+}
+
+type Label<'a> = (&'static str, &'a str);
+/// Help text and series, by metric name.
+type Named<M> = BTreeMap<&'static str, (&'static str, Family<Vec<(&'static str, String)>, M>)>;
+
+#[derive(Default)]
+struct Samples {
+    gauges: Named<Gauge<f64, AtomicU64>>,
+    counters: Named<Counter>,
+}
+
+impl Samples {
+    /// Sets a gauge.
+    fn set(&mut self, name: &'static str, help: &'static str, labels: &[Label<'_>], value: f64) {
+        let (_, gauges) = self.gauges.entry(name).or_insert_with(|| (help, Family::default()));
+        gauges.get_or_create(&owned(labels)).set(value);
+    }
+
+    /// Sets a counter that the node keeps. The exported name gains `_total`.
+    fn total(&mut self, name: &'static str, help: &'static str, labels: &[Label<'_>], count: u64) {
+        let (_, counters) = self.counters.entry(name).or_insert_with(|| (help, Family::default()));
+        counters.get_or_create(&owned(labels)).inc_by(count);
+    }
+
+    fn registry(self) -> Registry {
+        let mut registry = Registry::with_prefix("raftbank");
+        for (name, (help, gauges)) in self.gauges {
+            registry.register(name, help, gauges);
+        }
+        for (name, (help, counters)) in self.counters {
+            registry.register(name, help, counters);
+        }
+        registry
+    }
+
+    fn node_up(&mut self, socket: &str, is_up: bool) {
+        self.set("node_up", "1 if the node at this socket responds", &[("socket", socket)], f64::from(is_up));
+    }
+
+    fn relay_up(&mut self, socket: &str, is_up: bool) {
+        self.set("relay_up", "1 if the relay at this socket responds", &[("socket", socket)], f64::from(is_up));
+    }
+
+    fn node(&mut self, socket: &str, status: &StatusReply, diagnosis: &Diagnosis) {
+        let node = ("node", status.node.as_str());
+        let bank: String = status.cluster_id[..8].iter().map(|byte| format!("{byte:02x}")).collect();
+        let about = [node, ("socket", socket), ("version", &status.software), ("bank", &bank)];
+        self.set("node_info", "Socket, version and cluster id (first 16 hex digits) of the node", &about, 1.0);
+        self.set("node_role", "Current role of the node, as a label", &[node, ("role", status.role.as_str())], 1.0);
+        for (name, help, value) in [
+            ("node_has_leader", "1 if the node knows a leader", u64::from(status.leader.is_some())),
+            ("node_term", "Current consensus term", status.term),
+            ("node_height", "Height of the last applied block", status.height),
+            ("node_commit_index", "Highest log index known to be committed", status.commit_index),
+            ("node_pending_requests", "Requests in flight at the node", status.pending),
+            ("node_accounts", "Number of accounts in the ledger", diagnosis.accounts),
+            ("node_memory_bytes", "Memory used by the node", diagnosis.memory_bytes),
+        ] {
+            self.set(name, help, &[node], value as f64);
+        }
+        self.set("node_uptime_seconds", "Uptime of the node", &[node], seconds(status.uptime_ms, 1e3));
+        if let Some(folder) = diagnosis.folder {
+            self.set("node_data_bytes", "Size of the data directory", &[node], folder.used_bytes as f64);
+            self.set("node_disk_free_bytes", "Disk space available to the node", &[node], folder.free_bytes as f64);
+            self.set("node_disk_size_bytes", "Size of the data file system", &[node], folder.total_bytes as f64);
+        }
+        let syncs = diagnosis.syncs;
+        self.total("node_syncs", "Disk syncs since the node started", &[node], syncs.count);
+        for (quantile, took_us) in [("0.5", syncs.p50_us), ("0.99", syncs.p99_us), ("1", syncs.max_us)] {
+            let labels = [node, ("quantile", quantile)];
+            self.set("node_sync_seconds", "Latency of the last 512 disk syncs", &labels, seconds(took_us, 1e6));
+        }
+        for finding in diagnosis.findings.iter().filter(|finding| finding.level > Level::Ok) {
+            let labels = [node, ("check", &finding.check), ("level", finding.level.as_str())];
+            self.set("node_finding", "An active finding, as shown by bankctl status", &labels, 1.0);
+        }
+        for (relay, round_trip_us) in diagnosis.relays.iter().zip(&diagnosis.round_trips_us) {
+            let labels = [node, ("relay", relay.address.as_str())];
+            self.set("node_relay_connected", "1 if connected to the relay", &labels, f64::from(relay.connected));
+            if let Some(took_us) = *round_trip_us {
+                self.set(
+                    "node_relay_round_trip_seconds",
+                    "Round-trip time to the relay",
+                    &labels,
+                    seconds(took_us, 1e6),
+                );
+            }
+        }
+        self.members(node, status, diagnosis);
+    }
+
+    /// `pinned` is the cluster that the gateway serves.
+    fn cluster(&mut self, status: &StatusReply, pinned: Option<[u8; 32]>) {
+        let is_other = pinned.is_some_and(|cluster| cluster != status.cluster_id);
+        let help = "1 if the node belongs to a different cluster than the one this gateway serves";
+        self.set("node_other_cluster", help, &[("node", &status.node)], f64::from(is_other));
+    }
+
+    /// The members as the node sees them, itself included.
+    fn members(&mut self, node: Label<'_>, status: &StatusReply, diagnosis: &Diagnosis) {
+        for member in &status.members {
+            let part = match member.part {
+                MemberPart::Voter => "voter",
+                MemberPart::Joining => "joining",
+                MemberPart::Learner => "learner",
+            };
+            let labels = [node, ("member", member.id.as_str()), ("part", part)];
+            self.set("node_member_reachable", "1 if the member is reachable", &labels, f64::from(member.reachable));
+            let lag = status.height.saturating_sub(member.height);
+            self.set("node_member_lag_blocks", "Blocks by which the member trails the node", &labels, lag as f64);
+        }
+        for member in &diagnosis.members {
+            let labels = [node, ("member", member.id.as_str())];
+            if let Some(offset_ms) = member.clock_offset_ms.filter(|_| member.reachable) {
+                let (name, help) = ("node_member_clock_offset_seconds", "The member's clock minus the node's");
+                self.set(name, help, &labels, offset_ms as f64 / 1e3);
+            }
+            if let Some(software) = &member.software {
+                let labels = [labels[0], labels[1], ("version", software)];
+                self.set("node_member_info", "Version of the member, as known to the node", &labels, 1.0);
+            }
+            let damaged =
+                member.dropped.iter().filter(|dropped| INVALID_FRAME_CODES.contains(&dropped.refused.code.as_str()));
+            let help = "Frames from the member that were dropped as corrupt or invalid";
+            self.total("node_frames_damaged", help, &labels, damaged.map(|dropped| dropped.times).sum());
+        }
+    }
+
+    fn relay(&mut self, socket: &str, status: &RelayStatusReply) {
+        let relay = ("socket", socket);
+        let connected = status.members.iter().filter(|member| member.connected).count();
+        self.set("relay_info", "Version of the relay", &[relay, ("version", &status.software)], 1.0);
+        self.set("relay_uptime_seconds", "Uptime of the relay", &[relay], seconds(status.uptime_ms, 1e3));
+        self.set("relay_members_connected", "Members connected to the relay", &[relay], connected as f64);
+        let help = "1 while a partition, link cut, delay or loss is injected at the relay";
+        self.set("relay_faults", help, &[relay], f64::from(status.faults));
+    }
+}
+
+fn owned(labels: &[Label<'_>]) -> Vec<(&'static str, String)> {
+    labels.iter().map(|(name, value)| (*name, (*value).to_owned())).collect()
+}
+
+/// Converts a duration to seconds, given its units per second.
+fn seconds(time: u64, in_a_second: f64) -> f64 {
+    time as f64 / in_a_second
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use prometheus_client::encoding::text::encode;
+    use raftbank_client::api::{
+        Dropped, Finding, FolderFigures, MemberDiagnosis, MemberStatus, NodeRole, Refused, RelayConnection,
+        RelayCounters, SyncFigures,
+    };
+
+    use super::*;
+    use crate::metrics::Metrics;
+
+    fn status() -> StatusReply {
+        let member = |id: &str, reachable| MemberStatus {
+            id: id.to_owned(),
+            number: 1,
+            part: MemberPart::Voter,
+            key: [0; 32],
+            reachable,
+            height: 60,
+        };
+        StatusReply {
+            node: "n1".to_owned(),
+            role: NodeRole::Leader,
+            leader: None,
+            term: 3,
+            height: 70,
+            head: [0; 32],
+            members: vec![member("n1", true), member("n2", false)],
+            members_version: 1,
+            change_under_way: false,
+            relays: Vec::new(),
+            last_index: 91,
+            commit_index: 90,
+            applied_index: 90,
+            findings: Vec::new(),
+            cluster_id: [0xab; 32],
+            incarnation: 1,
+            pending: 5,
+            uptime_ms: 1_500,
+            software: "raftbankd/1".to_owned(),
+        }
+    }
+
+    fn diagnosis() -> Diagnosis {
+        let dropped =
+            |code: &str| Dropped { times: 2, refused: Refused { code: code.to_owned(), ..Refused::default() } };
+        let member = MemberDiagnosis {
+            id: "n2".to_owned(),
+            reachable: true,
+            clock_offset_ms: Some(-250),
+            software: Some("raftbankd/2".to_owned()),
+            dropped: vec![dropped("damaged"), dropped("other_incarnation")],
+            ..MemberDiagnosis::default()
+        };
+        let relay =
+            |address: &str, connected| RelayConnection { address: address.to_owned(), connected, refused: None };
+        Diagnosis {
+            findings: vec![Finding::ok("a.b", "well"), Finding::problem("c.d", "\"ill\"", "wait")],
+            relays: vec![relay("r1", true), relay("r2", false)],
+            round_trips_us: vec![Some(2_500), None],
+            syncs: SyncFigures { count: 9, window: 9, p50_us: 1_000, p99_us: 2_000, max_us: 3_000 },
+            folder: Some(FolderFigures { used_bytes: 1, free_bytes: 2, total_bytes: 3 }),
+            members: vec![member],
+            ..Diagnosis::default()
+        }
+    }
+
+    fn exposition() -> String {
+        let mut samples = Samples::default();
+        let relay = RelayStatusReply {
+            software: "raftbank-relayd/1".to_owned(),
+            uptime_ms: 1,
+            cluster_id: None,
+            members: Vec::new(),
+            faults: true,
+            counters: RelayCounters::default(),
+        };
+        samples.node_up("s", true);
+        samples.relay_up("r", true);
+        samples.node("s", &status(), &diagnosis());
+        samples.cluster(&status(), Some([0xcd; 32]));
+        samples.relay("r", &relay);
+        let mut text = String::new();
+        encode(&mut text, &samples.registry()).unwrap();
+        text
+    }
+
+    /// The gateway's own metrics and those of the cluster.
+    fn all_metrics() -> String {
+        let (metrics, mut text) = (Metrics::new(), String::new());
+        metrics.response(None, 200, Duration::ZERO);
+        encode(&mut text, metrics.registry()).unwrap();
+        text + &exposition()
+    }
+
+    /// The first cells of the reference's row for a metric, from its `# TYPE` line and its first sample.
+    fn reference_row(declaration: &str, sample: &str) -> String {
+        let (_, kind) = declaration.rsplit_once(' ').unwrap();
+        let name = sample.split(['{', ' ']).next().unwrap().trim_end_matches("_sum");
+        let pairs = sample.split(['{', '}']).nth(1).unwrap_or_default().split(',');
+        let labels = Vec::from_iter(pairs.filter_map(|pair| Some(format!("`{}`", pair.split_once('=')?.0))));
+        format!("| `{name}` | {kind} | {} |", if labels.is_empty() { "–".to_owned() } else { labels.join(", ") })
+    }
+
+    #[test]
+    fn the_reference_lists_exactly_the_exported_metrics() {
+        let text = all_metrics();
+        // A metric that the fixtures do not trigger would escape the comparison.
+        let (source, _) = include_str!("cluster.rs").split_once("#[cfg(test)]").unwrap();
+        for name in source.split('"').filter(|word| word.starts_with("node_") || word.starts_with("relay_")) {
+            assert!(text.contains(&format!("# TYPE raftbank_{name} ")), "extend the fixtures to produce {name}");
+        }
+
+        let lines = Vec::from_iter(text.lines().filter(|line| !line.starts_with("# UNIT")));
+        let declared = lines.windows(2).filter(|pair| pair[0].starts_with("# TYPE"));
+        let exported = BTreeSet::from_iter(declared.map(|pair| reference_row(pair[0], pair[1])));
+        let rows = include_str!("../../../docs/reference/metrics.md").lines().filter(|line| line.starts_with("| `"));
+        let rows = rows.filter(|row| row.starts_with("| `raftbank_") || row.starts_with("| `process_"));
+        let listed = BTreeSet::from_iter(rows.map(|row| row.split_inclusive('|').take(4).collect::<String>()));
+        let (missing, extra) =
+            (Vec::from_iter(exported.difference(&listed)), Vec::from_iter(listed.difference(&exported)));
+        assert!(
+            missing.is_empty() && extra.is_empty(),
+            "docs/reference/metrics.md: add {missing:#?}, remove {extra:#?}"
+        );
+    }
+
+    #[test]
+    fn node_metrics_are_in_seconds_and_bytes() {
+        let text = exposition();
+        for line in [
+            "raftbank_node_has_leader{node=\"n1\"} 0.0",
+            "raftbank_node_other_cluster{node=\"n1\"} 1.0",
+            "raftbank_node_role{node=\"n1\",role=\"leader\"} 1.0",
+            "raftbank_node_uptime_seconds{node=\"n1\"} 1.5",
+            "raftbank_node_sync_seconds{node=\"n1\",quantile=\"0.99\"} 0.002",
+            "raftbank_node_member_lag_blocks{node=\"n1\",member=\"n2\",part=\"voter\"} 10.0",
+            "raftbank_node_member_clock_offset_seconds{node=\"n1\",member=\"n2\"} -0.25",
+            "raftbank_node_relay_round_trip_seconds{node=\"n1\",relay=\"r1\"} 0.0025",
+            "raftbank_node_relay_connected{node=\"n1\",relay=\"r2\"} 0.0",
+            "raftbank_node_finding{node=\"n1\",check=\"c.d\",level=\"problem\"} 1.0",
+            "raftbank_node_frames_damaged_total{node=\"n1\",member=\"n2\"} 2",
+        ] {
+            assert!(text.lines().any(|found| found == line), "{line} is not in\n{text}");
+        }
+        assert!(!text.contains("a.b") && !text.contains("round_trip_seconds{node=\"n1\",relay=\"r2\""), "{text}");
+    }
+
+    #[test]
+    fn every_metric_that_an_alert_uses_is_exported() {
+        let (text, rules) = (all_metrics(), include_str!("../../../packaging/monitoring/raftbank.rules.yml"));
+        let is_name = |c: char| c.is_ascii_alphanumeric() || c == '_';
+        let names: BTreeSet<&str> = rules
+            .split(|c| !is_name(c))
+            .filter(|word| word.starts_with("raftbank_") || word.starts_with("process_"))
+            .collect();
+        assert!(names.len() > 15, "{names:?}");
+        for name in names {
+            let is_there = |line: &str| line.strip_prefix(name).is_some_and(|rest| rest.starts_with(['{', ' ']));
+            assert!(text.lines().any(is_there), "{name} is not in\n{text}");
+        }
+    }
+}

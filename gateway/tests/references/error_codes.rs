@@ -1,0 +1,71 @@
+//! The error code reference lists the codes that the programs use, and no others.
+//!
+//! Most codes are string literals at the place that fails, so this test scans the sources for them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
+
+use super::{openapi, reference, workspace};
+
+/// Text that precedes the code where an error is constructed.
+const CONSTRUCTORS: [&str; 8] = [
+    "FailKind::",
+    "StatusCode::",
+    "::usage(",
+    "misused(",
+    "not_valid(",
+    "Why::new(",
+    "Failure::new(",
+    "ApiError::new(",
+];
+
+/// Appends the product code below `path`, without tests.
+fn read_sources(path: &Path, all: &mut String) {
+    let is_test = |stem| ["tests", "fuzzing", "examples", "benches"].iter().any(|name| stem == *name);
+    if path.file_stem().is_some_and(is_test) {
+        return;
+    }
+    if path.is_dir() {
+        fs::read_dir(path).unwrap().for_each(|entry| read_sources(&entry.unwrap().path(), all));
+    } else if path.extension().is_some_and(|extension| extension == "rs") {
+        let source = fs::read_to_string(path).unwrap();
+        all.push_str(source.split("\nmod tests {").next().unwrap());
+    }
+}
+
+/// The literal in `"code"` or `Kind, "code"` at the start of `text`.
+fn leading_code(text: &str) -> Option<&str> {
+    let text = text.trim_start().trim_start_matches(|c: char| c.is_ascii_alphabetic() || c == '_');
+    let (code, _) = text.trim_start_matches(',').trim_start().strip_prefix('"')?.split_once('"')?;
+    (!code.is_empty() && code.chars().all(|c| c.is_ascii_lowercase() || c == '_')).then_some(code)
+}
+
+#[test]
+fn the_reference_lists_exactly_the_codes_in_use() {
+    let page = fs::read_to_string(reference("error-codes.md")).unwrap();
+    let mut http_statuses = BTreeMap::new();
+    for row in page.lines().filter_map(|line| line.strip_prefix("| `")) {
+        let (code, cells) = row.split_once("` | ").unwrap();
+        let (status, _) = cells.split_once(" | ").unwrap();
+        assert!(http_statuses.insert(code, status).is_none(), "{code} is listed twice");
+    }
+
+    // The enum includes every refusal of the ledger.
+    let document = openapi();
+    for code in document["components"]["schemas"]["Problem"]["properties"]["code"]["enum"].as_array().unwrap() {
+        let status = http_statuses.get(code.as_str().unwrap());
+        assert!(status.is_some_and(|status| *status != "–"), "error-codes.md must list {code} with an HTTP status");
+    }
+
+    let mut sources = String::new();
+    for directory in ["ctl", "daemon", "gateway", "lib", "relay"] {
+        read_sources(&workspace().join(directory), &mut sources);
+    }
+    let used = CONSTRUCTORS.iter().flat_map(|constructor| sources.split(constructor).skip(1).filter_map(leading_code));
+    let used = BTreeSet::from_iter(used);
+    assert!(used.contains("bad_json") && used.contains("bad_row"), "the scan is broken: {used:?}");
+    let missing = Vec::from_iter(used.iter().filter(|code| !http_statuses.contains_key(**code)));
+    let unused = Vec::from_iter(http_statuses.keys().filter(|code| !sources.contains(&format!("\"{code}\""))));
+    assert!(missing.is_empty() && unused.is_empty(), "error-codes.md: add {missing:?}, remove {unused:?}");
+}
