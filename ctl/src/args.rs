@@ -10,21 +10,21 @@ use raftbank_ledger::Day;
 /// How results are printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Format {
-    /// For people.
+    /// Human-readable text.
     Table,
-    /// One JSON object.
+    /// A single JSON object.
     Json,
-    /// One JSON object a line.
+    /// One JSON object per line.
     Jsonl,
-    /// Rows for a spreadsheet.
+    /// Comma-separated values.
     Csv,
 }
 
 /// The id of a write.
 #[derive(Clone, Debug, Default, Args)]
 pub struct IdArg {
-    /// Unique for ever: the same id with the same content executes once and is answered alike each time. Random if not
-    /// given, and printed before it is sent.
+    /// Request id (idempotency key). A retry with the same id and content executes only once and returns the original
+    /// result; ids never expire. Default: a random id, printed before the request is sent.
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     pub id: Option<String>,
 }
@@ -32,7 +32,7 @@ pub struct IdArg {
 /// The memo of a write that moves money.
 #[derive(Clone, Debug, Default, Args)]
 pub struct MemoArg {
-    /// What it is for: up to 256 bytes that are kept with it.
+    /// A description of up to 256 bytes, stored with the transfer.
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true, allow_hyphen_values = true)]
     pub memo: String,
 }
@@ -40,7 +40,7 @@ pub struct MemoArg {
 /// The asset that a write's amount is meant to be in.
 #[derive(Clone, Debug, Default, Args)]
 pub struct AssetArg {
-    /// Execute nothing unless the amount is in this asset, such as EUR.
+    /// Fail unless the amount is in this asset, such as EUR.
     #[arg(long, value_name = "CODE")]
     pub asset: Option<String>,
 }
@@ -48,7 +48,7 @@ pub struct AssetArg {
 /// The value date of a write that moves money.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct DateArg {
-    /// The day that it counts for, such as 2026-11-30. If not given: the day on which it is done, in UTC.
+    /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.
     #[arg(long, value_name = "DAY", allow_hyphen_values = true, value_parser = when::day)]
     pub date: Option<Day>,
 }
@@ -57,11 +57,11 @@ pub struct DateArg {
 #[derive(Clone, Copy, Debug, Args)]
 #[allow(clippy::doc_markdown)]
 pub struct SpanArg {
-    /// Where it begins: a date (2026-11-01), a time ("2026-11-01 18:00"), a time span back from now (-7d), or the height of
-    /// a block. A date counts by the value dates of payments, the others by the blocks they are in.
+    /// Start of the range: a date (2026-11-01), a time ("2026-11-01 18:00"), a relative time (-7d) or a block height. A
+    /// date selects by value date; the other forms select by block.
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = when::when)]
     pub from: Option<When>,
-    /// Where it ends; that day, time or block is part of it. Now if not given.
+    /// End of the range, inclusive. Default: now.
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = when::when)]
     pub to: Option<When>,
 }
@@ -75,12 +75,12 @@ impl From<SpanArg> for Span {
 /// Reads a duration that is longer than zero and not longer than a day.
 pub fn duration(text: &str) -> Result<Duration, String> {
     let duration = humantime::parse_duration(text)
-        .map_err(|_| format!("{text:?} is not a duration; write it like 5s, 500ms or 2m"))?;
+        .map_err(|_| format!("expected a duration such as 5s, 500ms or 2m, not {text:?}"))?;
     if duration.is_zero() {
-        return Err("a duration must be longer than zero".to_owned());
+        return Err("the duration must be greater than zero".to_owned());
     }
     if duration > Duration::from_secs(24 * 3600) {
-        return Err("a duration of more than a day is not supported".to_owned());
+        return Err("the duration cannot exceed one day".to_owned());
     }
     Ok(duration)
 }
@@ -89,8 +89,7 @@ pub fn duration(text: &str) -> Result<Duration, String> {
 pub fn height(text: &str) -> Result<u64, String> {
     let plain = text.bytes().all(|byte| byte.is_ascii_digit());
     text.parse().ok().filter(|_| plain).ok_or_else(|| {
-        "a height is expected, the number of a block, such as 120; bankctl blocks lists them with their times"
-            .to_owned()
+        "expected a block height such as 120; `bankctl blocks` lists heights with their times".to_owned()
     })
 }
 
@@ -98,7 +97,7 @@ pub fn height(text: &str) -> Result<u64, String> {
 pub fn number<T: TryFrom<u64>, const MIN: u64, const MAX: u64>(text: &str) -> Result<T, String> {
     let number = text.parse().ok().filter(|number| (MIN..=MAX).contains(number));
     number.and_then(|number| T::try_from(number).ok()).ok_or_else(|| match MAX {
-        u64::MAX => format!("a whole number is expected, {MIN} or more"),
-        _ => format!("a whole number is expected, from {MIN} to {MAX}"),
+        u64::MAX => format!("expected an integer of at least {MIN}"),
+        _ => format!("expected an integer from {MIN} to {MAX}"),
     })
 }

@@ -7,30 +7,31 @@ use clap::{Command, CommandFactory, FromArgMatches, Parser, Subcommand};
 use crate::context::{Context, Options};
 use crate::failure::Failure;
 use crate::verbs::{
-    accounts, asset, balance, bench, blocks, checkpoint, consistency, debug, demo, dev, diff, doctor, export, faults,
-    find, get, history, import, keys, lead, linked, member, pending, queue, receipt, reverse, show, statement, status,
-    transfer, upgrade, verify, verify_consistency, verify_receipt, watch, witness, writes,
+    accounts, asset, balance, blocks, checkpoint, consistency, debug, diff, doctor, export, faults, find, get, history,
+    import, keys, lead, linked, member, pending, queue, receipt, reverse, show, statement, status, transfer, upgrade,
+    verify, verify_consistency, verify_receipt, watch, witness, writes,
 };
+use crate::{bench, demo, dev};
 
 const EXAMPLES: &str = "\
 Examples:
-  bankctl dev up                    a whole bank on this machine, until Ctrl-C
+  bankctl dev up                    run a local cluster until Ctrl-C
   bankctl open alice
   bankctl credit alice 100
   bankctl transfer alice bob 40 --memo rent
   bankctl balance bob
   bankctl transfer --batch payments.csv --id-prefix 2026-11
   bankctl -o json status
-  bankctl transfer --help           what one command can do
+  bankctl transfer --help           help for one command
 
 Exit codes:
-  0 done             2 wrong usage    6 corruption found
-  1 internal error   3 the bank refused
-  4 not executed: this attempt did nothing and never will
-  5 outcome unknown: send the same write again with the same --id, until it
-    ends with 0 or 3";
+  0 success          2 usage error    6 corruption detected
+  1 internal error   3 refused by the ledger
+  4 not executed: this attempt had no effect and never will
+  5 outcome unknown: retry the write with the same --id until it exits with
+    code 0 or 3";
 
-/// Talk to a raftbank: move money, read balances and blocks, verify the books.
+/// Command-line client for raftbank, a replicated double-entry ledger.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "bankctl", version, after_help = EXAMPLES, arg_required_else_help = true)]
 pub struct Args {
@@ -42,13 +43,13 @@ pub struct Args {
 
 /// Where a group of commands begins in `--help`: its title, and its first command. It ends where the next begins.
 pub const GROUPS: [(&str, &str); 7] = [
-    ("Every day", "open"),
-    ("Money that waits", "pending"),
-    ("Looking back", "show"),
-    ("The bank itself", "status"),
-    ("Answers that anyone can check", "keys"),
-    ("Faults for a drill", "partition"),
-    ("Trying things out", "dev"),
+    ("Accounts and transfers", "open"),
+    ("Holds", "pending"),
+    ("History", "show"),
+    ("Cluster", "status"),
+    ("Proofs", "keys"),
+    ("Fault injection", "partition"),
+    ("Development", "dev"),
 ];
 
 /// What to do. The first line of each is what `--help` says of it: at most 58 characters, to fit 80 columns.
@@ -56,123 +57,122 @@ pub const GROUPS: [(&str, &str); 7] = [
 pub enum Verb {
     /// Open an account
     Open(writes::OpenArgs),
-    /// Pay cash in, from `world` to an account
+    /// Deposit money from `world` into an account
     #[command(
         after_help = "Examples:\n  bankctl credit alice 100\n  bankctl credit alice 100 --memo \"first deposit\""
     )]
     Credit(writes::CashArgs),
-    /// Pay cash out, from an account to `world`
+    /// Withdraw money from an account to `world`
     #[command(after_help = "Examples:\n  bankctl debit alice 100\n  bankctl debit alice 100 --memo \"at the counter\"")]
     Debit(writes::CashArgs),
-    /// Move money between accounts: one transfer, or a file
+    /// Transfer money between accounts, singly or from a file
     Transfer(transfer::TransferArgs),
-    /// Do several transfers together: all of them, or none
+    /// Execute several transfers atomically
     Linked(linked::LinkedArgs),
-    /// Give money back along a payment, all of it or a part
+    /// Refund a payment in full or in part
     #[command(visible_alias = "refund")]
     Reverse(reverse::ReverseArgs),
-    /// Show what an account has, and how much of it is held
+    /// Show an account's balance and the amount on hold
     Balance(balance::BalanceArgs),
-    /// Show all accounts; the sum is always 0
+    /// List all accounts (the trial balance; it sums to 0)
     Accounts(accounts::AccountsArgs),
-    /// Change how far below 0 an account may go
+    /// Set an account's overdraft limit
     Overdraft(writes::OverdraftArgs),
-    /// Close an account; its history stays
+    /// Close an account, keeping its history
     Close(writes::CloseArgs),
-    /// Set a key of the key-value store
+    /// Set a key in the key-value store
     Put(writes::PutArgs),
-    /// Show the value of a key, or list keys
+    /// Read a key, or list keys
     Get(get::GetArgs),
-    /// Talk to the bank at a prompt, with history and completion
+    /// Start an interactive shell with history and completion
     ///
-    /// A program can write commands to it as well, one a line. The next command can be given before the last one is
-    /// answered; answers come in the order of the commands. What may depend on an answer waits for it: `help` in the shell
-    /// says how.
+    /// Scripts can also write commands to it, one per line. Commands are pipelined and results are printed in order. A
+    /// command that may depend on an earlier one waits for it; type `help` in the shell for the rules.
     #[command(after_help = "Example:\n  bankctl shell\n  > use alice\n  > credit 10\n  > query")]
     Shell,
 
-    /// List the money that is held by pending transfers
+    /// List holds (pending transfers)
     Pending(pending::PendingArgs),
-    /// Move the money of a pending transfer, all of it or less
+    /// Post (capture) a hold in full or in part
     Post(writes::PostArgs),
-    /// Free the money of a pending transfer
+    /// Void a hold, releasing its funds
     Void(writes::VoidArgs),
 
-    /// Show a request, with its outcome and its place
+    /// Show a request, its outcome and its position in the chain
     Show(show::ShowArgs),
-    /// List all requests that name an account
+    /// List the requests that involve an account
     History(history::HistoryArgs),
-    /// Print what an account had, what came and went, and is left
+    /// Print an account statement
     Statement(statement::StatementArgs),
-    /// Search payments by memo, account, amount or day
+    /// Search payments by memo, account, amount or date
     Find(find::FindArgs),
-    /// Print payments for accounting programs, or the chain
+    /// Export the chain, or payments for accounting software
     Export(export::ExportArgs),
     /// Show a block
     Block(blocks::BlockArgs),
     /// List blocks
     Blocks(blocks::BlocksArgs),
 
-    /// Show a node, and the others as it sees them
+    /// Show the status of a node and its peers
     #[command(after_help = "Example:\n  bankctl -o json status")]
     Status,
-    /// Show the members; add, remove or replace one
+    /// List, add, remove or replace cluster members
     Member(member::MemberArgs),
-    /// Show what the bank counts; add an asset
+    /// List or add assets
     Asset(asset::AssetArgs),
-    /// Hand the leadership to another node
+    /// Transfer leadership to another node
     Lead(lead::LeadArgs),
     /// Show versions and the feature level; finalize an upgrade
     Upgrade(upgrade::UpgradeArgs),
-    /// Show the requests that wait or are in flight at a node
+    /// List a node's queued and in-flight requests
     #[command(after_help = "Example:\n  bankctl queue")]
     Queue,
-    /// Show blocks, balances and leaders as they change
+    /// Stream new blocks, balance changes and leader changes
     #[command(after_help = "Example:\n  bankctl watch")]
     Watch,
-    /// Check this installation: what is wrong, and what helps
+    /// Diagnose this installation and suggest fixes
     Doctor(doctor::DoctorArgs),
-    /// Collect what a bug report needs
+    /// Collect diagnostics for a bug report
     #[command(after_help = "Example:\n  bankctl debug bundle")]
     Debug {
         #[command(subcommand)]
         action: debug::DebugAction,
     },
-    /// Execute every block again, and compare everything
+    /// Verify the ledger by re-executing every block
     Verify(verify::VerifyArgs),
-    /// Say in which block and which account two nodes differ
+    /// Find the block and account where two nodes diverge
     Diff(diff::DiffArgs),
-    /// Make a node's data folder from a complete export
+    /// Create a node's data directory from a full export
     Import(import::ImportArgs),
 
-    /// Print the members' public keys, which all checks need
+    /// Print the members' public keys, needed to verify proofs
     Keys(keys::KeysArgs),
-    /// Print the newest head of the chain that a majority signed
+    /// Print the latest checkpoint signed by a quorum
     Checkpoint(checkpoint::CheckpointArgs),
-    /// Print the proof that a request is in the chain
+    /// Print a proof that a request is in the chain
     Receipt(receipt::ReceiptArgs),
-    /// Check a receipt, a balance or a checkpoint, with no server
+    /// Verify a receipt, balance proof or checkpoint offline
     VerifyReceipt(verify_receipt::VerifyReceiptArgs),
-    /// Print the proof that the chain still begins as it did
+    /// Print a proof that the chain extends an older checkpoint
     Consistency(consistency::ConsistencyArgs),
-    /// Check such a proof, with no server
+    /// Verify a consistency proof offline
     VerifyConsistency(verify_consistency::VerifyConsistencyArgs),
-    /// Sign what extends all before; fail if history was changed
+    /// Cosign checkpoints; fail if history was rewritten
     Witness(witness::WitnessArgs),
 
-    /// Keep nodes from reaching each other, and heal that
+    /// Create, show or heal a network partition
     Partition(faults::PartitionArgs),
-    /// Cut, delay or lose what nodes say to each other
+    /// Cut links between nodes, or delay or drop messages
     Link(faults::LinkArgs),
 
-    /// Run a whole bank on this machine, without root
+    /// Run a local development cluster (no root needed)
     Dev {
         #[command(subcommand)]
         action: dev::DevAction,
     },
-    /// See a partition and a killed leader, on a bank of its own
+    /// Demonstrate a partition and a leader failover
     Demo(demo::DemoArgs),
-    /// Measure how fast a running bank is; writes to it
+    /// Benchmark a running cluster (writes to its ledger)
     Bench(bench::BenchArgs),
 }
 

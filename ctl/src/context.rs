@@ -20,33 +20,33 @@ pub const SOON: Duration = Duration::from_secs(1);
 
 /// The flags of all commands.
 #[derive(Clone, Debug, Args)]
-#[command(next_help_heading = "Options of all commands")]
+#[command(next_help_heading = "Global options")]
 pub struct Options {
-    /// The node's Unix socket. You can give several, each with a --socket of its own: if a node does not answer or finds no
-    /// leader, the next is asked. If not given: those in BANKCTL_SOCKET, with a colon between them; else the node of this
-    /// machine (/run/raftbank/raftbankd.sock), its instances, or the cluster in ./raftbank-dev.
+    /// The node's Unix socket. Repeat the flag to fail over when a node does not respond or has no leader. Default: the
+    /// colon-separated list in BANKCTL_SOCKET, then the local node (/run/raftbank/raftbankd.sock), then local
+    /// raftbankd@ instances, then the cluster in ./raftbank-dev.
     #[arg(long = "socket", global = true, value_name = "PATH")]
     pub sockets: Vec<PathBuf>,
 
-    /// The relay's Unix socket, for `partition` and `link`; of several, the first that answers. If not given: those in
-    /// BANKCTL_RELAY_SOCKET, else the one beside the node's.
+    /// The relay's Unix socket, used by `partition` and `link`. If repeated, the first that responds is used. Default:
+    /// BANKCTL_RELAY_SOCKET, then the socket next to the node's.
     #[arg(long = "relay-socket", global = true, value_name = "PATH")]
     pub relay_sockets: Vec<PathBuf>,
 
-    /// How results are printed.
+    /// Output format.
     #[arg(short, long, global = true, value_enum, value_name = "FORMAT", default_value = "table")]
     pub output: Format,
 
-    /// Write CSV for a spreadsheet: with a UTF-8 byte order mark, and an apostrophe before ids, names and memos that would
-    /// turn into numbers or dates.
+    /// Format CSV for spreadsheets: add a UTF-8 byte order mark, and prefix an apostrophe to ids, names and memos that
+    /// would otherwise be read as numbers or dates.
     #[arg(long, global = true)]
     pub excel: bool,
 
-    /// Who asks, if not you: only for root, for the user that the node runs as, and in a development cluster.
+    /// Act on behalf of this user. Allowed only for root, for the node's own user, and in a development cluster.
     #[arg(long, global = true, value_name = "NAME")]
     pub by: Option<String>,
 
-    /// How long a command waits, such as 30s or 500ms. If not given: 5s, or more where the bank's timers are slow.
+    /// Request timeout, such as 30s or 500ms. Default: 5s, or longer if the cluster is configured with slow timers.
     #[arg(long, global = true, value_name = "DURATION", value_parser = duration)]
     pub timeout: Option<Duration>,
 }
@@ -100,7 +100,7 @@ impl Context {
     pub async fn say_who(&self) {
         let socket = self.node.socket().await;
         if socket != self.first {
-            note(&format!("answered by {}, in the place of {}", socket.display(), self.first.display()));
+            note(&format!("served by {} instead of {}", socket.display(), self.first.display()));
         }
     }
 
@@ -115,7 +115,8 @@ impl Context {
     pub async fn stale(&self) -> Result<Self, ApiError> {
         let height = self.node.status().await?.height;
         note(&format!(
-            "warning: this may lack the newest payments: the node is at block {height} and cannot catch up with a quorum"
+            "warning: recent payments may be missing: the node is at block {height} and cannot catch up with a \
+             quorum"
         ));
         let mut context = self.clone();
         context.out.stale = true;
@@ -131,7 +132,7 @@ impl Context {
         let sign = waiting();
         loop {
             let left = self.node.timeout().saturating_sub(begun.elapsed()).as_secs() + 1;
-            sign.set_message(format!("no answer yet; waiting for up to {left} s more"));
+            sign.set_message(format!("no response yet; waiting up to {left} s more"));
             if let Ok(answer) = timeout(SOON, &mut answer).await {
                 return answer;
             }

@@ -45,7 +45,7 @@ impl Failure {
     /// What clap refuses, in a sentence.
     pub fn misused(error: &clap::Error) -> Self {
         if error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
-            return Self::usage("usage", "a command is missing").hint("--help lists them");
+            return Self::usage("usage", "no command given").hint("--help lists the commands");
         }
         let text = error.to_string();
         // The first paragraph: what is missing stands in its further lines.
@@ -93,31 +93,33 @@ impl From<ApiError> for Failure {
         let hint = match code.as_str() {
             "unknown_account" => "bankctl accounts lists all accounts; bankctl open NAME opens one",
             "unknown_request" => {
-                "this node may be behind: to learn what became of a write, send it again with the same --id"
+                "this node may be behind; to learn the outcome of a write, retry it with the same --id"
             }
             "unknown_block" => "bankctl status shows this node's height",
             "unknown_member" | "no_vote" => "bankctl member lists all members",
-            "member_unreachable" => "does it run? bankctl doctor, on its machine, finds out",
-            "member_behind" | "not_taken_over" => "bankctl status shows how far each member is; then ask again",
-            "no_leader" => "look at: bankctl status",
-            "timeout" if message.starts_with("no majority") => {
-                "look at: bankctl status; what this node knows, however old: --local"
+            "member_unreachable" => "check that it is running: run bankctl doctor on its machine",
+            "member_behind" | "not_taken_over" => "check each member's height with bankctl status, then retry",
+            "no_leader" => "check bankctl status",
+            "timeout" if message.starts_with("no quorum") || message.starts_with("no majority") => {
+                "check bankctl status; use --local to read this node's possibly stale state"
             }
-            "timeout" => "look at: bankctl status; a longer wait: --timeout 30s",
+            "timeout" => "check bankctl status, or wait longer with --timeout 30s",
             "bad_block" | "malformed" | "wrong_keys" | "not_signed" | "not_proven" => "bankctl verify",
-            "balance_differs" => "bankctl verify, and compare with another node: bankctl diff",
-            "unknown_pending" => "bankctl pending lists what is held",
+            "balance_differs" => "run bankctl verify, then compare with another node using bankctl diff",
+            "unknown_pending" => "bankctl pending lists the open holds",
             UPGRADE_REQUIRED => "bankctl upgrade shows what each member supports",
-            OLD_CLIENTS => "upgrade or stop them; or go ahead anyway: bankctl upgrade finalize --force",
-            "asset_missing" => "--asset CODE",
-            "lagging" if message.starts_with("this node") => "ask again, or another node",
+            OLD_CLIENTS => "upgrade or stop them, or override with bankctl upgrade finalize --force",
+            "asset_missing" => "specify the asset with --asset CODE",
+            "lagging" if message.starts_with("this node") => "retry, or use another node",
             "unreachable" if message.starts_with("no relay") => {
-                "is raftbank-relayd running? try: systemctl status raftbank-relayd; another socket: --relay-socket PATH"
+                "check the relay with systemctl status raftbank-relayd, or select another with --relay-socket \
+                 PATH"
             }
             "unreachable" if message.contains("/raftbank-dev/") => {
-                "`bankctl dev up` starts the bank in ./raftbank-dev again; `bankctl doctor` finds out more"
+                "restart the cluster in ./raftbank-dev with `bankctl dev up`, or diagnose it with `bankctl \
+                 doctor`"
             }
-            "unreachable" => "`bankctl doctor` finds out why; if you mean another node: --socket PATH",
+            "unreachable" => "diagnose it with `bankctl doctor`, or select another node with --socket PATH",
             _ => return Self::new(kind, &code, message),
         };
         Self::new(kind, &code, message).hint(hint)

@@ -4,13 +4,16 @@
 //! whoever altered a letter of it must not be taken for someone who mistyped a name. The exception is a file that a
 //! later version may have written, which is exit code 2.
 
-use std::fs::File;
+use std::fs::{File, Permissions};
 use std::io::{self, Read, Write};
+use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use raftbank_api::{FailKind, NEWER_VERSION};
+use atomic_write_file::AtomicWriteFile;
+use atomic_write_file::unix::OpenOptionsExt as _;
 use raftbank_proofs::{CHECKPOINT_BYTES_MAX, Checkpoint, KEYS_BYTES_MAX, Keys, ProofError, normalize, read_limit};
+use raftbank_wire::api::{FailKind, NEWER_VERSION};
 
 use crate::failure::Failure;
 
@@ -22,7 +25,7 @@ pub fn is_stdin(path: &Path) -> bool {
 /// Only one file can be standard input.
 pub fn one_stdin<'a>(paths: impl IntoIterator<Item = &'a Path>) -> Result<(), Failure> {
     if paths.into_iter().filter(|path| is_stdin(path)).count() > 1 {
-        return Err(Failure::usage("bad_argument", "only one of the files can be standard input (-)"));
+        return Err(Failure::usage("bad_argument", "only one file can be read from standard input (-)"));
     }
     Ok(())
 }
@@ -39,7 +42,10 @@ pub fn keep_stdin() {
 pub fn open(path: &Path) -> Result<Box<dyn Read>, Failure> {
     if is_stdin(path) {
         if STDIN_HAS_COMMANDS.load(Ordering::Relaxed) {
-            return Err(Failure::usage("usage", "inside the shell, standard input has the commands: use a file"));
+            return Err(Failure::usage(
+                "usage",
+                "the shell reads its commands from standard input; use a file instead",
+            ));
         }
         return Ok(Box::new(io::stdin()));
     }
@@ -49,7 +55,7 @@ pub fn open(path: &Path) -> Result<Box<dyn Read>, Failure> {
 
 /// The failure of a file that cannot be read.
 pub fn unreadable(path: &Path, error: &io::Error) -> Failure {
-    Failure::usage("unreadable", format!("{} cannot be read: {error}", path.display()))
+    Failure::usage("unreadable", format!("cannot read {}: {error}", path.display()))
 }
 
 /// Reads a text. Of one that is longer than it may be, only so much that whoever reads it sees that.
@@ -60,9 +66,9 @@ pub fn text(path: &Path, bytes_max: usize) -> Result<String, Failure> {
     String::from_utf8(bytes).map_err(|error| {
         let valid = error.utf8_error().valid_up_to();
         if bytes_max < error.as_bytes().len() {
-            return not_valid("malformed", format!("{} is too long", path.display()));
+            return not_valid("malformed", format!("{} is too large", path.display()));
         }
-        not_valid("malformed", format!("{} is not a text: byte {valid} is not UTF-8", path.display()))
+        not_valid("malformed", format!("{} is not a text file: invalid UTF-8 at byte {valid}", path.display()))
     })
 }
 
@@ -87,21 +93,34 @@ pub fn keys(path: &Path) -> Result<Keys, Failure> {
 pub fn keys_in(path: &Path, bytes: &[u8]) -> Result<Keys, Failure> {
     normalize(bytes, KEYS_BYTES_MAX).and_then(|text| Keys::parse(&text)).map_err(|error| match error.is_newer() {
         true => unproven(path, &error),
-        false => unproven(path, &error).hint("bankctl keys prints the keys file of a bank; get it from who you trust"),
+        false => unproven(path, &error).hint("get the keys file from a source you trust; bankctl keys prints it"),
     })
 }
 
 /// Reads a checkpoint, whose signatures are not looked at here.
 pub fn checkpoint(path: &Path) -> Result<Checkpoint, Failure> {
     let text = canonical(path, CHECKPOINT_BYTES_MAX)?;
-    Checkpoint::parse(&text).map_err(|error| unproven(path, &error).hint("bankctl checkpoint prints one"))
+    Checkpoint::parse(&text).map_err(|error| unproven(path, &error).hint("create one with bankctl checkpoint"))
 }
 
 /// Writes a file anew, in the place of an older one.
 pub fn write(path: &Path, text: &str) -> Result<(), Failure> {
     File::create(path)
         .and_then(|mut file| file.write_all(text.as_bytes()))
-        .map_err(|error| Failure::usage("unwritable", format!("{} cannot be written: {error}", path.display())))
+        .map_err(|error| Failure::usage("unwritable", format!("cannot write {}: {error}", path.display())))
+}
+
+/// Replaces a file atomically, and syncs it and its directory. The file gets exactly `mode`, or the umask's default.
+pub fn replace(path: &Path, content: &[u8], mode: Option<u32>) -> io::Result<()> {
+    let mut options = AtomicWriteFile::options();
+    // A secret must not inherit a wider mode, or another owner, from the file that it replaces.
+    options.mode(mode.unwrap_or(0o666)).preserve_mode(false).preserve_owner(false);
+    let mut file = options.open(path)?;
+    if let Some(mode) = mode {
+        file.set_permissions(Permissions::from_mode(mode))?;
+    }
+    file.write_all(content)?;
+    file.commit()
 }
 
 /// A file that is not what it should be, or proves nothing.
@@ -113,7 +132,7 @@ pub fn unproven(path: &Path, error: &ProofError) -> Failure {
 
 /// Exit code 2: this build cannot judge the file.
 pub fn newer(message: String) -> Failure {
-    Failure::usage(NEWER_VERSION, message).hint("nothing was verified; check it with the newest bankctl")
+    Failure::usage(NEWER_VERSION, message).hint("nothing was verified; retry with the latest bankctl")
 }
 
 /// Exit code 6.
@@ -123,9 +142,22 @@ pub fn not_valid(code: &str, message: impl Into<String>) -> Failure {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt;
     use std::path::Path;
 
-    use super::{keys, one_stdin, text};
+    use super::{keys, one_stdin, replace, text};
+
+    #[test]
+    fn replace_sets_the_requested_mode_and_leaves_no_temporary_file() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let path = dir.path().join("file");
+        for (content, mode) in [("public", 0o666), ("secret", 0o600)] {
+            replace(&path, content.as_bytes(), Some(mode)).expect("written");
+            assert_eq!(std::fs::read_to_string(&path).expect("readable"), content);
+            assert_eq!(path.metadata().expect("it exists").permissions().mode() & 0o777, mode);
+        }
+        assert_eq!(std::fs::read_dir(dir.path()).expect("listed").count(), 1);
+    }
 
     #[test]
     fn a_missing_file_is_wrong_usage_and_an_altered_one_is_not() {

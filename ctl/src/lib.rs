@@ -2,10 +2,13 @@
 //! pages, completions and tests.
 
 mod args;
+mod bench;
 mod cli;
 mod context;
 mod csv;
+mod demo;
 mod describe;
+mod dev;
 mod failure;
 mod files;
 mod local;
@@ -40,7 +43,7 @@ pub fn run() -> u8 {
     // Those behind a verb take the place of those before it, which must not happen to anyone in silence.
     let is_one = |word: &&OsString| *word == "--socket" || word.as_encoded_bytes().starts_with(b"--socket=");
     if words.iter().filter(is_one).count() > args.options.sockets.len() {
-        out.failure(&Failure::usage("usage", "give all --socket before the verb, or all behind it"));
+        out.failure(&Failure::usage("usage", "put every --socket on the same side of the command name"));
         return 2;
     }
     if std::env::var_os("TZ").is_some()
@@ -51,7 +54,7 @@ pub fn run() -> u8 {
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {
-            out.failure(&Failure::internal(format!("no runtime: {error}")));
+            out.failure(&Failure::internal(format!("cannot start the async runtime: {error}")));
             return 1;
         }
     };

@@ -116,7 +116,7 @@ impl Out {
         }
         note(&format!("{} {}", self.red("error:"), bounded(&failure.message)));
         if let Some((height, index, duplicate)) = failure.recorded {
-            let again = if duplicate { ", where it was before" } else { "" };
+            let again = if duplicate { ", by an earlier attempt" } else { "" };
             note(&format!("       recorded at height {height}, index {index}{again}"));
         }
         for next in &failure.next {
@@ -221,8 +221,8 @@ pub fn written(result: io::Result<()>) {
         Ok(()) => {}
         Err(error) if error.kind() == ErrorKind::BrokenPipe => READER_HAS_GONE.store(true, Ordering::Relaxed),
         Err(error) => {
-            note(&format!("error: standard output cannot be written: {error}"));
-            note("  next: write it elsewhere, or make room, and ask again; a write with the same --id");
+            note(&format!("error: cannot write to standard output: {error}"));
+            note("  next: redirect the output or free up space, then retry; for a write, use the same --id");
             std::process::exit(1);
         }
     }
@@ -270,11 +270,6 @@ pub fn lines<const N: usize>(header: [&str; N], rows: impl IntoIterator<Item = [
 /// How many of so many rows are shown: the line that says "and 1 more" could as well be that row.
 pub fn shown(rows: usize, most: usize) -> usize {
     if rows <= most + 1 { rows } else { most }
-}
-
-/// Lower-case hexadecimal.
-pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Shows on a terminal how many are done, and of how many; gone when it is dropped.

@@ -23,18 +23,18 @@ use crate::files;
 use crate::output::{Out, Printed, bounded, held, line, note, reader_has_gone};
 
 const HELP: &str = "\
-use ACCOUNT       choose the account that query, credit N and debit N act on
-query [ACCOUNT]   its balance
-credit N          cash in; --memo TEXT says what it is for
-debit N           cash out
-exit              leave (or Ctrl-D)
-and every verb of bankctl: open, balance, accounts, transfer, post, void, pending, linked, put, get, show, history,
+use ACCOUNT       select the account for query, credit N and debit N
+query [ACCOUNT]   show its balance
+credit N          deposit; add a description with --memo TEXT
+debit N           withdraw
+exit              quit (or Ctrl-D)
+bankctl's own commands also work: open, balance, accounts, transfer, post, void, pending, linked, put, get, show, history,
 statement, receipt, status, block, blocks, verify, partition, link
 
-You can type the next command before the last one is answered. Answers come in the order of the commands.
-- payments (transfer, credit, debit) do not wait for each other, unless one pays into an account that another takes from
-- questions (balance, query, accounts, get) do not wait for each other, but for all payments before them
-- all other commands wait for everything before them";
+Commands are pipelined: you can enter the next before the previous one completes. Results are printed in order.
+- payments (transfer, credit, debit) run concurrently, unless one pays into an account that another draws on
+- queries (balance, query, accounts, get) run concurrently, but wait for all earlier payments
+- any other command waits for all earlier commands";
 
 /// Most commands that wait for an answer. Then no line is read until there is one.
 const ASKED_MAX: usize = 32;
@@ -44,7 +44,7 @@ pub async fn run(context: &mut Context) -> Result<(), Failure> {
     let mut teller = Teller { account: None, asked: VecDeque::new(), has_begun: false, input: Input::open()? };
     files::keep_stdin();
     if teller.input.is_typed() {
-        note("raftbank teller; help lists the commands, exit leaves");
+        note("raftbank shell; type help for commands, exit to quit");
     }
     // One object for each command, or a program could not tell where an answer ends.
     if context.out.is_json() {
@@ -137,7 +137,7 @@ impl Teller {
         let has_begun = std::mem::take(&mut self.has_begun);
         if has_begun && self.input.is_typed() && timeout(SOON, self.hear_all(context)).await.is_err() {
             let limit = context.node.timeout().as_secs();
-            note(&format!("no answer yet; it is shown when it comes, within {limit} s. You can go on"));
+            note(&format!("no response yet; the result will appear within {limit} s. You can keep typing"));
         }
         let prompt = self.account.as_ref().map_or_else(|| "bank> ".to_owned(), |account| format!("{account}> "));
         loop {
@@ -265,7 +265,7 @@ impl Teller {
             // An account and an amount, or the amount alone, before any flag.
             ["query"] | ["credit" | "debit", _] | ["credit" | "debit", _, "--memo" | "--id" | "--date", ..] => {
                 let Some(account) = &self.account else {
-                    return usage("no account is chosen; choose one with: use ACCOUNT".to_owned());
+                    return usage("no account selected; select one with: use ACCOUNT".to_owned());
                 };
                 words.insert(1, account);
             }
@@ -279,7 +279,7 @@ impl Teller {
         }
         match cli::parse(std::iter::once("bankctl").chain(words)).map_err(Wrong::Words)?.verb {
             Verb::Shell | Verb::Dev { .. } | Verb::Bench(_) | Verb::Demo(_) => {
-                usage("this verb does not run inside the shell".to_owned())
+                usage("this command is not available in the shell".to_owned())
             }
             verb => Ok(Said::Verb(Box::new(verb))),
         }
@@ -310,10 +310,12 @@ async fn answer(asked: &mut VecDeque<Asked>) -> Vec<Printed> {
 }
 
 /// Words between spaces; quotes keep spaces in a word. Or a JSON array of words, which may have anything in them.
+///
+/// Deliberately not POSIX rules: existing scripts rely on `\` and `#` being ordinary characters, as in `--memo #17`.
 pub fn split(text: &str) -> Result<Vec<String>, String> {
     if text.trim_start().starts_with('[') {
         return serde_json::from_str(text)
-            .map_err(|_| "a line that begins with [ is a JSON array of strings".to_owned());
+            .map_err(|_| "a line that starts with [ must be a JSON array of strings".to_owned());
     }
     let (mut words, mut word, mut quote, mut started) = (Vec::new(), String::new(), None, false);
     for c in text.chars() {
@@ -334,7 +336,7 @@ pub fn split(text: &str) -> Result<Vec<String>, String> {
         }
     }
     if quote.is_some() {
-        return Err("a quote is not closed".to_owned());
+        return Err("unterminated quote".to_owned());
     }
     if started || !word.is_empty() {
         words.push(word);
@@ -375,6 +377,7 @@ mod tests {
             Ok(["transfer", "a", "b", "1", "--memo", "two words"].map(str::to_owned).to_vec())
         );
         assert_eq!(split("  put k \"\" "), Ok(["put", "k", ""].map(str::to_owned).to_vec()));
+        assert_eq!(split(r#"#17 a\b "c\""#), Ok(["#17", r"a\b", r"c\"].map(str::to_owned).to_vec()));
         assert_eq!(split(""), Ok(Vec::new()));
         assert!(split("put k 'open").is_err());
     }

@@ -159,8 +159,7 @@ fn a_refused_value_is_told_what_is_expected() {
     // Heights, durations, numbers and choices.
     assert!(answers.len() > 25, "{}", answers.len());
     for answer in answers {
-        let told =
-            ["is expected", "such as", "write it like", "possible values"].iter().any(|word| answer.contains(word));
+        let told = ["expected", "such as", "write it like", "possible values"].iter().any(|word| answer.contains(word));
         assert!(told, "{answer}");
         assert!(!["invalid digit", "invalid float", "parse"].iter().any(|word| answer.contains(word)), "{answer}");
     }
@@ -177,7 +176,7 @@ fn wherever_a_height_is_taken_a_date_a_time_and_a_span_are_too() {
         parse(&format!("export --format hledger --from {when}")).expect(when);
     }
     let answer = parse("block +1").expect_err("a block has a height");
-    assert!(answer.contains("a height is expected, the number of a block, such as 120"), "{answer}");
+    assert!(answer.contains("expected a block height such as 120"), "{answer}");
 }
 
 #[test]

@@ -15,7 +15,7 @@ use super::unit::{self, Seen, Unit};
 use super::{command, in_time};
 
 /// What to do about a file system that does not answer.
-pub const LOOK_AT_DISK: &str = "look at the disk, or the network file system: dmesg | tail";
+pub const LOOK_AT_DISK: &str = "check the disk or network file system: dmesg | tail";
 /// The code where other nodes of this machine are meant.
 pub const OTHER_NODES: &str = "other_nodes";
 /// So many of them are named.
@@ -43,8 +43,9 @@ impl Why {
 pub async fn look(socket: &Path, root: &Path, limit: Duration) -> Why {
     // Never waits: a process that does not take connections has a queue for them, and a full one is told at once.
     if UnixStream::connect(socket).await.map_or_else(|error| error.kind() == ErrorKind::WouldBlock, |_| true) {
-        let next = "read its log; is the process stopped, or does it wait for a disk? ps says so (state T or D)";
-        return Why::new("silent", "the node runs, but does not answer", [next]);
+        let next = "check its log, and use ps to see whether the process is stopped (state T) or blocked on disk I/O (state \
+         D)";
+        return Why::new("silent", "the node is running but does not respond", [next]);
     }
     let (owned, below) = (socket.to_owned(), root.to_owned());
     // It leaves time for systemd.
@@ -92,7 +93,7 @@ fn other_nodes(place: &Place, file: &NodeFile, root: &Path) -> Option<Why> {
     let next: Vec<String> =
         instances.iter().take(INSTANCES_TOLD).map(|socket| format!("--socket {}", socket.display())).collect();
     let message = format!(
-        "{} is not set up; {} instance(s) of raftbankd@.service are on this machine: say which one you mean",
+        "{} is not set up, but this machine has {} instance(s) of raftbankd@.service; select one",
         place.unit.as_deref().unwrap_or("raftbankd.service"),
         instances.len()
     );
@@ -108,29 +109,29 @@ fn permission(socket: &Path, caller: &Caller) -> Option<Why> {
     let seen = socket.ancestors().find_map(|path| std::fs::metadata(path).ok())?;
     let group = people::group(std::os::unix::fs::MetadataExt::gid(&seen));
     let name = &caller.name;
-    let message = format!("{} may not be used by you ({name}): permission denied", socket.display());
+    let message = format!("permission denied: {name} cannot access {}", socket.display());
     if people::is_listed(&group, name) {
-        let again = format!("log out and in again: {name} became a member of {group} after this session began");
+        let again = format!("log out and back in: {name} was added to the group {group} after this session started");
         return Some(Why::new("permission_denied", message, [again]));
     }
     if group == "root" {
-        let next = ["it is not meant for others: ask as root, or as who runs the node"];
+        let next = ["the socket is private; run the command as root or as the node's user"];
         return Some(Why::new("permission_denied", message, next));
     }
-    let next = [format!("as root: usermod -a -G {group} {name}"), "then log out and in again".to_owned()];
-    Some(Why::new("permission_denied", format!("{message}, for you are not in the group {group}"), next))
+    let next = [format!("as root: usermod -a -G {group} {name}"), "then log out and back in".to_owned()];
+    Some(Why::new("permission_denied", format!("{message} (not in the group {group})"), next))
 }
 
 /// A socket that no package made.
 fn elsewhere(socket: &Path) -> Why {
     let there = socket.exists();
     let message = match there {
-        true => format!("nobody listens at {}: the daemon that made it has ended", socket.display()),
-        false => format!("there is no socket {}", socket.display()),
+        true => format!("nothing is listening on {}: the daemon that created it has exited", socket.display()),
+        false => format!("the socket {} does not exist", socket.display()),
     };
     let next = [
-        "a node of this machine has /run/raftbank/raftbankd.sock; say which one you mean: --socket PATH",
-        "a cluster to try things out: bankctl dev up",
+        "select the node with --socket PATH; an installed node listens on /run/raftbank/raftbankd.sock",
+        "to start a development cluster: bankctl dev up",
     ];
     Why::new(if there { "not_started" } else { "no_socket" }, message, next)
 }
@@ -142,18 +143,19 @@ fn unconfigured(config: &Path, unseen: &Unseen) -> Why {
             let installed = command::own("raftbankd").is_some();
             let first = match installed {
                 true => format!(
-                    "for a node of a bank: write {path} and genesis.toml beside it (operating.md, Three machines from nothing)"
+                    "to set up a node: create {path} and a genesis.toml next to it (installation.md, Set up a \
+                     three-node cluster)"
                 ),
                 false => {
-                    "for a node of a bank: install raftbankd (operating.md, Three machines from nothing)".to_owned()
+                    "to set up a node: install raftbankd (installation.md, Set up a three-node cluster)".to_owned()
                 }
             };
             let next = [
                 first,
-                "to try things out, without root: bankctl dev up".to_owned(),
-                "if a node runs elsewhere on this machine: --socket PATH".to_owned(),
+                "to start a development cluster without root: bankctl dev up".to_owned(),
+                "to use a node on another socket: --socket PATH".to_owned(),
             ];
-            Why::new("not_configured", format!("no node is configured on this machine: {path} is not there"), next)
+            Why::new("not_configured", format!("no node is configured on this machine: {path} does not exist"), next)
         }
         Unseen::Denied(_) => Why::new(
             "config_unreadable",
@@ -161,7 +163,7 @@ fn unconfigured(config: &Path, unseen: &Unseen) -> Why {
             [format!("as root: chgrp raftbank {path} && chmod 0640 {path}")],
         ),
         Unseen::Wrong { .. } => {
-            let next = [format!("correct it until this is content: raftbankd --config {path} --check-config")];
+            let next = [format!("fix the file, then validate it: raftbankd --config {path} --check-config")];
             Why::new("bad_config", unseen.to_string(), next)
         }
     }
@@ -178,28 +180,30 @@ fn genesis(config: &Path, file: &NodeFile, check: &str) -> Result<(), Why> {
         Err(Unseen::Denied(_)) => return Ok(()),
         Err(unseen) => {
             let next = [
-                "copy the genesis file of the other members, or write that of a new bank (operating.md, Three machines from nothing)".into(),
+                "copy the genesis file from another member, or write one for a new cluster (installation.md, Set \
+                 up a three-node cluster)"
+                    .into(),
                 format!("then: {check}"),
             ];
-            return Err(Why::new("no_genesis", format!("the genesis file: {unseen}"), next));
+            return Err(Why::new("no_genesis", format!("cannot load the genesis file: {unseen}"), next));
         }
     };
     if genesis.sample_salt {
         let next = [
             format!("replace the salt in {}: head -c 16 /dev/urandom | base64", path.display()),
-            "give the same file to all members".to_owned(),
+            "copy the same file to every member".to_owned(),
             format!("then: {check}"),
         ];
-        let message = format!("the node is not set up: {} still has the salt of the sample", path.display());
+        let message = format!("the node is not set up: {} still contains the sample salt", path.display());
         return Err(Why::new("not_configured", message, next));
     }
     let id = file.id.as_deref().unwrap_or("");
     if !genesis.members.iter().any(|member| member == id) {
         let members = genesis.members.join(", ");
-        let message = format!("node.id = {id:?} is not a member of this bank: the genesis file names {members}");
+        let message = format!("node.id = {id:?} is not a member of this cluster: the genesis file lists {members}");
         let next = [
             format!("set node.id in {}, then: {check}", config.display()),
-            "or let a running bank take it in: bankctl member add (operating.md, A new member)".to_owned(),
+            "or add the node to a running cluster: bankctl member add (membership.md, Add a member)".to_owned(),
         ];
         return Err(Why::new("not_a_member", message, next));
     }
@@ -210,23 +214,24 @@ fn genesis(config: &Path, file: &NodeFile, check: &str) -> Result<(), Why> {
 fn folder(place: &Place, file: &NodeFile) -> Result<(), Why> {
     let Some(dir) = &file.data_dir else { return Ok(()) };
     let absent = |what: &str| {
-        let message = format!("the node is configured, but its data folder {} {what}", dir.display());
+        let message = format!("the node is configured, but its data directory {} {what}", dir.display());
         Err(Why::new("not_initialised", message, place.no_folder(dir)))
     };
     match std::fs::read_dir(dir) {
-        Err(error) if error.kind() == ErrorKind::NotFound => absent("is not there"),
+        Err(error) if error.kind() == ErrorKind::NotFound => absent("does not exist"),
         // What may not be seen is not held against it.
         Err(_) => Ok(()),
         Ok(_) if dir.join("corrupt").exists() => {
-            let message = format!("the node has found damage in its data folder {} and will not start", dir.display());
+            let message =
+                format!("the node detected corruption in its data directory {} and will not start", dir.display());
             let next = [
-                format!("read why: cat {}/corrupt", dir.display()),
-                format!("move the folder away, which is evidence; then {}", place.anew()),
+                format!("see the reason: cat {}/corrupt", dir.display()),
+                format!("move the directory aside and keep it as evidence; then {}", place.anew()),
             ];
             Err(Why::new("corrupt", message, next))
         }
         // As a new disk is, or the folder below one that is not mounted.
-        Ok(_) if !dir.join("meta").exists() => absent("has no node's data in it"),
+        Ok(_) if !dir.join("meta").exists() => absent("contains no node data"),
         Ok(_) => Ok(()),
     }
 }
@@ -236,7 +241,7 @@ fn not_running(prepared: &Prepared, unit: &Seen) -> Why {
     let Prepared { place, config, .. } = prepared;
     let by_hand = format!("start it: {}", place.start_command());
     let Seen::Unit(unit) = unit else {
-        return Why::new("not_started", "the node is set up, but does not run", [by_hand]);
+        return Why::new("not_started", "the node is set up but not running", [by_hand]);
     };
     let Unit { name, .. } = unit;
     let state = format!("{} ({})", unit.active, unit.sub);
@@ -247,20 +252,20 @@ fn not_running(prepared: &Prepared, unit: &Seen) -> Why {
         _ if unit.has_failed() => failed(unit, prepared),
         (_, "inactive") => {
             let start = format!("as root: systemctl enable --now {name}");
-            Why::new("not_started", format!("the node is set up, but {name} was not started"), [start])
+            Why::new("not_started", format!("the node is set up, but {name} has not been started"), [start])
         }
         (_, "activating") => {
-            let wait = format!("wait; it reads its books: journalctl -u {name} -f");
+            let wait = format!("wait for it to load the ledger: journalctl -u {name} -f");
             if unit.is_tried_again() {
-                let ended = format!("if it is not up soon, read how it ended: journalctl -u {name} -n 50");
-                let message = format!("the node has ended and is starting again: {name} is {state}");
+                let ended = format!("if it does not come up soon, see why it exited: journalctl -u {name} -n 50");
+                let message = format!("the node exited and is restarting: {name} is {state}");
                 return Why::new("starting", message, [wait, ended]);
             }
             Why::new("starting", format!("the node is starting: {name} is {state}"), [wait])
         }
         _ => {
-            let message = format!("{name} is {state}, but nobody answers at {}", place.socket.display());
-            let next = [format!("compare node.socket in {} with --socket", config.display())];
+            let message = format!("{name} is {state}, but nothing responds on {}", place.socket.display());
+            let next = [format!("check that node.socket in {} matches --socket", config.display())];
             Why::new("silent", message, next)
         }
     }
@@ -269,10 +274,10 @@ fn not_running(prepared: &Prepared, unit: &Seen) -> Why {
 fn failed(unit: &Unit, prepared: &Prepared) -> Why {
     let name = &unit.name;
     if let Some((how, remedy)) = unit.ended(&prepared.place.anew()) {
-        return Why::new("failed", format!("{name} has failed with {how}"), [remedy]);
+        return Why::new("failed", format!("{name} failed with {how}"), [remedy]);
     }
-    let next = [format!("read why: journalctl -u {name} -n 50"), prepared.place.check_command()];
-    Why::new("failed", format!("{name} has failed"), next)
+    let next = [format!("check the log: journalctl -u {name} -n 50"), prepared.place.check_command()];
+    Why::new("failed", format!("{name} failed"), next)
 }
 
 #[cfg(test)]
@@ -290,7 +295,7 @@ mod tests {
         };
         let disk = why("deactivating", "stop-post", Some(7));
         assert!(
-            disk.code == "failed" && disk.message.contains("disk") && disk.next[0].contains("by itself"),
+            disk.code == "failed" && disk.message.contains("disk") && disk.next[0].contains("automatically"),
             "{disk:?}"
         );
         let starting = |restarts| {
@@ -298,7 +303,7 @@ mod tests {
             let (active, sub) = ("activating".to_owned(), "start".to_owned());
             let why =
                 not_running(&prepared, &Seen::Unit(Unit { name, load, active, sub, restarts, ..Unit::default() }));
-            (why.code, why.next.len(), why.message.contains("again"))
+            (why.code, why.next.len(), why.message.contains("restarting"))
         };
         assert_eq!((starting(0), starting(2)), (("starting", 1, false), ("starting", 2, true)));
         let damage = why("failed", "failed", Some(6));

@@ -34,7 +34,7 @@ pub async fn run(
     bytes_max: usize,
 ) -> Result<Ran, String> {
     let name = program.file_name().unwrap_or(program.as_os_str()).display();
-    let failed = |error: io::Error| format!("{name} cannot be run: {error}");
+    let failed = |error: io::Error| format!("cannot run {name}: {error}");
     let mut command = Command::new(program);
     command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
     for (variable, _) in std::env::vars_os() {
@@ -54,7 +54,7 @@ pub async fn run(
     match timeout(limit, all).await {
         Ok(ran) => ran.map_err(failed),
         // Dropping the child ends it.
-        Err(_) => Err(format!("{name} did not end within {limit:?}")),
+        Err(_) => Err(format!("{name} timed out after {limit:?}")),
     }
 }
 
@@ -75,7 +75,7 @@ async fn drain(pipe: Option<impl AsyncRead + Unpin>, bytes_max: usize) -> io::Re
 /// A program of this project, or the failure that it is not there.
 pub fn binary(name: &str) -> Result<PathBuf, Failure> {
     own(name).ok_or_else(|| {
-        Failure::internal(format!("the program {name} is neither beside bankctl nor in the path"))
+        Failure::internal(format!("cannot find {name} next to bankctl or in PATH"))
             .hint("cargo build --release builds all programs")
     })
 }
@@ -112,8 +112,8 @@ mod tests {
     #[tokio::test]
     async fn nothing_is_waited_for_without_end() {
         let late = run(Path::new("/bin/sleep"), ["600"], &[], Duration::from_millis(50), 10).await;
-        assert_eq!(late, Err("sleep did not end within 50ms".to_owned()));
+        assert_eq!(late, Err("sleep timed out after 50ms".to_owned()));
         let missing = run(Path::new("/nowhere/at/all"), [""; 0], &[], LONG, 10).await;
-        assert!(missing.as_ref().is_err_and(|why| why.starts_with("all cannot be run: No such file")), "{missing:?}");
+        assert!(missing.as_ref().is_err_and(|why| why.starts_with("cannot run all: No such file")), "{missing:?}");
     }
 }

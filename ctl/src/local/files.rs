@@ -22,10 +22,10 @@ const KEY: &str = "/etc/raftbank/node.key";
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Unseen {
     /// It is not there.
-    #[error("{} is not there", .0.display())]
+    #[error("{} does not exist", .0.display())]
     Missing(PathBuf),
     /// It is there, but not for this user.
-    #[error("{} may not be read by this user", .0.display())]
+    #[error("cannot read {}: permission denied", .0.display())]
     Denied(PathBuf),
     /// It cannot be read, or is not what it should be.
     #[error("{}: {what}", path.display())]
@@ -83,12 +83,12 @@ pub fn text(path: &Path) -> Result<String, Unseen> {
         _ => wrong(error.to_string()),
     })?;
     if file.metadata().is_ok_and(|meta| !meta.is_file()) {
-        return Err(wrong("is no file".to_owned()));
+        return Err(wrong("not a regular file".to_owned()));
     }
     let mut text = String::new();
     file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text).map_err(|error| wrong(error.to_string()))?;
     if text.len() as u64 > FILE_BYTES_MAX {
-        return Err(wrong(format!("is longer than {FILE_BYTES_MAX} bytes")));
+        return Err(wrong(format!("larger than {FILE_BYTES_MAX} bytes")));
     }
     Ok(text)
 }

@@ -19,8 +19,8 @@ pub async fn in_time<T: Send + 'static>(
 ) -> Result<T, String> {
     match tokio::time::timeout(limit, tokio::task::spawn_blocking(look)).await {
         Ok(Ok(seen)) => Ok(seen),
-        Ok(Err(error)) => Err(format!("the look at it ended early: {error}")),
-        Err(_) => Err(format!("the file system does not answer within {limit:?}")),
+        Ok(Err(error)) => Err(format!("the file check was aborted: {error}")),
+        Err(_) => Err(format!("the file system did not respond within {limit:?}")),
     }
 }
 

@@ -120,7 +120,7 @@ impl Place {
     /// How a node comes back that has lost its data folder, to be put after "then".
     pub fn anew(&self) -> String {
         let join = self.folder_command("join", "--init --join FILE");
-        format!("at another member: bankctl member add; and here: {join} (operating.md, A lost disk, or damage)")
+        format!("run bankctl member add on another member, and on this one: {join} (runbook.md, Lost or corrupt disk)")
     }
 
     /// What to do about a data folder that is missing or empty, in this order. A new disk and one that is not mounted look
@@ -128,9 +128,9 @@ impl Place {
     pub fn no_folder(&self, dir: &Path) -> [String; 3] {
         let who = if self.unit.is_some() { ", as root" } else { "" };
         [
-            format!("if this node has run before, see first that its disk is mounted: findmnt -T {}", dir.display()),
+            format!("if this node has run before, first check that its disk is mounted: findmnt -T {}", dir.display()),
             format!("if its data is lost{who}: {}", self.anew()),
-            format!("only for a node that never ran, once{who}: {}", self.init_command()),
+            format!("only if the node has never run, initialize it{who}: {}", self.init_command()),
         ]
     }
 }

@@ -90,7 +90,7 @@ async fn a_socket_of_nobody_is_not_taken_for_the_installed_node() {
     assert_eq!(why().await.code, "silent", "a process that takes no connections has not ended");
     drop(listener);
     let why = why().await;
-    assert!(why.code == "not_started" && why.message.contains("has ended"), "{why:?}");
+    assert!(why.code == "not_started" && why.message.contains("has exited"), "{why:?}");
 }
 
 #[test]

@@ -93,7 +93,7 @@ pub async fn show(name: &str, limit: Duration) -> Seen {
     let arguments = ["show", "--no-pager", "--property", PROPERTIES, "--", name];
     match command::run(&systemctl, arguments, &[], limit, ANSWER_BYTES_MAX).await {
         Ok(Ran { code: Some(0), stdout, .. }) => Seen::Unit(parse(name, &stdout)),
-        Ok(Ran { stderr, .. }) => Seen::Silent(stderr.lines().next().unwrap_or("it failed").to_owned()),
+        Ok(Ran { stderr, .. }) => Seen::Silent(stderr.lines().next().unwrap_or("systemctl failed").to_owned()),
         Err(error) => Seen::Silent(error),
     }
 }
@@ -146,21 +146,20 @@ fn writable(take: &mut impl FnMut(&str) -> String) -> Option<Vec<PathBuf>> {
 /// anew.
 fn meaning(exit_code: u8, anew: &str) -> Option<(&'static str, String)> {
     let (meaning, remedy) = match exit_code {
-        1 => (
-            "an internal error, or its data folder is in use",
-            "read its last lines: journalctl -u UNIT -n 50".to_owned(),
-        ),
+        1 => ("internal error, or the data directory is in use", "check the log: journalctl -u UNIT -n 50".to_owned()),
         2 => (
-            "wrong configuration, or the data folder is missing, or another user's or node's",
-            "read why: journalctl -u UNIT -n 20; then correct it and: systemctl start UNIT".to_owned(),
+            "invalid configuration, or the data directory is missing or belongs to another user or node",
+            "check the log: journalctl -u UNIT -n 20; fix the cause, then: systemctl start UNIT".to_owned(),
         ),
         6 => (
-            "damaged data was found; the folder is evidence",
-            format!("read why: journalctl -u UNIT -n 20; move the data folder away, then {anew}"),
+            "corruption detected; keep the data directory as evidence",
+            format!("check the log: journalctl -u UNIT -n 20; move the data directory aside, then {anew}"),
         ),
         7 => (
-            "the disk failed a write or a sync, is full or read-only",
-            "look at the disk and at dmesg; make room, in bytes (df -h) or inodes (df -i); it is tried again by itself every few seconds".to_owned(),
+            "a disk write or sync failed, or the disk is full or read-only",
+            "check the disk and dmesg, and free up space (df -h) or inodes (df -i); the node restarts \
+             automatically every few seconds"
+                .to_owned(),
         ),
         _ => return None,
     };
@@ -206,7 +205,7 @@ mod tests {
     #[test]
     fn an_exit_code_is_told_with_what_helps() {
         assert!(meaning(6, "ANEW").expect("known").1.ends_with("ANEW"));
-        assert!(meaning(7, "").expect("known").1.contains("by itself"));
+        assert!(meaning(7, "").expect("known").1.contains("automatically"));
         assert_eq!(meaning(99, ""), None);
     }
 

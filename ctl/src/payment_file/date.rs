@@ -96,9 +96,9 @@ fn malformed(text: &str, orders: &[Order]) -> Failure {
         _ if without_time(text).is_none() => "has a time zone or a malformed time".to_owned(),
         _ if text.len() == 5 && is_digits(text) => "is a spreadsheet's serial number, not a date".to_owned(),
         [order] if ORDERS.iter().any(|other| day(text, *other).is_some()) => {
-            format!("is no date in the order {}", order.name())
+            format!("is not a valid date in the order {}", order.name())
         }
-        _ => "is no day from 1970 on".to_owned(),
+        _ => "is not a valid date in 1970 or later".to_owned(),
     };
     Failure::usage("bad_date", format!("{} {why}; write it like 2026-11-30", quoted(text)))
 }

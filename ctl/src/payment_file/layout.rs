@@ -20,7 +20,7 @@ const TITLES_MAX: usize = 50;
 const NAMES_SHOWN: usize = 20;
 
 pub const COLUMNS_HINT: &str =
-    "a header needs from, to and amount. If this line is a header in other words: --skip-lines 1 --columns NAMES";
+    "a header needs from, to and amount. If this line is a header with other names: --skip-lines 1 --columns NAMES";
 
 #[derive(Debug)]
 pub struct Layout {
@@ -218,7 +218,7 @@ fn check(columns: &[Column]) -> Result<(), String> {
     for column in Column::value_variants().iter().filter(|column| **column != Column::Skip) {
         match columns.iter().filter(|other| *other == column).count() {
             0 if REQUIRED.contains(column) => return Err(format!("the column {} is missing", column.name())),
-            2.. => return Err(format!("the column {} is there twice", column.name())),
+            2.. => return Err(format!("the column {} appears twice", column.name())),
             _ => {}
         }
     }

@@ -9,19 +9,19 @@ use crate::args::number;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 #[command(next_help_heading = "Options for payment files")]
 pub struct FileArgs {
-    /// Check the file, print its rows as understood and the totals, and execute nothing.
+    /// Check the file, print the parsed rows and totals, and execute nothing.
     #[arg(long)]
     pub dry_run: bool,
     /// The columns in the order of the file, such as from,to,amount,currency,id.
     #[arg(long, value_name = "NAMES", value_enum, value_delimiter = ',', ignore_case = true)]
     pub columns: Vec<Column>,
-    /// The character between cells, or `tab`. Detected if not given.
+    /// The character between cells, or `tab`. Default: auto-detected.
     #[arg(long, value_name = "CHAR", value_parser = delimiter)]
     pub delimiter: Option<char>,
-    /// What precedes the decimals: settles an amount such as 1,250 or 1.250.
+    /// The decimal mark, for ambiguous amounts such as 1,250 or 1.250.
     #[arg(long, value_name = "MARK", value_enum)]
     pub decimal_mark: Option<Mark>,
-    /// The order of day, month and year: settles a date such as 01/02/2026.
+    /// The order of day, month and year, for ambiguous dates such as 01/02/2026.
     #[arg(long, value_name = "ORDER", value_enum)]
     pub date_order: Option<Order>,
     /// The character encoding, such as windows-1250. UTF-8, UTF-16 and Windows-1252 are detected.
@@ -33,7 +33,7 @@ pub struct FileArgs {
     /// Treat double quotes as ordinary characters.
     #[arg(long)]
     pub no_quotes: bool,
-    /// Take a suspicious form as it is written.
+    /// Accept input that would otherwise be rejected as a likely mistake.
     #[arg(long, value_name = "FORMS", value_enum, value_delimiter = ',')]
     pub allow: Vec<Allow>,
 }
@@ -105,9 +105,7 @@ pub(super) fn delimiter(text: &str) -> Result<char, String> {
     match (text, text.parse::<char>()) {
         ("tab" | "\\t", _) => Ok('\t'),
         (_, Ok(c)) if c == '\t' || (c.is_ascii_punctuation() && !"\"._:-".contains(c)) => Ok(c),
-        _ => {
-            Err("`tab` or one punctuation character is expected, such as ; (not a quote or one of . _ : -)".to_owned())
-        }
+        _ => Err("expected `tab` or one punctuation character such as ; (not a quote or one of . _ : -)".to_owned()),
     }
 }
 

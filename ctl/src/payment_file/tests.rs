@@ -234,7 +234,7 @@ fn dates_are_read_where_the_file_leaves_no_doubt() {
     refused(file(&["13/2/2024", "2/13/2024"]), &["line 2", "another order than line 1"]);
     refused(file(&["45626"]), &["serial number"]);
     refused(file(&["2024-11-30T23:00:00-05:00"]), &["time zone"]);
-    refused(file(&["2023-02-29"]), &["no day"]);
+    refused(file(&["2023-02-29"]), &["not a valid date"]);
     refused(file(&["9024-01-01"]), &["a year ahead"]);
 }
 
@@ -274,7 +274,7 @@ fn one_bad_row_spoils_the_file_and_is_named() {
     refused("a,b,-5,x\n", &["negative"]);
     refused("a,b,1,x,m,2024-01-01,extra\n", &["7 fields"]);
     refused("a,b c,1,x\n", &["account name"]);
-    refused("to,amount,from,to\n", &["the column to is there twice"]);
+    refused("to,amount,from,to\n", &["the column to appears twice"]);
     refused("to,amount,from\na,1\n", &["2 fields; a row is to,amount,from"]);
     refused("a,b,1,no good\n", &["request id"]);
     refused(format!("a,b,1,x,{}\n", "m".repeat(257)), &["memo: 257 bytes"]);
@@ -289,8 +289,8 @@ fn limits_are_enforced_while_reading() {
         PaymentFile::read(input, schema, &FileArgs::default(), None).err().expect("a limit").message
     };
     let mut commas = io::repeat(b',').take(200 << 20);
-    assert!(failure(&mut commas, &batch::SCHEMA).contains("line 1: a line has at most 65536 bytes"));
+    assert!(failure(&mut commas, &batch::SCHEMA).contains("line 1: the line exceeds 65536 bytes"));
     assert!(commas.limit() > 199 << 20, "refused at once");
-    assert!(failure(&mut io::repeat(b'\n'), &linked::SCHEMA).contains("at most 1048576 bytes"));
+    assert!(failure(&mut io::repeat(b'\n'), &linked::SCHEMA).contains("exceeds 1048576 bytes"));
     assert!(failure(&mut "a,b,1\n".repeat(129).as_bytes(), &linked::SCHEMA).contains("at most 128"));
 }

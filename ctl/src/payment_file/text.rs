@@ -38,7 +38,7 @@ impl Text {
             None => copy(whole),
         };
         if input.limit() == 0 {
-            return Err(Failure::usage("file_too_large", format!("a file has at most {bytes_max} bytes; split it")));
+            return Err(Failure::usage("file_too_large", format!("the file exceeds {bytes_max} bytes; split it")));
         }
         let (mut text, seen) = copied?;
         let Some(line) = seen.not_utf8 else { return Ok(text) };
@@ -145,7 +145,7 @@ impl<R: BufRead> Lines<R> {
             line.extend_from_slice(&buffer[..end]);
             self.input.consume(end);
             if line.len() > LINE_BYTES_MAX {
-                let message = format!("a line has at most {LINE_BYTES_MAX} bytes, and this one is longer");
+                let message = format!("the line exceeds {LINE_BYTES_MAX} bytes");
                 return Err(at_line(number, Failure::usage("bad_row", message)));
             }
         }
@@ -192,7 +192,7 @@ fn bad_text(message: String) -> Failure {
 }
 
 fn unreadable(error: &io::Error) -> Failure {
-    Failure::usage("unreadable", format!("the file cannot be read: {error}"))
+    Failure::usage("unreadable", format!("cannot read the file: {error}"))
 }
 
 fn no_copy(error: &io::Error) -> Failure {

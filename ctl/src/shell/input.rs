@@ -43,7 +43,7 @@ impl Input {
             // Pasted lines are commands like those that are typed.
             let config = Config::builder().bracketed_paste(false).build();
             let mut editor: Editor<Completion, DefaultHistory> = Editor::with_config(config)
-                .map_err(|error| Failure::internal(format!("the terminal cannot be used: {error}")))?;
+                .map_err(|error| Failure::internal(format!("cannot initialize the terminal: {error}")))?;
             editor.set_helper(Some(Completion::new()));
             if let Ok(above) = editor.create_external_printer() {
                 printer = Some(Arc::new(Mutex::new(above)) as _);
@@ -105,7 +105,7 @@ fn type_lines(editor: &mut Editor<Completion, DefaultHistory>, prompts: &std_mps
                 }
                 Err(ReadlineError::Interrupted) => {}
                 Err(ReadlineError::Eof) => return,
-                Err(error) => break Err(Failure::internal(format!("the terminal cannot be read: {error}"))),
+                Err(error) => break Err(Failure::internal(format!("cannot read from the terminal: {error}"))),
             }
         };
         if lines.blocking_send(line).is_err() {
@@ -122,14 +122,14 @@ fn read_lines(prompts: &std_mpsc::Receiver<String>, lines: &Lines) {
             Ok(0) => return,
             Ok(_) if text.len() as u64 == LINE_BYTES_MAX && !text.ends_with(b"\n") => {
                 let _ = input.skip_until(b'\n'); // the next line shows what is wrong
-                Err(Failure::usage("usage", format!("a line has more than {LINE_BYTES_MAX} bytes")))
+                Err(Failure::usage("usage", format!("the line exceeds {LINE_BYTES_MAX} bytes")))
             }
             Ok(_) => match String::from_utf8(text) {
                 // Notepad may start a script with a byte order mark.
                 Ok(text) => Ok(text.trim_start_matches('\u{feff}').to_owned()),
-                Err(_) => Err(Failure::usage("usage", "a line is not UTF-8")),
+                Err(_) => Err(Failure::usage("usage", "the line is not valid UTF-8")),
             },
-            Err(error) => Err(Failure::internal(format!("standard input cannot be read: {error}"))),
+            Err(error) => Err(Failure::internal(format!("cannot read standard input: {error}"))),
         };
         if lines.blocking_send(line).is_err() {
             return;

@@ -15,12 +15,13 @@ use crate::output::{progress, table};
 #[command(after_help = "\
 Examples:
   bankctl accounts
-  bankctl accounts --at 2026-11-30     # with all that counts for that day or an earlier one")]
+  bankctl accounts --at 2026-11-30     # by value date, up to and including that day")]
 pub struct AccountsArgs {
-    /// Answer from this node instead of asking a majority.
+    /// Read this node's possibly stale state without contacting a quorum.
     #[arg(long, conflicts_with = "at")]
     local: bool,
-    /// As they were: at the end of a day (2026-11-30), at a time ("2026-11-30 18:00"), a while ago (-7d), or after a block.
+    /// Show past balances: at the end of a day (2026-11-30), at a time ("2026-11-30 18:00"), at a relative time (-7d)
+    /// or after a block height.
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = when::when)]
     at: Option<When>,
 }

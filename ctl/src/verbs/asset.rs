@@ -13,7 +13,7 @@ use crate::output::table;
 /// `asset`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-A bank has assets from its genesis file on, or never. Neither code nor decimals ever change.
+A ledger supports assets only if its genesis file defines at least one. An asset's code and decimals cannot be changed.
 
 Examples:
   bankctl asset
@@ -29,11 +29,11 @@ pub struct AssetArgs {
 pub enum AssetAction {
     /// List all assets
     List,
-    /// Add one
+    /// Add an asset
     Add {
-        /// 2 to 15 of A-Z and 0-9, the first a letter.
+        /// Asset code: 2 to 15 characters from A-Z and 0-9, starting with a letter.
         code: String,
-        /// How many digits an amount has behind the point, 0 to 18.
+        /// Number of decimal places, 0 to 18.
         #[arg(long, value_name = "N", value_parser = number::<u8, 0, 18>)]
         decimals: u8,
         #[command(flatten)]
@@ -48,7 +48,7 @@ pub async fn run(context: &mut Context, args: AssetArgs) -> Result<(), Failure> 
     }
     let (assets, _) = context.node.assets(&[]).await?;
     context.out.result(AssetsBody::from(&assets), || match assets.iter().next() {
-        None => "this bank counts whole units and has no assets".to_owned(),
+        None => "this ledger has no assets; amounts are whole units".to_owned(),
         Some(_) => {
             let rows = assets.iter().map(|asset| [asset.to_string(), asset.decimals().to_string(), asset.tell(1)]);
             table(["ASSET", ">DECIMALS", ">SMALLEST"], rows)

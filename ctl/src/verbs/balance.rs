@@ -19,24 +19,25 @@ use crate::output::progress;
 #[command(after_help = "\
 Examples:
   bankctl balance alice
-  bankctl balance alice --local                 # this node's state, however old
+  bankctl balance alice --local                 # this node's state, possibly stale
   bankctl balance alice --at 2026-11-30         # at the end of that day
-  bankctl balance alice --at 12 --proof > a.txt # for: bankctl verify-receipt a.txt --keys keys.txt
-  bankctl balance mallory --proof               # that there is no such account")]
+  bankctl balance alice --at 12 --proof > a.txt # verify with: bankctl verify-receipt a.txt --keys keys.txt
+  bankctl balance mallory --proof               # proves that the account does not exist")]
 pub struct BalanceArgs {
     /// The account.
     #[arg(allow_hyphen_values = true)]
     account: String,
-    /// Answer from this node and say at which height, instead of asking a majority.
+    /// Read this node's possibly stale state, and show its height, without contacting a quorum.
     #[arg(long, conflicts_with_all = ["at", "proof"])]
     local: bool,
-    /// As it was: at the end of a day (2026-11-30), at a time ("2026-11-30 18:00"), a while ago (-7d), or after a block.
+    /// Show a past balance: at the end of a day (2026-11-30), at a time ("2026-11-30 18:00"), at a relative time (-7d)
+    /// or after a block height.
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = when::when)]
     at: Option<When>,
-    /// Print a proof of the balance, or that there is no such account, which anyone can check.
+    /// Print a proof of the balance, or of the account's absence, that can be verified offline.
     #[arg(long)]
     proof: bool,
-    /// Lead to this checkpoint, such as one that a witness has cosigned, instead of to the node's newest.
+    /// Anchor the proof to this checkpoint (for example, one cosigned by a witness) instead of the node's latest.
     #[arg(long, value_name = "FILE", requires = "proof")]
     checkpoint: Option<PathBuf>,
 }
@@ -57,7 +58,7 @@ pub async fn run(context: &mut Context, args: BalanceArgs) -> Result<(), Failure
         }
         Some(_) if args.proof => {
             let hint = "bankctl blocks --from WHEN lists blocks with their times";
-            Err(Failure::usage("bad_range", "a proof is about the balance after a block: --at HEIGHT").hint(hint))
+            Err(Failure::usage("bad_range", "a balance proof needs a block height: use --at HEIGHT").hint(hint))
         }
         Some(at) => past(context, &account, at).await,
         None => now(context, &account, args.local).await,

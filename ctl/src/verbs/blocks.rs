@@ -24,7 +24,7 @@ const COLUMNS: usize = 80;
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "Example:\n  bankctl block 12")]
 pub struct BlockArgs {
-    /// Its height.
+    /// Block height.
     #[arg(allow_hyphen_values = true, value_parser = height)]
     height: u64,
 }

@@ -14,14 +14,15 @@ use crate::files;
 /// `checkpoint`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-A checkpoint says how the chain began and how long it was. Keep one now and then: it shows later that nothing was rewritten.
+A checkpoint is a signed commitment to the chain's length and contents. Save one periodically to prove later that history \
+was not rewritten.
 
 Examples:
   bankctl checkpoint > monday.txt
   bankctl checkpoint --min-height 12 --timeout 30s   # wait until block 12 is covered
   bankctl verify --checkpoint monday.txt")]
 pub struct CheckpointArgs {
-    /// Wait until it covers the block with this height.
+    /// Wait for a checkpoint that covers this block height.
     #[arg(long, value_name = "HEIGHT", allow_hyphen_values = true, value_parser = height)]
     min_height: Option<u64>,
 }
@@ -44,6 +45,6 @@ pub fn from_file(path: Option<&Path>, height: u64) -> Result<Option<Checkpoint>,
         return Ok(Some(checkpoint));
     }
     let (size, path) = (checkpoint.head.size, path.display());
-    let message = format!("{path} covers {size} blocks, and the block in question has the height {height}");
+    let message = format!("{path} covers only {size} blocks, but the proof is for the block at height {height}");
     Err(Failure::usage("bad_range", message).hint("use a newer checkpoint"))
 }

@@ -15,18 +15,18 @@ use crate::files::{self, not_valid, unproven};
 /// `consistency`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-Exit code 6: the node's chain does not begin with that of OLD: its end was cut off, or history was rewritten.
+Exits with code 6 if the node's chain does not extend OLD, which means that it was truncated or rewritten.
 
 Examples:
   bankctl checkpoint > monday.txt
-  bankctl consistency monday.txt > since-monday.txt             # up to the node's newest checkpoint
-  bankctl consistency monday.txt friday.txt --keys keys.txt     # checks the signatures as well")]
+  bankctl consistency monday.txt > since-monday.txt             # up to the node's latest checkpoint
+  bankctl consistency monday.txt friday.txt --keys keys.txt     # also verifies the signatures")]
 pub struct ConsistencyArgs {
     /// The older checkpoint.
     old: PathBuf,
-    /// The newer one; the node's newest if not given.
+    /// The newer checkpoint. Default: the node's latest.
     new: Option<PathBuf>,
-    /// The keys of the bank's members, and of witnesses: who must have signed both.
+    /// Keys file of the members and witnesses that must have signed both checkpoints.
     #[arg(long, value_name = "FILE")]
     keys: Option<PathBuf>,
 }
@@ -45,8 +45,8 @@ pub async fn run(context: &mut Context, args: ConsistencyArgs) -> Result<(), Fai
             let new = files::checkpoint(path)?;
             if new.head.size < old.head.size {
                 let (old, new) = (old.head.size, new.head.size);
-                let message = format!("the first checkpoint has {old} blocks, the second only {new}");
-                return Err(Failure::usage("bad_range", message).hint("give the older one first"));
+                let message = format!("the first checkpoint covers {old} blocks, but the second only {new}");
+                return Err(Failure::usage("bad_range", message).hint("pass the older checkpoint first"));
             }
             new
         }
@@ -83,13 +83,12 @@ pub async fn newest_after(node: &NodeClient, known: &Head) -> Result<Checkpoint,
 fn rolled_back(known: &Head, height: u64, newest: Option<&Checkpoint>) -> Failure {
     let now = newest.map_or_else(String::new, |newest| format!("\nnow:   {}", told(&newest.head)));
     let message = format!(
-        "the bank was rolled back: it has only {} blocks now; the end of its chain was cut off, or older copies of its \
-         disks were put back\n\
-         known: {}{now}",
+        "the ledger was rolled back to {} blocks: its chain was truncated, or its disks were restored from older \
+         copies\nknown: {}{now}",
         height.saturating_add(1),
         told(known)
     );
-    not_valid("rolled_back", message).hint("keep both checkpoints: they are the evidence")
+    not_valid("rolled_back", message).hint("keep both checkpoints as evidence")
 }
 
 /// Asks for the proof, and checks it.
@@ -99,17 +98,18 @@ pub async fn extends(node: &NodeClient, old: &Head, new: Checkpoint) -> Result<C
         Ok(_) => Ok(proof),
         Err(error) => {
             let message = format!(
-                "the chain does not begin with that of the older checkpoint: history was rewritten, or they are of \
-                 different banks ({error})\nolder: {}\nnewer: {}",
+                "the chain does not extend the older checkpoint: history was rewritten, or the checkpoints \
+                 belong to different clusters ({error})\n\
+                 older: {}\nnewer: {}",
                 told(old),
                 told(&proof.new.head)
             );
-            Err(not_valid("rewritten", message).hint("keep both checkpoints: they are the evidence"))
+            Err(not_valid("rewritten", message).hint("keep both checkpoints as evidence"))
         }
     }
 }
 
 /// A head in a line.
 fn told(head: &Head) -> String {
-    format!("{} blocks, root {}, of {}", head.size, head.root, raftbank_proofs::origin(&head.cluster_id))
+    format!("{} blocks, root {}, origin {}", head.size, head.root, raftbank_proofs::origin(&head.cluster_id))
 }

@@ -21,11 +21,11 @@ use crate::failure::Failure;
 #[command(after_help = "\
 Examples:
   bankctl diff raftbank-dev/n1.sock raftbank-dev/n2.sock
-  bankctl diff /run/raftbank/raftbankd.sock /var/lib/raftbank.damaged")]
+  bankctl diff /run/raftbank/raftbankd.sock /var/lib/raftbank.corrupt")]
 pub struct DiffArgs {
-    /// A running node's socket, or a stopped node's data folder.
+    /// A running node's socket, or a stopped node's data directory.
     a: String,
-    /// The other one.
+    /// The socket or data directory to compare it with.
     b: String,
 }
 
@@ -44,7 +44,7 @@ impl Sum {
     fn enter(&mut self, block: &Block, committed: bool) {
         let due = self.blocks + self.uncommitted;
         if block.header.height != due && self.broken.is_none() {
-            self.broken = Some(format!("block {} stands where block {due} should", block.header.height));
+            self.broken = Some(format!("found block {} where block {due} was expected", block.header.height));
         }
         if committed {
             self.books.apply(block);
@@ -155,21 +155,17 @@ impl Report<'_> {
             None => {
                 let [a, b] = [0, 1].map(|at| self.sums[at].blocks + self.sums[at].uncommitted);
                 lines.push(match a.cmp(&b) {
-                    Ordering::Equal => format!("chains        the same {a} blocks"),
+                    Ordering::Equal => format!("chains        identical, {a} blocks"),
                     Ordering::Less => {
-                        format!("chains        the same; {} has {} blocks more", self.names[1], b - a)
+                        format!("chains        consistent; {} is {} blocks ahead", self.names[1], b - a)
                     }
                     Ordering::Greater => {
-                        format!("chains        the same; {} has {} blocks more", self.names[0], a - b)
+                        format!("chains        consistent; {} is {} blocks ahead", self.names[0], a - b)
                     }
                 });
             }
             Some(differ) => {
-                lines.push(format!(
-                    "chains        differ from block {} on: {}",
-                    differ.height,
-                    differ.fields.join(", ")
-                ));
+                lines.push(format!("chains        diverge at block {}: {}", differ.height, differ.fields.join(", ")));
                 for at in 0..2 {
                     let state = if differ.committed[at] { "committed" } else { "not known to be committed" };
                     lines.push(format!("  {}: {}, {state}", self.names[at], differ.hashes[at]));
@@ -180,8 +176,9 @@ impl Report<'_> {
             }
         }
         for (at, remarks) in self.remarks.iter().enumerate() {
-            let stopped = remarks.stopped.iter().map(|reason| format!("  it stopped: {reason}"));
-            let damage = self.sums[at].broken.iter().chain(&remarks.damage).map(|damage| format!("  damage: {damage}"));
+            let stopped = remarks.stopped.iter().map(|reason| format!("  stopped: {reason}"));
+            let damage =
+                self.sums[at].broken.iter().chain(&remarks.damage).map(|damage| format!("  corruption: {damage}"));
             let told: Vec<String> = stopped.chain(damage).collect();
             if !told.is_empty() {
                 lines.push(self.names[at].to_owned());

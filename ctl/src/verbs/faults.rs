@@ -42,64 +42,64 @@ pub struct LinkArgs {
 /// What to do about the partition.
 #[derive(Clone, Debug, Subcommand)]
 enum PartitionAction {
-    /// Show the groups
+    /// Show the current partition
     Show,
-    /// Nodes of different groups no longer reach each other
+    /// Split the nodes into groups that cannot reach each other
     Set {
-        /// Groups separated by a slash, nodes by a comma: n1,n2/n3. Every node exactly once.
+        /// Groups separated by slashes, nodes by commas, such as n1,n2/n3. List every node exactly once.
         #[arg(allow_hyphen_values = true)]
         groups: String,
-        /// Heal by itself after this time.
+        /// Heal automatically after this long.
         #[arg(long = "for", value_name = "DURATION", value_parser = duration)]
         for_: Option<Duration>,
     },
-    /// Back to one group
+    /// Remove the partition
     Heal,
 }
 
 /// What to do about links.
 #[derive(Clone, Debug, Subcommand)]
 enum LinkAction {
-    /// Show cuts, delay and loss
+    /// Show cut links, delay and message loss
     Show,
-    /// Drop everything between two nodes
+    /// Drop all messages between two nodes
     Cut {
-        /// A node.
+        /// The first node.
         a: String,
-        /// Another node.
+        /// The second node.
         b: String,
-        /// Only from the first to the second.
+        /// Drop only messages from the first node to the second.
         #[arg(long)]
         one_way: bool,
-        /// Restore by itself after this time.
+        /// Restore the link automatically after this long.
         #[arg(long = "for", value_name = "DURATION", value_parser = duration)]
         for_: Option<Duration>,
     },
-    /// Undo a cut, in both directions
+    /// Restore a cut link in both directions
     Restore {
-        /// A node.
+        /// The first node.
         a: String,
-        /// Another node.
+        /// The second node.
         b: String,
     },
-    /// Hold each message back for a random time of its own
+    /// Delay each message by a random time
     Delay {
-        /// MIN..MAX, such as 1s..5s or 10ms..200ms; one value for both; 0 for none.
+        /// MIN..MAX, such as 1s..5s or 10ms..200ms; a single value for a fixed delay; 0 for none.
         range: String,
-        /// End by itself after this time.
+        /// Remove the delay automatically after this long.
         #[arg(long = "for", value_name = "DURATION", value_parser = duration)]
         for_: Option<Duration>,
     },
     /// Drop messages at random
     Loss {
-        /// 0 to 100.
+        /// Percentage of messages to drop, 0 to 100.
         #[arg(allow_hyphen_values = true)]
         percent: String,
-        /// End by itself after this time.
+        /// Stop dropping messages automatically after this long.
         #[arg(long = "for", value_name = "DURATION", value_parser = duration)]
         for_: Option<Duration>,
     },
-    /// No cuts, no delay, no loss
+    /// Clear all cuts, delay and message loss
     Clear,
 }
 
@@ -151,7 +151,7 @@ pub async fn link(context: &mut Context, args: LinkArgs) -> Result<(), Failure> 
 /// A fault holds on all ways, or it is said where not.
 fn tell_not_at(relays: &[String]) {
     for relay in relays {
-        note(&format!("the relay at {relay} does not know of it (yet): what goes over that one is not concerned"));
+        note(&format!("the relay at {relay} has not applied this change yet, so traffic through it is unaffected"));
     }
 }
 
@@ -190,7 +190,10 @@ fn seconds(ms: u64) -> u64 {
 /// Reads `MIN..MAX`.
 pub fn delay(range: &str) -> Result<(u32, u32), Failure> {
     let wrong = || {
-        Failure::usage("bad_delay", format!("{range:?} is not a delay; write MIN..MAX, such as 10ms..200ms or 1s..5s"))
+        Failure::usage(
+            "bad_delay",
+            format!("invalid delay {range:?}: expected MIN..MAX, such as 10ms..200ms or 1s..5s"),
+        )
     };
     let one = |text: &str| {
         if text == "0" {
@@ -213,7 +216,7 @@ pub fn delay(range: &str) -> Result<(u32, u32), Failure> {
         None => (one(range)?, one(range)?),
     };
     if min > max {
-        return Err(Failure::usage("bad_delay", format!("{range:?}: the first value must not be above the second")));
+        return Err(Failure::usage("bad_delay", format!("invalid delay {range:?}: the minimum exceeds the maximum")));
     }
     Ok((min, max))
 }
@@ -221,7 +224,7 @@ pub fn delay(range: &str) -> Result<(u32, u32), Failure> {
 pub fn loss(text: &str) -> Result<f64, Failure> {
     match text.trim_end_matches('%').parse::<f64>() {
         Ok(percent) if (0.0..=100.0).contains(&percent) => Ok(percent),
-        _ => Err(Failure::usage("bad_loss", format!("{text:?} is not a loss; write a per cent from 0 to 100"))),
+        _ => Err(Failure::usage("bad_loss", format!("invalid loss {text:?}: expected a percentage from 0 to 100"))),
     }
 }
 
@@ -265,8 +268,8 @@ pub async fn ordered(relay: &RelayClient) -> Vec<Fault> {
 
 fn of_partition(PartitionReply { groups, heals_in_ms, .. }: &PartitionReply) -> Option<Fault> {
     let groups: Vec<String> = groups.iter().map(|group| group.join(",")).collect();
-    let heals = heals_in_ms.map_or_else(String::new, |ms| format!(", for {} s more", ms.div_ceil(1_000)));
-    let what = format!("the relay keeps these apart, as ordered: {}{heals}", groups.join(" / "));
+    let heals = heals_in_ms.map_or_else(String::new, |ms| format!(", heals in {} s", ms.div_ceil(1_000)));
+    let what = format!("an injected partition is active: {}{heals}", groups.join(" / "));
     (groups.len() > 1).then_some(Fault { what, end: "bankctl partition heal" })
 }
 
@@ -277,9 +280,9 @@ fn of_link(link: &LinkReply) -> Option<Fault> {
         ordered.push(format!("delays each message by {min}..{max} ms"));
     }
     if *loss_percent > 0.0 {
-        ordered.push(format!("loses {loss_percent} % of the messages"));
+        ordered.push(format!("drops {loss_percent} % of messages"));
     }
-    let what = format!("the relay {}, as ordered", ordered.join(", "));
+    let what = format!("injected link faults are active: the relay {}", ordered.join(", "));
     (!ordered.is_empty()).then_some(Fault { what, end: "bankctl link clear" })
 }
 

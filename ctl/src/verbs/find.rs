@@ -20,15 +20,15 @@ Examples:
   bankctl find rent
   bankctl find --amount 12.50 --from 2026-11-01 --to 2026-11-30
   bankctl find --account shop order-17
-  bankctl find --by kim                      # what kim has asked for")]
+  bankctl find --by kim                      # payments requested by kim")]
 pub struct FindArgs {
-    /// A part of the memo or of the id, in capitals or not.
+    /// Text to find in the memo or id (case-insensitive).
     #[arg(allow_hyphen_values = true)]
     text: Option<String>,
     /// Only payments from or to this account.
     #[arg(long, value_name = "ACCOUNT", allow_hyphen_values = true)]
     account: Option<String>,
-    /// Only payments of exactly this much, in any asset.
+    /// Only payments of exactly this amount, in any asset.
     #[arg(long, value_name = "AMOUNT", allow_hyphen_values = true)]
     amount: Option<String>,
     #[command(flatten)]
@@ -75,7 +75,7 @@ pub async fn run(context: &mut Context, args: FindArgs) -> Result<(), Failure> {
         table(["DATE", "ID", "VERB", "FROM", "TO", ">AMOUNT", "MEMO"], rows)
     });
     if found.is_empty() {
-        note("nothing was found");
+        note("no matching payments");
     }
     Ok(())
 }

@@ -22,20 +22,20 @@ use crate::output::{bytes, json_line, note, reader_has_gone, table};
 Examples:
   bankctl get motd
   bankctl get --list           # all keys, with the sizes of their values
-  bankctl get --list prices/   # only those that begin so"
+  bankctl get --list prices/   # only keys with this prefix"
 )]
 pub struct GetArgs {
-    /// The key; with --list, what the keys begin with.
+    /// The key, or with --list a key prefix.
     #[arg(allow_hyphen_values = true, required_unless_present = "list")]
     key: Option<String>,
     /// List keys instead of showing a value.
     #[arg(long)]
     list: bool,
-    /// Only the first so many.
+    /// List at most this many keys.
     #[arg(long, value_name = "N", requires = "list", allow_hyphen_values = true,
         value_parser = number::<usize, 1, { u64::MAX }>)]
     limit: Option<usize>,
-    /// Answer from this node instead of asking a majority.
+    /// Read this node's possibly stale state without contacting a quorum.
     #[arg(long)]
     local: bool,
 }
@@ -47,7 +47,7 @@ pub async fn run(context: &mut Context, args: GetArgs) -> Result<(), Failure> {
         return keys(context, &key, limit.unwrap_or(usize::MAX), local).await;
     }
     if key.is_empty() || key.len() > KEY_BYTES_MAX {
-        let message = format!("a key has 1 to {KEY_BYTES_MAX} bytes; this one has {}", key.len());
+        let message = format!("a key must be 1 to {KEY_BYTES_MAX} bytes long, but this one is {}", key.len());
         return Err(Failure::usage("bad_key", message));
     }
     let ValueReply { value, height, .. } = context.answer(context.node.get(key.as_str(), local)).await?;
@@ -103,7 +103,7 @@ async fn keys(context: &mut Context, prefix: &str, limit: usize, local: bool) ->
         }
     }
     if more {
-        note(&format!("there are more; --limit {limit} leaves them out"));
+        note(&format!("more keys exist; the list was truncated by --limit {limit}"));
     }
     Ok(())
 }

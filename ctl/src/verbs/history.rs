@@ -13,20 +13,20 @@ use crate::output::{progress, to_object};
 /// `history`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-Refused requests are shown, too; they changed nothing.
+Includes refused requests, which had no effect on the balance.
 
 Examples:
   bankctl history alice
-  bankctl history alice --limit 20               # the newest 20
+  bankctl history alice --limit 20               # the latest 20
   bankctl history alice --from -7d
-  bankctl -o jsonl history alice --from 100      # one object a line")]
+  bankctl -o jsonl history alice --from 100      # one object per line")]
 pub struct HistoryArgs {
     /// The account.
     #[arg(allow_hyphen_values = true)]
     account: String,
     #[command(flatten)]
     span: SpanArg,
-    /// Only the newest so many.
+    /// Show only this many of the latest requests.
     #[arg(long, value_name = "N", allow_hyphen_values = true, value_parser = number::<u64, 1, { u64::MAX }>)]
     limit: Option<u64>,
 }

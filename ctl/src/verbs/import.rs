@@ -13,17 +13,17 @@ use crate::output::note;
 /// `import`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-Every block is executed again on the way in; block 0 must be that of the genesis file, and the data folder must not be there.
-A bank of one member simply runs from it. In a bank of several, all members are imported from the same export, or none:
-the peers of an imported node refuse it.
+Every block is re-executed during the import. Block 0 must match the genesis file, and the data directory must not exist.
+A single-node cluster can start from the result directly. In a larger cluster, import the same export on every member: \
+peers that were not imported reject an imported node.
 
 Examples:
   bankctl import chain.jsonl --config /etc/raftbank/raftbankd.toml
   zcat chain.jsonl.gz | bankctl import - --config n1.toml")]
 pub struct ImportArgs {
-    /// A complete export, as `export` prints it; `-`: standard input.
+    /// A full export from `bankctl export`, or `-` for standard input.
     file: PathBuf,
-    /// The node's configuration.
+    /// The node's configuration file.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
 }
@@ -33,7 +33,7 @@ pub fn run(context: &Context, args: ImportArgs) -> Result<(), Failure> {
     let arguments = ["--config".as_ref(), args.config.as_os_str(), "--import".as_ref(), file.as_os_str()];
     raftbankd::run(context.out, &arguments, "not_imported")?;
     if !context.out.is_json() {
-        note("a bank of one member runs from it; in a bank of several all members must be imported from this export");
+        note("a single-node cluster can start now; in a larger cluster, import the same export on every member first");
     }
     Ok(())
 }

@@ -16,15 +16,15 @@ use crate::output::{json_line, note, progress_bar, to_object};
 /// `keys`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-Whoever holds this file decides by it whom to believe: get it on a way that you trust, and keep it.
+The keys file is the root of trust for every proof. Obtain it over a trusted channel and keep it.
 
 Examples:
   bankctl keys > keys.txt
-  bankctl keys --since keys.txt > new-keys.txt          # after members have changed; old receipts stay valid
+  bankctl keys --since keys.txt > new-keys.txt          # after a membership change; old receipts stay valid
   bankctl verify-receipt invoice-17.txt --keys keys.txt")]
 pub struct KeysArgs {
-    /// Go on from this keys file, or from the bank's genesis file: adds every change of the members since, each signed by a
-    /// majority of those before. Whoever trusts the old file can trust the new one, wherever it comes from.
+    /// Extend this keys file, or the cluster's genesis file, with every later membership change, each signed by a
+    /// quorum of the previous members. If you trust the old file you can trust the result, whichever node served it.
     #[arg(long, value_name = "FILE")]
     since: Option<PathBuf>,
     /// Write the keys file here instead of to standard output.
@@ -46,7 +46,7 @@ pub async fn run(context: &mut Context, args: KeysArgs) -> Result<(), Failure> {
     if context.out.is_json() {
         json_line(to_object(&body));
     }
-    note(&format!("the keys of {} members are in {}", body.members.len(), path.display()));
+    note(&format!("wrote the keys of {} members to {}", body.members.len(), path.display()));
     Ok(())
 }
 
@@ -55,7 +55,7 @@ fn known(path: &Path) -> Result<Keys, Failure> {
     let bytes = files::raw(path, KEYS_BYTES_MAX)?;
     if bytes.is_empty() {
         let message = format!("{} is empty", path.display());
-        let hint = "to bring a file up to date in its place, use --out: `> FILE` empties it first";
+        let hint = "to update a file in place, use --out; `> FILE` truncates it before it is read";
         return Err(Failure::usage("empty_file", message).hint(hint));
     }
     match toml::from_slice::<Genesis>(&bytes).ok().and_then(|genesis| Some((genesis.block().ok()?, genesis.members))) {
@@ -69,13 +69,13 @@ pub async fn follow(node: &NodeClient, mut keys: Keys) -> Result<Keys, Failure> 
     let now = keys_of(&node.status().await?)?;
     if keys.cluster_id() != now.cluster_id() {
         let message = format!(
-            "the keys are of {}, and the node is of {}: another bank, or the same one that was founded anew",
+            "the keys belong to {}, but the node to {}: it is a different cluster, or a new one was forced with \
+             --refound",
             keys.origin(),
             now.origin()
         );
-        return Err(
-            not_valid("other_bank", message).hint("ask who runs the bank, on a way that you trust, for its keys file")
-        );
+        return Err(not_valid("other_bank", message)
+            .hint("get the current keys file from the cluster's operator over a trusted channel"));
     }
     if is_same(&keys, &now) {
         return Ok(keys);
@@ -95,8 +95,9 @@ pub async fn follow(node: &NodeClient, mut keys: Keys) -> Result<Keys, Failure> 
     let old = keys.clone();
     let mut changes = changes.into_iter().skip_while(|change| old.clone().follow(change.clone()).is_err()).peekable();
     if changes.peek().is_none() {
-        let message = "other members vote now, and none of the changes was signed by a majority of those in the file";
-        let hint = "if a change was made just now, ask again in a moment; if not, get the keys file from who you trust";
+        let message = "the voters have changed, but no change is signed by a quorum of the members in the keys file";
+        let hint = "if the membership has just changed, retry in a moment; otherwise get a new keys file from a source you \
+         trust";
         return Err(not_valid("not_signed", message.to_owned()).hint(hint));
     }
     changes.try_for_each(|change| keys.follow(change)).map_err(|error| not_valid("not_signed", error.to_string()))?;

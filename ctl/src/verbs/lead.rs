@@ -9,12 +9,12 @@ use crate::failure::Failure;
 /// `lead`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-You can ask any node. Payments that are under way are carried out by the new leader.
+Any node accepts this command. The new leader completes requests that are in flight.
 
 Example:
   bankctl lead n2")]
 pub struct LeadArgs {
-    /// The member's name.
+    /// The member that should become the leader.
     #[arg(allow_hyphen_values = true)]
     node: String,
 }

@@ -17,7 +17,7 @@ pub const SCHEMA: Schema = Schema {
     columns: &[Column::From, Column::To, Column::Amount, Column::Memo],
     bytes_max: 1 << 20,
     rows_max: LEGS_MAX,
-    too_many: "transfers can be linked; what need not be all or none goes with bankctl transfer --batch",
+    too_many: "transfers can be linked; if they need not be atomic, use bankctl transfer --batch",
 };
 
 /// `linked`.
@@ -25,12 +25,12 @@ pub const SCHEMA: Schema = Schema {
 #[command(after_help = "\
 Examples:
   bankctl linked wages.csv --id wages-may       # rows: from,to,amount[,memo]; 2 to 128
-  bankctl linked wages.csv --dry-run            # show the rows as understood
+  bankctl linked wages.csv --dry-run            # preview the parsed rows
   printf 'alice,bob,40\\nbob,carol,15\\n' | bankctl linked -")]
 pub struct LinkedArgs {
     /// A CSV file of `from,to,amount[,memo]` (`-`: standard input). A header may name the columns, in any order.
     file: PathBuf,
-    /// For rows without a memo of their own.
+    /// Applies to rows that have no memo.
     #[command(flatten)]
     memo: MemoArg,
     #[command(flatten)]
@@ -46,8 +46,12 @@ pub async fn run(context: &mut Context, args: LinkedArgs) -> Result<(), Failure>
     file.warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
     if file.row_count() < LEGS_MIN {
         let count = file.row_count();
-        let message = format!("at least {LEGS_MIN} transfers are linked; the file has {count} (nothing was executed)");
-        return Err(Failure::usage("too_few_rows", message).hint("one alone: bankctl transfer FROM TO AMOUNT"));
+        let message = format!(
+            "a linked request needs at least {LEGS_MIN} transfers, but the file has {count} (nothing was executed)"
+        );
+        return Err(
+            Failure::usage("too_few_rows", message).hint("for a single transfer: bankctl transfer FROM TO AMOUNT")
+        );
     }
     let mut priced = Priced::new(file, &context.node).await?;
     let mut rows: Vec<(Row, Money)> = priced.rows()?.collect::<Result<_, _>>()?;
@@ -82,7 +86,7 @@ pub async fn run(context: &mut Context, args: LinkedArgs) -> Result<(), Failure>
 fn value_date(rows: &[(Row, Money)], mut date: Option<Day>) -> Result<Option<Day>, Failure> {
     for (row, _) in rows {
         if let Some((own, other)) = row.date.zip(date).filter(|(own, other)| own != other) {
-            let message = format!("linked transfers share one value date, but this row has {own} and not {other}");
+            let message = format!("linked transfers share one value date, but this row has {own} instead of {other}");
             let hint = "give all rows the same date, or use bankctl transfer --batch";
             return Err(at_line(row.line, Failure::usage("bad_date", message).hint(hint)));
         }

@@ -27,8 +27,8 @@ const TELL_EVERY: Duration = Duration::from_secs(5);
 /// `member`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-A member's key is what `raftbankd --key` prints on its machine. The join file tells a new member whom to talk with; it holds the
-secret of the relays, so keep it to yourself. Members are changed as root, or as the user that the node runs as.
+Get a member's key by running `raftbankd --key` on its machine. The join file tells a new member how to reach the \
+cluster; it contains the relay secret, so keep it private. Run membership changes as root or as the node's user.
 
 Examples:
   bankctl member
@@ -43,35 +43,35 @@ pub struct MemberArgs {
 /// What to do about the members.
 #[derive(Clone, Debug, Subcommand)]
 enum Action {
-    /// Show names, numbers, roles and keys
+    /// List members with their numbers, roles and keys
     List,
-    /// Let a member in, or back in after its disk was lost; prints its join file
+    /// Add a member, or re-add one that lost its disk, and print its join file
     Add {
         #[command(flatten)]
         new: New,
-        /// It gets no vote: it holds a copy and answers reads.
+        /// Add it as a learner, which replicates the ledger and serves reads but does not vote.
         #[arg(long)]
         learner: bool,
         #[command(flatten)]
         force: Force,
     },
-    /// Let a member go
+    /// Remove a member
     Remove {
-        /// Its name.
+        /// The member's name.
         name: String,
         #[command(flatten)]
         force: Force,
     },
-    /// Put a member in the place of another one; prints its join file, and waits
+    /// Replace a member: print the new one's join file and wait for it to catch up
     Replace {
-        /// Who goes.
+        /// The member to remove.
         old: String,
         #[command(flatten)]
         new: New,
         #[command(flatten)]
         force: Force,
     },
-    /// Give a member another key
+    /// Rotate a member's key
     Rekey {
         #[command(flatten)]
         new: New,
@@ -83,16 +83,16 @@ enum Action {
 /// A member and its key.
 #[derive(Clone, Debug, Args)]
 struct New {
-    /// Its name.
+    /// The member's name.
     name: String,
-    /// Its public key: 64 hexadecimal digits.
+    /// The member's public key (64 hexadecimal digits).
     key: String,
 }
 
 /// Whatever the leader thinks of it.
 #[derive(Clone, Copy, Debug, Args)]
 struct Force {
-    /// Do it even if the bank may stand still after that, or a running member is shut out.
+    /// Proceed even if the cluster may lose quorum or a running member would be locked out.
     #[arg(long)]
     force: bool,
 }
@@ -124,8 +124,11 @@ pub async fn run(context: &mut Context, args: MemberArgs) -> Result<(), Failure>
         Action::Remove { name: text, force } => {
             let name = name(&text)?;
             let was_member = remove(&context.node, &name, force.force).await?;
-            let rest = if was_member { " any more. On its machine, stop it" } else { "" };
-            done(context, &format!("{name} is no member{rest}"));
+            let text = match was_member {
+                true => format!("{name} was removed; stop it on its machine"),
+                false => format!("{name} is not a member"),
+            };
+            done(context, &text);
             Ok(())
         }
         Action::Replace { old, new, force } => {
@@ -140,7 +143,9 @@ pub async fn run(context: &mut Context, args: MemberArgs) -> Result<(), Failure>
             }
             done(
                 context,
-                &format!("{name} has this key now. Whoever checks receipts gets a new keys file: bankctl keys"),
+                &format!(
+                    "{name} now has this key; anyone who verifies receipts needs a new keys file from bankctl keys"
+                ),
             );
             Ok(())
         }
@@ -179,7 +184,7 @@ pub async fn add(node: &NodeClient, name: &NodeName, key: MemberKey, votes: bool
         member.key == key.0 && member.part == part && !has_come
     };
     if member(&status, name).is_some_and(is_awaited) {
-        note(&format!("{name} was added before, and has not come yet: this is its join file again"));
+        note(&format!("{name} was already added but has not joined yet; printing its join file again"));
         return Ok(());
     }
     change(node, MemberChange::Add { name: name.clone(), key, votes }, force).await
@@ -194,7 +199,10 @@ pub fn votes(status: &StatusReply, name: &NodeName) -> bool {
 async fn invite(context: &Context, name: &NodeName) -> Result<(), Failure> {
     let text = context.node.invite(name.as_str()).await?;
     context.out.file(json!({ "member": name.as_str(), "join": text }), &text);
-    note("on its machine: raftbankd --init --join FILE, and start it. How far it is: bankctl member");
+    note(
+        "on the new member, run raftbankd --init --join FILE and start the node; track its progress with bankctl \
+         member",
+    );
     Ok(())
 }
 
@@ -210,7 +218,7 @@ async fn replace(
     let runs = member(&status, old).map(|old| old.reachable);
     if runs == Some(false) {
         remove(&context.node, old, force).await?;
-        note(&format!("{old} does not run, so it goes first: it is no member any more"));
+        note(&format!("{old} is unreachable, so it was removed first"));
     }
     let is_its = |member: &&MemberStatus| member.key == key.0;
     let has_come = |member: &MemberStatus| member.part == MemberPart::Voter || member.reachable;
@@ -230,8 +238,11 @@ async fn replace(
         }
         let height = new.map_or(0, |new| new.height);
         if Instant::now() >= deadline {
-            let what = format!("{old} stays until {name} votes, and {name} is at block {height} of {}", status.height);
-            let hint = "repeat this command later, or let it wait: --timeout 10m";
+            let what = format!(
+                "{old} remains a member until {name} is a voter; {name} is at block {height} of {}",
+                status.height
+            );
+            let hint = "rerun this command later, or wait longer with --timeout 10m";
             return Err(Failure::new(FailKind::NotExecuted, "not_caught_up", what).hint(hint));
         }
         if told.elapsed() >= TELL_EVERY {
@@ -241,7 +252,7 @@ async fn replace(
         sleep(LOOK_EVERY).await;
     }
     remove(&context.node, old, force).await?;
-    note(&format!("{name} votes, and {old} is no member any more. On its machine, stop it"));
+    note(&format!("{name} is now a voter and {old} was removed; stop {old} on its machine"));
     Ok(())
 }
 
@@ -254,8 +265,8 @@ async fn remove(node: &NodeClient, name: &NodeName, force: bool) -> Result<bool,
     if signed(node, Instant::now() + node.timeout()).await? {
         return Ok(is_member);
     }
-    let what = "the change is made, but not signed by a majority of the members before";
-    let hint = "leave all of them running, and repeat this command later";
+    let what = "the change is committed, but a quorum of the previous members has not signed it yet";
+    let hint = "keep all of them running and rerun this command later";
     Err(Failure::new(FailKind::Unknown, "change_not_signed", what.to_owned()).hint(hint))
 }
 
@@ -288,7 +299,7 @@ async fn change(node: &NodeClient, change: MemberChange, force: bool) -> Result<
         let written = node.change_members(&request, force).await.map_err(|error| {
             let forced = ["member_running", "no_majority_left"].contains(&error.code.as_str());
             let failure = Failure::from(error);
-            if forced { failure.hint("if you know better: the same with --force") } else { failure }
+            if forced { failure.hint("to override this check, rerun with --force") } else { failure }
         })?;
         match written.outcome {
             WriteOutcome::Committed => return Ok(()),

@@ -17,7 +17,7 @@ const SHOWN_MAX: usize = 1_000;
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "Examples:\n  bankctl pending\n  bankctl pending alice\n  bankctl -o json pending")]
 pub struct PendingArgs {
-    /// Only those from or to this account.
+    /// Only holds from or to this account.
     #[arg(allow_hyphen_values = true)]
     account: Option<String>,
 }
@@ -50,7 +50,7 @@ pub async fn run(context: &mut Context, args: PendingArgs) -> Result<(), Failure
             context.out.rows(&columns, HoldsBody::new(&held, account.as_ref()), String::new);
         }
         Format::Table => {
-            let more = if held.rows.len() > SHOWN_MAX { "; there are more: -o json lists all" } else { "" };
+            let more = if held.rows.len() > SHOWN_MAX { "; truncated, use -o json to list all" } else { "" };
             held.rows.truncate(SHOWN_MAX);
             let cells = held.rows.iter().map(|(id, pending)| {
                 let Pending { from, to, amount, expires_ms, status, not_by, .. } = pending;

@@ -28,7 +28,7 @@ pub async fn run(context: &mut Context) -> Result<(), Failure> {
         }
     }
     if (rows.len() as u64) < total {
-        note(&format!("these are the oldest {} of {total} requests", rows.len()));
+        note(&format!("showing the oldest {} of {total} requests", rows.len()));
     }
     Ok(())
 }

@@ -12,8 +12,7 @@ use crate::output::{Out, bytes};
 /// Runs it with these arguments. It prints its results itself; `code` is for a failure of which it only says a sentence.
 pub fn run(out: Out, arguments: &[&OsStr], code: &str) -> Result<(), Failure> {
     let program = command::binary("raftbankd")?;
-    let trouble =
-        |error: std::io::Error| Failure::internal(format!("{} cannot be started: {error}", program.display()));
+    let trouble = |error: std::io::Error| Failure::internal(format!("cannot start {}: {error}", program.display()));
     let mut command = Command::new(&program);
     command.args(arguments).stdin(Stdio::inherit());
     if !out.is_json() {

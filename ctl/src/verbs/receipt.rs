@@ -18,17 +18,17 @@ use crate::output::note;
 #[command(after_help = "\
 Examples:
   bankctl receipt invoice-17 > invoice-17.txt
-  bankctl verify-receipt invoice-17.txt --keys keys.txt    # with no server at all
+  bankctl verify-receipt invoice-17.txt --keys keys.txt    # works offline
   bankctl receipt invoice-17 --checkpoint cosigned.txt     # with a witness's signature
-  bankctl receipt logo --request-out logo.json > logo.txt  # of a request that is too long for a receipt")]
+  bankctl receipt logo --request-out logo.json > logo.txt  # for a request too large to embed")]
 pub struct ReceiptArgs {
-    /// The request's id.
+    /// The request id.
     #[arg(allow_hyphen_values = true)]
     id: String,
-    /// Write the request here, too, as a JSON line.
+    /// Also write the request to this file, as one line of JSON.
     #[arg(long, value_name = "FILE")]
     request_out: Option<PathBuf>,
-    /// Lead to this checkpoint, such as one that a witness has cosigned, instead of to the node's newest.
+    /// Anchor the receipt to this checkpoint (for example, one cosigned by a witness) instead of the node's latest.
     #[arg(long, value_name = "FILE")]
     checkpoint: Option<PathBuf>,
 }
@@ -44,8 +44,8 @@ pub async fn run(context: &mut Context, args: ReceiptArgs) -> Result<(), Failure
     if receipt.request_apart && args.request_out.is_none() {
         let id = &args.id;
         note(&format!(
-            "this request is too long for a receipt, which holds only its hash: keep the request as well\n  \
-             next: bankctl receipt {id} --request-out {id}.json"
+            "the request is too large to embed, so the receipt contains only its hash; save the request as \
+             well\n  next: bankctl receipt {id} --request-out {id}.json"
         ));
     }
     Ok(())

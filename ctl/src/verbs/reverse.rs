@@ -12,16 +12,16 @@ use crate::failure::Failure;
 /// `reverse`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-Never more goes back than went, in all parts together. Linked transfers go back as a whole.
+Refunds cannot total more than the original amount. Linked transfers can only be refunded in full.
 
 Examples:
-  bankctl reverse order-17 --id refund-17             # all of it
-  bankctl refund order-17 5.00 --memo \"broken cup\"    # a part; refund is another name for reverse")]
+  bankctl reverse order-17 --id refund-17             # full refund
+  bankctl refund order-17 5.00 --memo \"broken cup\"    # partial; refund is an alias of reverse")]
 pub struct ReverseArgs {
-    /// The id of the payment: a transfer, a credit, a debit, linked transfers, or a pending transfer that was posted.
+    /// The id of the original payment: a transfer, credit, debit, linked request or posted hold.
     #[arg(value_name = "ID", allow_hyphen_values = true)]
     payment: String,
-    /// How much; if not given, all that has not gone back yet.
+    /// The amount to refund. Default: everything not yet refunded.
     #[arg(allow_hyphen_values = true)]
     amount: Option<String>,
     #[command(flatten)]
@@ -43,7 +43,8 @@ pub async fn run(context: &mut Context, args: ReverseArgs) -> Result<(), Failure
         && let Ok(found) = context.node.look_up(&payment).await
         && let Operation::Reverse { original, .. } = found.entry.request.operation
     {
-        let hint = format!("pay it once more: bankctl transfer; what it reversed: bankctl show {}", original.id);
+        let hint =
+            format!("to pay it again, use bankctl transfer; to see the original payment: bankctl show {}", original.id);
         return Err(Failure::from(error.clone()).hint(hint));
     }
     let operation = reversal?;

@@ -15,9 +15,9 @@ use crate::output::progress;
 #[command(after_help = "\
 Examples:
   bankctl show invoice-17
-  bankctl -o json show invoice-17     # the object of the block, with height, index and time_ms")]
+  bankctl -o json show invoice-17     # as in the block, plus height, index and time_ms")]
 pub struct ShowArgs {
-    /// The request's id.
+    /// The request id.
     #[arg(allow_hyphen_values = true)]
     id: String,
 }

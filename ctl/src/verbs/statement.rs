@@ -16,11 +16,11 @@ use crate::output::{progress, to_object};
 /// `statement`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-The movements must lead to the balance that the node has: a difference is exit code 6.
+The postings are reconciled with the node's balance; a mismatch exits with code 6.
 
 Examples:
   bankctl statement alice --from 2026-11-01 --to 2026-11-30
-  bankctl statement alice --from 100 --to 250       # blocks
+  bankctl statement alice --from 100 --to 250       # block heights
   bankctl -o csv statement alice > alice.csv        # for a spreadsheet")]
 pub struct StatementArgs {
     /// The account.

@@ -10,7 +10,7 @@ use super::doctor::level;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::local::absent;
-use crate::output::{Out, hex, table};
+use crate::output::{Out, table};
 
 /// A look at this machine has at least so long, even if the timeout has passed while the node was asked.
 const LOOK_LEAST: Duration = Duration::from_millis(100);
@@ -23,7 +23,7 @@ pub async fn run(context: &mut Context) -> Result<(), Failure> {
             let socket = context.node.socket().await;
             let left = context.timeout.saturating_sub(begun.elapsed()).max(LOOK_LEAST);
             let why = absent::look(&socket, Path::new("/"), left).await;
-            let message = format!("no node answers at {}: {}", socket.display(), why.message);
+            let message = format!("no response from a node at {}: {}", socket.display(), why.message);
             return Err(Failure { next: why.next, ..Failure::new(error.kind, why.code, message) });
         }
         status => status?,
@@ -38,8 +38,8 @@ fn as_text(status: &StatusReply, out: Out) -> String {
     let mut lines = vec![
         format!("node     {} ({})", out.bold(&status.node), status.role.as_str()),
         format!("leader   {leader}, term {}", status.term),
-        format!("head     height {}, {}", status.height, hex(&status.head)),
-        format!("cluster  {}", hex(&status.cluster_id)),
+        format!("head     height {}, {}", status.height, hex::encode(status.head)),
+        format!("cluster  {}", hex::encode(status.cluster_id)),
         format!("software {}, up {} s", status.software, status.uptime_ms / 1_000),
     ];
     if status.pending > 0 {

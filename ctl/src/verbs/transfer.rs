@@ -17,20 +17,20 @@ use crate::payment_file::FileArgs;
 #[command(after_help = "\
 Examples:
   bankctl transfer alice bob 40 --memo rent
-  bankctl transfer alice bob 40 --id inv-17     # exactly once, however often it is run
-  bankctl transfer alice bob 12.50 --date 2026-11-30        # counts for November, whenever it is entered
-  bankctl transfer alice bob 40 --pending 24h --id hold-7   # reserve it; then: post hold-7, or void hold-7
+  bankctl transfer alice bob 40 --id inv-17     # idempotent: safe to retry
+  bankctl transfer alice bob 12.50 --date 2026-11-30        # with a value date
+  bankctl transfer alice bob 40 --pending 24h --id hold-7   # a hold; then post hold-7 or void hold-7
   bankctl transfer --batch payments.csv         # rows: from,to,amount,id,memo
-  bankctl transfer --batch payments.csv --dry-run   # show the rows as understood
+  bankctl transfer --batch payments.csv --dry-run   # preview the parsed rows
   bankctl transfer --batch - --id-prefix may < payments.csv   # ids may:1, may:2, ...")]
 pub struct TransferArgs {
-    /// Who pays.
+    /// The account to debit.
     #[arg(required_unless_present = "batch", allow_hyphen_values = true)]
     from: Option<String>,
-    /// Who is paid.
+    /// The account to credit.
     #[arg(required_unless_present = "batch", allow_hyphen_values = true)]
     to: Option<String>,
-    /// How much, such as 40 or 12.50: with the decimals of the accounts' asset.
+    /// The amount, such as 40 or 12.50, with at most as many decimals as the accounts' asset.
     #[arg(required_unless_present = "batch", allow_hyphen_values = true)]
     amount: Option<String>,
     #[command(flatten)]
@@ -39,10 +39,11 @@ pub struct TransferArgs {
     memo: MemoArg,
     #[command(flatten)]
     date: DateArg,
-    /// Only reserve the money, for so long: `post` moves it, `void` frees it. 1ms to 366d, in the chain's time.
+    /// Place a hold (pending transfer) that expires after this long: 1ms to 366d, measured in block time. `post` moves
+    /// the funds and `void` releases them.
     #[arg(long, value_name = "DURATION", conflicts_with = "batch", value_parser = timeout)]
     pending: Option<u64>,
-    /// Somebody else has to post it.
+    /// Require a different user to post the hold.
     #[arg(long, requires = "pending")]
     four_eyes: bool,
     #[command(flatten)]
@@ -51,8 +52,8 @@ pub struct TransferArgs {
     /// name the columns, in any order.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["from", "to", "amount", "id", "memo", "date", "asset"])]
     batch: Option<PathBuf>,
-    /// Rows without an id get PREFIX:LINE. If a line was recorded under its id and has since changed or gone, nothing is
-    /// executed.
+    /// Give rows without an id the id PREFIX:LINE. If a row recorded by an earlier run has since been changed or
+    /// removed, nothing is executed.
     #[arg(long, value_name = "PREFIX", requires = "batch")]
     id_prefix: Option<String>,
     #[command(flatten)]
@@ -71,13 +72,13 @@ pub async fn run(context: &mut Context, args: TransferArgs) -> Result<(), Failur
         return batch::run(context, &file, &args.reading, args.id_prefix.as_deref()).await;
     }
     if args.reading != FileArgs::default() {
-        let message = "--dry-run and the other options for payment files need --batch FILE (nothing was executed)";
+        let message = "--dry-run and the other payment file options require --batch FILE (nothing was executed)";
         return Err(Failure::usage("usage", message));
     }
     if args.pending.is_some() && args.date.date.is_some() {
-        let message = "a pending transfer moves nothing yet, so it has no date";
+        let message = "a hold has no value date because it moves no money until it is posted";
         return Err(
-            Failure::usage("bad_date", message).hint("give the date when you post it: bankctl post ID --date DAY")
+            Failure::usage("bad_date", message).hint("set the date when posting it: bankctl post ID --date DAY")
         );
     }
     let (from, to) = (account(&args.from.unwrap_or_default())?, account(&args.to.unwrap_or_default())?);
@@ -94,11 +95,11 @@ pub async fn run(context: &mut Context, args: TransferArgs) -> Result<(), Failur
 /// Reads how long a pending transfer holds its money.
 fn timeout(text: &str) -> Result<u64, String> {
     let duration = humantime::parse_duration(text)
-        .map_err(|_| format!("{text:?} is not a duration; write it like 30m, 12h or 7d"))?;
+        .map_err(|_| format!("expected a duration such as 30m, 12h or 7d, not {text:?}"))?;
     match u64::try_from(duration.as_millis()) {
         Ok(ms @ 1..=TIMEOUT_MS_MAX) => Ok(ms),
-        Ok(0) => Err("a pending transfer holds its money for a millisecond at least".to_owned()),
-        _ => Err("a pending transfer holds its money for 366 days at most".to_owned()),
+        Ok(0) => Err("a hold must last at least 1 ms".to_owned()),
+        _ => Err("a hold can last at most 366 days".to_owned()),
     }
 }
 

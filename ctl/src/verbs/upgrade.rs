@@ -12,8 +12,8 @@ use crate::output::table;
 /// `upgrade`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-Upgrade relays, nodes, gateways and bankctl one at a time, then finalize. Until then new features are refused, and a node
-can be rolled back.
+Upgrade relays, nodes, gateways and bankctl one at a time, then finalize. Until you finalize, new features are refused \
+and any node can be rolled back.
 
 Examples:
   bankctl upgrade
@@ -27,10 +27,10 @@ pub struct UpgradeArgs {
 enum Action {
     /// Raise the feature level; this cannot be undone
     ///
-    /// Succeeds only if every member, learners included, answers and supports the new level. Run it as root, or as the user
-    /// that the node runs as. Running it again is harmless.
+    /// Succeeds only if every member, including learners, is reachable and supports the new level. Run it as root or as
+    /// the node's user. It is safe to run again.
     Finalize {
-        /// Go ahead although old gateways or clients are connected. They fail on blocks that use new features.
+        /// Finalize even if old gateways or clients are connected. They will fail on blocks that use new features.
         #[arg(long)]
         force: bool,
     },
@@ -52,7 +52,7 @@ pub async fn run(context: &mut Context, args: UpgradeArgs) -> Result<(), Failure
     object["changed"] = json!(height.is_some());
     context.out.result(object, || match height {
         Some(height) => format!("finalized at height {height}: the feature level is {target}"),
-        None => format!("the feature level is {target} already"),
+        None => format!("the feature level is already {target}"),
     });
     Ok(())
 }
@@ -125,7 +125,7 @@ fn next_step(status: &UpgradeReply) -> String {
     } else if target == status.level {
         "nothing to finalize".to_owned()
     } else if !silent.is_empty() {
-        format!("next: start or remove {silent}; every member must answer before level {target} can be finalized")
+        format!("next: start or remove {silent}; every member must be reachable to finalize level {target}")
     } else if status.members.iter().any(|member| !member.old_clients.is_empty()) {
         "next: upgrade the old clients, then: bankctl upgrade finalize".to_owned()
     } else {

@@ -21,25 +21,25 @@ use crate::output::{Out, json_line, note, progress};
 /// `verify`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-A chain whose end was cut off is a chain: only a checkpoint that was kept shows it.
+A truncated chain is still a valid chain. To detect truncation, pass a checkpoint that you saved earlier.
 
 Examples:
   bankctl verify
-  bankctl verify --checkpoint monday.txt               # and the chain must contain this head
-  bankctl verify --data-dir /var/lib/raftbank          # of a stopped node; changes nothing
+  bankctl verify --checkpoint monday.txt               # the chain must also contain this checkpoint
+  bankctl verify --data-dir /var/lib/raftbank          # a stopped node; read-only
   bankctl export | bankctl verify --export -
-  bankctl verify --export chain.jsonl --checkpoint monday.txt --keys keys.txt   # needs no server")]
+  bankctl verify --export chain.jsonl --checkpoint monday.txt --keys keys.txt   # works offline")]
 pub struct VerifyArgs {
-    /// A stopped node's data folder, instead of a running node.
+    /// Verify a stopped node's data directory instead of a running node.
     #[arg(long, value_name = "DIR", conflicts_with = "export")]
     data_dir: Option<PathBuf>,
-    /// A complete export, instead of a running node; `-`: standard input. No server is asked.
+    /// Verify a full export offline instead of a running node (`-`: standard input).
     #[arg(long, value_name = "FILE")]
     export: Option<PathBuf>,
-    /// A head that the chain must contain.
+    /// A checkpoint that the chain must contain.
     #[arg(long, value_name = "FILE")]
     checkpoint: Option<PathBuf>,
-    /// Who must have signed the checkpoint.
+    /// Keys file for verifying the checkpoint's signatures.
     #[arg(long, value_name = "FILE")]
     keys: Option<PathBuf>,
 }
@@ -58,7 +58,7 @@ pub async fn run(context: &mut Context, args: VerifyArgs) -> Result<(), Failure>
     if args.keys.is_some() && args.checkpoint.is_none() {
         return Err(Failure::usage(
             "bad_argument",
-            "--keys says who must have signed a checkpoint: give --checkpoint, too",
+            "--keys verifies a checkpoint's signatures, so it requires --checkpoint",
         ));
     }
     let keys = args.keys.as_deref().map(files::keys).transpose()?;
@@ -72,16 +72,18 @@ pub async fn run(context: &mut Context, args: VerifyArgs) -> Result<(), Failure>
     }
     let (report, hint) = match &args.export {
         Some(path) => {
-            (verify_export::run(path, head, keys.as_ref())?, "get it anew, from another node: bankctl export")
+            (verify_export::run(path, head, keys.as_ref())?, "export the chain again from another node: bankctl export")
         }
         None if head.is_some() => (
             node(context, head).await?,
-            "keep the checkpoint, it is the evidence; ask the other nodes as well: bankctl --socket PATH verify --checkpoint FILE",
+            "keep the checkpoint as evidence, and check the other nodes: bankctl --socket PATH verify \
+             --checkpoint FILE",
         ),
         None => (
             node(context, None).await?,
-            "ask the other nodes first: bankctl --socket PATH verify. If only this one is damaged, stop it, keep its data folder \
-             as evidence, and let the others fill a new one: bankctl member add (operating.md, A lost disk, or damage)",
+            "check the other nodes first: bankctl --socket PATH verify. If only this one is corrupt, stop it, \
+             keep its data directory as evidence, and rebuild it with bankctl member add (runbook.md, Lost or \
+             corrupt disk)",
         ),
     };
     print(context.out, &report, against.as_ref(), hint)
@@ -96,7 +98,7 @@ fn against(path: &Path, keys: Option<&Keys>) -> Result<Against, Failure> {
             Some(names.into_iter().map(|name| signer(name).to_owned()).collect())
         }
         None => {
-            note(&format!("the signatures of {} are not looked at: give --keys FILE for that", path.display()));
+            note(&format!("the signatures on {} are not verified; pass --keys FILE to verify them", path.display()));
             None
         }
     };
@@ -111,7 +113,7 @@ async fn node(context: &mut Context, against: Option<&Head>) -> Result<Report, F
     let against = against.map(|head| (head.size, head.root));
     let VerifiedReply { ok, height, head, blocks, transactions, uncommitted, problem } =
         context.node.verify(against, progress("blocks")).await?;
-    let problem = problem.or_else(|| (!ok).then(|| "the node does not say what is wrong".to_owned()));
+    let problem = problem.or_else(|| (!ok).then(|| "the node reported a failure without a reason".to_owned()));
     Ok(Report { height, head: Hash(head), blocks, transactions, uncommitted, problem, ..Report::default() })
 }
 
@@ -121,7 +123,7 @@ async fn same_bank(context: &mut Context, cluster_id: Hash) -> Result<(), Failur
         return Ok(());
     }
     let (of, node) = (raftbank_proofs::origin(&cluster_id), raftbank_proofs::origin(&of_node));
-    Err(not_valid("other_bank", format!("the checkpoint is of {of}, this node of {node}")))
+    Err(not_valid("other_bank", format!("the checkpoint belongs to {of}, but this node to {node}")))
 }
 
 /// Prints what was found; what is wrong is a failure.

@@ -20,9 +20,9 @@ Example:
 pub struct VerifyConsistencyArgs {
     /// The older checkpoint.
     old: PathBuf,
-    /// What `consistency` printed.
+    /// The output of `bankctl consistency`.
     proof: PathBuf,
-    /// The keys of the bank's members, and of witnesses: who must have signed both.
+    /// Keys file of the members and witnesses that must have signed both checkpoints.
     #[arg(long, value_name = "FILE")]
     keys: Option<PathBuf>,
 }

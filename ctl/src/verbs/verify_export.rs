@@ -88,7 +88,7 @@ fn verify(reader: impl BufRead, against: Option<&Head>, keys: Option<&Keys>) -> 
     let (state, blocks) = (verifier.state(), verifier.blocks());
     let short = against.filter(|head| head.size > blocks).map(|head| {
         let size = head.size;
-        let cut = format!("the checkpoint is of {size} blocks, this chain has only {blocks}: its end was cut off");
+        let cut = format!("the chain was truncated: it has {blocks} blocks, but the checkpoint covers {size}");
         of_one_bank(state, head).err().unwrap_or(cut)
     });
     Ok(Report {
@@ -127,9 +127,7 @@ fn compare(state: &State, against: Option<&Head>, keys: Option<&Keys>) -> Result
     let Some(head) = against.filter(|head| head.size == state.log().size()) else { return Ok(()) };
     of_one_bank(state, head)?;
     if head.root != state.log().root() {
-        return Err(format!(
-            "this chain is not the one the checkpoint was made of: block {height} or one before it was rewritten"
-        ));
+        return Err(format!("the chain does not match the checkpoint: block {height} or an earlier one was rewritten"));
     }
     let voters = state.members().voters_before(height).into_iter();
     let mut voters: Vec<_> =
@@ -140,7 +138,7 @@ fn compare(state: &State, against: Option<&Head>, keys: Option<&Keys>) -> Result
     let is_same =
         named.iter().map(|key| (key.name(), key.public())).eq(voters.iter().map(|(name, key)| (&**name, *key)));
     if keys.is_some() && !is_same {
-        return Err(format!("the keys file does not name exactly the members that voted before block {height}"));
+        return Err(format!("the keys file does not match the set of voters before block {height}"));
     }
     Ok(())
 }
@@ -150,5 +148,5 @@ fn of_one_bank(state: &State, head: &Head) -> Result<(), String> {
     if head.cluster_id == bank {
         return Ok(());
     }
-    Err(format!("the checkpoint is of {}, the export of {}", origin(&head.cluster_id), origin(&bank)))
+    Err(format!("the checkpoint belongs to {}, but the export to {}", origin(&head.cluster_id), origin(&bank)))
 }

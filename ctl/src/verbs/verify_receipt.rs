@@ -19,19 +19,19 @@ use crate::output::Out;
 /// `verify-receipt`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-What the file is, its first line tells. No server is asked. Exit code 0: proven; 6: nothing is proven.
+Works offline and detects the file type from its first line. Exits with code 0 if the proof is valid and 6 if it is not.
 
 Examples:
   bankctl verify-receipt invoice-17.txt --keys keys.txt
-  bankctl verify-receipt logo.txt --request logo.json --keys keys.txt   # the receipt holds only the request's hash
+  bankctl verify-receipt logo.txt --request logo.json --keys keys.txt   # the receipt contains only the request's hash
   bankctl balance alice --at 12 --proof | bankctl verify-receipt - --keys keys.txt")]
 pub struct VerifyReceiptArgs {
-    /// A receipt, a balance proof or a checkpoint; `-`: standard input.
+    /// A receipt, balance proof or checkpoint (`-`: standard input).
     file: PathBuf,
-    /// The keys of the bank's members, and of witnesses: who must have signed.
+    /// Keys file of the members and witnesses that must have signed it.
     #[arg(long, value_name = "FILE")]
     keys: Option<PathBuf>,
-    /// The request as a JSON line, if the receipt holds only its hash.
+    /// The request as one line of JSON, needed if the receipt contains only its hash.
     #[arg(long, value_name = "FILE")]
     request: Option<PathBuf>,
 }
@@ -54,8 +54,8 @@ pub fn run(context: &Context, args: VerifyReceiptArgs) -> Result<(), Failure> {
 /// Without keys nothing can be said.
 pub fn keys_needed(keys: Option<&Path>) -> Result<&Path, Failure> {
     keys.ok_or_else(|| {
-        Failure::usage("keys_needed", "who must have signed it? give the keys file of the bank: --keys FILE")
-            .hint("bankctl keys > keys.txt, once and from a node that you trust; keep the file")
+        Failure::usage("keys_needed", "verification needs the cluster's public keys: pass --keys FILE")
+            .hint("run bankctl keys > keys.txt once against a node you trust, and keep the file")
     })
 }
 
@@ -114,14 +114,13 @@ impl Proven {
 pub fn check(path: &Path, text: &str, request: Option<&Entry>, keys: &Keys) -> Result<Proven, Failure> {
     let first = text.lines().next().unwrap_or_default();
     let fail = |error| match error {
-        ProofError::Malformed { .. } => {
-            unproven(path, &error).hint("if a mail client has wrapped or quoted its lines, ask for it as an attachment")
-        }
+        ProofError::Malformed { .. } => unproven(path, &error)
+            .hint("if an email client wrapped or quoted its lines, ask for the file as an attachment"),
         _ => unproven(path, &error),
     };
     let apart = |proven| match request {
         None => Ok(proven),
-        Some(_) => Err(Failure::usage("bad_argument", "--request belongs to a receipt, and this file is none")),
+        Some(_) => Err(Failure::usage("bad_argument", "--request applies only to receipts, and this file is not one")),
     };
     if first.starts_with("raftbank receipt") {
         return receipt(&Receipt::parse(text).map_err(fail)?, path, request, keys);
@@ -139,11 +138,11 @@ pub fn check(path: &Path, text: &str, request: Option<&Entry>, keys: &Keys) -> R
         let fields = json!({ "kind": "checkpoint", "height": height });
         return apart(Proven::new(sentence, fields, &checkpoint.head, &signers, keys));
     }
-    let failure = files::not_valid("malformed", "the file is no receipt, no balance proof and no checkpoint");
+    let failure = files::not_valid("malformed", "the file is not a receipt, balance proof or checkpoint");
     let hint = if first.starts_with("old ") {
-        "a consistency proof is checked by: bankctl verify-consistency OLD PROOF --keys FILE"
+        "to verify a consistency proof: bankctl verify-consistency OLD PROOF --keys FILE"
     } else {
-        "ask for it anew: bankctl receipt ID, bankctl balance ACCOUNT --proof, bankctl checkpoint"
+        "request a new copy: bankctl receipt ID, bankctl balance ACCOUNT --proof or bankctl checkpoint"
     };
     Err(failure.hint(hint))
 }
@@ -152,7 +151,7 @@ fn receipt(receipt: &Receipt, path: &Path, request: Option<&Entry>, keys: &Keys)
     if let (ReceiptRequest::Leaf(leaf), None) = (&receipt.request, request) {
         // All but the request can be checked: a receipt that is no good is told from one that is not complete.
         leads(receipt, *leaf, keys).map_err(|error| unproven(path, &error))?;
-        let message = "this receipt holds only the hash of its request: give the request as well, with --request FILE";
+        let message = "this receipt contains only the hash of its request; pass the request with --request FILE";
         return Err(Failure::usage("request_needed", message).hint("bankctl receipt ID --request-out FILE"));
     }
     let proven = receipt.check(request, Some(keys)).map_err(|error| unproven(path, &error))?;

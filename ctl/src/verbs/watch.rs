@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::output::{hex, note, reader_has_gone};
+use crate::output::{note, reader_has_gone};
 
 pub async fn run(context: &mut Context) -> Result<(), Failure> {
     let mut events = context.node.watch(Interest::Balances).await?;
@@ -18,7 +18,7 @@ pub async fn run(context: &mut Context) -> Result<(), Failure> {
             _ = &mut interrupted => return Ok(()),
         };
         let Some(event) = event else {
-            note("the node has ended the watch");
+            note("the node closed the event stream");
             return Ok(());
         };
         let (object, text) = told(event);
@@ -36,7 +36,7 @@ pub fn told(event: WatchEvent) -> (Value, String) {
             (json!({ "event": "role", "role": role, "leader": leader, "term": term }), text)
         }
         WatchEvent::Block { height, hash, requests } => {
-            let hash = hex(&hash);
+            let hash = hex::encode(hash);
             let text = format!("block    {height}  {}…  requests: {requests}", &hash[..16]);
             (json!({ "event": "block", "height": height, "hash": hash, "requests": requests }), text)
         }
@@ -47,7 +47,7 @@ pub fn told(event: WatchEvent) -> (Value, String) {
         WatchEvent::Balance { account, state, height } => {
             // What cannot be read is shown as it came.
             let balance = account_state(&state).map(|state| (state.asset.show(state.balance), state.asset));
-            let (balance, asset) = balance.unwrap_or((hex(&state), Asset::NONE));
+            let (balance, asset) = balance.unwrap_or((hex::encode(state), Asset::NONE));
             let text = format!("balance  {account}  {balance} {asset}").trim_end().to_owned();
             let mut object = json!({ "event": "balance", "account": account, "balance": balance, "height": height });
             if !asset.is_none() {

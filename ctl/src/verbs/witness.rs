@@ -24,30 +24,31 @@ use crate::output::{json_line, line, note};
 /// `witness`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-A witness signs only what extends everything it has signed before. Run it where the bank's operator has no hand.
-Exit code 6: the bank was rolled back or rewritten; nothing is cosigned, and both heads are printed as evidence.
+A witness cosigns a checkpoint only if it extends everything that the witness signed before. Run it on a machine that \
+the cluster's operator does not control.
+If the ledger was rolled back or rewritten, it signs nothing, prints both checkpoints as evidence and exits with code 6.
 
 Examples:
   bankctl witness --state witness.state --keys keys.txt --every 1m --out cosigned.txt
-  bankctl witness --state witness.state --print-key >> keys.txt   # from now on no head counts without it")]
+  bankctl witness --state witness.state --print-key >> keys.txt   # makes its signature mandatory")]
 pub struct WitnessArgs {
-    /// Its private key and the newest head it has cosigned; made if it is not there. Guard it, and never put back an older
-    /// copy.
+    /// State file with the witness's private key and last cosigned checkpoint; created if missing. Keep it private, and
+    /// never restore an older copy.
     #[arg(long, value_name = "FILE")]
     state: PathBuf,
-    /// The bank's keys file: who must have signed.
+    /// The cluster's keys file, used to verify each checkpoint.
     #[arg(long, value_name = "FILE")]
     keys: Option<PathBuf>,
-    /// Its name in signatures, when the state file is made; one with random digits if not given.
+    /// The witness's name in signatures, set when the state file is created. Default: a random name.
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
-    /// Look again and again, until Ctrl-C; once if not given.
+    /// Repeat at this interval until Ctrl-C. Default: run once.
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     every: Option<Duration>,
-    /// Where the cosigned head goes, instead of standard output.
+    /// Write the cosigned checkpoint to this file instead of standard output.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Print its public key, a line for a keys file, and nothing else.
+    /// Print the witness's public key as a line for a keys file, and exit.
     #[arg(long)]
     print_key: bool,
 }
@@ -92,8 +93,8 @@ pub async fn run(context: &mut Context, args: WitnessArgs) -> Result<(), Failure
 async fn look(context: &mut Context, state: &mut State, keys: &mut Keys) -> Result<Checkpoint, Failure> {
     if let Some(old) = state.newest.as_ref().filter(|old| old.head.cluster_id != keys.cluster_id()) {
         let (old, keys) = (raftbank_proofs::origin(&old.head.cluster_id), keys.origin());
-        let message = format!("this witness has cosigned {old}, but the keys file is of {keys}");
-        return Err(Failure::usage("other_bank", message).hint("use a state file for each bank"));
+        let message = format!("this witness has cosigned for {old}, but the keys file belongs to {keys}");
+        return Err(Failure::usage("other_bank", message).hint("use a separate state file for each cluster"));
     }
     let node = &context.node;
     let asked = match &state.newest {
@@ -106,7 +107,7 @@ async fn look(context: &mut Context, state: &mut State, keys: &mut Keys) -> Resu
         *keys = follow(node, keys.clone()).await?;
     }
     let signers = new.check(keys).map_err(|error| {
-        let failure = not_valid("not_signed", format!("the node's checkpoint does not count: {error}"));
+        let failure = not_valid("not_signed", format!("the node's checkpoint is not validly signed: {error}"));
         with_evidence(failure, state, Some(&new))
     })?;
     // Lines of unknown keys were not verified, and could leave no room for this witness's own.
@@ -126,10 +127,10 @@ async fn look(context: &mut Context, state: &mut State, keys: &mut Keys) -> Resu
 fn with_evidence(failure: Failure, state: &State, new: Option<&Checkpoint>) -> Failure {
     if failure.kind == FailKind::Corruption {
         if let Some(old) = &state.newest {
-            note(&format!("this witness has cosigned:\n\n{old}"));
+            note(&format!("last checkpoint cosigned by this witness:\n\n{old}"));
         }
         if let Some(new) = new {
-            note(&format!("the bank says now:\n\n{new}"));
+            note(&format!("checkpoint now presented by the cluster:\n\n{new}"));
         }
     }
     failure

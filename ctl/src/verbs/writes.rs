@@ -27,15 +27,15 @@ Examples:
   bankctl open alice
   bankctl open kim --asset USD
   bankctl open fees --overdraft unlimited      # a house account
-An account that was closed is opened again in the same way.")]
+The same command reopens a closed account.")]
 pub struct OpenArgs {
-    /// 1–64 of a-z A-Z 0-9 . _ : -
+    /// Account name: 1–64 characters from a-z A-Z 0-9 . _ : -
     #[arg(allow_hyphen_values = true)]
     account: String,
-    /// What it counts, for ever; may be left out if the bank has one asset, or none.
+    /// The account's asset, which cannot be changed later. Required only if the ledger has several.
     #[arg(long, value_name = "CODE")]
     asset: Option<String>,
-    /// How far below 0 payments may take it: an amount, or `unlimited`. 0 if not given.
+    /// Overdraft limit: an amount, or `unlimited`. Default: 0.
     #[arg(long, value_name = "AMOUNT", allow_hyphen_values = true)]
     overdraft: Option<String>,
     #[command(flatten)]
@@ -52,7 +52,7 @@ pub async fn open(context: &mut Context, args: OpenArgs) -> Result<(), Failure> 
 /// `overdraft`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-What is used already stays used: below that the account only takes money.
+Lowering the limit does not change the balance. An account that is over its limit can only receive money.
 
 Examples:
   bankctl overdraft shop 500
@@ -61,7 +61,7 @@ pub struct OverdraftArgs {
     /// The account.
     #[arg(allow_hyphen_values = true)]
     account: String,
-    /// How far below 0 payments may take it: an amount, 0, or `unlimited`.
+    /// The new overdraft limit: an amount, 0 or `unlimited`.
     #[arg(allow_hyphen_values = true)]
     amount: String,
     #[command(flatten)]
@@ -78,7 +78,7 @@ pub async fn overdraft(context: &mut Context, args: OverdraftArgs) -> Result<(),
 /// `close`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-The account must have a balance of 0 and hold nothing. It keeps its history, and `open` opens it again.
+The account must have a zero balance and no funds on hold. Its history is kept, and `open` reopens it.
 
 Example:
   bankctl close alice")]
@@ -101,7 +101,7 @@ pub struct CashArgs {
     /// The account.
     #[arg(allow_hyphen_values = true)]
     pub account: String,
-    /// How much.
+    /// The amount, such as 100 or 12.50.
     #[arg(allow_hyphen_values = true)]
     amount: String,
     #[command(flatten)]
@@ -115,13 +115,13 @@ pub struct CashArgs {
 }
 
 pub async fn credit(context: &mut Context, args: CashArgs) -> Result<(), Failure> {
-    let (account, amount) = cash(context, &args, "to pay cash out: debit").await?;
+    let (account, amount) = cash(context, &args, "to withdraw, use: debit").await?;
     let memo = args.memo.memo;
     send(context, args.id, args.date, Operation::Credit { account, amount, memo }).await
 }
 
 pub async fn debit(context: &mut Context, args: CashArgs) -> Result<(), Failure> {
-    let (account, amount) = cash(context, &args, "to pay cash in: credit").await?;
+    let (account, amount) = cash(context, &args, "to deposit, use: credit").await?;
     let memo = args.memo.memo;
     send(context, args.id, args.date, Operation::Debit { account, amount, memo }).await
 }
@@ -142,10 +142,10 @@ async fn cash(context: &Context, args: &CashArgs, opposite: &str) -> Result<(Acc
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "Examples:\n  bankctl put motd hello\n  bankctl put logo - < logo.png")]
 pub struct PutArgs {
-    /// 1–256 bytes.
+    /// The key, 1–256 bytes.
     #[arg(allow_hyphen_values = true)]
     key: String,
-    /// Up to 64 KiB; `-` reads it from standard input.
+    /// The value, up to 64 KiB (`-`: standard input).
     #[arg(allow_hyphen_values = true)]
     value: String,
     #[command(flatten)]
@@ -159,7 +159,7 @@ pub async fn put(context: &mut Context, args: PutArgs) -> Result<(), Failure> {
         // One byte more than is allowed tells that there is too much.
         let input = files::open(Path::new("-"))?;
         let read = input.take(VALUE_BYTES_MAX as u64 + 1).read_to_end(&mut value);
-        read.map_err(|error| Failure::internal(format!("standard input cannot be read: {error}")))?;
+        read.map_err(|error| Failure::internal(format!("cannot read standard input: {error}")))?;
     }
     send(context, args.id, DateArg::default(), Operation::Put { key: args.key.into_bytes(), value }).await
 }
@@ -168,10 +168,10 @@ pub async fn put(context: &mut Context, args: PutArgs) -> Result<(), Failure> {
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "Examples:\n  bankctl post hold-7\n  bankctl post hold-7 --amount 25 --memo \"room 12\"")]
 pub struct PostArgs {
-    /// The id of the pending transfer.
+    /// The id of the hold.
     #[arg(value_name = "PENDING-ID", allow_hyphen_values = true)]
     pending: String,
-    /// How much; all of it if not given.
+    /// The amount to post. Default: the full amount.
     #[arg(long, allow_hyphen_values = true)]
     amount: Option<String>,
     #[command(flatten)]
@@ -200,7 +200,7 @@ pub async fn post(context: &mut Context, args: PostArgs) -> Result<(), Failure> 
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "Example:\n  bankctl void hold-7")]
 pub struct VoidArgs {
-    /// The id of the pending transfer.
+    /// The id of the hold.
     #[arg(value_name = "PENDING-ID", allow_hyphen_values = true)]
     pending: String,
     #[command(flatten)]
@@ -241,7 +241,7 @@ pub async fn submit(
         && failure.kind == FailKind::NotExecuted
         && !random
     {
-        let next = "if an earlier try with this id ended with exit code 5, ask again until it is 0 or 3";
+        let next = "if an earlier attempt with this id exited with code 5, retry until the exit code is 0 or 3";
         failure.next.push(next.to_owned());
     }
     let (reply, balances) = reply?;
@@ -304,7 +304,7 @@ pub fn random_id() -> RequestId {
 pub fn failed(id: &str, error: ApiError) -> Failure {
     let mut failure = Failure { id: Some(id.to_owned()), ..error.into() };
     if failure.kind == FailKind::Unknown {
-        failure.next = vec![format!("ask again with the same id; it executes once: --id {id}")];
+        failure.next = vec![format!("retry with the same id, which executes at most once: --id {id}")];
     }
     failure
 }
@@ -323,21 +323,21 @@ pub fn written(id: &str, written: Written, balances: &[AccountAfter]) -> Result<
     };
     let hint = match code.as_str() {
         "unknown_account" => Some("bankctl open NAME opens an account; bankctl accounts lists them"),
-        "unknown_pending" => Some("bankctl pending lists what is held"),
+        "unknown_pending" => Some("bankctl pending lists the open holds"),
         "already_posted" | "already_voided" | "pending_expired" | "exceeds_pending" => {
-            Some("bankctl show ID shows the pending transfer; bankctl pending lists what is held")
+            Some("bankctl show ID shows the hold; bankctl pending lists the open holds")
         }
-        "exceeds_original" => Some("bankctl show ID shows how much was given back already"),
-        "same_author" => Some("somebody else has to post it: bankctl post ID"),
-        "account_closed" => Some("bankctl open NAME opens a closed account again"),
-        "not_empty" => Some("bankctl balance NAME shows what is left, and what is held"),
-        "asset_mismatch" => Some("to change money into another asset: bankctl linked --help"),
+        "exceeds_original" => Some("bankctl show ID shows how much has already been refunded"),
+        "same_author" => Some("a different user must post it: bankctl post ID"),
+        "account_closed" => Some("bankctl open NAME reopens a closed account"),
+        "not_empty" => Some("bankctl balance NAME shows the remaining balance and the amount on hold"),
+        "asset_mismatch" => Some("to exchange one asset for another, see bankctl linked --help"),
         _ => None,
     };
     let failure = Failure::new(FailKind::Refused, &code, message);
     // The answer to this id never changes.
     let again =
-        if duplicate { "this id was refused before; a new try needs a new id" } else { "a new try needs a new id" };
+        if duplicate { "this id was already refused; use a new id to try again" } else { "use a new id to try again" };
     let next = hint.into_iter().chain([again]).map(str::to_owned).collect();
     Err(Failure { id: Some(id.to_owned()), recorded: Some((height, index, duplicate)), next, ..failure })
 }

@@ -25,7 +25,7 @@ pub const SCHEMA: Schema = Schema {
     columns: &[Column::From, Column::To, Column::Amount, Column::Id, Column::Memo, Column::Date],
     bytes_max: 256 << 20,
     rows_max: 1_000_000,
-    too_many: "rows are in one file; split it",
+    too_many: "rows are allowed per file; split it",
 };
 /// Most rows in one frame: its answer comes as soon as all of them are in a block.
 const ROWS_EACH: usize = 1_000;
@@ -50,10 +50,10 @@ pub async fn run(context: &mut Context, path: &Path, args: &FileArgs, prefix: Op
         }
         payment_file::print_totals(context.out, &priced);
     } else if !context.out.is_json() && priced.transfers > 0 {
-        note(&format!("{} transfers move {} in all", priced.transfers, priced.totals_text()));
+        note(&format!("{} transfers totalling {}", priced.transfers, priced.totals_text()));
     }
     if !context.out.is_json() && !recorded.is_empty() {
-        note(&format!("already recorded by an earlier run, and not executed again: {} of them", recorded.len()));
+        note(&format!("{} of them were recorded by an earlier run and will not be executed again", recorded.len()));
     }
     if args.dry_run { Ok(()) } else { send(context, &mut priced).await }
 }

@@ -52,8 +52,8 @@ pub async fn recorded_lines(node: &NodeClient, priced: &mut Priced, prefix: &str
             return Ok(lines);
         }
     }
-    let message = "no node stayed available while the ids of the prefix were looked up (nothing was executed)";
-    Err(Failure::new(FailKind::NotExecuted, "connection_lost", message).hint("run it again"))
+    let message = "no node stayed available long enough to check the prefix's ids (nothing was executed)";
+    Err(Failure::new(FailKind::NotExecuted, "connection_lost", message).hint("retry the command"))
 }
 
 impl<'a> Claims<'a> {
@@ -113,10 +113,10 @@ impl<'a> Claims<'a> {
         let was_paid = entry.outcome == Outcome::Committed;
         let (line, now) = match claim.filter(|claim| claim.number == number) {
             Some(claim) if claim.digest == digest(&entry.request) => return Ok(Some(claim.line)),
-            Some(claim) => (claim.line, "the row now differs"),
+            Some(claim) => (claim.line, "the row has since changed"),
             // A refused row is retried under a new id.
             None if !was_paid && self.has_own_ids => return Ok(None),
-            None => (number, "no row has that id now"),
+            None => (number, "no row has that id any more"),
         };
         let (id, prefix) = (&entry.request.id, self.prefix);
         let what = match &entry.request.operation {
@@ -127,10 +127,10 @@ impl<'a> Claims<'a> {
         let message = format!("{id} was {outcome} in an earlier run ({what}), and {now}");
         let next = vec![
             format!(
-                "add an id column: rows that were paid keep their ids ({prefix}:LINE, with the line that they had), and \
-                 new, changed or refused rows get new ones"
+                "add an id column: keep the original id ({prefix}:LINE, with the original line number) for rows \
+                 that were paid, and give new, changed or refused rows new ids"
             ),
-            "if this is another file and none of its rows was paid yet, give it a new --id-prefix".to_owned(),
+            "if this is a different file and none of its rows has been paid, use a new --id-prefix".to_owned(),
         ];
         Err(at_line(line, Failure { next, ..Failure::new(FailKind::Refused, "id_reused", message) }))
     }

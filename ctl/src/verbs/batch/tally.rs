@@ -69,13 +69,13 @@ impl Tally {
             format!("{committed} committed, {refused} refused, {not_executed} not executed, {unknown} unknown");
         if *duplicates > 0 {
             let noun = if *duplicates == 1 { "duplicate" } else { "duplicates" };
-            text += &format!(", {duplicates} {noun} (paid before, not again)");
+            text += &format!(", {duplicates} {noun} (already paid, not executed again)");
         }
         if *failed > 0 {
             text += &format!(", {failed} failed");
         }
         if self.is_incomplete() {
-            text += "\nrun the same file with the same ids again: what was executed is not executed twice";
+            text += "\nrerun the same file with the same ids; no row is executed twice";
         }
         text
     }

@@ -29,20 +29,20 @@ use crate::output::note;
 /// What to do for a bug report.
 #[derive(Clone, Debug, Subcommand)]
 pub enum DebugAction {
-    /// Collect versions, findings, states, configuration without secrets and logs into one file
+    /// Collect versions, doctor findings, status, redacted configuration and logs into an archive
     #[command(after_help = "\
 Example:
   bankctl debug bundle                          # as root, or in the groups raftbank and systemd-journal
-  tar -xzf raftbank-debug-….tar.gz              # read it before you send it
+  tar -xzf raftbank-debug-….tar.gz              # review it before you share it
 
-Neither keys nor the salt, accounts, balances, amounts or memos are in it.")]
+The bundle contains no private keys, salt, accounts, balances, amounts or memos.")]
     Bundle(BundleArgs),
 }
 
 /// `debug bundle`.
 #[derive(Clone, Debug, Args)]
 pub struct BundleArgs {
-    /// The file to be made; raftbank-debug-TIME.tar.gz if not given.
+    /// Output file. Default: raftbank-debug-TIME.tar.gz.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     #[command(flatten)]
@@ -58,8 +58,8 @@ async fn bundle(context: &mut Context, args: BundleArgs) -> Result<(), Failure> 
     let path = args.out.unwrap_or_else(default_name);
     // Before the work: whoever may not write here learns it at once. Never an existing file, never through a link.
     let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path).map_err(|error| {
-        let failure = Failure::usage("unwritable", format!("{} cannot be made: {error}", path.display()));
-        failure.hint("give another file: --out FILE")
+        let failure = Failure::usage("unwritable", format!("cannot create {}: {error}", path.display()));
+        failure.hint("choose another path with --out FILE")
     })?;
     let view = View::gather(context, &args.config, context.timeout / 4).await;
     let mut parts = parts::gather(view, context.timeout / 2).await;
@@ -73,7 +73,7 @@ async fn bundle(context: &mut Context, args: BundleArgs) -> Result<(), Failure> 
     if let Err(error) = pack(file, &path, &parts) {
         // Half a bundle helps nobody.
         let _ = std::fs::remove_file(&path);
-        return Err(Failure::internal(format!("{} cannot be written: {error}", path.display())));
+        return Err(Failure::internal(format!("cannot write {}: {error}", path.display())));
     }
     let rows: Vec<_> = parts
         .iter()
@@ -87,8 +87,8 @@ async fn bundle(context: &mut Context, args: BundleArgs) -> Result<(), Failure> 
     let object = json!({ "file": path, "parts": rows });
     context.out.result(object, || format!("{}\n{}", path.display(), told(&parts)));
     note(
-        "read it before you send it: names of the bank, machines, members, users and folders are in it; no keys, salt, \
-         accounts or memos",
+        "review the bundle before sharing it: it names the cluster, hosts, members, users and directories, but \
+         contains no private keys, salt, accounts or memos",
     );
     Ok(())
 }
@@ -102,7 +102,7 @@ fn cut(mut text: String) -> String {
     if text.len() > PART_BYTES_MAX {
         let end = (0..=PART_BYTES_MAX).rev().find(|end| text.is_char_boundary(*end)).unwrap_or(0);
         text.truncate(end);
-        text.push_str("\n(cut here)\n");
+        text.push_str("\n(truncated)\n");
     }
     text
 }
@@ -118,10 +118,10 @@ fn told(parts: &[Part]) -> String {
 
 fn manifest(parts: &[Part]) -> String {
     format!(
-        "What bankctl {} has collected for a bug report at {}.\n\
-         Left out on purpose: private keys, the salt, accounts, balances, amounts, memos, values of environment\n\
-         variables, and log lines of the levels debug and trace. Where a message named an account, an id or an amount,\n\
-         it has ‹› now. The bank's name is told.\n\n{}\n",
+        "Diagnostics collected by bankctl {} at {}.\n\
+         Deliberately omitted: private keys, the salt, accounts, balances, amounts, memos, environment variable\n\
+         values, and debug and trace log lines. Accounts, ids and amounts in messages are replaced with ‹›.\n\
+         The cluster's name is included.\n\n{}\n",
         env!("CARGO_PKG_VERSION"),
         humantime::format_rfc3339_seconds(SystemTime::now()),
         told(parts)

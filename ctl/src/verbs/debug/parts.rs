@@ -15,7 +15,7 @@ use toml::Table;
 
 use crate::local::command::{self, Ran};
 use crate::local::{files, in_time, people};
-use crate::output::{hex, to_object, versioned};
+use crate::output::{to_object, versioned};
 use crate::verbs::doctor::{self, View};
 
 /// A longer part is cut, in bytes.
@@ -83,14 +83,12 @@ async fn asked(view: &View, limit: Duration) -> Vec<Part> {
     let signed = node.within(limit.min(CHECKPOINT_WAIT));
     let (status, checkpoint) = tokio::join!(node.status(), signed.checkpoint(0));
     let status = status.map_err(told).and_then(|status| pretty(&versioned(to_object(StatusBody::from(&status)))));
-    let diagnosis = view
-        .diagnosis
-        .as_ref()
-        .map_err(Clone::clone)
-        .and_then(|diagnosis| shown(diagnosis, |object| object["cluster_id"] = json!(hex(&diagnosis.cluster_id))));
+    let diagnosis = view.diagnosis.as_ref().map_err(Clone::clone).and_then(|diagnosis| {
+        shown(diagnosis, |object| object["cluster_id"] = json!(hex::encode(diagnosis.cluster_id)))
+    });
     let relay = view.relay_diagnosis.as_ref().map_err(Clone::clone).and_then(|relay| {
         shown(relay, |object| {
-            object["status"]["cluster_id"] = json!(relay.status.cluster_id.map(|cluster_id| hex(&cluster_id)));
+            object["status"]["cluster_id"] = json!(relay.status.cluster_id.map(|cluster_id| hex::encode(cluster_id)));
         })
     });
     vec![
@@ -115,7 +113,7 @@ async fn versions(limit: Duration) -> Part {
     let mut text = format!("bankctl {}\n", env!("CARGO_PKG_VERSION"));
     for program in ["raftbankd", "raftbank-relayd"] {
         let line = match command::own(program) {
-            None => format!("{program}: neither beside bankctl nor in the path"),
+            None => format!("{program}: not found next to bankctl or in PATH"),
             Some(path) => match command::run(&path, ["--version"], &[], limit / 2, 1_024).await {
                 Ok(Ran { stdout, .. }) => format!("{} ({})", stdout.trim(), path.display()),
                 Err(error) => error,
@@ -127,11 +125,11 @@ async fn versions(limit: Duration) -> Part {
 }
 
 fn of_files(view: &View) -> Vec<Part> {
-    let config = view.place.config.as_deref().ok_or_else(|| "which one it is is not known".to_owned());
+    let config = view.place.config.as_deref().ok_or_else(|| "the configuration file's path is unknown".to_owned());
     let genesis = view.node.as_ref().map_err(ToString::to_string);
     let genesis = genesis.map(|node| node.genesis.as_path());
     let read = |path: &Path| files::table(path).map_err(|error| error.to_string());
-    let data = || view.data_dir().ok_or_else(|| "node.data_dir is not known".to_owned());
+    let data = || view.data_dir().ok_or_else(|| "node.data_dir is unknown".to_owned());
     let text = |path: &str| files::text(Path::new(path)).map_err(|error| error.to_string());
     vec![
         Part::new("config/node.toml", config.and_then(read).map(|table| configuration(&table))),
@@ -151,7 +149,7 @@ fn configuration(table: &Table) -> String {
     for (section, keys) in table {
         let _ = writeln!(text, "[{section}]");
         for (key, value) in keys.as_table().into_iter().flatten() {
-            let value = if is_public(section, key) { value.to_string() } else { "(left out)".to_owned() };
+            let value = if is_public(section, key) { value.to_string() } else { "(redacted)".to_owned() };
             let _ = writeln!(text, "{key} = {value}");
         }
     }
@@ -175,18 +173,18 @@ fn public_genesis(table: &Table) -> String {
         let value = table.get(key).map_or("(missing)".to_owned(), ToString::to_string);
         let _ = writeln!(text, "{key} = {value}");
     }
-    let salt = if table.contains_key("salt") { "(left out)" } else { "(missing)" };
+    let salt = if table.contains_key("salt") { "(redacted)" } else { "(missing)" };
     let _ = writeln!(text, "salt: {salt}\naccounts: {}\ntransfers: {}", count("accounts"), count("transfers"));
     text
 }
 
 /// Names of variables that take the place of values of the configuration.
 fn environment(view: &View) -> String {
-    let mut text = "Of the unit, names only:\n".to_owned();
+    let mut text = "Set by the unit (names only):\n".to_owned();
     for (name, _) in &view.place.environment {
         let _ = writeln!(text, "  {name}");
     }
-    text.push_str("Of this bankctl, names only:\n");
+    text.push_str("Set for bankctl (names only):\n");
     for (name, _) in std::env::vars_os() {
         let name = name.to_string_lossy();
         if ["RAFTBANK", "BANKCTL"].iter().any(|prefix| name.starts_with(prefix)) {
@@ -202,7 +200,7 @@ fn listing(dir: &Path) -> Result<String, String> {
     list(dir, Path::new("."), DEPTH_MAX, &mut left, &mut text)
         .map_err(|error| format!("{}: {error}", dir.display()))?;
     if left == 0 {
-        let _ = writeln!(text, "(more than {ENTRIES_MAX} entries; the rest is left out)");
+        let _ = writeln!(text, "(truncated after {ENTRIES_MAX} entries)");
     }
     Ok(text)
 }
@@ -230,7 +228,7 @@ fn list(dir: &Path, shown: &Path, depth: usize, left: &mut usize, text: &mut Str
 
 /// Free space of the data folder's file system, and its mount.
 fn mount(dir: &Path) -> Result<String, String> {
-    let there = dir.ancestors().find(|path| path.exists()).ok_or("no part of its path is there")?;
+    let there = dir.ancestors().find(|path| path.exists()).ok_or("no part of the path exists")?;
     let system = rustix::fs::statvfs(there).map_err(|error| error.to_string())?;
     let mut text = format!(
         "{}: {} of {} bytes free, {} of {} inodes free\n",
@@ -273,7 +271,7 @@ fn entries(text: &str) -> String {
     let kept: Vec<String> = text.lines().filter_map(entry).collect();
     let left_out = text.lines().count() - kept.len();
     let kept: String = kept.into_iter().rev().collect();
-    kept + &format!("({left_out} lines were left out: not logged, but printed by a library or a panic)\n")
+    kept + &format!("({left_out} lines omitted: raw output from a library or a panic, not log records)\n")
 }
 
 /// An entry as a line, if the daemon or systemd has logged it.
@@ -296,9 +294,9 @@ fn entry(line: &str) -> Option<String> {
 
 async fn systemd<const N: usize>(program: &str, arguments: [&str; N], limit: Duration) -> Result<String, String> {
     if !Path::new("/run/systemd/system").is_dir() {
-        return Err("systemd does not run here".to_owned());
+        return Err("systemd is not running".to_owned());
     }
-    let path = command::in_path(program).ok_or_else(|| format!("{program} is not there"))?;
+    let path = command::in_path(program).ok_or_else(|| format!("{program} not found"))?;
     match command::run(&path, arguments, &[], limit, PART_BYTES_MAX).await? {
         Ran { code: Some(0), stdout, .. } => Ok(stdout),
         Ran { stderr, .. } => Err(format!("{program}: {}", stderr.trim())),
@@ -351,7 +349,7 @@ mod tests {
         let text = "# c0mment\n[node]\nid = \"n1\"\n[relay]\naddresses = [\"r:1\"]\nsecret = \"s3cret\"\n[vault]\ntoken = \"t0ken\"\n";
         let shown = configuration(&text.parse().expect("toml"));
         for public in
-            ["[node]\nid = \"n1\"", "addresses = [\"r:1\"]", "secret = (left out)", "[vault]\ntoken = (left out)"]
+            ["[node]\nid = \"n1\"", "addresses = [\"r:1\"]", "secret = (redacted)", "[vault]\ntoken = (redacted)"]
         {
             assert!(shown.contains(public), "{public}: {shown}");
         }

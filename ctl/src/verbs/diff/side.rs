@@ -60,7 +60,7 @@ impl Side {
         command.arg("--dump").arg(name).stdout(Stdio::piped()).kill_on_drop(true);
         let mut child = command
             .spawn()
-            .map_err(|error| Failure::internal(format!("{} cannot be started: {error}", program.display())))?;
+            .map_err(|error| Failure::internal(format!("cannot start {}: {error}", program.display())))?;
         let lines = BufReader::new(child.stdout.take().expect("its output is a pipe"));
         let blocks = Blocks::Folder { name: name.to_owned(), child: Box::new(child), lines };
         Ok(Self { blocks, remarks: Remarks::default() })
@@ -85,7 +85,7 @@ impl Side {
                 }
                 let status = child.wait().await.map_err(|error| bad(&error.to_string()))?;
                 if !status.success() {
-                    let message = format!("{name} cannot be read; raftbankd has said why");
+                    let message = format!("cannot read {name}; see the error from raftbankd above");
                     let kind = if status.code() == Some(6) { FailKind::Corruption } else { FailKind::Usage };
                     return Err(Failure::new(kind, "unreadable", message));
                 }
@@ -97,12 +97,13 @@ impl Side {
 }
 
 fn bad(why: &str) -> Failure {
-    Failure::new(FailKind::Corruption, "unreadable", format!("a side cannot be read: {why}"))
+    Failure::new(FailKind::Corruption, "unreadable", format!("cannot read one of the two chains: {why}"))
 }
 
 /// Takes a line of `raftbankd --dump`: a block, or the remarks at the end.
 fn dumped(line: &str, remarks: &mut Remarks) -> Result<Option<Item>, Failure> {
-    let wrong = || bad("raftbankd --dump printed something unexpected: are both programs of one version?");
+    let wrong =
+        || bad("unexpected output from raftbankd --dump; check that bankctl and raftbankd are the same version");
     let mut value: Value = serde_json::from_str(line).map_err(|_| wrong())?;
     if let Some(damage) = value["damage"].as_array() {
         remarks.stopped = value["stopped"].as_str().map(str::to_owned);

@@ -26,14 +26,15 @@ pub(super) fn of(before: &Books, block: &Block) -> Option<String> {
             let leaf: (Hash, Hash) = (account_key(&account), state.with_balance(flipped.wrapping_add(moved)).hash());
             if tree.plan(&[], vec![leaf]).root() == wanted {
                 return Some(format!(
-                    "its state root is that of account {account} with {flipped} before this block; the blocks before it \
-                     give {was} (one bit differs)"
+                    "its state root implies account {account} with {flipped} before this block, but the earlier \
+                     blocks give {was} (one bit differs)"
                 ));
             }
         }
     }
     Some(
-        "its state root is not what its requests do to the state before it; no single flipped bit explains it"
+        "its state root does not result from applying its requests to the previous state, and no single flipped \
+         bit explains it"
             .to_owned(),
     )
 }

@@ -23,21 +23,20 @@ pub async fn check(view: &View) -> Vec<Finding> {
 
 async fn synchronised(view: &View) -> Finding {
     let check = "clock.synchronised";
-    let unknown =
-        |why: &str| Finding::note(check, format!("whether something keeps the clock right is not known: {why}"));
+    let unknown = |why: &str| Finding::note(check, format!("cannot tell whether the clock is synchronised: {why}"));
     if !Path::new("/run/systemd/system").is_dir() {
-        return unknown("systemd does not run here");
+        return unknown("systemd is not running");
     }
-    let Some(program) = command::in_path("timedatectl") else { return unknown("timedatectl is not there") };
+    let Some(program) = command::in_path("timedatectl") else { return unknown("timedatectl not found") };
     let arguments = ["show", "--property=NTPSynchronized", "--value"];
     match command::run(&program, arguments, &[], view.limit, 1_024).await {
         Ok(Ran { stdout, .. }) if stdout.trim() == "yes" => Finding::ok(check, "the clock is synchronised"),
         Ok(Ran { stdout, .. }) if stdout.trim() == "no" => Finding::warning(
             check,
-            "nothing keeps this machine's clock right",
-            "timedatectl set-ntp true, or install chrony: blocks bear the time",
+            "this machine's clock is not synchronised",
+            "run timedatectl set-ntp true, or install chrony; blocks are timestamped (runbook.md, Clocks)",
         ),
-        Ok(Ran { stderr, .. }) => unknown(stderr.lines().next().unwrap_or("timedatectl says nothing")),
+        Ok(Ran { stderr, .. }) => unknown(stderr.lines().next().unwrap_or("timedatectl printed nothing")),
         Err(error) => unknown(&error),
     }
 }
@@ -49,8 +48,8 @@ fn offsets(view: &View) -> Option<Finding> {
     let (id, offset_ms) = others
         .filter_map(|member| Some((&member.id, member.clock_offset_ms?)))
         .max_by_key(|(_, offset_ms)| offset_ms.unsigned_abs())?;
-    let message = format!("the clock furthest from this one is that of {id}: {offset_ms:+} ms");
-    let remedy = "see which of the two is wrong, and let something keep it right: timedatectl status";
+    let message = format!("the largest clock offset is {offset_ms:+} ms, to {id}");
+    let remedy = "check timedatectl status on both machines and enable NTP on the one that is off (runbook.md, Clocks)";
     Some(match offset_ms.unsigned_abs() {
         OFFSET_MS_PROBLEM.. => Finding::problem(check, message, remedy),
         OFFSET_MS_WARNING.. => Finding::warning(check, message, remedy),

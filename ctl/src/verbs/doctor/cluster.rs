@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use raftbank_api::{Diagnosis, Dropped, Finding, Level, MemberDiagnosis};
 
 use super::view::View;
-use crate::output::hex;
 
 /// A frame that was dropped earlier than that is only worth knowing.
 const RECENT_MS: u64 = 3_600_000;
@@ -24,9 +23,9 @@ pub fn check(view: &View, configured: Option<&str>) -> Vec<Finding> {
 /// Nobody answers at the node's socket.
 fn absent(view: &View) -> Finding {
     let check = "cluster.node";
-    let Some(why) = &view.why else { return Finding::note(check, "the node was not asked") };
+    let Some(why) = &view.why else { return Finding::note(check, "the node was not queried") };
     if view.is_relay_only() {
-        return Finding::note(check, "the relay runs here, and no node");
+        return Finding::note(check, "this machine runs a relay but no node");
     }
     let asked = view.diagnosis.as_ref().err().filter(|_| why.code == "silent");
     let message = asked.map_or_else(|| why.message.clone(), |asked| format!("{}: {asked}", why.message));
@@ -36,18 +35,19 @@ fn absent(view: &View) -> Finding {
 
 fn running(diagnosis: &Diagnosis) -> Finding {
     let Diagnosis { node, software, uptime_ms, .. } = diagnosis;
-    let message = format!("{node} answers: {software}, up {} s", uptime_ms / 1_000);
+    let message = format!("{node} is responding: {software}, up {} s", uptime_ms / 1_000);
     Finding::ok("cluster.node", message)
 }
 
 fn same_genesis(diagnosis: &Diagnosis, configured: Option<&str>) -> Option<Finding> {
-    let running = hex(&diagnosis.cluster_id);
+    let running = hex::encode(diagnosis.cluster_id);
     let configured = configured?;
     Some(if running == configured {
-        Finding::ok("cluster.genesis", format!("the node is of the configured cluster, {}…", &running[..16]))
+        Finding::ok("cluster.genesis", format!("the node belongs to the configured cluster, {}…", &running[..16]))
     } else {
-        let message = format!("the node runs cluster {running}, and the genesis file gives {configured}");
-        let remedy = "put the old genesis file back; it cannot be changed once a node has its folder";
+        let message =
+            format!("the node belongs to cluster {running}, but the genesis file defines cluster {configured}");
+        let remedy = "restore the original genesis file; it must not change after a node is initialized";
         Finding::problem("cluster.genesis", message, remedy)
     })
 }
@@ -67,7 +67,8 @@ fn versions(diagnosis: &Diagnosis) -> Option<Finding> {
         _ => Some(Finding::warning(
             check,
             format!("members run different versions: {}", told.join("; ")),
-            "normal during an upgrade; else upgrade the rest, one after the other: bankctl upgrade",
+            "expected during a rolling upgrade; otherwise upgrade the remaining members one at a time (see \
+             bankctl upgrade)",
         )),
     }
 }
@@ -78,17 +79,17 @@ fn dropped(member: &MemberDiagnosis) -> Vec<Finding> {
         let Dropped { times, refused } = dropped;
         let remedy = match refused.code.as_str() {
             "damaged" => {
-                "something between the two machines changes bytes: look at cables, network cards (ip -s link) and memory \
-                 (journalctl -k) of both and of the relay's machine"
+                "data is being corrupted in transit: check cables, network cards (ip -s link) and memory \
+                 (journalctl -k) on both machines and on the relay's"
             }
             "wrong_record" | "impossible" => {
-                "compare before you act: bankctl block HEIGHT on each node; stop the one that stands alone, and let \
-                 raftbankd --verify tell whether its books are damaged"
+                "first compare bankctl block HEIGHT on every node; then stop the node that disagrees and check \
+                 its data for corruption with raftbankd --verify"
             }
             _ => return None, // told as long as it lasts
         };
         let message = format!(
-            "{times} frames from {} were dropped, the last {} s ago: {}",
+            "dropped {times} frames from {}, most recently {} s ago: {}",
             member.id,
             refused.ago_ms / 1_000,
             refused.message

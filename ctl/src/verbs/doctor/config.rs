@@ -33,9 +33,9 @@ async fn node(view: &View) -> (Option<Finding>, Option<String>) {
         return (None, None);
     }
     let Some(path) = &view.place.config else {
-        let message = format!("which configuration belongs to {} is not known", view.place.socket.display());
+        let message = format!("cannot tell which configuration file belongs to {}", view.place.socket.display());
         return (
-            Some(Finding { remedy: Some("name it: --config FILE".into()), ..Finding::note(check, message) }),
+            Some(Finding { remedy: Some("specify it with --config FILE".into()), ..Finding::note(check, message) }),
             None,
         );
     };
@@ -51,13 +51,14 @@ async fn node(view: &View) -> (Option<Finding>, Option<String>) {
         Ok(report) => {
             let (node, bank) = (value(&report, "node"), value(&report, "bank"));
             let (node, bank) = (node.unwrap_or_default(), bank.unwrap_or_default());
-            let finding = Finding::ok(check, format!("{} is valid: {node} of bank {bank:?}", path.display()));
+            let finding = Finding::ok(check, format!("{} is valid: {node} in cluster {bank:?}", path.display()));
             (Some(finding), value(&report, "cluster id").map(str::to_owned))
         }
         // The genesis file alone may be hidden from this user.
-        Err(finding) if !view.caller.root && finding.message.contains("Permission denied") => {
-            (Some(Finding::note(check, format!("not all of it may be read by this user: {}", finding.message))), None)
-        }
+        Err(finding) if !view.caller.root && finding.message.contains("Permission denied") => (
+            Some(Finding::note(check, format!("this user cannot read all of the configuration: {}", finding.message))),
+            None,
+        ),
         Err(finding) => (Some(finding), None),
     }
 }
@@ -91,13 +92,13 @@ async fn validated(
     let arguments = [Path::new("--config"), config, Path::new("--check-config")];
     let ran = match command::own(program) {
         Some(path) => command::run(&path, arguments, environment, view.limit, REPORT_BYTES_MAX).await,
-        None => Err(format!("the program {program} is not there")),
+        None => Err(format!("{program} not found")),
     };
     match ran {
         Ok(Ran { code: Some(0), stdout, .. }) => Ok(stdout),
         Ok(Ran { stderr, .. }) => {
-            let said = stderr.lines().find(|line| !line.trim().is_empty()).unwrap_or("it is not valid");
-            Err(Finding::problem(check, said, format!("correct it, then: {command}")))
+            let said = stderr.lines().find(|line| !line.trim().is_empty()).unwrap_or("the configuration is invalid");
+            Err(Finding::problem(check, said, format!("fix it, then: {command}")))
         }
         Err(error) => Err(Finding::note(check, format!("{} was not validated: {error}", config.display()))),
     }
@@ -106,23 +107,26 @@ async fn validated(
 fn salt(genesis: &GenesisFile, path: &Path) -> Finding {
     let check = "config.salt";
     if genesis.sample_salt {
-        let message = format!("{} has the salt of the sample: such a cluster is not told from others", path.display());
+        let message = format!(
+            "{} still contains the sample salt, so this cluster cannot be distinguished from others",
+            path.display()
+        );
         let remedy = "before the first --init, replace it on all members: head -c 16 /dev/urandom | base64";
         return Finding::problem(check, message, remedy);
     }
-    Finding::ok(check, "the genesis file has a salt of its own")
+    Finding::ok(check, "the genesis file has its own salt")
 }
 
 fn member(genesis: &GenesisFile, id: &str) -> Finding {
     let members = genesis.members.join(", ");
     if genesis.members.iter().any(|member| member == id) {
-        return Finding::ok("config.member", format!("{id} is a member of the bank: {members}"));
+        return Finding::ok("config.member", format!("{id} is one of the cluster's members: {members}"));
     }
-    let message = format!("node.id = {id:?} is not a member of the bank: {members}");
+    let message = format!("node.id = {id:?} is not one of the cluster's members: {members}");
     Finding::problem(
         "config.member",
         message,
-        "set node.id to one of them, or let the bank take it in: bankctl member add",
+        "set node.id to one of them, or add the node with bankctl member add (membership.md, Add a member)",
     )
 }
 

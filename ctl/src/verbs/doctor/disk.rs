@@ -65,7 +65,7 @@ fn name(magic: u64) -> Option<(&'static str, bool)> {
 fn kind(dir: &Path) -> Finding {
     let check = "disk.type";
     let Ok(system) = rustix::fs::statfs(dir) else {
-        return Finding::note(check, format!("the file system of {} cannot be seen", dir.display()));
+        return Finding::note(check, format!("cannot determine the file system type of {}", dir.display()));
     };
     // The kernel's numbers have 32 bits, whatever the type here.
     #[allow(clippy::cast_sign_loss, clippy::unnecessary_cast)]
@@ -74,15 +74,15 @@ fn kind(dir: &Path) -> Finding {
         Some((name, true)) => Finding::ok(check, name),
         Some((name @ ("tmpfs" | "ramfs"), false)) => Finding::warning(
             check,
-            format!("{} is in memory ({name}): the books are gone with a power cut", dir.display()),
-            "for more than trying out: node.data_dir on a disk",
+            format!("{} is in memory ({name}): the ledger will not survive a reboot or power failure", dir.display()),
+            "in production, put node.data_dir on a disk",
         ),
         Some((name, false)) => Finding::warning(
             check,
-            format!("{} is on {name}: whether a sync reaches a disk is not in this machine's hands", dir.display()),
-            "for more than trying out: node.data_dir on a local ext4, xfs or btrfs",
+            format!("{} is on {name}, where this machine cannot guarantee that a sync reaches the disk", dir.display()),
+            "in production, put node.data_dir on a local ext4, xfs or btrfs file system",
         ),
-        None => Finding::note(check, format!("a file system that nothing is known of here ({magic:#x})")),
+        None => Finding::note(check, format!("unrecognized file system ({magic:#x})")),
     }
 }
 
@@ -118,13 +118,15 @@ fn judge(check: &'static str, point: &Path, options: &str) -> Finding {
     let has = |option: &str| options.split(',').any(|has| has == option);
     if has("ro") {
         let message = format!("{} is mounted read-only", point.display());
-        let remedy = "look at dmesg: a file system turns read-only after an error of its disk";
+        let remedy = "check dmesg: a file system is remounted read-only after a disk error";
         return Finding::problem(check, message, remedy);
     }
     if has("nobarrier") || has("barrier=0") {
-        let message =
-            format!("{} is mounted without barriers: a power cut may take what was promised", point.display());
-        return Finding::warning(check, message, "mount it with barriers, unless the disk's cache has a battery");
+        let message = format!(
+            "{} is mounted without write barriers: a power failure may lose acknowledged writes",
+            point.display()
+        );
+        return Finding::warning(check, message, "mount it with barriers, unless the disk cache is battery-backed");
     }
     Finding::ok(check, format!("{}, writable, with barriers", point.display()))
 }
@@ -149,8 +151,12 @@ fn space(view: &View, dir: &Path) -> Option<Finding> {
 /// A disk without inodes is as good as full, whatever space it has. `total` is 0 where they are made as they are needed.
 fn inodes(dir: &Path, total: u64, free: u64) -> Option<Finding> {
     (total > 0 && free == 0).then(|| {
-        let remedy = format!("remove files, most likely many small ones: df -i {}", dir.display());
-        Finding::problem("disk.space", "no inodes are left for new files, whatever space is free", remedy)
+        let remedy = format!("delete files (look for large numbers of small ones): df -i {}", dir.display());
+        Finding::problem(
+            "disk.space",
+            "the file system is out of inodes, so no files can be created regardless of free space",
+            remedy,
+        )
     })
 }
 
@@ -158,7 +164,7 @@ fn room(free: u64, total: u64) -> Finding {
     let check = "disk.space";
     let percent = free.saturating_mul(100).checked_div(total).unwrap_or(0);
     let message = format!("{} free of {} ({percent} %)", bytes(free), bytes(total));
-    let remedy = "make room, or move to a larger disk: a full disk stops the node with exit code 7";
+    let remedy = "free up space or move to a larger disk; the node exits with code 7 when the disk is full";
     if free < FREE_BYTES_PROBLEM {
         Finding::problem(check, message, remedy)
     } else if free < FREE_BYTES_WARNING || percent < FREE_PERCENT_WARNING {
@@ -178,14 +184,14 @@ fn syncs(view: &View, dir: &Path) -> Finding {
             (format!("{} syncs measured", times.len()), p50, times.last().copied().unwrap_or_default())
         }
         (Err(_), Some(syncs)) => (
-            format!("{} syncs of the node", syncs.window),
+            format!("{} syncs reported by the node", syncs.window),
             Duration::from_micros(syncs.p50_us),
             Duration::from_micros(syncs.p99_us),
         ),
         (Err(why), None) => return unmeasured(why),
     };
-    let message = format!("{whose}: half within {p50:.1?}, nearly all within {max:.1?}");
-    let remedy = "a disk of its own, an SSD, or fewer neighbours: each block waits for a sync of a majority";
+    let message = format!("{whose}: median {p50:.1?}, tail {max:.1?}");
+    let remedy = "use a dedicated disk or an SSD, or reduce competing I/O; every block waits for a quorum to sync";
     if p50 > SLOW_SYNC || max > VERY_SLOW_SYNC {
         Finding::warning(check, message, remedy)
     } else {
@@ -198,19 +204,19 @@ fn unmeasured(why: Errno) -> Finding {
     let check = "disk.sync";
     let note = |why: &str| Finding::note(check, format!("not measured: {why}"));
     match why {
-        Errno::ACCESS | Errno::PERM => note("this user may not write to the data folder"),
+        Errno::ACCESS | Errno::PERM => note("this user cannot write to the data directory"),
         // Which a kernel that knows of no such files takes for a folder that is to be written.
-        Errno::OPNOTSUPP | Errno::ISDIR | Errno::INVAL => note("this file system has no files without a name"),
-        Errno::NOENT => note("the data folder has gone"),
+        Errno::OPNOTSUPP | Errno::ISDIR | Errno::INVAL => note("the file system does not support O_TMPFILE"),
+        Errno::NOENT => note("the data directory no longer exists"),
         Errno::NOSPC | Errno::DQUOT => Finding::problem(
             check,
             format!("not measured: {why}"),
-            "make room, in bytes (df -h) or inodes (df -i): a full disk stops the node with exit code 7",
+            "free up space (df -h) or inodes (df -i); the node exits with code 7 when the disk is full",
         ),
         _ => Finding::problem(
             check,
-            format!("the data folder cannot be written: {why}"),
-            "look at the disk: dmesg | tail",
+            format!("cannot write to the data directory: {why}"),
+            "check the disk: dmesg | tail",
         ),
     }
 }

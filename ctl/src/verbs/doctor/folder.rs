@@ -36,24 +36,24 @@ fn folder(view: &View, dir: &Path, findings: &mut Vec<Finding>) {
         Ok(_) => {
             return findings.push(Finding::problem(
                 check,
-                format!("{} is no folder", dir.display()),
+                format!("{} is not a directory", dir.display()),
                 "set node.data_dir",
             ));
         }
         Err(error) if error.kind() == ErrorKind::NotFound => {
-            let message = format!("the data folder {} is not there", dir.display());
+            let message = format!("the data directory {} does not exist", dir.display());
             return findings.push(absent(view, dir, message));
         }
         Err(error) => {
-            let message = format!("{} cannot be seen by this user: {error}", dir.display());
+            let message = format!("this user cannot access {}: {error}", dir.display());
             return findings.push(Finding::note(check, message));
         }
     };
     if let Err(error) = fs::read_dir(dir) {
-        return findings.push(Finding::note(check, format!("{} cannot be seen by this user: {error}", dir.display())));
+        return findings.push(Finding::note(check, format!("this user cannot access {}: {error}", dir.display())));
     }
     if !dir.join("meta").exists() {
-        let message = format!("{} is not a node's data folder, or making it was interrupted", dir.display());
+        let message = format!("{} is not a data directory, or its initialization was interrupted", dir.display());
         return findings.push(absent(view, dir, message));
     }
     findings.push(Finding::ok(check, dir.display().to_string()));
@@ -66,7 +66,7 @@ fn folder(view: &View, dir: &Path, findings: &mut Vec<Finding>) {
 fn absent(view: &View, dir: &Path, message: String) -> Finding {
     let check = "data.folder";
     if view.why.as_ref().is_some_and(|why| why.code == OTHER_NODES) {
-        return Finding::note(check, format!("{message}; the nodes of this machine are instances"));
+        return Finding::note(check, format!("{message}; this machine's nodes run as raftbankd@ instances"));
     }
     Finding::problem(check, message, view.place.no_folder(dir).join("; "))
 }
@@ -76,10 +76,14 @@ fn mode(dir: &Path, meta: &Metadata) -> Finding {
     let mode = meta.mode() & 0o7777;
     let remedy = format!("chmod 0750 {}", dir.display());
     if mode & 0o022 != 0 {
-        return Finding::problem(check, format!("others may write to the data folder: mode {mode:04o}"), remedy);
+        return Finding::problem(
+            check,
+            format!("the data directory is writable by other users: mode {mode:04o}"),
+            remedy,
+        );
     }
     if mode & 0o005 != 0 {
-        return Finding::warning(check, format!("everybody may read the data folder: mode {mode:04o}"), remedy);
+        return Finding::warning(check, format!("the data directory is world-readable: mode {mode:04o}"), remedy);
     }
     Finding::ok(check, format!("mode {mode:04o}"))
 }
@@ -95,28 +99,29 @@ fn owner(view: &View, dir: &Path, meta: &Metadata) -> Option<Finding> {
     });
     let remedy = format!("chown -R {expected} {}", dir.display());
     if let Some((path, other)) = foreign {
-        let message = format!("{} belongs to {other}, its folder to {owner}", path.display());
+        let message = format!("{} is owned by {other}, but its directory by {owner}", path.display());
         return Some(Finding::problem(check, message, remedy));
     }
     if owner != expected {
-        let message = format!("{} belongs to {owner}, and the service runs as {expected}", dir.display());
+        let message = format!("{} is owned by {owner}, but the service runs as {expected}", dir.display());
         return Some(Finding::problem(check, message, remedy));
     }
-    Some(Finding::ok(check, format!("all of it belongs to {owner}")))
+    Some(Finding::ok(check, format!("all files are owned by {owner}")))
 }
 
 fn key(path: &Path) -> Option<Finding> {
     let check = "node.key";
     let mode = fs::symlink_metadata(path).ok()?.mode() & 0o7777;
     if mode & 0o077 != 0 {
-        let message = format!("others may read {}, the private key: mode {mode:04o}", path.display());
+        let message = format!("the private key {} is accessible to other users: mode {mode:04o}", path.display());
         let remedy = format!(
-            "chmod 0600 {}; if somebody may have read it: raftbankd --new-key, and bankctl member rekey (operating.md, A new key)",
+            "chmod 0600 {}; if it may have been read, rotate it with raftbankd --new-key and bankctl member \
+             rekey (membership.md, Rotate a key)",
             path.display()
         );
         return Some(Finding::problem(check, message, remedy));
     }
-    Some(Finding::ok(check, "the private key is its owner's alone"))
+    Some(Finding::ok(check, "the private key is accessible only to its owner"))
 }
 
 fn mark(view: &View, dir: &Path) -> Option<Finding> {
@@ -125,19 +130,19 @@ fn mark(view: &View, dir: &Path) -> Option<Finding> {
     let mut reason = Vec::new();
     match fs::File::open(&path) {
         Err(error) if error.kind() == ErrorKind::NotFound => {
-            return Some(Finding::ok(check, "no damage was found by an earlier run"));
+            return Some(Finding::ok(check, "no corruption flag is set"));
         }
         Err(error) => reason.extend(error.to_string().into_bytes()),
         Ok(file) => drop(file.take(REASON_BYTES_MAX).read_to_end(&mut reason)),
     }
     let reason = String::from_utf8_lossy(&reason).split_whitespace().collect::<Vec<_>>().join(" ");
     let remedy = format!(
-        "compare with the others first: bankctl verify on each node, raftbankd --verify {} here; if it is this one that is \
-         damaged, keep the folder as evidence: move it away, then {}",
+        "first compare the nodes: bankctl verify on each of the others, raftbankd --verify {} here; if this node \
+         is the corrupt one, move its directory aside as evidence, then {}",
         dir.display(),
         view.place.anew()
     );
-    Some(Finding::problem(check, format!("an earlier run has found damage: {}", Private(reason)), remedy))
+    Some(Finding::problem(check, format!("an earlier run detected corruption: {}", Private(reason)), remedy))
 }
 
 fn socket(path: &Path, check: &'static str, findings: &mut Vec<Finding>) {
@@ -146,15 +151,15 @@ fn socket(path: &Path, check: &'static str, findings: &mut Vec<Finding>) {
     let packaged = ["/run/raftbank", "/run/raftbank-relay"].into_iter().find(|folder| path.starts_with(folder));
     let owner = packaged.map(|folder| folder.trim_start_matches("/run/"));
     if !meta.file_type().is_socket() {
-        let message = format!("{} is no socket", path.display());
-        return findings.push(Finding::problem(check, message, "move it away and restart the daemon"));
+        let message = format!("{} is not a socket", path.display());
+        return findings.push(Finding::problem(check, message, "move it aside and restart the daemon"));
     }
     let group = people::group(meta.gid());
     if mode & 0o007 != 0 {
-        let message = format!("{} may be used by everybody: mode {mode:04o}", path.display());
+        let message = format!("{} is accessible to all users: mode {mode:04o}", path.display());
         findings.push(Finding::problem(check, message, format!("chmod 0660 {}", path.display())));
     } else if let Some(owner) = owner.filter(|owner| *owner != group) {
-        let message = format!("{} is the group {group}'s", path.display());
+        let message = format!("{} belongs to the group {group}", path.display());
         findings.push(Finding::warning(check, message, format!("chgrp {owner} {}", path.display())));
     } else {
         findings.push(Finding::ok(check, format!("{}: mode {mode:04o}, group {group}", path.display())));
@@ -163,7 +168,7 @@ fn socket(path: &Path, check: &'static str, findings: &mut Vec<Finding>) {
         && let Ok(meta) = fs::metadata(dir)
         && meta.mode() & 0o027 != 0
     {
-        let message = format!("{} is open to others: mode {:04o}", dir.display(), meta.mode() & 0o7777);
+        let message = format!("{} is accessible to other users: mode {:04o}", dir.display(), meta.mode() & 0o7777);
         findings.push(Finding::warning(check, message, format!("chmod 0750 {}", dir.display())));
     }
 }

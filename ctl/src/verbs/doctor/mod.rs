@@ -35,11 +35,11 @@ const PART_OF_TIMEOUT: f64 = 0.45;
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Examples:
-  bankctl doctor                                # as root it sees most
-  bankctl --socket bank/n1.sock doctor          # of a cluster of `bankctl dev up --dir bank`
+  bankctl doctor                                # run as root for the most complete results
+  bankctl --socket bank/n1.sock doctor          # a cluster started by `bankctl dev up --dir bank`
   bankctl -o json doctor --config /etc/raftbank/raftbankd.toml
 
-Exit codes: 0 no problem was found (warnings may have been), 1 a problem was found, 2 wrong usage.")]
+Exit codes: 0 no problems (there may be warnings), 1 problems found, 2 usage error.")]
 pub struct DoctorArgs {
     #[command(flatten)]
     config: ConfigArgs,

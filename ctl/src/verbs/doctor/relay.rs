@@ -24,19 +24,20 @@ fn remedy(why: &str) -> String {
     if let Some(problem) = RelayProblem::of(why) {
         problem.remedy()
     } else if why.contains("two processes") {
-        "two processes run as this node: stop one of them, on whichever machine it is".to_owned()
+        "two processes are running as this node, possibly on different machines; stop one".to_owned()
     } else {
-        "see who is a member, and with which key: bankctl member; raftbankd --key, on its machine".to_owned()
+        "compare the members and keys in bankctl member with raftbankd --key on the node's machine".to_owned()
     }
 }
 
 async fn reachable(address: &str, view: &View) -> Finding {
     let check = "relay.reachable";
-    let remedy = "systemctl status raftbank-relayd on its machine; then relay.addresses, relay.listen and firewalls";
+    let remedy = "check systemctl status raftbank-relayd on the relay's machine, then relay.addresses, relay.listen and any \
+     firewalls";
     match timeout(view.limit, TcpStream::connect(address)).await {
-        Ok(Ok(_)) => Finding::ok(check, format!("{address} takes connections")),
-        Ok(Err(error)) => Finding::problem(check, format!("{address} cannot be reached: {error}"), remedy),
-        Err(_) => Finding::problem(check, format!("{address} does not answer within {:?}", view.limit), remedy),
+        Ok(Ok(_)) => Finding::ok(check, format!("{address} accepts connections")),
+        Ok(Err(error)) => Finding::problem(check, format!("cannot connect to {address}: {error}"), remedy),
+        Err(_) => Finding::problem(check, format!("{address} did not respond within {:?}", view.limit), remedy),
     }
 }
 
@@ -46,7 +47,7 @@ fn refused(view: &View) -> Vec<Finding> {
     let node = |node: &raftbank_api::RefusedNode| {
         let check = if node.refused.code == "other_cluster" { "cluster.genesis" } else { "relay.refused" };
         let ago = node.refused.ago_ms / 1_000;
-        let message = format!("the relay does not let {} in, {ago} s ago: {}", node.node, node.refused.message);
+        let message = format!("the relay rejected {} {ago} s ago: {}", node.node, node.refused.message);
         Finding::problem(check, message, remedy(&node.refused.message))
     };
     let connected = |id: &str| diagnosis.status.members.iter().any(|member| member.id == id && member.connected);
@@ -62,11 +63,11 @@ fn faults(view: &View) -> Option<Finding> {
     Some(match status.faults {
         true => Finding::warning(
             check,
-            "a partition, a cut, a delay or a loss is set in the relay",
+            "fault injection is active on the relay (a partition, cut link, delay or message loss)",
             "bankctl partition heal; bankctl link clear",
         ),
         false => {
-            Finding::ok(check, format!("{connected} of {} members connected, no faults set", status.members.len()))
+            Finding::ok(check, format!("{connected} of {} members connected, no injected faults", status.members.len()))
         }
     })
 }

@@ -36,10 +36,10 @@ fn writable(unit: &Unit, file: &NodeFile, socket: &Path) -> Vec<Finding> {
     let outside = |(key, path): (&str, Option<&Path>)| {
         let path = path.filter(|path| path.is_absolute() && !unit.may_write(path))?;
         let (dir, name) = (path.display(), &unit.name);
-        let message = format!("{key}: {dir} is outside the folders that {name} may write");
+        let message = format!("{key}: {dir} is outside the directories that {name} may write to");
         let remedy = format!(
-            "systemctl edit {name}: [Service] and ReadWritePaths={dir}, where the folder must be there; or keep to the \
-             paths of the sample"
+            "create the directory and add ReadWritePaths={dir} under [Service] with systemctl edit {name}, or \
+             use the paths from the sample configuration"
         );
         Some(Finding::problem("unit.paths", message, remedy))
     };
@@ -48,8 +48,8 @@ fn writable(unit: &Unit, file: &NodeFile, socket: &Path) -> Vec<Finding> {
 
 fn judge(check: &'static str, seen: &Seen, anew: &str) -> Option<Finding> {
     let unit = match seen {
-        Seen::NoSystemd => return Some(Finding::note(check, "systemd does not run here: units were not looked at")),
-        Seen::Silent(why) => return Some(Finding::note(check, format!("systemd does not answer: {why}"))),
+        Seen::NoSystemd => return Some(Finding::note(check, "systemd is not running; unit checks skipped")),
+        Seen::Silent(why) => return Some(Finding::note(check, format!("systemd is not responding: {why}"))),
         Seen::Unit(unit) => unit,
     };
     let Unit { name, active, sub, enabled, .. } = unit;
@@ -57,15 +57,15 @@ fn judge(check: &'static str, seen: &Seen, anew: &str) -> Option<Finding> {
     Some(match (unit.load.as_str(), active.as_str()) {
         ("not-found", _) => Finding::note(check, format!("{name} is not installed")),
         _ if unit.has_failed() => match unit.ended(anew) {
-            Some((how, remedy)) => Finding::problem(check, format!("{state}; it ended with {how}"), remedy),
+            Some((how, remedy)) => Finding::problem(check, format!("{state}; it failed with {how}"), remedy),
             None => Finding::problem(check, state, format!("journalctl -u {name} -n 50")),
         },
         _ if unit.is_tried_again() => {
-            let message = format!("{state}; it ended and is being started again, restart {}", unit.restarts);
-            Finding::problem(check, message, format!("read how it ended: journalctl -u {name} -n 50"))
+            let message = format!("{state}; it exited and is restarting (restart {})", unit.restarts);
+            Finding::problem(check, message, format!("see why it exited: journalctl -u {name} -n 50"))
         }
         (_, "active") if enabled != "enabled" => {
-            let message = format!("{state}: it will not come back after a reboot");
+            let message = format!("{state}: it will not start after a reboot");
             Finding::warning(check, message, format!("systemctl enable {name}"))
         }
         (_, "active") if unit.restarts > 0 => Finding::note(check, format!("{state}; {} restarts", unit.restarts)),

@@ -20,10 +20,10 @@ const RELAY_CONFIG: &str = "/etc/raftbank/relayd.toml";
 /// Which installation is looked at.
 #[derive(Clone, Debug, Args)]
 pub struct ConfigArgs {
-    /// The node's configuration; if not given, the one that belongs to the socket.
+    /// The node's configuration file. Default: inferred from the socket.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// The relay's configuration; if not given, the one that belongs to the relay's socket.
+    /// The relay's configuration file. Default: inferred from the relay's socket.
     #[arg(long, value_name = "FILE")]
     relay_config: Option<PathBuf>,
 }

@@ -20,13 +20,13 @@ use crate::output::{bytes, export_line, progress, to_object};
 /// What is printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum ExportFormat {
-    /// The chain: one JSON object for each block. Others can verify it.
+    /// The chain, one JSON object per block. Can be verified offline.
     Chain,
-    /// A journal for hledger.
+    /// An hledger journal.
     Hledger,
-    /// A ledger for beancount.
+    /// A beancount ledger.
     Beancount,
-    /// Rows for a spreadsheet, one for each payment.
+    /// CSV with one row per payment.
     Csv,
 }
 
@@ -39,7 +39,7 @@ Examples:
   bankctl export --format beancount > bank.beancount && bean-check bank.beancount
   bankctl export --format csv --from 2026-11-01 --to 2026-11-30 > november.csv")]
 pub struct ExportArgs {
-    /// What is printed.
+    /// Export format.
     #[arg(long, value_enum, default_value = "chain")]
     format: ExportFormat,
     #[command(flatten)]

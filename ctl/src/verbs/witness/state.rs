@@ -2,7 +2,6 @@
 //! state file with another one in it is found out.
 
 use std::fs::{self, File, OpenOptions};
-use std::io::Write as _;
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
@@ -44,13 +43,13 @@ impl State {
         let mode = metadata.permissions().mode() & 0o777;
         if mode & !MODE != 0 {
             fs::set_permissions(path, fs::Permissions::from_mode(MODE)).map_err(|error| unwritable(path, &error))?;
-            note(&format!("{} holds a private key and had the mode {mode:03o}; it is 600 now", path.display()));
+            note(&format!("{} contains a private key; changed its mode from {mode:03o} to 600", path.display()));
         }
         let verifier = state.key.verifier();
         let (named, other) = (verifier.name(), name.filter(|name| *name != verifier.name()));
         if let Some(other) = other {
-            let message = format!("the witness of {} is called {named}, not {other}", path.display());
-            return Err(Failure::usage("bad_name", message).hint("leave --name out, or use another state file"));
+            let message = format!("the witness in {} is named {named}, not {other}", path.display());
+            return Err(Failure::usage("bad_name", message).hint("omit --name, or use another state file"));
         }
         Ok((lock, state))
     }
@@ -78,14 +77,14 @@ impl State {
         let mut seed = [0; 32];
         SysRng
             .try_fill_bytes(&mut seed)
-            .map_err(|error| Failure::internal(format!("the system's random numbers cannot be read: {error}")))?;
+            .map_err(|error| Failure::internal(format!("cannot read the system's random number generator: {error}")))?;
         // Two witnesses of one name cannot stand in one keys file.
         let name = name.map_or_else(|| format!("witness-{:08x}", rand::random::<u32>()), str::to_owned);
         let key = SignerKey::new(&name, KeyKind::Witness, &seed)
             .map_err(|error| Failure::usage("bad_name", error.to_string()))?;
         let state = Self { path: path.to_owned(), key, newest: None };
         state.save()?;
-        note(&format!("made {} with a new key; the witness is called {name}", path.display()));
+        note(&format!("created {} with a new key for the witness {name}", path.display()));
         Ok(state)
     }
 
@@ -103,14 +102,15 @@ impl State {
 
 /// A witness that has forgotten what it saw must not go on under its old key.
 fn altered(path: &Path) -> Failure {
-    let message = format!("{} is not the state of a witness, or was altered", path.display());
+    let message = format!("{} is not a witness state file, or has been modified", path.display());
     files::not_valid("bad_state", message).hint(
-        "never put back an older copy: begin with a new state file, and hand its --print-key to who keeps keys files",
+        "do not restore an older copy; start with a new state file and send its --print-key to everyone who \
+         keeps a keys file",
     )
 }
 
 fn unwritable(path: &Path, error: &std::io::Error) -> Failure {
-    Failure::usage("unwritable", format!("{} cannot be written: {error}", path.display()))
+    Failure::usage("unwritable", format!("cannot write {}: {error}", path.display()))
 }
 
 fn lock(state: &Path) -> Result<File, Failure> {
@@ -124,25 +124,13 @@ fn lock(state: &Path) -> Result<File, Failure> {
         .open(&path)
         .map_err(|error| unwritable(Path::new(&path), &error))?;
     flock(&file, FlockOperation::NonBlockingLockExclusive)
-        .map_err(|_| Failure::usage("in_use", format!("another witness uses {}", state.display())))?;
+        .map_err(|_| Failure::usage("in_use", format!("{} is in use by another witness", state.display())))?;
     Ok(file)
 }
 
 /// Replaces a file as a whole; durable when this returns.
 pub(super) fn replace(path: &Path, content: &[u8], mode: u32) -> Result<(), Failure> {
-    let mut beside = path.as_os_str().to_owned();
-    beside.push(".new");
-    let beside = PathBuf::from(beside);
-    let write = || -> std::io::Result<()> {
-        let mut file = OpenOptions::new().create(true).truncate(true).write(true).mode(mode).open(&beside)?;
-        file.set_permissions(fs::Permissions::from_mode(mode))?;
-        file.write_all(content)?;
-        file.sync_all()?;
-        fs::rename(&beside, path)?;
-        let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        File::open(parent)?.sync_all()
-    };
-    write().map_err(|error| unwritable(path, &error))
+    files::replace(path, content, Some(mode)).map_err(|error| unwritable(path, &error))
 }
 
 #[cfg(test)]

@@ -1,45 +1,45 @@
-//! When requests fall due at a fixed rate, whether or not earlier ones are answered. Latency is counted from then on, so
-//! a stall shows in every request that fell due in it, sent or not.
+//! The arrival times of an open loop. Latency is measured from the due time rather than the send time, which avoids
+//! coordinated omission: a stall shows in every request that fell due during it.
 //!
-//! Nothing is queued: what is overdue is told from the clock. That also bounds it: what could not be sent within the
-//! patience after it was due is never sent, and counted as late.
+//! There is no queue; the backlog is computed from the clock. Requests that are overdue by more than the timeout are
+//! dropped and counted as late, which bounds it.
 
 use std::time::Duration;
 
-/// The arrivals of one thread. All times are since the begin of the measurement.
+/// One worker's arrivals. All times are relative to the start of the measurement.
 #[derive(Clone, Debug)]
 pub struct Schedule {
-    /// Nanoseconds from one arrival to the next.
+    /// Nanoseconds between arrivals.
     interval: f64,
-    /// Nanoseconds before the first.
+    /// Nanoseconds until the first arrival.
     offset: f64,
     next: u64,
     end: Duration,
-    patience: Duration,
+    timeout: Duration,
 }
 
-/// What to do next.
+/// The next step of a schedule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Arrival {
-    /// Requests that are given up.
+    /// Overdue requests that were dropped.
     pub late: u64,
-    /// When the next request is due or was; none: there are no more.
+    /// The due time of the next request, possibly in the past; `None` at the end of the schedule.
     pub due: Option<Duration>,
 }
 
 impl Schedule {
-    /// The share of thread `index` of `threads` in `rate` arrivals a second, until `end`.
-    pub fn new(rate: f64, index: usize, threads: usize, end: Duration, patience: Duration) -> Self {
+    /// Worker `index`'s share of `rate` arrivals per second, until `end`.
+    pub fn new(rate: f64, index: usize, threads: usize, end: Duration, timeout: Duration) -> Self {
         let each = 1e9 / rate;
-        Self { interval: each * threads as f64, offset: each * index as f64, next: 0, end, patience }
+        Self { interval: each * threads as f64, offset: each * index as f64, next: 0, end, timeout }
     }
 
-    /// Takes the next arrival, at `now`. Past ones come at once, those that are overdue too long only as a number.
+    /// Takes the next arrival, skipping and counting those that are overdue by more than the timeout.
     pub fn take(&mut self, now: Duration) -> Arrival {
-        let oldest = now.saturating_sub(self.patience).min(self.end);
+        let oldest = now.saturating_sub(self.timeout).min(self.end);
         let first = self.next;
         if self.due(first) < oldest {
-            // Not one by one: at a high rate a long stall makes millions.
+            // Jump ahead: at a high rate, a long stall skips millions of arrivals.
             let skipped = (oldest.as_nanos() as f64 - self.offset) / self.interval;
             self.next = first.max(skipped as u64);
             while self.due(self.next) < oldest {
@@ -63,20 +63,20 @@ impl Schedule {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::verbs::bench::tally::Tally;
+    use crate::bench::stats::Stats;
 
     const MS: fn(u64) -> Duration = Duration::from_millis;
 
-    /// One client that is served within `latency`, but by nobody from `stall` to `back`; it asks one after the other.
-    fn simulate(mut schedule: Schedule, latency: Duration, stall: Duration, back: Duration) -> Tally {
-        let (mut now, mut tally) = (Duration::ZERO, Tally::default());
+    /// Simulates one sequential client against a server that responds in `latency` but stalls from `stall` to `back`.
+    fn simulate(mut schedule: Schedule, latency: Duration, stall: Duration, back: Duration) -> Stats {
+        let (mut now, mut stats) = (Duration::ZERO, Stats::default());
         loop {
             let arrival = schedule.take(now);
-            tally.late(arrival.late);
-            let Some(due) = arrival.due else { return tally };
+            stats.late(arrival.late);
+            let Some(due) = arrival.due else { return stats };
             let sent = now.max(due);
             now = if (stall..back).contains(&sent) { back + latency } else { sent + latency };
-            tally.answered(now - due);
+            stats.completed(now - due);
         }
     }
 
@@ -100,23 +100,23 @@ mod tests {
     #[test]
     fn a_stall_is_in_the_latency_of_all_that_fell_due_in_it() {
         let schedule = Schedule::new(100.0, 0, 1, MS(10_000), MS(5_000));
-        // Of 10 s, 500 ms are a stall. A closed loop would see one slow request of a thousand: not even its p99.
-        let tally = simulate(schedule, MS(1), MS(3_000), MS(3_500));
-        assert_eq!((tally.requests, tally.errors()), (1_000, 0));
-        let p99 = tally.micros(0.99);
+        // A 500 ms stall in 10 s. A closed loop would see one slow request in a thousand, which misses even its p99.
+        let stats = simulate(schedule, MS(1), MS(3_000), MS(3_500));
+        assert_eq!((stats.requests, stats.errors()), (1_000, 0));
+        let p99 = stats.micros(0.99);
         assert!((400_000..=500_000).contains(&p99), "{p99}");
-        let p50 = tally.micros(0.5);
+        let p50 = stats.micros(0.5);
         assert!((990..=1_010).contains(&p50), "{p50}");
-        assert!(tally.micros(1.0).abs_diff(501_000) < 1_000);
+        assert!(stats.micros(1.0).abs_diff(501_000) < 1_000);
     }
 
     #[test]
     fn what_is_overdue_too_long_is_late_and_the_rest_is_sent() {
         let schedule = Schedule::new(1_000.0, 0, 1, MS(10_000), MS(200));
-        let tally = simulate(schedule, MS(0), MS(1_000), MS(3_000));
-        // Due from 1001 to 2799 ms and looked at again at 3000 ms.
-        assert_eq!(tally.errors(), 1_799);
-        assert_eq!(tally.requests, 10_000 - 1_799);
+        let stats = simulate(schedule, MS(0), MS(1_000), MS(3_000));
+        // The requests due from 1001 to 2799 ms have timed out when the client resumes at 3000 ms.
+        assert_eq!(stats.errors(), 1_799);
+        assert_eq!(stats.requests, 10_000 - 1_799);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! What became of the requests: latencies, counts, codes.
+//! Latency histogram and outcome counts.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,42 +8,41 @@ use raftbank_api::{ApiError, FailKind, WriteOutcome, WriteResult, Written};
 
 use crate::failure::Failure;
 
-/// Longest latency that is told apart, in microseconds: two days, more than any deadline.
+/// Upper limit of the histogram in microseconds: two days, longer than any timeout.
 const LATENCY_MAX: u64 = 2 * 86_400 * 1_000_000;
-/// Most codes that are counted apart: a server could make up any number.
+/// Limit on distinct error codes, so that a misbehaving server cannot exhaust memory.
 const CODES_MAX: usize = 64;
-/// The code of what fell due and could not be sent in time.
+/// The error code for a request that was due but could not be sent in time.
 pub const LATE: &str = "late";
 
-/// Latencies and counts of some time.
+/// Statistics over one interval.
 #[derive(Clone, Debug)]
-pub struct Tally {
+pub struct Stats {
     latency: Histogram<u64>,
-    /// Requests that were sent and are over.
+    /// Requests that were sent and have finished, successfully or not.
     pub requests: u64,
-    /// Transfers or reads that were done.
+    /// Successful transfers or reads.
     pub done: u64,
-    /// Transfers that the bank refused, by code.
+    /// Transfers that the ledger refused, by code.
     pub refused: BTreeMap<String, u64>,
     /// Transfers or reads without an outcome, and late requests, by code.
     pub failed: BTreeMap<String, u64>,
-    /// The worst kind of error.
+    /// The most severe error so far.
     worst: Option<FailKind>,
 }
 
-/// What became of one transfer or read.
+/// The outcome of one transfer or read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Fate {
+pub enum Outcome {
     /// Committed or read.
     Done,
-    /// The bank refused, for this reason.
+    /// Refused by the ledger, with this code.
     Refused(String),
-    /// There is no outcome.
+    /// Failed without a decision by the ledger.
     Failed(FailKind, String),
 }
 
-impl Fate {
-    /// That of a write.
+impl Outcome {
     pub fn of(result: WriteResult) -> Self {
         match result {
             Ok(Written { outcome: WriteOutcome::Committed, .. }) => Self::Done,
@@ -53,63 +52,61 @@ impl Fate {
     }
 }
 
-impl From<ApiError> for Fate {
+impl From<ApiError> for Outcome {
     fn from(ApiError { kind, code, .. }: ApiError) -> Self {
         if kind == FailKind::Refused { Self::Refused(code) } else { Self::Failed(kind, code) }
     }
 }
 
-impl Default for Tally {
+impl Default for Stats {
     fn default() -> Self {
         let latency = Histogram::new_with_bounds(1, LATENCY_MAX, 3).expect("constant bounds that fit together");
         Self { latency, requests: 0, done: 0, refused: BTreeMap::new(), failed: BTreeMap::new(), worst: None }
     }
 }
 
-impl Tally {
-    /// A request is over, and all of it has an outcome.
-    pub fn answered(&mut self, latency: Duration) {
+impl Stats {
+    /// Records a request in which every transfer or read has an outcome.
+    pub fn completed(&mut self, latency: Duration) {
         self.requests += 1;
         let micros = u64::try_from(latency.as_micros()).unwrap_or(u64::MAX);
         self.latency.saturating_record(micros.max(1));
     }
 
-    /// A request is over, and not all of it has an outcome: it has no latency.
-    pub fn given_up(&mut self) {
+    /// Records a request that failed at least in part, and so has no meaningful latency.
+    pub fn incomplete(&mut self) {
         self.requests += 1;
     }
 
-    /// What became of a transfer or read.
-    pub fn fate(&mut self, fate: Fate) {
-        match fate {
-            Fate::Done => self.done += 1,
-            Fate::Refused(code) => count(&mut self.refused, code, 1),
-            Fate::Failed(kind, code) => {
+    pub fn record(&mut self, outcome: Outcome) {
+        match outcome {
+            Outcome::Done => self.done += 1,
+            Outcome::Refused(code) => count(&mut self.refused, code, 1),
+            Outcome::Failed(kind, code) => {
                 count(&mut self.failed, code, 1);
-                self.worsen(kind);
+                self.escalate(kind);
             }
         }
     }
 
-    /// So many requests fell due and were not sent.
+    /// Records requests that were due but never sent.
     pub fn late(&mut self, requests: u64) {
         if requests > 0 {
             count(&mut self.failed, LATE.to_owned(), requests);
-            self.worsen(FailKind::NotExecuted);
+            self.escalate(FailKind::NotExecuted);
         }
     }
 
-    /// Adds another one.
     pub fn add(&mut self, other: &Self) {
         self.latency.add(&other.latency).expect("the same bounds");
         self.requests += other.requests;
         self.done += other.done;
         other.refused.iter().for_each(|(code, number)| count(&mut self.refused, code.clone(), *number));
         other.failed.iter().for_each(|(code, number)| count(&mut self.failed, code.clone(), *number));
-        other.worst.into_iter().for_each(|kind| self.worsen(kind));
+        other.worst.into_iter().for_each(|kind| self.escalate(kind));
     }
 
-    /// Forgets everything, but keeps its memory.
+    /// Resets the counts without freeing the histogram.
     pub fn clear(&mut self) {
         let Self { latency, requests, done, refused, failed, worst } = self;
         latency.reset();
@@ -123,17 +120,16 @@ impl Tally {
         self.failed.values().sum()
     }
 
-    /// What the bank refused.
     pub fn refusals(&self) -> u64 {
         self.refused.values().sum()
     }
 
-    /// Latency in microseconds of this share (0 to 1) of the requests that were answered; 0 if none was.
+    /// The latency at this quantile (0 to 1), in microseconds; 0 if no request completed.
     pub fn micros(&self, share: f64) -> u64 {
         self.latency.value_at_quantile(share)
     }
 
-    /// The worst error; without one, that the bank refused something.
+    /// The exit status: the most severe error, otherwise any refusal.
     pub fn result(&self) -> Result<(), Failure> {
         Err(Failure::printed(match self.worst {
             Some(kind @ (FailKind::Unknown | FailKind::NotExecuted)) => kind,
@@ -143,7 +139,7 @@ impl Tally {
         }))
     }
 
-    fn worsen(&mut self, kind: FailKind) {
+    fn escalate(&mut self, kind: FailKind) {
         let severity = |kind| match kind {
             FailKind::NotExecuted => 1,
             FailKind::Unknown => 2,
@@ -166,27 +162,27 @@ mod tests {
 
     #[test]
     fn latencies_come_out_as_they_went_in_within_a_thousandth() {
-        let mut tally = Tally::default();
-        (1..=100_000).for_each(|micros| tally.answered(Duration::from_micros(micros)));
+        let mut stats = Stats::default();
+        (1..=100_000).for_each(|micros| stats.completed(Duration::from_micros(micros)));
         for (share, wanted) in [(0.5, 50_000), (0.9, 90_000), (0.99, 99_000), (0.999, 99_900), (1.0, 100_000)] {
-            let micros = tally.micros(share);
+            let micros = stats.micros(share);
             assert!(micros.abs_diff(wanted) * 1_000 <= wanted, "{share}: {micros}");
         }
-        tally.answered(Duration::MAX);
-        tally.given_up();
-        assert_eq!(tally.requests, 100_002);
-        assert!(tally.micros(1.0) >= LATENCY_MAX, "what is longer than the longest is the longest");
-        assert_eq!(Tally::default().micros(0.99), 0);
+        stats.completed(Duration::MAX);
+        stats.incomplete();
+        assert_eq!(stats.requests, 100_002);
+        assert!(stats.micros(1.0) >= LATENCY_MAX, "what is longer than the longest is the longest");
+        assert_eq!(Stats::default().micros(0.99), 0);
     }
 
     #[test]
     fn parts_add_up_and_the_worst_error_decides() {
-        let mut all = Tally::default();
-        let mut part = Tally::default();
-        let failed = |kind, code: &str| Fate::Failed(kind, code.to_owned());
-        for (fate, exit_code) in [
-            (Fate::Done, 0),
-            (Fate::Refused("insufficient_funds".to_owned()), 3),
+        let mut all = Stats::default();
+        let mut part = Stats::default();
+        let failed = |kind, code: &str| Outcome::Failed(kind, code.to_owned());
+        for (outcome, exit_code) in [
+            (Outcome::Done, 0),
+            (Outcome::Refused("insufficient_funds".to_owned()), 3),
             (failed(FailKind::NotExecuted, "overloaded"), 4),
             (failed(FailKind::Unknown, "outcome_unknown"), 5),
             (failed(FailKind::NotExecuted, "overloaded"), 5),
@@ -194,8 +190,8 @@ mod tests {
             (failed(FailKind::Unknown, "outcome_unknown"), 1),
         ] {
             part.clear();
-            part.answered(Duration::from_millis(3));
-            part.fate(fate);
+            part.completed(Duration::from_millis(3));
+            part.record(outcome);
             all.add(&part);
             assert_eq!(all.result().map_or_else(|failure| failure.exit_code(), |()| 0), exit_code, "{all:?}");
         }
@@ -209,8 +205,8 @@ mod tests {
 
     #[test]
     fn a_server_that_makes_up_codes_fills_no_memory() {
-        let mut tally = Tally::default();
-        (0..10_000).for_each(|number| tally.fate(Fate::Refused(format!("code-{number}"))));
-        assert_eq!((tally.refusals(), tally.refused.len()), (10_000, CODES_MAX + 1));
+        let mut stats = Stats::default();
+        (0..10_000).for_each(|number| stats.record(Outcome::Refused(format!("code-{number}"))));
+        assert_eq!((stats.refusals(), stats.refused.len()), (10_000, CODES_MAX + 1));
     }
 }

@@ -1,30 +1,29 @@
-//! Which accounts a request touches: uniform, by Zipf's law, or half of them one account.
+//! Samples the accounts of a request from a uniform, Zipf or hot-spot distribution.
 
 use rand::{Rng, RngExt};
 use rand_distr::{Distribution, Zipf};
 
 use super::args::Skew;
 
-/// The account that is touched by half of all requests.
+/// The account that half of all requests touch under `Skew::Hot`.
 pub const HOT: u32 = 0;
 
-/// Chooses accounts by their numbers, from 0 on.
+/// Samples account numbers, starting at 0.
 #[derive(Clone, Copy, Debug)]
-pub struct Choice {
+pub struct Sampler {
     accounts: u32,
     skew: Skew,
     zipf: Zipf<f64>,
 }
 
-impl Choice {
-    /// Of so many accounts, at least 2.
+impl Sampler {
+    /// Uses at least 2 accounts, because a transfer needs them.
     pub fn new(skew: Skew, accounts: u32) -> Self {
         let accounts = accounts.max(2);
         let zipf = Zipf::new(f64::from(accounts), 1.0).expect("at least two accounts, and an exponent above zero");
         Self { accounts, skew, zipf }
     }
 
-    /// One account.
     pub fn one(&self, rng: &mut impl Rng) -> u32 {
         match self.skew {
             Skew::Uniform => rng.random_range(0..self.accounts),
@@ -34,7 +33,7 @@ impl Choice {
         }
     }
 
-    /// Who pays and who is paid, never the same. Of two accounts each transfer touches both.
+    /// A distinct payer and payee.
     pub fn two(&self, rng: &mut impl Rng) -> (u32, u32) {
         match self.skew {
             Skew::Uniform => {
@@ -52,7 +51,7 @@ impl Choice {
             }
             Skew::Hot => {
                 let cold = rng.random_range(1..self.accounts);
-                // In turn by chance payer and payee: the balance stays about where it is.
+                // The hot account pays and receives equally often, so that its balance does not drift.
                 match (rng.random(), rng.random()) {
                     (true, true) => (HOT, cold),
                     (true, false) => (cold, HOT),
@@ -64,12 +63,12 @@ impl Choice {
     }
 
     fn rank(&self, rng: &mut impl Rng) -> u32 {
-        // A rank is a whole number from 1 to the number of accounts.
+        // Zipf ranks start at 1.
         (self.zipf.sample(rng) as u32).clamp(1, self.accounts) - 1
     }
 }
 
-/// One of the range's numbers that is not `taken`, which is one of them.
+/// A uniform sample from `range`, excluding `taken`, which must lie in it.
 fn other(rng: &mut impl Rng, range: std::ops::Range<u32>, taken: u32) -> u32 {
     let drawn = rng.random_range(range.start..range.end - 1);
     drawn + u32::from(drawn >= taken)
@@ -85,14 +84,14 @@ mod tests {
     const DRAWS: usize = 100_000;
 
     fn transfers(skew: Skew, accounts: u32) -> Vec<(u32, u32)> {
-        let (choice, mut rng) = (Choice::new(skew, accounts), ChaCha8Rng::seed_from_u64(7));
-        (0..DRAWS).map(|_| choice.two(&mut rng)).collect()
+        let (sampler, mut rng) = (Sampler::new(skew, accounts), ChaCha8Rng::seed_from_u64(7));
+        (0..DRAWS).map(|_| sampler.two(&mut rng)).collect()
     }
 
     fn reads(skew: Skew, accounts: u32) -> Vec<usize> {
-        let (choice, mut rng) = (Choice::new(skew, accounts), ChaCha8Rng::seed_from_u64(8));
+        let (sampler, mut rng) = (Sampler::new(skew, accounts), ChaCha8Rng::seed_from_u64(8));
         let mut counts = vec![0; accounts as usize];
-        (0..DRAWS).for_each(|_| counts[choice.one(&mut rng) as usize] += 1);
+        (0..DRAWS).for_each(|_| counts[sampler.one(&mut rng) as usize] += 1);
         counts
     }
 

@@ -1,21 +1,21 @@
-//! The requests themselves, made cheaply: canonical bytes of one transfer are made once, and then only digits change.
+//! Generates requests cheaply: one transfer is encoded once, and each request patches digits in a copy.
 
 use raftbank_ledger::{Account, Amount, Asset, Money, Operation, Request, RequestId};
 use rand::rngs::StdRng;
 
-use super::choice::Choice;
+use super::sampler::Sampler;
 
-/// Begin of the names of all accounts; seven digits follow.
+/// Prefix of every account name; seven digits follow.
 pub const ACCOUNTS: &str = "bench:";
 const ACCOUNT_DIGITS: usize = 7;
 const SEQUENCE_DIGITS: usize = 12;
-/// So many ids has each thread.
+/// Size of each worker's range of sequence numbers.
 const THREAD_IDS: u64 = 10_u64.pow(10);
 
-/// One transfer or read, as numbers.
+/// The variable parts of one transfer or read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Item {
-    /// Unique in a run.
+    /// Unique within a run.
     pub sequence: u64,
     /// Payer, or the account that is read.
     pub from: u32,
@@ -23,35 +23,33 @@ pub struct Item {
     pub to: u32,
 }
 
-/// Draws items.
+/// Generates one worker's items.
 #[derive(Debug)]
-pub struct Source {
-    choice: Choice,
+pub struct Generator {
+    sampler: Sampler,
     rng: StdRng,
     sequence: u64,
 }
 
-impl Source {
-    /// Of thread `index`, at most 99.
-    pub fn new(choice: Choice, rng: StdRng, index: usize) -> Self {
-        Self { choice, rng, sequence: THREAD_IDS * index as u64 }
+impl Generator {
+    /// `index` is the worker's number, at most 99.
+    pub fn new(sampler: Sampler, rng: StdRng, index: usize) -> Self {
+        Self { sampler, rng, sequence: THREAD_IDS * index as u64 }
     }
 
-    /// The next transfer.
     pub fn transfer(&mut self) -> Item {
-        let (from, to) = self.choice.two(&mut self.rng);
+        let (from, to) = self.sampler.two(&mut self.rng);
         self.sequence += 1;
         Item { sequence: self.sequence, from, to }
     }
 
-    /// The next read.
     pub fn read(&mut self) -> Item {
-        let from = self.choice.one(&mut self.rng);
+        let from = self.sampler.one(&mut self.rng);
         Item { sequence: 0, from, to: from }
     }
 }
 
-/// The bytes of all transfers of a run.
+/// An encoded transfer and the offsets of its variable digits.
 #[derive(Clone, Debug)]
 pub struct Template {
     bytes: Vec<u8>,
@@ -61,25 +59,25 @@ pub struct Template {
 }
 
 impl Template {
-    /// For ids that begin with `run`.
+    /// `run` becomes part of every request id.
     pub fn new(run: &str, asset: Asset) -> Self {
-        // Digits of which none contains another, so that their places can be found.
+        // Placeholders that do not contain one another, so that each can be located.
         let (sequence, from, to) = (123_456_789_012_u64, 7_654_321, 9_876_543);
         let id = format!("{}{sequence:012}", prefix(run));
         let operation =
             Operation::Transfer { from: account(from), to: account(to), amount: amount(1, asset), memo: String::new() };
         let bytes = request(&id, operation).encode();
-        // The asset's code may have such digits too. Decimals, amount and the memo's length follow it.
+        // Exclude the asset code, which may contain the same digits, and the decimals, amount and memo length after it.
         let names = &bytes[..bytes.len() - asset.code().len() - 11];
         let find = |digits: String| {
-            // The last place: the run's own digits may look alike, and stand before all of these.
+            // Search backwards: the run id comes first and may contain the same digits.
             names.windows(digits.len()).rposition(|place| place == digits.as_bytes()).expect("what was just written")
         };
         let (sequence, from, to) = (find(sequence.to_string()), find(from.to_string()), find(to.to_string()));
         Self { bytes, sequence, from, to }
     }
 
-    /// The transfer.
+    /// The canonical encoding of this transfer.
     pub fn transfer(&self, item: Item) -> Vec<u8> {
         let mut bytes = self.bytes.clone();
         digits(&mut bytes[self.sequence..self.sequence + SEQUENCE_DIGITS], item.sequence);
@@ -89,12 +87,11 @@ impl Template {
     }
 }
 
-/// Begin of all ids of a run; twelve digits follow.
+/// Prefix of a run's request ids; twelve digits follow.
 pub fn prefix(run: &str) -> String {
     format!("bench-{run}-")
 }
 
-/// The name of an account.
 pub fn name(number: u32) -> String {
     let mut name = Vec::with_capacity(ACCOUNTS.len() + ACCOUNT_DIGITS);
     name.extend_from_slice(ACCOUNTS.as_bytes());
@@ -103,23 +100,21 @@ pub fn name(number: u32) -> String {
     String::from_utf8(name).expect("letters and digits")
 }
 
-/// An account.
 pub fn account(number: u32) -> Account {
     Account::parse(&name(number)).expect("letters, a colon and digits")
 }
 
-/// So many of the asset's smallest unit.
+/// `units` of the asset's smallest unit.
 pub fn amount(units: u64, asset: Asset) -> Money {
     Money { amount: Amount::new(units).expect("a small number above zero"), asset }
 }
 
-/// A request.
 pub fn request(id: &str, operation: Operation) -> Request {
     let id = RequestId::parse(id).expect("letters, digits and dashes, of bounded length");
     Request::new(id, operation).expect("no memo, key or value")
 }
 
-/// Writes a number right-aligned, with zeros in front.
+/// Writes a zero-padded decimal number.
 fn digits(place: &mut [u8], mut number: u64) {
     for digit in place.iter_mut().rev() {
         *digit = b'0' + (number % 10) as u8;
@@ -157,11 +152,11 @@ mod tests {
     #[test]
     fn threads_never_use_the_same_id() {
         use rand::SeedableRng;
-        let choice = Choice::new(super::super::args::Skew::Uniform, 10);
+        let sampler = Sampler::new(super::super::args::Skew::Uniform, 10);
         let mut ids = std::collections::BTreeSet::new();
         for thread in 0..4 {
-            let mut source = Source::new(choice, StdRng::seed_from_u64(1), thread);
-            assert!((0..1_000).all(|_| ids.insert(source.transfer().sequence)));
+            let mut generator = Generator::new(sampler, StdRng::seed_from_u64(1), thread);
+            assert!((0..1_000).all(|_| ids.insert(generator.transfer().sequence)));
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The flags of `bankctl bench`, with their bounds.
+//! The flags of `bankctl bench` and their limits.
 
 use clap::{Args, ValueEnum};
 
@@ -11,86 +11,90 @@ const RATES: std::ops::RangeInclusive<f64> = 0.01..=1_000_000.0;
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Examples:
-  bankctl bench                                          64 clients, one transfer each at a time, for 10 seconds
+  bankctl bench                                          64 closed-loop clients for 10 seconds
   bankctl bench --mode batch --clients 4                 transfers in batches of 8000
-  bankctl bench --mode read --skew zipf                  linearizable balances
-  bankctl bench --rate 500 --seconds 60                  500 transfers a second: latency under this load
+  bankctl bench --mode read --skew zipf                  linearizable balance reads
+  bankctl bench --rate 500 --seconds 60                  latency at 500 transfers per second
   bankctl --socket n1.sock --socket n2.sock bench        clients spread over two nodes
   bankctl -o json bench --yes
 
-What is written stays in the chain for ever: measure a bank that you can throw away, or accept the blocks.")]
+Benchmark writes stay in the chain permanently, so prefer a disposable cluster.")]
 pub struct BenchArgs {
-    /// What a request is.
+    /// The workload.
     #[arg(long, value_enum, value_name = "MODE", default_value = "single")]
     pub mode: Mode,
-    /// Clients with one request under way each, 1 to 10000; with --rate the most requests under way.
+    /// Number of clients, 1 to 10000, each with one request in flight. With --rate, the maximum number in flight.
     #[arg(
         long, value_name = "N", allow_negative_numbers = true,
         default_value_t = 64,
         value_parser = number::<u32, 1, 10_000>,
     )]
     pub clients: u32,
-    /// Transfers in a batch, 1 to 100000.
+    /// Transfers per batch, 1 to 100000.
     #[arg(
         long, value_name = "N", allow_negative_numbers = true,
         default_value_t = 8_000,
         value_parser = number::<u32, 1, 100_000>,
     )]
     pub batch: u32,
-    /// Accounts, 2 to 10000000; those that do not exist are opened and credited first.
+    /// Number of accounts, 2 to 10000000. Missing ones are opened and funded first.
     #[arg(
         long, value_name = "N", allow_negative_numbers = true,
         default_value_t = 1_000,
         value_parser = number::<u32, 2, 10_000_000>,
     )]
     pub accounts: u32,
-    /// Requests that fall due each second in all, 0.01 to 1000000, however slow the answers are; without it each client
-    /// asks again as soon as it is answered.
+    /// Open-loop load: total requests per second, 0.01 to 1000000, regardless of latency. Without it, each client sends
+    /// its next request as soon as the previous one completes.
     #[arg(long, value_name = "R", allow_negative_numbers = true, value_parser = rate)]
     pub rate: Option<f64>,
-    /// How long to measure, 1 to 86400, after one second of warm-up that is not counted.
+    /// Duration in seconds, 1 to 86400, not counting a one-second warm-up.
     #[arg(
         long, value_name = "S", allow_negative_numbers = true,
         default_value_t = 10,
         value_parser = number::<u32, 1, 86_400>,
     )]
     pub seconds: u32,
-    /// Which accounts are chosen.
+    /// How requests are distributed over accounts.
     #[arg(long, value_enum, value_name = "SKEW", default_value = "uniform")]
     pub skew: Skew,
-    /// Do not ask on a terminal whether to begin.
+    /// Skip the confirmation prompt.
     #[arg(long)]
     pub yes: bool,
 }
 
-/// What a request is.
+/// The workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Mode {
-    /// One transfer.
+    /// One transfer per request.
     Single,
-    /// A batch of transfers, done when the last is.
+    /// One batch per request, complete when its last transfer is.
     Batch,
-    /// A linearizable balance.
+    /// One linearizable balance read per request.
     Read,
 }
 
-/// Which accounts are chosen.
+/// How requests are distributed over accounts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Skew {
     /// Half of all requests touch one account.
     Hot,
-    /// The k-th account is chosen in proportion to 1/k.
+    /// The k-th account is chosen with probability proportional to 1/k.
     Zipf,
-    /// All alike.
+    /// All accounts are equally likely.
     Uniform,
 }
 
-/// The word for it on the command line.
-pub fn word(value: &impl ValueEnum) -> String {
+/// The value's name on the command line.
+pub fn value_name(value: &impl ValueEnum) -> String {
     value.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
 }
 
 fn rate(text: &str) -> Result<f64, String> {
-    let rate: f64 = text.parse().map_err(|_| "not a number; requests a second, such as 500 or 0.5".to_owned())?;
-    if RATES.contains(&rate) { Ok(rate) } else { Err(format!("{text} is not in {}..={}", RATES.start(), RATES.end())) }
+    let rate: f64 = text.parse().map_err(|_| "expected requests per second, such as 500 or 0.5".to_owned())?;
+    if RATES.contains(&rate) {
+        Ok(rate)
+    } else {
+        Err(format!("expected a rate from {} to {}, not {text}", RATES.start(), RATES.end()))
+    }
 }

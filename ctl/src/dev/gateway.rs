@@ -1,4 +1,4 @@
-//! The gateway of a development cluster: HTTP and the page, on loopback, with a token for whoever tries things out.
+//! The gateway of a development cluster: the HTTP API and web UI on loopback, with a token that has every role.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -8,38 +8,35 @@ use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio::time::sleep;
 
-use super::files::{self, Layout};
-use super::supervisor;
+use super::layout::{self, Layout};
+use super::process;
 use crate::failure::Failure;
 use crate::local::command::own;
 use crate::local::files::table;
 use crate::output::note;
 
-/// The name of its process; its files begin with it.
+/// The gateway's process name, and the prefix of its files.
 pub const HTTP: &str = "http";
-/// The name of the token, and the author of what is asked with it.
+/// The token's name, recorded as the author of its requests.
 const TOKEN: &str = "dev";
-/// It may do everything.
 const ROLES: &str = "read,pay,cash,approve,audit,operate";
-/// Between two looks whether it listens.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// How the gateway is reached.
+/// The gateway's executable, address and credentials.
 #[derive(Clone, Debug)]
-pub struct Http {
-    /// The program.
+pub struct Gateway {
     pub program: PathBuf,
-    /// The secret of the token.
+    /// The token's secret.
     pub token: String,
     address: SocketAddr,
 }
 
-impl Http {
-    /// Writes its configuration, and makes its token if there is none yet. None: the program is not there, which harms
-    /// nothing else.
+impl Gateway {
+    /// Writes the configuration and creates the token if necessary. Returns `None` if the gateway is not installed; the
+    /// cluster works without it.
     pub async fn prepare(layout: &Layout) -> Result<Option<Self>, Failure> {
         let Some(program) = own("raftbank-httpd") else {
-            note("no page, and nothing over HTTP: raftbank-httpd is neither beside bankctl nor in the path");
+            note("the web UI and HTTP API are disabled: cannot find raftbank-httpd next to bankctl or in PATH");
             return Ok(None);
         };
         let config = layout.config(HTTP);
@@ -47,8 +44,8 @@ impl Http {
             let listen = table.get("http")?.get("listen")?.as_str()?;
             listen.parse().ok().map(|address: SocketAddr| address.port())
         });
-        // The same page as last time, in a browser that is still open.
-        let address = SocketAddr::from(([127, 0, 0, 1], files::free_port(before.unwrap_or(0))?));
+        // Reuse the previous port, so that open browser tabs keep working.
+        let address = SocketAddr::from(([127, 0, 0, 1], layout::free_port(before.unwrap_or(0))?));
         let (tokens, secret) = (layout.dir.join("http-tokens.toml"), layout.dir.join("http.token"));
         let sockets = |names: &[String]| names.iter().map(|name| layout.socket(name)).collect::<Vec<_>>();
         let settings = json!({
@@ -56,31 +53,30 @@ impl Http {
             "bank": { "nodes": sockets(&layout.nodes), "relays": sockets(&layout.relays()) },
             "page": { "switchboard": true },
         });
-        files::write_toml(&config, &settings)?;
+        layout::write_toml(&config, &settings)?;
         if !tokens.exists() || !secret.exists() {
-            let run = async |arguments: &[&str]| supervisor::run(&program, layout, HTTP, arguments).await;
-            let _ = run(&["token", "revoke", TOKEN]).await; // there is none, or its secret is lost
-            files::write_private(&secret, &run(&["token", "add", TOKEN, "--role", ROLES]).await?)?;
+            let run = async |arguments: &[&str]| process::run(&program, layout, HTTP, arguments).await;
+            let _ = run(&["token", "revoke", TOKEN]).await; // fails if the token does not exist yet
+            layout::write_private(&secret, &run(&["token", "add", TOKEN, "--role", ROLES]).await?)?;
         }
         let token = std::fs::read_to_string(&secret)
             .map_err(|error| Failure::internal(format!("{}: {error}", secret.display())))?;
         Ok(Some(Self { program, token, address }))
     }
 
-    /// Where the page is.
     pub fn url(&self) -> String {
         format!("http://{}", self.address)
     }
 
-    /// What `cluster.json` says of it.
+    /// The gateway's entry in `cluster.json`.
     pub fn entry(&self, pid: Option<u32>) -> Value {
         json!({ "pid": pid, "url": self.url(), "token": self.token })
     }
 
-    /// Returns once it takes connections.
-    pub async fn listens(&self) {
+    /// Waits until the gateway accepts connections.
+    pub async fn wait_until_listening(&self) {
         while TcpStream::connect(self.address).await.is_err() {
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 }

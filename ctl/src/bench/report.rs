@@ -6,33 +6,33 @@ use std::time::Duration;
 use raftbank_ledger::Asset;
 use serde_json::{Value, json};
 
-use super::args::{BenchArgs, Mode, word};
-use super::crew::{Plan, WARM_UP};
-use super::set_up::CREDIT;
-use super::source::name;
-use super::tally::{LATE, Tally};
+use super::args::{BenchArgs, Mode, value_name};
+use super::generator::name;
+use super::setup::CREDIT;
+use super::stats::{LATE, Stats};
+use super::workers::{Plan, WARM_UP};
 
-/// What was measured.
+/// The result of a run.
 #[derive(Clone, Debug)]
-pub struct Measured {
-    /// All threads together.
-    pub tally: Tally,
-    /// From the begin to the last answer.
+pub struct Measurement {
+    /// Merged over all workers.
+    pub stats: Stats,
+    /// From the start to the last response.
     pub time: Duration,
-    /// Processor time of this process in that time.
+    /// CPU time of this process over the same interval.
     pub cpu: Duration,
-    /// Ended by Ctrl-C.
+    /// Stopped by Ctrl-C.
     pub interrupted: bool,
 }
 
-/// What is about to be written, before anything is.
+/// Describes what the run will write, for the user to confirm.
 pub fn announcement(args: &BenchArgs, plan: &Plan, run: &str, asset: Asset) -> String {
     let (credit, unit) = (asset.tell(CREDIT.into()), asset.tell(1));
     let (first, last) = (name(0), name(args.accounts - 1));
     let seconds = args.seconds;
     let mut text = format!(
-        "bench writes to this bank, and its chain keeps it for ever:\n  {} accounts {first} to {last}, {credit} from \
-         world to each, where they are not there yet\n",
+        "bench writes permanently to this ledger:\n  {} accounts, {first} to {last}, each funded with {credit} \
+         from world unless it already exists\n",
         args.accounts
     );
     let nodes = match plan.sockets.len() {
@@ -40,50 +40,52 @@ pub fn announcement(args: &BenchArgs, plan: &Plan, run: &str, asset: Asset) -> S
         nodes => format!("{nodes} nodes"),
     };
     let how = match plan.rate {
-        None => format!("by {} clients of {nodes}", plan.clients),
-        Some(rate) => format!("at {rate} requests a second to {nodes}"),
+        None => format!("from {} clients on {nodes}", plan.clients),
+        Some(rate) => format!("at {rate} requests per second on {nodes}"),
     };
     let _ = match args.mode {
-        Mode::Read => writeln!(text, "  nothing else: balances are read {how} for {seconds} s"),
+        Mode::Read => writeln!(text, "  nothing else; it then reads balances {how} for {seconds} s"),
         Mode::Single => writeln!(text, "  transfers of {unit} between them {how} for {seconds} s, ids bench-{run}-…"),
         Mode::Batch => {
             let batch = args.batch;
             writeln!(text, "  batches of {batch} transfers of {unit} {how} for {seconds} s, ids bench-{run}-…")
         }
     };
-    let _ = write!(text, "A warm-up of {} s comes first and is not counted. Ctrl-C ends it early.", WARM_UP.as_secs());
+    let _ = write!(
+        text,
+        "The first {} s is an additional warm-up and is not counted. Press Ctrl-C to stop early.",
+        WARM_UP.as_secs()
+    );
     text
 }
 
-/// One second of it.
-pub fn progress(at: Duration, second: &Tally, errors: u64, time: Duration) -> String {
+/// The progress line for the last second.
+pub fn progress(at: Duration, second: &Stats, errors: u64, time: Duration) -> String {
     let rate = second.done as f64 / time.as_secs_f64();
-    let (p50, p99) = (shown(second.micros(0.5)), shown(second.micros(0.99)));
+    let (p50, p99) = (format_latency(second.micros(0.5)), format_latency(second.micros(0.99)));
     format!("{:>5} s  {rate:>9.0}/s   p50 {p50:>9}   p99 {p99:>9}   errors {errors}", at.as_secs())
 }
 
-impl Measured {
-    /// Transfers or reads a second.
+impl Measurement {
+    /// Transfers or reads per second.
     pub fn throughput(&self) -> f64 {
-        if self.time.is_zero() { 0.0 } else { self.tally.done as f64 / self.time.as_secs_f64() }
+        if self.time.is_zero() { 0.0 } else { self.stats.done as f64 / self.time.as_secs_f64() }
     }
 
-    /// Processor time of this program for each transfer or read, in microseconds.
-    fn cpu_each(&self) -> f64 {
-        let tally = &self.tally;
-        let late = tally.failed.get(LATE).copied().unwrap_or(0);
-        let asked = tally.done + tally.refusals() + tally.errors() - late;
+    /// Client CPU time per transfer or read, in microseconds.
+    fn cpu_per_request(&self) -> f64 {
+        let stats = &self.stats;
+        let late = stats.failed.get(LATE).copied().unwrap_or(0);
+        let asked = stats.done + stats.refusals() + stats.errors() - late;
         self.cpu.as_secs_f64() * 1e6 / asked.max(1) as f64
     }
 
-    /// As JSON.
     pub fn json(&self, args: &BenchArgs, plan: &Plan, run: &str) -> Value {
-        let tally = &self.tally;
-        let micros = |share| if tally.micros(share) == 0 { Value::Null } else { json!(tally.micros(share)) };
+        let stats = &self.stats;
+        let micros = |share| if stats.micros(share) == 0 { Value::Null } else { json!(stats.micros(share)) };
         let reads = args.mode == Mode::Read;
         json!({
-
-            "mode": word(&args.mode),
+            "mode": value_name(&args.mode),
             "run": run,
             "clients": args.clients,
             "sockets": plan.sockets.len(),
@@ -91,31 +93,31 @@ impl Measured {
             "threads": plan.threads(),
             "batch": (args.mode == Mode::Batch).then_some(args.batch),
             "accounts": args.accounts,
-            "skew": word(&args.skew),
+            "skew": value_name(&args.skew),
             "rate": args.rate,
             "warm_up_seconds": WARM_UP.as_secs(),
             "seconds": rounded(self.time.as_secs_f64(), 1_000.0),
             "interrupted": self.interrupted,
-            "requests": tally.requests,
-            "transfers": if reads { 0 } else { tally.done },
-            "reads": if reads { tally.done } else { 0 },
+            "requests": stats.requests,
+            "transfers": if reads { 0 } else { stats.done },
+            "reads": if reads { stats.done } else { 0 },
             "throughput": rounded(self.throughput(), 10.0),
             "p50_us": micros(0.5),
             "p90_us": micros(0.9),
             "p99_us": micros(0.99),
             "p999_us": micros(0.999),
             "max_us": micros(1.0),
-            "errors": tally.errors(),
-            "error_codes": tally.failed,
-            "refused": tally.refusals(),
-            "refused_codes": tally.refused,
-            "client_cpu_us_per_request": rounded(self.cpu_each(), 100.0),
+            "errors": stats.errors(),
+            "error_codes": stats.failed,
+            "refused": stats.refusals(),
+            "refused_codes": stats.refused,
+            "client_cpu_us_per_request": rounded(self.cpu_per_request(), 100.0),
         })
     }
 
-    /// For people.
+    /// The text report. Scripts parse these lines.
     pub fn text(&self, args: &BenchArgs, plan: &Plan) -> String {
-        let tally = &self.tally;
+        let stats = &self.stats;
         let unit = if args.mode == Mode::Read { "reads" } else { "transfers" };
         let what = if args.mode == Mode::Batch { "batch" } else { "request" };
         let mut rows = vec![
@@ -124,16 +126,19 @@ impl Measured {
                 format!("{:.1} s{}", self.time.as_secs_f64(), if self.interrupted { ", interrupted" } else { "" }),
             ),
             ("load", load(args, plan)),
-            (unit, format!("{}", tally.done)),
+            (unit, format!("{}", stats.done)),
             ("throughput", format!("{:.1} {unit} a second", self.throughput())),
         ];
         let latency = format!("latency of a {what}");
         for (label, share) in [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999), ("max", 1.0)] {
-            rows.push((label, shown(tally.micros(share))));
+            rows.push((label, format_latency(stats.micros(share))));
         }
-        rows.push(("errors", counted(tally.errors(), &tally.failed)));
-        rows.push(("refused", counted(tally.refusals(), &tally.refused)));
-        rows.push(("this program", format!("{:.1} µs of processor time for each of the {unit}", self.cpu_each())));
+        rows.push(("errors", counted(stats.errors(), &stats.failed)));
+        rows.push(("refused", counted(stats.refusals(), &stats.refused)));
+        rows.push((
+            "this program",
+            format!("{:.1} µs of processor time for each of the {unit}", self.cpu_per_request()),
+        ));
         let mut text = String::new();
         for (label, value) in rows {
             if label == "p50" {
@@ -151,7 +156,7 @@ fn load(args: &BenchArgs, plan: &Plan) -> String {
     let batch = if *mode == Mode::Batch { format!(" of {batch}") } else { String::new() };
     let rate = args.rate.map(|rate| format!(", {rate} requests due a second")).unwrap_or_default();
     let connections = plan.connections();
-    let (mode, skew) = (word(mode), word(skew));
+    let (mode, skew) = (value_name(mode), value_name(skew));
     format!("{mode}{batch}, {clients} clients on {connections} connections{rate}, {accounts} accounts ({skew})")
 }
 
@@ -164,8 +169,8 @@ fn rounded(value: f64, steps: f64) -> f64 {
     (value * steps).round() / steps
 }
 
-/// A latency for people.
-fn shown(micros: u64) -> String {
+/// Formats a latency in a readable unit.
+fn format_latency(micros: u64) -> String {
     match micros {
         0 => "-".to_owned(),
         1..1_000 => format!("{micros} µs"),

@@ -1,4 +1,4 @@
-//! What the nodes of a running cluster tell as it happens: who leads, and what they say to each other.
+//! Live events from a running cluster: leader changes and the messages between nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -10,82 +10,80 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::{ask_control, files, no_dev_up};
+use super::{control, layout};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::local::place::CONTROL_SOCKET;
 use crate::output::{note, reader_has_gone};
 use crate::verbs::watch;
 
-/// Events that may wait to be printed.
+/// Capacity of the queue of events waiting to be printed.
 const EVENTS_MAX: usize = 1_024;
-/// How often new nodes are looked for, and whether the cluster still runs.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// Before a node that has gone away is asked again.
-const AGAIN_AFTER: Duration = Duration::from_millis(50);
-/// How long a node may take to be there.
-const LIMIT: Duration = Duration::from_secs(1);
-/// Between two lines about who leads.
-const CALM: Duration = Duration::from_secs(1);
+/// How often to check for new nodes and that the cluster is still running.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const RECONNECT_DELAY: Duration = Duration::from_millis(50);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// Minimum interval between two reports of a leader change.
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The kind of messages that only say that somebody is there.
+/// The `kind` of a heartbeat message.
 const HEARTBEAT: &str = "heartbeat";
 
-/// Two nodes.
+/// Two node names.
 pub type Pair = [String; 2];
 
-/// Which messages are shown.
+/// Selects the messages to print.
 #[derive(Debug)]
-pub struct Shown {
+pub struct MessageFilter {
     pub between: Option<Pair>,
-    /// Heartbeats and repetitions, too.
+    /// Include heartbeats and repeated messages.
     pub all: bool,
 }
 
-/// What happens at all nodes, through their restarts, until the cluster stops.
-fn listen(dir: PathBuf, messages: bool) -> mpsc::Receiver<WatchEvent> {
+/// Merges the events of all nodes, across their restarts, until the cluster stops.
+fn subscribe(dir: PathBuf, messages: bool) -> mpsc::Receiver<WatchEvent> {
     let (out, events) = mpsc::channel(EVENTS_MAX);
     tokio::spawn(async move {
         let (mut known, mut tasks) = (BTreeSet::new(), JoinSet::new());
-        while !out.is_closed() && ask_control(&dir.join(CONTROL_SOCKET), "hello").await.is_ok() {
-            for (name, socket) in files::nodes_of(&dir) {
+        while !out.is_closed() && control::send(&dir.join(CONTROL_SOCKET), "hello").await.is_ok() {
+            for (name, socket) in layout::nodes_of(&dir) {
                 if known.insert(name.clone()) {
-                    tasks.spawn(listen_to(name, socket, messages, out.clone()));
+                    tasks.spawn(subscribe_to(name, socket, messages, out.clone()));
                 }
             }
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     });
     events
 }
 
-async fn listen_to(name: String, socket: PathBuf, messages: bool, out: mpsc::Sender<WatchEvent>) {
-    let node = NodeClient::new(socket, LIMIT);
+async fn subscribe_to(name: String, socket: PathBuf, messages: bool, out: mpsc::Sender<WatchEvent>) {
+    let node = NodeClient::new(socket, CONNECT_TIMEOUT);
     loop {
         if let Ok(mut events) = node.watch(if messages { Interest::Messages } else { Interest::Node }).await {
             loop {
                 match events.next().await {
-                    Ok(Some(event)) => _ = out.send(event).await, // who listens ends this task
+                    Ok(Some(event)) => _ = out.send(event).await, // aborted once the receiver is gone
                     Ok(None) => break,
                     Err(error) => {
                         if error.code == "lagging" {
-                            note(&format!("{name} says more than can be printed; some of it is missing here"));
+                            note(&format!("{name} produces events faster than they can be printed; some were dropped"));
                         }
                         break;
                     }
                 }
             }
         }
-        sleep(AGAIN_AFTER).await;
+        sleep(RECONNECT_DELAY).await;
     }
 }
 
-/// The newest term whose leader was told.
+/// The latest term whose leader has been reported.
 #[derive(Debug, Default)]
 struct Leaders(u64);
 
 impl Leaders {
-    /// A sentence, if somebody leads in a newer term.
+    /// Describes the event if it reveals the leader of a newer term.
     fn news(&mut self, event: &WatchEvent) -> Option<String> {
         match event {
             WatchEvent::Role { leader: Some(leader), term, .. } if *term > self.0 => {
@@ -97,9 +95,9 @@ impl Leaders {
     }
 }
 
-/// Says who leads, each time when that changes. Of several changes in a second the last one is told.
-pub async fn tell_leaders(dir: PathBuf) {
-    let (mut events, mut leaders) = (listen(dir, false), Leaders::default());
+/// Reports leader changes, at most one per second: the latest.
+pub async fn report_leaders(dir: PathBuf) {
+    let (mut events, mut leaders) = (subscribe(dir, false), Leaders::default());
     while let Some(event) = events.recv().await {
         let mut news = leaders.news(&event);
         while let Ok(event) = events.try_recv() {
@@ -107,27 +105,28 @@ pub async fn tell_leaders(dir: PathBuf) {
         }
         if let Some(news) = news {
             note(&news);
-            sleep(CALM).await;
+            sleep(REPORT_INTERVAL).await;
         }
     }
 }
 
-/// `dev messages`: prints what the nodes say to each other, until the cluster stops or somebody ends it.
-pub async fn messages(context: &Context, dir: &Path, shown: Shown) -> Result<(), Failure> {
-    ask_control(&dir.join(CONTROL_SOCKET), "hello").await.map_err(|_| no_dev_up(dir))?;
-    let nodes = files::nodes_of(dir);
-    if let Some(unknown) = shown.between.iter().flatten().find(|name| !nodes.contains_key(*name)) {
+/// `dev messages`: prints the messages between nodes until the cluster stops or the output is closed.
+pub async fn messages(context: &Context, dir: &Path, filter: MessageFilter) -> Result<(), Failure> {
+    control::send(&dir.join(CONTROL_SOCKET), "hello").await.map_err(|_| control::not_running(dir))?;
+    let nodes = layout::nodes_of(dir);
+    if let Some(unknown) = filter.between.iter().flatten().find(|name| !nodes.contains_key(*name)) {
         let names = nodes.keys().cloned().collect::<Vec<_>>().join(", ");
-        return Err(Failure::usage("unknown_member", format!("there is no node {unknown}; there are {names}")));
+        return Err(Failure::usage("unknown_member", format!("unknown node {unknown}; the nodes are {names}")));
     }
-    let (mut events, mut leaders, mut last) = (listen(dir.to_owned(), true), Leaders::default(), Last::new());
+    let (mut events, mut leaders, mut last) =
+        (subscribe(dir.to_owned(), true), Leaders::default(), LastMessages::new());
     while !reader_has_gone()
         && let Some(event) = events.recv().await
     {
         if let Some(news) = leaders.news(&event) {
             let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_millis() as u64);
             context.out.result(watch::told(event).0, || format!("{}  {news}", when::clock(now_ms)));
-        } else if shown.includes(&event, &mut last) {
+        } else if filter.includes(&event, &mut last) {
             let (object, text) = watch::told(event);
             context.out.result(object, || text);
         }
@@ -138,16 +137,16 @@ pub async fn messages(context: &Context, dir: &Path, shown: Shown) -> Result<(),
     Ok(())
 }
 
-/// What a node has said last to another one, by sender, receiver and kind.
-type Last = BTreeMap<[String; 3], String>;
+/// The most recent message per sender, receiver and kind.
+type LastMessages = BTreeMap<[String; 3], String>;
 
-impl Shown {
-    fn includes(&self, event: &WatchEvent, last: &mut Last) -> bool {
+impl MessageFilter {
+    fn includes(&self, event: &WatchEvent, last: &mut LastMessages) -> bool {
         let WatchEvent::Message { from, to, kind, says, .. } = event else { return false };
         if self.between.as_ref().is_some_and(|pair| !pair.contains(from) || !pair.contains(to)) {
             return false;
         }
-        // Heartbeats are answered each time, too, mostly with the same words.
+        // Every heartbeat gets a reply, usually an identical one, so repeats are hidden too.
         let place = [from, to, kind].map(String::clone);
         self.all || kind != HEARTBEAT && last.insert(place, says.clone()).as_ref() != Some(says)
     }
@@ -155,7 +154,7 @@ impl Shown {
 
 #[cfg(test)]
 mod tests {
-    use super::{Last, Shown, WatchEvent};
+    use super::{LastMessages, MessageFilter, WatchEvent};
 
     fn message(from: &str, to: &str, kind: &str, says: &str) -> WatchEvent {
         let [from, to, kind, says] = [from, to, kind, says].map(str::to_owned);
@@ -173,13 +172,14 @@ mod tests {
             message("n3", "n1", "append-reply", "has 3"),
             message("n2", "n1", "append-reply", "has 4"),
         ];
-        let shown = |between: Option<[&str; 2]>, all| {
-            let (shown, mut last) = (Shown { between: between.map(|pair| pair.map(str::to_owned)), all }, Last::new());
-            (0..events.len()).filter(|at| shown.includes(&events[*at], &mut last)).collect::<Vec<_>>()
+        let filter = |between: Option<[&str; 2]>, all| {
+            let (filter, mut last) =
+                (MessageFilter { between: between.map(|pair| pair.map(str::to_owned)), all }, LastMessages::new());
+            (0..events.len()).filter(|at| filter.includes(&events[*at], &mut last)).collect::<Vec<_>>()
         };
-        assert_eq!(shown(None, false), [0, 1, 3, 5, 6]);
-        assert_eq!(shown(Some(["n2", "n1"]), false), [0, 1, 3, 6]);
-        assert_eq!(shown(Some(["n1", "n3"]), true), [5]);
-        assert_eq!(shown(None, true).len(), events.len());
+        assert_eq!(filter(None, false), [0, 1, 3, 5, 6]);
+        assert_eq!(filter(Some(["n2", "n1"]), false), [0, 1, 3, 6]);
+        assert_eq!(filter(Some(["n1", "n3"]), true), [5]);
+        assert_eq!(filter(None, true).len(), events.len());
     }
 }

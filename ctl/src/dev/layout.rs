@@ -1,56 +1,51 @@
-//! The folder of a development cluster: configurations, sockets, data, logs, and `cluster.json`.
+//! The directory of a development cluster: configuration files, sockets, data, logs and `cluster.json`.
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::Write;
 use std::net::TcpListener;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
-use std::time::{SystemTime, UNIX_EPOCH};
 
-use raftbank_ledger::{Account, Asset, Engine, LEVEL_MIN, NodeName};
+use raftbank_ledger::NodeName;
 use raftbank_wire::admission::Secret;
 use raftbank_wire::paths::RELAYS_MAX;
 use serde_json::{Value, json};
 
-use super::http::{HTTP, Http};
+use super::gateway::{Gateway, HTTP};
 use crate::failure::Failure;
-use crate::local;
+use crate::{files, local};
 
 /// The name of the first relay.
 pub const RELAY: &str = "relay";
-/// Longest path of a Unix socket on Linux, without the closing zero.
+/// Linux's limit on a Unix socket path, excluding the terminating NUL.
 const SOCKET_PATH_MAX: usize = 107;
 
-/// Accounts that a bank begins with: what each has, and the code of its asset if it is not the first one.
-pub type Accounts = BTreeMap<Account, (String, Option<String>)>;
-
-/// Where everything of a cluster is.
+/// The paths and ports of a cluster.
 #[derive(Clone, Debug)]
 pub struct Layout {
-    /// The folder, absolute.
+    /// Absolute path.
     pub dir: PathBuf,
-    /// The nodes' ids: the first members in the order of the genesis file, then those that were added.
+    /// Node ids: the genesis members, then those added later.
     pub nodes: Vec<String>,
     /// The relays' TCP ports on loopback.
     ports: Vec<u16>,
 }
 
 impl Layout {
-    /// Makes the folder if need be, and reads who is in the bank. A new bank has no genesis file yet.
+    /// Creates the directory if necessary and discovers its members. A new cluster has no genesis file yet.
     pub fn prepare(dir: &Path, nodes: Option<u8>, relays: Option<u8>) -> Result<Self, Failure> {
-        let trouble = |error: std::io::Error| Failure::internal(format!("{}: {error}", dir.display()));
-        fs::create_dir_all(dir.join("logs")).map_err(trouble)?;
-        let dir = dir.canonicalize().map_err(trouble)?;
+        let io_failure = |error: std::io::Error| Failure::internal(format!("{}: {error}", dir.display()));
+        fs::create_dir_all(dir.join("logs")).map_err(io_failure)?;
+        let dir = dir.canonicalize().map_err(io_failure)?;
         if dir.to_str().is_none() {
-            return Err(Failure::usage("bad_path", format!("{} is not UTF-8; give another --dir", dir.display())));
+            return Err(Failure::usage("bad_path", format!("{} is not valid UTF-8; use another --dir", dir.display())));
         }
         let genesis = dir.join("genesis.toml");
         let nodes = if genesis.exists() {
             let mut found = members(&genesis)?;
             if nodes.is_some_and(|wanted| usize::from(wanted) != found.len()) {
-                let message = format!("{} holds a cluster that began with {} nodes", dir.display(), found.len());
-                return Err(Failure::usage("other_cluster", message).hint("leave out -n, or give another --dir"));
+                let message =
+                    format!("{} contains a cluster that was created with {} nodes", dir.display(), found.len());
+                return Err(Failure::usage("other_cluster", message).hint("omit -n, or use another --dir"));
             }
             found.extend(added(&dir));
             found
@@ -66,8 +61,8 @@ impl Layout {
             if length > SOCKET_PATH_MAX {
                 let socket = socket.display();
                 let message =
-                    format!("{socket} is too long for a Unix socket ({length} of at most {SOCKET_PATH_MAX} bytes)");
-                return Err(Failure::usage("path_too_long", message).hint("give a shorter --dir, such as /tmp/bank"));
+                    format!("{socket} is too long for a Unix socket ({length} bytes; the limit is {SOCKET_PATH_MAX})");
+                return Err(Failure::usage("path_too_long", message).hint("use a shorter --dir, such as /tmp/bank"));
             }
         }
         Ok(layout)
@@ -85,7 +80,6 @@ impl Layout {
         self.dir.join(format!("{name}.sock"))
     }
 
-    /// A node's data folder.
     pub fn data_dir(&self, node: &str) -> PathBuf {
         self.dir.join(node)
     }
@@ -95,7 +89,7 @@ impl Layout {
         self.dir.join(format!("{name}.toml"))
     }
 
-    /// What a process prints goes here.
+    /// The file that receives a process's standard output and error.
     pub fn log(&self, name: &str) -> PathBuf {
         self.dir.join("logs").join(format!("{name}.log"))
     }
@@ -113,7 +107,7 @@ impl Layout {
             });
             write_toml(&self.config(name), &json!({ "relay": relay }))?;
         }
-        // A message may take 5 s each way: an answer takes up to 10 s, a heartbeat comes each 2 s.
+        // Sized for message delays of up to 5 s each way, so a round trip of up to 10 s.
         let timers = match slow {
             true => {
                 json!({ "tick_ms": 50, "heartbeat_ms": 2_000, "election_min_ms": 10_000, "election_max_ms": 20_000 })
@@ -133,7 +127,7 @@ impl Layout {
         write_toml(&self.config(id), &json!({ "node": node, "relay": relay, "timers": timers }))
     }
 
-    /// Writes the configuration of a new node: that of the first one with other names.
+    /// Writes a new node's configuration, copied from the first node's with its own id and paths.
     pub fn add_node_config(&self, id: &str) -> Result<(), Failure> {
         let first =
             local::files::table(&self.config(&self.nodes[0])).map_err(|error| Failure::internal(error.to_string()))?;
@@ -146,85 +140,12 @@ impl Layout {
         write_toml(&self.config(id), &config)
     }
 
-    /// A bank that is there already must have begun with this engine and level, these assets and these accounts, as far as they are
-    /// given.
-    pub fn check_genesis(
+    /// Writes `cluster.json`, privately because it contains the gateway token. A process that is down has a null pid.
+    pub fn write_cluster_file(
         &self,
-        engine: Option<Engine>,
-        level: Option<u32>,
-        assets: &[Asset],
-        accounts: &Accounts,
+        pids: &BTreeMap<String, Option<u32>>,
+        http: Option<&Gateway>,
     ) -> Result<(), Failure> {
-        let genesis = self.dir.join("genesis.toml");
-        if !genesis.exists() {
-            return Ok(());
-        }
-        let wrong = |what: String| Failure::usage("bad_genesis", what);
-        let other = |what: &str, flag: &str| {
-            let message = format!("{} holds a bank {what}", self.dir.display());
-            Err(Failure::usage("other_cluster", message).hint(format!("leave out {flag}, or give another --dir")))
-        };
-        let table = local::files::table(&genesis).map_err(|unseen| wrong(unseen.to_string()))?;
-        let found = table.get("engine").and_then(toml::Value::as_str).unwrap_or("raft");
-        if engine.is_some_and(|engine| engine.to_string() != found) {
-            return other(&format!("that agrees by {found}"), "--engine");
-        }
-        let found = table.get("level").and_then(toml::Value::as_integer).unwrap_or(LEVEL_MIN.into());
-        if level.is_some_and(|level| i64::from(level) != found) {
-            return other(&format!("that started at feature level {found}"), "--level");
-        }
-        let found: BTreeMap<String, toml::Value> =
-            table.get("assets").and_then(|assets| assets.clone().try_into().ok()).unwrap_or_default();
-        let same = assets
-            .iter()
-            .all(|asset| found.get(asset.code()).and_then(toml::Value::as_integer) == Some(asset.decimals().into()));
-        if !assets.is_empty() && (!same || found.len() != assets.len()) {
-            return other("that began with other assets", "--asset");
-        }
-        if accounts.is_empty() {
-            return Ok(());
-        }
-        let rows = table.get("accounts").and_then(toml::Value::as_array).map(Vec::as_slice).unwrap_or_default();
-        let first = assets.first().map(|asset| asset.code());
-        let text = |row: &toml::Value, key: &str| row.get(key).and_then(toml::Value::as_str).map(str::to_owned);
-        let found = rows.iter().map(|row| (text(row, "name"), text(row, "balance"), text(row, "asset")));
-        let wanted = accounts.iter().map(|(name, (balance, asset))| {
-            let asset = asset.clone().or(first.map(str::to_owned));
-            (Some(name.to_string()), Some(balance.clone()), asset)
-        });
-        if found.eq(wanted) { Ok(()) } else { other("that began with other accounts", "--accounts") }
-    }
-
-    /// Writes the genesis file of a new bank, with a line for each member.
-    pub fn write_genesis(
-        &self,
-        members: &[String],
-        engine: Engine,
-        level: u32,
-        assets: &[Asset],
-        accounts: &Accounts,
-    ) -> Result<(), Failure> {
-        let time_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_millis() as u64);
-        let salt = format!("{:032x}", rand::random::<u128>());
-        let parameters = format!(
-            "name = \"raftbank-dev\"\nsalt = \"{salt}\"\nengine = \"{engine}\"\ndifficulty = 8\ntime_ms = {time_ms}\n"
-        );
-        // Without the key, so that binaries of level 1 read the file.
-        let level = if level > LEVEL_MIN { format!("level = {level}\n") } else { String::new() };
-        let counted: String = assets.iter().map(|asset| format!("{asset} = {}\n", asset.decimals())).collect();
-        let counted = if assets.is_empty() { counted } else { format!("\n[assets]\n{counted}") };
-        let account = |(name, (balance, asset)): (&Account, &(String, Option<String>))| {
-            let asset = asset.as_deref().or(assets.first().map(Asset::code));
-            let asset = asset.map(|code| format!("asset = \"{code}\"\n")).unwrap_or_default();
-            format!("\n[[accounts]]\nname = \"{name}\"\nbalance = \"{balance}\"\n{asset}")
-        };
-        let accounts: String = accounts.iter().map(account).collect();
-        let text = format!("{parameters}{level}\n[members]\n{}\n{counted}{accounts}", members.join("\n"));
-        write(&self.dir.join("genesis.toml"), &text)
-    }
-
-    /// Writes `cluster.json`, for its owner only: it holds the gateway's token. The process id of what is down is null.
-    pub fn write_cluster_file(&self, pids: &BTreeMap<String, Option<u32>>, http: Option<&Http>) -> Result<(), Failure> {
         let pid = |name: &str| pids.get(name).copied().flatten();
         let relays = self.relays();
         let node =
@@ -242,33 +163,27 @@ impl Layout {
     }
 }
 
-fn write(path: &Path, text: &str) -> Result<(), Failure> {
-    write_as(path, text, 0o666)
+/// Atomic, because other `bankctl` processes read these files while the cluster runs.
+pub fn write(path: &Path, text: &str) -> Result<(), Failure> {
+    replace(path, text, None)
 }
 
-/// For its owner only.
+/// Like [`write()`], for a file that only its owner may read.
 pub fn write_private(path: &Path, text: &str) -> Result<(), Failure> {
-    write_as(path, text, 0o600)
+    replace(path, text, Some(0o600))
 }
 
-/// A reader finds the old file or the new one, never half of one.
-fn write_as(path: &Path, text: &str, mode: u32) -> Result<(), Failure> {
-    let aside = path.with_extension("new");
-    let _ = fs::remove_file(&aside); // what an interrupted one has left, maybe with another mode
-    let mut options = fs::OpenOptions::new();
-    let file = options.write(true).create_new(true).mode(mode).open(&aside);
-    file.and_then(|mut file| file.write_all(text.as_bytes()))
-        .and_then(|()| fs::rename(&aside, path))
+fn replace(path: &Path, text: &str, mode: Option<u32>) -> Result<(), Failure> {
+    files::replace(path, text.as_bytes(), mode)
         .map_err(|error| Failure::internal(format!("{}: {error}", path.display())))
 }
 
-/// Writes a configuration.
 pub fn write_toml(path: &Path, value: &Value) -> Result<(), Failure> {
     let text = toml::to_string(value).map_err(|error| Failure::internal(format!("{}: {error}", path.display())))?;
     write(path, &text)
 }
 
-/// This port of loopback if it is free, else another one.
+/// `wanted` if that loopback port is free, otherwise any free one.
 pub fn free_port(wanted: u16) -> Result<u16, Failure> {
     TcpListener::bind(("127.0.0.1", wanted))
         .or_else(|_| TcpListener::bind("127.0.0.1:0"))
@@ -277,7 +192,7 @@ pub fn free_port(wanted: u16) -> Result<u16, Failure> {
         .map_err(|error| Failure::internal(format!("no free port on loopback: {error}")))
 }
 
-/// The members that were added to the cluster in this folder.
+/// The members added after genesis, recognized by the join file in their data directory.
 fn added(dir: &Path) -> Vec<String> {
     let entries = fs::read_dir(dir).into_iter().flatten().flatten();
     let names = entries.filter(|entry| entry.path().join("join").exists());
@@ -286,12 +201,12 @@ fn added(dir: &Path) -> Vec<String> {
     names
 }
 
-/// What `cluster.json` says.
+/// The contents of `cluster.json`.
 fn cluster(dir: &Path) -> Option<Value> {
     serde_json::from_str(&fs::read_to_string(dir.join("cluster.json")).ok()?).ok()
 }
 
-/// The nodes of the running cluster in this folder, with their sockets.
+/// The nodes of the cluster running in `dir`, with their sockets.
 pub fn nodes_of(dir: &Path) -> BTreeMap<String, PathBuf> {
     let cluster = cluster(dir).unwrap_or_default();
     let nodes = cluster["nodes"].as_array().map(Vec::as_slice).unwrap_or_default();
@@ -299,7 +214,7 @@ pub fn nodes_of(dir: &Path) -> BTreeMap<String, PathBuf> {
     nodes.iter().filter_map(node).collect()
 }
 
-/// How many relays the cluster in this folder had last.
+/// The number of relays in the previous run.
 fn relays_of(dir: &Path) -> Option<usize> {
     cluster(dir)?["relays"].as_array().map(Vec::len).filter(|count| (1..=RELAYS_MAX).contains(count))
 }
@@ -307,7 +222,7 @@ fn relays_of(dir: &Path) -> Option<usize> {
 fn members(genesis: &Path) -> Result<Vec<String>, Failure> {
     let wrong = |what: String| Failure::usage("bad_genesis", what);
     let members = local::files::genesis(genesis).map_err(|unseen| wrong(unseen.to_string()))?.members;
-    // They become names of files.
+    // The names become file names, so they must be validated.
     match members.iter().find_map(|name| NodeName::parse(name).err()) {
         Some(error) => Err(wrong(format!("{}: {error}", genesis.display()))),
         None => Ok(members),
@@ -319,10 +234,11 @@ fn members(genesis: &Path) -> Result<Vec<String>, Failure> {
 mod tests {
     use raftbank_ledger::{Account, Engine};
 
-    use super::{Accounts, Layout};
+    use super::Layout;
+    use crate::dev::genesis::Accounts;
 
     #[test]
-    fn a_folder_is_resumed_with_its_own_members() {
+    fn a_directory_is_resumed_with_its_own_members() {
         let dir = tempfile::tempdir().unwrap();
         let first = Layout::prepare(dir.path(), Some(5), None).unwrap();
         assert_eq!(first.nodes, ["n1", "n2", "n3", "n4", "n5"]);
@@ -336,8 +252,8 @@ mod tests {
         assert!(first.check_genesis(None, Some(2), &[], &accounts(100)).unwrap_err().message.contains("level 1"));
         check(Some(Engine::Paxos), &accounts(100)).unwrap();
         check(None, &Accounts::new()).unwrap();
-        assert!(check(None, &accounts(99)).unwrap_err().message.contains("other accounts"));
-        assert!(check(Some(Engine::Raft), &Accounts::new()).unwrap_err().message.contains("by paxos"));
+        assert!(check(None, &accounts(99)).unwrap_err().message.contains("different accounts"));
+        assert!(check(Some(Engine::Raft), &Accounts::new()).unwrap_err().message.contains("uses paxos"));
         std::fs::create_dir(dir.path().join("n6")).unwrap();
         std::fs::write(dir.path().join("n6/join"), "").unwrap();
         let salt = std::fs::read_to_string(dir.path().join("genesis.toml")).unwrap();

@@ -1,5 +1,5 @@
-//! The accounts of `bankctl bench`: opened and credited once, under ids that are the same in every run. So a run that was
-//! interrupted is resumed by the next, two at a time do no harm, and what is there already is found by its ids.
+//! Opens and funds the benchmark's accounts. The request ids are the same in every run, so setup is idempotent: an
+//! interrupted run resumes, concurrent runs are harmless, and existing accounts are found by id.
 
 use std::ops::Range;
 
@@ -7,14 +7,14 @@ use raftbank_api::{FailKind, Many};
 use raftbank_client::NodeClient;
 use raftbank_ledger::{Asset, Operation, Request};
 
-use super::source::{account, amount, request};
-use super::tally::Fate;
+use super::generator::{account, amount, request};
+use super::stats::Outcome;
 use crate::failure::Failure;
 use crate::output::progress_bar;
 
-/// What each account gets: enough for a random walk of steps of 1 that no clock will see the end of.
+/// Initial funds: enough that a random walk in steps of 1 never exhausts them.
 pub const CREDIT: u64 = 1_000_000_000;
-/// Accounts that are opened, then credited, before the next ones are: if one of a chunk is there, all chunks before are.
+/// Accounts per chunk. Chunks complete in order, so any account's existence implies that all earlier chunks are done.
 const CHUNK: u32 = 4_096;
 
 /// The asset of the accounts that an earlier run opened, or else the ledger's first.
@@ -23,10 +23,10 @@ pub async fn asset(node: &NodeClient) -> Result<Asset, Failure> {
     Ok(found.pop().flatten().or_else(|| assets.iter().next()).unwrap_or(Asset::NONE))
 }
 
-/// Opens and credits accounts 0 to `accounts`, those that are not there yet.
+/// Opens and funds whichever of the accounts `0..accounts` are missing.
 pub async fn run(node: &NodeClient, accounts: u32, asset: Asset) -> Result<(), Failure> {
     let first = first_chunk(node, accounts.div_ceil(CHUNK), asset).await? * CHUNK;
-    let bar = progress_bar("requests to set up accounts");
+    let bar = progress_bar("account setup requests");
     bar.set_length(u64::from(accounts - first) * 2);
     for begin in (first..accounts).step_by(CHUNK as usize) {
         let chunk = begin..accounts.min(begin.saturating_add(CHUNK));
@@ -54,7 +54,7 @@ fn id(verb: &str, number: u32, asset: Asset) -> String {
     if asset.is_none() { format!("bench-{verb}-{number:07}") } else { format!("bench-{verb}-{asset}-{number:07}") }
 }
 
-/// The first of so many chunks that may not be complete, at least the last one of those that were begun.
+/// Binary search for the last chunk that was started, which may be incomplete.
 async fn first_chunk(node: &NodeClient, chunks: u32, asset: Asset) -> Result<u32, Failure> {
     let (mut begun, mut not_begun) = (0, chunks);
     while begun + 1 < not_begun {
@@ -68,30 +68,32 @@ async fn first_chunk(node: &NodeClient, chunks: u32, asset: Asset) -> Result<u32
     Ok(begun)
 }
 
-/// Sends one request for each number in one batch, and waits until all are done.
+/// Sends one request per account number as a single batch, and checks every outcome.
 async fn all(node: &NodeClient, numbers: Range<u32>, make: impl Fn(u32) -> Request) -> Result<(), Failure> {
     let mut many = Many::default();
     for number in numbers.clone() {
         assert!(many.push(&make(number).encode()), "a chunk is far smaller than a batch may be");
     }
     match node.write_many(many).await {
-        Ok(results) => numbers.zip(results).try_for_each(|(number, result)| check(&make(number), Fate::of(result))),
+        Ok(results) => numbers.zip(results).try_for_each(|(number, result)| check(&make(number), Outcome::of(result))),
         Err(error) => check(&make(numbers.start), error.into()),
     }
 }
 
-/// Done, or it was so before.
-fn check(request: &Request, fate: Fate) -> Result<(), Failure> {
-    let (kind, code) = match fate {
-        Fate::Done => return Ok(()),
-        Fate::Refused(code) if code == "account_exists" => return Ok(()),
-        Fate::Refused(code) => (FailKind::Refused, code),
-        Fate::Failed(kind, code) => (kind, code),
+/// An account that already exists counts as success.
+fn check(request: &Request, outcome: Outcome) -> Result<(), Failure> {
+    let (kind, code) = match outcome {
+        Outcome::Done => return Ok(()),
+        Outcome::Refused(code) if code == "account_exists" => return Ok(()),
+        Outcome::Refused(code) => (FailKind::Refused, code),
+        Outcome::Failed(kind, code) => (kind, code),
     };
-    let message = format!("the accounts cannot be set up: {} {}: {code}", request.verb(), request.id);
+    let message = format!("account setup failed: {} {}: {code}", request.verb(), request.id);
     let hint = match kind {
-        FailKind::Refused => "a refusal is final: measure a new cluster, such as one from bankctl dev up",
-        _ => "run it again: it goes on where it was; bankctl status",
+        FailKind::Refused => {
+            "a refusal is permanent for this id; benchmark a new cluster, such as one from bankctl dev up"
+        }
+        _ => "check bankctl status, then run it again to resume the setup",
     };
     Err(Failure::new(kind, &code, message).hint(hint))
 }

@@ -1,4 +1,4 @@
-//! Hands out what falls due to the clients of a thread: one of them waits for the clock, the others for their turn.
+//! Paces an open loop: one of a worker's clients waits on the timer while the others queue behind it.
 
 use std::time::Instant;
 
@@ -8,33 +8,32 @@ use super::schedule::Schedule;
 use super::timer::Timer;
 use crate::failure::Failure;
 
-/// The arrivals of a thread.
+/// One worker's arrivals.
 #[derive(Debug)]
-pub struct Pace {
+pub struct Pacer {
     begin: Instant,
     turn: Mutex<(Schedule, Timer)>,
 }
 
-impl Pace {
-    /// From `begin` on.
+impl Pacer {
     pub fn new(schedule: Schedule, begin: Instant) -> Result<Self, Failure> {
-        let timer = Timer::new().map_err(|error| refused(&error))?;
+        let timer = Timer::new().map_err(|error| timer_failure(&error))?;
         Ok(Self { begin, turn: Mutex::new((schedule, timer)) })
     }
 
-    /// Waits until a request is due, and tells since when; none: there are no more. With it, how many others were
-    /// given up.
+    /// Waits for the next arrival. Returns how many overdue requests were dropped, and the due time of the next one, or
+    /// `None` at the end of the schedule.
     pub async fn next(&self) -> Result<(u64, Option<Instant>), Failure> {
         let mut turn = self.turn.lock().await;
         let arrival = turn.0.take(self.begin.elapsed());
         let due = arrival.due.map(|due| self.begin + due);
         if let Some(due) = due {
-            turn.1.until(due).await.map_err(|error| refused(&error))?;
+            turn.1.until(due).await.map_err(|error| timer_failure(&error))?;
         }
         Ok((arrival.late, due))
     }
 }
 
-fn refused(error: &std::io::Error) -> Failure {
-    Failure::internal(format!("the timer does not work: {error}"))
+fn timer_failure(error: &std::io::Error) -> Failure {
+    Failure::internal(format!("timer error: {error}"))
 }

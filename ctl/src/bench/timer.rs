@@ -1,4 +1,4 @@
-//! A timer of the kernel's precision. Tokio's own counts in milliseconds, which is longer than many an answer takes.
+//! A high-resolution timer. Tokio's has millisecond granularity, which is longer than many responses take.
 
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
@@ -9,21 +9,20 @@ use rustix::time::{
 };
 use tokio::net::unix::pipe::Receiver;
 
-/// Wakes its thread's runtime.
+/// A timerfd registered with the current runtime.
 #[derive(Debug)]
 pub struct Timer {
-    /// Read like a pipe: tokio's one way to wait for any descriptor that needs no unsafe code.
+    /// Wrapped as a pipe, which lets tokio poll the descriptor without unsafe code.
     expiries: Receiver,
 }
 
 impl Timer {
-    /// Of the runtime that it is made in.
+    /// Must be called inside a runtime.
     pub fn new() -> io::Result<Self> {
         let fd: OwnedFd = timerfd_create(TimerfdClockId::Monotonic, TimerfdFlags::NONBLOCK | TimerfdFlags::CLOEXEC)?;
         Ok(Self { expiries: Receiver::from_owned_fd_unchecked(fd)? })
     }
 
-    /// Waits until then.
     pub async fn until(&self, then: Instant) -> io::Result<()> {
         loop {
             let left = then.saturating_duration_since(Instant::now());
@@ -34,8 +33,8 @@ impl Timer {
             let value = Itimerspec { it_interval: none, it_value: timespec(left) };
             timerfd_settime(self.expiries.as_fd(), TimerfdTimerFlags::empty(), &value)?;
             self.expiries.readable().await?;
-            // The number of expiries, until nothing is left: only then the next wait is one. Setting the timer has taken
-            // back one that nobody had read.
+            // Read until `WouldBlock` to clear readiness, or the next wait would return at once. Re-arming the timer
+            // has already discarded any unread expiry.
             loop {
                 match self.expiries.try_read(&mut [0; 8]) {
                     Ok(_) => {}

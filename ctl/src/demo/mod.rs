@@ -1,0 +1,70 @@
+//! `bankctl demo`: a narrated tour on a temporary cluster. Every step is checked, so it doubles as a smoke test. On a
+//! terminal, the cluster then stays up so that the user can explore the web UI.
+
+mod steps;
+mod tour;
+
+use std::io::{IsTerminal, stdin, stdout};
+use std::time::Instant;
+
+use clap::Args;
+use raftbank_ledger::Engine;
+use serde_json::json;
+use tokio::signal::ctrl_c;
+
+use self::tour::{Tour, step_failed};
+use crate::args::Format;
+use crate::context::Context;
+use crate::dev::{Cluster, Options};
+use crate::failure::Failure;
+use crate::output::note;
+
+/// `demo`.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = "Examples:\n  bankctl demo\n  bankctl demo --engine paxos")]
+pub struct DemoArgs {
+    /// Keep the cluster's directory afterwards.
+    #[arg(long)]
+    keep: bool,
+    /// Consensus engine: raft or paxos.
+    #[arg(long, default_value_t)]
+    engine: Engine,
+}
+
+/// Stops at the first failed check.
+pub async fn run(context: &Context, args: DemoArgs) -> Result<(), Failure> {
+    let out = context.out;
+    let dir = std::env::temp_dir().join(format!("raftbank-demo-{}", std::process::id()));
+    let started = Instant::now();
+    out.tell(&out.bold("raftbank demo: three nodes and two relays, each in its own process"));
+    let options = Options {
+        nodes: Some(3),
+        relays: Some(2),
+        restart: true,
+        engine: Some(args.engine),
+        // Scripts have no use for the web UI.
+        http: stdin().is_terminal() && stdout().is_terminal() && out.format == Format::Table,
+        ..Options::default()
+    };
+    let cluster = Cluster::start(&dir, options).await?;
+    let mut tour = Tour { cluster, out, step: 0 };
+    let result = tokio::select! {
+        result = tour.run() => result,
+        _ = ctrl_c() => Err(step_failed("interrupted")),
+    };
+    if result.is_ok() {
+        let seconds = started.elapsed().as_secs_f32();
+        out.result(json!({ "ok": true, "steps": tour.step }), || {
+            let held = out.green("every step held");
+            format!("\n{held} in {seconds:.1} s\nnext: bankctl dev up starts a development cluster with a web UI")
+        });
+        tour.offer_web_ui().await;
+    }
+    tour.cluster.stop().await;
+    if result.is_err() || args.keep {
+        note(&format!("kept the cluster's directory and logs: {}", dir.display()));
+    } else if let Err(error) = std::fs::remove_dir_all(&dir) {
+        note(&format!("cannot remove {}: {error}", dir.display()));
+    }
+    result
+}

@@ -1,0 +1,60 @@
+//! `bankctl dev add`: adds a node to a running development cluster.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use raftbank_client::NodeClient;
+use raftbank_ledger::NodeName;
+use tokio::time::sleep;
+
+use super::gateway::HTTP;
+use super::layout::{self, Layout};
+use super::supervisor::ALREADY_RUNNING;
+use super::{control, process};
+use crate::failure::Failure;
+use crate::local::command::binary;
+use crate::local::place::CONTROL_SOCKET;
+use crate::output::note;
+use crate::verbs::member;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Performs the operator's steps for adding a member, and waits until it is a voter.
+pub async fn run(dir: &Path, node: &str, limit: Duration) -> Result<(), Failure> {
+    let name = NodeName::parse(node).map_err(|error| Failure::usage("bad_name", error.to_string()))?;
+    if node == HTTP {
+        let message = format!("{node} is reserved for the gateway; choose another name for the node");
+        return Err(Failure::usage("bad_name", message));
+    }
+    let dir = dir.canonicalize().unwrap_or_else(|_| dir.to_owned());
+    control::send(&dir.join(CONTROL_SOCKET), "hello").await.map_err(|_| control::not_running(&dir))?;
+    let (daemon, layout) = (binary("raftbankd")?, Layout::prepare(&dir, None, None)?);
+    let sockets: Vec<PathBuf> = layout.nodes.iter().map(|node| layout.socket(node)).collect();
+    let client = NodeClient::of_any(sockets, limit);
+    if !layout.data_dir(node).exists() {
+        layout.add_node_config(node)?;
+        let key = match process::run(&daemon, &layout, node, &["--key"]).await {
+            Ok(key) => key,
+            Err(_) => process::run(&daemon, &layout, node, &["--new-key"]).await?,
+        };
+        let key = member::key(&key)?;
+        member::add(&client, &name, key, true, false).await?;
+        let file = dir.join(format!("{node}.join"));
+        layout::write_private(&file, &client.invite(node).await?)?;
+        process::run(&daemon, &layout, node, &["--init", "--join", &file.display().to_string()]).await?;
+        let _ = std::fs::remove_file(file); // the data directory has a copy
+    } else if client.status().await?.members.iter().all(|member| member.id != node) {
+        let message = format!("{node} was removed from the cluster; choose another name for the new node");
+        return Err(Failure::usage("has_left", message));
+    }
+    let response = control::send(&dir.join(CONTROL_SOCKET), &format!("start {node}")).await.unwrap_or_default();
+    if response != "ok" && !response.contains(ALREADY_RUNNING) {
+        return Err(Failure::usage("dev", response));
+    }
+    note(&format!("{node} is catching up"));
+    while !member::votes(&client.status().await?, &name) {
+        sleep(POLL_INTERVAL).await;
+    }
+    note(&format!("{node} is now a voter"));
+    Ok(())
+}

@@ -1,0 +1,190 @@
+//! The subcommands and flags of `bankctl dev`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Subcommand;
+use raftbank_client::money;
+use raftbank_ledger::{Account, Asset, Engine, LEVEL_MAX};
+
+use super::events::Pair;
+use super::genesis::Accounts;
+use crate::args::{duration, number};
+use crate::local::place::DEV_DIR;
+
+/// Limit on `--accounts`.
+const ACCOUNTS_MAX: usize = 1_000;
+
+/// What to do with a development cluster.
+#[derive(Clone, Debug, Subcommand)]
+pub enum DevAction {
+    /// Start relays, nodes and the web UI, and keep them running until Ctrl-C
+    #[command(after_help = "\
+Examples:
+  bankctl dev up
+  bankctl dev up --accounts alice:100,bob:100
+  bankctl dev up --asset EUR --asset USD --accounts alice:12.50,kim:100:USD
+  bankctl dev up -n 5 --dir bank             # then: bankctl --socket bank/n1.sock status")]
+    Up {
+        /// Number of nodes, 1 to 7. Default for a new cluster: 3.
+        #[arg(short, long, allow_hyphen_values = true, value_parser = number::<u8, 1, 7>)]
+        nodes: Option<u8>,
+        /// Number of relays, 1 to 3. Default for a new cluster: 2.
+        #[arg(long, allow_hyphen_values = true, value_parser = number::<u8, 1, 3>)]
+        relays: Option<u8>,
+        /// The cluster's directory. If it already contains a cluster, that cluster is resumed.
+        #[arg(long, value_name = "DIR", default_value = DEV_DIR)]
+        dir: PathBuf,
+        /// An asset of a new ledger, such as EUR (2 decimals) or GOLD:0 (none). Can be repeated. Default: no assets,
+        /// amounts in whole units.
+        #[arg(long = "asset", value_name = "CODE[:DECIMALS]", value_parser = asset)]
+        assets: Vec<Asset>,
+        /// Initial accounts and balances of a new ledger. The asset defaults to the first --asset.
+        #[arg(long, value_name = "NAME:AMOUNT[:ASSET],…", value_parser = accounts)]
+        accounts: Option<Accounts>,
+        /// Consensus engine of a new cluster: raft (the default) or paxos.
+        #[arg(long)]
+        engine: Option<Engine>,
+        /// Initial feature level of a new cluster. Default: the latest. Use 1 to try `upgrade finalize`.
+        #[arg(long, allow_hyphen_values = true, value_parser = number::<u8, 1, { LEVEL_MAX as _ }>)]
+        level: Option<u8>,
+        /// Do not start the gateway (HTTP API and web UI).
+        #[arg(long)]
+        no_http: bool,
+        /// Do not restart processes that exit.
+        #[arg(long)]
+        no_restart: bool,
+        /// Use timers that tolerate message delays of several seconds.
+        #[arg(long)]
+        slow: bool,
+    },
+    /// Add a node and wait until it is a voter
+    #[command(after_help = "Example:\n  bankctl dev add n4 --dir bank")]
+    Add {
+        /// The new node's name.
+        node: String,
+        /// The directory of the running `dev up`.
+        #[arg(long, value_name = "DIR", default_value = DEV_DIR)]
+        dir: PathBuf,
+    },
+    /// Kill a node with SIGKILL; it stays down until `dev start`
+    #[command(after_help = "Example:\n  bankctl dev kill n2 && bankctl dev start n2")]
+    Kill {
+        /// The node, or `relay`, `relay2`, …, `http`.
+        node: String,
+        /// The directory of the running `dev up`.
+        #[arg(long, value_name = "DIR", default_value = DEV_DIR)]
+        dir: PathBuf,
+    },
+    /// Start a node that is down
+    #[command(after_help = "Example:\n  bankctl dev start n2 --dir bank")]
+    Start {
+        /// The node, or `relay`, `relay2`, …, `http`.
+        node: String,
+        /// The directory of the running `dev up`.
+        #[arg(long, value_name = "DIR", default_value = DEV_DIR)]
+        dir: PathBuf,
+    },
+    /// Stream the messages between nodes
+    #[command(after_help = "\
+Examples:
+  bankctl dev messages             # in another terminal: bankctl dev kill n1
+  bankctl dev messages --between n1,n2 --for 10s")]
+    Messages {
+        /// Only messages between these two nodes.
+        #[arg(long, value_name = "A,B", value_parser = pair)]
+        between: Option<Pair>,
+        /// Include heartbeats and messages identical to the previous one of their kind.
+        #[arg(long)]
+        all: bool,
+        /// Exit after this long.
+        #[arg(long = "for", value_name = "DURATION", value_parser = duration)]
+        for_: Option<Duration>,
+        /// The directory of the running `dev up`.
+        #[arg(long, value_name = "DIR", default_value = DEV_DIR)]
+        dir: PathBuf,
+    },
+}
+
+/// Parses `--accounts`.
+fn accounts(text: &str) -> Result<Accounts, String> {
+    let mut accounts = Accounts::new();
+    for word in text.split(',') {
+        let missing = || format!("expected an account and an amount, such as alice:100 or alice:100:EUR, not {word:?}");
+        let (rest, last) = word.rsplit_once(':').ok_or_else(missing)?;
+        let (name, balance, asset) = match rest.rsplit_once(':') {
+            Some((name, balance)) if last.starts_with(|c: char| c.is_ascii_uppercase()) => (name, balance, Some(last)),
+            _ => (rest, last, None),
+        };
+        let name = Account::parse(name).map_err(|error| error.to_string())?;
+        // Zero is a valid initial balance, although not a valid amount.
+        if balance != "0" {
+            money::check(balance).map_err(|failure| failure.message)?;
+        }
+        if name.is_world() {
+            return Err("the account world is built in; it funds the other accounts' initial balances".to_owned());
+        }
+        if accounts.insert(name.clone(), (balance.to_owned(), asset.map(str::to_owned))).is_some() {
+            return Err(format!("{name} is listed twice"));
+        }
+    }
+    match accounts.len() {
+        0..=ACCOUNTS_MAX => Ok(accounts),
+        _ => Err(format!("at most {ACCOUNTS_MAX} initial accounts are allowed; create more with bankctl open")),
+    }
+}
+
+/// Parses `EUR`, which gets 2 decimals, or `GOLD:0`.
+fn asset(text: &str) -> Result<Asset, String> {
+    let (code, decimals) = text.split_once(':').unwrap_or((text, "2"));
+    let decimals =
+        decimals.parse().map_err(|_| format!("expected a number of decimals such as 2, not {decimals:?}"))?;
+    Asset::new(code, decimals).map_err(|error| error.to_string())
+}
+
+/// Parses two distinct node names.
+fn pair(text: &str) -> Result<Pair, String> {
+    match text.split_once(',') {
+        Some((one, other)) if one != other && !other.contains(',') => Ok([one.to_owned(), other.to_owned()]),
+        _ => Err("expected two different nodes, such as n1,n2".to_owned()),
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::{accounts, asset, pair};
+
+    #[test]
+    fn initial_accounts_are_parsed() {
+        let found = accounts("alice:100,a:b:0").unwrap();
+        let found: Vec<_> = found.iter().map(|(name, (balance, _))| (name.as_str(), balance.as_str())).collect();
+        assert_eq!(found, [("a:b", "0"), ("alice", "100")]);
+        let found = accounts("a:b:1.50:EUR").unwrap();
+        assert_eq!(found.into_values().next(), Some(("1.50".to_owned(), Some("EUR".to_owned()))));
+        assert_eq!(["EUR", "GOLD:0"].map(|text| asset(text).unwrap().decimals()), [2, 0]);
+        assert!(asset("EUR:x").is_err() && asset("eur").is_err());
+        for (text, why) in [
+            ("", "an account and an amount"),
+            ("alice", "an account and an amount"),
+            ("alice:1,", "an account and an amount"),
+            ("al ice:1", "an account name"),
+            ("alice:-1", "negative"),
+            ("alice:1,5", "alice:1"),
+            ("alice:1,alice:2", "alice is listed twice"),
+            ("world:1", "built in"),
+            (&(0..1_001).map(|at| format!("a{at}:1")).collect::<Vec<_>>().join(","), "at most 1000"),
+        ] {
+            let message = accounts(text).unwrap_err();
+            assert!(message.contains(why), "{text:.40}: {message}");
+        }
+    }
+
+    #[test]
+    fn a_pair_is_two_nodes() {
+        assert_eq!(pair("n1,n2").unwrap(), ["n1", "n2"]);
+        for text in ["", "n1", "n1,n1", "n1,n2,n3"] {
+            assert!(pair(text).is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,129 @@
+//! Starts and stops a development cluster. Used by `dev up` and `demo`.
+
+use std::path::Path;
+use std::time::Duration;
+
+use raftbank_client::NodeClient;
+use raftbank_ledger::{Asset, Engine, LEVEL_MAX};
+use tokio::net::UnixListener;
+use tokio::time::{sleep, timeout};
+
+use super::gateway::{Gateway, HTTP};
+use super::genesis::{self, Accounts};
+use super::layout::Layout;
+use super::supervisor::Supervisor;
+use super::{control, process};
+use crate::failure::Failure;
+use crate::local::command::binary;
+use crate::local::place::CONTROL_SOCKET;
+
+/// How long a slow process may delay readiness once there is a leader.
+const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Settings of a development cluster.
+#[derive(Clone, Debug, Default)]
+pub struct Options {
+    /// Default: 3 for a new cluster, otherwise its existing nodes.
+    pub nodes: Option<u8>,
+    /// Default: 2 for a new cluster, otherwise as many as in the previous run.
+    pub relays: Option<u8>,
+    /// Genesis assets and accounts. If not empty, they must match those of an existing cluster.
+    pub assets: Vec<Asset>,
+    pub accounts: Accounts,
+    /// Default: Raft. If set, it must match that of an existing cluster.
+    pub engine: Option<Engine>,
+    /// Initial feature level; default: the latest. If set, it must match that of an existing cluster.
+    pub level: Option<u32>,
+    /// Run the gateway (HTTP API and web UI).
+    pub http: bool,
+    /// Restart a process that dies, as systemd would.
+    pub restart: bool,
+    /// Use timers that tolerate message delays of several seconds.
+    pub slow: bool,
+}
+
+/// A running development cluster.
+#[derive(Debug)]
+pub struct Cluster {
+    supervisor: Supervisor,
+    control: tokio::task::JoinHandle<()>,
+}
+
+impl Cluster {
+    /// Creates whatever is missing in the directory and starts all processes.
+    pub async fn start(dir: &Path, options: Options) -> Result<Self, Failure> {
+        let (daemon, relay) = (binary("raftbankd")?, binary("raftbank-relayd")?);
+        let layout = Layout::prepare(dir, options.nodes, options.relays)?;
+        let control = layout.dir.join(CONTROL_SOCKET);
+        if control::send(&control, "hello").await.is_ok() {
+            let message = format!("another `bankctl dev up` is already running in {}", layout.dir.display());
+            return Err(Failure::usage("in_use", message).hint("stop it first, or use another --dir"));
+        }
+        layout.check_genesis(options.engine, options.level, &options.assets, &options.accounts)?;
+        process::stop_orphans(&layout).await;
+        layout.write_configs(options.slow)?;
+        genesis::init(
+            &daemon,
+            &layout,
+            options.engine.unwrap_or_default(),
+            options.level.unwrap_or(LEVEL_MAX),
+            &options.assets,
+            &options.accounts,
+        )
+        .await?;
+        let http = if options.http { Gateway::prepare(&layout).await? } else { None };
+        let _ = std::fs::remove_file(&control); // stale if the previous run was killed
+        let listener = UnixListener::bind(&control)
+            .map_err(|error| Failure::internal(format!("{}: {error}", control.display())))?;
+        let supervisor = Supervisor::start(layout, daemon, relay, http, options.restart)?;
+        let control = tokio::spawn(control::serve(listener, supervisor.clone()));
+        Ok(Self { supervisor, control })
+    }
+
+    pub fn layout(&self) -> &Layout {
+        self.supervisor.layout()
+    }
+
+    /// The gateway, if it is running.
+    pub fn http(&self) -> Option<&Gateway> {
+        self.supervisor.http().filter(|_| self.pid(HTTP).is_some())
+    }
+
+    /// The pid of a node or relay, if it is running.
+    pub fn pid(&self, name: &str) -> Option<u32> {
+        self.supervisor.pid(name)
+    }
+
+    /// Waits until a linearizable read succeeds, then briefly for the remaining processes to accept connections.
+    pub async fn wait_until_ready(&self) {
+        let nodes = &self.layout().nodes;
+        let client = |node: &String| NodeClient::new(self.layout().socket(node), Duration::from_secs(1));
+        'leader: loop {
+            for node in nodes {
+                if client(node).accounts(false).await.is_ok() {
+                    break 'leader;
+                }
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        let all = async {
+            for node in nodes {
+                while self.pid(node).is_some() && client(node).connect().await.is_err() {
+                    sleep(POLL_INTERVAL).await;
+                }
+            }
+            if let Some(http) = self.http() {
+                http.wait_until_listening().await;
+            }
+        };
+        let _ = timeout(STRAGGLER_TIMEOUT, all).await; // a straggler must not block readiness
+    }
+
+    /// Stops every process.
+    pub async fn stop(self) {
+        self.control.abort();
+        self.supervisor.stop().await;
+        let _ = std::fs::remove_file(self.supervisor.layout().dir.join(CONTROL_SOCKET));
+    }
+}

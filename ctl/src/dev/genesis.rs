@@ -1,0 +1,115 @@
+//! Bootstraps a development cluster: its keys, genesis file and data directories.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use raftbank_ledger::{Account, Asset, Engine, LEVEL_MIN};
+
+use super::layout::{Layout, write};
+use super::process::run;
+use crate::failure::Failure;
+use crate::local;
+
+/// Initial accounts: the balance of each, and its asset code unless it uses the first asset.
+pub type Accounts = BTreeMap<Account, (String, Option<String>)>;
+
+/// Creates whichever of the keys, the genesis file and the data directories are missing.
+pub async fn init(
+    daemon: &Path,
+    layout: &Layout,
+    engine: Engine,
+    level: u32,
+    assets: &[Asset],
+    accounts: &Accounts,
+) -> Result<(), Failure> {
+    if !layout.dir.join("genesis.toml").exists() {
+        let mut members = Vec::new();
+        for node in &layout.nodes {
+            members.push(run(daemon, layout, node, &["--new-key"]).await?);
+        }
+        layout.write_genesis(&members, engine, level, assets, accounts)?;
+    }
+    for node in layout.nodes.iter().filter(|node| !layout.data_dir(node).exists()) {
+        run(daemon, layout, node, &["--init"]).await?;
+    }
+    Ok(())
+}
+
+impl Layout {
+    /// Checks that an existing cluster was created with whichever of these settings the user specified.
+    pub fn check_genesis(
+        &self,
+        engine: Option<Engine>,
+        level: Option<u32>,
+        assets: &[Asset],
+        accounts: &Accounts,
+    ) -> Result<(), Failure> {
+        let genesis = self.dir.join("genesis.toml");
+        if !genesis.exists() {
+            return Ok(());
+        }
+        let wrong = |what: String| Failure::usage("bad_genesis", what);
+        let other = |what: &str, flag: &str| {
+            let message = format!("{} contains a cluster {what}", self.dir.display());
+            Err(Failure::usage("other_cluster", message).hint(format!("omit {flag}, or use another --dir")))
+        };
+        let table = local::files::table(&genesis).map_err(|unseen| wrong(unseen.to_string()))?;
+        let found = table.get("engine").and_then(toml::Value::as_str).unwrap_or("raft");
+        if engine.is_some_and(|engine| engine.to_string() != found) {
+            return other(&format!("that uses {found}"), "--engine");
+        }
+        let found = table.get("level").and_then(toml::Value::as_integer).unwrap_or(LEVEL_MIN.into());
+        if level.is_some_and(|level| i64::from(level) != found) {
+            return other(&format!("that started at feature level {found}"), "--level");
+        }
+        let found: BTreeMap<String, toml::Value> =
+            table.get("assets").and_then(|assets| assets.clone().try_into().ok()).unwrap_or_default();
+        let same = assets
+            .iter()
+            .all(|asset| found.get(asset.code()).and_then(toml::Value::as_integer) == Some(asset.decimals().into()));
+        if !assets.is_empty() && (!same || found.len() != assets.len()) {
+            return other("that was created with different assets", "--asset");
+        }
+        if accounts.is_empty() {
+            return Ok(());
+        }
+        let rows = table.get("accounts").and_then(toml::Value::as_array).map(Vec::as_slice).unwrap_or_default();
+        let first = assets.first().map(|asset| asset.code());
+        let text = |row: &toml::Value, key: &str| row.get(key).and_then(toml::Value::as_str).map(str::to_owned);
+        let found = rows.iter().map(|row| (text(row, "name"), text(row, "balance"), text(row, "asset")));
+        let wanted = accounts.iter().map(|(name, (balance, asset))| {
+            let asset = asset.clone().or(first.map(str::to_owned));
+            (Some(name.to_string()), Some(balance.clone()), asset)
+        });
+        if found.eq(wanted) { Ok(()) } else { other("that was created with different accounts", "--accounts") }
+    }
+
+    /// Writes the genesis file of a new cluster. `members` are lines printed by `raftbankd --new-key`.
+    pub fn write_genesis(
+        &self,
+        members: &[String],
+        engine: Engine,
+        level: u32,
+        assets: &[Asset],
+        accounts: &Accounts,
+    ) -> Result<(), Failure> {
+        let time_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_millis() as u64);
+        let salt = format!("{:032x}", rand::random::<u128>());
+        let parameters = format!(
+            "name = \"raftbank-dev\"\nsalt = \"{salt}\"\nengine = \"{engine}\"\ndifficulty = 8\ntime_ms = {time_ms}\n"
+        );
+        // Omitted at level 1, so that binaries which predate the key can read the file.
+        let level = if level > LEVEL_MIN { format!("level = {level}\n") } else { String::new() };
+        let counted: String = assets.iter().map(|asset| format!("{asset} = {}\n", asset.decimals())).collect();
+        let counted = if assets.is_empty() { counted } else { format!("\n[assets]\n{counted}") };
+        let account = |(name, (balance, asset)): (&Account, &(String, Option<String>))| {
+            let asset = asset.as_deref().or(assets.first().map(Asset::code));
+            let asset = asset.map(|code| format!("asset = \"{code}\"\n")).unwrap_or_default();
+            format!("\n[[accounts]]\nname = \"{name}\"\nbalance = \"{balance}\"\n{asset}")
+        };
+        let accounts: String = accounts.iter().map(account).collect();
+        let text = format!("{parameters}{level}\n[members]\n{}\n{counted}{accounts}", members.join("\n"));
+        write(&self.dir.join("genesis.toml"), &text)
+    }
+}

@@ -1,0 +1,95 @@
+//! `bankctl dev`: runs a whole cluster on this machine without root, one process per daemon.
+
+mod add;
+mod args;
+mod cluster;
+mod control;
+mod events;
+mod gateway;
+mod genesis;
+mod layout;
+mod process;
+mod supervisor;
+
+use std::path::Path;
+use std::time::Duration;
+
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::time::sleep;
+
+pub use self::args::DevAction;
+pub use self::cluster::{Cluster, Options};
+pub use self::layout::RELAY;
+
+use self::events::MessageFilter;
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::local::place::DEV_DIR;
+use crate::output::{line, note};
+
+pub async fn run(context: &Context, action: DevAction) -> Result<(), Failure> {
+    match action {
+        DevAction::Up { nodes, relays, dir, assets, accounts, engine, level, no_http, no_restart, slow } => {
+            let (accounts, http, restart) = (accounts.unwrap_or_default(), !no_http, !no_restart);
+            let level = level.map(u32::from);
+            up(&dir, Options { nodes, relays, assets, accounts, engine, level, http, restart, slow }).await
+        }
+        DevAction::Add { node, dir } => add::run(&dir, &node, context.timeout).await,
+        DevAction::Kill { node, dir } => {
+            control::command(&dir, &format!("kill {node}"), context.timeout).await?;
+            note(&format!("{node} is down"));
+            Ok(())
+        }
+        DevAction::Start { node, dir } => {
+            control::command(&dir, &format!("start {node}"), context.timeout).await?;
+            note(&format!("{node} started"));
+            Ok(())
+        }
+        DevAction::Messages { between, all, for_, dir } => tokio::select! {
+            ended = events::messages(context, &dir, MessageFilter { between, all }) => ended,
+            _ = tokio::signal::ctrl_c() => Ok(()),
+            () = sleep(for_.unwrap_or(Duration::MAX)) => Ok(()),
+        },
+    }
+}
+
+/// `dev up`, until Ctrl-C.
+async fn up(dir: &Path, options: Options) -> Result<(), Failure> {
+    let mut terminate = signal(SignalKind::terminate()).map_err(|error| Failure::internal(error.to_string()))?;
+    let cluster = Cluster::start(dir, options).await?;
+    let layout = cluster.layout();
+    note(&format!(
+        "running a cluster of {} nodes in {}; press Ctrl-C to stop it",
+        layout.nodes.len(),
+        layout.dir.display()
+    ));
+    // bankctl finds the default directory without a flag.
+    let socket = match std::env::current_dir().is_ok_and(|here| layout.dir == here.join(DEV_DIR)) {
+        true => String::new(),
+        false => format!("--socket {} ", layout.socket(&layout.nodes[0]).display()),
+    };
+    let leaders = tokio::spawn(events::report_leaders(layout.dir.clone()));
+    {
+        let served = cluster.wait_until_ready();
+        tokio::pin!(served);
+        let mut waiting = true;
+        loop {
+            tokio::select! {
+                () = &mut served, if waiting => {
+                    waiting = false;
+                    line("ready");
+                    note(&format!("try: bankctl {socket}status"));
+                    if let Some(http) = cluster.http() {
+                        note(&format!("see: {}\n     log in with {}", http.url(), http.token));
+                    }
+                }
+                _ = tokio::signal::ctrl_c() => break,
+                _ = terminate.recv() => break,
+            }
+        }
+    }
+    leaders.abort();
+    note("stopping");
+    cluster.stop().await;
+    Ok(())
+}

@@ -1,0 +1,87 @@
+//! Spawns, runs and signals the child processes of a development cluster.
+
+use std::fs::OpenOptions;
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
+
+use rustix::process::{Pid, Signal, kill_process};
+use tokio::process::{Child, Command};
+use tokio::time::sleep;
+
+use super::gateway::HTTP;
+use super::layout::Layout;
+use crate::failure::Failure;
+use crate::output::note;
+
+pub fn terminate(pid: Option<u32>) {
+    let pid = pid.and_then(|pid| i32::try_from(pid).ok()).and_then(Pid::from_raw);
+    if let Some(pid) = pid {
+        let _ = kill_process(pid, Signal::TERM); // it may have ended already
+    }
+}
+
+/// Starts a daemon with its output appended to its log.
+pub fn spawn(program: &Path, layout: &Layout, name: &str) -> Result<Child, Failure> {
+    let path = layout.log(name);
+    let io_failure = |what: &Path, error: std::io::Error| Failure::internal(format!("{}: {error}", what.display()));
+    let log = OpenOptions::new().create(true).append(true).open(&path).map_err(|error| io_failure(&path, error))?;
+    let copy = log.try_clone().map_err(|error| io_failure(&path, error))?;
+    Command::new(program)
+        .arg("--config")
+        .arg(layout.config(name))
+        .stdin(Stdio::null())
+        .stdout(copy)
+        .stderr(log)
+        // Keep Ctrl-C from reaching the daemons: `dev up` shuts them down itself.
+        .process_group(0)
+        .kill_on_drop(true)
+        .spawn()
+        .map_err(|error| io_failure(program, error))
+}
+
+/// Runs a program to completion with the configuration of `name`, and returns its standard output.
+pub async fn run(program: &Path, layout: &Layout, name: &str, arguments: &[&str]) -> Result<String, Failure> {
+    let output = Command::new(program)
+        .arg("--config")
+        .arg(layout.config(name))
+        .args(arguments)
+        .stdin(Stdio::null())
+        .output()
+        .await
+        .map_err(|error| Failure::internal(format!("{}: {error}", program.display())))?;
+    if output.status.success() {
+        return Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned());
+    }
+    let (text, what) = (String::from_utf8_lossy(&output.stderr), arguments.join(" "));
+    let program = program.file_name().unwrap_or_default().display();
+    Err(Failure::internal(format!("{program} {what} failed for {name} ({}): {}", output.status, text.trim())))
+}
+
+/// Stops daemons that a killed `dev up` left running in this directory, identified by their command lines.
+pub async fn stop_orphans(layout: &Layout) {
+    let mut configs = vec![layout.config(HTTP)];
+    configs.extend(layout.relays().iter().chain(&layout.nodes).map(|name| layout.config(name)));
+    let Ok(processes) = std::fs::read_dir("/proc") else { return };
+    let mut ended = Vec::new();
+    for process in processes.flatten() {
+        let Some(pid) = process.file_name().to_str().and_then(|name| name.parse::<u32>().ok()) else { continue };
+        let Ok(line) = std::fs::read(process.path().join("cmdline")) else { continue };
+        let words: Vec<&[u8]> = line.split(|byte| *byte == 0).collect();
+        let programs: [&[u8]; 3] = [b"raftbankd", b"raftbank-relayd", b"raftbank-httpd"];
+        let ours = words.first().is_some_and(|word| programs.iter().any(|program| word.ends_with(program)))
+            && words.iter().any(|word| configs.iter().any(|config| config.as_os_str().as_encoded_bytes() == *word));
+        if ours {
+            note(&format!("stopping process {pid}, left over from an earlier run"));
+            terminate(Some(pid));
+            ended.push(pid);
+        }
+    }
+    for _ in 0..500 {
+        ended.retain(|pid| Path::new(&format!("/proc/{pid}")).exists());
+        if ended.is_empty() {
+            return;
+        }
+        sleep(Duration::from_millis(20)).await;
+    }
+}
