@@ -12,8 +12,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use atomic_write_file::AtomicWriteFile;
 use atomic_write_file::unix::OpenOptionsExt as _;
+use raftbank_api::{FailKind, NEWER_VERSION};
 use raftbank_proofs::{CHECKPOINT_BYTES_MAX, Checkpoint, KEYS_BYTES_MAX, Keys, ProofError, normalize, read_limit};
-use raftbank_wire::api::{FailKind, NEWER_VERSION};
 
 use crate::failure::Failure;
 

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use raftbank_api::{ApiError, FailKind, Many};
 use raftbank_client::NodeClient;
-use raftbank_wire::api::{ApiError, FailKind, Many};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 

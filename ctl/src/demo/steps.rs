@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use raftbank_api::{FailKind, PartitionCommand, VerifiedReply, WriteOutcome, Written};
 use raftbank_ledger::{Account, Amount, Asset, Money, Operation};
-use raftbank_wire::api::{FailKind, PartitionCommand, VerifiedReply, WriteOutcome, Written};
 use tokio::time::sleep;
 
 use super::tour::{TIMEOUT, Tour, check, request, step_failed};

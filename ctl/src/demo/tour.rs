@@ -3,9 +3,9 @@
 use std::io::stdin;
 use std::time::{Duration, Instant};
 
+use raftbank_api::{FailKind, PartitionCommand, StatusReply, WriteOutcome, Written};
 use raftbank_client::{NodeClient, RelayClient};
 use raftbank_ledger::{Operation, Request, RequestId};
-use raftbank_wire::api::{FailKind, PartitionCommand, StatusReply, WriteOutcome, Written};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::signal::ctrl_c;
 use tokio::time::sleep;

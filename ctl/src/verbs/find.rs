@@ -2,7 +2,7 @@
 
 use clap::Args;
 use raftbank_client::bodies::{PaymentBody, PaymentsBody};
-use raftbank_client::{Part, Payment, Span, account, money};
+use raftbank_client::{Part, Payment, Search, Span, account, money};
 
 use crate::args::{Format, SpanArg};
 use crate::context::Context;
@@ -40,19 +40,12 @@ pub async fn run(context: &mut Context, args: FindArgs) -> Result<(), Failure> {
     args.amount.as_deref().map_or(Ok(()), money::check)?;
     let span = Span::from(args.span);
     let context = context.caught_up(span.to).await?;
-    let text = args.text.unwrap_or_default().to_lowercase();
+    // Here the global `--by` selects whose payments are wanted.
+    let (text, author) = (args.text.unwrap_or_default().to_lowercase(), context.by.clone());
+    let search = Search { text, account: account.clone(), author };
     let is_wanted = |payment: &Payment, part: &Part| {
-        let has_text = [part.memo.as_str(), payment.id.as_str(), payment.holds()]
-            .iter()
-            .any(|of| of.to_lowercase().contains(&text));
-        let has_amount = args
-            .amount
-            .as_deref()
-            .is_none_or(|text| money::read(text, part.amount.asset).is_ok_and(|money| money == part.amount));
-        let has_account = account.as_ref().is_none_or(|account| [&part.from, &part.to].contains(&account));
-        // Here the flag of all commands says whose payments are wanted.
-        let has_author = context.by.as_ref().is_none_or(|name| [&payment.by, &payment.held_by].contains(&name));
-        has_text && has_amount && has_account && has_author
+        let has_amount = |text: &str| money::read(text, part.amount.asset).is_ok_and(|money| money == part.amount);
+        search.matches(payment, part) && args.amount.as_deref().is_none_or(has_amount)
     };
     let payments = context.node.payments(account.as_ref(), span, progress("blocks")).await?;
     let found: Vec<(&Payment, &Part)> = payments

@@ -5,7 +5,6 @@
 use std::time::{Duration, Instant};
 
 use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, VerifiedReply};
-use raftbank_consensus::Entry;
 use raftbank_ledger::Hash;
 use raftbank_query::{Error, Sink, Source};
 use raftbank_store::{Reader, StoreError};
@@ -65,21 +64,21 @@ struct Stored<'a, R>(&'a R);
 
 impl<R: Reader> Source for Stored<'_, R> {
     /// A committed block may still be on its way to the store.
-    fn block(&self, height: u64) -> Result<Entry, Error> {
+    fn block(&self, height: u64) -> Result<Vec<u8>, Error> {
         let started = Instant::now();
         while started.elapsed() < STORED_WITHIN {
             match self.0.block(height).map_err(storage)? {
-                Some(block) => return Ok(block),
+                Some(block) => return Ok(block.to_vec()),
                 None => std::thread::sleep(LOOK_EVERY),
             }
         }
         Err(Error::disk_slow(height))
     }
 
-    fn blocks(&self) -> impl Iterator<Item = Result<Entry, Error>> {
-        self.0
-            .walk(0, PORTION_BYTES)
-            .filter_map(|record| record.map(|record| record.entry).map_err(storage).transpose())
+    fn blocks(&self) -> impl Iterator<Item = Result<Vec<u8>, Error>> {
+        self.0.walk(0, PORTION_BYTES).filter_map(|record| {
+            record.map(|record| record.entry.map(|entry| entry.to_vec())).map_err(storage).transpose()
+        })
     }
 
     fn log_node(&self, level: u8, index: u64) -> Result<Hash, Error> {

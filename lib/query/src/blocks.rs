@@ -13,7 +13,7 @@ pub fn block(source: &impl Source, height: u64, head: u64) -> Result<NodeReply, 
     if height > head {
         return Err(Error::unknown_block(height));
     }
-    Ok(NodeReply::Block { bytes: source.block(height)?.to_vec() })
+    Ok(NodeReply::Block { bytes: source.block(height)? })
 }
 
 pub fn stream(

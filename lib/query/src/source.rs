@@ -1,7 +1,5 @@
 //! Where a query reads, and where it writes.
 
-use std::sync::Arc;
-
 use raftbank_api::NodeReply;
 use raftbank_ledger::Hash;
 
@@ -11,10 +9,10 @@ use crate::Error;
 #[allow(clippy::missing_errors_doc)]
 pub trait Source {
     /// The canonical bytes of a committed block.
-    fn block(&self, height: u64) -> Result<Arc<[u8]>, Error>;
+    fn block(&self, height: u64) -> Result<Vec<u8>, Error>;
 
     /// The canonical bytes of all blocks from block 0 on.
-    fn blocks(&self) -> impl Iterator<Item = Result<Arc<[u8]>, Error>>;
+    fn blocks(&self) -> impl Iterator<Item = Result<Vec<u8>, Error>>;
 
     /// The hash of the complete subtree of the log tree over the blocks `index << level..(index + 1) << level`.
     fn log_node(&self, level: u8, index: u64) -> Result<Hash, Error>;
