@@ -11,73 +11,73 @@ pub const CONFIG_PATH: &str = "/etc/raftbank/raftbankd.toml";
 
 const EXAMPLES: &str = "\
 Examples:
-  raftbankd --config n1.toml --check-config     say what is wrong with the configuration, change nothing
-  raftbankd --new-key                           make this machine's private key
-  raftbankd --key                               print its line for the genesis file, and for `bankctl member add`
-  raftbankd --config n1.toml --init             make the data folder of a first member, once
-  raftbankd --init --join n4.join               make that of a member that was added, or has lost its disk
+  raftbankd --config n1.toml --check-config     validate the configuration
+  raftbankd --new-key                           create this machine's private key
+  raftbankd --key                               print the public key for the genesis file or `bankctl member add`
+  raftbankd --config n1.toml --init             create an initial member's data directory (once)
+  raftbankd --init --join n4.join               create the data directory of a new or replaced member
   raftbankd --config n1.toml                    run the node
-  raftbankd --verify /var/lib/raftbank/n1       check a stopped node's books without changing a byte
+  raftbankd --verify /var/lib/raftbank/n1       verify a stopped node's ledger (read-only)
   RAFTBANKD_LOG__LEVEL=debug raftbankd --config n1.toml
 
 Exit codes:
-  0  done    1  internal error, or data folder in use
-  2  wrong usage or configuration; data folder missing or of another node
-  6  corruption found    7  the disk failed a write or a sync
+  0  success    1  internal error, or data directory in use
+  2  usage or configuration error; data directory missing or owned by another node
+  6  corruption detected    7  disk write or sync failed
 
-Signals: SIGTERM and SIGINT stop cleanly; SIGHUP reloads the log level and rebuilds the log writers.";
+Signals: SIGTERM and SIGINT shut down cleanly; SIGHUP reloads the log level and reopens the log outputs.";
 
-/// One node of a raftbank: a replicated ledger whose blocks anyone can check.
+/// Run one node of a raftbank cluster, a replicated and verifiable double-entry ledger.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "raftbankd", version, after_help = EXAMPLES)]
 pub struct Args {
-    /// The node's configuration, in TOML. Each key can be overridden: RAFTBANKD_NODE__ID=n1 sets `id` of `[node]`.
+    /// TOML configuration file. Environment variables override any key: RAFTBANKD_NODE__ID=n1 sets `id` in `[node]`.
     #[arg(long, value_name = "FILE", default_value = CONFIG_PATH)]
     pub config: PathBuf,
 
-    /// Validate the configuration and the genesis file, print what they say, and exit.
+    /// Validate the configuration and the genesis file, print a summary, and exit.
     #[arg(long, group = "action")]
     pub check_config: bool,
 
-    /// Make a new private key in node.key, print its public part as --key does, and exit. The keys before stay in the file, so
-    /// that the node can go on until the others know the new one (`bankctl member rekey`).
+    /// Generate a private key in node.key, print its public key as --key does, and exit. Previous keys stay in the file,
+    /// so the node keeps working until the new one is registered (`bankctl member rekey`).
     #[arg(long, group = "action")]
     pub new_key: bool,
 
-    /// Print the public part of this machine's key as a line of the genesis file, and exit.
+    /// Print this machine's public key as a line for the genesis file, and exit.
     #[arg(long, group = "action")]
     pub key: bool,
 
-    /// Make the data folder from the genesis file, or from a join file, and exit. An existing folder is refused.
+    /// Create the data directory from the genesis file or a join file, and exit. Fails if it already contains data.
     #[arg(long, group = "action")]
     pub init: bool,
 
-    /// The file that `bankctl member add` has printed.
+    /// The join file printed by `bankctl member add`.
     #[arg(long, value_name = "FILE", requires = "init")]
     pub join: Option<PathBuf>,
 
-    /// Execute every block of a stopped node's data folder again, and compare the results with what the blocks say.
+    /// Replay every block in a stopped node's data directory and check the results against those recorded.
     #[arg(long, value_name = "DIR", groups = ["action", "printing"])]
     pub verify: Option<PathBuf>,
 
-    /// The head that `--verify` must find in the chain: the size of its log tree and its root.
+    /// A checkpoint that `--verify` must find in the chain, given as log tree size and root hash.
     #[arg(long, value_name = "SIZE:ROOT", requires = "verify", value_parser = against)]
     pub against: Option<Against>,
 
-    /// Make the data folder from a complete export of this bank's chain, and exit.
+    /// Create the data directory from a complete export of this ledger's chain, and exit.
     #[arg(long, value_name = "FILE", groups = ["action", "printing"])]
     pub import: Option<PathBuf>,
 
-    /// The majority of the voters is lost for good: let this stopped member go on alone, as a bank with a new identity, and
-    /// exit. See "The majority is lost" in the operator's guide first.
+    /// After permanent quorum loss, force a new cluster with a new identity and this stopped node as its only member, and
+    /// exit. Read the procedure first (runbook.md, Quorum loss).
     #[arg(long, group = "action")]
     pub refound: bool,
 
-    /// Print all that is in a stopped node's data folder as JSON lines, without changing a byte of it.
+    /// Print the contents of a stopped node's data directory as JSON lines, without modifying it.
     #[arg(long, value_name = "DIR", group = "action")]
     pub dump: Option<PathBuf>,
 
-    /// How `--verify` and `--import` print their result.
+    /// Output format of `--verify` and `--import`.
     #[arg(short, long, value_enum, value_name = "FORMAT", default_value = "table", requires = "printing")]
     pub output: Output,
 }
@@ -85,14 +85,14 @@ pub struct Args {
 /// Reads `SIZE:ROOT`.
 fn against(text: &str) -> Result<Against, String> {
     let parts = text.split_once(':').and_then(|(size, root)| Some((size.parse().ok()?, root.parse().ok()?)));
-    let (size, root) = parts.ok_or("give a size and a root, such as 12:64 hexadecimal digits")?;
+    let (size, root) = parts.ok_or("expected SIZE:ROOT, a tree size and a root hash of 64 hexadecimal digits")?;
     Ok(Against { size, root })
 }
 
 /// How a result is printed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Output {
-    /// For people.
+    /// Human-readable text.
     #[default]
     Table,
     /// One JSON object.

@@ -22,9 +22,9 @@ pub fn report(config: &Config, bank: &Bank, number: MemberNumber, relays: &[Stri
     line("bank", bank.name.clone());
     line("cluster id", bank.cluster_id.to_string());
     line("node", format!("{} (number {number})", config.node.id));
-    line("first members", bank.names());
+    line("members", bank.names());
     line("key", config.node.key.display().to_string());
-    line("data folder", config.node.data_dir.display().to_string());
+    line("data dir", config.node.data_dir.display().to_string());
     line("socket", config.node.socket.display().to_string());
     line("relays", relays.join(", "));
     line(
@@ -37,7 +37,7 @@ pub fn report(config: &Config, bank: &Bank, number: MemberNumber, relays: &[Stri
     line(
         "proof-of-work",
         format!(
-            "difficulty {} bits: {} per block on average at {rate:.0} hashes a second on this machine",
+            "difficulty {} bits: {} per block on average at this machine's {rate:.0} hashes/s",
             bank.difficulty,
             duration((1_u64 << bank.difficulty) as f64 / rate),
         ),

@@ -183,7 +183,7 @@ impl Settings for Config {
         let paths = [data_dir, genesis, key, &self.relay.secret];
         for (key, path) in ["node.data_dir", "node.genesis", "node.key", "relay.secret"].into_iter().zip(paths) {
             if path.as_os_str().is_empty() {
-                return Err(format!("{key} is empty: give a path"));
+                return Err(format!("{key} is empty: specify a path"));
             }
         }
         check_socket("node.socket", &self.node.socket)?;
@@ -191,7 +191,10 @@ impl Settings for Config {
             check_address(address).map_err(|what| format!("relay.addresses: \"{address}\" {what}"))?;
         }
         if self.relay.addresses.len() > RELAYS_MAX {
-            return Err(format!("relay.addresses names {} relays: at most {RELAYS_MAX}", self.relay.addresses.len()));
+            return Err(format!(
+                "relay.addresses lists {} relays; the limit is {RELAYS_MAX}",
+                self.relay.addresses.len()
+            ));
         }
         self.check_timers()?;
         let (requests, bytes) = (self.batch.requests_max, self.batch.bytes_max);
@@ -246,20 +249,22 @@ impl Config {
 /// `host:port`, `1.2.3.4:port` or `[v6]:port`. Names are resolved at each attempt to connect.
 fn check_address(address: &str) -> Result<(), String> {
     let Some((host, port)) = address.rsplit_once(':') else {
-        return Err("has no port: write host:port, as in 127.0.0.1:7400".to_owned());
+        return Err("has no port: use host:port, such as 127.0.0.1:7400".to_owned());
     };
     match port.parse::<u16>() {
         Ok(1..) if port.bytes().all(|byte| byte.is_ascii_digit()) => {}
-        _ => return Err("has a port that is not in 1..=65535: write host:port, as in 127.0.0.1:7400".to_owned()),
+        _ => return Err("has a port outside 1..=65535: use host:port, such as 127.0.0.1:7400".to_owned()),
     }
     let plain = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
     match plain {
         Some(v6) if v6.parse::<std::net::Ipv6Addr>().is_ok() => Ok(()),
-        Some(_) => Err("has no IPv6 address between its brackets".to_owned()),
-        None if host.contains(':') => Err("looks like IPv6: write it in brackets, as in [::1]:7400".to_owned()),
-        None if host.is_empty() => Err("has no host: write host:port, as in 127.0.0.1:7400".to_owned()),
+        Some(_) => Err("has no valid IPv6 address in its brackets".to_owned()),
+        None if host.contains(':') => {
+            Err("looks like an IPv6 address: enclose it in brackets, such as [::1]:7400".to_owned())
+        }
+        None if host.is_empty() => Err("has no host: use host:port, such as 127.0.0.1:7400".to_owned()),
         None if host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte)) => Ok(()),
-        None => Err("is not a host name with a port: write host:port, as in 127.0.0.1:7400".to_owned()),
+        None => Err("is not a valid host name and port: use host:port, such as 127.0.0.1:7400".to_owned()),
     }
 }
 

@@ -23,7 +23,7 @@ pub fn folder(dir: &Path) -> Result<(), Failure> {
 }
 
 fn write(salvage: &Salvage, reason: Option<&str>, out: &mut impl Write) -> Result<(), Failure> {
-    let mut line = |value: &Value| writeln!(out, "{value}").map_err(Failure::io("standard output cannot be written"));
+    let mut line = |value: &Value| writeln!(out, "{value}").map_err(Failure::io("cannot write to standard output"));
     let mut damage: Vec<String> = salvage.applied.clone().err().into_iter().collect();
     for index in 0.. {
         match salvage.record(index) {
@@ -37,7 +37,7 @@ fn write(salvage: &Salvage, reason: Option<&str>, out: &mut impl Write) -> Resul
                     }
                     line(&object)?;
                 }
-                Some(Err(error)) => damage.push(format!("record {index} holds no block: {error}")),
+                Some(Err(error)) => damage.push(format!("record {index} does not contain a valid block: {error}")),
             },
             Err(error) => {
                 damage.push(error.to_string());
@@ -46,7 +46,7 @@ fn write(salvage: &Salvage, reason: Option<&str>, out: &mut impl Write) -> Resul
         }
     }
     line(&json!({ "stopped": reason, "damage": damage }))?;
-    out.flush().map_err(Failure::io("standard output cannot be written"))
+    out.flush().map_err(Failure::io("cannot write to standard output"))
 }
 
 #[cfg(test)]

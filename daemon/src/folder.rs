@@ -28,11 +28,11 @@ pub fn init(config: &Config, bank: &Bank, keys: &[SignerKey]) -> Result<(), Fail
 
 /// Makes the data folder of a member that was added.
 pub fn join(config: &Config, path: &Path, keys: &[SignerKey]) -> Result<Bank, Failure> {
-    let join = read(path)?.ok_or_else(|| Failure::Usage(format!("{}: there is no such file", path.display())))?;
+    let join = read(path)?.ok_or_else(|| Failure::Usage(format!("{}: no such file", path.display())))?;
     if join.node != config.node.id {
         let (path, node, id) = (path.display(), &join.node, &config.node.id);
         return Err(Failure::Usage(format!(
-            "{path} is for {node}, and this node is {id}: correct node.id, or take another file"
+            "{path} was issued for {node}, but this node is {id}: correct node.id or use this node's join file"
         )));
     }
     if let Some(member) = join.members.get(join.number) {
@@ -72,7 +72,7 @@ fn read(path: &Path) -> Result<Option<Join>, Failure> {
     match read {
         Ok(_) => {}
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(Failure::io(format!("{} cannot be read", path.display()))(error)),
+        Err(error) => return Err(Failure::io(format!("cannot read {}", path.display()))(error)),
     }
     let join = normalize(&bytes, JOIN_BYTES_MAX).and_then(|text| Join::parse(&text));
     join.map(Some).map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))
@@ -84,7 +84,8 @@ fn check_key(keys: &[SignerKey], wanted: &MemberKey, what: &str) -> Result<(), F
         return Ok(());
     }
     Err(Failure::Usage(format!(
-        "{what} has another key for this node than node.key: `raftbankd --key`, on this machine, prints the right one"
+        "{what} lists a key for this node that does not match node.key: run `raftbankd --key` on this machine to \
+         print the correct one"
     )))
 }
 
@@ -110,7 +111,7 @@ pub(crate) fn seed() -> Result<[u8; 32], Failure> {
 
 /// The system gives no random numbers.
 pub(crate) fn no_random(error: SysError) -> Failure {
-    Failure::io("the system's random numbers cannot be read")(std::io::Error::other(error))
+    Failure::io("cannot read from the system's random number generator")(std::io::Error::other(error))
 }
 
 /// An error of the store as the end of this process.

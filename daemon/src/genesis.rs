@@ -78,8 +78,8 @@ impl Bank {
         found.map(|(number, (_, key))| (number, key)).ok_or_else(|| {
             let members = self.names();
             Failure::Usage(format!(
-                "node.id = \"{id}\" is no first member of this bank: the genesis file names {members}. One that is added \
-                 later gets a join file: `bankctl member add`, at a member"
+                "node.id = \"{id}\" is not an initial member of this cluster: the genesis file lists {members}. To \
+                 add it, get a join file by running `bankctl member add` on an existing member"
             ))
         })
     }

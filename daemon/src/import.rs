@@ -40,7 +40,7 @@ impl Imported {
         let (dir, node, state) = (config.node.data_dir.display(), &config.node.id, &self.state);
         let (height, head) = (self.height, state.tip().hash);
         match output {
-            Output::Table => format!("made {dir} for {node}, height {height}, head {head}"),
+            Output::Table => format!("created {dir} for {node}, height {height}, head {head}"),
             Output::Json => serde_json::json!({
                 "schema": 1, "data_dir": dir.to_string(), "node": node, "height": height, "head": head.to_string(),
                 "log_root": state.log().root().to_string(), "cluster": state.cluster_id().to_string(),
@@ -54,7 +54,10 @@ impl Imported {
 pub fn import(config: &Config, bank: &Bank, export: &Path) -> Result<Imported, Failure> {
     let dir = &config.node.data_dir;
     if !SledStore::is_vacant(dir).map_err(of_store)? {
-        return Err(Failure::Usage(format!("{} is there already: an import makes a new data folder", dir.display())));
+        return Err(Failure::Usage(format!(
+            "{} already exists: --import needs to create a new data directory",
+            dir.display()
+        )));
     }
     let file = File::open(export).map_err(|error| Failure::Usage(format!("{}: {error}", export.display())))?;
     let beside = beside(dir, "importing")?;
@@ -69,7 +72,7 @@ pub fn import(config: &Config, bank: &Bank, export: &Path) -> Result<Imported, F
         }
     };
     // Over an empty folder, or to where nothing is.
-    fs::rename(&beside, dir).map_err(Failure::io(format!("moving the new folder to {}", dir.display())))?;
+    fs::rename(&beside, dir).map_err(Failure::io(format!("moving the new directory to {}", dir.display())))?;
     sync_folder_of(dir)?;
     Ok(imported)
 }
@@ -83,7 +86,8 @@ pub fn sync_folder_of(dir: &Path) -> Result<(), Failure> {
 
 /// The folder's name with an ending.
 pub fn beside(dir: &Path, ending: &str) -> Result<PathBuf, Failure> {
-    let name = dir.file_name().ok_or_else(|| Failure::Usage(format!("{} is no folder's name", dir.display())))?;
+    let name =
+        dir.file_name().ok_or_else(|| Failure::Usage(format!("{} is not a valid directory name", dir.display())))?;
     let mut name = name.to_owned();
     name.push(".");
     name.push(ending);
@@ -109,7 +113,8 @@ fn fill(config: &Config, bank: &Bank, dir: &Path, mut blocks: Export<BufReader<F
     }
     if first != bank.block {
         return Err(Failure::Usage(format!(
-            "the export is not of this bank: it begins with block {} and hash {}, the genesis file gives {}",
+            "the export is from a different ledger: it starts with block {} and hash {}, but the genesis file \
+             yields {}",
             first.header.height,
             first.hash(),
             bank.cluster_id
@@ -136,7 +141,10 @@ fn fill(config: &Config, bank: &Bank, dir: &Path, mut blocks: Export<BufReader<F
     portion.write(&mut store)?;
     store.close().map_err(of_store)?;
     let (number, _) = state.members().named(&config.node.id).ok_or_else(|| {
-        Failure::Usage(format!("node.id = \"{}\" is no member of this bank after its last block", config.node.id))
+        Failure::Usage(format!(
+            "node.id = \"{}\" is not a member of the cluster as of the last exported block",
+            config.node.id
+        ))
     })?;
     SledStore::renumber(dir, number).map_err(of_store)?;
     Ok(Imported { height: state.tip().height, state })
@@ -146,7 +154,7 @@ fn unreadable(error: ExportError) -> Failure {
     match error {
         ExportError::Io(error) => Failure::io("reading the export")(error),
         ExportError::Line { error: ref why, .. } if why.is_newer() => Failure::Usage(format!("the export, {error}")),
-        ExportError::Line { .. } => Failure::Corrupt(format!("the export is not a chain: {error}")),
+        ExportError::Line { .. } => Failure::Corrupt(format!("the export is not a valid chain: {error}")),
     }
 }
 
@@ -166,7 +174,7 @@ impl Portion {
     pub fn add(&mut self, state: &mut State, block: &Block) -> Result<(), Failure> {
         let header = &block.header;
         let wrong = |violation: raftbank_ledger::Violation| {
-            let what = if violation.is_newer() { "cannot be imported" } else { "is not a chain" };
+            let what = if violation.is_newer() { "cannot be imported" } else { "is not a valid chain" };
             invalid(&violation, format!("the export {what}: block {}: {violation}", header.height))
         };
         block.check_static(state.difficulty(), state.cluster_id()).map_err(wrong)?;

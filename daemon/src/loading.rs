@@ -55,7 +55,9 @@ impl Loading {
 fn line(progress: &Progress) -> String {
     match progress {
         Progress::Opening { bytes } => format!("loading: opening {} KiB", grouped(bytes.div_ceil(1_024))),
-        Progress::Hashing { leaves } => format!("loading: the state root of {} accounts and values", grouped(*leaves)),
+        Progress::Hashing { leaves } => {
+            format!("loading: computing the state root of {} accounts and values", grouped(*leaves))
+        }
         Progress::Reading { what, done, total: None } => format!("loading: {} {what}", grouped(*done)),
         Progress::Reading { what, done, total: Some(total) } => {
             format!("loading: {} of {} {what}", grouped(*done), grouped(*total))
@@ -93,7 +95,7 @@ mod tests {
         assert_eq!(super::line(&opening), "loading: opening 40,960 KiB");
         let hashing = Progress::Hashing { leaves: 10_000_000 };
         assert_eq!(Loading::default().extension(&hashing, Instant::now()), Some(Duration::from_secs(230)));
-        assert_eq!(super::line(&hashing), "loading: the state root of 10,000,000 accounts and values");
+        assert_eq!(super::line(&hashing), "loading: computing the state root of 10,000,000 accounts and values");
         assert_eq!(super::line(&reading(120_000)), "loading: 120,000 of 1,000,000 request ids");
         let accounts = Progress::Reading { what: "accounts", done: 1_204, total: None };
         assert_eq!(super::line(&accounts), "loading: 1,204 accounts");

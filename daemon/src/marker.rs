@@ -17,10 +17,10 @@ pub fn check(data_dir: &Path) -> Result<(), Failure> {
     match read(data_dir)? {
         None => Ok(()),
         Some(reason) => Err(Failure::Corrupt(format!(
-            "an earlier run of this node stopped because of damage and nothing has been done about it: {reason} \
-             Compare with the others first (`bankctl verify` on each, `raftbankd --verify {}` here). If it is this node \
-             that is damaged, move {} away (it is needed no more once this node has caught up), and let the others fill a \
-             new one: `bankctl member add`, at one of them.",
+            "a previous run of this node stopped on corruption, which is still unresolved: {reason} Compare with \
+             the other nodes first (`bankctl verify` on each, `raftbankd --verify {}` here). If this node is the \
+             corrupt one, move {} aside (it can be deleted once the node has caught up) and re-add the node by \
+             running `bankctl member add` on another member.",
             data_dir.display(),
             data_dir.display(),
         ))),
@@ -34,7 +34,7 @@ pub fn read(data_dir: &Path) -> Result<Option<String>, Failure> {
         Ok(opened) => opened,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
         Err(error) => {
-            let failure = Failure::io(format!("{} cannot be read", path.display()))(error);
+            let failure = Failure::io(format!("cannot read {}", path.display()))(error);
             return Err(failure.at("node.data_dir", data_dir));
         }
     };
@@ -42,10 +42,10 @@ pub fn read(data_dir: &Path) -> Result<Option<String>, Failure> {
     opened
         .take(REASON_BYTES_MAX)
         .read_to_end(&mut bytes)
-        .map_err(Failure::io(format!("{} cannot be read", path.display())))?;
+        .map_err(Failure::io(format!("cannot read {}", path.display())))?;
     let reason = String::from_utf8_lossy(&bytes).trim().to_owned();
     // The disk may have been full when it was left.
-    Ok(Some(if reason.is_empty() { "(the reason could not be written)".to_owned() } else { reason }))
+    Ok(Some(if reason.is_empty() { "(the reason could not be recorded)".to_owned() } else { reason }))
 }
 
 /// Leaves the reason, durably. The first reason stays: later ones may follow from it.

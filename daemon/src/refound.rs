@@ -23,7 +23,7 @@ pub fn refound(config: &Config, bank: &Bank) -> Result<String, Failure> {
     let dir = &config.node.data_dir;
     let (old, new) = (beside(dir, "before-refounding")?, beside(dir, "refounding")?);
     if folder::exists(&old) {
-        let text = format!("{} is there already, from an earlier time: move it away", old.display());
+        let text = format!("{} is left over from an earlier --refound: move it aside", old.display());
         return Err(Failure::Usage(text));
     }
     marker::check(dir)?;
@@ -42,9 +42,9 @@ pub fn refound(config: &Config, bank: &Bank) -> Result<String, Failure> {
     sync_folder_of(dir)?;
     let (node, height, old) = (&config.node.id, state.tip().height, old.display());
     Ok(format!(
-        "the bank is founded anew: {node} is its only member, at block {height}\nits new identity   {identity}\nthe old folder     \
-         {old}\n\nnext: stop each relay, delete the file `members` in its folder, and start it. Then start this node, and let others \
-         in: bankctl member add"
+        "forced a new cluster: {node} is its only member, at block {height}\nnew identity       {identity}\nold \
+         directory      {old}\n\nnext: stop each relay, delete the file `members` in its directory, and restart it. \
+         Then start this node and add members with `bankctl member add`"
     ))
 }
 
@@ -68,7 +68,9 @@ fn fill(config: &Config, bank: &Bank, new: &Path) -> Result<(State, Hash), Failu
         }
     }
     if state.tip().height == 0 {
-        return Err(Failure::Usage("this chain has no block but its first: there is nothing to save".to_owned()));
+        return Err(Failure::Usage(
+            "this chain contains only the genesis block: there is nothing to recover".to_owned(),
+        ));
     }
     let identity = Hash(folder::seed()?);
     let last = last_block(config, &state, MemberChange::Refound { number, identity })?;
@@ -88,7 +90,10 @@ fn last_block(config: &Config, state: &State, change: MemberChange) -> Result<Bl
     let executed = state.execute([request], u64::try_from(now.as_millis()).unwrap_or(u64::MAX));
     let entries = executed.entries();
     if let Some(Outcome::Refused(_)) = entries.first().map(|entry| entry.outcome) {
-        let text = format!("{} was no member any more, as its chain says: take another survivor", config.node.id);
+        let text = format!(
+            "{} had been removed from the cluster, according to its own chain: use another survivor",
+            config.node.id
+        );
         return Err(Failure::Usage(text));
     }
     // The term of the block before: no leader has made this one.

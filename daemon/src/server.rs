@@ -126,7 +126,7 @@ fn ways(config: &Config, join: Option<&Join>) -> Result<(Vec<String>, Secret), F
         _ => &config.relay.addresses,
     };
     if relays.is_empty() {
-        return Err(Failure::Usage("relay.addresses is empty: name one to three relays".to_owned()));
+        return Err(Failure::Usage("relay.addresses is empty: list one to three relays".to_owned()));
     }
     Ok((relays.clone(), secret))
 }
@@ -134,7 +134,7 @@ fn ways(config: &Config, join: Option<&Join>) -> Result<(Vec<String>, Secret), F
 fn made(config: &Config, bank: &Bank) -> Result<u8, Failure> {
     hand_over(config)?;
     let (dir, node) = (config.node.data_dir.display(), &config.node.id);
-    println!("made {dir} for {node} of bank \"{}\", cluster {}", bank.name, bank.cluster_id);
+    println!("created {dir} for {node} of ledger \"{}\", cluster {}", bank.name, bank.cluster_id);
     Ok(0)
 }
 
@@ -158,7 +158,7 @@ fn serve(args: &Args, config: &Config, start: Start) -> Result<u8, Failure> {
     };
     // No supervisor and no impatient hand starts from this folder again.
     if is_damaged && let Err(error) = marker::write(data_dir, &reason) {
-        tracing::error!("the reason cannot be left in {}: {error}", data_dir.display());
+        tracing::error!("cannot write the corruption flag in {}: {error}", data_dir.display());
     }
     Ok(logging.end(exit_code, &reason))
 }
@@ -186,7 +186,7 @@ fn live(args: &Args, config: &Config, start: Start, logging: &Logging) -> Result
         .enable_all()
         .max_blocking_threads(THREADS_MAX)
         .build()
-        .map_err(Failure::io("the asynchronous runtime cannot be started"))?;
+        .map_err(Failure::io("cannot start the async runtime"))?;
     // A task of its own: what wakes the future that the runtime blocks on is written to a descriptor first, even on this
     // very thread, and costs another turn of it.
     let node = executor.spawn(run_node(config.clone(), parts, reporter, reports));
@@ -220,7 +220,7 @@ async fn run_node(
         error => Failure::Usage(format!("node.socket: {error}")),
     })?;
     let Parts { store, reader, genesis, opened, signers, joined, relays, secret, started } = parts;
-    let disk = Disk::start(store).map_err(Failure::io("the store thread cannot be started"))?;
+    let disk = Disk::start(store).map_err(Failure::io("cannot start the store thread"))?;
     let Opened { meta, durable, applied, state, peers, .. } = opened;
     let now = runtime::now(started);
     let (node, opening) =
@@ -316,7 +316,7 @@ fn greet(config: &Config, bank: &Bank, reader: &SledReader, opened: &Opened) -> 
             .map(|block| block.hash());
         if found != Some(hash) {
             return Err(Failure::Corrupt(format!(
-                "block {height} in {} is not the one with hash {hash} that the state was made from",
+                "block {height} in {} does not have the hash {hash} that the state was built from",
                 config.node.data_dir.display()
             )));
         }
@@ -331,7 +331,7 @@ fn greet(config: &Config, bank: &Bank, reader: &SledReader, opened: &Opened) -> 
         head = %tip.hash,
         term = opened.durable.hard.term,
         beyond = opened.durable.tail.len(),
-        "{SOFTWARE} starts"
+        "{SOFTWARE} starting"
     );
     for note in &opened.notes {
         tracing::warn!("{note}");
@@ -353,6 +353,6 @@ fn watch_signals(args: &Args, logging: &Logging, reporter: mpsc::Sender<Report>)
             // The loop has ended if nobody listens.
             let _ = reporter.blocking_send(Report::Shutdown);
         }
-        Signal::Reload => reload().unwrap_or_else(|error| tracing::error!("not reloaded: {error}")),
+        Signal::Reload => reload().unwrap_or_else(|error| tracing::error!("reload failed: {error}")),
     })
 }

@@ -33,13 +33,13 @@ const MODE: u32 = 0o600;
 pub fn load(path: &Path) -> Result<Vec<SignerKey>, Failure> {
     let shown = path.display();
     let Some(text) = read(path)? else {
-        let text = format!("node.key = \"{shown}\": there is no such file. `raftbankd --new-key` makes one");
+        let text = format!("node.key = \"{shown}\": no such file. Create it with `raftbankd --new-key`");
         return Err(Failure::Usage(text));
     };
     let damaged = || {
         Failure::Usage(format!(
-            "{shown}, this node's private key, is damaged: restore it from a copy. Or move it away, make a new one \
-             (`raftbankd --new-key`), and tell the others: `bankctl member rekey`, at a member"
+            "this node's private key {shown} is corrupt: restore it from a backup, or move it aside, create a new \
+             one (`raftbankd --new-key`) and register it by running `bankctl member rekey` on a member"
         ))
     };
     let text = String::from_utf8(text).map_err(|_| damaged())?;
@@ -106,9 +106,9 @@ pub fn narrow(path: &Path) -> Option<String> {
     }
     let (narrowed, path) = (fs::set_permissions(path, Permissions::from_mode(MODE)), path.display());
     Some(match narrowed {
-        Ok(()) => format!("{path}, this node's private key, had the mode {mode:04o}; it is {MODE:04o} now"),
+        Ok(()) => format!("this node's private key {path} had mode {mode:04o}; changed it to {MODE:04o}"),
         Err(error) => {
-            format!("{path}, this node's private key, has the mode {mode:04o}, and it cannot be narrowed: {error}")
+            format!("this node's private key {path} has mode {mode:04o}, which cannot be restricted: {error}")
         }
     })
 }

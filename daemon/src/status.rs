@@ -52,9 +52,9 @@ impl Picture {
     fn line(&self, leader: &str) -> String {
         let part = match (self.role, self.leader) {
             (Role::Leader, _) if self.serving => "leader".to_owned(),
-            (Role::Leader, _) => "about to lead".to_owned(),
+            (Role::Leader, _) => "becoming leader".to_owned(),
             (_, Some(_)) if self.serving => format!("follower of {leader}"),
-            (_, Some(_)) => format!("{leader} is about to lead"),
+            (_, Some(_)) => format!("{leader} is becoming leader"),
             (Role::Candidate, None) => "candidate, waiting for a leader".to_owned(),
             (Role::Follower, None) => "waiting for a leader".to_owned(),
         };
@@ -90,7 +90,7 @@ impl Status {
         let line = picture.line(picture.leader.map_or("", |leader| node.name(leader)));
         if ready {
             if !picture.serving {
-                tracing::warn!("no leader yet; waiting for one (is the relay up, and a majority of the nodes?)");
+                tracing::warn!("still waiting for a leader (are the relay and a quorum of nodes running?)");
             }
             notify::ready(&line);
             self.ready = true;

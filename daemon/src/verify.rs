@@ -110,7 +110,7 @@ fn walk<R: Reader>(
         // Who asks for this height must be given this block.
         if reader.block(report.height)?.as_ref() != Some(&entry) {
             report.problem = Some(format!(
-                "block {} is in record {}, but its height leads to another one",
+                "block {} is in record {}, but the height index points to a different record",
                 report.height, record.index
             ));
             return Ok(true);
@@ -126,11 +126,11 @@ fn walk<R: Reader>(
     report.problem = match (&verifier, against) {
         (None, _) => Some("block 0 is missing".to_owned()),
         (Some(_), Some(against)) if against.size > report.blocks => Some(format!(
-            "the checkpoint is of {} blocks, this chain has only {}: its end was cut off or rolled back",
+            "the checkpoint covers {} blocks, but this chain has only {}: it was truncated or rolled back",
             against.size, report.blocks
         )),
         (Some(_), _) if report.blocks < total && !planted!(CutTailVerifies) => {
-            Some(format!("the chain ends with block {}, and {total} blocks were applied", report.height))
+            Some(format!("the chain ends with block {}, but {total} blocks were applied", report.height))
         }
         (Some(verifier), _) => verifier.check_sums().err().map(|violation| violation.to_string()),
     };
@@ -140,9 +140,9 @@ fn walk<R: Reader>(
 /// Once the chain has as many blocks as the checkpoint, it must have its root. Nothing that comes later can change it.
 fn begins_with(log: &LogTree, against: Option<&Against>) -> Result<(), String> {
     match against {
-        Some(against) if against.size == 0 => Err("a checkpoint of no blocks is that of no chain".to_owned()),
+        Some(against) if against.size == 0 => Err("a checkpoint of zero blocks matches no chain".to_owned()),
         Some(against) if against.size == log.size() && against.root != log.root() => Err(format!(
-            "this chain is not the one the checkpoint was made of: block {} or one before it was rewritten",
+            "this chain does not match the checkpoint: block {} or an earlier one was rewritten",
             log.size() - 1
         )),
         _ => Ok(()),
@@ -158,7 +158,7 @@ fn log_nodes<R: Reader>(reader: &R, verifier: &Verifier) -> Result<Result<(), St
             Ok(stored) => {
                 let stored = stored.map_or("missing".to_owned(), |hash| format!("stored as {hash}"));
                 return Ok(Err(format!(
-                    "block {}: node {index} at level {level} of the log tree is {stored}, but the chain gives {}",
+                    "block {}: node {index} at level {level} of the log tree is {stored}, but the chain yields {}",
                     verifier.state().tip().height,
                     node.hash
                 )));
@@ -174,7 +174,7 @@ fn log_nodes<R: Reader>(reader: &R, verifier: &Verifier) -> Result<Result<(), St
 fn execute(verifier: &mut Option<Verifier>, bytes: &[u8], term: u64, report: &mut Report) -> Result<(), String> {
     let block = Block::decode(bytes).map_err(|error| error.to_string())?;
     if block.header.term != term {
-        return Err(format!("holds a block of term {} under term {term}", block.header.term));
+        return Err(format!("contains a block of term {} in a record of term {term}", block.header.term));
     }
     match verifier {
         None => {
@@ -193,7 +193,7 @@ fn execute(verifier: &mut Option<Verifier>, bytes: &[u8], term: u64, report: &mu
 /// `--verify`: verifies a stopped node's folder, prints the result, and returns the exit code.
 pub fn folder(dir: &Path, against: Option<Against>, output: Output) -> Result<u8, Failure> {
     if let Some(reason) = marker::read(dir)? {
-        eprintln!("raftbankd: an earlier run of this node stopped because of damage: {reason}");
+        eprintln!("raftbankd: a previous run of this node stopped on corruption: {reason}");
     }
     let copy = SledStore::open_copy(dir).map_err(of_store)?;
     let show = std::io::stderr().is_terminal();

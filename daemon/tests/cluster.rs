@@ -146,7 +146,7 @@ async fn leaders_that_are_terminated_one_after_the_other_fail_no_request() {
         more(50).await;
         writer.abort();
         assert!(writer.await.expect_err("it never ends by itself").is_cancelled(), "a write failed");
-        assert!(bank.log(leader).contains("handing the leadership over"), "{}", bank.log(leader));
+        assert!(bank.log(leader).contains("transferring leadership"), "{}", bank.log(leader));
         bank.start(leader);
         bank.agreed().await;
     }

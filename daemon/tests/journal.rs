@@ -87,7 +87,7 @@ async fn lines_have_priorities_and_fields() {
     let is = |entry: &BTreeMap<String, String>, name: &str, value: &str| {
         assert_eq!(entry.get(name).map(String::as_str), Some(value), "{name} of {entry:?}");
     };
-    let starts = place.heard("starts node=");
+    let starts = place.heard("starting node=");
     is(&starts, "PRIORITY", "6");
     is(&starts, "SYSLOG_IDENTIFIER", "raftbankd");
     is(&starts, "TARGET", "raftbankd::server");
@@ -110,11 +110,11 @@ async fn lines_have_priorities_and_fields() {
     is(&place.heard("logging reloaded"), "PRIORITY", "6");
     bank.reconfigure(1, "[relay]", "[log]\ncolour = 1\n[relay]");
     bank.signal(1, "HUP");
-    is(&place.heard("not reloaded"), "PRIORITY", "3");
+    is(&place.heard("reload failed"), "PRIORITY", "3");
     assert_eq!(bank.log(1), "", "nothing is said twice");
 
     bank.signal(1, "TERM");
-    is(&place.heard("stopped as asked"), "PRIORITY", "6");
+    is(&place.heard("stopped on request"), "PRIORITY", "6");
     assert_eq!(bank.ended(1).await, 0);
 
     // The configuration is wrong now: said before there is a log, with its priority all the same.
@@ -133,7 +133,7 @@ async fn a_journal_that_hangs_or_goes_away_holds_nothing_up() {
         bank.write(1, &format!("h-{number}"), transfer("bob", "bob2", 1)).await;
     }
     // It is read again: all is there, in order.
-    place.heard("starts node=");
+    place.heard("starting node=");
     bank.pay(1, "h-last").await;
     place.heard("account=\"alice\" before=100 after=99");
     // The journal is gone.
@@ -150,8 +150,8 @@ async fn a_journal_that_hangs_or_goes_away_holds_nothing_up() {
     place.start(&mut bank, true);
     bank.client(1).await;
     bank.stop(1).await;
-    assert!(bank.log(1).contains("lines go to standard error"), "{}", bank.log(1));
-    assert!(bank.log(1).contains("starts node="), "{}", bank.log(1));
+    assert!(bank.log(1).contains("logging to standard error"), "{}", bank.log(1));
+    assert!(bank.log(1).contains("starting node="), "{}", bank.log(1));
 }
 
 #[tokio::test]
@@ -162,7 +162,7 @@ async fn another_standard_error_gets_lines_as_before() {
     bank.client(1).await;
     bank.stop(1).await;
     assert!(bank.log(1).contains("INFO raftbankd::server: raftbankd/"), "{}", bank.log(1));
-    assert!(bank.log(1).contains("INFO raftbank_service::log: stopped as asked"), "{}", bank.log(1));
+    assert!(bank.log(1).contains("INFO raftbank_service::log: stopped on request"), "{}", bank.log(1));
     place.socket.set_nonblocking(true).expect("set");
     assert!(place.socket.recv(&mut [0; 64]).is_err(), "the journal got something");
 }

@@ -89,6 +89,6 @@ async fn a_folder_of_another_user_is_no_matter_of_the_disk() {
             chmod("go-rwx", &bank.data_dir(1));
         }
         let output = bank.command_within(1, node).output().expect("run");
-        ended_with(&output, 2, &["chown -R ", &folder, "the disk is well"]);
+        ended_with(&output, 2, &["chown -R ", &folder, "this is not a disk failure"]);
     }
 }

@@ -10,7 +10,7 @@ async fn hangup_reloads_the_level_and_the_files() {
 
     bank.reconfigure(1, "[relay]", "[log]\nlevel = \"loud\"\n[relay]");
     bank.signal(1, "HUP");
-    bank.logged(1, "not reloaded").await;
+    bank.logged(1, "reload failed").await;
 
     let dir = bank.dir.path().join("logs");
     bank.reconfigure(1, "level = \"loud\"", &format!("level = \"debug\"\ndir = {dir:?}"));
@@ -23,7 +23,7 @@ async fn hangup_reloads_the_level_and_the_files() {
 
     let file = std::fs::read_dir(&dir).expect("made").next().expect("a file").expect("readable").path();
     let text = std::fs::read_to_string(file).expect("readable");
-    assert!(text.contains("before=99 after=98") && text.contains("stopped as asked"), "{text}");
+    assert!(text.contains("before=99 after=98") && text.contains("stopped on request"), "{text}");
     // What no line at level info had told of is summed up at the end.
     let (all, summary) = (bank.log(1), "blocks committed blocks=2 requests=2 height=2");
     assert!(!all.contains("block committed height=1") && all.contains(summary), "{all}");

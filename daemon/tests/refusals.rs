@@ -70,7 +70,7 @@ async fn a_node_of_another_genesis_is_told_so_and_harms_nobody() {
     bank.start(2);
     bank.leader(1).await;
     bank.start(3);
-    bank.logged(3, "refuses this node").await;
+    bank.logged(3, "rejected this node").await;
     bank.pay(1, "g-1").await;
     // The stranger says "not executed": its request never left it.
     let id = RequestId::parse("g-2").expect("valid");
@@ -115,13 +115,13 @@ async fn a_folder_of_another_format_is_refused_and_not_touched() {
 
     let before = picture(&bank.data_dir(1));
     let (of, known) = (format!("has format {other}"), "written by a newer version".to_owned());
-    let words = [&of[..], &known, "member add", "nothing in it was touched"];
+    let words = [&of[..], &known, "member add", "the directory was not modified"];
     let data = bank.data_dir(1).display().to_string();
     for (arguments, words) in [
         (&[][..], &words[..]),
         (&["--verify", &data], &words),
         (&["--dump", &data], &words),
-        (&["--init"], &["already holds data"]),
+        (&["--init"], &["already contains data"]),
     ] {
         ended_with(&bank.output(1, arguments), 2, words);
         assert!(picture(&bank.data_dir(1)) == before, "{arguments:?} changed the folder");

@@ -19,7 +19,7 @@ async fn the_supervisor_is_told_when_the_node_is_ready_what_it_is_and_that_it_st
     assert!(status.contains("STATUS=leader, term "), "{status}");
     bank.signal(1, "TERM");
     supervisor.heard("STOPPING=1");
-    supervisor.heard("STATUS=stopped as asked");
+    supervisor.heard("STATUS=stopped on request");
     assert_eq!(bank.ended(1).await, 0);
 }
 
@@ -30,7 +30,7 @@ async fn a_node_without_a_leader_says_what_it_waits_for_and_is_ready_with_it() {
     bank.start_with(1, &[supervisor.variable()]);
     let ready = supervisor.heard("READY=1");
     assert!(ready.contains("waiting for a leader"), "{ready}");
-    assert!(bank.log(1).contains("no leader yet"), "{}", bank.log(1));
+    assert!(bank.log(1).contains("still waiting for a leader"), "{}", bank.log(1));
     bank.start(2);
     supervisor.heard("STATUS=");
     let leader = bank.leader(1).await;

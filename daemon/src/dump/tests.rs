@@ -31,5 +31,8 @@ fn blocks_and_damage_are_told_though_no_node_would_start() {
     assert!(SledStore::open_copy(&dir).is_err(), "no node starts from it");
     let told = lines(&dir);
     assert_eq!(told[0]["height"].as_u64(), Some(0));
-    assert!(told.last().unwrap()["damage"][0].as_str().unwrap().contains("whose rows these are"), "{told:?}");
+    assert!(
+        told.last().unwrap()["damage"][0].as_str().unwrap().contains("identifies the database's owner"),
+        "{told:?}"
+    );
 }

@@ -88,7 +88,7 @@ fn a_member_that_is_added_starts_from_its_join_file() {
     std::fs::write(&file, &told.to_string()[1..]).expect("written");
     refused(&config, 3, "n3.join");
     std::fs::write(&file, told.to_string()).expect("written");
-    refused(&super::tests::config(dir.path(), "n2"), 2, "is for n3");
+    refused(&super::tests::config(dir.path(), "n2"), 2, "was issued for n3");
     refused(&config, 2, "--key");
 
     assert_eq!(joined(&config).expect("nothing is there"), None);

@@ -37,6 +37,6 @@ fn a_new_bank_has_nothing_to_save() {
     let place = place();
     import(&place.config, &place.bank, &write_export(&place, &chain(&place.bank, 0).0)).unwrap();
     let failure = refound(&place.config, &place.bank).unwrap_err();
-    assert!(failure.exit_code() == 2 && failure.to_string().contains("nothing to save"), "{failure}");
+    assert!(failure.exit_code() == 2 && failure.to_string().contains("nothing to recover"), "{failure}");
     assert_eq!(fs::read_dir(place.dir.path()).unwrap().count(), 2, "the export and the folder");
 }

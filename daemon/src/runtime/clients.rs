@@ -99,7 +99,7 @@ impl Clients {
     fn invitation(&self, name: &str, node: &Node) -> NodeReply {
         let found = NodeName::parse(name).ok().and_then(|name| node.members().named(&name));
         let Some((number, member)) = found else {
-            return failed(FailKind::Refused, "unknown_member", format!("there is no member {name:?}"));
+            return failed(FailKind::Refused, "unknown_member", format!("unknown member {name:?}"));
         };
         let Ways { relays, secret, genesis } = self.ways.clone();
         let (secret, members) = (secret.to_text().trim_end().to_owned(), node.members().clone());
@@ -171,7 +171,7 @@ impl Clients {
     fn list(&self, query: Option<AccountQuery>, responder: Responder<NodeReply>, state: &State) {
         let rows = u32::try_from(state.account_count()).unwrap_or(u32::MAX).clamp(1_024, SNAPSHOT_ROWS_MAX / 4);
         let Ok(pinned) = Arc::clone(&self.snapshot_rows).try_acquire_many_owned(rows) else {
-            let message = "too many lists of accounts are being read at this node; ask again in a moment".to_owned();
+            let message = "too many account listings are in progress on this node; retry shortly".to_owned();
             responder.finish(&failed(FailKind::NotExecuted, "overloaded", message));
             return;
         };
@@ -197,7 +197,7 @@ impl Clients {
             return true;
         }
         if let Some(responder) = self.waiting.remove(&token) {
-            let message = "this client reads more slowly than things happen here; watch again".to_owned();
+            let message = "this client is too slow to keep up with the event stream; restart the watch".to_owned();
             responder.finish(&failed(FailKind::NotExecuted, "lagging", message));
         }
         false

@@ -129,12 +129,12 @@ impl Disk {
 }
 
 fn stalled(stall: Duration) -> StoreError {
-    let source = std::io::Error::new(std::io::ErrorKind::TimedOut, format!("not done after {} s", stall.as_secs()));
-    StoreError::Io { what: "writing to the data folder".to_owned(), source }
+    let source = std::io::Error::new(std::io::ErrorKind::TimedOut, format!("timed out after {} s", stall.as_secs()));
+    StoreError::Io { what: "writing to the data directory".to_owned(), source }
 }
 
 fn panicked() -> StoreError {
-    let source = std::io::Error::other("its reason was printed to standard error");
+    let source = std::io::Error::other("see standard error for the cause");
     StoreError::Io { what: "the store thread panicked".to_owned(), source }
 }
 
@@ -193,7 +193,7 @@ fn run<S: Store>(store: &mut S, queue: &Receiver<Job>, shared: &Shared) -> Resul
             let took = started.elapsed();
             shared.sync_times.lock().unwrap_or_else(PoisonError::into_inner).add(took);
             if took > SLOW_SYNC {
-                tracing::warn!("the disk took {} ms for one sync", took.as_millis());
+                tracing::warn!("slow disk: one sync took {} ms", took.as_millis());
             }
             shared.durable.store(group, Ordering::Release);
             shared.wake.notify_one();

@@ -111,8 +111,8 @@ pub struct Runtime {
 /// What a verification's finding means for this node.
 fn damaged(problem: &str) -> String {
     format!(
-        "verification found damage: {problem}. Compare with the others: `bankctl verify` on each node. If only this one is \
-         damaged, keep its data folder as evidence, and let the others fill a new one (`bankctl member add`)"
+        "verification found corruption: {problem}. Compare with the other nodes: run `bankctl verify` on each. If \
+         only this node is corrupt, keep its data directory as evidence and re-add the node (`bankctl member add`)"
     )
 }
 
@@ -383,11 +383,11 @@ impl Turn {
         match &event {
             LinkEvent::Connected => tracing::info!("connected to the relay at {}", address()),
             LinkEvent::Disconnected => {
-                tracing::warn!("the connection to the relay at {} is lost; trying again", address())
+                tracing::warn!("lost the connection to the relay at {}; reconnecting", address())
             }
             // It is tried again and again, and told once.
             LinkEvent::Refused(why) if self.runtime.paths.relays()[relay].refused.as_ref() != Some(why) => {
-                tracing::warn!("the relay at {} refuses this node: {}", address(), printable(why, REFUSAL_BYTES_MAX));
+                tracing::warn!("the relay at {} rejected this node: {}", address(), printable(why, REFUSAL_BYTES_MAX));
             }
             _ => {}
         }

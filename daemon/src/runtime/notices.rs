@@ -83,9 +83,9 @@ fn log(notice: &Notice, node: &Node) {
         }
         Notice::Answered { what, forwarded_to, waited_ms } => {
             let forwarded_to = forwarded_to.map(|leader| node.name(leader));
-            tracing::debug!(what, forwarded_to, waited_ms, "client answered");
+            tracing::debug!(what, forwarded_to, waited_ms, "response sent");
         }
-        Notice::HandingOver { to } => tracing::info!(to = node.name(*to), "handing the leadership over"),
+        Notice::HandingOver { to } => tracing::info!(to = node.name(*to), "transferring leadership"),
         Notice::Committed { height, hash, requests, balances } => {
             tracing::debug!(height, %hash, requests, "block committed");
             for (account, before, after) in balances {

@@ -25,7 +25,7 @@ impl Rights {
     /// A sentence that says why this user may not ask so.
     pub fn check(&self, request: &mut NodeRequest, user: Option<&str>, by_owner: bool) -> Result<(), String> {
         if let Some(what) = reserved(request).filter(|_| !by_owner) {
-            return Err(format!("{what} only by root or the user that this node runs as"));
+            return Err(format!("only root or the user this node runs as may {what}"));
         }
         let Some(by) = request.author_mut() else { return Ok(()) };
         let name = user.unwrap_or("unknown");
@@ -34,8 +34,8 @@ impl Rights {
             name.clone_into(by);
         } else if !by_owner && by != name && !self.gateways.iter().any(|gateway| gateway == name) {
             return Err(format!(
-                "you are {name}, and may not ask for {by}: only root, the user that this node runs as, and the users in \
-                 node.gateways of its configuration may ask for others"
+                "user {name} may not act on behalf of {by}: only root, the user this node runs as, and the users \
+                 listed in node.gateways may act for others"
             ));
         }
         Ok(())
@@ -45,13 +45,13 @@ impl Rights {
 /// What only those may do who may also stop the node. No wildcard: a new request must say who may send it.
 fn reserved(request: &NodeRequest) -> Option<String> {
     match request {
-        NodeRequest::ChangeMembers { .. } | NodeRequest::Invite { .. } => Some("members are changed".to_owned()),
-        NodeRequest::Lead { .. } => Some("the leader is chosen".to_owned()),
-        NodeRequest::Finalize { .. } => Some("an upgrade is finalized".to_owned()),
+        NodeRequest::ChangeMembers { .. } | NodeRequest::Invite { .. } => Some("change the membership".to_owned()),
+        NodeRequest::Lead { .. } => Some("transfer leadership".to_owned()),
+        NodeRequest::Finalize { .. } => Some("finalize an upgrade".to_owned()),
         // The node refuses an unknown verb.
         NodeRequest::Write { request, .. } | NodeRequest::WriteWithBalances { request, .. } => {
             let verb = Verb::of(request).filter(|verb| verb.privilege() != Privilege::User)?;
-            Some(format!("`{}` requests are sent", verb.name()))
+            Some(format!("send `{}` requests", verb.name()))
         }
         // The node refuses a batch with a privileged verb, whoever sends it.
         NodeRequest::WriteMany { .. }
@@ -140,7 +140,7 @@ mod tests {
             }
         }
         let refused = rights.check(&mut writes(&[], "bob")[0], ALICE, false).expect_err("not in their name");
-        assert!(refused.contains("you are alice") && refused.contains("node.gateways"), "{refused}");
+        assert!(refused.contains("user alice") && refused.contains("node.gateways"), "{refused}");
     }
 
     #[test]

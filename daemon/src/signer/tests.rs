@@ -61,7 +61,7 @@ fn every_altered_bit_and_every_cut_is_found_and_shows_nothing_of_the_secret() {
         fs::write(&path, bytes).expect("written");
         let failure = load(&path).expect_err("damaged");
         let text = failure.to_string();
-        assert!(text.contains("restore it from a copy") && !text.contains(&secret[4..]), "{text}");
+        assert!(text.contains("restore it from a backup") && !text.contains(&secret[4..]), "{text}");
     };
     for bit in 0..good.len() * 8 {
         let mut bytes = good.clone();

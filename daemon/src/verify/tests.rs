@@ -182,8 +182,8 @@ fn a_chain_that_was_cut_or_rewritten_is_found_by_its_checkpoint() {
         assert_eq!(verify_against(&left, Some(heads[4])).problem, None);
         for head in &heads[5..] {
             let problem = verify_against(&left, Some(*head)).problem.expect("found");
-            let told = format!("the checkpoint is of {} blocks, this chain has only 5", head.size);
-            assert!(problem.contains(&told) && problem.contains("cut off or rolled back"), "{problem}");
+            let told = format!("the checkpoint covers {} blocks, but this chain has only 5", head.size);
+            assert!(problem.contains(&told) && problem.contains("truncated or rolled back"), "{problem}");
         }
     }
     // Another chain of the same genesis block: rewritten from block 3 on.
@@ -191,7 +191,7 @@ fn a_chain_that_was_cut_or_rewritten_is_found_by_its_checkpoint() {
     assert_eq!(verify(&other).problem, None);
     for head in &heads {
         let problem = verify_against(&other, Some(*head)).problem;
-        let told = format!("block {} or one before it was rewritten", head.size - 1);
+        let told = format!("block {} or an earlier one was rewritten", head.size - 1);
         assert_eq!(problem.is_some_and(|problem| problem.contains(&told)), head.size > 3, "{head:?}");
     }
     assert!(verify_against(&good, Some(Against { size: 0, root: heads[0].root })).problem.is_some());

@@ -7,7 +7,8 @@ use std::{
 };
 
 /// What to do about a damaged folder: the same sentence wherever damage is found.
-const REJOIN_ADVICE: &str = "keep the folder as evidence: move it away, then let the other members fill a new one (`bankctl member add` with this node's name, on one of theirs); nothing in it was changed on purpose and nothing was cut";
+const REJOIN_ADVICE: &str = "move the directory aside and keep it as evidence, then re-add this node (run `bankctl member add` with its \
+     name on another member); nothing in the directory was deliberately modified or truncated";
 
 /// An error of the store. The variants differ in what the process must do, see [`StoreError::exit_code`].
 #[derive(Debug, thiserror::Error)]
@@ -31,9 +32,9 @@ pub enum StoreError {
     },
     /// The folder is of a format that this program does not know. Nothing in it was touched.
     #[error(
-        "the data directory {} has format {found}, and this program reads formats {FORMAT_MIN} to {FORMAT}: it was written by {} \
-         version of raftbank. Start that version, or move the directory away and re-add this node (`bankctl member add` \
-         with its name); nothing in it was touched",
+        "the data directory {} has format {found}, but this program reads formats {FORMAT_MIN} to {FORMAT}: it was \
+         written by {} version of raftbank. Run that version, or move the directory aside and re-add this node \
+         (`bankctl member add` with its name); the directory was not modified",
         dir.display(), if *found > FORMAT { "a newer" } else { "an older" }
     )]
     Format {
@@ -43,7 +44,7 @@ pub enum StoreError {
         found: u32,
     },
     /// An intact record uses a verb or a feature level that this build does not know.
-    #[error("record {index} in the data directory {} was {why}. Start the version that wrote it", dir.display())]
+    #[error("record {index} in the data directory {} was {why}. Run the version that wrote it", dir.display())]
     Newer {
         /// The data directory.
         dir: PathBuf,
@@ -54,7 +55,8 @@ pub enum StoreError {
     },
     /// The folder belongs to another cluster or node.
     #[error(
-        "the data folder {} has {what} {found}, but this node expects {expected}; check data_dir, id and genesis in the configuration",
+        "the data directory {} has {what} {found}, but this node expects {expected}; check data_dir, id and genesis \
+         in the configuration",
         dir.display()
     )]
     Mismatch {
@@ -69,7 +71,7 @@ pub enum StoreError {
     },
     /// Another process (or another handle of this one) has the folder open.
     #[error(
-        "the data folder {} is in use by another process; stop that one first, two nodes must not share a folder",
+        "the data directory {} is in use by another process; stop it first, since two nodes cannot share a directory",
         dir.display()
     )]
     InUse {
@@ -78,7 +80,9 @@ pub enum StoreError {
     },
     /// There is no data folder here, or its creation never finished.
     #[error(
-        "there is no data folder of a node at {}; a founder of the bank makes it once with `raftbankd --init`; who joins later, or lost the disk, with `raftbankd --init --join FILE`, and gets that file from `bankctl member add`",
+        "no data directory found at {}; on an initial member, create it once with `raftbankd --init`; on a node \
+         that joins later or has lost its disk, get a join file from `bankctl member add` and run `raftbankd --init \
+         --join FILE`",
         dir.display()
     )]
     Missing {
@@ -87,7 +91,7 @@ pub enum StoreError {
     },
     /// A folder that is not empty stands where a new one should be made.
     #[error(
-        "{} already holds data and is left as it is; to start over, move it away first",
+        "{} already contains data and was not modified; to start over, move it aside first",
         dir.display()
     )]
     AlreadyThere {

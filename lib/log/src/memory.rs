@@ -254,7 +254,7 @@ impl Inner {
     fn sync(&mut self) -> Result<(), StoreError> {
         if !self.unsynced.is_empty() {
             if std::mem::take(&mut self.fail_next_sync) {
-                return Err(refused("injected failure of a sync"));
+                return Err(refused("injected sync failure"));
             }
             self.syncs += 1;
         }
@@ -308,7 +308,7 @@ impl Inner {
         let promises_lost = hard.term < promised.hard.term || vote_lost || members_lost;
         let records_lost = last_index < promised.last_index;
         if last_index < promised.committed || (promises_lost || records_lost) && !planted!(MarkNotChecked) {
-            return Err(StoreError::corrupt("the disk holds less than its high-water mark says".to_owned()));
+            return Err(StoreError::corrupt("the disk holds less than its durability watermark records".to_owned()));
         }
         Ok(())
     }
@@ -366,7 +366,7 @@ impl MemoryStore {
     fn attempt(&mut self, work: impl FnOnce(&mut Inner) -> Result<(), StoreError>) -> Result<(), StoreError> {
         let mut inner = self.disk.lock();
         if self.failed || inner.life != self.life {
-            return Err(refused("the store stopped at its first error or its machine crashed"));
+            return Err(refused("the store stopped after an earlier error, or its machine crashed"));
         }
         let result = work(&mut inner);
         self.failed = result.is_err();
@@ -432,7 +432,7 @@ impl Reader for MemoryReader {
 }
 
 fn wrong(violation: Violation) -> StoreError {
-    StoreError::corrupt(format!("the applied records do not make a state: {violation}"))
+    StoreError::corrupt(format!("replaying the applied records failed: {violation}"))
 }
 
 fn name() -> PathBuf {

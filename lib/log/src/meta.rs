@@ -49,7 +49,7 @@ impl Meta {
         self.check(dir, &genesis.hash(), &self.node)?;
         match State::new(genesis) {
             Ok((state, _)) => Ok(state.level()),
-            Err(error) => Err(StoreError::corrupt(format!("the genesis block does not execute: {error}"))),
+            Err(error) => Err(StoreError::corrupt(format!("the genesis block failed to execute: {error}"))),
         }
     }
 }

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 pub fn check_hard(old: &HardState, new: &HardState) -> Result<(), StoreError> {
     let vote_changed = new.term == old.term && old.vote.is_some() && new.vote != old.vote;
     if new.term < old.term || vote_changed {
-        return Err(StoreError::corrupt(format!("term and vote were to go from {old:?} back to {new:?}")));
+        return Err(StoreError::corrupt(format!("attempt to roll term and vote back from {old:?} to {new:?}")));
     }
     Ok(())
 }
@@ -64,13 +64,13 @@ impl Shape {
     pub fn check_splice(&self, from: Index, records: &[Record]) -> Result<(), StoreError> {
         if from <= self.applied {
             return Err(StoreError::corrupt(format!(
-                "record {from} is committed and applied (up to {}), yet it was to be replaced",
+                "attempt to replace record {from}, which is committed and applied (up to {})",
                 self.applied
             )));
         }
         if from > self.last_index + 1 {
             return Err(StoreError::corrupt(format!(
-                "record {from} was to be written after record {}, which would leave a gap",
+                "attempt to write record {from} after record {}, which would leave a gap",
                 self.last_index
             )));
         }
@@ -78,7 +78,7 @@ impl Shape {
         for (record, index) in records.iter().zip(from..) {
             if record.index != index || record.term < term || record.term == 0 {
                 return Err(StoreError::corrupt(format!(
-                    "record {} of term {} was to be written at {index} after term {term}",
+                    "attempt to write record {} of term {} at index {index} after term {term}",
                     record.index, record.term
                 )));
             }
@@ -111,8 +111,8 @@ impl Shape {
         };
         if write.index != self.applied + 1 || write.index > self.last_index || write.term != term || !block_fits {
             return Err(StoreError::corrupt(format!(
-                "the result of record {} (term {}, height {:?}) was to be written after record {} of {} (height {}), whose \
-                 log has term {term} there",
+                "attempt to write the result of record {} (term {}, height {:?}) after record {} of {} (height {}), \
+                 where the log has term {term}",
                 write.index,
                 write.term,
                 write.height,

@@ -32,7 +32,8 @@ fn result(request: &Request, height: u64, decision: &Decision) -> WriteResult {
         Decision::Duplicate { height, index, outcome } => (*height, *index, outcome, true),
         Decision::IdReused => {
             let id = &request.id;
-            let message = format!("the id {id} was used before with other content; a new request needs a new id");
+            let message =
+                format!("the request id {id} was already used for a different request; a new request needs a new id");
             return Err(ApiError::new(FailKind::Refused, "id_reused", message));
         }
     };
@@ -74,12 +75,12 @@ pub(super) fn without_outcome(call: &Call, copies: &BTreeSet<&RequestId>, leader
     };
     let what = match &call.kind {
         Kind::Read(Read::Leads(name)) => {
-            let message = format!("{name} does not lead yet ({leader})");
+            let message = format!("{name} is not the leader yet ({leader})");
             let (code, message) = declined.unwrap_or(("timeout", &message));
             return failed(FailKind::NotExecuted, code, message);
         }
         Kind::Read(_) => {
-            let message = format!("no majority answered in time ({leader})");
+            let message = format!("no majority of voters responded in time ({leader})");
             let (code, message) = declined.unwrap_or(("timeout", &message));
             return failed(FailKind::NotExecuted, code, message);
         }
@@ -88,14 +89,14 @@ pub(super) fn without_outcome(call: &Call, copies: &BTreeSet<&RequestId>, leader
     };
     let has_copy = call.kind.requests().iter().any(|request| copies.contains(&request.id));
     if !has_copy && (!call.may_commit() || planted!(NotExecutedLie)) {
-        let message = format!("not executed: this attempt reached no leader in time ({leader})");
+        let message = format!("not executed: this attempt did not reach a leader in time ({leader})");
         let (code, message) = declined.unwrap_or(("no_leader", &message));
         return failed(FailKind::NotExecuted, code, message);
     }
     let (code, why) = declined.unwrap_or(("outcome_unknown", leader));
     let again = match &call.kind {
-        Kind::Write { request, .. } => format!("ask again with --id {}", request.id),
-        _ => "send it again with the same ids".to_owned(),
+        Kind::Write { request, .. } => format!("retry with --id {}", request.id),
+        _ => "retry with the same ids".to_owned(),
     };
     let message = format!("the outcome of the {what} is not known yet ({why}); it may still commit: {again}");
     failed(FailKind::Unknown, code, &message)

@@ -157,7 +157,7 @@ impl Node {
                 self.watchers.committed(&notice, &mut self.cx);
                 self.cx.notice(notice);
             } else if self.office.begins(record.term) {
-                self.cx.info(format!("leading in term {}", record.term));
+                self.cx.info(format!("leader in term {}", record.term));
                 self.reroute();
             }
             if self.chain.state().level() != self.cx.level() {
@@ -178,9 +178,9 @@ impl Node {
         self.stop(
             6,
             format!(
-                "compare with the others first: `bankctl verify` on each node. This node has executed the block in record \
-                 {index} from {leader}, and cannot apply it now ({violation}): its memory has changed meanwhile. \
-                 `raftbankd --verify` tells whether its data folder is damaged, too"
+                "compare with the other nodes first: run `bankctl verify` on each. This node executed the block in \
+                 record {index} from {leader} but can no longer apply it ({violation}): its in-memory state has \
+                 changed since. `raftbankd --verify` shows whether its data directory is also corrupt"
             ),
         );
     }

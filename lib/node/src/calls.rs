@@ -404,8 +404,10 @@ impl Calls {
         let copies = self.copies(ids.collect(), &ended, blocks);
         let leader = match leader {
             Some(leader) => format!("the leader is {}", cx.name(leader)),
-            None if cx.members().get(cx.id().0).is_none() => "this node has left the bank: ask another one".to_owned(),
-            None => "no leader is known here".to_owned(),
+            None if cx.members().get(cx.id().0).is_none() => {
+                "this node has left the cluster: use another node".to_owned()
+            }
+            None => "this node knows of no leader".to_owned(),
         };
         for call in &ended {
             let reply = without_outcome(call, &copies, &leader);
@@ -506,7 +508,7 @@ impl Call {
                 if has_copies && error.kind == FailKind::Refused && self.kind.is_objection(&error) =>
             {
                 let message =
-                    format!("{}. But an earlier copy of this request may still be carried out", error.message);
+                    format!("{}. However, an earlier copy of this request may still be executed", error.message);
                 NodeReply::Failed(ApiError { kind: FailKind::Unknown, message, ..error })
             }
             NodeReply::Written(written) if self.balances.is_some() => {

@@ -338,12 +338,12 @@ fn check_members(
     cx: &Context,
 ) -> Result<(), Violation> {
     if record.members.as_deref() != executed.members().map(roster).as_ref() {
-        return Err(Violation::Members("its record does not name the members that it makes"));
+        return Err(Violation::Members("its record does not match the resulting membership"));
     }
     for entry in block.entries.iter().filter(|entry| entry.outcome == Outcome::Committed) {
         match &entry.request.operation {
             Operation::Member(MemberChange::Add { key, .. } | MemberChange::Rekey { key, .. }) if !is_key(&key.0) => {
-                return Err(Violation::Members("a key is none"));
+                return Err(Violation::Members("it contains an invalid key"));
             }
             Operation::Member(MemberChange::Signed { note }) => {
                 let changed = before.unsigned().ok_or(Violation::Members("there is nothing to sign"))?;
@@ -352,15 +352,13 @@ fn check_members(
                         && signed.head.cluster_id == before.identity(block.header.cluster_id)
                         && is_signed_by(signed, &before.voters_before(changed))
                 });
-                signed.ok_or(Violation::Members("the voters before the last one have not signed it"))?;
+                signed.ok_or(Violation::Members("it lacks the signatures of the previous voters"))?;
             }
             // Whoever comes later finds that in the log. A member that is still there was not lost.
             Operation::Member(MemberChange::Refound { number, .. })
                 if *number != cx.id().0 && before.get(cx.id().0).is_some() =>
             {
-                return Err(Violation::Members(
-                    "the bank is founded anew without this node, which is one of its members",
-                ));
+                return Err(Violation::Members("a new cluster was forced without this node, which is still a member"));
             }
             _ => {}
         }

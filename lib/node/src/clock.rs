@@ -74,12 +74,12 @@ impl Peers {
     pub fn time_stands_still(&self, time_ms: u64, cx: &Context) -> Option<Finding> {
         let ahead_ms = time_ms.saturating_sub(self.majority_clock_ms(cx)?);
         let message = format!(
-            "the bank's time is {} ahead of its members' clocks, and stands still until they have reached it: payments go \
-             on, but pending transfers do not expire",
+            "ledger time is {} ahead of the members' clocks and is frozen until they catch up: payments continue, \
+             but holds do not expire",
             span(ahead_ms)
         );
-        let remedy = "see that the clocks are right: timedatectl status. If they are, wait; bankctl void ends a pending \
-                      transfer by hand";
+        let remedy = "check the clocks with timedatectl status. If they are correct, wait; bankctl void releases a hold \
+             manually";
         (ahead_ms > SKEW_MS_MAX).then(|| Finding::problem("clock.block_time", message, remedy))
     }
 
@@ -95,13 +95,16 @@ impl Peers {
         let apart = span(clock.abs_diff(from));
         let message = match clock < from {
             _ if is_even => {
-                format!("the clocks of this node and {who} are {apart} apart, and no majority says which one is right")
+                format!(
+                    "the clocks of this node and {who} are {apart} apart, and there is no quorum to decide which is \
+                     correct"
+                )
             }
             true => format!("the clock of {who} is {apart} behind the other members'"),
             false => format!("the clock of {who} is {apart} ahead of the other members'"),
         };
-        let remedy =
-            "let something keep the members' clocks right: timedatectl set-ntp true. The bank goes on meanwhile";
+        let remedy = "enable time synchronization on all members: timedatectl set-ntp true. The cluster remains available \
+             meanwhile";
         (clock.abs_diff(from) > SKEW_MS_MAX).then(|| Finding::problem("clock.offset", message, remedy))
     }
 }
@@ -130,9 +133,9 @@ impl LoneClock {
         let far = span(u64::try_from(jump_ms.unsigned_abs()).unwrap_or(u64::MAX));
         let way = if jump_ms < 0 { "back" } else { "ahead" };
         let message = format!(
-            "this machine's clock has jumped {far} {way}. A bank of one member has no other clock to compare it with: the \
-             bank's time follows it"
+            "this machine's clock has jumped {far} {way}. A single-node cluster has no other clock to compare with, \
+             so ledger time follows it"
         );
-        Some(Finding::warning("clock.jump", message, "see that the clock is right: timedatectl status"))
+        Some(Finding::warning("clock.jump", message, "check the clock: timedatectl status"))
     }
 }

@@ -283,7 +283,7 @@ impl Context {
         let mut frame = self.frame(to, Body::Answer { call, reply }, false);
         if matches!(&frame, Action::Send { payload, .. } if payload.len() > ANSWER_BYTES_MAX) {
             let message =
-                format!("the answer has more than {ANSWER_BYTES_MAX} bytes; a newer client reads it in pages");
+                format!("the response exceeds {ANSWER_BYTES_MAX} bytes; upgrade the client to read it in pages");
             let reply = Some(failed(FailKind::Internal, "reply_too_long", &message));
             frame = self.frame(to, Body::Answer { call, reply }, false);
         }

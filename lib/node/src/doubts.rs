@@ -133,9 +133,9 @@ impl Doubts {
         let Denied { head, why, by, .. } = self.denied.take()?;
         let (height, by, other) = (head.size - 1, cx.name(by?), cx.name(other));
         Some(format!(
-            "compare with the others first: `bankctl block {height}` on each node. {by} and {other} have a block {height} that \
-             does not fit this node's state ({why}). If all others agree, this node's state is damaged; \
-             `raftbankd --verify` tells whether its data folder is, too"
+            "compare with the other nodes first: run `bankctl block {height}` on each. {by} and {other} have a \
+             block {height} that conflicts with this node's state ({why}). If all other nodes agree, this node's \
+             state is corrupt; `raftbankd --verify` shows whether its data directory is too"
         ))
     }
 }

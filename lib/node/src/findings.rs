@@ -58,8 +58,10 @@ impl Node {
     /// What is in order, for `doctor`.
     pub(super) fn in_order(&self) -> Vec<Finding> {
         let members = self.cx.members().iter().count();
-        let leader =
-            self.office.leader().map(|leader| Finding::ok("cluster.leader", format!("{} leads", self.cx.name(leader))));
+        let leader = self
+            .office
+            .leader()
+            .map(|leader| Finding::ok("cluster.leader", format!("{} is the leader", self.cx.name(leader))));
         let all = self.peers.missing(&self.cx).is_empty();
         let all = all.then(|| Finding::ok("cluster.majority", format!("all {members} members are reachable")));
         let relays = self.peers.relays();
@@ -109,9 +111,9 @@ impl Node {
     }
 
     fn removed(&self) -> Option<Finding> {
-        let message = "this node is no member of the bank any more: it gets no new blocks";
-        let remedy =
-            "stop it: systemctl disable --now, with its unit's name. To take it back: bankctl member add, at a member";
+        let message = "this node is no longer a member of the cluster and receives no new blocks";
+        let remedy = "stop it with systemctl disable --now and its unit name, or re-add it by running bankctl member add on \
+             a member";
         let is_member = self.cx.members().get(self.cx.id().0).is_some();
         (!is_member).then(|| Finding::problem("cluster.removed", message, remedy))
     }
@@ -129,25 +131,28 @@ impl Node {
         };
         let height = self.chain.height_at(index);
         let message = format!(
-            "the bank stands still: {who} computed another result for block {height} than {leader}, which leads"
+            "the cluster is stalled: {who} and the leader, {leader}, computed different results for block {height}"
         );
         let missing = self.peers.missing(&self.cx);
         let first = match missing.is_empty() {
             true => String::new(),
-            false => format!("start {}: then a majority decides who is wrong. Or ", self.named(missing)),
+            false => format!(
+                "start {} so that a quorum can decide which node is wrong. Alternatively, ",
+                self.named(missing)
+            ),
         };
         let remedy = format!(
-            "{first}stop the two in turn, let raftbankd --verify look at each folder, and replace the node that is wrong \
-             (operating.md, A disputed block)"
+            "{first}stop the two nodes one at a time, run raftbankd --verify on each data directory, and replace \
+             the faulty node (runbook.md, Disputed block)"
         );
         Some(Finding::problem("cluster.disputed", message, remedy))
     }
 
     /// The leader calls a block committed that does not fit this node's state.
     fn denies_committed(&self) -> Option<Finding> {
-        let message = "this node computes another result than its leader for a block that is said to be committed. It asks \
-                       the others, and stands still until one of them has that block, too";
-        let remedy = "compare before you act: bankctl verify on each node";
+        let message = "this node and its leader computed different results for a block that is reported as committed. This \
+             node is querying the other members and is stalled until one of them confirms the block";
+        let remedy = "compare the nodes before taking action: run bankctl verify on each";
         self.doubts.stands_still().then(|| Finding::problem("cluster.denied", message, remedy))
     }
 
@@ -158,9 +163,11 @@ impl Node {
             return None;
         }
         let behind = engine.peers.iter().filter(|peer| peer.matched < engine.last_index).map(|peer| peer.id);
-        let message =
-            format!("the bank stands still: this node leads, and {} did not store its last block", self.named(behind));
-        Some(Finding::problem("cluster.commit", message, "on their machines: bankctl doctor"))
+        let message = format!(
+            "the cluster is stalled: this node is the leader, and {} did not store its latest block",
+            self.named(behind)
+        );
+        Some(Finding::problem("cluster.commit", message, "run bankctl doctor on their machines"))
     }
 
     fn refused_by_others(&self) -> Option<Finding> {
@@ -224,7 +231,7 @@ impl Node {
             }
         );
         Some(match self.peers.is_linked() {
-            true => Finding::warning(check, format!("{message}. The others carry everything"), remedy),
+            true => Finding::warning(check, format!("{message}. The remaining relays carry all traffic"), remedy),
             false => Finding::problem(check, message, remedy),
         })
     }
@@ -239,18 +246,18 @@ impl Node {
         let (here, voters) = (all - missing.len(), self.cx.voters());
         let voters_here = voters - missing.iter().filter(|id| self.cx.is_voter(**id)).count();
         let heard = |id: &NodeId| match self.peers.get(*id).and_then(|peer| peer.last_heard_ms) {
-            Some(heard_ms) => format!("{} (heard {} ago)", self.cx.name(*id), span(self.cx.since_ms(heard_ms))),
-            None => format!("{} (never heard)", self.cx.name(*id)),
+            Some(heard_ms) => format!("{} (last seen {} ago)", self.cx.name(*id), span(self.cx.since_ms(heard_ms))),
+            None => format!("{} (never seen)", self.cx.name(*id)),
         };
         let missing: Vec<String> = missing.iter().map(heard).collect();
-        let (missing, remedy) = (missing.join(", "), "on their machines: bankctl doctor");
+        let (missing, remedy) = (missing.join(", "), "run bankctl doctor on their machines");
         if voters_here * 2 > voters {
             let message = format!("{here} of {all} members are reachable; missing: {missing}");
             return Some(Finding::warning(check, message, remedy));
         }
         let message = format!(
-            "the bank stands still, or goes on without this node: {voters_here} of {voters} members that vote are reachable; \
-             missing: {missing}"
+            "the cluster is stalled or is running without this node: {voters_here} of {voters} voters are \
+             reachable; missing: {missing}"
         );
         Some(Finding::problem(check, message, remedy))
     }
@@ -264,11 +271,11 @@ impl Node {
         let since_ms = self.troubles.known.get(check).and_then(|trouble| trouble.since_ms);
         let still = self.peers.reachable(&self.cx).filter(|(_, peer)| peer.last_heard_ms > since_ms).map(|(id, _)| id);
         let message = match self.named(still) {
-            nobody if nobody.is_empty() => "this node hears no leader".to_owned(),
-            who => format!("this node hears no leader, though it hears {who}"),
+            nobody if nobody.is_empty() => "this node has no contact with a leader".to_owned(),
+            who => format!("this node has no contact with a leader, although it receives messages from {who}"),
         };
-        let remedy = "bankctl status at the others: if they have a leader, the way from it to this node is cut (bankctl \
-                      link show, at the relay)";
+        let remedy = "run bankctl status on the other nodes: if they have a leader, the link from it to this node is down \
+             (run bankctl link show on the relay)";
         Some(Finding::problem(check, message, remedy))
     }
 
@@ -285,10 +292,10 @@ impl Node {
             return None;
         }
         let leader = self.cx.name(leader);
-        let message = format!("the leader, {leader}, does not answer this node");
+        let message = format!("the leader, {leader}, does not respond to this node");
         let remedy = format!(
-            "ask another node meanwhile. If {leader} is well, the way from this node to it is cut (bankctl link show, at \
-             the relay)"
+            "use another node for now. If {leader} is healthy, the link from this node to it is down (run bankctl \
+             link show on the relay)"
         );
         Some(Finding::problem("cluster.answers", message, remedy))
     }
@@ -306,8 +313,8 @@ impl Node {
         Some(match stands {
             true => Finding::problem(
                 check,
-                format!("{message}: it stands still"),
-                "it needs a leader that it hears, and a disk that keeps up: bankctl doctor",
+                format!("{message}: it is stalled"),
+                "it needs a reachable leader and a disk that keeps up: run bankctl doctor",
             ),
             false => Finding::note(check, format!("{message}: it is catching up")),
         })
@@ -354,7 +361,7 @@ impl Troubles {
                 continue;
             }
             if let Some(since_ms) = trouble.since_ms.take().filter(|_| trouble.logged) {
-                cx.info(format!("{check}: over after {}", span(now_ms - since_ms)));
+                cx.info(format!("{check}: resolved after {}", span(now_ms - since_ms)));
             }
             (trouble.counted, trouble.logged) = (false, false);
         }
@@ -387,7 +394,7 @@ impl Trouble {
         (self.logged, self.logged_ms) = (true, Some(now_ms));
         let again = match std::mem::take(&mut self.again) {
             0 => String::new(),
-            again => format!(" (it came back {again} times since this was last logged)"),
+            again => format!(" (recurred {again} times since it was last logged)"),
         };
         let remedy = finding.remedy.as_deref().unwrap_or_default();
         Some(format!("{}: {}{again} -> {remedy}", finding.check, finding.message))

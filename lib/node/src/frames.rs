@@ -104,8 +104,8 @@ impl Node {
         let Some(ahead_ms) = self.doubts.ahead_of_time(from, term, step, newest_ms) else { return true };
         self.peers.refused(from, Refusal::TimeAhead, &self.cx);
         self.cx.warn(format!(
-            "a block of {} was not taken: its time is {} s ahead of every other clock. Compare the clocks of all members: \
-             bankctl doctor",
+            "a block of {} was rejected: its timestamp is {} s ahead of every other clock. Compare the members' \
+             clocks with bankctl doctor",
             self.cx.name(from),
             ahead_ms / 1_000
         ));

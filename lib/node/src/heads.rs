@@ -219,7 +219,7 @@ impl Heads {
     pub fn sign(&mut self, from: NodeId, size: u64, root: Hash, key: Key, cx: &mut Context) -> Option<String> {
         match self.own_at(size) {
             At::Root(own) if own != root => {
-                Some(format!("that the log tree over {size} blocks has the root {root}, but here it is {own}"))
+                Some(format!("that the log tree over {size} blocks has root {root}, but the local root is {own}"))
             }
             _ => {
                 self.confirm(from, size, root, key, cx);
@@ -302,7 +302,7 @@ impl Heads {
         let checkpoint = Checkpoint::parse(note).ok().filter(|checkpoint| checkpoint.head.cluster_id == cx.cluster());
         let Some(checkpoint) = checkpoint else {
             self.refused_ms.insert(from, cx.now_ms());
-            cx.warn(format!("{} told of a head that is none of this bank", cx.name(from)));
+            cx.warn(format!("{} sent a checkpoint that is not valid for this cluster", cx.name(from)));
             return None;
         };
         let (size, root) = (checkpoint.head.size, checkpoint.head.root);
@@ -319,8 +319,8 @@ impl Heads {
         match self.own_at(size) {
             At::Root(own) if own != root => {
                 return Some(format!(
-                    "with a majority's signatures that the log tree over {size} blocks has the root {root}, but here it is \
-                     {own}"
+                    "with a quorum of signatures that the log tree over {size} blocks has root {root}, but the \
+                     local root is {own}"
                 ));
             }
             At::Root(_) | At::Old => self.adopt(checkpoint, cx),
@@ -350,8 +350,8 @@ impl Heads {
         let At::Root(own) = self.own_at(*size) else { return true };
         if own != *root {
             cx.warn(format!(
-                "impossible: a majority has signed that the log tree over {size} blocks has the root {root}, but here it is \
-                 {own}: stop this node and let `raftbankd --verify` tell whether its records are damaged"
+                "impossible: a quorum signed root {root} for the log tree over {size} blocks, but the local root is \
+                 {own}: stop this node and run `raftbankd --verify` to check its records for corruption"
             ));
         }
         own == *root
@@ -363,7 +363,7 @@ impl Heads {
             return cx.reply(token, self.answer(size_min, has_leader, cx));
         }
         if self.waiters.len() >= WAITERS_MAX {
-            let message = "too many clients wait for a checkpoint at this node; ask again in a moment";
+            let message = "too many clients are waiting for a checkpoint on this node; retry shortly";
             return cx.fail(token, FailKind::NotExecuted, "overloaded", message);
         }
         let deadline_ms = cx.now_ms().saturating_add(u64::from(timeout_ms).min(TIMEOUT_MS_MAX));
@@ -399,8 +399,8 @@ impl Heads {
             return NodeReply::Checkpoint { note: newest.to_string() };
         }
         let newest = match self.newest_size() {
-            0 => "none is known here".to_owned(),
-            newest => format!("the newest one here covers {newest}"),
+            0 => "this node has none".to_owned(),
+            newest => format!("the latest on this node covers {newest}"),
         };
         let why = if self.size() < size_min {
             format!("this node's chain has only {} blocks", self.size())
@@ -408,13 +408,13 @@ impl Heads {
             let has_signed = |member: &&Member| round.signatures.contains_key(&member.key.0);
             let signed = cx.known().values().filter(has_signed).map(|member| member.name.as_str());
             let (signed, majority, voters) = (signed.collect::<Vec<_>>().join(", "), cx.majority(), cx.voters());
-            format!("{majority} of {voters} members must sign, so far signed: {signed}")
+            format!("{majority} of {voters} members must sign; signed so far: {signed}")
         } else if cx.config().checkpoint_ms == 0 {
-            "checkpoints are off at this node (checkpoints.interval_ms = 0)".to_owned()
+            "checkpoints are disabled on this node (checkpoints.interval_ms = 0)".to_owned()
         } else if !has_leader {
-            "no leader is known here, and so no majority".to_owned()
+            "this node knows of no leader, so it cannot reach a quorum".to_owned()
         } else {
-            "the leader has told of none yet".to_owned()
+            "the leader has not announced one yet".to_owned()
         };
         let message = format!("no checkpoint covers {size_min} blocks, {newest}: {why}");
         failed(FailKind::NotExecuted, "no_checkpoint", &message)

@@ -17,7 +17,7 @@ impl Node {
             Err(error) => return failed(FailKind::Usage, "bad_name", &error.to_string()),
         };
         if let Some(account) = account.as_ref().filter(|account| self.chain.state().balance(account).is_none()) {
-            let message = format!("there is no account {account}; open it first");
+            let message = format!("account {account} does not exist; open it first");
             return failed(FailKind::Refused, "unknown_account", &message);
         }
         let after = match after.map(|(at, id)| RequestId::parse(&id).map(|id| (at, id))).transpose() {

@@ -75,20 +75,22 @@ impl Asked {
                     {
                         return Err(usage(
                             "bad_key",
-                            &"this is no public key: `raftbankd --key` on that machine prints it",
+                            &"invalid public key: run `raftbankd --key` on that machine to print it",
                         ));
                     }
                     Operation::Member(
                         MemberChange::Add { .. } | MemberChange::Rekey { .. } | MemberChange::Remove { .. },
                     ) => {}
-                    _ => return Err(usage("bad_request", &"this is no change of members that an operator makes")),
+                    _ => {
+                        return Err(usage("bad_request", &"this membership change cannot be requested by an operator"));
+                    }
                 }
                 (Kind::Write { request, force }, bytes.len(), false, timeout_ms)
             }
             NodeRequest::Finalize { id, level, force, timeout_ms } => {
                 let id = RequestId::parse(&id).map_err(|error| usage("bad_id", &error))?;
                 if level <= LEVEL_MIN {
-                    return Err(usage("bad_request", &format!("a feature level above {LEVEL_MIN} is expected")));
+                    return Err(usage("bad_request", &format!("expected a feature level above {LEVEL_MIN}")));
                 }
                 (Kind::Write { request: Request::raise_level(id, level), force }, 128, false, timeout_ms)
             }
@@ -116,7 +118,7 @@ impl Asked {
                 let node = NodeName::parse(&node).map_err(|error| usage("bad_name", &error))?;
                 (Kind::Read(Read::Leads(node)), 64, false, timeout_ms)
             }
-            _ => return Err(usage("not_here", &"this is read from the store, beside the node")),
+            _ => return Err(usage("not_here", &"this query is served from the store, not by the node")),
         };
         Ok(Self { kind, bytes, local, balances, timeout_ms })
     }
@@ -135,8 +137,8 @@ pub(super) fn undecodable(error: DecodeError) -> ApiError {
 /// Why a request may not arrive as an ordinary write: it would bypass the leader's checks.
 pub(super) fn not_a_plain_write(request: &Request) -> Option<&'static str> {
     match request.operation {
-        Operation::Member(_) => Some("members are changed by a question of its own"),
-        _ => request.raises_level().map(|_| "the feature level is raised by `bankctl upgrade finalize`"),
+        Operation::Member(_) => Some("membership changes require a dedicated request"),
+        _ => request.raises_level().map(|_| "use `bankctl upgrade finalize` to raise the feature level"),
     }
 }
 

@@ -46,27 +46,28 @@ impl Node {
     fn successor(&self, name: &NodeName) -> Result<NodeId, (&'static str, String)> {
         let own = &self.cx.config().name;
         let Some((number, member)) = self.chain.state().members().named(name) else {
-            return Err(("unknown_member", format!("there is no member {name}")));
+            return Err(("unknown_member", format!("unknown member {name}")));
         };
         match member.role {
             MemberRole::Voter => {}
             MemberRole::Joining => {
-                return Err(("no_vote", format!("{name} has no vote yet: it gets one once it has caught up")));
+                return Err(("no_vote", format!("{name} is not a voter yet: it is promoted once it has caught up")));
             }
             MemberRole::Learner => return Err(("no_vote", format!("{name} is a learner: only voters can lead"))),
         }
         if let Some(other) = self.other_wish(name) {
-            let message = format!("somebody else has just asked that {other} leads; ask again in a moment");
+            let message = format!("a leadership transfer to {other} is already in progress; retry shortly");
             return Err(("other_wish", message));
         }
         let engine = self.engine.status();
         let peer = engine.peers.iter().find(|peer| peer.id == NodeId(number) && peer.active);
         let Some(peer) = peer else {
-            return Err(("member_unreachable", format!("{own}, which leads, hears nothing of {name}")));
+            return Err(("member_unreachable", format!("the leader, {own}, has no contact with {name}")));
         };
         if peer.matched == 0 {
             let message = format!(
-                "{name} has confirmed nothing since {own} leads again. Try once more; if this stays, it reaches no majority"
+                "{name} has acknowledged nothing since {own} became leader again. Retry; if this persists, it \
+                 cannot reach a quorum"
             );
             return Err(("member_behind", message));
         }
@@ -96,8 +97,10 @@ impl Node {
         self.office.leads_on();
         let own = self.cx.config().name.clone();
         let (code, message) = match was_told {
-            true => ("not_taken_over", format!("{to} was told to take over, and did not in time; {own} leads on")),
-            false => ("member_behind", format!("{to} did not get the last blocks in time; {own} leads on")),
+            true => ("not_taken_over", format!("{to} did not take over in time; {own} remains the leader")),
+            false => {
+                ("member_behind", format!("{to} did not receive the latest blocks in time; {own} remains the leader"))
+            }
         };
         self.cx.info(message.clone());
         calls.into_iter().for_each(|id| self.cannot_lead(id, code, message.clone()));

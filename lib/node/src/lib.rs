@@ -353,9 +353,9 @@ impl Node {
             consensus::Event::Contradicted(index) => self.stop(
                 6,
                 format!(
-                    "compare with the others first: `bankctl verify` on each node. This node led, and a majority of the \
-                     members computed another result for its record {index}. If their books are right, this node's state \
-                     is damaged; `raftbankd --verify` tells whether its data folder is, too"
+                    "compare with the other nodes first: run `bankctl verify` on each. This node was the leader, \
+                     and a quorum computed a different result for its record {index}. If their ledger is correct, \
+                     this node's state is corrupt; `raftbankd --verify` shows whether its data directory is too"
                 ),
             ),
             consensus::Event::HandingOver(to) => {
@@ -365,7 +365,7 @@ impl Node {
             consensus::Event::TransferFailed => match self.handover.take() {
                 Some(handover) => self.not_taken_over(handover),
                 None => {
-                    self.cx.info("nobody took over the leadership; stepping down".to_owned());
+                    self.cx.info("no member took over leadership; stepping down".to_owned());
                     self.inputs.extend(self.office.transfer_failed());
                 }
             },
@@ -390,7 +390,7 @@ impl Node {
     fn dispute(&mut self, record: &Record, violation: &Violation) -> Option<Input> {
         let (index, term) = (record.index, record.term);
         let leader = self.office.leader().map_or("?", |leader| self.cx.name(leader));
-        self.cx.warn(format!("record {index} of term {term} from {leader} is not acknowledged: {violation}"));
+        self.cx.warn(format!("not acknowledging record {index} of term {term} from {leader}: {violation}"));
         if let Some(Ok(block)) = record.entry.as_ref().map(|entry| header_hash_of(entry)) {
             let by = self.leader_that_committed(index);
             if self.doubts.deny(index, self.chain.head_with(block), violation.to_string(), by) {
@@ -436,7 +436,7 @@ impl Node {
         let is_needed = self.office.is_needed() || self.calls.has_clients();
         let waits = is_needed && self.peers.make_progress(&self.cx) && !planted!(LeavesWithoutHandover);
         if stopping_ms >= SHUTDOWN_MS || !self.batcher.is_busy() && !waits {
-            self.stop(0, "stopped as asked".to_owned());
+            self.stop(0, "stopped on request".to_owned());
         }
     }
 

@@ -77,7 +77,7 @@ impl Many {
         }
         let mut requests = Vec::with_capacity(self.count);
         for (place, bytes) in unpack(&self.packed).map_err(|error| error.to_string())?.into_iter().enumerate() {
-            let wrong = |error: &dyn Display| format!("request {place} of the batch (counted from 0): {error}");
+            let wrong = |error: &dyn Display| format!("request {place} of the batch (zero-based): {error}");
             let mut request = Request::decode(bytes).map_err(|error| wrong(&error))?;
             request.by.clone_from(&self.by);
             if let Some(why) = not_a_plain_write(&request) {
@@ -85,7 +85,7 @@ impl Many {
             }
             // The daemon checks rights without reading a batch.
             if request.operation.kind().privilege() != Privilege::User {
-                return Err(wrong(&format!("`{}` requests are sent one by one", request.verb())));
+                return Err(wrong(&format!("`{}` requests cannot be batched", request.verb())));
             }
             requests.push(request);
         }

@@ -102,7 +102,8 @@ impl Node {
             && self.peers.is_reachable(NodeId(number), &self.cx)
         {
             let message = format!(
-                "{name} is running, and would be shut out: a member is added again after it has lost its disk. Stop it first"
+                "{name} is running and would be locked out: re-adding is for a member that has lost its disk. Stop \
+                 it first"
             );
             return Some(ApiError::new(FailKind::Refused, "member_running", message));
         }
@@ -117,7 +118,10 @@ impl Node {
         let is_reachable = |number: u16| self.peers.is_reachable(NodeId(number), &self.cx);
         let here = members.voters().filter(|(number, _)| is_reachable(*number)).count();
         (2 * here <= voters).then(|| {
-            format!("the bank would stand still: {here} of the {voters} members that vote then are reachable. Start the others first")
+            format!(
+                "the cluster would stall: only {here} of the resulting {voters} voters are reachable. Start the \
+                 others first"
+            )
         })
     }
 }

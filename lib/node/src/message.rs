@@ -193,21 +193,21 @@ impl fmt::Display for Body {
             Self::Consensus(message) | Self::ConsensusAt { message, .. } => message.fmt(f),
             Self::Forward { request, .. } => {
                 let writes = if request.writes() { "write" } else { "read" };
-                write!(f, "passes on a client's {writes}")
+                write!(f, "forwards a client's {writes}")
             }
             Self::Answer { reply: Some(reply), .. } => match reply.error() {
-                None => write!(f, "answers what was passed on"),
-                Some(error) => write!(f, "answers what was passed on: {}", error.code),
+                None => write!(f, "responds to a forwarded request"),
+                Some(error) => write!(f, "responds to a forwarded request: {}", error.code),
             },
-            Self::Answer { reply: None, .. } => write!(f, "gives back what was passed on: it does not lead"),
-            Self::Beacon { height, .. } => write!(f, "is there, at height {height}"),
-            Self::Members { .. } => write!(f, "sends the newest list of members"),
-            Self::SignHead { size, .. } => write!(f, "asks to sign the chain of {size} blocks"),
+            Self::Answer { reply: None, .. } => write!(f, "returns a forwarded request: not the leader"),
+            Self::Beacon { height, .. } => write!(f, "is alive, at height {height}"),
+            Self::Members { .. } => write!(f, "sends the latest member list"),
+            Self::SignHead { size, .. } => write!(f, "requests a signature for the chain of {size} blocks"),
             Self::HeadSigned { size, .. } => write!(f, "signs the chain of {size} blocks"),
-            Self::Head { .. } => write!(f, "sends a head that a majority has signed"),
-            Self::Refused { why, .. } => write!(f, "does not accept its messages: {}", why.reason()),
-            Self::HaveHead { size, .. } => write!(f, "asks whether its chain of {size} blocks is the same"),
-            Self::Survey { .. } => write!(f, "asks which feature level it supports"),
+            Self::Head { .. } => write!(f, "sends a checkpoint signed by a quorum"),
+            Self::Refused { why, .. } => write!(f, "rejects its messages: {}", why.reason()),
+            Self::HaveHead { size, .. } => write!(f, "requests a comparison of its chain of {size} blocks"),
+            Self::Survey { .. } => write!(f, "queries the supported feature level"),
             Self::Surveyed { level, .. } => write!(f, "supports feature level {level}"),
         }
     }

@@ -256,8 +256,8 @@ impl Peers {
     pub fn impossible(&mut self, from: NodeId, what: &str, cx: &mut Context) {
         self.refused(from, Refusal::Impossible, cx);
         cx.warn(format!(
-            "impossible: {} claimed {what}; it was ignored. One of the two has lost or damaged records: stop both, one after \
-             the other, and let `raftbankd --verify` tell which",
+            "impossible: {} claimed {what}; the message was ignored. One of the two nodes has lost or corrupt \
+             records: stop them one at a time and run `raftbankd --verify` to find out which",
             cx.name(from)
         ));
     }

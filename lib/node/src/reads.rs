@@ -89,7 +89,7 @@ impl Node {
     /// Refuses a read whose reply cannot fit. A follower checks this too, because such a read crashes a 0.2.0 leader.
     pub(super) fn too_long(&self, read: &Read) -> Option<NodeReply> {
         (matches!(read, Read::Accounts) && self.chain.state().account_count() > ACCOUNTS_LISTED_MAX).then(|| {
-            let message = "the accounts do not fit into one answer; a newer client reads them in pages";
+            let message = "the accounts do not fit in one response; upgrade the client to read them in pages";
             failed(FailKind::Internal, "reply_too_long", message)
         })
     }
@@ -115,8 +115,8 @@ impl Node {
                 }
                 None => {
                     let message = match account.is_world() {
-                        true => format!("there is no account {account}; each asset has one, such as world:EUR"),
-                        false => format!("there is no account {account}; open it first"),
+                        true => format!("account {account} does not exist; each asset has its own, such as world:EUR"),
+                        false => format!("account {account} does not exist; open it first"),
                     };
                     failed(FailKind::Refused, "unknown_account", &message)
                 }
@@ -128,7 +128,7 @@ impl Node {
                     return failed(
                         FailKind::NotExecuted,
                         "overloaded",
-                        "too many lists of accounts; ask again in a moment",
+                        "too many account listings are in progress; retry shortly",
                     );
                 }
                 self.reads.listed = (second, listed);
@@ -138,7 +138,7 @@ impl Node {
             }
             Read::Get(key) => match state.value(key) {
                 Some(value) => NodeReply::Value(ValueReply { key: key.clone(), value: value.to_vec(), height }),
-                None => failed(FailKind::Refused, "unknown_key", "there is no value under this key"),
+                None => failed(FailKind::Refused, "unknown_key", "no value is stored under this key"),
             },
             Read::Keys(prefix, after) => {
                 let mut values = state.values_under(prefix, after.as_deref());

@@ -12,8 +12,8 @@ use super::message::CallName;
 use super::survey::Asker;
 use super::upgrade::Gate;
 
-const IS_STOPPING: &str = "this node is stopping; ask another one";
-const IS_OVERLOADED: &str = "too many requests are in flight at this node; ask again in a moment";
+const IS_STOPPING: &str = "this node is shutting down; use another node";
+const IS_OVERLOADED: &str = "too many requests are in flight on this node; retry shortly";
 
 impl Node {
     /// A client of this node asks.
@@ -51,8 +51,7 @@ impl Node {
         match self.chain.state().request(&id) {
             Some(record) => NodeReply::Found { height: record.height, index: record.index },
             None => {
-                let message =
-                    format!("no request with the id {id} is in the chain up to block {}", self.chain.height());
+                let message = format!("request id {id} was not found in the chain up to block {}", self.chain.height());
                 failed(FailKind::Refused, "unknown_request", &message)
             }
         }

@@ -158,23 +158,25 @@ impl Refusal {
     }
 
     fn texts(self) -> (&'static str, &'static str, &'static str) {
-        let on_both = "bankctl doctor, on both machines";
+        let on_both = "run bankctl doctor on both machines";
         match self {
-            Self::Damaged => ("damaged", "its frame was damaged on its way", on_both),
-            Self::WrongRecord => ("wrong_record", "it sent a record that no leader of this bank can have", on_both),
-            Self::Impossible => ("impossible", "it claimed what cannot be", on_both),
-            Self::TimeAhead => ("time_ahead", "the time of its block is far ahead of every other clock", on_both),
+            Self::Damaged => ("damaged", "its frame was corrupted in transit", on_both),
+            Self::WrongRecord => {
+                ("wrong_record", "it sent a record that no leader of this cluster could have produced", on_both)
+            }
+            Self::Impossible => ("impossible", "it made an impossible claim", on_both),
+            Self::TimeAhead => ("time_ahead", "its block's timestamp is far ahead of every other clock", on_both),
             Self::Unreadable => (
                 "unreadable",
-                "its last frame could not be read",
+                "its last frame could not be decoded",
                 "compare versions with `bankctl upgrade`, and upgrade the oldest",
             ),
             Self::OtherIncarnation => (
                 "other_incarnation",
-                "it came back with another data folder",
-                "is the disk with its folder mounted? If the folder is lost: stop the node, move away the one that it has \
-                 now, and let the others fill a new one: `bankctl member add`, on one of theirs \
-                 (operating.md, A lost disk, or damage)",
+                "it restarted with a different data directory",
+                "check that the disk with its data directory is mounted. If the directory is lost, stop the node, \
+                 move its current directory aside, and re-add it by running `bankctl member add` on another member \
+                 (runbook.md, Lost or corrupt disk)",
             ),
         }
     }

@@ -16,7 +16,7 @@ use super::kind::Kind;
 use super::status::member_part;
 use super::survey::Asker;
 
-const TOO_MANY: &str = "too many questions about the upgrade are waiting; ask again in a moment";
+const TOO_MANY: &str = "too many upgrade queries are in flight; retry shortly";
 
 /// Whether a call may go on, as far as feature levels are concerned.
 #[derive(Debug)]
@@ -154,13 +154,13 @@ impl Node {
 fn objection(status: &UpgradeReply, level: u32, force: bool) -> Option<ApiError> {
     let refused = |code, message: String| Some(ApiError::new(FailKind::Refused, code, message));
     if status.level >= level {
-        return refused(ALREADY_FINALIZED, format!("the cluster is at feature level {} already", status.level));
+        return refused(ALREADY_FINALIZED, format!("the cluster is already at feature level {}", status.level));
     }
     let not_ready = |member: &MemberVersion| match (member.reachable, member.supported) {
         _ if planted!(FinalizeTooEarly) => None,
         (true, Some(supported)) if supported >= level => None,
         (true, _) => Some(format!("{} runs {}", member.id, member.software.as_deref().unwrap_or("an older version"))),
-        (false, _) => Some(format!("{} does not answer", member.id)),
+        (false, _) => Some(format!("{} does not respond", member.id)),
     };
     let not_ready: Vec<String> = status.members.iter().filter_map(not_ready).collect();
     if !not_ready.is_empty() {

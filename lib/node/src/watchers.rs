@@ -19,7 +19,12 @@ impl Watchers {
     /// A client wants to know what happens; this is how things stand.
     pub fn add(&mut self, token: u64, interest: Interest, now: Vec<WatchEvent>, cx: &mut Context) {
         if self.tokens.len() >= WATCHERS_MAX {
-            return cx.fail(token, FailKind::NotExecuted, "overloaded", "too many clients watch this node already");
+            return cx.fail(
+                token,
+                FailKind::NotExecuted,
+                "overloaded",
+                "too many clients are already watching this node",
+            );
         }
         self.tokens.insert(token, interest);
         cx.be_overheard(self.has(Interest::Messages));

@@ -16,7 +16,7 @@ use std::{
 pub(crate) fn sync_dir(dir: &Path) -> Result<(), StoreError> {
     File::open(dir)
         .and_then(|handle| handle.sync_all())
-        .map_err(|error| StoreError::io("syncing the folder", dir, error))
+        .map_err(|error| StoreError::io("syncing the directory", dir, error))
 }
 
 /// Syncs a file's data and metadata.
@@ -42,7 +42,7 @@ pub(crate) fn create_dir_all(dir: &Path) -> Result<(), StoreError> {
         match DirBuilder::new().mode(0o750).create(made) {
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
-            Err(error) => return Err(StoreError::io("making the folder", made, error)),
+            Err(error) => return Err(StoreError::io("creating the directory", made, error)),
         }
         if let Some(parent) = made.parent() {
             sync_dir(parent)?;

@@ -75,7 +75,7 @@ impl MarkFile {
     pub fn open(path: &Path) -> Result<FoundMark, StoreError> {
         let file = OpenOptions::new().read(true).write(true).open(path).map_err(|error| match error.kind() {
             std::io::ErrorKind::NotFound => StoreError::corrupt(format!(
-                "the high-water mark {} is missing, so nobody can tell what was promised",
+                "the durability watermark {} is missing, so it is unknown what this node acknowledged",
                 path.display()
             )),
             _ => StoreError::io("opening", path, error),
@@ -91,7 +91,7 @@ impl MarkFile {
         }
         let Some((sequence, current)) = best else {
             return Err(StoreError::corrupt(format!(
-                "both slots of the high-water mark {} are damaged, so nobody can tell what was promised",
+                "both slots of the durability watermark {} are corrupt, so it is unknown what this node acknowledged",
                 path.display()
             )));
         };

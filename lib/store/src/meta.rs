@@ -33,7 +33,7 @@ pub(crate) fn read(path: &Path, dir: &Path) -> Result<Option<(Meta, u32)>, Store
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(StoreError::io("reading", path, error)),
     };
-    let damaged = || StoreError::corrupt(format!("{} is damaged", path.display()));
+    let damaged = || StoreError::corrupt(format!("{} is corrupt", path.display()));
     if size > META_BYTES_MAX {
         return Err(damaged());
     }

@@ -78,7 +78,7 @@ impl SledDb {
             None => open_handle(&handle_path)?,
         };
         let watchdog = IoWatchdog::start(&db, &config)
-            .map_err(|error| StoreError::io("starting the thread that looks after", sled_dir, error))?;
+            .map_err(|error| StoreError::io("starting the maintenance thread for", sled_dir, error))?;
         let mut engine = SledDb {
             _watchdog: watchdog,
             tree: Tree { db, config, dir: data_dir.to_owned() },
@@ -148,7 +148,7 @@ impl Tree {
 
     /// Corruption found by the layers above, with the folder's name.
     pub fn corrupt(&self, what: impl std::fmt::Display) -> StoreError {
-        StoreError::corrupt(format!("{what} (data folder {})", self.dir.display()))
+        StoreError::corrupt(format!("{what} (data directory {})", self.dir.display()))
     }
 
     fn guard<T>(&self, doing: &str, work: impl FnOnce(&sled::Db) -> sled::Result<T>) -> Result<T, StoreError> {
@@ -208,7 +208,7 @@ impl Iterator for Scan {
 fn remove_unfinished(sled_dir: &Path) -> Result<(), StoreError> {
     let listed = std::fs::read_dir(sled_dir).and_then(Iterator::collect::<io::Result<Vec<_>>>);
     let mut removed = false;
-    for entry in listed.map_err(|error| StoreError::io("reading the folder", sled_dir, error))? {
+    for entry in listed.map_err(|error| StoreError::io("reading the directory", sled_dir, error))? {
         let file_name = entry.file_name();
         let file_name = file_name.to_string_lossy();
         if file_name.starts_with("snap.") && file_name.ends_with(".generating") {
@@ -292,7 +292,7 @@ fn gave_up(doing: &str, dir: &Path, config: &sled::Config, why: &str) -> StoreEr
     {
         return StoreError::io(doing, dir, original(source));
     }
-    StoreError::corrupt(format!("sled gave up while {doing} {}: {why}", dir.display()))
+    StoreError::corrupt(format!("sled failed while {doing} {}: {why}", dir.display()))
 }
 
 #[cfg(test)]

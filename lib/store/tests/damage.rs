@@ -215,7 +215,7 @@ fn older_knowledge_of_the_other_members_is_corruption() {
         let damaged = base.path().join(number.to_string());
         common::copy_tree(&dir, &damaged);
         tamper(&damaged, |db| older = db.insert(b"m", older.take().unwrap()).unwrap());
-        assert!(corrupt(&damaged).contains("other members"));
+        assert!(corrupt(&damaged).contains("peer state"));
     }
     assert_eq!(open(&dir).unwrap().2.peers.get(&NodeId(1)), Some(&78));
 }
@@ -229,7 +229,7 @@ fn a_mark_of_another_folder_is_corruption() {
     other.incarnation = 43;
     SledStore::create(&two, &other, &common::genesis()).unwrap();
     fs::copy(one.join("mark"), two.join("mark")).unwrap();
-    assert!(corrupt(&two).contains("another folder"));
+    assert!(corrupt(&two).contains("another data directory"));
 }
 
 /// Nodes of a bank hold the same log, and often the same term and vote: then everything else would fit.
@@ -242,12 +242,12 @@ fn rows_of_another_folder_are_corruption() {
     folder_of(&other, &two);
     fs::remove_file(two.join("sled/db")).unwrap();
     fs::copy(one.join("sled/db"), two.join("sled/db")).unwrap();
-    assert!(corrupt(&two).contains("those of another folder"));
+    assert!(corrupt(&two).contains("files belong to another data directory"));
     fs::remove_dir_all(two.join("sled")).unwrap();
     common::copy_tree(&one.join("sled"), &two.join("sled"));
-    assert!(corrupt(&two).contains("those of another folder"));
+    assert!(corrupt(&two).contains("files belong to another data directory"));
     let Err(error) = SledStore::open_copy(&two) else { panic!("a copy was opened") };
-    assert!(error.to_string().contains("those of another folder"), "{error}");
+    assert!(error.to_string().contains("files belong to another data directory"), "{error}");
     assert_eq!(open(&one).unwrap().2.meta, common::meta());
 }
 
@@ -309,7 +309,7 @@ fn damage_below_the_mark_or_before_good_records_is_never_cut() {
     }
     // The mark of a clean stop says that nothing followed.
     fs::write(dir.join("mark"), clean).unwrap();
-    assert!(corrupt(&dir).contains("not of the same time"));
+    assert!(corrupt(&dir).contains("different points in time"));
     fs::write(dir.join("mark"), mark).unwrap();
     tamper(&dir, |db| {
         db.insert(record_key(31, 0), vec![1; 60]).unwrap();

@@ -247,7 +247,7 @@ fn the_state_survives_a_stop_and_notes_tell_how_it_ended() {
     assert!(opened.notes.is_empty(), "{:?}", opened.notes);
     drop(store);
     let (_, _, opened) = SledStore::open(base.path(), &common::expected()).unwrap();
-    assert!(opened.notes[0].contains("not stopped cleanly"), "{:?}", opened.notes);
+    assert!(opened.notes[0].contains("did not shut down cleanly"), "{:?}", opened.notes);
 }
 
 /// A full disk or a power cut leaves such a file.

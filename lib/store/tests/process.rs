@@ -96,7 +96,7 @@ fn a_killed_writer_lost_nothing_it_had_synced() {
         assert!(opened.applied + 1 >= acknowledged, "{} < {acknowledged} - 1", opened.applied);
         let records: Vec<_> = reader.walk(0, 1 << 20).map(Result::unwrap).collect();
         assert_eq!(records.len() as u64, opened.durable.last_index + 1);
-        assert!(opened.notes.iter().any(|note| note.contains("not stopped cleanly")));
+        assert!(opened.notes.iter().any(|note| note.contains("did not shut down cleanly")));
         drop((store, reader));
     }
 }

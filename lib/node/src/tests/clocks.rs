@@ -100,7 +100,7 @@ fn clocks_that_are_set_back_together_do_not_stop_the_bank() {
         assert_eq!(write(&mut bank, leader, "next"), after_ms, "time stands still, payments go on");
         assert_eq!(bank.leader(), leader);
         let stands = told(&mut bank, leader, "clock.block_time").unwrap();
-        assert!(stands.starts_with("the bank's time is 59 min ahead of its members' clocks"), "{stands}");
+        assert!(stands.starts_with("ledger time is 59 min ahead of the members' clocks"), "{stands}");
         bank.skew_ms.fill(HOUR_MS);
         bank.run_ms(1_000);
         assert_eq!(told(&mut bank, leader, "clock.block_time"), None);

@@ -49,7 +49,8 @@ fn a_member_with_another_folder_hears_that_it_is_refused_and_says_so_once() {
     assert!(bank.warnings[leader].iter().any(|text| text.contains("bankctl member add")));
     let told = finding(&mut bank, lost, "cluster.refused");
     let others: Vec<String> = (0..3).filter(|id| *id != lost).map(|id| format!("n{}", id + 1)).collect();
-    let wanted = format!("{} refuse this node: it came back with another data folder (for 5", others.join(" and "));
+    let wanted =
+        format!("{} refuse this node: it restarted with a different data directory (for 5", others.join(" and "));
     assert!(told.message.starts_with(&wanted), "{told:?}");
     assert!(told.level == Level::Problem && told.remedy.is_some_and(|remedy| remedy.contains("bankctl member add")));
     assert_eq!(logged(&bank, lost, "cluster.refused"), 1, "{:?}", bank.warnings[lost]);
@@ -91,7 +92,9 @@ fn a_refusal_is_shown_whoever_sends_it_and_is_never_answered() {
         bank.run_ms(10);
     }
     assert!(
-        finding(&mut bank, 0, "cluster.refused").message.starts_with("n2 refuses this node: it came back with another")
+        finding(&mut bank, 0, "cluster.refused")
+            .message
+            .starts_with("n2 refuses this node: it restarted with a different")
     );
     assert_eq!(format!("{:?}", bank.nodes[0].engine_status()), before);
     bank.run_ms(5_000);
@@ -111,12 +114,12 @@ fn a_disputed_block_is_told_by_both_while_nobody_can_decide() {
         assert!(!bank.replies[leader].get(&token).is_some_and(is_committed));
         let name = |id: usize| format!("n{}", id + 1);
         for (at, wanted) in [
-            (leader, format!("{} computed another result for block 2 than this node, which leads", name(follower))),
-            (follower, format!("this node computed another result for block 2 than {}, which leads", name(leader))),
+            (leader, format!("{} and the leader, this node, computed different results for block 2", name(follower))),
+            (follower, format!("this node and the leader, {}, computed different results for block 2", name(leader))),
         ] {
             let told = findings(&mut bank, at).remove(0);
             assert_eq!((told.check.as_str(), told.level), ("cluster.disputed", Level::Problem));
-            assert!(told.message.starts_with(&format!("the bank stands still: {wanted} (for ")), "{told:?}");
+            assert!(told.message.starts_with(&format!("the cluster is stalled: {wanted} (for ")), "{told:?}");
             assert!(told.remedy.is_some_and(|remedy| remedy.starts_with(&format!("start {}", name(down)))));
             assert_eq!(logged(&bank, at, "cluster.disputed"), 1, "{:?}", bank.warnings[at]);
         }
@@ -137,9 +140,12 @@ fn a_follower_without_its_leader_tells_that_it_stands_still_and_by_how_much() {
     bank.outcome(leader, "b", credit("alice", 1));
     bank.outcome(leader, "c", credit("alice", 1));
     let told = finding(&mut bank, follower, "cluster.leader");
-    assert!(told.message.contains(&format!("hears no leader, though it hears n{}", other + 1)), "{told:?}");
+    assert!(
+        told.message.contains(&format!("no contact with a leader, although it receives messages from n{}", other + 1)),
+        "{told:?}"
+    );
     let told = finding(&mut bank, follower, "cluster.behind");
-    let wanted = format!("this node is at block 1 and n{} at 3: it stands still (for ", other + 1);
+    let wanted = format!("this node is at block 1 and n{} at 3: it is stalled (for ", other + 1);
     assert!(told.level == Level::Problem && told.message.starts_with(&wanted), "{told:?}");
     assert_eq!(logged(&bank, follower, "cluster.behind"), 1, "{:?}", bank.warnings[follower]);
     bank.cut.clear();
@@ -156,7 +162,7 @@ fn a_node_whose_way_to_the_leader_is_cut_says_so() {
     let token = bank.ask(follower, request);
     bank.run_ms(3_000);
     let told = finding(&mut bank, follower, "cluster.answers");
-    let wanted = format!("the leader, n{}, does not answer this node (for ", leader + 1);
+    let wanted = format!("the leader, n{}, does not respond to this node (for ", leader + 1);
     assert!(told.level == Level::Problem && told.message.starts_with(&wanted), "{told:?}");
     bank.cut.clear();
     bank.run_ms(1_000);
@@ -176,7 +182,7 @@ fn who_hears_nobody_does_not_say_whom_it_hears() {
         for at in (0..3).filter(|at| *at != leader) {
             for finding in findings(&mut bank, at) {
                 told += usize::from(finding.check == "cluster.leader");
-                assert!(!finding.message.contains("though it hears"), "{finding:?}");
+                assert!(!finding.message.contains("although it receives"), "{finding:?}");
             }
         }
     }
@@ -211,7 +217,7 @@ fn a_leader_without_a_majority_says_that_the_bank_stands_still() {
     bank.run_ms(2_000);
     let told = finding(&mut bank, leader, "cluster.commit");
     let others: Vec<String> = (0..3).filter(|id| *id != leader).map(|id| format!("n{}", id + 1)).collect();
-    assert!(told.message.contains(&format!("{} did not store its last block", others.join(" and "))), "{told:?}");
+    assert!(told.message.contains(&format!("{} did not store its latest block", others.join(" and "))), "{told:?}");
     // They do not even answer.
     bank.isolate(leader);
     bank.run_ms(5_000);
@@ -239,5 +245,5 @@ fn a_trouble_that_comes_and_goes_is_counted() {
     }
     let lines: Vec<&String> = bank.warnings[0].iter().filter(|text| text.starts_with("relay.link: ")).collect();
     assert_eq!(lines.len(), 2, "{lines:?}");
-    assert!(lines[1].contains("it came back 59 times since"), "{lines:?}");
+    assert!(lines[1].contains("recurred 59 times since"), "{lines:?}");
 }

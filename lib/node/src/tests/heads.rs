@@ -204,7 +204,7 @@ fn what_no_majority_has_signed_is_not_adopted() {
     bank.run_ms(2_000);
     let own = bank.nodes[victim].state().log().root();
     assert_eq!(bank.nodes[victim].head().unwrap().head, Head { cluster_id: cluster, size: 3, root: own });
-    assert!(bank.warnings[victim].iter().any(|text| text.starts_with("impossible: a majority")));
+    assert!(bank.warnings[victim].iter().any(|text| text.starts_with("impossible: a quorum")));
     // The same at a size that it has.
     bank.warnings[victim].clear();
     bank.mono_ms += 20_000;
@@ -238,7 +238,7 @@ fn signatures_that_do_not_hold_are_asked_for_again() {
     assert_eq!(size(&bank, leader), 2, "its own signature alone is no majority");
     let token = bank.ask(leader, checkpoint(3, 0));
     let NodeReply::Failed(ApiError { message, .. }) = &bank.replies[leader][&token] else { panic!("it has one") };
-    assert!(message.contains(&format!("2 of 3 members must sign, so far signed: n{}", leader + 1)), "{message}");
+    assert!(message.contains(&format!("2 of 3 members must sign; signed so far: n{}", leader + 1)), "{message}");
     bank.run_ms(300);
     assert_eq!(size(&bank, leader), 3);
 }

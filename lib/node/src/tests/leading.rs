@@ -144,7 +144,7 @@ fn a_leader_that_is_stopped_while_it_hands_over_is_succeeded_all_the_same() {
     let token = ask(&mut bank, leader, wish);
     bank.event(leader, Event::Shutdown);
     bank.run_ms(2_000);
-    assert_eq!(bank.stops[leader], Some((0, "stopped as asked".to_owned())));
+    assert_eq!(bank.stops[leader], Some((0, "stopped on request".to_owned())));
     assert!(bank.replies[leader].contains_key(&token));
     assert_eq!(bank.successors[leader], [NodeId::at(wish), NodeId::at(other)]);
     assert!(leads(&bank, other));

@@ -14,7 +14,7 @@ fn three() -> (Bank, usize, [usize; 2]) {
 fn stopped(bank: &Bank, id: usize) -> bool {
     match &bank.stops[id] {
         Some((code, reason)) => {
-            assert_eq!((*code, reason.as_str()), (0, "stopped as asked"));
+            assert_eq!((*code, reason.as_str()), (0, "stopped on request"));
             true
         }
         None => false,

@@ -91,7 +91,7 @@ fn a_node_that_stops_names_the_others_and_how_to_compare() {
     let (exit_code, reason) = bank.stops[wrong].clone().unwrap();
     assert_eq!(exit_code, 6);
     let other = 3 - leader - wrong;
-    assert!(reason.starts_with("compare with the others first: `bankctl block 2`"), "{reason}");
+    assert!(reason.starts_with("compare with the other nodes first: run `bankctl block 2`"), "{reason}");
     for member in [leader, other] {
         assert!(reason.contains(&format!("n{}", member + 1)), "{reason}");
     }

@@ -70,13 +70,13 @@ fn a_silent_learner_holds_up_finalize() {
     let (mut bank, leader) = Bank::led(3);
     let key = MemberKey(signer(3, &bank.genesis).verifier().public());
     assert!(is_committed(&bank.change(leader, "add", MemberChange::Add { name: name(3), key, votes: false }, false)));
-    assert_refused(finalize(&mut bank, leader, true), "upgrade_required", "n4 does not answer");
-    assert_refused(finalize(&mut bank, (leader + 1) % 3, true), "upgrade_required", "n4 does not answer");
+    assert_refused(finalize(&mut bank, leader, true), "upgrade_required", "n4 does not respond");
+    assert_refused(finalize(&mut bank, (leader + 1) % 3, true), "upgrade_required", "n4 does not respond");
     let learner = bank.join(3, leader);
     bank.run_ms(2_000);
     // It announced level 2 a moment ago, and may have been rolled back since.
     bank.isolate(learner);
-    assert_refused(finalize(&mut bank, leader, true), "upgrade_required", "n4 does not answer");
+    assert_refused(finalize(&mut bank, leader, true), "upgrade_required", "n4 does not respond");
     bank.cut.clear();
     finalize(&mut bank, leader, false).unwrap();
     assert_eq!(levels(&bank), [2; 4]);

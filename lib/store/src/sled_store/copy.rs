@@ -41,7 +41,7 @@ pub(super) fn copied(dir: &Path) -> Result<TempDir, StoreError> {
     let _lock = lock(&original)?;
     let copy = tempfile::Builder::new().prefix("raftbank-verify-").tempdir().map_err(|error| {
         StoreError::io(
-            "making a folder for temporary files (TMPDIR names another place) in",
+            "creating a temporary directory (set TMPDIR to use another location) in",
             &std::env::temp_dir(),
             error,
         )
@@ -75,7 +75,7 @@ fn copy_file(from: &Path, to: &Path) -> Result<(), StoreError> {
     match fs::copy(from, to) {
         Ok(_) => Ok(()),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-        Err(error) => Err(StoreError::io("copying (TMPDIR names another place) to", to, error)),
+        Err(error) => Err(StoreError::io("copying (set TMPDIR to use another location) to", to, error)),
     }
 }
 

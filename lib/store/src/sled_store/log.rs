@@ -58,7 +58,7 @@ impl<'a> Log<'a> {
         };
         if let Some(before) = self.before.filter(|before| *before != stored.before) {
             return Err(self.tree.corrupt(format!(
-                "record {index} was written behind one of term {}, and stands behind one of term {before}",
+                "record {index} was written after a record of term {}, but now follows one of term {before}",
                 stored.before
             )));
         }
@@ -75,7 +75,7 @@ fn scan(tree: &Tree, from: Index) -> Result<Scan, StoreError> {
 pub(super) fn digest_at(tree: &Tree, index: Index) -> Result<RecordDigest, StoreError> {
     tree.get(&rows::record_key(index, 0))?
         .and_then(|part| Head::decode(&part).map(|(head, _)| head.digest))
-        .ok_or_else(|| tree.corrupt(format!("record {index} is missing or damaged")))
+        .ok_or_else(|| tree.corrupt(format!("record {index} is missing or corrupt")))
 }
 
 /// The keys of all rows from a record on.

@@ -128,7 +128,7 @@ impl SledStore {
             return Err(StoreError::io(
                 "writing after an earlier failure to",
                 &self.layout.shown,
-                std::io::Error::other("the store stopped at its first error"),
+                std::io::Error::other("the store stopped after an earlier error"),
             ));
         }
         let result = work(self);

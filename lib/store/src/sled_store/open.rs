@@ -47,7 +47,7 @@ pub(super) fn identify(layout: &Layout, expected: Option<&Expected>) -> Result<(
     }
     let Some((meta, format)) = meta::read(&layout.meta(), &layout.shown)? else {
         return Err(StoreError::corrupt(format!(
-            "the file meta is missing in the data folder {}",
+            "the file meta is missing from the data directory {}",
             layout.shown.display()
         )));
     };
@@ -80,17 +80,20 @@ fn open_files(layout: Layout, meta: Meta, format: u32, on_progress: OnProgress<'
     let promised = *found.file.current();
     if promised.incarnation != meta.incarnation {
         let path = layout.mark();
-        return Err(StoreError::corrupt(format!("the high-water mark {} belongs to another folder", path.display())));
+        return Err(StoreError::corrupt(format!(
+            "the durability watermark {} belongs to another data directory",
+            path.display()
+        )));
     }
     // Banks begin with the same block, and nodes of one bank may hold the same log, term and vote: only this row tells
     // sled's files from those of another folder of the bank.
     let tree = sled.tree();
     match tree.get(&[rows::OWNER])?.and_then(|value| rows::unseal_owner(&value)) {
         Some(incarnation) if incarnation == meta.incarnation => {}
-        Some(_) => return Err(tree.corrupt("sled's files are those of another folder")),
-        None => return Err(tree.corrupt("the row that says whose rows these are is missing or damaged")),
+        Some(_) => return Err(tree.corrupt("sled's files belong to another data directory")),
+        None => return Err(tree.corrupt("the row that identifies the database's owner is missing or corrupt")),
     }
-    let torn = "one slot of the high-water mark was torn or damaged; the other one was used";
+    let torn = "one slot of the durability watermark was torn or corrupt; using the other";
     let notes = if found.bad_slots > 0 { vec![torn.to_owned()] } else { Vec::new() };
     Ok(Files { layout, meta, format, sled, mark: found.file, promised, notes })
 }
@@ -105,9 +108,9 @@ struct Promised {
 fn check_promises(files: Files) -> Result<Promised, StoreError> {
     let (tree, promised) = (files.sled.tree(), &files.promised);
     let hard = tree.get(&[rows::HARD])?.and_then(|value| rows::unseal_hard(&value));
-    let hard = hard.ok_or_else(|| tree.corrupt("term and vote are missing or damaged"))?;
+    let hard = hard.ok_or_else(|| tree.corrupt("term and vote are missing or corrupt"))?;
     let members = tree.get(&[rows::MEMBERS])?.and_then(|value| rows::unseal_members(&value));
-    let members = members.ok_or_else(|| tree.corrupt("what is known of the other members is missing or damaged"))?;
+    let members = members.ok_or_else(|| tree.corrupt("the stored peer state is missing or corrupt"))?;
     if planted!(MarkNotChecked) {
         return Ok(Promised { files, hard, members });
     }
@@ -115,13 +118,13 @@ fn check_promises(files: Files) -> Result<Promised, StoreError> {
     let vote_lost = hard.term == promised.term && promised.vote.is_some() && vote != promised.vote;
     if hard.term < promised.term || vote_lost {
         return Err(tree.corrupt(format!(
-            "term {} with vote {:?} was promised, but term {} with vote {vote:?} is stored: promises were lost",
+            "term {} with vote {:?} was synced, but term {} with vote {vote:?} is stored: promises were lost",
             promised.term, promised.vote, hard.term
         )));
     }
     if members.version < promised.members && !planted!(MembersNotMarked) {
         return Err(tree.corrupt(format!(
-            "what is known of the other members is an older version of it: {} of {}",
+            "the stored peer state is stale: version {} instead of {}",
             members.version, promised.members
         )));
     }
@@ -198,8 +201,8 @@ fn check_end(tree: &Tree, mark: &Mark, found: &Logged) -> Result<(), StoreError>
     // After a clean stop the next start rewrites the mark before anything else.
     if mark.closed && (last_index > mark.last_index || term > mark.term) {
         return Err(tree.corrupt(format!(
-            "the node stopped cleanly at record {} in term {}, but the log reaches record {last_index}, and the term is \
-             {term}: mark and log are not of the same time or node",
+            "the node stopped cleanly at record {} in term {}, but the log ends at record {last_index} in term \
+             {term}: the watermark and the log come from different points in time or different nodes",
             mark.last_index, mark.term
         )));
     }
@@ -211,12 +214,14 @@ fn check_end(tree: &Tree, mark: &Mark, found: &Logged) -> Result<(), StoreError>
     }
     if mark.committed > mark.last_index {
         return Err(tree.corrupt(format!(
-            "the high-water mark says that record {} is committed, and that the log ends at {}",
+            "the durability watermark says that record {} is committed, but that the log ends at {}",
             mark.committed, mark.last_index
         )));
     }
     if log::digest_at(tree, mark.last_index)? != mark.last_digest {
-        return Err(tree.corrupt(format!("record {} is not the one that was synced there", mark.last_index)));
+        return Err(
+            tree.corrupt(format!("record {} differs from the one that was synced at that index", mark.last_index))
+        );
     }
     let last_term = found.shape.term_at(last_index);
     if last_term > term {
@@ -226,7 +231,7 @@ fn check_end(tree: &Tree, mark: &Mark, found: &Logged) -> Result<(), StoreError>
 }
 
 fn no_state(tree: &Tree, index: Index, why: &Violation) -> StoreError {
-    tree.corrupt(format!("record {index} is committed, and no block that follows from those before it: {why}"))
+    tree.corrupt(format!("record {index} is committed, but is not a valid successor of the preceding blocks: {why}"))
 }
 
 /// The state is the one that the last applied block speaks of.
@@ -249,7 +254,7 @@ fn make_state(logged: Logged, on_progress: OnProgress<'_>) -> Result<Whole, Stor
         && !planted!(MarkNotChecked | ReplaySkipped | DamageTakenForTornTail)
     {
         let (index, tree) = (shape.applied, promised.files.sled.tree());
-        return Err(tree.corrupt(format!("the blocks up to record {index} are not those that were applied there")));
+        return Err(tree.corrupt(format!("the blocks up to record {index} differ from those that were applied")));
     }
     Ok(Whole { promised, shape, last_digest, state, tail, torn })
 }
@@ -264,7 +269,8 @@ fn cut_torn_tail(mut whole: Whole) -> Result<Clean, StoreError> {
         whole.torn.iter().rev().try_for_each(|key| sled.remove(key))?;
         sled.sync()?;
         notes.push(format!(
-            "a torn tail after record {} was cut; nothing of it was ever acknowledged (the high-water mark stands at {})",
+            "a torn tail after record {} was truncated; none of it had been acknowledged (the durability watermark \
+             is at {})",
             whole.shape.last_index, mark.last_index
         ));
     }
@@ -276,8 +282,8 @@ fn hand_over(Clean(whole): Clean) -> Result<(SledStore, SledReader, Opened), Sto
     let Files { layout, meta, format, sled, mark, promised, mut notes } = files;
     if !promised.closed {
         notes.push(format!(
-            "the node was not stopped cleanly; its log reaches record {}, the high-water mark {}, and records up to {} are \
-             known to be committed",
+            "the node did not shut down cleanly; its log ends at record {}, the durability watermark is at {}, and \
+             records up to {} are known to be committed",
             shape.last_index, promised.last_index, shape.applied
         ));
     }

@@ -40,7 +40,7 @@ impl Reader for SledReader {
         // It is applied, and so it never changes: the writer need not wait.
         match Log::at(&self.tree, index)?.read()?.record.entry {
             Some(entry) => Ok(Some(entry)),
-            None => Err(self.tree.corrupt(format!("record {index} should hold block {height} and does not"))),
+            None => Err(self.tree.corrupt(format!("record {index} does not contain the expected block {height}"))),
         }
     }
 
