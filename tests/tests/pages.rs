@@ -26,7 +26,7 @@ fn files(folder: &Path, ends: &[&str], found: &mut Vec<PathBuf>) -> Result<()> {
 }
 
 fn pages() -> Result<Vec<PathBuf>> {
-    let mut pages = vec![workspace().join("README.md")];
+    let mut pages = Vec::from(["README.md", "CONTRIBUTING.md", "SECURITY.md"].map(|name| workspace().join(name)));
     files(&workspace().join("docs"), &[".md"], &mut pages)?;
     files(&workspace().join("clients"), &[".md"], &mut pages)?;
     ensure!(pages.len() > 10, "the pages are somewhere else: {pages:?}");
@@ -86,34 +86,44 @@ fn every_link_leads_somewhere() -> Result<()> {
     Ok(())
 }
 
+/// The page and heading of each `(PAGE.md, Heading)` in a source file. A citation may span lines.
+fn citations(source: &str) -> Vec<(String, String)> {
+    let words = source.split_whitespace().filter(|word| !["\\", "///", "//", "#"].contains(word));
+    let text = Vec::from_iter(words).join(" ");
+    let parenthesized = text.split('(').filter_map(|rest| rest.split_once(')')?.0.split_once(", "));
+    parenthesized
+        .filter(|(name, _)| name.ends_with(".md") && !name.contains([' ', '/']))
+        .map(|(name, heading)| (name.to_owned(), heading.to_owned()))
+        .collect()
+}
+
 #[test]
 fn a_page_that_the_code_names_is_there() -> Result<()> {
-    let (mut sources, mut wrong, mut count) = (Vec::new(), Vec::new(), 0);
+    let (mut sources, mut wrong, mut count, mut cited) = (Vec::new(), Vec::new(), 0, 0);
     let ends = [".rs", ".py", ".sh", ".toml", ".service", ".target", "justfile", "run", "build-deb"];
     files(&workspace(), &ends, &mut sources)?;
-    let operating = page("guide/operating.md")?;
-    let headings: Vec<&str> = operating.lines().filter_map(|line| line.strip_prefix("## ")).collect();
     for path in sources.iter().filter(|path| !path.ends_with("tests/tests/pages.rs")) {
         let text = fs::read_to_string(path).with_context(|| path.display().to_string())?;
         let part = |c: char| c.is_ascii_alphanumeric() || "/._-".contains(c);
         for word in text.split(|c| !part(c)).map(|word| word.trim_matches('.')).filter(|word| word.ends_with(".md")) {
-            if let Some((_, name)) = word.rsplit_once("docs/") {
+            // The package installs docs/ as /usr/share/doc/raftbank.
+            if let Some((_, name)) = word.rsplit_once("docs/").or(word.rsplit_once("doc/raftbank/")) {
                 count += 1;
                 if !workspace().join("docs").join(name).exists() {
                     wrong.push(format!("{}: docs/{name}", path.display()));
                 }
             }
         }
-        // Messages name a page and its part in words.
-        for rest in text.split("(operating.md, ").skip(1) {
-            count += 1;
-            if !headings.iter().any(|heading| rest.starts_with(heading)) {
-                wrong.push(format!("{}: operating.md, {:.40}", path.display(), rest));
+        for (name, heading) in citations(&text) {
+            cited += 1;
+            let guide = page(&format!("guide/{name}")).unwrap_or_default();
+            if !prose(&guide).any(|line| line.strip_prefix("## ") == Some(&heading)) {
+                wrong.push(format!("{}: ({name}, {heading})", path.display()));
             }
         }
     }
     ensure!(wrong.is_empty(), "these are named and not there:\n{}", wrong.join("\n"));
-    ensure!(count > 10, "only {count} were found");
+    ensure!(count > 10 && cited > 5, "only {count} paths and {cited} citations were found");
     Ok(())
 }
 

@@ -101,7 +101,7 @@ wrong_clock() {
   on "$at" rm -r /run/systemd/system/raftbankd.service.d && on "$at" systemctl daemon-reload && on "$at" systemctl restart raftbankd || return 1
   load_stop && load_sum
 }
-# As docs/guide/operating.md has it.
+# Follows docs/guide/runbook.md.
 lose_disk() {
   on n3 systemctl stop raftbankd && host crash n3 && disk_unmount n3 && disk_make n3 && up_again n3 && [ "$(host wait n3)" != "" ] || return 1
   unit_failed() { [ "$(property n3 raftbankd ExecMainStatus)" = 2 ] && [ "$(property n3 raftbankd ActiveState)" = failed ]; }

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The gateway on n1, as docs/guide/operating.md has it: tokens, payments by curl, TLS for other machines, a new certificate, a
+# The gateway on n1, following docs/guide/gateway.md: tokens, payments by curl, TLS for other machines, a new certificate, a
 # revoked token, kill and upgrade.
 
 PAYMENT='{"from":"alice","to":"bob","amount":"1"}'

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# From nothing to a running bank, as docs/guide/operating.md has it: package, configuration, data folders, start.
+# From nothing to a running cluster, following docs/guide/installation.md: package, configuration, data directories, start.
 
 UNITS="raftbankd.service raftbankd@n1.service raftbankd-init@n1.service raftbankd-join@n1.service raftbank-relayd.service raftbank-httpd.service"
 

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Relays and members come and go, as docs/guide/operating.md has it, while the others serve.
+# Adds and removes relays and members under load, following docs/guide/membership.md.
 
 MEMBERS_HOSTS="n4 n5"
 

@@ -49,7 +49,7 @@ async fn operations_are_unique_and_enums_list_what_the_code_can_answer() {
 
     let schemas = &document["components"]["schemas"];
     let mut codes = BTreeSet::new();
-    for sources in ["gateway/src", "lib/client/src", "lib/node/src", "lib/wire/src/api.rs"] {
+    for sources in ["gateway/src", "lib/client/src", "lib/node/src", "lib/api/src", "lib/query/src"] {
         codes_in(&workspace().join(sources), &mut codes);
     }
     assert!(codes.contains("bad_json") && codes.contains("lagging"), "{codes:?}");
