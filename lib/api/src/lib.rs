@@ -146,7 +146,7 @@ impl ApiError {
         if height >= height_min {
             return Ok(());
         }
-        let message = format!("this node is behind: it has block {height} of {height_min}");
+        let message = format!("this node is behind: it is at block {height}, but block {height_min} is required");
         Err(Self::new(FailKind::NotExecuted, "lagging", message))
     }
 
@@ -157,7 +157,7 @@ impl ApiError {
 
     /// The daemon with this name and version does not know a request.
     pub fn unsupported(software: &str) -> Self {
-        let message = format!("{software} does not support this request: upgrade it, or ask an upgraded node");
+        let message = format!("{software} does not support this request: upgrade it, or use an upgraded node");
         Self::new(FailKind::Usage, UNSUPPORTED, message)
     }
 

@@ -15,16 +15,16 @@ const LENGTH_BYTES: usize = 4;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum ManyError {
     /// None at all.
-    #[error("a batch has at least one request")]
+    #[error("a batch must contain at least one request")]
     Empty,
     /// More than [`MANY_REQUESTS_MAX`].
-    #[error("a batch has at most {MANY_REQUESTS_MAX} requests; split it")]
+    #[error("a batch can contain at most {MANY_REQUESTS_MAX} requests; split it")]
     TooMany,
     /// More than [`MANY_BYTES_MAX`].
-    #[error("a batch has at most {MANY_BYTES_MAX} bytes, and this one has {0}; split it")]
+    #[error("the batch is {0} bytes, above the limit of {MANY_BYTES_MAX}; split it")]
     TooLong(usize),
     /// A length that reaches beyond the end.
-    #[error("the batch ends within its request {0} (counted from 0)")]
+    #[error("the batch is truncated in request {0} (counting from 0)")]
     Torn(usize),
 }
 

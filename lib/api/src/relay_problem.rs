@@ -50,8 +50,8 @@ impl RelayProblem {
             ),
             Self::StaleMembers => format!("reset the relay's member list: {RESET}"),
             Self::WrongSecret => {
-                "copy /etc/raftbank/relay.secret from a machine that works, then: systemctl restart raftbankd \
-                                  (or raftbank-relayd, if no node gets in). Check relay.addresses too"
+                "copy /etc/raftbank/relay.secret from a working machine, then run: systemctl restart raftbankd \
+                 (or raftbank-relayd, if no node can connect). Also check relay.addresses"
                     .to_owned()
             }
         }

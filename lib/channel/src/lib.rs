@@ -72,7 +72,7 @@ const WINDOW: u64 = 1 << 16;
 
 /// A frame was changed on its way, or was not made by that peer for this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("the frame was changed on its way, or is a stranger's")]
+#[error("the frame was modified in transit or comes from an unauthenticated peer")]
 pub struct Damaged;
 
 /// What a frame brings.

@@ -17,7 +17,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         match bank.write(&payment).await {
             // "Not executed" speaks of one attempt alone: an earlier one may still go through.
             Err(error) if matches!(error.kind, FailKind::Unknown | FailKind::NotExecuted) => {
-                eprintln!("asking again: {error}");
+                eprintln!("retrying: {error}");
                 tokio::time::sleep(Duration::from_secs(1)).await;
             }
             result => break result?,

@@ -253,10 +253,10 @@ fn name(text: &str) -> Result<Account, ApiError> {
 }
 
 fn misnamed(error: NameError) -> ApiError {
-    ApiError::new(FailKind::Corruption, "bad_name", format!("the node sent a name that is none: {error}"))
+    ApiError::new(FailKind::Corruption, "bad_name", format!("the node sent an invalid name: {error}"))
 }
 
 fn damaged(error: DecodeError) -> ApiError {
-    let message = format!("the node sent something that cannot be: {error}");
+    let message = format!("the node sent malformed data: {error}");
     newer(&error).unwrap_or_else(|| ApiError::new(FailKind::Corruption, "bad_bytes", message))
 }

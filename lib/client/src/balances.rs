@@ -56,7 +56,7 @@ impl NodeClient {
             // `world` always exists, and comes into the books with its first use.
             None if account.is_world() => AccountState::new(self.asset_of(account, None).await?, 0),
             None => {
-                let message = format!("there was no account {account} then");
+                let message = format!("account {account} did not exist at that point");
                 return Err(ApiError::new(FailKind::Refused, "unknown_account", message));
             }
         };

@@ -181,7 +181,7 @@ impl<Q: Question> Client<Q> {
     async fn connected(&self, limit: Duration) -> Result<Connection<Q>, ClientError> {
         let deadline = Instant::now() + limit;
         let Ok(mut way) = timeout_at(deadline, self.way.lock()).await else {
-            return Err(ClientError::NotSent(format!("nobody answered within {limit:?}")));
+            return Err(ClientError::NotSent(format!("no response within {limit:?}")));
         };
         if let Some(connection) = way.connection.as_ref().filter(|connection| !connection.is_closed()) {
             return Ok(connection.clone());
@@ -264,10 +264,10 @@ impl<Q: Question> Client<Q> {
             return error;
         }
         if kind == FailKind::Unknown {
-            let message = "the outcome is not known: no answer has come while the request was under way";
+            let message = "outcome unknown: the request was in flight and no response arrived";
             return ApiError::new(kind, "outcome_unknown", message);
         }
-        let message = format!("no answer within {:?} from {}", self.timeout(), self.socket().await.display());
+        let message = format!("no response within {:?} from {}", self.timeout(), self.socket().await.display());
         ApiError::new(kind, "timeout", message)
     }
 
@@ -345,8 +345,8 @@ fn unreachable<Q: Question>(error: &ClientError) -> ApiError {
         ClientError::Refused { message, .. } => ApiError::new(FailKind::NotExecuted, "turned_away", message.clone()),
         error => {
             let who = match Q::DAEMON {
-                Daemon::Node => "no node answers",
-                Daemon::Relay => "no relay answers",
+                Daemon::Node => "no node is reachable",
+                Daemon::Relay => "no relay is reachable",
             };
             ApiError::new(FailKind::NotExecuted, "unreachable", format!("{who}: {error}"))
         }
@@ -371,9 +371,9 @@ impl<Q: Question> Stream<Q> {
         let failed = |code, message| ApiError::new(FailKind::NotExecuted, code, message);
         match timeout(self.limit, self.wait()).await {
             Ok(Ok(Some(reply))) => Ok(reply),
-            Ok(Ok(None)) => Err(failed("connection_lost", "the daemon is gone".to_owned())),
+            Ok(Ok(None)) => Err(failed("connection_lost", "the connection to the daemon was lost".to_owned())),
             Ok(Err(error)) => Err(error),
-            Err(_) => Err(failed("timeout", format!("nothing came for {:?}, with more to come", self.limit))),
+            Err(_) => Err(failed("timeout", format!("the response stream stalled for {:?}", self.limit))),
         }
     }
 
@@ -396,7 +396,7 @@ pub(crate) fn newer(error: &DecodeError) -> Option<ApiError> {
 /// An answer to another question.
 pub(crate) fn unexpected(reply: &impl Debug) -> ApiError {
     let shown: String = format!("{reply:?}").chars().take(80).collect();
-    let message = format!("the daemon gave an answer that does not belong to the question: {shown}");
+    let message = format!("the daemon's response does not match the request: {shown}");
     ApiError::new(FailKind::Internal, "internal", message)
 }
 

@@ -61,7 +61,7 @@ pub fn check_asset(stated: Option<&str>, asset: Asset) -> Result<(), ApiError> {
         true => "this ledger has no assets".to_owned(),
         false => format!("the amount would be in {asset}"),
     };
-    Err(misused("wrong_asset", format!("the request states the asset {stated:?}, but {actual}; nothing was executed")))
+    Err(misused("wrong_asset", format!("the request specifies asset {stated:?}, but {actual}; nothing was executed")))
 }
 
 /// The same for all money that an operation moves or holds. `hold` is the hold that it posts.
@@ -117,11 +117,11 @@ impl NodeClient {
         let codes = || assets.iter().map(|asset| asset.to_string()).collect::<Vec<_>>().join(", ");
         match code {
             Some(code) => assets.get(code).ok_or_else(|| match codes() {
-                codes if codes.is_empty() => misused("no_assets", "this bank counts whole units and has no assets"),
-                codes => misused("unknown_asset", format!("there is no asset {code:?}; there are {codes}")),
+                codes if codes.is_empty() => misused("no_assets", "this ledger has no assets; amounts are whole units"),
+                codes => misused("unknown_asset", format!("unknown asset {code:?}; the ledger has {codes}")),
             }),
             None => found.pop().flatten().or_else(|| only(&assets)).ok_or_else(|| {
-                misused("asset_missing", format!("the bank has several assets; say which one: {}", codes()))
+                misused("asset_missing", format!("the ledger has several assets; specify one of: {}", codes()))
             }),
         }
     }
@@ -145,7 +145,7 @@ impl NodeClient {
             self.catch_up().await?;
             found = held().await?;
         }
-        let unknown = || ApiError::new(FailKind::Refused, "unknown_pending", "no pending transfer has this id");
+        let unknown = || ApiError::new(FailKind::Refused, "unknown_pending", "no hold has this id");
         Ok(found.ok_or_else(unknown)?.1.amount.asset)
     }
 }

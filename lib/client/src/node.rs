@@ -113,7 +113,7 @@ impl NodeClient {
         if block.header.height == height {
             return Ok(block);
         }
-        Err(bad_block(format!("asked for block {height}, the node sent block {}", block.header.height)))
+        Err(bad_block(format!("requested block {height}, but the node sent block {}", block.header.height)))
     }
 
     /// Blocks from one height or time to another; without `to`, to the node's head of this moment.
@@ -241,7 +241,7 @@ impl Blocks {
         let expected = self.next.unwrap_or(header.height);
         if header.height != expected || self.previous.is_some_and(|hash| hash != header.previous) {
             return Err(bad_block(format!(
-                "in the place of block {expected} the node sent block {}, which does not follow from the one before",
+                "expected block {expected}, but the node sent block {}, which does not extend the previous block",
                 header.height
             )));
         }
@@ -254,7 +254,7 @@ impl Blocks {
 
 fn decode(bytes: &[u8]) -> Result<Block, ApiError> {
     Block::decode(bytes).map_err(|error| {
-        newer(&error).unwrap_or_else(|| bad_block(format!("the node sent a block that is none: {error}")))
+        newer(&error).unwrap_or_else(|| bad_block(format!("the node sent a malformed block: {error}")))
     })
 }
 

@@ -46,8 +46,8 @@ impl ClusterPin {
             && let Some((other, its)) = self.dissenter::<Q>(socket, cluster, SURVEY_LIMIT.min(limit / 4)).await
         {
             return Err(refusal(format!(
-                "the nodes belong to different clusters: {} to {}, {} to {}. After --refound, stop every node that still has \
-                 its old data directory; otherwise name the sockets of one cluster only",
+                "the nodes belong to different clusters: {} to {}, {} to {}. After --refound, stop every node \
+                 that still has its old data directory; otherwise list the sockets of one cluster only",
                 socket.display(),
                 short(cluster),
                 other.display(),

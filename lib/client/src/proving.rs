@@ -16,7 +16,7 @@ impl NodeClient {
         let checkpoint = Checkpoint::parse(&self.checkpoint(size_min).await?).map_err(|error| contradicted(&error))?;
         let size = checkpoint.head.size;
         if size < size_min {
-            let message = format!("asked for a head of {size_min} blocks or more, the node sent one of {size}");
+            let message = format!("requested a checkpoint of at least {size_min} blocks, but the node sent one of {size}");
             return Err(ApiError::new(FailKind::Corruption, "bad_checkpoint", message));
         }
         Ok(checkpoint)
@@ -126,7 +126,7 @@ pub fn voter_keys<'a>(
 }
 
 fn unusable(error: impl std::fmt::Display) -> ApiError {
-    ApiError::new(FailKind::Internal, "internal", format!("the members' keys cannot be used: {error}"))
+    ApiError::new(FailKind::Internal, "internal", format!("the member keys are unusable: {error}"))
 }
 
 /// A key's name without the bank it belongs to.
@@ -140,7 +140,7 @@ fn contradicted(error: &ProofError) -> ApiError {
     if error.is_newer() {
         return ApiError::new(FailKind::Usage, error.code(), format!("the node's proof was {error}"));
     }
-    let message = format!("the node's answers do not fit together: {error}");
+    let message = format!("the node's responses are inconsistent: {error}");
     ApiError::new(FailKind::Corruption, error.code(), message)
 }
 

@@ -41,13 +41,13 @@ impl NodeClient {
             _ => return None,
         };
         let now = self.balance(payer.as_str(), true).await.ok()?;
-        Some(format!("{payer} can spend {}", now.state.asset.tell(now.available())))
+        Some(format!("{payer} has {} available", now.state.asset.tell(now.available())))
     }
 
     /// How much of a payment went back before.
     async fn left_to_return(&self, operation: &Operation) -> Option<String> {
         let Operation::Reverse { original, amount: Some(amount), .. } = operation else { return None };
         let (returned, _) = self.returned(std::slice::from_ref(&original.id)).await.ok()?.pop()??;
-        Some(format!("{} was given back already", amount.asset.tell(returned.into())))
+        Some(format!("{} already refunded", amount.asset.tell(returned.into())))
     }
 }

@@ -98,7 +98,7 @@ impl NodeClient {
 /// The requests do not lead to the balance that the node has.
 fn differs(account: &Account, asset: Asset, found: Balance, expected: Balance, height: u64) -> ApiError {
     let message = format!(
-        "the requests in the blocks give {account} a balance of {} after block {height}, but the node says {}",
+        "replaying the blocks gives {account} a balance of {} after block {height}, but the node reports {}",
         asset.tell(found),
         asset.tell(expected)
     );

@@ -71,7 +71,7 @@ impl NodeClient {
         match entry.filter(|entry| entry.request.id == *id).cloned() {
             Some(entry) => Ok(Found { block, index, entry }),
             None => {
-                let message = format!("the node says that {id} is request {index} of block {height}, but it is not");
+                let message = format!("the node reports {id} as request {index} of block {height}, but the block does not match");
                 Err(ApiError::new(FailKind::Corruption, "bad_block", message))
             }
         }
@@ -134,7 +134,7 @@ impl NodeClient {
             (Some(whole), None) => Some(self.rest(under, &original.id, whole).await?),
             (None, None) => None,
             (None, Some(_)) => {
-                return Err(misused("bad_amount", "linked transfers go back as a whole: leave the amount out"));
+                return Err(misused("bad_amount", "linked transfers can only be refunded in full; omit the amount"));
             }
         };
         Ok(Operation::Reverse { original: Box::new(original), amount, memo })
@@ -161,7 +161,7 @@ impl NodeClient {
             if was_the_rest || before.entry.outcome != Outcome::Committed {
                 return Ok(amount);
             }
-            let message = format!("the id {id} gave back only {amount} of {payment}; the rest needs an id of its own");
+            let message = format!("request id {id} already refunded {amount} of {payment}; use a new id to refund the rest");
             return Err(ApiError::new(FailKind::Refused, "id_reused", message));
         }
         // If nothing is left, the bank says so.
@@ -178,7 +178,7 @@ impl NodeClient {
             entry = self.look_up(pending).await?.entry;
         }
         if entry.outcome != Outcome::Committed {
-            return Err(not("the bank refused it, so there is nothing to give back"));
+            return Err(not("it was refused, so there is nothing to refund"));
         }
         let Request { id: payment, date, operation, .. } = entry.request;
         let whole = match &operation {
@@ -192,9 +192,9 @@ impl NodeClient {
                 let posted = posted.and_then(|(_, pending)| {
                     Some(Money { amount: Amount::new(pending.posted).ok()?, asset: pending.amount.asset })
                 });
-                Some(posted.ok_or_else(|| not("it was never posted, so it moved nothing"))?)
+                Some(posted.ok_or_else(|| not("the hold was never posted, so there is nothing to refund"))?)
             }
-            Operation::Reverse { .. } => return Err(not("a reversal is not reversed")),
+            Operation::Reverse { .. } => return Err(not("a refund cannot be refunded")),
             _ => return Err(not("it moved no money")),
         };
         Ok((Original { id: payment, date, operation }, whole))

@@ -94,7 +94,7 @@ impl Retry {
         if !self.handed || error.kind != FailKind::Refused {
             return error;
         }
-        let message = format!("{}. But an earlier copy of this request may still be carried out", error.message);
+        let message = format!("{}. An earlier attempt of this request may still commit", error.message);
         ApiError { kind: FailKind::Unknown, message, ..error }
     }
 

@@ -17,11 +17,10 @@ use crate::requests::misused;
 /// The last millisecond of the year 9999.
 const TIME_MS_MAX: u64 = 253_402_300_799_999;
 
-const EXPECTED: &str = "give a date such as 2026-11-30, a time such as \"2026-11-30 18:00\", a while back from now such as \
-                        -7d, or the height of a block such as 120";
+const EXPECTED: &str = "use a date (2026-11-30), a time (\"2026-11-30 18:00\"), a relative time (-7d) or a block height (120)";
 
 const ZONES: &str = "use a name from the tzdata package, such as Europe/Berlin";
-const OFFSET: &str = "add the offset from UTC, such as +01:00";
+const OFFSET: &str = "add a UTC offset, such as +01:00";
 
 /// A span of time; the moments at both ends are part of it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -75,7 +74,7 @@ impl Span {
 /// # Errors
 /// It is none of these, its time zone is unknown, or a clock change makes it ambiguous.
 pub fn when(text: &str) -> Result<When, String> {
-    let wrong = || format!("{text:?} is no moment; {EXPECTED}");
+    let wrong = || format!("{text:?} is not a valid point in time; {EXPECTED}");
     if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {
         return text.parse().map(When::Height).map_err(|_| wrong());
     }
@@ -93,7 +92,7 @@ pub fn when(text: &str) -> Result<When, String> {
     let moment = match (pieces.offset(), zone) {
         (Some(_), None) => text.parse().map_err(|_| wrong())?,
         (Some(_), Some(_)) => {
-            let conflict = |_| format!("the offset in {text:?} is not that of its time zone; give only one of the two");
+            let conflict = |_| format!("the UTC offset in {text:?} conflicts with its time zone; specify only one of them");
             text.parse::<Zoned>().map_err(conflict)?.timestamp()
         }
         (None, zone) => {
@@ -135,11 +134,11 @@ fn millis(moment: Timestamp) -> Option<u64> {
 /// # Errors
 /// It is no day, or one that is far ahead.
 pub fn day(text: &str) -> Result<Day, String> {
-    let day = Day::parse(text).ok_or_else(|| format!("{text:?} is no day from 1970 on; write it like 2026-11-30"))?;
+    let day = Day::parse(text).ok_or_else(|| format!("{text:?} is not a valid date; use YYYY-MM-DD, in 1970 or later, such as 2026-11-30"))?;
     let year_ahead = Timestamp::now().checked_add(SignedDuration::from_hours(366 * 24)).ok().and_then(millis);
     if year_ahead.is_some_and(|limit| day > Day::of(limit)) {
         return Err(format!(
-            "{day} is more than a year ahead; write the day that the payment counts for, such as today's"
+            "value date {day} is more than a year ahead; use an earlier date, such as today's"
         ));
     }
     Ok(day)
@@ -197,7 +196,7 @@ pub fn in_blocks(when: When, first: bool) -> Result<When, ApiError> {
         let date = if first { date } else { date.tomorrow().ok()? };
         millis(date.to_zoned(TimeZone::UTC).ok()?.timestamp())
     };
-    let moment = moment().ok_or_else(|| misused("bad_range", "this day is beyond all calendars"))?;
+    let moment = moment().ok_or_else(|| misused("bad_range", "the date is out of range"))?;
     Ok(When::Time(if first { moment } else { moment.saturating_sub(1) }))
 }
 
@@ -275,7 +274,7 @@ mod tests {
         assert!(refusal("2026-12-25T12:00[Europe/Berln]").contains("unknown time zone"));
         assert!(refusal("2026-12-25T12:00+01:00[Europe/Berln]").contains("unknown time zone"));
         for text in ["2026-12-25[+01:00]", "2026-12-25 12:00 CET", "2026-12-25T12:00 01:00"] {
-            assert!(refusal(text).contains("is no moment"), "{text}");
+            assert!(refusal(text).contains("is not a valid point in time"), "{text}");
         }
         if TimeZone::get("Europe/Berlin").is_err() {
             return println!("skipped: tzdata is not installed");

@@ -19,16 +19,16 @@ pub struct Amount(u64);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AmountError {
     /// Nothing at all.
-    #[error("an amount is missing")]
+    #[error("the amount is missing")]
     Empty,
     /// Zero.
-    #[error("an amount must be positive; 0 moves nothing")]
+    #[error("the amount must be positive, not 0")]
     Zero,
     /// Below zero.
-    #[error("an amount must be positive; {0} is negative (swap the accounts to move money the other way)")]
+    #[error("the amount must be positive, not {0}; swap the accounts to move money the other way")]
     Negative(String),
     /// Decimals in a bank that counts whole units, or of an asset that has none.
-    #[error("an amount is a whole number here; {0} has a fraction")]
+    #[error("the amount must be a whole number, not {0}")]
     Fraction(String),
     /// More decimals than the asset has.
     #[error("{text} has too many decimals: {code} has {decimals}")]
@@ -41,7 +41,7 @@ pub enum AmountError {
         decimals: u8,
     },
     /// No number.
-    #[error("{0:?} is not an amount; write digits only, with a point before the decimals, such as {1}")]
+    #[error("{0:?} is not an amount; use digits and an optional decimal point, such as {1}")]
     NotANumber(String, &'static str),
     /// Above 2^63 − 1 of the smallest unit.
     #[error("{0} is too large; the largest amount is {1}")]

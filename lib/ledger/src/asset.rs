@@ -30,7 +30,7 @@ pub struct Asset {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AssetError {
     /// Its code.
-    #[error("{0:?} is no code of an asset: it has 2 to 15 of A-Z and 0-9, the first a letter, such as EUR")]
+    #[error("{0:?} is not a valid asset code; use 2 to 15 characters from A-Z and 0-9, starting with a letter, such as EUR")]
     Code(String),
     /// Too many.
     #[error("{0} decimals; at most 18 are allowed")]
@@ -274,7 +274,7 @@ impl Assets {
         while !reader.0.is_empty() {
             assets.push(Asset::read(&mut reader)?);
         }
-        Self::new(assets).ok_or_else(|| DecodeError::field("assets", "up to 256 in order of their codes are expected"))
+        Self::new(assets).ok_or_else(|| DecodeError::field("assets", "expected at most 256, sorted by code"))
     }
 
     /// From those that a bank begins with, in order of their codes.

@@ -4,10 +4,10 @@
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// The bytes end too early.
-    #[error("the bytes end inside {0}")]
+    #[error("unexpected end of data while reading {0}")]
     Truncated(&'static str),
     /// Bytes are left over.
-    #[error("{0} bytes are left over at the end")]
+    #[error("{0} trailing bytes")]
     Trailing(usize),
     /// A field has a value that it cannot have.
     #[error("{field}: {why}")]
@@ -18,7 +18,7 @@ pub enum DecodeError {
         why: String,
     },
     /// A verb, outcome, version or feature level beyond those that this build knows.
-    #[error("written by a newer version of raftbank: this one does not know {0}")]
+    #[error("written by a newer version of raftbank: this version does not support {0}")]
     Newer(String),
 }
 

@@ -56,7 +56,7 @@ impl FromStr for Engine {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        [Self::Raft, Self::Paxos].into_iter().find(|engine| engine.name() == text).ok_or("raft or paxos is expected")
+        [Self::Raft, Self::Paxos].into_iter().find(|engine| engine.name() == text).ok_or("expected raft or paxos")
     }
 }
 
@@ -126,7 +126,7 @@ impl GenesisAccount {
 
 /// An amount in a genesis file, as people write it: a whole number, or a text such as `"12.50"`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(untagged, expecting = "expected an amount: a whole number, or a text such as \"12.50\"")]
+#[serde(untagged, expecting = "expected an amount: an integer, or a string such as \"12.50\"")]
 pub enum Number {
     /// A whole number.
     Whole(u64),
@@ -211,7 +211,7 @@ pub enum GenesisError {
     #[error("{0} members; 1 to 7 are allowed")]
     Members(usize),
     /// Two members with one key.
-    #[error("member {0} has the key of another one")]
+    #[error("member {0} has the same key as another member")]
     KeyTwice(String),
     /// Out of range.
     #[error("difficulty {0}; 0 to 24 are allowed")]
@@ -220,7 +220,7 @@ pub enum GenesisError {
     #[error("level 0; {LEVEL_MIN} to {LEVEL_MAX} are allowed")]
     LevelZero,
     /// Above the levels of this build.
-    #[error("written by a newer version of raftbank: level {0}, and this one supports {LEVEL_MIN} to {LEVEL_MAX}")]
+    #[error("written by a newer version of raftbank: feature level {0}, but this version supports {LEVEL_MIN} to {LEVEL_MAX}")]
     LevelNewer(u32),
     /// An asset.
     #[error("assets: {0}")]
@@ -240,7 +240,7 @@ pub enum GenesisError {
         why: String,
     },
     /// Too much for one block.
-    #[error("the genesis file does not fit into one block: {0}")]
+    #[error("the genesis file does not fit in one block: {0}")]
     TooLarge(String),
 }
 
@@ -294,7 +294,7 @@ impl Genesis {
         operations.append(&mut credits);
         for GenesisTransfer { from, to, amount } in &self.transfers {
             let what = format!("transfer from {from} to {to}");
-            let asset = counts.get(from).ok_or_else(|| GenesisError::refused(&what, "the payer is no account here"))?;
+            let asset = counts.get(from).ok_or_else(|| GenesisError::refused(&what, "the payer is not an account in the genesis file"))?;
             let amount = amount.of(*asset, &what)?;
             let operation = Operation::Transfer { from: from.clone(), to: to.clone(), amount, memo: String::new() };
             operations.push((what, operation));
@@ -390,7 +390,7 @@ impl Genesis {
             && (header.cluster_id, header.previous) == (Hash::ZERO, Hash::ZERO)
             && header.proposer.as_str() == PROPOSER;
         if !blank {
-            return Err(wrong("its header has fields that block 0 cannot have"));
+            return Err(wrong("its header has values that are invalid for block 0"));
         }
         // First, because the rest of the block follows the rules of that level.
         let level = level::supported(block.entries.iter().filter_map(Entry::raised_level).max().unwrap_or(LEVEL_MIN))?;
@@ -404,23 +404,23 @@ impl Genesis {
         let members = read_founders(members).map_err(|error| wrong(&error.to_string()))?;
         let info = read_parameters(parameters, members, level).map_err(|error| wrong(&error.to_string()))?;
         if (info.difficulty, info.time_ms) != (header.difficulty, header.time_ms) {
-            return Err(wrong("its header and its parameters differ"));
+            return Err(wrong("its header does not match its parameters"));
         }
         for (index, entry) in block.entries.iter().enumerate() {
             if entry.request.id.as_str() != format!("genesis:{index}") {
-                return Err(wrong(&format!("request {index} has the id {}", entry.request.id)));
+                return Err(wrong(&format!("request {index} has the unexpected id {}", entry.request.id)));
             }
             if entry.outcome != Outcome::Committed {
                 return Err(wrong(&format!("request {index} was refused")));
             }
             let no_assets = matches!(&entry.request.operation, Operation::Put { key, value } if key == ASSETS_KEY && value.is_empty());
             if entry.request.by.is_some() || entry.request.date.is_some() || no_assets {
-                return Err(wrong(&format!("request {index} says something that a genesis file cannot say")));
+                return Err(wrong(&format!("request {index} cannot be expressed in a genesis file")));
             }
         }
         let count_fits = usize::try_from(header.request_count).ok() == Some(block.entries.len());
         if !count_fits || transaction_root(&block.entries) != header.transaction_root {
-            return Err(wrong("its requests are not those that its header speaks of"));
+            return Err(wrong("its requests do not match its header"));
         }
         Ok(info)
     }
@@ -430,7 +430,7 @@ fn read_founders(bytes: &[u8]) -> Result<BTreeMap<NodeName, MemberKey>, DecodeEr
     let read = Members::decode(bytes)?;
     let founders = read.iter().map(|(_, member)| (member.name.clone(), member.key)).collect();
     if Members::founders(&founders) != read {
-        return Err(DecodeError::field("members", "no genesis file begins with these"));
+        return Err(DecodeError::field("members", "they do not match any genesis file"));
     }
     Ok(founders)
 }
@@ -444,17 +444,17 @@ fn read_parameters(
     let name = reader.text8("name")?.to_owned();
     let salt = reader.text8("salt")?.to_owned();
     if !text_fine(&name) || !text_fine(&salt) {
-        return Err(DecodeError::field("name or salt", "1 to 128 bytes and no control characters are allowed"));
+        return Err(DecodeError::field("must have 1 to 128 bytes and no control characters", "1 to 128 bytes and no control characters are allowed"));
     }
     let difficulty = reader.u8("difficulty")?;
     if difficulty > DIFFICULTY_MAX {
-        return Err(DecodeError::field("difficulty", format!("{difficulty}; at most {DIFFICULTY_MAX}")));
+        return Err(DecodeError::field("difficulty", format!("{difficulty} exceeds the maximum of {DIFFICULTY_MAX}")));
     }
     let time_ms = reader.u64("time")?;
     let engine = match reader.0 {
         [] => Engine::Raft,
         [1] => Engine::Paxos,
-        _ => return Err(DecodeError::field("engine", "only a 1 may follow the time")),
+        _ => return Err(DecodeError::field("engine", "the byte after the time must be 1")),
     };
     Ok(GenesisInfo { name, salt, members, difficulty, engine, level, time_ms })
 }
@@ -475,9 +475,9 @@ fn text_fine(text: &str) -> bool {
 fn asset_of(assets: &Assets, code: Option<&str>) -> Result<Asset, &'static str> {
     let mut all = assets.iter();
     match (code, all.next(), all.next()) {
-        (Some(code), ..) => assets.get(code).ok_or("the bank has no such asset"),
+        (Some(code), ..) => assets.get(code).ok_or("unknown asset"),
         (None, Some(only), None) => Ok(only),
         (None, None, _) => Ok(Asset::NONE),
-        (None, ..) => Err("its asset is missing; the bank has several"),
+        (None, ..) => Err("an asset is required because the ledger has several"),
     }
 }

@@ -188,7 +188,7 @@ impl fmt::Debug for Hash {
 
 /// Not 64 hexadecimal digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a hash is 64 hexadecimal digits")]
+#[error("a hash must be 64 hexadecimal digits")]
 pub struct HashError;
 
 impl FromStr for Hash {

@@ -258,22 +258,22 @@ impl Members {
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let wrong = |why: &str| DecodeError::field("members", why);
         let mut reader = Reader(bytes);
-        let (version, next) = (reader.u64("version")?, reader.u16("the next number")?);
-        let unsigned = Some(reader.u64("the unsigned change")?).filter(|height| *height > 0);
-        let identity = Some(Hash(reader.array("the identity")?)).filter(|identity| *identity != Hash::ZERO);
+        let (version, next) = (reader.u64("version")?, reader.u16("next member number")?);
+        let unsigned = Some(reader.u64("unsigned change height")?).filter(|height| *height > 0);
+        let identity = Some(Hash(reader.array("cluster id")?)).filter(|identity| *identity != Hash::ZERO);
         let mut all = BTreeMap::new();
         for _ in 0..reader.u8("members")? {
-            let number = reader.u16("a member's number")?;
+            let number = reader.u16("member number")?;
             if all.last_key_value().is_some_and(|(last, _)| *last >= number) || !(1..next).contains(&number) {
-                return Err(wrong("they do not stand in the order of their numbers"));
+                return Err(wrong("member numbers are out of order or out of range"));
             }
             let name = NodeName::parse(reader.text8("member")?).map_err(|error| DecodeError::field("member", error))?;
-            let key = MemberKey(reader.array("a member's key")?);
-            let role = reader.u8("a member's role")?;
+            let key = MemberKey(reader.array("member key")?);
+            let role = reader.u8("member role")?;
             let role = MemberRole::ALL.into_iter().find(|known| known.byte() == role);
-            let role = role.ok_or_else(|| wrong("one has a role that there is not"))?;
+            let role = role.ok_or_else(|| wrong("unknown role"))?;
             if all.values().any(|other: &Member| other.name == name || other.key == key) {
-                return Err(wrong("two have the same name or key"));
+                return Err(wrong("duplicate name or key"));
             }
             all.insert(number, Member { name, key, role });
         }
@@ -281,7 +281,7 @@ impl Members {
         let members = Self { version, next, unsigned, identity, all, past: BTreeMap::new() };
         let voters = members.voters().count();
         if !(1..=VOTERS_MAX).contains(&voters) || members.all.len() - voters > LEARNERS_MAX {
-            return Err(wrong("there are too few or too many"));
+            return Err(wrong("the number of voters or learners is out of range"));
         }
         Ok(members)
     }

@@ -148,16 +148,16 @@ fn subtree<E>(low: u64, high: u64, read: &mut impl FnMut(u8, u64) -> Result<Hash
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MerkleError {
     /// The leaf is beyond the tree, or the older tree is empty or larger than the newer one.
-    #[error("there is no such proof: {0} does not fit into a tree of {1}")]
+    #[error("no such proof: {0} is out of range for a tree of size {1}")]
     OutOfRange(u64, u64),
     /// A proof for this place has another number of hashes.
-    #[error("the proof has a wrong number of hashes")]
+    #[error("the proof has the wrong number of hashes")]
     Length,
     /// The hashes lead to another older root.
-    #[error("the proof does not lead to the older root")]
+    #[error("the proof does not match the older root")]
     OldRoot,
     /// The hashes lead to another newer root.
-    #[error("the proof does not lead to the newer root")]
+    #[error("the proof does not match the newer root")]
     NewRoot,
 }
 

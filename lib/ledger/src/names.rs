@@ -29,7 +29,7 @@ pub enum NameError {
         max: usize,
     },
     /// A character outside the alphabet.
-    #[error("{what} may not contain {found:?}; allowed are letters, digits and {others}")]
+    #[error("{what} must not contain {found:?}; use letters, digits and {others}")]
     Character {
         /// What the name is for.
         what: &'static str,
@@ -98,7 +98,7 @@ name!(
 name!(
     /// Who asked for something: 1–64 of `a-z A-Z 0-9 . _ : -`. A user of the machine, a member, or whoever a gateway
     /// stands for.
-    Author(SmolStr, SmolStr::new), "an author's name", 64, "._:-"
+    Author(SmolStr, SmolStr::new), "an author name", 64, "._:-"
 );
 name!(
     /// A member's name: 1–32 of `a-z A-Z 0-9 . _ -`.

@@ -113,7 +113,7 @@ impl Pending {
             status: PendingStatus::ALL
                 .into_iter()
                 .find(|known| known.byte() == status)
-                .ok_or_else(|| DecodeError::field("status", format!("{status} is none")))?,
+                .ok_or_else(|| DecodeError::field("status", format!("unknown value {status}")))?,
             expires_ms: reader.u64("end")?,
             from: read_name(&mut reader, "from", Account::parse)?,
             to: read_name(&mut reader, "to", Account::parse)?,

@@ -41,10 +41,10 @@ pub struct StateProof {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StateProofError {
     /// More than one for each bit of a key.
-    #[error("a state proof has at most 256 hashes, this one has {0}")]
+    #[error("a state proof can have at most 256 hashes, but this one has {0}")]
     TooLong(usize),
     /// The other leaf is the key itself, or does not stand where the key leads to.
-    #[error("the other leaf does not stand in the place of this key")]
+    #[error("the other leaf is not on this key's path")]
     Elsewhere,
 }
 

@@ -8,7 +8,7 @@ use crate::private::Private;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Violation {
     /// Its bytes are not canonical.
-    #[error("{}{}", if .0.is_newer() { "" } else { "not a block: " }, .0)]
+    #[error("{}{}", if .0.is_newer() { "" } else { "malformed block: " }, .0)]
     Decode(#[from] DecodeError),
     /// It uses a verb that the chain's feature level does not allow yet.
     #[error("the verb {verb} is not allowed at feature level {level}")]
@@ -27,7 +27,7 @@ pub enum Violation {
         found: Hash,
     },
     /// The difficulty is not that of the genesis file.
-    #[error("difficulty {found} instead of {expected}")]
+    #[error("difficulty is {found}, expected {expected}")]
     Difficulty {
         /// The genesis file's.
         expected: u8,
@@ -43,7 +43,7 @@ pub enum Violation {
         difficulty: u8,
     },
     /// The number of entries is not that of the header, or is out of bounds.
-    #[error("{found} requests where the header says {expected}")]
+    #[error("the block has {found} requests, but its header declares {expected}")]
     Count {
         /// The header's.
         expected: u32,
@@ -51,7 +51,7 @@ pub enum Violation {
         found: usize,
     },
     /// The entries are not those that the header speaks of.
-    #[error("transaction root {found} instead of {expected}")]
+    #[error("transaction root is {found}, expected {expected}")]
     TransactionRoot {
         /// Of the entries.
         expected: Hash,
@@ -59,7 +59,7 @@ pub enum Violation {
         found: Hash,
     },
     /// It is not the next block.
-    #[error("height {found} where {expected} is next")]
+    #[error("height is {found}, expected {expected}")]
     Height {
         /// The next.
         expected: u64,
@@ -67,7 +67,7 @@ pub enum Violation {
         found: u64,
     },
     /// It extends another chain.
-    #[error("it extends {found}, but the chain's head is {expected}")]
+    #[error("the block extends {found}, but the chain head is {expected}")]
     Previous {
         /// The head.
         expected: Hash,
@@ -75,7 +75,7 @@ pub enum Violation {
         found: Hash,
     },
     /// The term is not that of the record that carries it.
-    #[error("term {found} in a record of term {expected}")]
+    #[error("the block has term {found}, but its log record has term {expected}")]
     Term {
         /// The record's.
         expected: u64,
@@ -83,7 +83,7 @@ pub enum Violation {
         found: u64,
     },
     /// Terms never fall along the chain.
-    #[error("term {found} after term {previous}")]
+    #[error("term {found} is lower than the previous block's term {previous}")]
     TermFell {
         /// Of the block before.
         previous: u64,
@@ -91,7 +91,7 @@ pub enum Violation {
         found: u64,
     },
     /// It is older than the block before.
-    #[error("time {found} ms is before the block before it ({previous} ms)")]
+    #[error("time {found} ms is earlier than the previous block's ({previous} ms)")]
     Time {
         /// Of the block before.
         previous: u64,
@@ -99,10 +99,10 @@ pub enum Violation {
         found: u64,
     },
     /// The same id twice.
-    #[error("the id {} is in the chain already", Private(.0))]
+    #[error("request id {} is already in the chain", Private(.0))]
     IdTwice(String),
     /// Executing the request gives another outcome.
-    #[error("request {index} ({}): outcome {found} where execution gives {expected}", Private(.id))]
+    #[error("request {index} ({}): recorded outcome is {found}, but execution gives {expected}", Private(.id))]
     Outcome {
         /// Position in the block.
         index: usize,
@@ -114,7 +114,7 @@ pub enum Violation {
         found: &'static str,
     },
     /// Executing the block gives another state.
-    #[error("state root {found} where execution gives {expected}")]
+    #[error("state root is {found}, but execution gives {expected}")]
     StateRoot {
         /// Of our execution.
         expected: Hash,
@@ -123,13 +123,13 @@ pub enum Violation {
     },
     /// The postings of a block do not add up to zero.
     #[error(
-        "the block's postings add up to {} instead of 0: a balance is not the one that the chain gives",
+        "the block's postings sum to {} instead of 0: a balance does not match the chain",
         Private(.0)
     )]
     Unbalanced(i128),
     /// What an account holds for pending transfers is not the sum of those.
     #[error(
-        "{} holds {} for pending transfers that add up to {}",
+        "{} has {} on hold, but its open holds sum to {}",
         Private(.account), Private(.held), Private(.expected)
     )]
     Held {
@@ -141,7 +141,7 @@ pub enum Violation {
         expected: i128,
     },
     /// A payment has taken an account below what it may owe.
-    #[error("{} has {} and holds {} for pending transfers: more than its overdraft covers", Private(.account), Private(.balance), Private(.held))]
+    #[error("{} has a balance of {} with {} on hold, which exceeds its overdraft limit", Private(.account), Private(.balance), Private(.held))]
     Overdrawn {
         /// The account.
         account: String,
@@ -151,16 +151,16 @@ pub enum Violation {
         held: i128,
     },
     /// A change of the members that no honest leader puts into a block.
-    #[error("a change of the members: {0}")]
+    #[error("invalid membership change: {0}")]
     Members(&'static str),
     /// A block that does nothing.
-    #[error("the block has no requests, and nothing expires in it")]
+    #[error("the block has no requests and expires no holds")]
     Empty,
     /// Block 0 is not one that a genesis file makes.
-    #[error("block 0 is no genesis block: {0}")]
+    #[error("block 0 is not a valid genesis block: {0}")]
     Genesis(String),
     /// All balances of an asset do not add up to zero.
-    #[error("all balances of an asset add up to {} instead of 0", Private(.0))]
+    #[error("the balances of an asset sum to {} instead of 0", Private(.0))]
     Sum(i128),
 }
 

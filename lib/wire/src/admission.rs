@@ -38,11 +38,12 @@ pub struct Secret([u8; 32]);
 
 /// A text that is no secret. It says nothing of the text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("a relay secret has 64 hexadecimal digits: `raftbank-relayd --new-secret` makes one")]
+#[error("a relay secret must be 64 hexadecimal digits; generate one with `raftbank-relayd --new-secret`")]
 pub struct SecretError;
 
 /// What to do where the file with the secret is not there.
-pub const NO_SECRET: &str = "there is no such file. Copy it from another machine of the bank, or make it with the first relay: `raftbank-relayd --new-secret`";
+pub const NO_SECRET: &str = "no such file. Copy it from another machine in the cluster or, for the first relay, create it with \
+ `raftbank-relayd --new-secret`";
 
 impl Secret {
     /// From 32 random bytes.
@@ -139,18 +140,19 @@ pub enum AdmissionError {
     #[error(transparent)]
     Frame(#[from] FrameError),
     /// The other side does not know the secret, or something has changed on the way.
-    #[error("the other side has another secret (relay.secret), or is no raftbank")]
+    #[error("the peer has a different secret (relay.secret) or is not a raftbank program")]
     Stranger,
     /// The other side speaks another version.
     #[error(
-        "the other side speaks version {theirs} of the protocol and this one version {VERSION}: use the same release"
+        "the peer uses protocol version {theirs}, but this program uses version {VERSION}; run the same release \
+         on both"
     )]
     Version {
         /// The other side's.
         theirs: u16,
     },
     /// What it says cannot be read.
-    #[error("the handshake is malformed: {0}")]
+    #[error("malformed handshake: {0}")]
     Malformed(#[from] raftbank_codec::CodecError),
 }
 

@@ -61,7 +61,7 @@ pub enum ClientError {
     #[error("the request was not sent: {0}")]
     NotSent(String),
     /// The request was handed to the socket, and no answer came: nobody knows whether it was executed.
-    #[error("no answer: {0}")]
+    #[error("no response: {0}")]
     Lost(String),
 }
 
@@ -132,7 +132,7 @@ impl<Q: Question> Connection<Q> {
             }
             Ok(Ok(ServerHello::Refuse { code, message })) => return Err(ClientError::Refused { code, message }),
             Ok(Err(error)) => return Err(unreachable(format!("handshake: {error}"))),
-            Err(_) => return Err(unreachable(format!("no answer within {limit:?}: is the process stopped?"))),
+            Err(_) => return Err(unreachable(format!("no response within {limit:?}; is the process stopped?"))),
         };
         let shared = Arc::new(Shared {
             queue: Queue::new(QUEUE_FRAMES_MAX, QUEUE_BYTES_MAX),
@@ -157,7 +157,7 @@ impl<Q: Question> Connection<Q> {
         let Some(question) = Q::about_cluster().filter(|_| self.inner.server.level == 1) else {
             return Ok(self.inner.cluster);
         };
-        let unknown = |why: String| ClientError::NotSent(format!("the node does not name its cluster: {why}"));
+        let unknown = |why: String| ClientError::NotSent(format!("the node did not report its cluster id: {why}"));
         let reply = self.call(&question, limit).await.map_err(|error| unknown(error.to_string()))?;
         Ok(reply.into_result().map_err(|error| unknown(error.message))?.cluster())
     }
@@ -202,11 +202,11 @@ impl<Q: Question> Connection<Q> {
         let sent = self.send(KIND_REQUEST, request, deadline, |ticket| Waiter::Call(sender, ticket)).await?;
         let answer = match timeout_at(deadline, receiver).await {
             Ok(Ok(answer)) => answer,
-            Ok(Err(_)) => Err(ClientError::Lost("the connection's task has ended".to_owned())),
+            Ok(Err(_)) => Err(ClientError::Lost("the connection task has exited".to_owned())),
             Err(_) if sent.ticket.withdraw() => {
-                Err(ClientError::NotSent(format!("the server took no requests for {limit:?}")))
+                Err(ClientError::NotSent(format!("the server accepted no requests for {limit:?}")))
             }
-            Err(_) => Err(ClientError::Lost(format!("nothing came within {limit:?}"))),
+            Err(_) => Err(ClientError::Lost(format!("timed out after {limit:?}"))),
         };
         drop((permit, sent));
         answer
@@ -242,7 +242,7 @@ impl<Q: Question> Connection<Q> {
         let shared = &*self.inner.shared;
         let body = encode(request);
         if body.len() + envelope::HEAD_BYTES > REQUEST_BYTES_MAX as usize {
-            let what = format!("it has {} bytes, and {REQUEST_BYTES_MAX} is the most", body.len());
+            let what = format!("its size is {} bytes, above the limit of {REQUEST_BYTES_MAX}", body.len());
             return Err(ClientError::NotSent(what));
         }
         let ticket = Ticket::default();
@@ -256,7 +256,7 @@ impl<Q: Question> Connection<Q> {
         match timeout_at(deadline, shared.queue.push_wait(frame)).await {
             Ok(Ok(())) => Ok(sent),
             Ok(Err(_)) => Err(ClientError::NotSent(shared.over())),
-            Err(_) => Err(ClientError::NotSent("the server takes no more requests".to_owned())),
+            Err(_) => Err(ClientError::NotSent("the server no longer accepts requests".to_owned())),
         }
     }
 }
@@ -356,10 +356,10 @@ async fn open(path: &Path, deadline: Instant) -> io::Result<UnixStream> {
 
 fn explain(error: &io::Error) -> String {
     match error.kind() {
-        io::ErrorKind::NotFound => "there is no socket here: is the daemon running, and is this its path?".to_owned(),
-        io::ErrorKind::ConnectionRefused => "nobody listens at this socket: is the daemon running?".to_owned(),
+        io::ErrorKind::NotFound => "no such socket; check that the daemon is running and that the path is correct".to_owned(),
+        io::ErrorKind::ConnectionRefused => "connection refused; is the daemon running?".to_owned(),
         io::ErrorKind::PermissionDenied => "permission denied: are you in the socket's group?".to_owned(),
-        io::ErrorKind::WouldBlock => "too many connections wait for this socket".to_owned(),
+        io::ErrorKind::WouldBlock => "the socket's connection backlog is full".to_owned(),
         _ => error.to_string(),
     }
 }
@@ -393,7 +393,7 @@ async fn read<R: Reply>(reader: &mut BufReader<impl AsyncRead + Unpin>, shared: 
             Err(error) => return error.to_string(),
         };
         let Some((id, last, body)) = envelope::parse_reply(&bytes) else {
-            return "the server sent a frame that is no answer".to_owned();
+            return "the server sent a frame that is not a response".to_owned();
         };
         let limit = u64::from(REPLY_BYTES_MAX);
         if id == CONNECTION_ID {
@@ -401,7 +401,7 @@ async fn read<R: Reply>(reader: &mut BufReader<impl AsyncRead + Unpin>, shared: 
         }
         match decode(body, limit) {
             Ok(reply) => deliver(shared, id, last, reply).await,
-            Err(error) => return format!("the server's answer: {error}"),
+            Err(error) => return format!("cannot decode the server's response: {error}"),
         }
     }
 }

@@ -37,7 +37,7 @@ pub enum FrameError {
     #[error("the connection was closed in the middle of a frame")]
     Truncated,
     /// The length is above the limit.
-    #[error("a frame of {bytes} bytes was announced: at most {max} are accepted here")]
+    #[error("frame length of {bytes} bytes exceeds the limit of {max}")]
     TooLong {
         /// As announced.
         bytes: u32,
@@ -45,7 +45,7 @@ pub enum FrameError {
         max: u32,
     },
     /// The frame is too short for what it must hold.
-    #[error("a frame of {bytes} bytes was announced: at least {min} are needed here")]
+    #[error("frame length of {bytes} bytes is below the minimum of {min}")]
     TooShort {
         /// As announced.
         bytes: u32,
@@ -53,10 +53,10 @@ pub enum FrameError {
         min: u32,
     },
     /// The rest of a frame did not arrive in time.
-    #[error("a frame was begun and not completed within {0:.1?}")]
+    #[error("a partial frame was not completed within {0:.1?}")]
     Slow(Duration),
     /// Nothing arrived in time.
-    #[error("nothing was heard for {0:.1?}")]
+    #[error("no data received for {0:.1?}")]
     Idle(Duration),
     /// The operating system's word.
     #[error(transparent)]

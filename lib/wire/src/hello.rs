@@ -78,13 +78,13 @@ pub enum HelloError {
     #[error(transparent)]
     Frame(#[from] FrameError),
     /// The other side speaks something else.
-    #[error("the other side does not speak raftbank's protocol here")]
+    #[error("the peer does not speak the raftbank protocol")]
     Foreign,
     /// Its bytes have changed on the way.
-    #[error("the handshake was damaged on its way: try again")]
+    #[error("the handshake was corrupted in transit; retry")]
     Damaged,
     /// The other side speaks another version.
-    #[error("the other side speaks version {theirs} of the protocol and this one version {ours}: use the same release")]
+    #[error("the peer uses protocol version {theirs}, but this program uses version {ours}; run the same release on both")]
     Version {
         /// The other side's.
         theirs: u16,
@@ -93,12 +93,12 @@ pub enum HelloError {
     },
     /// A client wants another daemon.
     #[error("{}", match .0 {
-        Daemon::Node => "this is a node's socket: ask the relay's",
-        Daemon::Relay => "this is the relay's socket: ask a node's",
+        Daemon::Node => "this is a node socket; use the relay's socket instead",
+        Daemon::Relay => "this is a relay socket; use a node's socket instead",
     })]
     WrongSocket(Daemon),
     /// The body is malformed.
-    #[error("the handshake is malformed: {0}")]
+    #[error("malformed handshake: {0}")]
     Malformed(#[from] raftbank_codec::CodecError),
     /// The answer could not be written.
     #[error(transparent)]

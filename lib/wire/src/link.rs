@@ -277,12 +277,12 @@ async fn run(config: LinkConfig, introduction: Arc<Mutex<Introduction>>, sender:
         let (wait, event) = match end {
             End::Unwanted => return,
             End::Failed(what) => {
-                tracing::warn!(address = config.address, "the relay: {what}; trying again");
+                tracing::warn!(address = config.address, "relay connection failed: {what}; retrying");
                 (pause.next(), (has_problem && !was_connected).then_some(LinkEvent::Problem(None)))
             }
             End::Stranger => {
                 let message = RelayProblem::WrongSecret.message("the handshake failed");
-                tracing::warn!(address = config.address, "{message}; trying again");
+                tracing::warn!(address = config.address, "{message}; retrying");
                 (pause.next(), (strangers == WRONG_SECRET_TRIES).then_some(LinkEvent::Problem(Some(message))))
             }
             End::Refused(message) => {
@@ -338,8 +338,8 @@ async fn attempt(
 ) -> End {
     let mut stream = match timeout(config.connect, TcpStream::connect(&config.address)).await {
         Ok(Ok(stream)) => stream,
-        Ok(Err(error)) => return End::Failed(format!("cannot be reached: {error}")),
-        Err(_) => return End::Failed(format!("cannot be reached within {:?}", config.connect)),
+        Ok(Err(error)) => return End::Failed(format!("cannot connect: {error}")),
+        Err(_) => return End::Failed(format!("cannot connect within {:?}", config.connect)),
     };
     if let Err(error) = stream.set_nodelay(true) {
         return End::Failed(format!("TCP_NODELAY: {error}"));
@@ -401,7 +401,7 @@ impl RelayMembers {
         }
         self.pings_behind = self.pings_behind.saturating_add(1);
         (self.pings_behind == STALE_PINGS).then(|| {
-            let detail = format!("its member list has version {theirs}, and this node's has {own}");
+            let detail = format!("its member list is at version {theirs}, but this node's is at version {own}");
             LinkEvent::Problem(Some(RelayProblem::StaleMembers.message(&detail)))
         })
     }
@@ -424,14 +424,14 @@ where
     loop {
         let (tag, payload) = match next_tagged(reader, PEER_BYTES_MAX, patience).await {
             Ok(frame) => frame,
-            Err(error @ FrameError::TooLong { .. }) => return End::Failed(format!("speaks nonsense: {error}")),
+            Err(error @ FrameError::TooLong { .. }) => return End::Failed(format!("protocol error: {error}")),
             Err(error) => return End::Failed(error.to_string()),
         };
         let event = if tag != control::TAG {
             LinkEvent::Frame { from: tag, payload }
         } else {
             let Some(payload) = seal.open(&payload) else {
-                return End::Failed("somebody on the way has changed what it said".to_owned());
+                return End::Failed("a frame failed authentication: it was modified in transit".to_owned());
             };
             match Control::parse(&payload) {
                 Some(Control::Ping) => {

@@ -344,7 +344,7 @@ async fn write_batch<W: AsyncWrite + Unpin>(writer: &mut W, batch: &[Frame], sta
 }
 
 fn stalled(stall: Duration) -> io::Error {
-    io::Error::new(io::ErrorKind::TimedOut, format!("the other side took nothing for {stall:?}"))
+    io::Error::new(io::ErrorKind::TimedOut, format!("the peer read nothing for {stall:?}"))
 }
 
 #[cfg(test)]

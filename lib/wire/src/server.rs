@@ -48,7 +48,7 @@ const REFUSALS_MAX: usize = 8;
 /// Pause after an `accept` that failed, while nobody can be told so.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// What to do about an `accept` that failed. Descriptors are what it lacks, as good as always.
-pub const ACCEPT_ADVICE: &str = "if too many files are open, close connections or raise the limit, with LimitNOFILE= in the unit or with `ulimit -n`";
+pub const ACCEPT_ADVICE: &str = "if too many files are open, close connections or raise the limit with LimitNOFILE= in the unit or `ulimit -n`";
 /// Time for a last word to a connection that is closed for cause.
 const LAST_WORD: Duration = Duration::from_millis(500);
 /// How long a write waits for its user's name: less than a client's default timeout, so that the client hears why it failed.
@@ -105,19 +105,19 @@ impl ServerConfig {
 #[derive(Debug, Error)]
 pub enum BindError {
     /// Another process answers there.
-    #[error("the socket {} is served by another process: stop that one, or choose another path", path.display())]
+    #[error("socket {} is in use by another process; stop that process or choose another path", path.display())]
     InUse {
         /// The socket.
         path: PathBuf,
     },
     /// Something else than a socket is in the way; it is left alone.
-    #[error("{} exists and is not a socket: choose another path", path.display())]
+    #[error("{} exists and is not a socket; choose another path", path.display())]
     NotASocket {
         /// The path.
         path: PathBuf,
     },
     /// The path does not fit into a socket's address.
-    #[error("the socket path {} is {bytes} bytes long: at most {SOCKET_PATH_BYTES_MAX} fit", path.display())]
+    #[error("socket path {} is {bytes} bytes long; the limit is {SOCKET_PATH_BYTES_MAX}", path.display())]
     TooLong {
         /// The path.
         path: PathBuf,
@@ -125,7 +125,7 @@ pub enum BindError {
         bytes: usize,
     },
     /// The operating system's word.
-    #[error("the socket {} cannot be made: {source}", path.display())]
+    #[error("cannot create socket {}: {source}", path.display())]
     Io {
         /// The socket.
         path: PathBuf,
@@ -283,7 +283,7 @@ impl<R: Reply> Responder<R> {
 
     fn last(&self, reply: &R) -> bool {
         let frame = self.frame(reply, LAST).or_else(|| {
-            let message = format!("the answer has more than {REPLY_BYTES_MAX} bytes");
+            let message = format!("the response exceeds the limit of {REPLY_BYTES_MAX} bytes");
             self.frame(&ApiError::new(FailKind::Internal, "reply_too_long", message).into(), LAST)
         });
         let Some(frame) = frame else { return false };
@@ -306,7 +306,7 @@ impl<R: Reply> Responder<R> {
 impl<R: Reply> Drop for Responder<R> {
     fn drop(&mut self) {
         if !self.done {
-            self.last(&ApiError::new(self.dropped, "no_answer", "the server ended before it answered").into());
+            self.last(&ApiError::new(self.dropped, "no_answer", "the server stopped before responding").into());
         }
         if self.cancelled.is_some() {
             self.connection.streams().remove(&self.id);
@@ -350,11 +350,11 @@ async fn accept<Q: Question>(
             accepted = listener.accept() => match accepted {
                 Ok((stream, _)) => stream,
                 Err(error) => {
-                    tracing::warn!("a client's connection cannot be accepted: {error}; {ACCEPT_ADVICE}");
+                    tracing::warn!("cannot accept a client connection: {error}; {ACCEPT_ADVICE}");
                     let had_spare = spare.take().is_some();
                     match timeout(Duration::ZERO, listener.accept()).await {
                         Ok(Ok((stream, _))) if had_spare => {
-                            let message = format!("the daemon cannot take this connection: {error}; {ACCEPT_ADVICE}");
+                            let message = format!("the daemon cannot accept this connection: {error}; {ACCEPT_ADVICE}");
                             connections.spawn(refuse(stream, Arc::clone(&config), "cannot_accept", message));
                         }
                         _ => sleep(ACCEPT_PAUSE).await,
@@ -377,7 +377,7 @@ async fn accept<Q: Question>(
             ));
         } else if open < config.connections_max + REFUSALS_MAX {
             let max = config.connections_max;
-            let message = format!("{max} connections are open, and no more are taken: close some, or ask again later");
+            let message = format!("the limit of {max} connections is reached; close some or retry later");
             connections.spawn(refuse(stream, Arc::clone(&config), "too_many_connections", message));
         }
     }
@@ -415,7 +415,7 @@ async fn serve<Q: Question>(
 ) {
     let client = match shake_hands(&mut stream, &config, Q::DAEMON).await {
         Ok(client) => client,
-        Err(error) => return tracing::debug!("a client was closed: {error}"),
+        Err(error) => return tracing::debug!("closed a client connection: {error}"),
     };
     let mut user =
         config.user_names.clone().zip(stream.peer_cred().ok()).map(|(names, peer)| User::new(names, peer.uid()));
@@ -435,7 +435,7 @@ async fn serve<Q: Question>(
     let permits = Arc::new(Semaphore::new(config.in_flight_max));
     let (reader, mut writer) = match quiet::split(stream) {
         Ok(halves) => halves,
-        Err(error) => return tracing::warn!("a client was closed: {error}"),
+        Err(error) => return tracing::warn!("closed a client connection: {error}"),
     };
     let mut reader = BufReader::with_capacity(READ_BYTES, reader);
     let writing = queue.write_to(&mut writer, config.stall);
@@ -463,7 +463,7 @@ async fn serve<Q: Question>(
         }
         // The client broke a rule: a last word.
         Some(Some((code, message))) => {
-            tracing::debug!("a client was closed: {message}");
+            tracing::debug!("closed a client connection: {message}");
             let reply = encode(&ApiError::new(FailKind::Usage, code, message));
             let _ = queue.push_over(Frame::numbered(CONNECTION_ID, LAST, reply));
             queue.close();
@@ -511,7 +511,7 @@ async fn read<Q: Question>(
             Err(error) => return Some(("frame_too_long", error.to_string())),
         };
         let Some((id, kind, body)) = envelope::parse_request(&bytes) else {
-            return Some(("bad_frame", "the frame is no request".to_owned()));
+            return Some(("bad_frame", "the frame is not a request".to_owned()));
         };
         if kind == KIND_CANCEL {
             if let Some(cancelled) = connection.streams().get(&id) {
@@ -549,8 +549,8 @@ async fn read<Q: Question>(
 async fn author(user: &mut User) -> Result<Arc<str>, ApiError> {
     user.name(NAME_PATIENCE).await.ok_or_else(|| {
         let uid = user.uid;
-        tracing::warn!(uid, "a write was refused: the user database does not answer");
-        let message = format!("not executed: the name of uid {uid} was not found in time; check `getent passwd {uid}`");
+        tracing::warn!(uid, "refused a write: the user database is not responding");
+        let message = format!("not executed: looking up the name of uid {uid} timed out; check `getent passwd {uid}`");
         ApiError::new(FailKind::NotExecuted, "user_lookup_timeout", message)
     })
 }

@@ -70,7 +70,7 @@ async fn a_daemon_has_a_little_less_time_than_its_client_and_says_why_it_failed(
 async fn an_answer_to_another_question_is_an_error() {
     let (_dir, _server, node) = node(|_, _| written(false)).await;
     let error = node.status().await.unwrap_err();
-    assert!(error.kind == FailKind::Internal && error.message.contains("does not belong"), "{error}");
+    assert!(error.kind == FailKind::Internal && error.message.contains("does not match the request"), "{error}");
 }
 
 #[tokio::test]
@@ -169,7 +169,7 @@ async fn who_is_not_there_is_told_at_once_or_waited_for() {
     let path = dir.path().join("node.sock");
     let node = NodeClient::new(&path, PATIENCE);
     let error = node.status().await.unwrap_err();
-    assert!(error.code == "unreachable" && error.message.starts_with("no node answers: "), "{error}");
+    assert!(error.code == "unreachable" && error.message.starts_with("no node is reachable: "), "{error}");
     let error = node.within(Duration::from_millis(60)).patient().status().await.unwrap_err();
     assert_eq!((error.kind, error.code.as_str()), (FailKind::NotExecuted, "unreachable"));
     let waiting = tokio::spawn(async move { node.patient().find("x").await });
@@ -184,7 +184,7 @@ async fn who_asks_a_node_for_the_network_is_sent_to_the_relay() {
     let (_dir, _server, node) = node(|_, _| written(false)).await;
     let relay = RelayClient::new(node.socket().await, PATIENCE);
     let error = relay.partition(PartitionCommand::Heal).await.unwrap_err();
-    assert_eq!(error, ApiError::new(FailKind::Usage, "wrong_socket", "this is a node's socket: ask the relay's"));
+    assert_eq!(error, ApiError::new(FailKind::Usage, "wrong_socket", "this is a node socket; use the relay's socket instead"));
 }
 
 fn eur() -> Asset {

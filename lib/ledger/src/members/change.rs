@@ -97,11 +97,11 @@ impl MemberChange {
     }
 
     pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let kind = reader.u8("the change")?;
+        let kind = reader.u8("change type")?;
         let name = |reader: &mut Reader<'_>| {
             NodeName::parse(reader.text8("member")?).map_err(|error| DecodeError::field("member", error))
         };
-        let key = |reader: &mut Reader<'_>| reader.array("a member's key").map(MemberKey);
+        let key = |reader: &mut Reader<'_>| reader.array("member key").map(MemberKey);
         Ok(match kind {
             1 => Self::Add {
                 name: name(reader)?,
@@ -109,18 +109,18 @@ impl MemberChange {
                 votes: match reader.u8("votes")? {
                     0 => false,
                     1 => true,
-                    other => return Err(DecodeError::field("votes", format!("{other} is neither 0 nor 1"))),
+                    other => return Err(DecodeError::field("votes", format!("expected 0 or 1, found {other}"))),
                 },
             },
-            2 => Self::Promote { number: reader.u16("a member's number")? },
+            2 => Self::Promote { number: reader.u16("member number")? },
             3 => Self::Remove { name: name(reader)? },
             4 => Self::Rekey { name: name(reader)?, key: key(reader)? },
             5 => Self::Signed { note: crate::bytes::utf8(reader.bytes16(NOTE_BYTES_MAX, "note")?, "note")?.to_owned() },
             6 => Self::Refound {
-                number: reader.u16("a member's number")?,
-                identity: Hash(reader.array("the identity")?),
+                number: reader.u16("member number")?,
+                identity: Hash(reader.array("cluster id")?),
             },
-            0 => return Err(DecodeError::field("the change", "0 is none")),
+            0 => return Err(DecodeError::field("change type", "must not be 0")),
             other => return Err(DecodeError::newer("membership change", other)),
         })
     }

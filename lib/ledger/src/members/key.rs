@@ -16,7 +16,7 @@ pub struct MemberKey(pub [u8; 32]);
 
 /// A text that is no public key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a member's key has 64 hexadecimal digits in lower case: `raftbankd --key` prints it")]
+#[error("a member key must be 64 lowercase hexadecimal digits; print it with `raftbankd --key`")]
 pub struct MemberKeyError;
 
 impl FromStr for MemberKey {

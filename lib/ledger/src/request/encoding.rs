@@ -123,7 +123,7 @@ impl Operation {
                 // So nothing is read within itself without end.
                 let verb = verb(reader, "verb of the original")?;
                 if !matches!(verb, Verb::Transfer | Verb::Credit | Verb::Debit | Verb::Linked | Verb::Pending) {
-                    return Err(DecodeError::field("original", "it moved no money that can be given back"));
+                    return Err(DecodeError::field("original", "it is not a refundable payment"));
                 }
                 let date = Day::read(reader)?;
                 let operation = Self::read(verb, reader)?;
@@ -143,7 +143,7 @@ impl Operation {
 
 pub(super) fn verb(reader: &mut Reader<'_>, field: &'static str) -> Result<Verb, DecodeError> {
     match reader.u8(field)? {
-        0 => Err(DecodeError::field(field, "0 is none")),
+        0 => Err(DecodeError::field(field, "must not be 0")),
         byte => Verb::from_byte(byte).ok_or_else(|| DecodeError::newer("verb", byte)),
     }
 }

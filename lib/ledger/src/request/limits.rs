@@ -33,7 +33,7 @@ impl Original {
             (operation, Some(amount)) => operation.payment().is_some_and(|(.., whole)| whole.asset == amount.asset),
             _ => false,
         };
-        if fits { Ok(()) } else { Err(DecodeError::field("original", "it cannot be reversed by this much")) }
+        if fits { Ok(()) } else { Err(DecodeError::field("original", "the refund amount is not valid for this payment")) }
     }
 }
 
@@ -56,9 +56,9 @@ impl Operation {
                 memo_fits(memo)?;
             }
             Self::Open { overdraft, .. } | Self::Overdraft { overdraft, .. } if *overdraft > OVERDRAFT_UNLIMITED => {
-                return Err(DecodeError::field("overdraft", format!("{overdraft}; at most {OVERDRAFT_UNLIMITED}")));
+                return Err(DecodeError::field("overdraft", format!("{overdraft} exceeds the maximum of {OVERDRAFT_UNLIMITED}")));
             }
-            Self::Asset(Asset::NONE) => return Err(DecodeError::field("asset", "a code is expected")),
+            Self::Asset(Asset::NONE) => return Err(DecodeError::field("asset", "an asset code is required")),
             Self::Put { key, value } => {
                 bounded("key", key.len(), 1, KEY_BYTES_MAX, "bytes")?;
                 bounded("value", value.len(), 0, VALUE_BYTES_MAX, "bytes")?;
@@ -78,7 +78,7 @@ impl Operation {
                 bounded("note", note.len(), 0, NOTE_BYTES_MAX, "bytes")?;
             }
             Self::Member(MemberChange::Refound { identity: Hash::ZERO, .. }) => {
-                return Err(DecodeError::field("identity", "zeros are none"));
+                return Err(DecodeError::field("identity", "must not be all zeros"));
             }
             Self::Open { .. }
             | Self::Void { .. }
@@ -93,7 +93,7 @@ impl Operation {
     /// Checks that it can have this value date.
     pub(super) fn check_date(&self, date: Option<Day>) -> Result<(), DecodeError> {
         if date.is_some() && !self.moves_money() {
-            return Err(DecodeError::field("date", format!("a request of the kind {} has none", self.verb())));
+            return Err(DecodeError::field("date", format!("{} requests cannot have a value date", self.verb())));
         }
         Ok(())
     }

@@ -175,14 +175,14 @@ fn bytes_that_are_no_request_say_why() {
         changed[position] = byte;
         Request::decode(&changed).unwrap_err().to_string()
     };
-    assert_eq!(Request::decode(&[]).unwrap_err().to_string(), "the bytes end inside verb");
+    assert_eq!(Request::decode(&[]).unwrap_err().to_string(), "unexpected end of data while reading verb");
     assert!(change(0, 0).contains("verb") && change(0, 15).contains("verb"));
     assert!(change(1, 0).contains("id"));
-    assert!(change(2, b' ').contains("id: a request id may not contain ' '"), "{}", change(2, b' '));
-    assert!(change(4, 1).contains("author: an author's name may not contain"), "{}", change(4, 1));
-    assert!(change(8, 1).contains("date: 1 is no day"), "{}", change(8, 1));
+    assert!(change(2, b' ').contains("id: a request id must not contain ' '"), "{}", change(2, b' '));
+    assert!(change(4, 1).contains("author: an author name must not contain"), "{}", change(4, 1));
+    assert!(change(8, 1).contains("date: 1 is not a date"), "{}", change(8, 1));
     assert!(change(10, 0xff).contains("from: not UTF-8"), "{}", change(10, 0xff));
-    assert!(change(20, 2).contains("asset: \"\" is no code"), "{}", change(20, 2));
+    assert!(change(20, 2).contains("asset: \"\" is not a valid asset code"), "{}", change(20, 2));
     assert!(change(21, 0x80).contains("amount") && change(21, 0x80).contains("too large"));
     assert!(change(29, 0xff).contains("memo: 65284 bytes; at most 256"), "{}", change(29, 0xff));
     assert!(change(31, 0xff).contains("memo: not UTF-8"));
@@ -205,7 +205,7 @@ fn a_block_is_bounded_before_it_is_read() {
     let block = genesis().block().unwrap();
     let mut bytes = block.encode();
     let count = 100..104; // after version, cluster id, height, previous, term, proposer of 7 and time
-    for (value, why) in [(u32::MAX, "at most 16384"), (16_384, "end inside"), (5, "left over"), (0, "left over")] {
+    for (value, why) in [(u32::MAX, "at most 16384"), (16_384, "unexpected end of data"), (5, "trailing bytes"), (0, "trailing bytes")] {
         bytes[count.clone()].copy_from_slice(&value.to_be_bytes());
         let error = Block::decode(&bytes).unwrap_err().to_string();
         assert!(error.contains(why), "{value}: {error}");
@@ -214,7 +214,7 @@ fn a_block_is_bounded_before_it_is_read() {
     assert!(error.contains("at most 4194304"), "{error}");
     let mut bytes = block.encode();
     bytes[3] = 2;
-    assert!(Block::decode(&bytes).unwrap_err().to_string().contains("does not know block version 2"));
+    assert!(Block::decode(&bytes).unwrap_err().to_string().contains("does not support block version 2"));
 }
 
 #[test]

@@ -259,7 +259,7 @@ async fn a_stop_answers_what_is_in_flight() {
     assert!(!bank.path.exists());
     assert!(client.call(&ask("alice"), LIMIT).await.unwrap_err().not_sent());
     let error = NodeConnection::connect(&bank.path, LIMIT).await.unwrap_err();
-    assert!(error.to_string().contains("is the daemon running"), "{error}");
+    assert!(error.to_string().contains("check that the daemon is running"), "{error}");
 }
 
 #[tokio::test]
@@ -377,7 +377,7 @@ async fn connections_are_bounded_and_told_so() {
 async fn who_wants_another_daemon_is_told_so() {
     let bank = bank(|_| {}).await;
     let error = Connection::<RelayRequest>::connect(&bank.path, LIMIT).await.unwrap_err();
-    let (code, message) = ("wrong_socket".to_owned(), "this is a node's socket: ask the relay's".to_owned());
+    let (code, message) = ("wrong_socket".to_owned(), "this is a node socket; use the relay's socket instead".to_owned());
     assert_eq!(error, ClientError::Refused { code, message });
 }
 
@@ -421,7 +421,7 @@ async fn a_server_that_never_answers_the_handshake_is_given_up() {
     assert!(error.not_sent(), "{error}");
     drop(bound);
     let error = NodeConnection::connect(&path, LIMIT).await.unwrap_err();
-    assert!(error.to_string().contains("nobody listens"), "{error}");
+    assert!(error.to_string().contains("connection refused"), "{error}");
 }
 
 #[tokio::test]
