@@ -1,13 +1,13 @@
-//! One page of the accounts, in name order. Asked by `NodeRequest::AccountPage`.
+//! Paginated account listing, for `NodeRequest::AccountPage`.
 
 use std::collections::{BTreeSet, BinaryHeap};
 
 use serde::{Deserialize, Serialize};
 
-/// The most rows in a page or in one message of a stream: about 1.2 MB with the longest names.
+/// Maximum number of rows in a page or stream message: about 1.2 MB with the longest names.
 pub const ACCOUNT_ROWS_MAX: usize = 10_000;
 
-/// Which accounts a page holds.
+/// Selects the accounts of a page.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccountQuery {
     /// Only names that sort after this one.
@@ -16,14 +16,14 @@ pub struct AccountQuery {
     pub contains: String,
     /// Only names that match one of these: a name, or a prefix followed by `*`. Empty means all.
     pub patterns: Vec<String>,
-    /// The most rows to return. Capped at [`ACCOUNT_ROWS_MAX`].
+    /// Maximum number of rows to return. Capped at [`ACCOUNT_ROWS_MAX`].
     pub limit: u32,
 }
 
-/// The answer to an [`AccountQuery`].
+/// The response to an [`AccountQuery`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccountPageReply {
-    /// Height of the last block in the balances.
+    /// The height at which the balances were read.
     pub height: u64,
     /// Names and encoded states, in name order. Includes `world` accounts that were never used.
     pub accounts: Vec<(String, Vec<u8>)>,

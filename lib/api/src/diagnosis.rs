@@ -1,4 +1,4 @@
-//! What a daemon knows of its own health, for operators. Asked by `NodeRequest::Diagnose`.
+//! A daemon's health report for operators, for `NodeRequest::Diagnose`.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,27 +11,27 @@ pub struct Diagnosis {
     pub node: String,
     /// Name and version, such as `raftbankd/0.1.0`.
     pub software: String,
-    /// The bank's identity: the hash of its block 0, unless it was founded anew.
+    /// The cluster id: the hash of block 0, unless `--refound` has replaced it.
     pub cluster_id: [u8; 32],
-    /// As in `StatusReply`, and what is in order.
+    /// The findings of `StatusReply`, plus the checks that passed.
     pub findings: Vec<Finding>,
-    /// The leader it knows.
+    /// The current leader, if known.
     pub leader: Option<String>,
-    /// Milliseconds since it started.
+    /// Uptime in milliseconds.
     pub uptime_ms: u64,
-    /// Its connections to the relays, as configured.
+    /// The node's connections to its configured relays.
     pub relays: Vec<RelayConnection>,
-    /// How long its disk takes.
+    /// Disk sync latency.
     pub syncs: SyncFigures,
-    /// Its data folder; none: it could not be looked at, or another look has not ended.
+    /// Data directory usage; `None` if it could not be read or an earlier scan is still running.
     pub folder: Option<FolderFigures>,
     /// All members in the order of their numbers, this node included.
     pub members: Vec<MemberDiagnosis>,
-    /// Accounts in the bank, `world` included once it was used.
+    /// Number of accounts, including `world` once it has been used.
     pub accounts: u64,
-    /// Bytes of memory that the node's process occupies; 0: not known.
+    /// Resident memory of the process in bytes; 0 if unknown.
     pub memory_bytes: u64,
-    /// To each of `relays` and back, in microseconds; none: not known.
+    /// Round-trip time to each of `relays` in microseconds; `None` if unknown.
     pub round_trips_us: Vec<Option<u64>>,
 }
 
@@ -40,87 +40,87 @@ pub struct Diagnosis {
 pub struct RelayConnection {
     /// `host:port`, as configured.
     pub address: String,
-    /// The relay has let the node in and has not gone since.
+    /// Whether the node is admitted and still connected.
     pub connected: bool,
-    /// Why it does not let the node in, or, if connected, why it cannot serve the current members.
+    /// Why the relay refuses the node or, if connected, why it cannot serve the current members.
     pub refused: Option<String>,
 }
 
-/// How long syncs of the data folder took.
+/// Sync latency of the data directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SyncFigures {
     /// Syncs since the node started.
     pub count: u64,
-    /// So many of the last ones are in the figures below.
+    /// Number of recent syncs that the percentiles cover.
     pub window: u32,
-    /// Half of them took no longer, in microseconds.
+    /// Median in microseconds.
     pub p50_us: u64,
-    /// 99 of 100 took no longer, in microseconds.
+    /// 99th percentile in microseconds.
     pub p99_us: u64,
-    /// None took longer, in microseconds.
+    /// Maximum in microseconds.
     pub max_us: u64,
 }
 
-/// A node's data folder and the file system it is on.
+/// Usage of a node's data directory and its file system.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FolderFigures {
-    /// Bytes of the files in it.
+    /// Total size of the directory's files.
     pub used_bytes: u64,
-    /// Bytes that the node may still write.
+    /// Space available to the node.
     pub free_bytes: u64,
-    /// Bytes of the file system.
+    /// Size of the file system.
     pub total_bytes: u64,
 }
 
 /// A member as a node sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberDiagnosis {
-    /// Its id.
+    /// The member's name.
     pub id: String,
-    /// It is the node that answers.
+    /// Whether this is the responding node.
     pub own: bool,
-    /// It was heard lately.
+    /// Whether the member was heard from recently.
     pub reachable: bool,
-    /// Its height when it was last heard.
+    /// Its last reported height.
     pub height: u64,
-    /// Its clock minus that of the node that answers, in milliseconds; none: not heard.
+    /// Its clock minus the responding node's, in milliseconds; `None` if it has not been heard from.
     pub clock_offset_ms: Option<i64>,
-    /// Name and version, as it told; none: not told, as by an older one.
+    /// Its reported name and version; `None` if it reported none, as older versions do.
     pub software: Option<String>,
-    /// When it was last heard, in milliseconds before now; none: never since this node started.
+    /// Milliseconds since it was last heard from; `None` if not since this node started.
     pub heard_ms: Option<u64>,
-    /// The random number that its data folder was born with, as far as known.
+    /// The random id assigned when its data directory was created, if known.
     pub incarnation: Option<u64>,
-    /// Why its last frame was not accepted; none: it was.
+    /// Why its last frame was rejected; `None` if it was accepted.
     pub refused: Option<Refused>,
-    /// What was dropped of it since the node that answers started, one for each reason.
+    /// Its frames dropped since the responding node started, by reason.
     pub dropped: Vec<Dropped>,
 }
 
 /// Frames of a member that were dropped for one reason.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dropped {
-    /// How many.
+    /// Number of frames.
     pub times: u64,
-    /// Why, and when last.
+    /// The reason and the time of the latest occurrence.
     pub refused: Refused,
 }
 
-/// Why somebody was not let in.
+/// Why a peer or frame was rejected.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refused {
-    /// For programs: `other_cluster`, `other_incarnation`, `other_members`, …
+    /// Machine-readable code, such as `other_cluster`, `other_incarnation` or `other_members`.
     pub code: String,
-    /// For people.
+    /// Human-readable explanation.
     pub message: String,
-    /// When, in milliseconds before now.
+    /// Milliseconds since it happened.
     pub ago_ms: u64,
 }
 
-/// Longest name and version that is kept of another program, in bytes.
+/// Maximum stored length of another program's name and version, in bytes.
 pub const SOFTWARE_BYTES_MAX: usize = 64;
 
-/// A stranger's text made fit to be shown: printable ASCII, bounded.
+/// Sanitizes untrusted text for display: truncates it and replaces everything but printable ASCII.
 pub fn printable(text: &str, bytes_max: usize) -> String {
     text.chars().take(bytes_max).map(|c| if c.is_ascii_graphic() || c == ' ' { c } else { '?' }).collect()
 }

@@ -1,17 +1,17 @@
-//! What a node knows to be wrong, or `bankctl doctor` has found, in words for people.
+//! Health findings, reported by a node or by `bankctl doctor`.
 
 use serde::{Deserialize, Serialize};
 
-/// How bad a finding is.
+/// The severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Level {
-    /// As it should be.
+    /// The check passed.
     Ok,
-    /// Worth knowing; or it could not be seen.
+    /// Informational, or the check could not be run.
     Note,
-    /// It works, and may not for long.
+    /// Working, but at risk.
     Warning,
-    /// It does not work, or not safely.
+    /// Not working, or not safe.
     Problem,
 }
 
@@ -27,36 +27,36 @@ impl Level {
     }
 }
 
-/// What was found about one thing.
+/// The result of one check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
-    /// `GROUP.THING`, for scripts; stable.
+    /// Stable machine-readable name, as `GROUP.THING`.
     pub check: String,
-    /// How bad it is.
+    /// The severity.
     pub level: Level,
-    /// What is the case.
+    /// What was observed.
     pub message: String,
-    /// What helps.
+    /// How to fix it.
     pub remedy: Option<String>,
 }
 
 impl Finding {
-    /// All is well.
+    /// A passed check.
     pub fn ok(check: &str, message: impl Into<String>) -> Self {
         Self { check: check.to_owned(), level: Level::Ok, message: message.into(), remedy: None }
     }
 
-    /// Nothing needs to be done.
+    /// A finding that needs no action.
     pub fn note(check: &str, message: impl Into<String>) -> Self {
         Self { level: Level::Note, ..Self::ok(check, message) }
     }
 
-    /// Somebody should look at it.
+    /// A finding that needs attention.
     pub fn warning(check: &str, message: impl Into<String>, remedy: impl Into<String>) -> Self {
         Self { level: Level::Warning, remedy: Some(remedy.into()), ..Self::ok(check, message) }
     }
 
-    /// Somebody has to act.
+    /// A finding that requires action.
     pub fn problem(check: &str, message: impl Into<String>, remedy: impl Into<String>) -> Self {
         Self { level: Level::Problem, ..Self::warning(check, message, remedy) }
     }

@@ -1,29 +1,29 @@
-//! What accounts hold for pending transfers.
+//! Holds (pending transfers).
 
 use serde::{Deserialize, Serialize};
 
-/// Most rows of one answer, and most ids of one question.
+/// Maximum number of rows in a response, and of ids in a request.
 pub const HELD_ROWS_MAX: usize = 1_000;
 
-/// Pending transfers, at most [`HELD_ROWS_MAX`].
+/// A page of at most [`HELD_ROWS_MAX`] holds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HeldReply {
-    /// Height of the last block in them.
+    /// The height at which the holds were read.
     pub height: u64,
-    /// Time of that block, in Unix milliseconds: what the chain takes for now.
+    /// Timestamp of that block in Unix milliseconds, which is the ledger's current time.
     pub time_ms: u64,
-    /// In the order in which they expire.
+    /// Sorted by expiry time.
     pub rows: Vec<HeldRow>,
-    /// There may be more behind this place.
+    /// Cursor for the next page, if there may be one.
     pub next: Option<(u64, String)>,
 }
 
-/// A pending transfer.
+/// A hold.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HeldRow {
-    /// The id of the request that made it.
+    /// The id of the request that created the hold.
     pub id: String,
-    /// The ledger's canonical bytes of it.
+    /// The canonically encoded hold.
     #[serde(with = "serde_bytes")]
     pub pending: Vec<u8>,
 }

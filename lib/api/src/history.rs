@@ -1,30 +1,30 @@
-//! Reads of the past: old balances, movements and verification.
+//! Historical reads: past balances, movements and chain verification.
 
 use serde::{Deserialize, Serialize};
 
-/// An account's balance after a block, with what proves it.
+/// An account's balance after a block, with its state proof.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BalanceAtReply {
     /// The account's name.
     pub account: String,
-    /// The ledger's canonical bytes of its state; none: there was no such account.
+    /// The canonically encoded account state; `None` if the account did not exist.
     pub state: Option<Vec<u8>>,
     /// The block's height.
     pub height: u64,
-    /// Where another leaf stands in the place of an account that does not exist: its key and its value's hash.
+    /// For a non-membership proof: the key and value hash of the leaf found on the account's path.
     pub other: Option<([u8; 32], [u8; 32])>,
-    /// Sibling subtrees from the account's place up to the root.
+    /// Sibling hashes from the account's leaf up to the root.
     pub siblings: Vec<[u8; 32]>,
 }
 
-/// Where a span of time begins or ends. Days go by value dates, heights and times by blocks.
+/// One end of a range. Days select by value date; heights and times select by block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum When {
     /// A block.
     Height(u64),
-    /// The first block from then on, or the last one until then: Unix time in milliseconds.
+    /// Unix time in milliseconds: the first block at or after it (start), or the last at or before it (end).
     Time(u64),
-    /// A day, as the number that its digits make, such as 20261130.
+    /// A date as `YYYYMMDD`, such as 20261130.
     Day(u32),
 }
 
@@ -34,53 +34,53 @@ impl From<u64> for When {
     }
 }
 
-/// A request that concerns an account.
+/// A request that involves an account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MovementRow {
-    /// Height of its block.
+    /// Height of the containing block.
     pub height: u64,
-    /// Its place in the block, from 0.
+    /// Zero-based index in the block.
     pub index: u32,
     /// Time of the block, in Unix milliseconds.
     pub time_ms: u64,
-    /// The ledger's canonical bytes of the request with its outcome.
+    /// The canonically encoded request and its outcome.
     #[serde(with = "serde_bytes")]
     pub entry: Vec<u8>,
-    /// The pending transfer that it posts or voids: the ledger's canonical bytes, as it was made, and its memo.
+    /// The hold that it posts or voids, canonically encoded as it was created, and the hold's memo.
     pub hold: Option<(Vec<u8>, String)>,
 }
 
-/// What lies around the movements of a span.
+/// The totals before and after a range of movements.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MovedReply {
-    /// First height that was looked at for the span.
+    /// First height scanned.
     pub from: u64,
-    /// The last one.
+    /// Last height scanned.
     pub to: u64,
-    /// What had come to the account before the span, in the smallest unit.
+    /// Net change of the account before the range, in minor units.
     pub before: i128,
-    /// What came to it after the span, up to the last height.
+    /// Net change after the range, up to the last height.
     pub after: i128,
-    /// The ledger's canonical bytes of the account's state after the last height; `None`: there was no such account, or none
-    /// was asked for.
+    /// The canonically encoded account state after the last height; `None` if the account did not exist or none was
+    /// requested.
     pub state: Option<Vec<u8>>,
 }
 
 /// The result of a verification.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VerifiedReply {
-    /// Nothing is wrong.
+    /// Whether verification passed.
     pub ok: bool,
     /// Height of the last block that was verified.
     pub height: u64,
-    /// Its hash.
+    /// Hash of that block.
     pub head: [u8; 32],
-    /// Blocks executed again, block 0 included.
+    /// Number of blocks re-executed, including block 0.
     pub blocks: u64,
-    /// Requests in them.
+    /// Number of requests in those blocks.
     pub transactions: u64,
-    /// Entries in the log that are not known to be committed; not verified.
+    /// Number of log entries not known to be committed. These are not verified.
     pub uncommitted: u64,
-    /// What is wrong.
+    /// Why verification failed.
     pub problem: Option<String>,
 }

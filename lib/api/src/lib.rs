@@ -1,8 +1,9 @@
-//! What clients ask on the Unix sockets of nodes and of the relay, and what is answered.
+//! The request and response types of the node and relay Unix sockets.
 //!
-//! Shapes only: requests and blocks travel as the ledger's canonical bytes, names as plain text that the receiver
-//! checks. Released types are append-only, because the encoding is positional: a new variant goes to the end of its enum,
-//! a struct never gains a field, and a reply uses only variants that the request's level knows.
+//! This crate only defines message shapes. Ledger requests and blocks travel in their canonical encoding, and names as
+//! plain text that the receiver validates. Released types are append-only, because the encoding is positional: a new
+//! variant goes at the end of its enum, a struct never gains a field, and a response uses only variants known at the
+//! request's feature level.
 #![forbid(unsafe_code)]
 
 mod account_page;
@@ -61,10 +62,10 @@ pub const REPLY_BYTES_MAX: u32 = 8 << 20;
 /// Size limit of a frame between a node and a relay, in bytes after the length prefix.
 pub const PEER_BYTES_MAX: u32 = 8 << 20;
 
-/// The code of a refusal whose daemon is about to end: another one may soon serve its socket.
+/// Error code: the daemon is shutting down. Its successor may soon serve the same socket.
 pub const STOPPING: &str = "stopping";
 
-/// Who serves a socket.
+/// The kind of daemon behind a socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Daemon {
     /// A node.
@@ -73,20 +74,20 @@ pub enum Daemon {
     Relay,
 }
 
-/// What one kind of daemon can be asked.
+/// The request type of one kind of daemon.
 pub trait Question: Serialize + DeserializeOwned + Clone + Debug + Send + Sync + 'static {
-    /// What it answers.
+    /// The response type.
     type Reply: Reply;
-    /// Who answers.
+    /// The daemon that serves these requests.
     const DAEMON: Daemon;
 
-    /// Nobody may say that it did nothing, only because no answer came.
+    /// Whether this is a write, whose outcome is unknown if no response arrives.
     fn writes(&self) -> bool {
         false
     }
 
-    /// The lowest feature level whose daemons know this request. One of level 1 would close the connection instead of
-    /// answering [`UNSUPPORTED`], so a client does not send it what it cannot know.
+    /// The lowest feature level that supports this request. A level 1 daemon closes the connection on an unknown
+    /// request instead of responding with [`UNSUPPORTED`], so clients check this before sending.
     fn level(&self) -> u32 {
         1
     }
@@ -96,16 +97,16 @@ pub trait Question: Serialize + DeserializeOwned + Clone + Debug + Send + Sync +
         None
     }
 
-    /// Says who asks, where that makes a difference.
+    /// Sets the author, if the request has one.
     fn set_author(&mut self, _: &str) {}
 
-    /// Says how long the answer may take, where that makes a difference.
+    /// Sets the timeout, if the request has one.
     fn set_timeout_ms(&mut self, _: u32) {}
 }
 
-/// What one kind of daemon answers.
+/// The response type of one kind of daemon.
 pub trait Reply: Serialize + DeserializeOwned + Debug + From<ApiError> + Send + 'static {
-    /// The daemon's word that it failed.
+    /// The error, if this response is a failure.
     fn error(&self) -> Option<&ApiError>;
 
     /// The cluster identity in a reply to [`Question::about_cluster`].
@@ -113,10 +114,10 @@ pub trait Reply: Serialize + DeserializeOwned + Debug + From<ApiError> + Send + 
         None
     }
 
-    /// That word is an error.
+    /// Converts a failure response into `Err`.
     ///
     /// # Errors
-    /// That error.
+    /// The daemon's error.
     fn into_result(self) -> Result<Self, ApiError> {
         match self.error() {
             Some(error) => Err(error.clone()),
@@ -125,15 +126,15 @@ pub trait Reply: Serialize + DeserializeOwned + Debug + From<ApiError> + Send + 
     }
 }
 
-/// Why a request has no outcome and no answer.
+/// Why a request failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Error)]
 #[error("{message}")]
 pub struct ApiError {
-    /// What that means for the caller.
+    /// What the failure means for the caller.
     pub kind: FailKind,
-    /// For programs, in snake case.
+    /// Machine-readable code in snake case.
     pub code: String,
-    /// For people: what is wrong and what to do.
+    /// Human-readable cause and remedy.
     pub message: String,
 }
 
@@ -150,18 +151,18 @@ impl ApiError {
         Err(Self::new(FailKind::NotExecuted, "lagging", message))
     }
 
-    /// A failure.
+    /// Creates an error.
     pub fn new(kind: FailKind, code: &str, message: impl Into<String>) -> Self {
         Self { kind, code: code.to_owned(), message: message.into() }
     }
 
-    /// The daemon with this name and version does not know a request.
+    /// The error for a request that the daemon with this name and version does not support.
     pub fn unsupported(software: &str) -> Self {
         let message = format!("{software} does not support this request: upgrade it, or use an upgraded node");
         Self::new(FailKind::Usage, UNSUPPORTED, message)
     }
 
-    /// The daemon is about to end. Asked again, the next one on its socket answers.
+    /// Whether the daemon is shutting down. A retry may reach its successor on the same socket.
     pub fn is_stopping(&self) -> bool {
         matches!(self.kind, FailKind::NotExecuted | FailKind::Unknown) && self.code == STOPPING
     }
@@ -172,15 +173,15 @@ impl ApiError {
 pub enum FailKind {
     /// The request is malformed (exit code 2).
     Usage,
-    /// The bank says no, without a record (3).
+    /// The request was refused, and the refusal is not recorded (3).
     Refused,
-    /// This attempt did nothing and never will (4). Of an earlier attempt it says nothing.
+    /// This attempt had no effect and never will (4). An earlier attempt may still commit.
     NotExecuted,
-    /// It may yet commit; ask again with the same id (5).
+    /// The request may still commit; retry with the same id (5).
     Unknown,
-    /// Damage was found (6).
+    /// Corruption was detected (6).
     Corruption,
-    /// Something that must not happen (1).
+    /// An internal error (1).
     Internal,
 }
 

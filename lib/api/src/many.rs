@@ -1,20 +1,20 @@
-//! Many requests in one frame: each after its length (`u32`, big-endian), one behind the other.
+//! Batch encoding: a sequence of requests, each prefixed with its length as a big-endian `u32`.
 
 use thiserror::Error;
 
 use crate::REQUEST_BYTES_MAX;
 
-/// Most requests of a batch.
+/// Maximum number of requests in a batch.
 pub const MANY_REQUESTS_MAX: usize = 8_192;
-/// Most bytes of a batch, lengths included: what fits into a client's frame, with room for its head.
+/// Maximum batch size including length prefixes: a client frame minus room for its header.
 pub const MANY_BYTES_MAX: usize = REQUEST_BYTES_MAX as usize - 64;
-/// The length in front of each request.
+/// Size of each length prefix.
 const LENGTH_BYTES: usize = 4;
 
-/// Bytes that are no batch.
+/// Why a batch is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum ManyError {
-    /// None at all.
+    /// The batch is empty.
     #[error("a batch must contain at least one request")]
     Empty,
     /// More than [`MANY_REQUESTS_MAX`].
@@ -23,7 +23,7 @@ pub enum ManyError {
     /// More than [`MANY_BYTES_MAX`].
     #[error("the batch is {0} bytes, above the limit of {MANY_BYTES_MAX}; split it")]
     TooLong(usize),
-    /// A length that reaches beyond the end.
+    /// A length prefix points past the end.
     #[error("the batch is truncated in request {0} (counting from 0)")]
     Torn(usize),
 }
@@ -36,7 +36,7 @@ pub struct Many {
 }
 
 impl Many {
-    /// Appends a request. False: it does not fit any more, and nothing has changed.
+    /// Appends a request. Returns false, leaving the batch unchanged, if it does not fit.
     pub fn push(&mut self, request: &[u8]) -> bool {
         let fits = self.count < MANY_REQUESTS_MAX && self.bytes.len() + LENGTH_BYTES + request.len() <= MANY_BYTES_MAX;
         if fits {
@@ -48,26 +48,26 @@ impl Many {
         fits
     }
 
-    /// How many requests it has.
+    /// Number of requests.
     pub fn len(&self) -> usize {
         self.count
     }
 
-    /// It has none.
+    /// Whether the batch is empty.
     pub fn is_empty(&self) -> bool {
         self.count == 0
     }
 
-    /// Its bytes.
+    /// The encoded batch.
     pub fn into_bytes(self) -> Vec<u8> {
         self.bytes
     }
 }
 
-/// The requests of a batch.
+/// Splits a batch into its requests.
 ///
 /// # Errors
-/// Anything that [`Many`] would not have built. Nothing is allocated on the word of a length.
+/// Any input that [`Many`] would not produce. Length prefixes are never trusted for allocation.
 pub fn unpack(bytes: &[u8]) -> Result<Vec<&[u8]>, ManyError> {
     if bytes.len() > MANY_BYTES_MAX {
         return Err(ManyError::TooLong(bytes.len()));

@@ -1,51 +1,51 @@
-//! What waits at a node.
+//! A node's request queue.
 
 use serde::{Deserialize, Serialize};
 
 use crate::NodeRequest;
 
-/// Most rows of an answer.
+/// Maximum number of rows in a response.
 pub const QUEUE_ROWS_MAX: usize = 1_000;
 
-/// The requests that a node owes an answer for.
+/// The requests that a node has not responded to yet.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct QueueReply {
     /// The node.
     pub node: String,
-    /// The leader that it follows; itself if it leads.
+    /// The current leader, which may be this node.
     pub leader: Option<String>,
-    /// How many there are; a batch counts as its requests.
+    /// Total number of requests, counting each request of a batch.
     pub total: u64,
-    /// The oldest of them, at most [`QUEUE_ROWS_MAX`], and fewer if they are long.
+    /// The oldest requests: at most [`QUEUE_ROWS_MAX`], fewer if they are large.
     pub rows: Vec<QueueRow>,
 }
 
-/// A request that waits, or is in flight.
+/// A queued or in-flight request.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct QueueRow {
-    /// What is asked, and how long its client still waits. Of a batch one `Write` for each request.
+    /// The request, with its remaining timeout. A batch appears as one `Write` per request.
     pub request: NodeRequest,
-    /// The node that was asked first.
+    /// The node that received it from the client.
     pub asked_at: String,
-    /// Where it is.
+    /// The stage it has reached.
     pub place: QueuePlace,
-    /// How long it has been at the node that tells this, in milliseconds.
+    /// Time spent at the reporting node, in milliseconds.
     pub waited_ms: u64,
 }
 
-/// Where a request is.
+/// The stage that a request has reached.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum QueuePlace {
-    /// This node knows no leader that it could be sent to.
+    /// This node knows no leader to forward it to.
     Waiting,
-    /// It was sent to the leader.
+    /// Forwarded to the leader.
     Forwarded {
         /// The leader's name.
         to: String,
     },
-    /// This node leads: the request waits for the next block, or for a majority.
+    /// Queued at this node, the leader, for the next block or for a quorum.
     Queued,
-    /// It is in a block that is not committed yet.
+    /// In a block that is not committed yet.
     InBlock,
 }
 

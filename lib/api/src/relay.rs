@@ -1,19 +1,19 @@
-//! What is asked of the relay, and what it answers.
+//! Requests to a relay, and its responses.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{ApiError, Daemon, Question, Refused, Reply};
 
-/// What a client asks the relay.
+/// A request to a relay.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum RelayRequest {
-    /// Its state. Answered by `Status`.
+    /// Reads the relay's status. Response: `Status`.
     Status,
-    /// Its health. Answered by `Diagnosis`.
+    /// Reads the relay's health. Response: `Diagnosis`.
     Diagnose,
-    /// Answered by `Partition`.
+    /// Shows or changes the injected partition. Response: `Partition`.
     Partition(PartitionCommand),
-    /// Answered by `Link`.
+    /// Shows or changes the injected link faults. Response: `Link`.
     Link(LinkCommand),
 }
 
@@ -22,16 +22,16 @@ impl Question for RelayRequest {
     const DAEMON: Daemon = Daemon::Relay;
 }
 
-/// What the relay answers.
+/// A relay's response.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum RelayReply {
-    /// Nothing was done. It may answer anything.
+    /// The request had no effect. Any request may get this response.
     Failed(ApiError),
     /// The relay's state.
     Status(RelayStatusReply),
     /// The relay's health.
     Diagnosis(RelayDiagnosis),
-    /// Who reaches whom.
+    /// The current partition.
     Partition(PartitionReply),
     /// Cuts, delay and loss.
     Link(LinkReply),
@@ -49,28 +49,28 @@ impl Reply for RelayReply {
     }
 }
 
-/// What is done about the partition.
+/// A command for the injected network partition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PartitionCommand {
-    /// Show it.
+    /// Show the partition.
     Show,
-    /// Carry messages within groups only; messages across that wait in the relay are dropped.
+    /// Forward messages only within groups. Queued messages between groups are dropped.
     Set {
         /// `n1,n2/n3`: every member exactly once.
         groups: String,
-        /// Heals by itself after so many milliseconds.
+        /// Heal automatically after this many milliseconds.
         for_ms: Option<u64>,
     },
-    /// All members are in one group again. Cuts, delay and loss stay.
+    /// Remove the partition. Cuts, delay and loss remain.
     Heal,
 }
 
-/// What is done about single links, delay and loss.
+/// A command for injected link faults: cuts, delay and loss.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum LinkCommand {
-    /// Show them.
+    /// Show the link faults.
     Show,
-    /// Carry nothing more from `a` to `b`, nor from `b` to `a` unless `one_way`.
+    /// Drop all messages from `a` to `b`, and from `b` to `a` unless `one_way` is set.
     Cut {
         /// A member.
         a: String,
@@ -78,7 +78,7 @@ pub enum LinkCommand {
         b: String,
         /// Only from `a` to `b`.
         one_way: bool,
-        /// Heals by itself after so many milliseconds.
+        /// Heal automatically after this many milliseconds.
         for_ms: Option<u64>,
     },
     /// Removes the cuts between `a` and `b`, in both directions.
@@ -88,20 +88,20 @@ pub enum LinkCommand {
         /// Another member.
         b: String,
     },
-    /// Holds each message back for its own random time; messages may overtake each other. 0 and 0: no delay.
+    /// Delays each message by an independent random time, which may reorder messages. 0 and 0 turn the delay off.
     Delay {
-        /// Shortest time, in milliseconds.
+        /// Minimum delay in milliseconds.
         min_ms: u32,
-        /// Longest time, in milliseconds.
+        /// Maximum delay in milliseconds.
         max_ms: u32,
-        /// Ends by itself after so many milliseconds.
+        /// End automatically after this many milliseconds.
         for_ms: Option<u64>,
     },
-    /// Drops this part of all messages, each by its own chance.
+    /// Drops each message independently with this probability.
     Loss {
         /// 0 to 100.
         percent: f64,
-        /// Ends by itself after so many milliseconds.
+        /// End automatically after this many milliseconds.
         for_ms: Option<u64>,
     },
     /// Removes all cuts, the delay and the loss. The partition stays.
@@ -111,39 +111,39 @@ pub enum LinkCommand {
 /// The relay's partition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartitionReply {
-    /// One group with all members: no partition.
+    /// The groups. A single group of all members means no partition.
     pub groups: Vec<Vec<String>>,
-    /// When it heals by itself, in milliseconds from now.
+    /// Milliseconds until it heals automatically.
     pub heals_in_ms: Option<u64>,
-    /// Addresses of other relays that don't know of it (yet): there it does not hold.
+    /// Addresses of other relays that have not applied this setting yet.
     pub not_at: Vec<String>,
 }
 
 /// Cuts, delay and loss at the relay.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LinkReply {
-    /// Directed links that carry nothing.
+    /// The directed links that are cut.
     pub cuts: Vec<LinkCut>,
-    /// Shortest and longest delay, in milliseconds.
+    /// Minimum and maximum delay in milliseconds.
     pub delay_ms: (u32, u32),
-    /// When the delay ends by itself, in milliseconds from now.
+    /// Milliseconds until the delay ends automatically.
     pub delay_ends_in_ms: Option<u64>,
-    /// Part of all messages that is dropped, 0 to 100.
+    /// Percentage of messages dropped, 0 to 100.
     pub loss_percent: f64,
-    /// When the loss ends by itself, in milliseconds from now.
+    /// Milliseconds until the loss ends automatically.
     pub loss_ends_in_ms: Option<u64>,
-    /// As for a partition.
+    /// See [`PartitionReply::not_at`].
     pub not_at: Vec<String>,
 }
 
-/// One direction of one link that carries nothing.
+/// One direction of a cut link.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LinkCut {
     /// The sender.
     pub from: String,
     /// The receiver.
     pub to: String,
-    /// When it heals by itself, in milliseconds from now.
+    /// Milliseconds until it heals automatically.
     pub heals_in_ms: Option<u64>,
 }
 
@@ -152,39 +152,39 @@ pub struct LinkCut {
 pub struct RelayStatusReply {
     /// Name and version.
     pub software: String,
-    /// Milliseconds since it started.
+    /// Uptime in milliseconds.
     pub uptime_ms: u64,
-    /// The bank it serves; none: too few members have come yet to say which.
+    /// The cluster it serves; `None` until enough members have connected to determine it.
     pub cluster_id: Option<[u8; 32]>,
     /// All members, and which of them are connected.
     pub members: Vec<RelayMember>,
-    /// A partition, a cut, a delay or a loss is set.
+    /// Whether any fault is injected: partition, cut, delay or loss.
     pub faults: bool,
-    /// What it has carried and dropped since it started.
+    /// Message counters since startup.
     pub counters: RelayCounters,
 }
 
 /// A member as the relay sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RelayMember {
-    /// Its id.
+    /// The member's name.
     pub id: String,
-    /// It is connected.
+    /// Whether it is connected.
     pub connected: bool,
     /// Its software while it is connected, else empty.
     pub software: String,
-    /// Messages that wait to be written to it.
+    /// Number of messages queued for it.
     pub queued: u64,
 }
 
-/// Messages since the relay started.
+/// Message counters since the relay started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RelayCounters {
-    /// Handed to their destination's connection.
+    /// Forwarded to the destination's connection.
     pub forwarded: u64,
-    /// Bytes of those.
+    /// Total size of the forwarded messages.
     pub forwarded_bytes: u64,
-    /// Held back by a delay at this moment.
+    /// Currently delayed.
     pub delayed_now: u64,
     /// Dropped between groups of a partition.
     pub dropped_partition: u64,
@@ -192,7 +192,7 @@ pub struct RelayCounters {
     pub dropped_cut: u64,
     /// Dropped by loss.
     pub dropped_loss: u64,
-    /// Dropped because too much waited for the destination already.
+    /// Dropped because the destination's queue was full.
     pub dropped_overflow: u64,
     /// Dropped because the destination is not connected, or does not exist.
     pub dropped_absent: u64,
@@ -201,19 +201,19 @@ pub struct RelayCounters {
 /// The relay's health.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RelayDiagnosis {
-    /// Its state.
+    /// The relay's status.
     pub status: RelayStatusReply,
-    /// Nodes that were not let in and are not connected now, the newest last; at most 16.
+    /// Up to 16 refused nodes that are not connected now, newest last.
     pub refused: Vec<RefusedNode>,
 }
 
-/// A node that the relay did not let in.
+/// A node that the relay refused to admit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RefusedNode {
-    /// What it calls itself.
+    /// The name it claimed.
     pub node: String,
-    /// How often it was refused for this reason in a row.
+    /// Number of consecutive refusals for this reason.
     pub times: u64,
-    /// Why, and when last.
+    /// The reason and the time of the latest occurrence.
     pub refused: Refused,
 }

@@ -3,7 +3,7 @@
 //! [`RelayConnection::refused`](crate::RelayConnection::refused) is released as free text and cannot take a code, so
 //! each problem is recognised by the first words of its message.
 
-/// Makes a relay learn the members anew.
+/// The command that resets a relay's member list.
 const RESET: &str = "rm /var/lib/raftbank-relay/members && systemctl restart raftbank-relayd (on the relay's machine; the \
                      file is in its relay.data_dir)";
 
@@ -12,14 +12,14 @@ const RESET: &str = "rm /var/lib/raftbank-relay/members && systemctl restart raf
 pub enum RelayProblem {
     /// The relay has another cluster identity than the node, as after `--refound`.
     OtherCluster,
-    /// The relay's member list is older than the node's, and no majority of that list has confirmed the newer one.
+    /// The relay's member list is older than the node's, and no quorum of that list has confirmed the newer one.
     StaleMembers,
     /// The relay keeps closing the connection after the first handshake message.
     WrongSecret,
 }
 
 impl RelayProblem {
-    /// All of them, the most dangerous first.
+    /// All problems, most severe first.
     pub const ALL: [Self; 3] = [Self::OtherCluster, Self::StaleMembers, Self::WrongSecret];
 
     /// The problem that a message describes.

@@ -10,16 +10,17 @@ use crate::{
     Written,
 };
 
-/// What a node answers.
+/// A node's response.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum NodeReply {
-    /// No outcome was recorded by this request (or nobody knows: [`crate::FailKind::Unknown`]). It may answer anything.
+    /// The request recorded no outcome, or its outcome is unknown ([`crate::FailKind::Unknown`]). Any request may get
+    /// this response.
     Failed(ApiError),
     /// The recorded outcome of a write.
     Written(Written),
-    /// What became of the requests of a batch.
+    /// The results of a batch.
     WrittenMany {
-        /// One each, in their order.
+        /// One result per request, in order.
         results: Vec<WriteResult>,
     },
     /// An account's balance.
@@ -30,42 +31,42 @@ pub enum NodeReply {
     Value(ValueReply),
     /// An account's balance after a block.
     BalanceAt(BalanceAtReply),
-    /// Pending transfers.
+    /// A list of holds.
     Held(HeldReply),
     /// A node's state.
     Status(StatusReply),
     /// A node's health.
     Diagnosis(Box<Diagnosis>),
-    /// Something happened.
+    /// An event of a watch stream.
     Event(WatchEvent),
-    /// Where a request stands in the chain.
+    /// A request's position in the chain.
     Found {
-        /// Height of its block.
+        /// Height of the containing block.
         height: u64,
-        /// Its place in that block, from 0.
+        /// Zero-based index in the block.
         index: u32,
     },
     /// A block.
     Block {
-        /// Its canonical bytes.
+        /// The canonically encoded block.
         #[serde(with = "serde_bytes")]
         bytes: Vec<u8>,
     },
     /// The stream is complete.
     End {
-        /// How many blocks or changes it had.
+        /// Number of blocks or changes in the stream.
         count: u64,
     },
-    /// How far a verification has come.
+    /// Progress of a long-running request.
     Progress {
-        /// Blocks done.
+        /// Blocks processed.
         done: u64,
-        /// Blocks in all.
+        /// Total number of blocks.
         total: u64,
     },
     /// The result of a verification.
     Verified(VerifiedReply),
-    /// A head with its signatures.
+    /// A signed checkpoint.
     Checkpoint {
         /// A signed note, see docs/reference/formats.md.
         note: String,
@@ -75,12 +76,12 @@ pub enum NodeReply {
         /// In the order of RFC 6962.
         hashes: Vec<[u8; 32]>,
     },
-    /// What a new member has to know.
+    /// The data that a new member needs to join.
     Invitation {
         /// The join file, see docs/reference/formats.md. It holds a secret.
         text: String,
     },
-    /// A change of the voters.
+    /// A voter change.
     Voters {
         /// Its proof, see docs/reference/formats.md.
         proof: String,
@@ -89,40 +90,40 @@ pub enum NodeReply {
     WrittenWithBalances {
         /// As in `Written`.
         written: Written,
-        /// Of the accounts concerned, by name, right after that block. If the chain had the request before this question,
-        /// as the node has them now. Empty if it was refused.
+        /// The accounts involved, sorted by name, as of that block. For a request that was already in the chain, their
+        /// current state. Empty if the request was refused.
         balances: Vec<BalanceAfter>,
     },
-    /// The member that was asked for leads.
+    /// The requested member is now the leader.
     Leads {
-        /// Its name.
+        /// The member's name.
         node: String,
         /// Its term.
         term: u64,
     },
-    /// What waits at a node.
+    /// A node's request queue.
     Queue(QueueReply),
     /// Keys of the key-value store.
     Keys(KeysReply),
-    /// Some of what was asked for with `Movements`.
+    /// One chunk of a `Movements` stream.
     Movements {
-        /// In the order of the chain.
+        /// In chain order.
         rows: Vec<MovementRow>,
     },
-    /// The end of what was asked for with `Movements`.
+    /// The last message of a `Movements` stream.
     Moved(MovedReply),
-    /// What was given back of payments.
+    /// The refunded totals of payments.
     Returned {
-        /// One for each id, in their order: how much, in the smallest unit (of linked transfers: how many), and the last
-        /// request that gave something back. `None`: nothing was.
+        /// One row per id, in order: the refunded amount in minor units (for linked transfers, a count) and the id of
+        /// the latest refund. `None` if nothing was refunded.
         rows: Vec<Option<(u64, String)>>,
     },
-    /// What the bank counts.
+    /// The ledger's assets.
     Assets {
-        /// The ledger's canonical bytes of the list.
+        /// The canonically encoded asset list.
         #[serde(with = "serde_bytes")]
         assets: Vec<u8>,
-        /// The codes of the accounts that were asked for; `None`: this node knows no such account.
+        /// The asset code of each requested account; `None` if this node does not know the account.
         of: Vec<Option<String>>,
     },
     /// The state of a rolling upgrade.
@@ -132,9 +133,10 @@ pub enum NodeReply {
 }
 
 impl NodeReply {
-    /// The answer to a question that was sent more than once, for who asked once. The chain may have the request because
-    /// of any of those copies. So `duplicate` stays only where the client has surely asked before: in the chain up to
-    /// `height`, which was there before the question, and in a row that repeats an earlier one of its batch.
+    /// Clears `duplicate` where an internal retry may have caused it. The client submitted the request once, but any of
+    /// the copies sent on its behalf may be the one in the chain. The flag is kept only for certain duplicates: those
+    /// at or below `height`, the chain's height before the submission, and rows that repeat an earlier row of their
+    /// batch.
     #[must_use]
     pub fn without_own_copies(mut self, height: u64) -> Self {
         let mut rows = BTreeSet::new();

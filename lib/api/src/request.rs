@@ -4,244 +4,242 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Daemon, Interest, NodeReply, Question, When};
 
-/// Most accounts of a question about assets.
+/// Maximum number of accounts in an `Assets` request.
 pub const ASSETS_ASKED_MAX: usize = 10_000;
 
-/// What a client asks a node.
+/// A request to a node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum NodeRequest {
-    /// Execute a request, exactly once per id. Answered by `Written`.
+    /// Execute a request, exactly once per id. Response: `Written`.
     Write {
-        /// The ledger's canonical bytes of the request, its id included. Their author is not looked at.
+        /// The canonically encoded request, including its id. Its author field is ignored.
         #[serde(with = "serde_bytes")]
         request: Vec<u8>,
-        /// Who asks, for who may speak for others; empty: whoever sends this.
+        /// The author, if the caller may act on behalf of others. Empty means the caller.
         by: String,
-        /// How long the answer may take, in milliseconds.
+        /// Request timeout in milliseconds.
         timeout_ms: u32,
     },
-    /// Execute many requests, each exactly once per id and with an outcome of its own. Answered by `WrittenMany`, or by
-    /// `Failed`, which then speaks of all of them.
+    /// Execute a batch. Each request runs exactly once per id and has its own outcome. Response: `WrittenMany`, or
+    /// `Failed` for the whole batch.
     WriteMany {
-        /// The ledger's canonical bytes of the requests, see [`crate::Many`].
+        /// The canonically encoded requests; see [`crate::Many`].
         #[serde(with = "serde_bytes")]
         requests: Vec<u8>,
-        /// Who asks, for who may speak for others; empty: whoever sends this.
+        /// The author, if the caller may act on behalf of others. Empty means the caller.
         by: String,
-        /// How long the answer may take, in milliseconds.
+        /// Request timeout in milliseconds.
         timeout_ms: u32,
     },
-    /// An account's balance. Answered by `Balance`.
+    /// An account's balance. Response: `Balance`.
     Balance {
         /// The account's name.
         account: String,
-        /// Answer from this node's state at once, instead of linearizably.
+        /// Read this node's state immediately instead of linearizably.
         local: bool,
-        /// How long the answer may take, in milliseconds.
+        /// Request timeout in milliseconds.
         timeout_ms: u32,
     },
-    /// All accounts with their balances. Answered by `Accounts`.
+    /// All accounts with their balances. Response: `Accounts`.
     Accounts {
-        /// Answer from this node's state at once, instead of linearizably.
+        /// Read this node's state immediately instead of linearizably.
         local: bool,
-        /// How long the answer may take, in milliseconds.
+        /// Request timeout in milliseconds.
         timeout_ms: u32,
     },
-    /// The value under a key. Answered by `Value`.
+    /// The value under a key. Response: `Value`.
     Get {
         /// The key, 1–256 bytes.
         #[serde(with = "serde_bytes")]
         key: Vec<u8>,
-        /// Answer from this node's state at once, instead of linearizably.
+        /// Read this node's state immediately instead of linearizably.
         local: bool,
-        /// How long the answer may take, in milliseconds.
+        /// Request timeout in milliseconds.
         timeout_ms: u32,
     },
-    /// An account's balance after a block, with its proof. Answered by `BalanceAt`, after any number of `Progress`.
+    /// An account's balance after a block, with its proof. Response: `BalanceAt`, after any number of `Progress`.
     BalanceAt {
         /// The account's name.
         account: String,
-        /// The block's height; none: this node's head.
+        /// The block's height; `None` for this node's head.
         height: Option<u64>,
     },
-    /// The pending transfers that are open, as this node has them. Answered by `Held`.
+    /// The open holds, from this node's state. Response: `Held`.
     Held {
         /// Only those from or to this account.
         account: Option<String>,
-        /// Only those behind this place: `next` of the answer before.
+        /// Cursor: `next` of the previous response.
         after: Option<(u64, String)>,
     },
-    /// The pending transfers with these ids, whatever became of them, as this node has them. Answered by `Held`, without
-    /// those that it does not know.
+    /// The holds with these ids, in any status, from this node's state. Response: `Held`, omitting unknown ids.
     HeldById {
         /// At most [`crate::HELD_ROWS_MAX`].
         ids: Vec<String>,
     },
-    /// The node's state. Answered by `Status`.
+    /// The node's state. Response: `Status`.
     Status,
-    /// The node's health. Answered by `Diagnosis`.
+    /// The node's health. Response: `Diagnosis`.
     Diagnose,
-    /// A stream of `Event` without end.
+    /// An endless stream of `Event`.
     Watch(Interest),
-    /// Where a request stands in the chain. Answered by `Found`, or `Failed` with the code `unknown_request`.
+    /// A request's position in the chain. Response: `Found`, or `Failed` with the code `unknown_request`.
     Find {
-        /// Its id.
+        /// The request id.
         id: String,
     },
-    /// One block. Answered by `Block`.
+    /// One block. Response: `Block`.
     Block {
         /// Its height; 0 is the genesis block.
         height: u64,
     },
     /// A stream of `Block`, then `End`.
     Blocks {
-        /// The first: a height or a time.
+        /// The first block, by height or time.
         from: When,
-        /// The last; none: the last that this node has committed when it is asked.
+        /// The last block; `None` for the last one that this node has committed when the request arrives.
         to: Option<When>,
     },
-    /// Execute every block again and compare. A stream of `Progress`, then `Verified`.
+    /// Re-execute every block and compare the results. A stream of `Progress`, then `Verified`.
     Verify {
         /// The chain must contain this head: size and root of its log tree.
         against: Option<(u64, [u8; 32])>,
     },
-    /// The newest head that a majority has signed. Answered by `Checkpoint`.
+    /// The latest checkpoint signed by a quorum. Response: `Checkpoint`.
     Checkpoint {
-        /// Wait until it covers so many blocks.
+        /// Wait until it covers at least this many blocks.
         size_min: u64,
-        /// How long the answer may take, in milliseconds.
+        /// Request timeout in milliseconds.
         timeout_ms: u32,
     },
-    /// That a block is in the log tree. Answered by `Hashes`.
+    /// An inclusion proof for a block in the log tree. Response: `Hashes`.
     Inclusion {
         /// The block's height.
         height: u64,
         /// Size of the tree.
         size: u64,
     },
-    /// That the log tree of size `new` begins with that of size `old`. Answered by `Hashes`.
+    /// A consistency proof between the log trees of size `old` and `new`. Response: `Hashes`.
     Consistency {
         /// Size of the older tree, at least 1.
         old: u64,
         /// Size of the newer tree.
         new: u64,
     },
-    /// Change the members. Answered by `Written`; the leader may refuse what would harm the bank as things stand. Only for who
-    /// may also stop the node.
+    /// Change the membership. Response: `Written`. The leader may refuse a change that is currently unsafe. Restricted
+    /// to callers who could also stop the node.
     ChangeMembers {
-        /// The ledger's canonical bytes of the request, its id included. Their author is not looked at.
+        /// The canonically encoded request, including its id. Its author field is ignored.
         #[serde(with = "serde_bytes")]
         request: Vec<u8>,
-        /// Who asks, for who may speak for others; empty: whoever sends this.
+        /// The author, if the caller may act on behalf of others. Empty means the caller.
         by: String,
-        /// Do it all the same.
+        /// Skip the leader's safety checks.
         force: bool,
-        /// How long the answer may take, in milliseconds.
+        /// Request timeout in milliseconds.
         timeout_ms: u32,
     },
-    /// What a member has to know that was added. Answered by `Invitation`. For the same people as `ChangeMembers`.
+    /// The join file for an added member. Response: `Invitation`. Restricted like `ChangeMembers`.
     Invite {
-        /// Its name.
+        /// The member's name.
         node: String,
     },
-    /// Every change of the voters, with its proof. A stream of `Progress` and `Voters`, then `End`.
+    /// Every voter change, with its proof. A stream of `Progress` and `Voters`, then `End`.
     Voters,
-    /// As `Write`, and tell what the accounts concerned have then. Answered by `WrittenWithBalances`.
+    /// Like `Write`, but also returns the resulting balances. Response: `WrittenWithBalances`.
     WriteWithBalances {
-        /// The ledger's canonical bytes of the request, its id included. Their author is not looked at.
+        /// The canonically encoded request, including its id. Its author field is ignored.
         #[serde(with = "serde_bytes")]
         request: Vec<u8>,
-        /// Who asks, for who may speak for others; empty: whoever sends this.
+        /// The author, if the caller may act on behalf of others. Empty means the caller.
         by: String,
-        /// How long the answer may take, in milliseconds.
+        /// Request timeout in milliseconds.
         timeout_ms: u32,
     },
-    /// This member shall lead. Answered by `Leads` once it does, or with the reason why it does not. For the same people as
-    /// `ChangeMembers`.
+    /// Transfer leadership to a member. Response: `Leads` once it is the leader, or the reason for the failure.
+    /// Restricted like `ChangeMembers`.
     Lead {
-        /// Its name.
+        /// The member's name.
         node: String,
-        /// How long the answer may take, in milliseconds.
+        /// Request timeout in milliseconds.
         timeout_ms: u32,
     },
-    /// What waits at this node. Answered by `Queue`.
+    /// This node's request queue. Response: `Queue`.
     Queue,
-    /// The keys of the key-value store, in their order. Answered by `Keys`.
+    /// The keys of the key-value store, sorted. Response: `Keys`.
     Keys {
-        /// Only those that begin so.
+        /// Only keys with this prefix.
         #[serde(with = "serde_bytes")]
         prefix: Vec<u8>,
-        /// Only those behind this one: `next` of the answer before.
+        /// Cursor: `next` of the previous response.
         after: Option<Vec<u8>>,
-        /// Answer from this node's state at once, instead of linearizably.
+        /// Read this node's state immediately instead of linearizably.
         local: bool,
-        /// How long the answer may take, in milliseconds.
+        /// Request timeout in milliseconds.
         timeout_ms: u32,
     },
-    /// What the bank counts, as this node has it. Answered by `Assets`.
+    /// The ledger's assets, from this node's state. Response: `Assets`.
     Assets {
         /// At most [`ASSETS_ASKED_MAX`] accounts whose assets are wanted.
         accounts: Vec<String>,
     },
-    /// What requests did to an account, or to all of them, in the order of the chain. A stream of `Progress` and `Movements`,
-    /// then `Moved`.
+    /// The movements of one account or of all, in chain order. A stream of `Progress` and `Movements`, then `Moved`.
     Movements {
-        /// Its name; `None`: all requests that move money.
+        /// The account; `None` for all requests that move money.
         account: Option<String>,
-        /// Where the span begins; `None`: with the chain.
+        /// Start of the range; `None` for the start of the chain.
         from: Option<When>,
-        /// Where it ends; `None`: with the last block.
+        /// End of the range; `None` for the last block.
         to: Option<When>,
-        /// Only those behind this height and place in the block.
+        /// Cursor: only movements after this height and index.
         after: Option<(u64, u32)>,
     },
-    /// Accounts as they were. Answered by `Accounts`, after any number of `Progress`.
+    /// Accounts at a past point. Response: `Accounts`, after any number of `Progress`.
     AccountsAt {
-        /// Only this one.
+        /// Only this account.
         account: Option<String>,
-        /// When.
+        /// The point in the chain.
         at: When,
     },
-    /// What was given back of payments, as this node has it. Answered by `Returned`.
+    /// The refunded totals of payments, from this node's state. Response: `Returned`.
     Returned {
         /// The ids of the payments, at most [`crate::HELD_ROWS_MAX`].
         ids: Vec<String>,
     },
-    /// The pending transfers whose time ended before anybody posted or voided them, as this node has them. Answered by `Held`,
-    /// which knows all up to its `time_ms`. Some may still say pending: if many end at once, several blocks note it.
+    /// The holds that expired before being posted or voided, from this node's state. Response: `Held`, complete up to
+    /// its `time_ms`. Some may still be marked pending, because a burst of expiries is recorded over several blocks.
     Expired {
-        /// Only those behind this place: a time in Unix milliseconds, or `next` of the answer before. With an empty id, only
-        /// those that ended later than that time.
+        /// Cursor: `next` of the previous response, or a time in Unix milliseconds with an empty id, which selects the
+        /// holds that expired after that time.
         after: (u64, String),
-        /// Only those that ended until then, in Unix milliseconds.
+        /// Only holds that expired at or before this time, in Unix milliseconds.
         until_ms: u64,
     },
-    /// The chain's feature level and what each member supports. Answered by `Upgrade`.
+    /// The chain's feature level and what each member supports. Response: `Upgrade`.
     Upgrade,
-    /// Raises the chain's feature level, if every member supports it. Answered by `Written`. For the same people as
+    /// Raise the chain's feature level, if every member supports it. Response: `Written`. Restricted like
     /// `ChangeMembers`.
     Finalize {
-        /// The id that it is recorded under.
+        /// The request id to record it under.
         id: String,
         /// The new level.
         level: u32,
-        /// Go ahead although old clients are connected.
+        /// Proceed even if old clients are connected.
         force: bool,
-        /// How long the answer may take, in milliseconds.
+        /// Request timeout in milliseconds.
         timeout_ms: u32,
     },
     /// All accounts at one height, from this node. A stream of `Progress` and `Accounts`, then `End`.
     AllAccounts {
-        /// As they were then; `None`: now.
+        /// The point in the chain; `None` for the current state.
         at: Option<When>,
-        /// The node answers `lagging` if it has not applied this block.
+        /// The request fails with `lagging` if the node has not applied this block.
         height_min: u64,
     },
-    /// One page of the accounts, from this node. Answered by `AccountPage`.
+    /// One page of the accounts, from this node. Response: `AccountPage`.
     AccountPage {
         /// Which accounts.
         query: crate::AccountQuery,
-        /// The node answers `lagging` if it has not applied this block.
+        /// The request fails with `lagging` if the node has not applied this block.
         height_min: u64,
     },
 }
@@ -326,7 +324,7 @@ impl Question for NodeRequest {
 }
 
 impl NodeRequest {
-    /// Who asks for a write.
+    /// The author field of a write.
     pub fn author_mut(&mut self) -> Option<&mut String> {
         match self {
             Self::Write { by, .. }

@@ -2,33 +2,33 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Most keys of an answer.
+/// Maximum number of keys in a response.
 pub const KEYS_ROWS_MAX: usize = 1_000;
 
 /// An account's balance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BalanceReply {
-    /// Its name.
+    /// The account's name.
     pub account: String,
-    /// The ledger's canonical bytes of its state: balance, asset and overdraft.
+    /// The canonically encoded account state: balance, asset and overdraft.
     #[serde(with = "serde_bytes")]
     pub state: Vec<u8>,
-    /// What it holds of its balance for pending transfers, in the smallest unit.
+    /// The amount on hold, in minor units.
     pub held: i128,
-    /// Net effect of the writes that are in flight at the node that answers.
+    /// Net effect of the writes in flight at the responding node.
     pub pending: i128,
-    /// Height of the last block in the balance.
+    /// The height at which the balance was read.
     pub height: u64,
-    /// Answered from this node's state at once.
+    /// Whether this was a local rather than a linearizable read.
     pub local: bool,
 }
 
 /// All accounts, `world` included; the sum for each asset is 0.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccountsReply {
-    /// Height of the last block in the balances.
+    /// The height at which the balances were read.
     pub height: u64,
-    /// Names, and the ledger's canonical bytes of their states, in order of names.
+    /// Names and canonically encoded states, sorted by name.
     pub accounts: Vec<(String, Vec<u8>)>,
 }
 
@@ -41,17 +41,17 @@ pub struct ValueReply {
     /// The value.
     #[serde(with = "serde_bytes")]
     pub value: Vec<u8>,
-    /// Height of the last block in the state that was read.
+    /// The height at which the state was read.
     pub height: u64,
 }
 
 /// Keys of the key-value store, at most [`KEYS_ROWS_MAX`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeysReply {
-    /// Height of the last block in the state that was read.
+    /// The height at which the state was read.
     pub height: u64,
-    /// Each with the number of bytes of its value.
+    /// Each key with the size of its value in bytes.
     pub keys: Vec<(Vec<u8>, u64)>,
-    /// There are more behind this one.
+    /// Cursor for the next page, if there is one.
     pub next: Option<Vec<u8>>,
 }

@@ -4,16 +4,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Finding, RelayConnection};
 
-/// A node's part in its term.
+/// A node's role in the current term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NodeRole {
-    /// It leads.
+    /// Leads the cluster.
     Leader,
-    /// It follows, or waits for a leader.
+    /// Follows a leader, or waits for one.
     Follower,
-    /// It asks for votes.
+    /// Is campaigning for election.
     Candidate,
-    /// It has no vote, and follows.
+    /// Follows without voting.
     Learner,
 }
 
@@ -29,14 +29,14 @@ impl NodeRole {
     }
 }
 
-/// A node, and the cluster as it sees it.
+/// A node's status and its view of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StatusReply {
     /// This node's id.
     pub node: String,
     /// Its role.
     pub role: NodeRole,
-    /// The leader it follows; itself if it leads.
+    /// The current leader, which may be this node.
     pub leader: Option<String>,
     /// Its term.
     pub term: u64,
@@ -46,27 +46,28 @@ pub struct StatusReply {
     pub head: [u8; 32],
     /// All members in the order of their numbers, this node included.
     pub members: Vec<MemberStatus>,
-    /// Counts the changes of that list.
+    /// Version of the member list, incremented by each change.
     pub members_version: u64,
-    /// The voters have changed, and not enough of those before have signed that yet. Until then nobody may leave for good.
+    /// The voters changed, and a quorum of the previous voters has not signed the change yet. No member may be
+    /// decommissioned until it has.
     pub change_under_way: bool,
-    /// Its connections to the relays, as configured.
+    /// The node's connections to its configured relays.
     pub relays: Vec<RelayConnection>,
     /// Last index of its log.
     pub last_index: u64,
     /// Last index it knows to be committed.
     pub commit_index: u64,
-    /// Last index in its state.
+    /// Last index applied to its state.
     pub applied_index: u64,
-    /// What is wrong with it, and with the bank as it sees it; causes first.
+    /// Problems of this node and of the cluster as it sees it, root causes first.
     pub findings: Vec<Finding>,
-    /// The bank's identity: the hash of its block 0, unless it was founded anew.
+    /// The cluster id: the hash of block 0, unless `--refound` has replaced it.
     pub cluster_id: [u8; 32],
-    /// The random number that its data folder was born with.
+    /// The random id assigned when its data directory was created.
     pub incarnation: u64,
     /// Requests in flight at this node.
     pub pending: u64,
-    /// Milliseconds since it started.
+    /// Uptime in milliseconds.
     pub uptime_ms: u64,
     /// Name and version, such as `raftbankd/0.1.0`.
     pub software: String,
@@ -75,27 +76,27 @@ pub struct StatusReply {
 /// A member as a node sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberStatus {
-    /// Its id.
+    /// The member's name.
     pub id: String,
-    /// Its number, which no other member ever has.
+    /// Its member number, which is never reused.
     pub number: u16,
-    /// What it does.
+    /// Its membership role.
     pub part: MemberPart,
     /// Its public key.
     pub key: [u8; 32],
-    /// It was heard lately.
+    /// Whether the member was heard from recently.
     pub reachable: bool,
-    /// Its height when it was last heard; 0 if never.
+    /// Its last reported height; 0 if it was never heard from.
     pub height: u64,
 }
 
-/// What a member does.
+/// A member's role in the membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MemberPart {
-    /// It votes.
+    /// Votes in elections and counts towards the quorum.
     Voter,
-    /// It will vote once it has caught up.
+    /// Becomes a voter once it has caught up.
     Joining,
-    /// It holds a copy and answers reads.
+    /// Keeps a replica and serves reads, without voting.
     Learner,
 }

@@ -1,4 +1,4 @@
-//! The bytes of every variant. A failure here means: old and new programs no longer understand each other. Add
+//! Golden bytes for every variant. A failure here means that old and new programs are no longer compatible. Add
 //! variants and fields only together with a new protocol version.
 #![allow(clippy::unwrap_used)]
 
@@ -510,7 +510,7 @@ fn only_what_was_asked_before_stays_a_repeat() {
     assert_eq!(single(true).without_own_copies(7), single(true), "it was there before");
     assert_eq!(single(true).without_own_copies(6), single(false));
     assert_eq!(single(false).without_own_copies(9), single(false));
-    // A row that repeats another one stays a repeat.
+    // A row that repeats an earlier one is still a duplicate.
     let reused = Err(ApiError::new(FailKind::Refused, "id_reused", ""));
     let rows = |first| {
         let rows = [written(7, 0, first), written(7, 0, true), written(5, 0, true), written(8, 0, false)];

@@ -1,4 +1,4 @@
-//! The state of a rolling upgrade. Asked by `NodeRequest::Upgrade`.
+//! The state of a rolling upgrade, for `NodeRequest::Upgrade`.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,36 +14,36 @@ pub const OLD_CLIENTS: &str = "old_clients";
 pub const ALREADY_FINALIZED: &str = "already_finalized";
 /// Error code: a block, receipt or export uses something that this build does not know.
 pub const NEWER_VERSION: &str = "newer_version";
-/// Most old clients that one node names; those of the lowest level come first.
+/// Maximum number of old clients that a node reports, lowest level first.
 pub const OLD_CLIENTS_MAX: usize = 16;
 
 /// The chain's feature level, and what each member supports.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpgradeReply {
-    /// The chain's level, as far as the asked node has applied it.
+    /// The chain's level, as applied by the queried node.
     pub level: u32,
     /// The highest level that every member is known to support.
     pub supported: u32,
     /// All members in the order of their numbers, learners included.
     pub members: Vec<MemberVersion>,
-    /// The asked node's relays, as configured.
+    /// The queried node's configured relays.
     pub relays: Vec<RelayVersion>,
 }
 
 /// What a member runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberVersion {
-    /// Its name.
+    /// The member's name.
     pub id: String,
     /// Whether it votes.
     pub part: MemberPart,
-    /// It answered. A member of level 1 cannot be asked, and counts if it was heard lately.
+    /// Whether it responded. A level 1 member cannot be queried, and counts as reachable if it was heard from recently.
     pub reachable: bool,
-    /// Name and version when it was last heard; `None` if it never was.
+    /// Its last reported name and version; `None` if it was never heard from.
     pub software: Option<String>,
     /// The highest level that it supported then.
     pub supported: Option<u32>,
-    /// Clients of its socket that support less than it does.
+    /// Clients on its socket that support a lower level than it does.
     pub old_clients: Vec<OldClient>,
 }
 
@@ -52,9 +52,9 @@ pub struct MemberVersion {
 pub struct RelayVersion {
     /// Its address.
     pub address: String,
-    /// The node is connected to it.
+    /// Whether the node is connected to it.
     pub connected: bool,
-    /// Name and version; `None` for a relay of level 1, which does not tell.
+    /// Name and version; `None` for a level 1 relay, which does not report them.
     pub software: Option<String>,
 }
 
@@ -63,6 +63,6 @@ pub struct RelayVersion {
 pub struct OldClient {
     /// The highest level that it supports.
     pub level: u32,
-    /// Program, process id and user, for people.
+    /// Program, process id and user, for display.
     pub name: String,
 }

@@ -4,20 +4,20 @@ use serde::{Deserialize, Serialize};
 
 use crate::NodeRole;
 
-/// What a watcher is told beside changes of role, and relays that come and go.
+/// What a watcher subscribes to, in addition to role changes and relay connection events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Interest {
     /// Nothing else.
     Node,
     /// Each new block.
     Blocks,
-    /// Each new block, and each balance that it has changed.
+    /// Each new block and the balances that it changed.
     Balances,
-    /// What the node says to the others.
+    /// The messages that the node sends to its peers.
     Messages,
 }
 
-/// What a watcher is told. At the start of a stream come the present role and the relays.
+/// An event of a watch stream. Every stream starts with the current role and relay states.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WatchEvent {
     /// Role, leader or term changed.
@@ -35,37 +35,37 @@ pub enum WatchEvent {
         height: u64,
         /// Its hash.
         hash: [u8; 32],
-        /// Requests in it.
+        /// Number of requests in the block.
         requests: u32,
     },
     /// A block changed this account.
     Balance {
-        /// Its name.
+        /// The account's name.
         account: String,
-        /// The ledger's canonical bytes of its state after the block.
+        /// The canonically encoded account state after the block.
         #[serde(with = "serde_bytes")]
         state: Vec<u8>,
         /// The block's height.
         height: u64,
     },
-    /// A relay can be reached, or not any more.
+    /// A relay connected or disconnected.
     Relay {
         /// Its address.
         address: String,
-        /// The node is connected to it.
+        /// Whether the node is connected to it.
         connected: bool,
     },
-    /// The node has said something to another one. It may get lost on its way.
+    /// The node sent a message to a peer. Delivery is not guaranteed.
     Message {
-        /// The node.
+        /// The sender.
         from: String,
-        /// The other one.
+        /// The receiver.
         to: String,
-        /// When, in Unix milliseconds.
+        /// Send time in Unix milliseconds.
         time_ms: u64,
-        /// For programs, such as `vote`. What comes again and again with nothing new in it is a `heartbeat`.
+        /// Machine-readable type, such as `vote`. Periodic messages that carry nothing new are a `heartbeat`.
         kind: String,
-        /// In words.
+        /// Human-readable summary.
         says: String,
     },
 }

@@ -4,45 +4,45 @@ use serde::{Deserialize, Serialize};
 
 use crate::ApiError;
 
-/// What became of a write. An error: nothing was recorded by it.
+/// The result of a write. An error means that this attempt has no recorded outcome to report.
 pub type WriteResult = Result<Written, ApiError>;
 
-/// The recorded outcome of a write, and where it stands.
+/// The recorded outcome of a write and its position in the chain.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Written {
-    /// Committed or refused; both stand in the chain.
+    /// Committed or refused. Both are recorded in the chain.
     pub outcome: WriteOutcome,
-    /// Height of the block that holds it.
+    /// Height of the containing block.
     pub height: u64,
-    /// Its place in that block, from 0.
+    /// Zero-based index in the block.
     pub index: u32,
-    /// The client has asked this before, perhaps in an earlier row of the batch. Height and index are those of the first
-    /// time.
+    /// The client had already submitted this request, possibly earlier in the same batch. `height` and `index` refer to
+    /// the original.
     pub duplicate: bool,
 }
 
 /// The recorded outcome of a write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WriteOutcome {
-    /// It was done.
+    /// The request took effect.
     Committed,
-    /// It was not done, and the chain says so.
+    /// The request had no effect, and the refusal is recorded.
     Refused {
-        /// For programs, such as `insufficient_funds`.
+        /// Machine-readable code, such as `insufficient_funds`.
         code: String,
-        /// For people.
+        /// Human-readable explanation.
         message: String,
     },
 }
 
-/// What an account has after a write.
+/// An account's state after a write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BalanceAfter {
-    /// Its name.
+    /// The account's name.
     pub account: String,
-    /// The ledger's canonical bytes of its state: balance, asset and overdraft.
+    /// The canonically encoded account state: balance, asset and overdraft.
     #[serde(with = "serde_bytes")]
     pub state: Vec<u8>,
-    /// What it holds of its balance for pending transfers, in the smallest unit.
+    /// The amount on hold, in minor units.
     pub held: i128,
 }

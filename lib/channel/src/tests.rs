@@ -6,7 +6,7 @@ use super::*;
 
 const PAUSE_MS: u64 = 250;
 
-/// A private key, and what others know of it.
+/// A private key and its public key.
 fn key(seed: u8) -> ([u8; 32], [u8; 32]) {
     ([seed; 32], public(&[seed; 32]))
 }
@@ -24,7 +24,7 @@ fn pair() -> [Channels; 2] {
     pair
 }
 
-/// Carries frames to and fro until there are none, and returns what was said to each.
+/// Delivers frames in both directions until none are left, and returns the payloads that each side received.
 fn carry(pair: &mut [Channels; 2], mut wire: Vec<(usize, Vec<u8>)>, now_ms: u64) -> [Vec<Vec<u8>>; 2] {
     let mut said = [Vec::new(), Vec::new()];
     while let Some((to, frame)) = wire.pop() {
@@ -38,9 +38,9 @@ fn carry(pair: &mut [Channels; 2], mut wire: Vec<(usize, Vec<u8>)>, now_ms: u64)
 /// Two nodes with a session that both may use.
 fn connected() -> [Channels; 2] {
     let mut pair = pair();
-    let questions = pair[0].tick(0).into_iter().map(|(_, frame)| (1, frame)).collect();
-    carry(&mut pair, questions, 0);
-    assert!(pair[0].is_open(2) && !pair[1].is_open(1), "who answers waits for the first word");
+    let initiations = pair[0].tick(0).into_iter().map(|(_, frame)| (1, frame)).collect();
+    carry(&mut pair, initiations, 0);
+    assert!(pair[0].is_open(2) && !pair[1].is_open(1), "the responder waits for the first data frame");
     let hello = pair[0].seal(2, b"hello").unwrap();
     assert_eq!(pair[1].open(1, &hello, 0).unwrap().said.unwrap(), b"hello");
     assert!(pair[1].is_open(1));
@@ -50,7 +50,7 @@ fn connected() -> [Channels; 2] {
 #[test]
 fn contents_of_every_length_arrive() {
     let [mut one, mut two] = connected();
-    for length in [0, 1, PIECE_BYTES - 1, PIECE_BYTES, PIECE_BYTES + 1, 3 * PIECE_BYTES, 5_000_000] {
+    for length in [0, 1, CHUNK_BYTES - 1, CHUNK_BYTES, CHUNK_BYTES + 1, 3 * CHUNK_BYTES, 5_000_000] {
         let content = vec![7; length];
         let frame = one.seal(2, &content).unwrap();
         assert!(!frame.windows(8).any(|part| part == [7; 8]));
@@ -63,14 +63,14 @@ fn contents_of_every_length_arrive() {
 #[test]
 fn oversized_content_is_dropped_and_the_session_goes_on() {
     let [mut one, mut two] = connected();
-    assert_eq!(one.seal(2, &vec![7; PIECES_MAX * PIECE_BYTES]), None);
+    assert_eq!(one.seal(2, &vec![7; CHUNKS_MAX * CHUNK_BYTES]), None);
     let frame = one.seal(2, b"next").unwrap();
     assert_eq!(two.open(1, &frame, 0).unwrap().said, Some(b"next".to_vec()));
 }
 
 #[test]
 fn no_damage_is_taken_for_a_word() {
-    for (length, step) in [(0, 1), (40, 1), (PIECE_BYTES, 997), (PIECE_BYTES + 3, 997)] {
+    for (length, step) in [(0, 1), (40, 1), (CHUNK_BYTES, 997), (CHUNK_BYTES + 3, 997)] {
         let [mut one, mut two] = connected();
         let frame = one.seal(2, &vec![7; length]).unwrap();
         for at in (0..frame.len()).step_by(step).chain(frame.len().saturating_sub(40)..frame.len()) {
@@ -82,14 +82,14 @@ fn no_damage_is_taken_for_a_word() {
             }
             assert!(!matches!(two.open(1, &frame[..at], 0), Ok(Arrival { said: Some(_), .. })), "cut at {at}");
         }
-        // It was not there yet.
+        // The frame has not been received yet.
         assert!(two.open(1, &frame, 0).unwrap().said.is_some());
     }
     let [mut one, mut two] = pair();
-    let (_, question) = one.tick(0).remove(0);
-    for at in 0..question.len() {
+    let (_, initiation) = one.tick(0).remove(0);
+    for at in 0..initiation.len() {
         two.tick(0);
-        let mut bent = question.clone();
+        let mut bent = initiation.clone();
         bent[at] ^= 1;
         assert_eq!(two.open(1, &bent, 0).unwrap_or_default(), Arrival::default(), "byte {at}");
     }
@@ -104,7 +104,7 @@ fn a_frame_is_taken_once_in_any_order() {
     let said: Vec<u8> =
         order.iter().filter_map(|at| two.open(1, &frames[*at], 0).unwrap().said).map(|said| said[0]).collect();
     assert_eq!(said.len(), 200);
-    // What is far too late cannot be told from a second copy.
+    // A frame older than the replay window is indistinguishable from a replay.
     let late = one.seal(2, b"late").unwrap();
     for _ in 0..WINDOW {
         let frame = one.seal(2, b"").unwrap();
@@ -122,10 +122,10 @@ fn only_the_two_of_one_bank_find_a_session() {
         let mut pair = pair();
         change(&mut pair);
         pair[0].set_peers([(2, key(2).1)], 0);
-        let question = pair[0].tick(PAUSE_MS).remove(0).1;
-        assert_eq!(pair[1].open(1, &question, 0), Err(Damaged));
-        let question = pair[1].tick(PAUSE_MS).remove(0).1;
-        assert_eq!(pair[0].open(2, &question, 0), Err(Damaged));
+        let initiation = pair[0].tick(PAUSE_MS).remove(0).1;
+        assert_eq!(pair[1].open(1, &initiation, 0), Err(Damaged));
+        let initiation = pair[1].tick(PAUSE_MS).remove(0).1;
+        assert_eq!(pair[0].open(2, &initiation, 0), Err(Damaged));
     }
     let mut pair = pair();
     assert_eq!(pair[0].open(7, b"who", 0), Err(Damaged));
@@ -135,39 +135,39 @@ fn only_the_two_of_one_bank_find_a_session() {
 #[test]
 fn whoever_knows_an_old_key_is_answered() {
     let mut pair = pair();
-    // The second node has a new key and still its old one, of which the first knows.
+    // The second node has a new key and keeps its old one, which the first node knows.
     pair[1] = channels(2, 9, &[5, 2], 12);
     pair[1].set_peers([(1, key(1).1)], 0);
-    let questions = pair[0].tick(0).into_iter().map(|(_, frame)| (1, frame)).collect();
-    carry(&mut pair, questions, 0);
+    let initiations = pair[0].tick(0).into_iter().map(|(_, frame)| (1, frame)).collect();
+    carry(&mut pair, initiations, 0);
     assert!(pair[0].is_open(2));
-    // Now it hears of the new one: there has to be another session.
+    // Learning the new key requires a new session.
     pair[0].set_peers([(2, key(5).1)], 0);
     assert!(!pair[0].is_open(2));
-    let questions = pair[0].tick(0).into_iter().map(|(_, frame)| (1, frame)).collect();
-    carry(&mut pair, questions, 0);
+    let initiations = pair[0].tick(0).into_iter().map(|(_, frame)| (1, frame)).collect();
+    carry(&mut pair, initiations, 0);
     assert!(pair[0].is_open(2));
 }
 
 #[test]
-fn a_repeated_question_pushes_no_session_out() {
+fn a_repeated_initiation_pushes_no_session_out() {
     let mut pair = pair();
-    let question = pair[0].tick(0).remove(0).1;
-    carry(&mut pair, vec![(1, question.clone())], 0);
+    let initiation = pair[0].tick(0).remove(0).1;
+    carry(&mut pair, vec![(1, initiation.clone())], 0);
     let hello = pair[0].seal(2, b"hello").unwrap();
     pair[1].open(1, &hello, 0).unwrap();
     for now_ms in 0..1_000 {
-        let (_, other) = channels_question(now_ms);
+        let (_, other) = channels_initiation(now_ms);
         let _ = pair[1].open(1, &other, now_ms);
-        assert_eq!(pair[1].open(1, &question, now_ms).unwrap(), Arrival::default());
+        assert_eq!(pair[1].open(1, &initiation, now_ms).unwrap(), Arrival::default());
         pair[1].tick(now_ms);
     }
     let frame = pair[0].seal(2, b"still here").unwrap();
     assert_eq!(pair[1].open(1, &frame, 0).unwrap().said.unwrap(), b"still here");
 }
 
-/// A question of an earlier process of the first node, which somebody has kept.
-fn channels_question(number: u64) -> (u16, Vec<u8>) {
+/// A recorded initiation from an earlier process of the first node.
+fn channels_initiation(number: u64) -> (u16, Vec<u8>) {
     let mut earlier = channels(1, 9, &[1], u8::try_from(number % 200).unwrap());
     earlier.set_peers([(2, key(2).1)], 0);
     earlier.tick(0).remove(0)
@@ -182,12 +182,12 @@ fn who_begins_anew_is_heard_again_soon() {
         let (peer, now_ms) = (3 - id, 10_000 * u64::from(id));
         pair[restarted].set_peers([(peer, key(peer as u8).1)], now_ms);
         pair[1 - restarted].wake(id, now_ms);
-        let questions: Vec<_> = [0, 1]
+        let initiations: Vec<_> = [0, 1]
             .into_iter()
             .flat_map(|from| pair[from].tick(now_ms).into_iter().map(move |(_, f)| (1 - from, f)))
             .collect();
-        assert_eq!(questions.len(), 1, "one of them asks first");
-        carry(&mut pair, questions, now_ms);
+        assert_eq!(initiations.len(), 1, "only one side initiates");
+        carry(&mut pair, initiations, now_ms);
         for from in [0, 1] {
             let frame = pair[from].seal(2 - from as u16, b"well?").unwrap();
             assert_eq!(pair[1 - from].open(from as u16 + 1, &frame, now_ms).unwrap().said.unwrap(), b"well?");
@@ -195,7 +195,7 @@ fn who_begins_anew_is_heard_again_soon() {
     }
 }
 
-/// A network that loses, delays, repeats and reorders; each word of one side is heard by the other at most once.
+/// A network that drops, delays, duplicates and reorders frames. Each payload arrives at most once.
 fn bad_network(loss: u32, delay_ms: u64, seed: u64) -> (usize, usize) {
     let mut pair = pair();
     let mut random = ChaCha20Rng::seed_from_u64(seed);
@@ -235,7 +235,7 @@ fn a_bad_network_costs_only_what_it_loses() {
     for (loss, delay_ms) in [(0, 0), (30, 0), (0, 5_000), (30, 5_000)] {
         for seed in 0..4 {
             let (heard, sent) = bad_network(loss, delay_ms, seed);
-            // Half of the frames go twice, so 21 in 100 are lost for good.
+            // Half of the frames are sent twice, so 21% are lost entirely.
             let least = if loss == 0 { 80 } else { 60 };
             assert!(heard * 100 >= sent * least, "{loss} % lost, up to {delay_ms} ms: {heard} of {sent}");
         }

@@ -11,11 +11,11 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let bank = NodeClient::new("/run/raftbank/raftbankd.sock", Duration::from_secs(5));
     let (from, to, amount) = (Account::parse("alice")?, Account::parse("bob")?, Asset::NONE.amount("30")?);
     let operation = Operation::Transfer { from, to, amount: amount.into(), memo: "rent".to_owned() };
-    // Whoever pays chooses the id, and keeps it until the outcome is known: under one id one payment is made.
+    // The payer chooses the id and reuses it until the outcome is known: one id pays at most once.
     let payment = Request::new(RequestId::parse("rent-2026-12")?, operation)?;
     let written = loop {
         match bank.write(&payment).await {
-            // "Not executed" speaks of one attempt alone: an earlier one may still go through.
+            // "Not executed" covers only one attempt: an earlier one may still commit.
             Err(error) if matches!(error.kind, FailKind::Unknown | FailKind::NotExecuted) => {
                 eprintln!("retrying: {error}");
                 tokio::time::sleep(Duration::from_secs(1)).await;

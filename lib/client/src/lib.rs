@@ -1,27 +1,27 @@
-//! Asks the nodes of a bank, and its relay, on their Unix sockets.
+//! The Rust client for raftbank. It connects to nodes and relays over their Unix sockets.
 //!
-//! A [`NodeClient`] is the way to the first of several nodes that answers. It connects when it is needed. If the connection
-//! is lost, or the node has no leader, it asks again, the next node if it knows several: writes are sent under the same id,
-//! so that each executes once.
-//! Clones share the connection, and many requests can be under way on it.
+//! A [`NodeClient`] takes one or more node sockets and connects lazily to the first that responds. If the connection is
+//! lost or the node has no leader, it retries, failing over to the next node if there is one. Retries reuse the request
+//! id as an idempotency key, so each write executes at most once. Clones share one connection, which can carry many
+//! requests concurrently.
 //!
-//! Every write ends in one of these ways:
+//! Every write has one of four results:
 //!
 //! | result | meaning |
 //! | --- | --- |
-//! | `Ok`, [`WriteOutcome::Committed`](api::WriteOutcome::Committed) | it was done, and stands in the chain |
-//! | `Ok`, [`WriteOutcome::Refused`](api::WriteOutcome::Refused) | the bank said no, and that stands in the chain |
-//! | `Err`, [`FailKind::Unknown`](api::FailKind::Unknown) | it may yet be done: send it again with the same id |
-//! | any other `Err` | this attempt did nothing and never will |
+//! | `Ok`, [`WriteOutcome::Committed`](api::WriteOutcome::Committed) | executed and recorded in the chain |
+//! | `Ok`, [`WriteOutcome::Refused`](api::WriteOutcome::Refused) | refused, and the refusal is recorded in the chain |
+//! | `Err`, [`FailKind::Unknown`](api::FailKind::Unknown) | it may still commit: retry with the same id |
+//! | any other `Err` | this attempt had no effect and never will |
 //!
-//! A payment that survives a node that dies, and a program that is not sure any more what it has sent:
+//! This payment is safe to retry, whether a node fails or the caller loses track of what it has sent:
 //!
 //! ```no_run
 #![doc = include_str!("../examples/pay.rs")]
 //! ```
 //!
-//! Out of several answers the client makes a statement ([`NodeClient::report`]), all that is known of a payment
-//! ([`NodeClient::show`]) or a receipt ([`NodeClient::receipt`]). [`bodies`] has the JSON objects of them.
+//! Higher-level methods combine several queries into a statement ([`NodeClient::report`]), the details of a payment
+//! ([`NodeClient::show`]) or a receipt ([`NodeClient::receipt`]). [`bodies`] defines their JSON representations.
 #![forbid(unsafe_code)]
 
 mod accounts;
@@ -61,7 +61,7 @@ pub use requests::{Found, account, request, request_id};
 pub use shown::{Hold, Returned, Shown};
 pub use when::Span;
 
-/// The way to a node.
+/// A client for one or more nodes.
 pub type NodeClient = Client<api::NodeRequest>;
-/// The way to the relay.
+/// A client for a relay.
 pub type RelayClient = Client<api::RelayRequest>;

@@ -16,7 +16,8 @@ impl NodeClient {
         let checkpoint = Checkpoint::parse(&self.checkpoint(size_min).await?).map_err(|error| contradicted(&error))?;
         let size = checkpoint.head.size;
         if size < size_min {
-            let message = format!("requested a checkpoint of at least {size_min} blocks, but the node sent one of {size}");
+            let message =
+                format!("requested a checkpoint of at least {size_min} blocks, but the node sent one of {size}");
             return Err(ApiError::new(FailKind::Corruption, "bad_checkpoint", message));
         }
         Ok(checkpoint)

@@ -71,7 +71,8 @@ impl NodeClient {
         match entry.filter(|entry| entry.request.id == *id).cloned() {
             Some(entry) => Ok(Found { block, index, entry }),
             None => {
-                let message = format!("the node reports {id} as request {index} of block {height}, but the block does not match");
+                let message =
+                    format!("the node reports {id} as request {index} of block {height}, but the block does not match");
                 Err(ApiError::new(FailKind::Corruption, "bad_block", message))
             }
         }
@@ -161,7 +162,8 @@ impl NodeClient {
             if was_the_rest || before.entry.outcome != Outcome::Committed {
                 return Ok(amount);
             }
-            let message = format!("request id {id} already refunded {amount} of {payment}; use a new id to refund the rest");
+            let message =
+                format!("request id {id} already refunded {amount} of {payment}; use a new id to refund the rest");
             return Err(ApiError::new(FailKind::Refused, "id_reused", message));
         }
         // If nothing is left, the bank says so.

@@ -17,7 +17,8 @@ use crate::requests::misused;
 /// The last millisecond of the year 9999.
 const TIME_MS_MAX: u64 = 253_402_300_799_999;
 
-const EXPECTED: &str = "use a date (2026-11-30), a time (\"2026-11-30 18:00\"), a relative time (-7d) or a block height (120)";
+const EXPECTED: &str =
+    "use a date (2026-11-30), a time (\"2026-11-30 18:00\"), a relative time (-7d) or a block height (120)";
 
 const ZONES: &str = "use a name from the tzdata package, such as Europe/Berlin";
 const OFFSET: &str = "add a UTC offset, such as +01:00";
@@ -92,7 +93,8 @@ pub fn when(text: &str) -> Result<When, String> {
     let moment = match (pieces.offset(), zone) {
         (Some(_), None) => text.parse().map_err(|_| wrong())?,
         (Some(_), Some(_)) => {
-            let conflict = |_| format!("the UTC offset in {text:?} conflicts with its time zone; specify only one of them");
+            let conflict =
+                |_| format!("the UTC offset in {text:?} conflicts with its time zone; specify only one of them");
             text.parse::<Zoned>().map_err(conflict)?.timestamp()
         }
         (None, zone) => {
@@ -134,12 +136,11 @@ fn millis(moment: Timestamp) -> Option<u64> {
 /// # Errors
 /// It is no day, or one that is far ahead.
 pub fn day(text: &str) -> Result<Day, String> {
-    let day = Day::parse(text).ok_or_else(|| format!("{text:?} is not a valid date; use YYYY-MM-DD, in 1970 or later, such as 2026-11-30"))?;
+    let day = Day::parse(text)
+        .ok_or_else(|| format!("{text:?} is not a valid date; use YYYY-MM-DD, in 1970 or later, such as 2026-11-30"))?;
     let year_ahead = Timestamp::now().checked_add(SignedDuration::from_hours(366 * 24)).ok().and_then(millis);
     if year_ahead.is_some_and(|limit| day > Day::of(limit)) {
-        return Err(format!(
-            "value date {day} is more than a year ahead; use an earlier date, such as today's"
-        ));
+        return Err(format!("value date {day} is more than a year ahead; use an earlier date, such as today's"));
     }
     Ok(day)
 }

@@ -87,7 +87,10 @@ impl AccountState {
         reader.end()?;
         match overdraft {
             0..=OVERDRAFT_UNLIMITED | CLOSED => Ok(Self { balance, asset, overdraft }),
-            _ => Err(DecodeError::field("overdraft", format!("{overdraft} exceeds the maximum of {OVERDRAFT_UNLIMITED}"))),
+            _ => Err(DecodeError::field(
+                "overdraft",
+                format!("{overdraft} exceeds the maximum of {OVERDRAFT_UNLIMITED}"),
+            )),
         }
     }
 

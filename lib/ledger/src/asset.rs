@@ -30,7 +30,9 @@ pub struct Asset {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AssetError {
     /// Its code.
-    #[error("{0:?} is not a valid asset code; use 2 to 15 characters from A-Z and 0-9, starting with a letter, such as EUR")]
+    #[error(
+        "{0:?} is not a valid asset code; use 2 to 15 characters from A-Z and 0-9, starting with a letter, such as EUR"
+    )]
     Code(String),
     /// Too many.
     #[error("{0} decimals; at most 18 are allowed")]

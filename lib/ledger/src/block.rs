@@ -118,7 +118,10 @@ impl Header {
             return Err(DecodeError::newer("block version", version));
         }
         if version != HEADER_VERSION {
-            return Err(DecodeError::field("version", format!("found {version}, but this program supports {HEADER_VERSION}")));
+            return Err(DecodeError::field(
+                "version",
+                format!("found {version}, but this program supports {HEADER_VERSION}"),
+            ));
         }
         Ok(Self {
             version,

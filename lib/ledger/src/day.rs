@@ -70,7 +70,9 @@ impl Day {
         match reader.u32("date")? {
             0 => Ok(None),
             number => match Self::of_number(number) {
-                None => Err(DecodeError::field("date", format!("{number} is not a date between 19700101 and 99991231"))),
+                None => {
+                    Err(DecodeError::field("date", format!("{number} is not a date between 19700101 and 99991231")))
+                }
                 day => Ok(day),
             },
         }

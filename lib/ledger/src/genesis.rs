@@ -220,7 +220,9 @@ pub enum GenesisError {
     #[error("level 0; {LEVEL_MIN} to {LEVEL_MAX} are allowed")]
     LevelZero,
     /// Above the levels of this build.
-    #[error("written by a newer version of raftbank: feature level {0}, but this version supports {LEVEL_MIN} to {LEVEL_MAX}")]
+    #[error(
+        "written by a newer version of raftbank: feature level {0}, but this version supports {LEVEL_MIN} to {LEVEL_MAX}"
+    )]
     LevelNewer(u32),
     /// An asset.
     #[error("assets: {0}")]
@@ -294,7 +296,9 @@ impl Genesis {
         operations.append(&mut credits);
         for GenesisTransfer { from, to, amount } in &self.transfers {
             let what = format!("transfer from {from} to {to}");
-            let asset = counts.get(from).ok_or_else(|| GenesisError::refused(&what, "the payer is not an account in the genesis file"))?;
+            let asset = counts
+                .get(from)
+                .ok_or_else(|| GenesisError::refused(&what, "the payer is not an account in the genesis file"))?;
             let amount = amount.of(*asset, &what)?;
             let operation = Operation::Transfer { from: from.clone(), to: to.clone(), amount, memo: String::new() };
             operations.push((what, operation));
@@ -444,7 +448,10 @@ fn read_parameters(
     let name = reader.text8("name")?.to_owned();
     let salt = reader.text8("salt")?.to_owned();
     if !text_fine(&name) || !text_fine(&salt) {
-        return Err(DecodeError::field("must have 1 to 128 bytes and no control characters", "1 to 128 bytes and no control characters are allowed"));
+        return Err(DecodeError::field(
+            "must have 1 to 128 bytes and no control characters",
+            "1 to 128 bytes and no control characters are allowed",
+        ));
     }
     let difficulty = reader.u8("difficulty")?;
     if difficulty > DIFFICULTY_MAX {

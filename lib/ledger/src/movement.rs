@@ -6,21 +6,21 @@ use crate::names::Account;
 use crate::pending::Pending;
 use crate::request::{Leg, Operation};
 
-/// Money that a request moves, or would have moved if the bank had not refused it.
+/// Money that a request moves, or would have moved had it not been refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Movement<'a> {
-    /// Who pays.
+    /// The payer.
     pub from: &'a Account,
-    /// Who is paid.
+    /// The payee.
     pub to: &'a Account,
-    /// How much.
+    /// The amount.
     pub amount: Money,
-    /// What the request says about it, or, if it is a reversal without a memo, the payment that it gives back.
+    /// The memo. A refund without one inherits the original payment's.
     pub memo: &'a str,
 }
 
-/// Hands out everything that a request moves if it is committed, in its order. Whoever asks about a post gives the pending
-/// transfer whose id it names, for a post does not say whose money it moves; without it there is nothing.
+/// Calls `each` with every movement of a request if it commits, in order. A post does not name its accounts, so the
+/// caller supplies the hold as `pending`; without it, a post yields nothing.
 pub fn movements(operation: &Operation, pending: Option<&Pending>, mut each: impl FnMut(Movement<'_>)) {
     match operation {
         Operation::Transfer { from, to, amount, memo } => each(Movement { from, to, amount: *amount, memo }),
@@ -39,7 +39,7 @@ pub fn movements(operation: &Operation, pending: Option<&Pending>, mut each: imp
             }
         }
         Operation::Reverse { original, amount, memo } => {
-            // One that says nothing has the memo of what it gives back.
+            // A refund without a memo inherits the original's.
             let said = |before| if memo.is_empty() { before } else { memo.as_str() };
             match (&original.operation, amount) {
                 (Operation::Linked { legs }, _) => legs.iter().rev().for_each(|Leg { from, to, amount, memo }| {
@@ -64,7 +64,7 @@ pub fn movements(operation: &Operation, pending: Option<&Pending>, mut each: imp
     }
 }
 
-/// Hands out both sides of all [`movements`], the payer first.
+/// Calls `each` with both sides of all [`movements`], payer first.
 pub fn postings(operation: &Operation, pending: Option<&Pending>, mut each: impl FnMut(&Account, Balance)) {
     movements(operation, pending, |Movement { from, to, amount, .. }| {
         each(from, -Balance::from(amount));
@@ -72,8 +72,8 @@ pub fn postings(operation: &Operation, pending: Option<&Pending>, mut each: impl
     });
 }
 
-/// Hands out all accounts that a request names, some of them twice, whatever became of it. For posts and voids see
-/// [`movements`].
+/// Calls `each` with every account that a request names, whatever its outcome. Accounts may repeat. For posts and
+/// voids, see [`movements`].
 pub fn accounts_named(operation: &Operation, pending: Option<&Pending>, mut each: impl FnMut(&Account)) {
     match (operation, pending) {
         (Operation::Open { account, .. } | Operation::Overdraft { account, .. } | Operation::Close { account }, _) => {

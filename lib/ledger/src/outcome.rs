@@ -213,13 +213,17 @@ impl fmt::Display for Refusal {
             Self::AssetMismatch => "the accounts and the amount must use the same asset",
             Self::UnknownAsset => "no such asset; list the assets with `bankctl asset`",
             Self::AssetExists => "the asset already exists",
-            Self::NoAssets => "this ledger uses whole units; assets can only be added if the genesis file defines at least one",
+            Self::NoAssets => {
+                "this ledger uses whole units; assets can only be added if the genesis file defines at least one"
+            }
             Self::TooManyAssets => "a ledger can have at most 256 assets",
             Self::AccountClosed => "the account is closed; reopen it first",
             Self::NotEmpty => "the account must have a zero balance and no open holds",
             Self::UnknownRequest => "no committed payment has this id",
             Self::ExceedsOriginal => "the refund exceeds the unrefunded amount of the payment",
-            Self::SameAuthor => "four-eyes approval requires two named users: one creates the hold and another posts it",
+            Self::SameAuthor => {
+                "four-eyes approval requires two named users: one creates the hold and another posts it"
+            }
             Self::DateAhead => "the value date is more than a year ahead",
         })
     }

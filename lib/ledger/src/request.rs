@@ -15,21 +15,21 @@ use crate::names::{Author, RequestId};
 
 const DIGEST_DOMAIN: &[u8] = b"raftbank/request/1\n";
 
-/// A write, identified for ever by its id.
+/// A write, permanently identified by its id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
-    /// Unique over all verbs.
+    /// The idempotency key, unique across all verbs.
     pub id: RequestId,
-    /// Who asks; the node that takes it says so. The same request of somebody else is a repeat.
+    /// The author, set by the receiving node. The same request from another author is still a duplicate.
     pub by: Option<Author>,
-    /// The day that its money is counted for, if not that of its block.
+    /// The value date; defaults to the date of its block.
     pub date: Option<Day>,
-    /// What it does.
+    /// The operation to execute.
     pub operation: Operation,
 }
 
 impl Request {
-    /// Makes a request, checking the bounds that its types do not.
+    /// Creates a request, checking the limits that its types do not enforce.
     ///
     /// # Errors
     /// A memo, key or value of the wrong length.
@@ -38,16 +38,16 @@ impl Request {
         Ok(Self { id, by: None, date: None, operation })
     }
 
-    /// The same, asked by this author.
+    /// Sets the author.
     #[must_use]
     pub fn by(self, author: Option<Author>) -> Self {
         Self { by: author, ..self }
     }
 
-    /// The same with a value date.
+    /// Sets the value date.
     ///
     /// # Errors
-    /// It moves no money.
+    /// A date is given for an operation that moves no money.
     pub fn dated(self, date: Option<Day>) -> Result<Self, DecodeError> {
         self.operation.check_date(date)?;
         Ok(Self { date, ..self })
@@ -73,7 +73,7 @@ impl Request {
         self.operation.put_arguments(out);
     }
 
-    /// Reads canonical bytes.
+    /// Decodes canonical bytes.
     ///
     /// # Errors
     /// Anything that [`Request::encode`] would not have written.
@@ -84,7 +84,7 @@ impl Request {
         Ok(request)
     }
 
-    /// What an id stands for: a digest of verb, value date and arguments, without id and author.
+    /// The digest that an id is bound to: verb, value date and arguments, without id and author.
     pub fn digest(&self) -> Hash {
         self.operation.digest(self.date)
     }
@@ -111,7 +111,7 @@ impl Request {
             name => Some(Author::parse(name).map_err(|error| DecodeError::field("author", error))?),
         };
         let date = Day::read(reader)?;
-        // Made in its place: to move it costs as much as to read it.
+        // Built in place: moving the operation costs as much as decoding it.
         let request = Self { id, by, date, operation: Operation::read(verb, reader)? };
         request.operation.check()?;
         request.operation.check_date(date)?;

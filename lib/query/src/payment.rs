@@ -7,30 +7,30 @@ use crate::Moved;
 /// One request that moved money.
 #[derive(Clone, Debug)]
 pub struct Payment {
-    /// The day that it counts for.
+    /// The value date.
     pub date: Day,
-    /// Height of its block.
+    /// Height of the containing block.
     pub height: u64,
-    /// Its place in the block.
+    /// Index in the block.
     pub index: u32,
-    /// Its id.
+    /// The request id.
     pub id: RequestId,
-    /// Its verb.
+    /// The request's verb.
     pub verb: &'static str,
-    /// Who asked for it; empty if nobody has said so.
+    /// The author; empty if none was recorded.
     pub by: String,
-    /// The pending transfer that it posts.
+    /// The hold that it posts.
     pub pending: Option<RequestId>,
-    /// Who made that, if somebody else had to post it; else empty.
+    /// The hold's author if it required four-eyes approval, otherwise empty.
     pub held_by: String,
-    /// The payment that it gives money back of.
+    /// The payment that this refunds.
     pub reverses: Option<RequestId>,
-    /// More than one for linked transfers.
+    /// The legs: one, or several for a linked transfer.
     pub parts: Vec<Part>,
 }
 
 impl Payment {
-    /// The payment in a row, unless it moved no money.
+    /// The payment in a row; `None` if it moved no money.
     pub fn of(moved: &Moved) -> Option<Self> {
         let Moved { height, index, time_ms, entry, hold } = moved;
         let request = &entry.request;
@@ -38,7 +38,7 @@ impl Payment {
         let mut parts = Vec::new();
         if entry.outcome == Outcome::Committed {
             movements(&request.operation, pending, |Movement { from, to, amount, memo }| {
-                // A post that says nothing has the memo of what it posts.
+                // A post without a memo inherits the hold's.
                 let memo = if memo.is_empty() { kept.unwrap_or_default() } else { memo }.to_owned();
                 parts.push(Part { from: from.clone(), to: to.clone(), amount, memo });
             });
@@ -62,22 +62,22 @@ impl Payment {
         })
     }
 
-    /// The id of the pending transfer that it posts; else empty.
+    /// The id of the hold that it posts, or an empty string.
     pub fn holds(&self) -> &str {
         self.pending.as_ref().map_or("", RequestId::as_str)
     }
 }
 
-/// What one account paid another.
+/// One leg of a payment.
 #[derive(Clone, Debug)]
 pub struct Part {
-    /// Who paid.
+    /// The payer.
     pub from: Account,
-    /// Who was paid.
+    /// The payee.
     pub to: Account,
-    /// How much.
+    /// The amount.
     pub amount: Money,
-    /// What it is for.
+    /// The memo.
     pub memo: String,
 }
 

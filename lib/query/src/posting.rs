@@ -6,52 +6,52 @@ use raftbank_ledger::{
 
 use crate::Moved;
 
-/// A movement that names the account, or a request that names it and moves nothing. Each transfer of a linked one is a
-/// posting of its own.
+/// One line of an account's history: a movement that involves the account, or a request that names it but moves no
+/// money. Each leg of a linked transfer is a separate posting.
 #[derive(Clone, Debug)]
 pub struct Posting {
-    /// Height of its block.
+    /// Height of the containing block.
     pub height: u64,
-    /// The request's place in the block.
+    /// The request's index in the block.
     pub index: u32,
-    /// Its place among linked transfers, from 0.
+    /// Zero-based leg index within a linked transfer.
     pub leg: Option<usize>,
     /// The block's time.
     pub time_ms: u64,
-    /// The day that it counts for.
+    /// The value date.
     pub date: Day,
     /// The request's id.
     pub id: RequestId,
-    /// Who asked for it; empty if nobody has said so.
+    /// The author; empty if none was recorded.
     pub by: String,
     /// The request's verb.
     pub verb: &'static str,
-    /// What became of the request.
+    /// The request's outcome.
     pub outcome: Outcome,
-    /// The pending transfer that it posts or voids.
+    /// The hold that it posts or voids.
     pub pending: Option<RequestId>,
-    /// What a pending transfer holds from here on.
+    /// The amount reserved, if it creates a hold.
     pub holds: Option<Money>,
-    /// The payment that it gives money back of.
+    /// The payment that this refunds.
     pub reverses: Option<RequestId>,
-    /// What was given back of it, and the last request that did so.
+    /// The amount refunded so far, and the id of the latest refund.
     pub returned: Option<(String, String)>,
-    /// The other side, if there is one.
+    /// The counterparty, if any.
     pub counterpart: Option<Account>,
-    /// What its request says about it; a post or void that says nothing has the memo of its pending transfer.
+    /// The memo. A post or void without one inherits the hold's.
     pub memo: String,
-    /// What it did to the account.
+    /// The change of the account's balance.
     pub change: Balance,
-    /// The balance after it.
+    /// The running balance.
     pub balance: Balance,
 }
 
-/// An account over a span of time.
+/// An account statement for a range.
 #[derive(Clone, Debug)]
 pub struct Report {
     /// The account.
     pub account: Account,
-    /// What it counts.
+    /// The account's asset.
     pub asset: Asset,
     /// First height.
     pub from: u64,
@@ -61,18 +61,18 @@ pub struct Report {
     pub opening: Balance,
     /// The balance after the last one.
     pub closing: Balance,
-    /// What came to the account after the span.
+    /// Net change after the range.
     pub later: Balance,
-    /// The span is one of days and ends today, so `later` is the sum of the payments that are dated ahead.
+    /// Whether this is a date range that ends today, in which case `later` is the sum of future-dated payments.
     pub ends_today: bool,
-    /// In the order of their value dates if the span is one of days, else in that of the chain.
+    /// Sorted by value date for a date range, otherwise in chain order.
     pub postings: Vec<Posting>,
-    /// How many older ones were left out of them.
+    /// Number of older postings omitted.
     pub left_out: usize,
 }
 
 impl Report {
-    /// Leaves out all postings but the newest.
+    /// Keeps only the newest `most` postings.
     pub fn keep_newest(&mut self, most: usize) {
         let left_out = self.postings.len().saturating_sub(most);
         self.postings.drain(..left_out);
@@ -89,26 +89,26 @@ impl Report {
         self.postings.iter().filter(|posting| posting.change != 0)
     }
 
-    /// What came, and what went.
+    /// Total money in and total money out.
     pub fn sums(&self) -> (Balance, Balance) {
         let changes = || self.postings.iter().map(|posting| posting.change);
-        // They lead from one balance to the other, so they fit.
+        // The changes connect two valid balances, so the sums do not overflow.
         (changes().filter(|change| *change > 0).sum(), changes().filter(|change| *change < 0).map(Balance::abs).sum())
     }
 }
 
-/// Fills in the balances after the postings, and returns the last one.
+/// Fills in the running balances and returns the closing balance.
 pub fn add_up(opening: Balance, postings: &mut [Posting]) -> Balance {
     let mut balance = opening;
     for posting in postings {
-        // What a node sends can be anything.
+        // A node's data is untrusted, so overflow must not panic.
         balance = balance.wrapping_add(posting.change);
         posting.balance = balance;
     }
     balance
 }
 
-/// The postings of a request that names the account.
+/// Calls `each` with the postings that a request produces for the account.
 pub fn post(account: &Account, moved: &Moved, mut each: impl FnMut(Posting)) {
     let other = |from: &Account, to: &Account| match account {
         _ if account == from => Some(to.clone()),

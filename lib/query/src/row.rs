@@ -2,31 +2,31 @@
 
 use raftbank_ledger::{AccountState, Balance, Entry, Pending};
 
-/// A request that concerns an account, or moves money.
+/// A request that involves an account or moves money.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Moved {
-    /// Height of its block.
+    /// Height of the containing block.
     pub height: u64,
-    /// Its place in the block, from 0.
+    /// Zero-based index in the block.
     pub index: u32,
     /// Time of the block, in Unix milliseconds.
     pub time_ms: u64,
     /// The request with its outcome.
     pub entry: Entry,
-    /// The pending transfer that it posts or voids, as it was made, with its memo.
+    /// The hold that it posts or voids, as it was created, and the hold's memo.
     pub hold: Option<(Pending, String)>,
 }
 
-/// What lies around the movements of a span.
+/// The totals before and after a range of movements.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Around {
-    /// First height of the span; for days, of the chain.
+    /// First height of the range; for a date range, of the chain.
     pub from: u64,
-    /// The last height that was looked at.
+    /// Last height scanned.
     pub to: u64,
-    /// What had come to the account before the span.
+    /// Net change of the account before the range.
     pub before: Balance,
-    /// What came to it after the span, up to the last height.
+    /// Net change after the range, up to the last height.
     pub after: Balance,
     /// The account after the last height.
     pub state: Option<AccountState>,

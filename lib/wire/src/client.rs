@@ -356,7 +356,9 @@ async fn open(path: &Path, deadline: Instant) -> io::Result<UnixStream> {
 
 fn explain(error: &io::Error) -> String {
     match error.kind() {
-        io::ErrorKind::NotFound => "no such socket; check that the daemon is running and that the path is correct".to_owned(),
+        io::ErrorKind::NotFound => {
+            "no such socket; check that the daemon is running and that the path is correct".to_owned()
+        }
         io::ErrorKind::ConnectionRefused => "connection refused; is the daemon running?".to_owned(),
         io::ErrorKind::PermissionDenied => "permission denied: are you in the socket's group?".to_owned(),
         io::ErrorKind::WouldBlock => "the socket's connection backlog is full".to_owned(),

@@ -84,7 +84,9 @@ pub enum HelloError {
     #[error("the handshake was corrupted in transit; retry")]
     Damaged,
     /// The other side speaks another version.
-    #[error("the peer uses protocol version {theirs}, but this program uses version {ours}; run the same release on both")]
+    #[error(
+        "the peer uses protocol version {theirs}, but this program uses version {ours}; run the same release on both"
+    )]
     Version {
         /// The other side's.
         theirs: u16,

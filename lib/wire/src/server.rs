@@ -48,7 +48,8 @@ const REFUSALS_MAX: usize = 8;
 /// Pause after an `accept` that failed, while nobody can be told so.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// What to do about an `accept` that failed. Descriptors are what it lacks, as good as always.
-pub const ACCEPT_ADVICE: &str = "if too many files are open, close connections or raise the limit with LimitNOFILE= in the unit or `ulimit -n`";
+pub const ACCEPT_ADVICE: &str =
+    "if too many files are open, close connections or raise the limit with LimitNOFILE= in the unit or `ulimit -n`";
 /// Time for a last word to a connection that is closed for cause.
 const LAST_WORD: Duration = Duration::from_millis(500);
 /// How long a write waits for its user's name: less than a client's default timeout, so that the client hears why it failed.

@@ -184,7 +184,10 @@ async fn who_asks_a_node_for_the_network_is_sent_to_the_relay() {
     let (_dir, _server, node) = node(|_, _| written(false)).await;
     let relay = RelayClient::new(node.socket().await, PATIENCE);
     let error = relay.partition(PartitionCommand::Heal).await.unwrap_err();
-    assert_eq!(error, ApiError::new(FailKind::Usage, "wrong_socket", "this is a node socket; use the relay's socket instead"));
+    assert_eq!(
+        error,
+        ApiError::new(FailKind::Usage, "wrong_socket", "this is a node socket; use the relay's socket instead")
+    );
 }
 
 fn eur() -> Asset {

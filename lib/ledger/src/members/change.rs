@@ -5,53 +5,52 @@ use crate::bytes::{DecodeError, Reader, put_bytes16, put_text8};
 use crate::hash::Hash;
 use crate::names::NodeName;
 
-/// A change of the members.
+/// A membership change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MemberChange {
-    /// Lets a member in, without a vote at first. If there is one of this name, its disk was lost: the new one takes its
-    /// place.
+    /// Adds a member, initially without a vote. An existing member of that name is replaced, as after a lost disk.
     Add {
-        /// Its name.
+        /// The member's name.
         name: NodeName,
-        /// Its key.
+        /// Its public key.
         key: MemberKey,
-        /// It becomes a voter once it has caught up.
+        /// Whether to promote it to voter once it has caught up.
         votes: bool,
     },
-    /// A member has caught up, and votes from now on.
+    /// Promotes a member that has caught up to voter.
     Promote {
         /// Its number.
         number: MemberNumber,
     },
-    /// A member leaves.
+    /// Removes a member.
     Remove {
-        /// Its name.
+        /// The member's name.
         name: NodeName,
     },
-    /// A member has a new key.
+    /// Rotates a member's key.
     Rekey {
-        /// Its name.
+        /// The member's name.
         name: NodeName,
         /// The new key.
         key: MemberKey,
     },
-    /// A majority of the voters before the last change of the voters has signed a head that covers it.
+    /// Records that a quorum of the previous voters has signed a checkpoint covering the latest voter change.
     Signed {
-        /// The checkpoint, a signed note. Its signatures are checked by the members before they acknowledge the block.
+        /// The checkpoint as a signed note. Members verify its signatures before acknowledging the block.
         note: String,
     },
-    /// The majority of the voters is lost for good, and one member goes on alone. Nobody has signed that: whoever checks
-    /// what the bank says has to learn of it in another way. So the bank is another one from then on.
+    /// Forces a new single-member cluster after permanent quorum loss. No quorum signs this change, so verifiers must
+    /// learn of it out of band, and the cluster gets a new id.
     Refound {
-        /// The member that is left.
+        /// The surviving member.
         number: MemberNumber,
-        /// What the bank is known by from now on, drawn by chance.
+        /// The new, randomly generated cluster id.
         identity: Hash,
     },
 }
 
 impl MemberChange {
-    /// What it does, in one word.
+    /// The name of the change type.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Add { .. } => "add",
@@ -116,10 +115,7 @@ impl MemberChange {
             3 => Self::Remove { name: name(reader)? },
             4 => Self::Rekey { name: name(reader)?, key: key(reader)? },
             5 => Self::Signed { note: crate::bytes::utf8(reader.bytes16(NOTE_BYTES_MAX, "note")?, "note")?.to_owned() },
-            6 => Self::Refound {
-                number: reader.u16("member number")?,
-                identity: Hash(reader.array("cluster id")?),
-            },
+            6 => Self::Refound { number: reader.u16("member number")?, identity: Hash(reader.array("cluster id")?) },
             0 => return Err(DecodeError::field("change type", "must not be 0")),
             other => return Err(DecodeError::newer("membership change", other)),
         })

@@ -7,14 +7,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::hash::Hash;
 
-/// A member's Ed25519 public key. In texts it is 64 hexadecimal digits.
+/// A member's Ed25519 public key, written as 64 hexadecimal digits.
 ///
-/// It is opaque here: whether it is a good one is checked by whoever lets a member in.
+/// The ledger treats it as opaque; the code that admits a member validates it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct MemberKey(pub [u8; 32]);
 
-/// A text that is no public key.
+/// The error for text that is not a public key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a member key must be 64 lowercase hexadecimal digits; print it with `raftbankd --key`")]
 pub struct MemberKeyError;
@@ -24,7 +24,7 @@ impl FromStr for MemberKey {
 
     fn from_str(text: &str) -> Result<Self, MemberKeyError> {
         let Hash(bytes) = text.parse().map_err(|_| MemberKeyError)?;
-        // One spelling for each key.
+        // Accept only the canonical spelling.
         let key = Self(bytes);
         if key.to_string() == text { Ok(key) } else { Err(MemberKeyError) }
     }

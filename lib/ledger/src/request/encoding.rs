@@ -51,7 +51,7 @@ impl Operation {
                 put_text8(out, pending.as_str());
                 match amount {
                     Some(amount) => amount.encode_into(out),
-                    // All of it: no asset, and 0.
+                    // The whole hold is encoded as no asset and amount 0.
                     None => out.extend_from_slice(&[0; 10]),
                 }
                 put_bytes16(out, memo.as_bytes());
@@ -82,7 +82,7 @@ impl Operation {
                 value: reader.bytes32(VALUE_BYTES_MAX, "value")?.to_vec(),
             },
             Verb::Linked => {
-                // The count allocates nothing: each leg takes bytes that are there.
+                // The count is not trusted for allocation: each leg must be present in the input.
                 let count = usize::from(reader.u16("legs")?);
                 if !(LEGS_MIN..=LEGS_MAX).contains(&count) {
                     let why = format!("{count} transfers; {LEGS_MIN} to {LEGS_MAX} are allowed");
@@ -120,7 +120,7 @@ impl Operation {
             Verb::Asset => Self::Asset(Asset::read(reader)?),
             Verb::Reverse => {
                 let id = request_id(reader, "original")?;
-                // So nothing is read within itself without end.
+                // Restricting the verb bounds the recursion.
                 let verb = verb(reader, "verb of the original")?;
                 if !matches!(verb, Verb::Transfer | Verb::Credit | Verb::Debit | Verb::Linked | Verb::Pending) {
                     return Err(DecodeError::field("original", "it is not a refundable payment"));

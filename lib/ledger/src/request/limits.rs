@@ -8,24 +8,24 @@ use crate::day::Day;
 use crate::hash::Hash;
 use crate::members::{MemberChange, NOTE_BYTES_MAX};
 
-/// Longest memo, in bytes of UTF-8.
+/// Maximum memo length in UTF-8 bytes.
 pub const MEMO_BYTES_MAX: usize = 256;
-/// Longest key, in bytes; the shortest has one.
+/// Maximum key length in bytes. The minimum is 1.
 pub const KEY_BYTES_MAX: usize = 256;
-/// Longest value, in bytes.
+/// Maximum value length in bytes.
 pub const VALUE_BYTES_MAX: usize = 64 * 1024;
 
-/// Fewest legs of a linked transfer.
+/// Minimum number of legs in a linked transfer.
 pub const LEGS_MIN: usize = 2;
-/// Most legs of a linked transfer. With the longest names and memos they take 51 KiB.
+/// Maximum number of legs in a linked transfer: 51 KiB with the longest names and memos.
 pub const LEGS_MAX: usize = 128;
-/// Longest timeout of a pending transfer, in milliseconds: 366 days. The shortest is 1.
+/// Maximum hold timeout in milliseconds: 366 days. The minimum is 1.
 pub const TIMEOUT_MS_MAX: u64 = 366 * 24 * 60 * 60 * 1_000;
 
 impl Original {
-    /// Checks that it can be reversed, and that this much is a part of it.
+    /// Checks that the payment is refundable and that `amount` has the right form and asset for it.
     fn check(&self, amount: Option<Money>) -> Result<(), DecodeError> {
-        // Its memos and bounds are those of a request.
+        // The original is subject to the same limits as any request.
         self.operation.check()?;
         self.operation.check_date(self.date)?;
         let fits = match (&self.operation, amount) {
@@ -33,12 +33,16 @@ impl Original {
             (operation, Some(amount)) => operation.payment().is_some_and(|(.., whole)| whole.asset == amount.asset),
             _ => false,
         };
-        if fits { Ok(()) } else { Err(DecodeError::field("original", "the refund amount is not valid for this payment")) }
+        if fits {
+            Ok(())
+        } else {
+            Err(DecodeError::field("original", "the refund amount is not valid for this payment"))
+        }
     }
 }
 
 impl Operation {
-    /// Checks the bounds that its types do not.
+    /// Checks the limits that its types do not enforce.
     pub(super) fn check(&self) -> Result<(), DecodeError> {
         let bounded = |field, found: usize, min: usize, max: usize, unit: &str| match found {
             _ if (min..=max).contains(&found) => Ok(()),
@@ -56,7 +60,10 @@ impl Operation {
                 memo_fits(memo)?;
             }
             Self::Open { overdraft, .. } | Self::Overdraft { overdraft, .. } if *overdraft > OVERDRAFT_UNLIMITED => {
-                return Err(DecodeError::field("overdraft", format!("{overdraft} exceeds the maximum of {OVERDRAFT_UNLIMITED}")));
+                return Err(DecodeError::field(
+                    "overdraft",
+                    format!("{overdraft} exceeds the maximum of {OVERDRAFT_UNLIMITED}"),
+                ));
             }
             Self::Asset(Asset::NONE) => return Err(DecodeError::field("asset", "an asset code is required")),
             Self::Put { key, value } => {
@@ -90,7 +97,7 @@ impl Operation {
         Ok(())
     }
 
-    /// Checks that it can have this value date.
+    /// Checks that only operations that move money have a value date.
     pub(super) fn check_date(&self, date: Option<Day>) -> Result<(), DecodeError> {
         if date.is_some() && !self.moves_money() {
             return Err(DecodeError::field("date", format!("{} requests cannot have a value date", self.verb())));

@@ -8,14 +8,14 @@ use crate::members::MemberChange;
 use crate::names::{Account, RequestId};
 use crate::verb::Verb;
 
-/// One transfer of several that are done together.
+/// One leg of a linked transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leg {
-    /// Who pays.
+    /// The payer.
     pub from: Account,
-    /// Who is paid.
+    /// The payee.
     pub to: Account,
-    /// How much.
+    /// The amount.
     pub amount: Money,
     /// Free text of at most [`MEMO_BYTES_MAX`](crate::MEMO_BYTES_MAX) bytes.
     pub memo: String,
@@ -24,40 +24,40 @@ pub struct Leg {
 /// What a request does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
-    /// Opens an account with balance 0, or one again that was closed.
+    /// Opens an account with a zero balance, or reopens a closed one.
     Open {
         /// The account.
         account: Account,
-        /// What it counts, for ever.
+        /// The account's asset, which never changes.
         asset: Asset,
-        /// How far below 0 payments may take it, up to [`OVERDRAFT_UNLIMITED`](crate::OVERDRAFT_UNLIMITED).
+        /// The overdraft limit, up to [`OVERDRAFT_UNLIMITED`](crate::OVERDRAFT_UNLIMITED).
         overdraft: u64,
     },
     /// Moves money between two accounts.
     Transfer {
-        /// Who pays.
+        /// The payer.
         from: Account,
-        /// Who is paid.
+        /// The payee.
         to: Account,
-        /// How much.
+        /// The amount.
         amount: Money,
         /// Free text of at most [`MEMO_BYTES_MAX`](crate::MEMO_BYTES_MAX) bytes.
         memo: String,
     },
     /// Cash in: from `world` to the account.
     Credit {
-        /// Who is paid.
+        /// The payee.
         account: Account,
-        /// How much.
+        /// The amount.
         amount: Money,
         /// Free text of at most [`MEMO_BYTES_MAX`](crate::MEMO_BYTES_MAX) bytes.
         memo: String,
     },
     /// Cash out: from the account to `world`.
     Debit {
-        /// Who pays.
+        /// The payer.
         account: Account,
-        /// How much.
+        /// The amount.
         amount: Money,
         /// Free text of at most [`MEMO_BYTES_MAX`](crate::MEMO_BYTES_MAX) bytes.
         memo: String,
@@ -69,82 +69,82 @@ pub enum Operation {
         /// At most [`VALUE_BYTES_MAX`](crate::VALUE_BYTES_MAX) bytes.
         value: Vec<u8>,
     },
-    /// Several transfers, each on what those before it left: all of them, or none.
+    /// Executes several transfers atomically and in order; each sees the effects of the previous ones.
     Linked {
         /// [`LEGS_MIN`](crate::LEGS_MIN) to [`LEGS_MAX`](crate::LEGS_MAX).
         legs: Vec<Leg>,
     },
-    /// Reserves money for a transfer that is posted or voided later, under this request's id.
+    /// Creates a hold (pending transfer) under this request's id, to be posted or voided later.
     Pending {
-        /// Who will pay.
+        /// The payer.
         from: Account,
-        /// Who will be paid.
+        /// The payee.
         to: Account,
-        /// At most how much.
+        /// The amount to reserve, which is the most that can be posted.
         amount: Money,
-        /// 1 to [`TIMEOUT_MS_MAX`](crate::TIMEOUT_MS_MAX), counted from the time of the block that the request is in.
+        /// 1 to [`TIMEOUT_MS_MAX`](crate::TIMEOUT_MS_MAX), measured from the timestamp of the containing block.
         timeout_ms: u64,
         /// Free text of at most [`MEMO_BYTES_MAX`](crate::MEMO_BYTES_MAX) bytes.
         memo: String,
         /// Only another author may post it.
         four_eyes: bool,
     },
-    /// Moves the money of a pending transfer; what is left of it is free again.
+    /// Posts a hold and releases any remainder.
     Post {
-        /// The id of the pending transfer.
+        /// The id of the hold.
         pending: RequestId,
-        /// How much; `None`: all of it.
+        /// The amount to post; `None` for the whole hold.
         amount: Option<Money>,
         /// Free text of at most [`MEMO_BYTES_MAX`](crate::MEMO_BYTES_MAX) bytes.
         memo: String,
     },
-    /// Frees the money of a pending transfer.
+    /// Voids a hold, releasing its funds.
     Void {
-        /// The id of the pending transfer.
+        /// The id of the hold.
         pending: RequestId,
     },
-    /// Changes who is in the bank.
+    /// Changes the cluster membership.
     Member(MemberChange),
-    /// Changes how far below 0 payments may take an account. What is used already stays used.
+    /// Changes an account's overdraft limit. An existing negative balance is unaffected.
     Overdraft {
         /// The account.
         account: Account,
-        /// What it counts.
+        /// The account's asset.
         asset: Asset,
         /// Up to [`OVERDRAFT_UNLIMITED`](crate::OVERDRAFT_UNLIMITED).
         overdraft: u64,
     },
-    /// Closes an account that has nothing and owes nothing.
+    /// Closes an account with a zero balance and no open holds.
     Close {
         /// The account.
         account: Account,
     },
-    /// Adds an asset to a bank that has some.
+    /// Adds an asset to a ledger that already has assets.
     Asset(Asset),
-    /// Moves money back along a payment: not more in all than went.
+    /// Refunds a payment. Refunds cannot exceed the original amount in total.
     Reverse {
-        /// The payment, as the chain has it.
+        /// The original payment, as recorded in the chain.
         original: Box<Original>,
-        /// How much; `None` for linked transfers, which are reversed as a whole.
+        /// The amount; `None` for linked transfers, which are refunded in full.
         amount: Option<Money>,
         /// Free text of at most [`MEMO_BYTES_MAX`](crate::MEMO_BYTES_MAX) bytes.
         memo: String,
     },
 }
 
-/// A payment that is reversed. The bank compares it with what it knows of the id, so no block has to be read again.
+/// The payment being refunded. The ledger checks it against the digest stored for its id, so no block has to be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Original {
-    /// Its id. That of a posted pending transfer is the one that it was reserved under.
+    /// Its request id. For a posted hold, the id of the request that created the hold.
     pub id: RequestId,
     /// Its value date, if it was given one.
     pub date: Option<Day>,
-    /// A transfer, a credit, a debit, a pending or a linked one.
+    /// A transfer, credit, debit, hold or linked transfer.
     pub operation: Operation,
 }
 
 impl Operation {
-    /// Who pays whom, in a request that moves or reserves the money of one transfer.
+    /// Payer, payee and amount of an operation that moves or reserves money in a single transfer.
     pub(crate) fn payment(&self) -> Option<(Account, Account, Money)> {
         match self {
             Self::Transfer { from, to, amount, .. } | Self::Pending { from, to, amount, .. } => {
@@ -156,7 +156,7 @@ impl Operation {
         }
     }
 
-    /// What such a request says about it.
+    /// The memo of such an operation.
     pub(crate) fn memo(&self) -> &str {
         match self {
             Self::Transfer { memo, .. }
@@ -167,7 +167,7 @@ impl Operation {
         }
     }
 
-    /// It moves money at once, and so has a value date.
+    /// Whether it moves money immediately, and therefore has a value date.
     pub fn moves_money(&self) -> bool {
         match self.kind() {
             Verb::Transfer | Verb::Credit | Verb::Debit | Verb::Linked | Verb::Post | Verb::Reverse => true,
@@ -187,7 +187,7 @@ impl Operation {
         self.kind().name()
     }
 
-    /// Its row in the table of verbs.
+    /// Its entry in the verb table.
     pub fn kind(&self) -> Verb {
         match self {
             Self::Open { .. } => Verb::Open,
@@ -207,14 +207,14 @@ impl Operation {
         }
     }
 
-    /// What an id stands for: verb, value date and arguments.
+    /// Encodes what an id is bound to: verb, value date and arguments.
     pub(super) fn put_asked(&self, date: Option<Day>, out: &mut Vec<u8>) {
         out.push(self.kind().byte());
         Day::put(date, out);
         self.put_arguments(out);
     }
 
-    /// The digest of that.
+    /// The digest of that encoding.
     pub(crate) fn digest(&self, date: Option<Day>) -> Hash {
         let mut asked = Vec::new();
         self.put_asked(date, &mut asked);

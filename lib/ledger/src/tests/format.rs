@@ -205,7 +205,9 @@ fn a_block_is_bounded_before_it_is_read() {
     let block = genesis().block().unwrap();
     let mut bytes = block.encode();
     let count = 100..104; // after version, cluster id, height, previous, term, proposer of 7 and time
-    for (value, why) in [(u32::MAX, "at most 16384"), (16_384, "unexpected end of data"), (5, "trailing bytes"), (0, "trailing bytes")] {
+    for (value, why) in
+        [(u32::MAX, "at most 16384"), (16_384, "unexpected end of data"), (5, "trailing bytes"), (0, "trailing bytes")]
+    {
         bytes[count.clone()].copy_from_slice(&value.to_be_bytes());
         let error = Block::decode(&bytes).unwrap_err().to_string();
         assert!(error.contains(why), "{value}: {error}");

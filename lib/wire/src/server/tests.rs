@@ -377,7 +377,8 @@ async fn connections_are_bounded_and_told_so() {
 async fn who_wants_another_daemon_is_told_so() {
     let bank = bank(|_| {}).await;
     let error = Connection::<RelayRequest>::connect(&bank.path, LIMIT).await.unwrap_err();
-    let (code, message) = ("wrong_socket".to_owned(), "this is a node socket; use the relay's socket instead".to_owned());
+    let (code, message) =
+        ("wrong_socket".to_owned(), "this is a node socket; use the relay's socket instead".to_owned());
     assert_eq!(error, ClientError::Refused { code, message });
 }
 
