@@ -448,10 +448,7 @@ fn read_parameters(
     let name = reader.text8("name")?.to_owned();
     let salt = reader.text8("salt")?.to_owned();
     if !text_fine(&name) || !text_fine(&salt) {
-        return Err(DecodeError::field(
-            "must have 1 to 128 bytes and no control characters",
-            "1 to 128 bytes and no control characters are allowed",
-        ));
+        return Err(DecodeError::field("name or salt", "must have 1 to 128 bytes and no control characters"));
     }
     let difficulty = reader.u8("difficulty")?;
     if difficulty > DIFFICULTY_MAX {
