@@ -66,7 +66,7 @@ async fn a_client_without_a_descriptor_for_it_is_told_so_and_the_log_says_it_onc
     bank.pay(1, "after").await;
     bank.stop(1).await;
     let log = bank.log(1);
-    let lines: Vec<&str> = log.lines().filter(|line| line.contains("cannot be accepted")).collect();
+    let lines: Vec<&str> = log.lines().filter(|line| line.contains("cannot accept a client connection")).collect();
     assert!(lines.len() == 2 && lines[1].contains("more like this"), "{log}");
 }
 

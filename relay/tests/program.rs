@@ -49,7 +49,7 @@ async fn a_second_relay_is_refused_and_a_dead_one_replaced() {
     let relay = Relay::start();
     assert_eq!(std::fs::metadata(&relay.socket).unwrap().permissions().mode() & 0o777, 0o660);
     let (code, text) = run(&mut program(&relay.config));
-    assert!(code == 2 && text.contains("served by another process"), "{code}: {text}");
+    assert!(code == 2 && text.contains("in use by another process"), "{code}: {text}");
     let (code, text) = run(program(&relay.config)
         .env("RAFTBANK_RELAYD_RELAY__LISTEN", relay.address.to_string())
         .env("RAFTBANK_RELAYD_RELAY__SOCKET", relay.socket.with_extension("other")));

@@ -77,7 +77,7 @@ async fn of_several_nodes_one_that_is_dead_or_alone_stops_nobody() {
     let output = begin(&sockets, &["-o", "json", "status"], "").wait_with_output().unwrap();
     let told = String::from_utf8_lossy(&output.stderr);
     assert_eq!(lines(&output)[0]["node"], "n2");
-    assert!(told.contains("answered by") && told.contains("n2.sock"), "{told}");
+    assert!(told.contains("served by") && told.contains("n2.sock"), "{told}");
 
     // It lives, and says that it finds no leader.
     cluster.start_node(0).unwrap();
@@ -185,7 +185,7 @@ async fn a_statement_has_all_that_is_confirmed_or_says_that_it_may_not() {
     cluster.ctl(1).text(&["transfer", "a0", "a1", "7", "--id", "rent"]).unwrap();
     let alone = cluster.ctl(0).impatient().run(&["statement", "a1"]).unwrap();
     let told = String::from_utf8_lossy(&alone.stderr);
-    assert!(alone.status.success() && told.contains("may lack the newest payments"), "{alone:?}");
+    assert!(alone.status.success() && told.contains("recent payments may be missing"), "{alone:?}");
     heal(&cluster).await.unwrap();
     let statement = cluster.ctl(0).json(&["statement", "a1"]).unwrap();
     assert_eq!(statement["closing"], "1000007", "{statement}");

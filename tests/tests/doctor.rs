@@ -116,7 +116,7 @@ async fn a_bank_in_order_has_no_problem_and_defects_of_files_are_found() {
     let (code, object) = doctor(&cluster, 0);
     assert_eq!(code, 1);
     assert_found(&object, "config.salt", "problem");
-    assert!(found(&object, "cluster.genesis", "problem")[0].contains("genesis file gives"), "{object:#}");
+    assert!(found(&object, "cluster.genesis", "problem")[0].contains("genesis file defines"), "{object:#}");
     fs::write(&genesis, "members = [\n").unwrap();
     assert_found(&doctor(&cluster, 0).1, "config.node", "problem");
     fs::write(&genesis, text).unwrap();
@@ -128,7 +128,7 @@ async fn a_relay_that_is_down_and_members_that_are_away_are_found() {
     let mut cluster = healthy().await;
     cluster.kill_node(2).unwrap();
     let object = eventually(&cluster, 0, |_, object| !found(object, "cluster.majority", "warning").is_empty());
-    assert!(found(&object, "cluster.majority", "warning")[0].contains("n3 (heard"), "{object:#}");
+    assert!(found(&object, "cluster.majority", "warning")[0].contains("n3 (last seen"), "{object:#}");
     assert_eq!(object["ok"], true, "{object:#}");
 
     cluster.kill_relay().unwrap();
@@ -139,7 +139,7 @@ async fn a_relay_that_is_down_and_members_that_are_away_are_found() {
     cluster.kill_node(0).unwrap();
     let (code, object) = doctor(&cluster, 0);
     assert_eq!(code, 1);
-    assert!(found(&object, "cluster.node", "problem")[0].contains("does not run"), "{object:#}");
+    assert!(found(&object, "cluster.node", "problem")[0].contains("not running"), "{object:#}");
 }
 
 #[tokio::test]
@@ -155,7 +155,7 @@ async fn a_member_of_another_bank_is_seen_from_both_sides() {
     cluster.start_node(2).unwrap();
 
     let object = eventually(&cluster, 0, |_, object| !found(object, "cluster.genesis", "problem").is_empty());
-    assert!(found(&object, "cluster.genesis", "problem")[0].contains("does not let n3 in"), "{object:#}");
+    assert!(found(&object, "cluster.genesis", "problem")[0].contains("the relay rejected n3"), "{object:#}");
     let refused = |object: &Value| found(object, "relay.link", "problem").concat().contains("serves another bank");
     eventually(&cluster, 2, |_, object| refused(object));
     assert!(refused(&status(&cluster, 2)));
@@ -174,7 +174,7 @@ async fn a_member_that_comes_back_with_another_folder_says_so_itself() {
     cluster.init(2).unwrap();
     cluster.start_node(2).unwrap();
 
-    let wanted = "n1 and n2 refuse this node: it came back with another data folder";
+    let wanted = "n1 and n2 refuse this node: it restarted with a different data directory";
     let told = |object: &Value| found(object, "cluster.refused", "problem").concat().starts_with(wanted);
     eventually(&cluster, 2, |code, object| code == 1 && told(object));
     assert!(told(&status(&cluster, 2)));
@@ -193,9 +193,9 @@ async fn who_stands_still_says_so_itself() {
     ctl.text(&["open", "alice"]).unwrap();
     let told = |object: &Value, check| found(object, check, "problem").concat();
     // The leader is heard no more after a moment.
-    let alone = format!("this node hears no leader, though it hears {} (", name(other));
+    let alone = format!("this node has no contact with a leader, although it receives messages from {} (", name(other));
     eventually(&cluster, follower, |code, object| {
-        let behind = told(object, "cluster.behind").contains("it stands still");
+        let behind = told(object, "cluster.behind").contains("it is stalled");
         code == 1 && behind && told(object, "cluster.leader").starts_with(&alone)
     });
     ctl.text(&["link", "clear"]).unwrap();

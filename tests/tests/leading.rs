@@ -51,7 +51,7 @@ async fn whoever_cannot_lead_is_refused_with_the_reason() {
     // For a moment the leader takes it for one that is there.
     eventually("it is missed", || ctl.fails(3, &["lead", &name(gone)]).unwrap() == "member_unreachable");
     let output = ctl.run(&["lead", &name(gone)]).unwrap();
-    let told = format!("error: {}, which leads, hears nothing of {}\n  next: ", name(leader), name(gone));
+    let told = format!("error: the leader, {}, has no contact with {}\n  next: ", name(leader), name(gone));
     assert!(String::from_utf8(output.stderr).unwrap().starts_with(&told), "not {told:?}");
     assert_eq!(cluster.leader().await.unwrap(), leader, "and nothing has changed");
     let told = ctl.text(&["lead", &name(asked)]).unwrap();
@@ -96,7 +96,7 @@ async fn the_queue_shows_what_a_partition_holds_up() {
     // The log tells where it came from, and where it went.
     let leader = name(cluster.leader().await.unwrap());
     let log = cluster.log(alone);
-    let told = format!("client answered what=\"transfer rent\" forwarded_to=\"{leader}\" waited_ms=");
+    let told = format!("response sent what=\"transfer rent\" forwarded_to=\"{leader}\" waited_ms=");
     assert_eq!(log.matches(&told).count(), 1, "no {told} in {log}");
 }
 

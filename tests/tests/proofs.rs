@@ -195,7 +195,7 @@ async fn a_damaged_key_is_refused_and_a_new_one_takes_its_place() {
     fs::write(&file, &damaged).unwrap();
     cluster.start_node(0).unwrap();
     assert_eq!(cluster.ended(0).await.unwrap().code(), Some(2));
-    assert!(cluster.log(0).contains("restore it from a copy"), "{}", cluster.log(0));
+    assert!(cluster.log(0).contains("restore it from a backup"), "{}", cluster.log(0));
     fs::write(&file, &secret).unwrap();
 
     // A new one: the node goes on with the old one until the others know it.

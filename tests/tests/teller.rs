@@ -123,13 +123,13 @@ fn a_fault_that_was_ordered_is_named_with_what_ends_it() {
         assert!(wanted.iter().all(|wanted| text.contains(wanted)), "{line}: no {wanted:?} in {text}");
     };
     trial.must("bankctl partition set n1/n2/n3");
-    let partition = ["the relay keeps these apart, as ordered: n1 / n2 / n3", "next: bankctl partition heal"];
+    let partition = ["an injected partition is active: n1 / n2 / n3", "next: bankctl partition heal"];
     fails("credit a 1", partition);
     fails("balance a", partition);
     trial.must("printf 'world,a,1,x\\n' > rows.csv");
     fails("transfer --batch rows.csv", partition);
     trial.must("bankctl partition heal && bankctl link loss 100");
-    fails("balance a", ["the relay loses 100 % of the messages, as ordered", "next: bankctl link clear"]);
+    fails("balance a", ["injected link faults are active: the relay drops 100 % of messages", "next: bankctl link clear"]);
     trial.must("bankctl link clear");
     trial.must("bankctl --timeout 30s balance a");
 }

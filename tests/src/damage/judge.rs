@@ -162,7 +162,7 @@ fn compared(templates: &Templates, template: &Template, damage: &Damage, opened:
         return (Verdict::Older, notes);
     }
     if damage.file == MARK && only_behind(template, picture) {
-        let told = notes.contains("high-water mark");
+        let told = notes.contains("durability watermark");
         return (if told { Verdict::Behind } else { Verdict::Failure }, format!("{difference}; {notes:?}"));
     }
     match only_unsynced_is_missing(template, picture) {
