@@ -2,11 +2,11 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
+use raftbank_api::{NodeRequest, RelayRequest};
 use raftbank_codec::hostile::assert_one_spelling;
 use raftbank_codec::{decode, encode};
 use raftbank_node::message::Envelope;
 use raftbank_wire::admission::{Answer, Hello};
-use raftbank_api::{NodeRequest, RelayRequest};
 use raftbank_wire::frame::ADMISSION_BYTES_MAX;
 use raftbank_wire::fuzzing::{
     respell_client_hello, respell_control, respell_reply, respell_reply_head, respell_request, respell_request_head,
