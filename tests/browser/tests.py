@@ -74,7 +74,7 @@ class Page(unittest.TestCase):
         for path in ["/", "/accounts", "/live"]:
             self.go(path)
             self.assertIn("/login?to=", browser.url())
-        self.log_in("raftbank_wrong", says="invalid token:")
+        self.log_in("raftbank_wrong", says="Invalid token:")
         self.go("/login?to=%2Faccounts")
         browser.fill(token=self.bank.token)
         browser.click("main button")
@@ -218,7 +218,7 @@ class Page(unittest.TestCase):
         self.go("/pay")
         browser.fill(**{"from": "bob"}, to="alice", amount="999999")
         browser.click("button.main")
-        browser.says("does not hold that much", "[role=alert]")
+        browser.says("Insufficient funds: bob", "[role=alert]")
         self.assertEqual(browser.run("return document.querySelector('[name=to]').value"), "alice", "the form is kept")
         browser.fill(amount="1,5")
         browser.click("button.main")
@@ -376,6 +376,9 @@ class Page(unittest.TestCase):
     def fits(self, name):
         too_wide = self.browser.run("return document.documentElement.scrollWidth - innerWidth")
         self.assertLessEqual(too_wide, 0, f"{name} has to be moved sideways")
+        clipped = self.browser.run("""return [...document.querySelectorAll('nav a')]
+          .filter(link => link.getBoundingClientRect().right > innerWidth).map(link => link.textContent)""")
+        self.assertEqual(clipped, [], f"{name}: these navigation links are clipped")
 
     def shoot(self, name):
         if self.pictures:

@@ -166,7 +166,7 @@ async fn one(visitor: Visitor, Query(which): Query<One>) -> Result<Markup, Error
             dl {
                 @if now.available != now.account.balance { dt { "Available" } dd { (now.available) } }
                 @if holds {
-                    dt { "On hold" } dd { (now.held) " " a href={ "/holds?account=" (which.name) } { "View holds" } }
+                    dt { "On hold" } dd { (now.held) " · " a href={ "/holds?account=" (which.name) } { "View holds" } }
                 }
                 @if let Some(later) = &statement.later { dt { "Future-dated" } dd { (later) } }
                 @if let Some(overdraft) = &now.account.overdraft { dt { "Overdraft limit" } dd { (overdraft) } }

@@ -39,7 +39,7 @@ pub fn draw(snapshot: &Snapshot, is_clickable: bool) -> Markup {
                 rect.relay x=(left + 4.0) y=(relays) width=(width - 8.0) height="44" rx="8" {}
                 @let name = short(address, 44 / snapshot.relays.len());
                 text x=(middle) y=(relays + 19.0) { (name) title { "relay " (address) } }
-                text.faint x=(middle) y=(relays + 35.0) { "serves " (listed(connected)) }
+                text.faint x=(middle) y=(relays + 35.0) { "relay: " (listed(connected)) }
             }
         }
     }
@@ -71,7 +71,7 @@ fn node(member: &Member, (x, y): (f64, f64), highest: u64) -> Markup {
         g {
             circle class={ "node " (member.role) } cx=(x) cy=(y) r=(NODE) {}
             text x=(x) y=(y - 3.0) font-weight="600" { (short(&member.id, 8)) title { (member.id) } }
-            text x=(x) y=(y + 14.0) { (member.role) }
+            text.role x=(x) y=(y + 13.0) { (member.role) }
             @if behind > 0 && member.role != "offline" { text.faint x=(x) y=(y + NODE + 14.0) { (behind) " behind" } }
         }
     }
