@@ -16,7 +16,7 @@ bodies! {
         term: u64,
         /// Height of the node's last block.
         height: u64,
-        /// Hash of that block.
+        /// Hash of the node's last block.
         head: String,
         /// All members, including this node.
         members: Vec<ReachBody>,
