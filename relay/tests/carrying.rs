@@ -136,7 +136,7 @@ async fn what_is_wrong_is_said_and_changes_nothing() {
     }
     // Whoever means a node.
     let error = NodeConnection::connect(&relay.socket, LONG).await.expect_err("no node");
-    let (code, message) = ("wrong_socket".to_owned(), "this is the relay's socket: ask a node's".to_owned());
+    let (code, message) = ("wrong_socket".to_owned(), "this is a relay socket; use a node's socket instead".to_owned());
     assert_eq!(error, ClientError::Refused { code, message });
 }
 

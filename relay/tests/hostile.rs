@@ -49,10 +49,10 @@ async fn nodes_that_break_the_protocol_are_closed() {
     random[0] = 0x7f;
     let too_long = (PEER_BYTES_MAX + 1).to_be_bytes();
     let cases: [(&[u8], &str); 5] = [
-        (&random, "announced"),
+        (&random, "exceeds the limit"),
         (&u32::MAX.to_be_bytes(), "4294967295"),
-        (&too_long, "announced"),
-        (&[0, 0, 0, 0], "announced"),
+        (&too_long, "exceeds the limit"),
+        (&[0, 0, 0, 0], "below the minimum"),
         (&[0, 0, 0, 5, 0, 0, 2, 0, 1], "control frame"),
     ];
     let n1 = relay.node(1).await;
@@ -98,7 +98,7 @@ async fn whoever_falls_silent_or_stops_halfway_is_closed() {
         for event in [LinkEvent::PeerUp(3), LinkEvent::PeerUp(2), LinkEvent::PeerDown(3), LinkEvent::PeerDown(2)] {
             assert_eq!(n1.next().await, event);
         }
-        relay.line("n3 disconnected: nothing was heard").await;
+        relay.line("n3 disconnected: no data received").await;
         let line = relay.line("n2 disconnected").await;
         assert!(line.contains("not completed"), "{line}");
     };

@@ -107,7 +107,7 @@ fn begin(cluster: &Cluster, nodes: &[usize], arguments: &str) -> Child {
     let mut said = Vec::new();
     while let Ok(line) = lines.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
         if line.contains(" p50 ") && !line.contains(" 0/s") {
-            assert!(said.iter().any(|line: &String| line.contains("for ever")), "{said:?}");
+            assert!(said.iter().any(|line: &String| line.contains("writes permanently")), "{said:?}");
             return child;
         }
         said.push(line);

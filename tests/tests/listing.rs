@@ -78,7 +78,10 @@ async fn a_report_from_a_node_that_is_cut_off_says_that_it_is_stale() {
             scope.spawn(move || {
                 let output = ctl.run(arguments).unwrap();
                 assert!(output.status.success(), "{arguments:?}: {output:?}");
-                assert!(String::from_utf8_lossy(&output.stderr).contains("recent payments may be missing"), "{arguments:?}");
+                assert!(
+                    String::from_utf8_lossy(&output.stderr).contains("recent payments may be missing"),
+                    "{arguments:?}"
+                );
                 assert!(!String::from_utf8_lossy(&output.stdout).contains("stale"), "{arguments:?}");
             });
         }

@@ -129,7 +129,10 @@ fn a_fault_that_was_ordered_is_named_with_what_ends_it() {
     trial.must("printf 'world,a,1,x\\n' > rows.csv");
     fails("transfer --batch rows.csv", partition);
     trial.must("bankctl partition heal && bankctl link loss 100");
-    fails("balance a", ["injected link faults are active: the relay drops 100 % of messages", "next: bankctl link clear"]);
+    fails(
+        "balance a",
+        ["injected link faults are active: the relay drops 100 % of messages", "next: bankctl link clear"],
+    );
     trial.must("bankctl link clear");
     trial.must("bankctl --timeout 30s balance a");
 }

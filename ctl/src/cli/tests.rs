@@ -159,7 +159,7 @@ fn a_refused_value_is_told_what_is_expected() {
     // Heights, durations, numbers and choices.
     assert!(answers.len() > 25, "{}", answers.len());
     for answer in answers {
-        let told = ["expected", "such as", "write it like", "possible values"].iter().any(|word| answer.contains(word));
+        let told = ["expected", "such as", "use a date", "possible values"].iter().any(|word| answer.contains(word));
         assert!(told, "{answer}");
         assert!(!["invalid digit", "invalid float", "parse"].iter().any(|word| answer.contains(word)), "{answer}");
     }

@@ -169,7 +169,7 @@ mod tests {
             ("alice", "an account and an amount"),
             ("alice:1,", "an account and an amount"),
             ("al ice:1", "an account name"),
-            ("alice:-1", "negative"),
+            ("alice:-1", "must be positive"),
             ("alice:1,5", "alice:1"),
             ("alice:1,alice:2", "alice is listed twice"),
             ("world:1", "built in"),

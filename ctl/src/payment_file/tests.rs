@@ -271,7 +271,7 @@ fn one_bad_row_spoils_the_file_and_is_named() {
     refused("a,b,1,x\na,b\n", &["line 2: 2 fields; a row is from,to,amount[,id[,memo[,date]]]"]);
     refused("a,b,1\na;b;1\n", &["line 2", "--delimiter"]);
     refused("a,b,0,x\n", &["positive"]);
-    refused("a,b,-5,x\n", &["negative"]);
+    refused("a,b,-5,x\n", &["must be positive"]);
     refused("a,b,1,x,m,2024-01-01,extra\n", &["7 fields"]);
     refused("a,b c,1,x\n", &["account name"]);
     refused("to,amount,from,to\n", &["the column to appears twice"]);

@@ -256,7 +256,7 @@ fn torn(template: &Template) -> Result<()> {
     let meta = &template.picture.meta;
     let expected = Expected { cluster_id: meta.cluster_id, node: meta.node.clone() };
     let (store, reader, opened) = SledStore::open(dir, &expected)?;
-    let said = opened.notes.iter().any(|note| note.contains(&format!("a torn tail after record {last} was cut")));
+    let said = opened.notes.iter().any(|note| note.contains(&format!("a torn tail after record {last} was truncated")));
     ensure!(said && opened.durable.last_index == last, "{:?}", opened.notes);
     drop((store, reader));
     Ok(())

@@ -38,7 +38,8 @@ async fn over_http_and_in_bankctl() {
         let answer = api.post("/v1/transfers/linked", &id, &linked(&[("a0", "b", "5"), second, ("b", "a0", "1")]));
         assert_eq!(blamed(&answer.json), (code, Some(leg), name), "{id}");
         let detail = answer.json["detail"].as_str().unwrap();
-        assert!(detail.starts_with(&format!("leg {}: ", leg + 1)) && detail.ends_with(name.unwrap_or("")), "{detail}");
+        let names_account = detail.trim_end_matches(" does not exist").ends_with(name.unwrap_or(""));
+        assert!(detail.starts_with(&format!("leg {}: ", leg + 1)) && names_account, "{detail}");
     }
 
     let singles = [
