@@ -88,7 +88,7 @@ async fn asked(view: &View, limit: Duration) -> Vec<Part> {
     });
     let relay = view.relay_diagnosis.as_ref().map_err(Clone::clone).and_then(|relay| {
         shown(relay, |object| {
-            object["status"]["cluster_id"] = json!(relay.status.cluster_id.map(|cluster_id| hex::encode(cluster_id)));
+            object["status"]["cluster_id"] = json!(relay.status.cluster_id.map(hex::encode));
         })
     });
     vec![
