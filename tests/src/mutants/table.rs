@@ -7,13 +7,13 @@ use super::Hunter;
 /// Who looks for it, in this order: the quickest first.
 pub fn hunters(bug: Bug) -> &'static [Hunter] {
     use Hunter::{Bank, Core, Scenes};
+    const CHANNEL: Hunter = Hunter::Tests("channel");
     const CONSENSUS: Hunter = Hunter::Tests("consensus");
     const DAEMON: Hunter = Hunter::Tests("daemon");
     const LEDGER: Hunter = Hunter::Tests("ledger");
     const NODE: Hunter = Hunter::Tests("node");
     const RELAY: Hunter = Hunter::Tests("relay");
     const STORE: Hunter = Hunter::Tests("store");
-    const WIRE: Hunter = Hunter::Tests("wire");
     match bug {
         Bug::VoteNotSynced
         | Bug::VoteRequestNotSynced
@@ -84,7 +84,7 @@ pub fn hunters(bug: Bug) -> &'static [Hunter] {
         Bug::DurableBeforeSync | Bug::CutTailVerifies => &[DAEMON],
         Bug::StaleTimeoutNow | Bug::TwoVotersInABlock => &[CONSENSUS],
         Bug::FinalizeTooEarly | Bug::LevelNotAnnounced => &[Bank],
-        Bug::FrameTakenTwice => &[WIRE],
+        Bug::FrameTakenTwice => &[CHANNEL],
         Bug::TypoHeals | Bug::PartitionLeaks => &[RELAY],
     }
 }
