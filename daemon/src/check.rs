@@ -22,9 +22,9 @@ pub fn report(config: &Config, bank: &Bank, number: MemberNumber, relays: &[Stri
     line("bank", bank.name.clone());
     line("cluster id", bank.cluster_id.to_string());
     line("node", format!("{} (number {number})", config.node.id));
-    line("members", bank.names());
+    line("first members", bank.names());
     line("key", config.node.key.display().to_string());
-    line("data dir", config.node.data_dir.display().to_string());
+    line("data folder", config.node.data_dir.display().to_string());
     line("socket", config.node.socket.display().to_string());
     line("relays", relays.join(", "));
     line(

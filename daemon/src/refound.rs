@@ -42,8 +42,9 @@ pub fn refound(config: &Config, bank: &Bank) -> Result<String, Failure> {
     sync_folder_of(dir)?;
     let (node, height, old) = (&config.node.id, state.tip().height, old.display());
     Ok(format!(
-        "forced a new cluster: {node} is its only member, at block {height}\nnew identity       {identity}\nold \
-         directory      {old}\n\nnext: stop each relay, delete the file `members` in its directory, and restart it. \
+        "the bank is founded anew: {node} is its only member, at block {height}\nits new identity   {identity}\n\
+         the old folder     {old}\n\n\
+         next: stop each relay, delete the file `members` in its directory, and restart it. \
          Then start this node and add members with `bankctl member add`"
     ))
 }

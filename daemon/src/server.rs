@@ -134,7 +134,7 @@ fn ways(config: &Config, join: Option<&Join>) -> Result<(Vec<String>, Secret), F
 fn made(config: &Config, bank: &Bank) -> Result<u8, Failure> {
     hand_over(config)?;
     let (dir, node) = (config.node.data_dir.display(), &config.node.id);
-    println!("created {dir} for {node} of ledger \"{}\", cluster {}", bank.name, bank.cluster_id);
+    println!("made {dir} for {node} of bank \"{}\", cluster {}", bank.name, bank.cluster_id);
     Ok(0)
 }
 

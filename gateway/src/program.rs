@@ -97,7 +97,7 @@ fn report(config: &Config, tokens: &Tokens) -> String {
     let tls = config
         .http
         .tls()
-        .map_or("none (loopback only)".to_owned(), |(certificate, _)| certificate.display().to_string());
+        .map_or("none: only this machine is served".to_owned(), |(certificate, _)| certificate.display().to_string());
     let lines = [
         ("listen", config.http.listen.to_string()),
         ("certificate", tls),

@@ -61,7 +61,7 @@ fn report(config: &Config) -> String {
     let lines = [
         ("listen", relay.listen.to_string()),
         ("secret", relay.secret.display().to_string()),
-        ("directory", relay.data_dir.display().to_string()),
+        ("folder", relay.data_dir.display().to_string()),
         ("socket", relay.socket.display().to_string()),
         ("messages", messages.to_owned()),
     ];

@@ -267,8 +267,8 @@ async fn what_is_wrong_with_a_damaged_node_is_told_beside_a_healthy_one() {
     let output = bank.run(&["diff", healthy, damaged]);
     let told = String::from_utf8(output.stdout).unwrap();
     assert_eq!(output.status.code(), Some(6), "{told}");
-    assert!(told.contains("corruption: ") && told.contains("term and vote are missing"), "{told}");
-    assert!(told.contains("identical, 5 blocks") && told.contains("  stopped: "), "{told}");
+    assert!(told.contains("damage: ") && told.contains("term and vote are missing"), "{told}");
+    assert!(told.contains("the same 5 blocks") && told.contains("it stopped: "), "{told}");
     let other = bank.cluster.socket(1);
-    assert!(bank.must(&["diff", healthy, other.to_str().unwrap()]).contains("identical, 5 blocks"));
+    assert!(bank.must(&["diff", healthy, other.to_str().unwrap()]).contains("the same 5 blocks"));
 }

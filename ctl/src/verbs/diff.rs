@@ -155,17 +155,21 @@ impl Report<'_> {
             None => {
                 let [a, b] = [0, 1].map(|at| self.sums[at].blocks + self.sums[at].uncommitted);
                 lines.push(match a.cmp(&b) {
-                    Ordering::Equal => format!("chains        identical, {a} blocks"),
+                    Ordering::Equal => format!("chains        the same {a} blocks"),
                     Ordering::Less => {
-                        format!("chains        consistent; {} is {} blocks ahead", self.names[1], b - a)
+                        format!("chains        the same; {} has {} blocks more", self.names[1], b - a)
                     }
                     Ordering::Greater => {
-                        format!("chains        consistent; {} is {} blocks ahead", self.names[0], a - b)
+                        format!("chains        the same; {} has {} blocks more", self.names[0], a - b)
                     }
                 });
             }
             Some(differ) => {
-                lines.push(format!("chains        diverge at block {}: {}", differ.height, differ.fields.join(", ")));
+                lines.push(format!(
+                    "chains        differ from block {} on: {}",
+                    differ.height,
+                    differ.fields.join(", ")
+                ));
                 for at in 0..2 {
                     let state = if differ.committed[at] { "committed" } else { "not known to be committed" };
                     lines.push(format!("  {}: {}, {state}", self.names[at], differ.hashes[at]));
@@ -176,9 +180,8 @@ impl Report<'_> {
             }
         }
         for (at, remarks) in self.remarks.iter().enumerate() {
-            let stopped = remarks.stopped.iter().map(|reason| format!("  stopped: {reason}"));
-            let damage =
-                self.sums[at].broken.iter().chain(&remarks.damage).map(|damage| format!("  corruption: {damage}"));
+            let stopped = remarks.stopped.iter().map(|reason| format!("  it stopped: {reason}"));
+            let damage = self.sums[at].broken.iter().chain(&remarks.damage).map(|damage| format!("  damage: {damage}"));
             let told: Vec<String> = stopped.chain(damage).collect();
             if !told.is_empty() {
                 lines.push(self.names[at].to_owned());
