@@ -13,9 +13,9 @@ const EXAMPLES: &str = "\
 Examples:
   raftbankd --config n1.toml --check-config     validate the configuration
   raftbankd --new-key                           create this machine's private key
-  raftbankd --key                               print the public key for the genesis file or `bankctl member add`
+  raftbankd --key                               print this machine's public key
   raftbankd --config n1.toml --init             create an initial member's data directory (once)
-  raftbankd --init --join n4.join               create the data directory of a new or replaced member
+  raftbankd --init --join n4.join               create a joining member's data directory
   raftbankd --config n1.toml                    run the node
   raftbankd --verify /var/lib/raftbank/n1       verify a stopped node's ledger (read-only)
   RAFTBANKD_LOG__LEVEL=debug raftbankd --config n1.toml
@@ -25,7 +25,7 @@ Exit codes:
   2  usage or configuration error; data directory missing or owned by another node
   6  corruption detected    7  disk write or sync failed
 
-Signals: SIGTERM and SIGINT shut down cleanly; SIGHUP reloads the log level and reopens the log outputs.";
+Signals: SIGTERM and SIGINT shut down cleanly; SIGHUP reloads the log level and reopens the logs.";
 
 /// Run one node of a raftbank cluster, a replicated and verifiable double-entry ledger.
 #[derive(Clone, Debug, Parser)]

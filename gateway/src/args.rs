@@ -11,15 +11,16 @@ pub const CONFIG_PATH: &str = "/etc/raftbank/httpd.toml";
 
 const EXAMPLES: &str = "\
 Examples:
-  raftbank-httpd token add shop --role pay --account shop     create a token that can pay from one account
+  raftbank-httpd token add shop --role pay --account shop     create a token for one account
   raftbank-httpd token list                                   list tokens and their permissions
   raftbank-httpd --config httpd.toml --check-config           validate the configuration and exit
   raftbank-httpd --config httpd.toml                          run the gateway
 
 Exit codes:
-  0  clean shutdown    1  internal error or port in use    2  usage or configuration error    7  disk full or failed
+  0  clean shutdown    1  internal error or port in use    2  usage or configuration error
+  7  disk full or failed
 
-Signals: SIGTERM and SIGINT shut down gracefully; SIGHUP reloads the tokens, the certificate and [log].";
+Signals: SIGTERM and SIGINT shut down cleanly; SIGHUP reloads the tokens, certificate and [log].";
 
 const ROLES: &str = "\
 A token can have several roles. Every role except `metrics` can also read the token's accounts (default: all).

@@ -61,7 +61,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     let gateway = Gateway { path: args.config.clone(), app: App::new(config, tokens), tls, logging: logging.clone() };
     gateway.present(identity);
     Ok(match runtime.block_on(gateway.live(tls_now)) {
-        Ok(()) => logging.end(0, "stopped as asked"),
+        Ok(()) => logging.end(0, "stopped on request"),
         Err(failure) => logging.end(failure.exit_code(), &failure.to_string()),
     })
 }

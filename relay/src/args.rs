@@ -16,7 +16,8 @@ Examples:
   bankctl link delay 1s..5s                               delay each message by a random time
 
 Exit codes:
-  0  clean shutdown    1  internal error or port in use    2  usage or configuration error, or socket in use
+  0  clean shutdown    1  internal error or port in use
+  2  usage or configuration error, or socket in use
 
 Signals: SIGTERM and SIGINT stop the relay; SIGHUP reloads [log] and reopens the log files.";
 

@@ -49,7 +49,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         .build()
         .map_err(Failure::io("cannot start the async runtime"))?;
     Ok(match runtime.block_on(live(&args.config, &config, &logging)) {
-        Ok(()) => logging.end(0, "stopped as asked"),
+        Ok(()) => logging.end(0, "stopped on request"),
         Err(failure) => logging.end(failure.exit_code(), &failure.to_string()),
     })
 }

@@ -68,7 +68,7 @@ async fn term_and_int_stop_cleanly() {
         let nodes = relay.three().await;
         relay.signal(name);
         assert_eq!(relay.ended().await.code(), Some(0));
-        relay.line("stopped as asked").await;
+        relay.line("stopped on request").await;
         assert!(!relay.socket.exists());
         drop((nodes, operator));
     }

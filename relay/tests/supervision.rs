@@ -53,7 +53,7 @@ async fn the_supervisor_is_told_who_is_connected_and_which_faults_are_set() {
     told("no member of 3 connected").await;
     relay.signal("TERM");
     told("STOPPING=1").await;
-    told("STATUS=stopped as asked").await;
+    told("STATUS=stopped on request").await;
     assert_eq!(relay.ended().await.code(), Some(0));
 }
 

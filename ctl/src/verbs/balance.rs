@@ -21,7 +21,7 @@ Examples:
   bankctl balance alice
   bankctl balance alice --local                 # this node's state, possibly stale
   bankctl balance alice --at 2026-11-30         # at the end of that day
-  bankctl balance alice --at 12 --proof > a.txt # verify with: bankctl verify-receipt a.txt --keys keys.txt
+  bankctl balance alice --at 12 --proof > a.txt # a proof for `bankctl verify-receipt`
   bankctl balance mallory --proof               # proves that the account does not exist")]
 pub struct BalanceArgs {
     /// The account.

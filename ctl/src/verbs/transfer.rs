@@ -19,7 +19,7 @@ Examples:
   bankctl transfer alice bob 40 --memo rent
   bankctl transfer alice bob 40 --id inv-17     # idempotent: safe to retry
   bankctl transfer alice bob 12.50 --date 2026-11-30        # with a value date
-  bankctl transfer alice bob 40 --pending 24h --id hold-7   # a hold; then post hold-7 or void hold-7
+  bankctl transfer alice bob 40 --pending 24h --id hold-7   # a hold, to post or void later
   bankctl transfer --batch payments.csv         # rows: from,to,amount,id,memo
   bankctl transfer --batch payments.csv --dry-run   # preview the parsed rows
   bankctl transfer --batch - --id-prefix may < payments.csv   # ids may:1, may:2, ...")]

@@ -193,7 +193,7 @@ impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::InsufficientFunds => "insufficient funds",
-            Self::UnknownAccount => "no such account; open it first",
+            Self::UnknownAccount => "the account does not exist",
             Self::AccountExists => "the account already exists",
             Self::SameAccount => "a transfer needs two different accounts",
             Self::BalanceOverflow => "the balance would exceed the maximum of 2^63 - 1 minor units",

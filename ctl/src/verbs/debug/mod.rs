@@ -32,7 +32,7 @@ pub enum DebugAction {
     /// Collect versions, doctor findings, status, redacted configuration and logs into an archive
     #[command(after_help = "\
 Example:
-  bankctl debug bundle                          # as root, or in the groups raftbank and systemd-journal
+  bankctl debug bundle                          # needs root, or groups raftbank and systemd-journal
   tar -xzf raftbank-debug-….tar.gz              # review it before you share it
 
 The bundle contains no private keys, salt, accounts, balances, amounts or memos.")]
