@@ -83,7 +83,7 @@ FIGURES = [
     ),
     (
         "disk",
-        "Disk of a node's folder, as it was made",
+        "Size of a node's data directory",
         "bytes on disk per byte of requests",
         True,
         lambda point: single(point["folder_bytes"] / max(point["request_bytes"], 1)),
