@@ -20,7 +20,7 @@ The keys file is the root of trust for every proof. Obtain it over a trusted cha
 
 Examples:
   bankctl keys > keys.txt
-  bankctl keys --since keys.txt > new-keys.txt          # after a membership change; old receipts stay valid
+  bankctl keys --since keys.txt > new-keys.txt          # after a membership change
   bankctl verify-receipt invoice-17.txt --keys keys.txt")]
 pub struct KeysArgs {
     /// Extend this keys file, or the cluster's genesis file, with every later membership change, each signed by a

@@ -32,7 +32,7 @@ cluster; it contains the relay secret, so keep it private. Run membership change
 
 Examples:
   bankctl member
-  (umask 077; bankctl member add n4 KEY > n4.join)      then, on its machine: raftbankd --init --join n4.join
+  (umask 077; bankctl member add n4 KEY > n4.join)      # then on n4: raftbankd --init --join FILE
   bankctl member remove n2
   (umask 077; bankctl member replace n2 n4 KEY > n4.join)")]
 pub struct MemberArgs {

@@ -23,7 +23,7 @@ Works offline and detects the file type from its first line. Exits with code 0 i
 
 Examples:
   bankctl verify-receipt invoice-17.txt --keys keys.txt
-  bankctl verify-receipt logo.txt --request logo.json --keys keys.txt   # the receipt contains only the request's hash
+  bankctl verify-receipt logo.txt --request logo.json --keys keys.txt   # if it holds only a hash
   bankctl balance alice --at 12 --proof | bankctl verify-receipt - --keys keys.txt")]
 pub struct VerifyReceiptArgs {
     /// A receipt, balance proof or checkpoint (`-`: standard input).
