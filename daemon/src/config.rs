@@ -9,6 +9,7 @@ use raftbank_consensus::Timers as Ticks;
 use raftbank_ledger::{BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, NodeName};
 use raftbank_service::config::{Settings, check_socket, list};
 use raftbank_service::log::Level;
+use raftbank_store::Limits;
 use raftbank_wire::paths::RELAYS_MAX;
 use serde::Deserialize;
 
@@ -40,6 +41,52 @@ pub struct Config {
     /// Logging.
     #[serde(default)]
     pub log: Log,
+    /// `[storage]`
+    #[serde(default)]
+    pub storage: Storage,
+}
+
+/// When the log and the index are written out, and how they are scrubbed.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Storage {
+    /// The active log range is sealed at so many bytes of records.
+    pub range_bytes: u64,
+    /// The index is flushed after so many requests.
+    pub flush_requests: u64,
+    /// Time between two scrubs, in seconds.
+    pub scrub_interval_s: u64,
+    /// The scrub's read rate.
+    pub scrub_mib_per_s: u64,
+}
+
+impl Default for Storage {
+    fn default() -> Self {
+        let Limits { range_bytes, index } = Limits::default();
+        Self { range_bytes, flush_requests: index.flush_requests, scrub_interval_s: 24 * 60 * 60, scrub_mib_per_s: 16 }
+    }
+}
+
+impl Storage {
+    /// As the store takes them.
+    pub fn limits(&self) -> Limits {
+        let index = raftbank_index::Limits { flush_requests: self.flush_requests, ..Default::default() };
+        Limits { range_bytes: self.range_bytes, index }
+    }
+
+    fn check(&self) -> Result<(), String> {
+        for (key, value, range) in [
+            ("range_bytes", self.range_bytes, 4_096..=1 << 30),
+            ("flush_requests", self.flush_requests, 8..=1 << 22),
+            ("scrub_interval_s", self.scrub_interval_s, 1..=366 * 24 * 60 * 60),
+            ("scrub_mib_per_s", self.scrub_mib_per_s, 1..=1 << 16),
+        ] {
+            if !range.contains(&value) {
+                return Err(format!("storage.{key} = {value}: must be between {} and {}", range.start(), range.end()));
+            }
+        }
+        Ok(())
+    }
 }
 
 /// `[node]`
@@ -197,6 +244,7 @@ impl Settings for Config {
             ));
         }
         self.check_timers()?;
+        self.storage.check()?;
         let (requests, bytes) = (self.batch.requests_max, self.batch.bytes_max);
         if !(1..=BLOCK_REQUESTS_MAX).contains(&requests) {
             return Err(format!("batch.requests_max = {requests} is not in 1..={BLOCK_REQUESTS_MAX}"));

@@ -31,9 +31,11 @@ use crate::loading::Loading;
 use crate::runtime::clients::{Clients, LISTS_MAX, READS_MAX, REPLAYS_MAX, VERIFICATIONS_MAX, Ways};
 use crate::runtime::diagnosis::{Around, LOOKS_MAX};
 use crate::runtime::disk::Disk;
+use crate::runtime::lookups::Lookups;
 use crate::runtime::miner::Miner;
 use crate::runtime::notices::Notices;
 use crate::runtime::rights::{self, Rights};
+use crate::runtime::scrub::Scrubber;
 use crate::runtime::{self, LOADS_MAX, Report, Runtime, roster};
 use crate::status::Status;
 use crate::{check, dump, folder, import, marker, refound, signer, verify};
@@ -172,7 +174,8 @@ fn live(args: &Args, config: &Config, start: Start, logging: &Logging) -> Result
     let expected = Expected { cluster_id: start.bank.cluster_id, node: config.node.id.clone() };
     let mut loading = Loading::default();
     let (store, reader, opened) =
-        SledStore::open_watched(dir, &expected, |progress| loading.on(&progress)).map_err(of_store)?;
+        SledStore::open_watched(dir, &expected, config.storage.limits(), |progress| loading.on(&progress))
+            .map_err(of_store)?;
     greet(config, &start.bank, &reader, &opened)?;
     if let Some(note) = signer::narrow(&config.node.key) {
         tracing::warn!("{note}");
@@ -247,8 +250,15 @@ async fn run_node(
         ServerConfig { patience: config.timers.patience(), user_names, cluster, ..ServerConfig::new(SOFTWARE) };
     let server = socket::spawn(bound, bounds, requests);
     let (ways, rights) = (Ways { relays, secret, genesis }, Rights::new(config.node.gateways));
+    let lookups =
+        Lookups::start(reader.index().clone(), &reporter).map_err(Failure::io("starting the lookup threads"))?;
+    let scrubber = Scrubber::start(reader.clone(), &config.node.data_dir, config.storage, reporter.clone())
+        .map_err(Failure::io("starting the scrub thread"))?;
+    let clients =
+        Clients::new(reader.clone(), scrubber, node.state(), reporter.clone(), ways, rights, server.old_clients());
     let runtime = Runtime {
         node,
+        lookups,
         tick_ms: config.timers.tick_ms,
         disk,
         loads: Arc::new(Semaphore::new(LOADS_MAX)),
@@ -257,7 +267,7 @@ async fn run_node(
         paths,
         link_events,
         incoming,
-        clients: Clients::new(reader.clone(), reporter.clone(), ways, rights, server.old_clients()),
+        clients,
         reader,
         notices: Notices::default(),
         reports,

@@ -6,7 +6,7 @@
 use std::io::IsTerminal;
 use std::path::Path;
 
-use raftbank_ledger::{Block, Hash, LogTree, Verifier};
+use raftbank_ledger::{Block, Fetched, Hash, LogTree, Verifier};
 use raftbank_service::{EXIT_CORRUPT, Failure};
 use raftbank_store::{Reader, SledStore, StoreError};
 
@@ -14,8 +14,8 @@ use crate::args::Output;
 use crate::folder::of_store;
 use crate::marker;
 
-/// Bytes of records that are read at a time.
-const PORTION_BYTES: usize = 4 << 20;
+/// The verifier evicts its ids at this many, if the archive has them. Small in debug builds, so that tests get there.
+const IDS_IN_MEMORY_MAX: usize = if cfg!(debug_assertions) { 16 } else { 1 << 17 };
 /// Blocks between two reports of progress.
 const PROGRESS_EVERY: u64 = 256;
 
@@ -86,40 +86,33 @@ fn walk<R: Reader>(
     report: &mut Report,
 ) -> Result<bool, StoreError> {
     let (applied, total) = reader.applied();
-    for record in reader.walk(0, PORTION_BYTES) {
-        let record = record?;
-        let Some(entry) = record.entry else { continue };
+    let mut ended = None;
+    reader.each_stored(&mut |record| {
+        let Some(entry) = record.entry else { return true };
         if record.index > applied {
             report.uncommitted += 1;
-            continue;
+            return true;
         }
-        if let Err(problem) = execute(verifier, &entry, record.term, report) {
-            report.problem = Some(format!("record {}: {problem}", record.index));
-            return Ok(true);
-        }
-        if let Some(verifier) = &verifier {
-            report.problem = begins_with(verifier.state().log(), against).err();
-            report.contradicted = report.problem.is_some();
-            if report.problem.is_none() {
-                report.problem = log_nodes(reader, verifier)?.err();
+        match check_block(reader, against, verifier, (record.index, record.term, &entry), report) {
+            Ok(()) if report.problem.is_some() => ended = Some(Ok(true)),
+            Ok(()) if report.blocks.is_multiple_of(PROGRESS_EVERY) && !progress(report.blocks, total) => {
+                ended = Some(Ok(false))
             }
-            if report.problem.is_some() {
-                return Ok(true);
-            }
+            Ok(()) => {}
+            Err(error) => ended = Some(Err(error)),
         }
-        // Who asks for this height must be given this block.
-        if reader.block(report.height)?.as_ref() != Some(&entry) {
-            report.problem = Some(format!(
-                "block {} is in record {}, but the height index points to a different record",
-                report.height, record.index
-            ));
-            return Ok(true);
-        }
-        if report.blocks.is_multiple_of(PROGRESS_EVERY) && !progress(report.blocks, total) {
-            return Ok(false);
-        }
+        ended.is_none()
+    })?;
+    if let Some(ended) = ended {
+        return ended;
     }
-    if !progress(report.blocks, total) {
+    // Evicted ids were not looked up one by one. This finds any that occurs twice.
+    let mut steps = 0_u64;
+    let mut go_on = || {
+        steps += 1;
+        !steps.is_multiple_of(PROGRESS_EVERY) || progress(report.blocks, total)
+    };
+    if !reader.audit(&mut go_on)? || !progress(report.blocks, total) {
         return Ok(false);
     }
     report.contradicted = verifier.is_some() && against.is_some_and(|against| against.size > report.blocks);
@@ -135,6 +128,39 @@ fn walk<R: Reader>(
         (Some(verifier), _) => verifier.check_sums().err().map(|violation| violation.to_string()),
     };
     Ok(true)
+}
+
+/// Executes one more block and compares it with what the store derives from it. A finding goes into the report.
+fn check_block<R: Reader>(
+    reader: &R,
+    against: Option<&Against>,
+    verifier: &mut Option<Verifier>,
+    (index, term, entry): (u64, u64, &[u8]),
+    report: &mut Report,
+) -> Result<(), StoreError> {
+    let verifier = match execute(reader, verifier, entry, term)? {
+        Ok(verifier) => verifier,
+        Err(problem) => {
+            report.problem = Some(format!("record {index}: {problem}"));
+            return Ok(());
+        }
+    };
+    let tip = verifier.state().tip();
+    (report.height, report.head) = (tip.height, tip.hash);
+    (report.blocks, report.transactions) = (verifier.blocks(), verifier.transactions());
+    report.problem = begins_with(verifier.state().log(), against).err();
+    report.contradicted = report.problem.is_some();
+    if report.problem.is_none() {
+        report.problem = log_nodes(reader, verifier)?.err();
+    }
+    if report.problem.is_none() && reader.block(report.height)?.as_deref() != Some(entry) {
+        report.problem =
+            Some(format!("block {} is in record {index}, but its height leads to another block", report.height));
+    }
+    if verifier.state().ids().len() >= IDS_IN_MEMORY_MAX && reader.archived() >= Some(report.height) {
+        verifier.evict();
+    }
+    Ok(())
 }
 
 /// Once the chain has as many blocks as the checkpoint, it must have its root. Nothing that comes later can change it.
@@ -170,24 +196,39 @@ fn log_nodes<R: Reader>(reader: &R, verifier: &Verifier) -> Result<Result<(), St
     Ok(Ok(()))
 }
 
-/// Executes one more block.
-fn execute(verifier: &mut Option<Verifier>, bytes: &[u8], term: u64, report: &mut Report) -> Result<(), String> {
-    let block = Block::decode(bytes).map_err(|error| error.to_string())?;
-    if block.header.term != term {
-        return Err(format!("contains a block of term {} in a record of term {term}", block.header.term));
-    }
-    match verifier {
-        None => {
-            let new = verifier.insert(Verifier::new(bytes).map_err(|violation| violation.to_string())?);
-            new.salt_tables(rand::random());
+/// Executes one more block. The inner error says what is wrong with it.
+fn execute<'a>(
+    reader: &impl Reader,
+    verifier: &'a mut Option<Verifier>,
+    bytes: &[u8],
+    term: u64,
+) -> Result<Result<&'a mut Verifier, String>, StoreError> {
+    let block = match verifier {
+        Some(verifier) => verifier.state().read_block(bytes),
+        None => Block::decode(bytes).map_err(Into::into),
+    };
+    let block = match block {
+        Ok(block) if block.header.term == term => block,
+        Ok(block) => return Ok(Err(format!("holds a block of term {} under term {term}", block.header.term))),
+        Err(violation) => return Ok(Err(violation.to_string())),
+    };
+    let executed = match verifier {
+        Some(verifier) => {
+            let (state, requests) = (verifier.state(), || block.entries.iter().map(|entry| &entry.request));
+            let fetched = match state.archived() {
+                Some(as_of) => {
+                    Fetched { asked: state.lookup(requests()), ..reader.fetch(state.references(requests()), as_of)? }
+                }
+                None => Fetched::default(),
+            };
+            verifier.push_with(&block, &fetched).map(|()| verifier)
         }
-        Some(verifier) => verifier.push(bytes).map_err(|violation| violation.to_string())?,
-    }
-    report.height = block.header.height;
-    report.head = block.hash();
-    report.blocks += 1;
-    report.transactions += block.entries.len() as u64;
-    Ok(())
+        None => Verifier::new(bytes).map(|mut new| {
+            new.salt_tables(rand::random());
+            verifier.insert(new)
+        }),
+    };
+    Ok(executed.map_err(|violation| violation.to_string()))
 }
 
 /// `--verify`: verifies a stopped node's folder, prints the result, and returns the exit code.

@@ -46,9 +46,10 @@ async fn ended_with_7(bank: &mut Bank, disk: &Disk, word: &str) {
 }
 
 async fn full(kind: Kind) {
-    let Some((mut bank, disk)) = bank_on(kind, 72 << 20) else { return };
+    let Some((mut bank, disk)) = bank_on(kind, 136 << 20) else { return };
     init(&bank);
-    disk.ballast("ballast", 32 << 20);
+    // Removing it makes room for the copy of the log that a start works on.
+    disk.ballast("ballast", 88 << 20);
     bank.start(1);
     let mut acknowledged = bank.write_until_the_end("a", 2_000).await;
     ended_with_7(&mut bank, &disk, "the disk is full").await;

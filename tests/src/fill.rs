@@ -1,84 +1,111 @@
-//! Banks of any size, made without consensus: the ledger executes blocks, and the store takes them in large groups.
-//! `bankctl dev up` starts on such a folder, and `bankctl bench` finds its accounts there.
+//! Writes a one-node ledger of any size offline: blocks are executed without consensus and stored in large groups.
+//! `bankctl dev up` starts on the directory, and `bankctl bench` finds its accounts there.
+
+pub mod holds;
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, ensure};
 use raftbank_consensus::{Entry, HardState, Record, Write};
 use raftbank_ledger::{
-    Account, Amount, Asset, Block, Engine, Genesis, NodeName, Operation, Request, RequestId, State, pow,
+    Account, Amount, Asset, Block, Engine, Genesis, LEVEL_MAX, Operation, Request, RequestId, State,
 };
-use raftbank_store::{Batch, Expected, Meta, SledStore, StateWrite, Store};
+use raftbank_store::{Batch, Expected, Meta, Reader, SledReader, SledStore, StateWrite, Store};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde::Serialize;
 
 use crate::members;
 
-const NODES: usize = 3;
-/// What each account begins with.
+/// Each account's opening balance.
 const BALANCE: u64 = 1_000_000_000;
-/// Requests of a block that makes accounts, each of which takes two.
+/// Requests in a block that opens accounts, each of which takes two.
 const REQUESTS_MAX: usize = 16_384;
 /// Blocks and bytes that are handed to the store together.
 const GROUP_BLOCKS: usize = 1_024;
 const GROUP_BYTES: usize = 4 << 20;
-/// The term of all that is made.
+/// The term of every record.
 const TERM: u64 = 1;
+/// The last block is just before 2025-01-01, so that the same options always give the same chain.
+const END_MS: u64 = 1_735_689_600_000;
+const DAY_MS: u64 = 86_400_000;
 
-/// What was made.
+/// The shape of the ledger.
+#[derive(Clone, Copy, Debug, clap::Args)]
+pub struct Options {
+    /// Transfers, each in a block of its own
+    #[arg(long)]
+    pub transfers: u64,
+    /// Number of accounts
+    #[arg(long, default_value_t = 10_000)]
+    pub accounts: u64,
+    /// Block times are spread evenly over this many days
+    #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u64).range(1..=10_000))]
+    pub days: u64,
+    /// Half of all transfers pay the first account
+    #[arg(long)]
+    pub hot: bool,
+}
+
+/// What was written.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub struct Made {
-    /// Blocks beside the genesis block.
+    /// Blocks after the genesis block.
     pub blocks: u64,
-    /// Requests in them, so ids that each node knows.
+    /// Requests in them.
     pub requests: u64,
     /// Their canonical bytes.
     pub request_bytes: u64,
 }
 
-/// Makes the folder of a bank of three with so many accounts; then transfers, one in each block, until there are so many
-/// blocks.
+/// Creates the directory of a development cluster with one node. `on_progress` gets the number of transfers so far.
 ///
 /// # Errors
-/// The folder's.
-pub fn fill(dir: &Path, blocks: u64, accounts: u64) -> Result<Made> {
-    let founders = members::founders(NODES);
+/// There are fewer than two accounts, or the directory cannot be written.
+pub fn fill(dir: &Path, options: Options, on_progress: impl FnMut(u64)) -> Result<Made> {
+    ensure!(options.accounts >= 2, "a transfer needs two accounts");
+    let time_ms = END_MS - options.days * DAY_MS;
     let genesis = Genesis {
         name: "made".to_owned(),
         salt: "made".to_owned(),
-        members: founders.clone(),
-        difficulty: 8,
+        members: members::founders(1),
+        // Mining would take longer than everything else.
+        difficulty: 0,
         engine: Engine::Raft,
-        level: 1,
-        time_ms: 1,
+        level: LEVEL_MAX,
+        time_ms,
         assets: BTreeMap::new(),
         accounts: Vec::new(),
         transfers: Vec::new(),
     };
     std::fs::create_dir_all(dir)?;
-    let text = format!("name = \"made\"\nsalt = \"made\"\ndifficulty = 8\ntime_ms = 1\n{}", members::table(NODES));
-    std::fs::write(dir.join("genesis.toml"), text)?;
-    for number in 1..=NODES as u64 {
-        std::fs::write(dir.join(format!("n{number}.key")), members::signer(number).secret())?;
-    }
-    let genesis = genesis.block()?;
-    // Each makes the same by itself, as nodes do.
-    let made: Result<Vec<Made>> = std::thread::scope(|scope| {
-        let node = |(number, node): (u16, &NodeName)| {
-            let (node, genesis) = (node.clone(), &genesis);
-            scope.spawn(move || Writer::open(&dir.join(node.as_str()), node, number, genesis)?.fill(blocks, accounts))
-        };
-        let threads: Vec<_> = (1..).zip(founders.keys()).map(node).collect();
-        threads.into_iter().map(|thread| thread.join().unwrap_or_else(|_| bail!("a panic"))).collect()
-    });
-    made?.pop().context("three nodes")
+    let settings =
+        format!("name = \"made\"\nsalt = \"made\"\ndifficulty = 0\nlevel = {LEVEL_MAX}\ntime_ms = {time_ms}\n");
+    std::fs::write(dir.join("genesis.toml"), settings + &members::table(1))?;
+    std::fs::write(dir.join("n1.key"), members::signer(1).secret())?;
+    Writer::create(&dir.join("n1"), &genesis.block()?)?.fill(options, on_progress)
 }
 
-/// A data folder that grows.
+fn request(id: &str, operation: Operation) -> Result<Request> {
+    Ok(Request::new(RequestId::parse(id)?, operation)?)
+}
+
+/// Named as by `bankctl bench`.
+fn account(number: u64) -> Result<Account> {
+    Ok(Account::parse(&format!("bench:{number:07}"))?)
+}
+
+/// Two different accounts.
+fn pair(rng: &mut ChaCha8Rng, accounts: u64) -> (u64, u64) {
+    let from = rng.random_range(0..accounts);
+    (from, (from + rng.random_range(1..accounts)) % accounts)
+}
+
+/// A data directory that grows.
 struct Writer {
     store: SledStore,
+    reader: SledReader,
     state: State,
     group: Batch,
     records: Vec<Record>,
@@ -87,51 +114,54 @@ struct Writer {
 }
 
 impl Writer {
-    fn open(data: &Path, node: NodeName, number: u16, genesis: &Block) -> Result<Self> {
-        let (cluster_id, incarnation) = (genesis.hash(), rand::random());
-        SledStore::create(data, &Meta { cluster_id, node: node.clone(), number, incarnation }, genesis)?;
-        let (store, _, opened) = SledStore::open(data, &Expected { cluster_id, node })?;
+    fn create(data: &Path, genesis: &Block) -> Result<Self> {
+        let (cluster_id, node, incarnation) = (genesis.hash(), members::name(1), rand::random());
+        SledStore::create(data, &Meta { cluster_id, node: node.clone(), number: 1, incarnation }, genesis)?;
+        let (store, reader, opened) = SledStore::open(data, &Expected { cluster_id, node })?;
         let hard = Write::Hard(HardState { term: TERM, vote: None });
         let group = Batch { writes: vec![hard], ..Batch::default() };
-        Ok(Self { store, state: opened.state, group, records: Vec::new(), bytes: 0, made: Made::default() })
+        Ok(Self { store, reader, state: opened.state, group, records: Vec::new(), bytes: 0, made: Made::default() })
     }
 
-    fn fill(mut self, blocks: u64, accounts: u64) -> Result<Made> {
-        let request = |id: String, operation| Ok::<_, anyhow::Error>(Request::new(RequestId::parse(&id)?, operation)?);
-        // Names and ids are those of `bankctl bench`.
-        let account = |number: u64| Account::parse(&format!("bench:{number:07}"));
+    fn fill(mut self, options: Options, mut on_progress: impl FnMut(u64)) -> Result<Made> {
+        let Options { transfers, accounts, days, hot } = options;
+        let start_ms = self.state.tip().time_ms;
         let mut requests = Vec::new();
         for number in 0..accounts {
+            // With the ids of `bankctl bench`, which then skips its own setup.
             let open = Operation::Open { account: account(number)?, asset: Asset::NONE, overdraft: 0 };
-            requests.push(request(format!("bench-open-{number:07}"), open)?);
+            requests.push(request(&format!("bench-open-{number:07}"), open)?);
             let amount = Amount::new(BALANCE)?.into();
             let pay = Operation::Credit { account: account(number)?, amount, memo: String::new() };
-            requests.push(request(format!("bench-credit-{number:07}"), pay)?);
+            requests.push(request(&format!("bench-credit-{number:07}"), pay)?);
             if requests.len() == REQUESTS_MAX || number + 1 == accounts {
-                self.block(std::mem::take(&mut requests))?;
+                self.block(std::mem::take(&mut requests), start_ms)?;
             }
         }
         let mut rng = ChaCha8Rng::seed_from_u64(1);
-        while self.made.blocks < blocks {
-            let from = rng.random_range(0..accounts);
-            let to = (from + rng.random_range(1..accounts)) % accounts;
+        for number in 0..transfers {
+            let (from, to) =
+                if hot && number % 2 == 0 { (rng.random_range(1..accounts), 0) } else { pair(&mut rng, accounts) };
             let (from, to, amount) = (account(from)?, account(to)?, Amount::new(1)?.into());
             let pay = Operation::Transfer { from, to, amount, memo: String::new() };
-            self.block(vec![request(format!("made-{}", self.made.blocks), pay)?])?;
+            let elapsed_ms = u64::try_from(u128::from(days * DAY_MS) * u128::from(number) / u128::from(transfers))?;
+            // As long as an id of `bankctl bench`, so that sizes on disk compare.
+            self.block(vec![request(&format!("made-{number:030}"), pay)?], start_ms + elapsed_ms)?;
+            on_progress(number + 1);
         }
         self.write()?;
         self.store.close()?;
         Ok(self.made)
     }
 
-    /// Executes and mines one block, and keeps it for the next group.
-    fn block(&mut self, requests: Vec<Request>) -> Result<()> {
+    /// Executes one block, and keeps it for the next group.
+    fn block(&mut self, requests: Vec<Request>, time_ms: u64) -> Result<()> {
         self.made.blocks += 1;
         self.made.requests += requests.len() as u64;
         self.made.request_bytes += requests.iter().map(|request| request.encode().len() as u64).sum::<u64>();
-        let executed = self.state.execute(requests, self.state.tip().time_ms);
-        let mut header = executed.seal(&self.state, TERM, members::name(1));
-        header.nonce = pow::mine(&header, 0, u64::MAX).context("a nonce")?;
+        let fetched = self.reader.fetch(self.state.lookup(requests.iter()), self.state.archived().unwrap_or(0))?;
+        let executed = self.state.execute_with(&fetched, requests, time_ms);
+        let header = executed.seal(&self.state, TERM, members::name(1));
         let block = Block { header, entries: executed.entries() };
         let delta = self.state.commit(executed, &block.header)?;
         let bytes = block.encode();
@@ -143,12 +173,16 @@ impl Writer {
     }
 
     fn write(&mut self) -> Result<()> {
-        if let Some(first) = self.records.first() {
-            let splice = Write::Splice { from: first.index, records: std::mem::take(&mut self.records) };
-            self.group.writes.push(splice);
-            self.bytes = 0;
-            self.store.write(&std::mem::take(&mut self.group))?;
-            self.store.sync()?;
+        let Some(first) = self.records.first() else { return Ok(()) };
+        // A node applies only what it has synced, and the index relies on that.
+        let state = std::mem::take(&mut self.group.state);
+        self.group.writes.push(Write::Splice { from: first.index, records: std::mem::take(&mut self.records) });
+        self.bytes = 0;
+        self.store.write(&std::mem::take(&mut self.group))?;
+        self.store.sync()?;
+        self.store.write(&Batch { state, ..Batch::default() })?;
+        if let Some(height) = self.reader.archived().filter(|height| Some(*height) > self.state.archived()) {
+            self.state.evict(height);
         }
         Ok(())
     }

@@ -73,12 +73,21 @@ enum Suite {
         #[arg(long, default_value_t = 1)]
         seed: u64,
     },
-    /// Make the folder of a bank of any size, for `bankctl dev up --dir`
+    /// Write a one-node ledger of any size offline, for `bankctl dev up --dir`
     Fill {
         dir: PathBuf,
+        #[command(flatten)]
+        options: fill::Options,
+    },
+    /// Place and post holds in batches, between the accounts that `bankctl bench` has opened
+    Holds {
+        /// A node's socket
+        socket: PathBuf,
+        /// Number of holds
         #[arg(long)]
-        blocks: u64,
-        #[arg(long)]
+        count: u64,
+        /// Number of accounts
+        #[arg(long, default_value_t = 10_000)]
         accounts: u64,
     },
     /// Pay over HTTP as fast as it goes, and print what `bankctl bench` prints
@@ -172,8 +181,18 @@ async fn main() -> Result<ExitCode> {
             println!("{report:?}");
             report.lost.is_some() == without_sync
         }
-        Suite::Fill { dir, blocks, accounts } => {
-            println!("{}", serde_json::to_string(&fill::fill(&dir, blocks, accounts)?)?);
+        Suite::Fill { dir, options } => {
+            let begun = Instant::now();
+            let progress = |done: u64| {
+                if done.is_multiple_of(500_000) {
+                    eprintln!("{done} of {} transfers in {:.0?}", options.transfers, begun.elapsed());
+                }
+            };
+            println!("{}", serde_json::to_string(&fill::fill(&dir, options, progress)?)?);
+            true
+        }
+        Suite::Holds { socket, count, accounts } => {
+            fill::holds::run(socket, count, accounts).await?;
             true
         }
         Suite::Http { address, token, clients, seconds, batch } => {

@@ -106,8 +106,10 @@ pub fn run(bugs: &[Bug], seeds: u64) -> Result<bool> {
 }
 
 /// Whose unit tests look, and whose other tests do as well: those that need none of our programs.
-const CRATES: [(&str, &[&str]); 2] =
-    [("--lib", &["ledger", "node", "relay", "channel", "daemon", "tests"]), ("--tests", &["consensus", "store"])];
+const CRATES: [(&str, &[&str]); 2] = [
+    ("--lib", &["ledger", "index", "node", "relay", "channel", "daemon", "tests"]),
+    ("--tests", &["consensus", "store"]),
+];
 
 /// The tests of these hunters with the bugs compiled in, by the folders of their crates.
 fn build(used: &[Hunter]) -> Result<BTreeMap<String, Vec<PathBuf>>> {

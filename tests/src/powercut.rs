@@ -79,7 +79,7 @@ pub async fn run(options: Options) -> Result<Report> {
     for node in 0..NODES {
         disks.push(Disk::in_folder(base.path(), &name(node))?);
     }
-    let mut plan = Plan { engine: options.engine, ..Plan::new(NODES) };
+    let mut plan = Plan { engine: options.engine, ..Plan::new(NODES).aging() };
     plan.data = Some(base.path().to_owned());
     if options.without_sync {
         let (source, library) = (base.path().join("no-sync.c"), base.path().join("no-sync.so"));

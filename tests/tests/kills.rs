@@ -41,7 +41,7 @@ async fn survives_kills(engine: Engine, rounds: usize) {
     let mut victims = [Victim::Leader, Victim::Follower, Victim::Relay, Victim::All].repeat(rounds);
     victims.shuffle(&mut rng);
 
-    let mut plan = Plan { engine, ..Plan::new(3) };
+    let mut plan = Plan { engine, ..Plan::new(3).aging() };
     // Most transfers succeed and some are refused: both are outcomes.
     plan.balance = 5_000;
     let mut cluster = Cluster::start(plan).await.unwrap();

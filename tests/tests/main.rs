@@ -1,6 +1,7 @@
 //! Tests of the programs that ship, as real processes.
 
 mod accounting;
+mod aging;
 mod answers;
 mod asking;
 mod bad_input;
@@ -30,6 +31,7 @@ mod proofs;
 mod receipts;
 mod relays;
 mod released;
+mod scrub;
 mod syscalls;
 mod teller;
 mod upgrade;

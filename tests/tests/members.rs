@@ -32,7 +32,7 @@ async fn nobody_has_noticed(cluster: &mut Cluster, told: &History) {
 
 #[tokio::test]
 async fn a_bank_grows_shrinks_and_replaces_a_member_under_load() {
-    let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
+    let mut cluster = Cluster::start(Plan::new(3).aging()).await.unwrap();
     cluster.leader().await.unwrap();
     let load = load(&cluster, "members");
     for _ in 0..3 {

@@ -19,10 +19,6 @@ fn old_client(cluster: &Cluster, node: usize) -> UnixStream {
     stream
 }
 
-fn format_of(cluster: &Cluster, node: usize) -> u8 {
-    fs::read(cluster.data(node).join("meta")).unwrap()[11]
-}
-
 #[tokio::test]
 async fn a_cluster_is_finalized_once_and_stays_so() {
     let mut cluster = Cluster::start(Plan { timers: Some([100, 1_000, 2_000]), ..Plan::new(3) }).await.unwrap();
@@ -53,12 +49,10 @@ async fn a_cluster_is_finalized_once_and_stays_so() {
         refusal["error"]["message"].as_str().unwrap().contains(&format!("pid {}", std::process::id())),
         "{refusal}"
     );
-    assert_eq!([0, 1, 2].map(|node| format_of(&cluster, node)), [7; 3]);
 
     assert_eq!(ctl.json(&["upgrade", "finalize", "--force"]).unwrap()["changed"], true);
     assert_eq!(ctl.json(&["upgrade", "finalize"]).unwrap()["changed"], false);
     cluster.converged().await.unwrap();
-    eventually("every data directory has format 8", || [0, 1, 2].map(|node| format_of(&cluster, node)) == [8; 3]);
 
     cluster.kill_node(other).unwrap();
     cluster.start_node(other).unwrap();

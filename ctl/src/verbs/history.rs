@@ -34,8 +34,10 @@ pub struct HistoryArgs {
 pub async fn run(context: &mut Context, args: HistoryArgs) -> Result<(), Failure> {
     let (account, span) = (account(&args.account)?, raftbank_client::Span::from(args.span));
     let context = context.caught_up(span.to).await?;
-    let mut report = context.node.report(account, span, progress("blocks")).await?;
-    report.keep_newest(args.limit.map_or(usize::MAX, |limit| usize::try_from(limit).unwrap_or(usize::MAX)));
+    let report = match args.limit.map(|limit| usize::try_from(limit).unwrap_or(usize::MAX)) {
+        Some(limit) => context.node.newest_postings(account, span, limit, progress("blocks")).await?,
+        None => context.node.report(account, span, progress("blocks")).await?,
+    };
     if context.out.format == Format::Jsonl {
         for posting in &report.postings {
             let mut object = to_object(PostingBody::new(posting, report.asset));

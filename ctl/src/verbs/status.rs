@@ -3,10 +3,11 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use raftbank_api::{RelayConnection, StatusReply};
-use raftbank_client::bodies::StatusBody;
+use raftbank_api::{RelayConnection, StatusReply, StorageReply};
+use raftbank_client::bodies::{StatusBody, StorageBody};
+use serde_json::{Value, json};
 
-use super::doctor::level;
+use super::doctor::{bytes, level, scrub};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::local::absent;
@@ -14,6 +15,8 @@ use crate::output::{Out, table};
 
 /// A look at this machine has at least so long, even if the timeout has passed while the node was asked.
 const LOOK_LEAST: Duration = Duration::from_millis(100);
+/// The sizes come from the node's disk, and `status` must still work when that hangs.
+const STORAGE_WAIT: Duration = Duration::from_secs(2);
 
 /// Where nobody answers, what can be seen on this machine says why.
 pub async fn run(context: &mut Context) -> Result<(), Failure> {
@@ -29,11 +32,21 @@ pub async fn run(context: &mut Context) -> Result<(), Failure> {
         status => status?,
     };
     context.say_who().await;
-    context.out.result(StatusBody::from(&status), || as_text(&status, context.out));
+    // A client of this node alone: one with several sockets could fail over and report another node's disk.
+    let left = context.timeout.saturating_sub(begun.elapsed()).min(STORAGE_WAIT);
+    let storage = context.node.sibling(context.node.socket().await, left).storage().await.ok();
+    context.out.result(as_json(&status, storage.as_ref()), || as_text(&status, storage.as_ref(), context.out));
     Ok(())
 }
 
-fn as_text(status: &StatusReply, out: Out) -> String {
+/// The object of `-o json`. A 0.2.0 node does not report its storage.
+pub fn as_json(status: &StatusReply, storage: Option<&StorageReply>) -> Value {
+    let mut object = json!(StatusBody::from(status));
+    object["storage"] = json!(storage.map(StorageBody::from));
+    object
+}
+
+fn as_text(status: &StatusReply, storage: Option<&StorageReply>, out: Out) -> String {
     let leader = status.leader.clone().unwrap_or_else(|| out.red("none"));
     let mut lines = vec![
         format!("node     {} ({})", out.bold(&status.node), status.role.as_str()),
@@ -42,6 +55,10 @@ fn as_text(status: &StatusReply, out: Out) -> String {
         format!("cluster  {}", hex::encode(status.cluster_id)),
         format!("software {}, up {} s", status.software, status.uptime_ms / 1_000),
     ];
+    if let Some(storage) = storage {
+        lines.push(format!("storage  log {}, index {}", bytes(storage.log_bytes), bytes(storage.index_bytes)));
+        lines.push(format!("scrub    {}", scrub::describe(storage, scrub::now_ms())));
+    }
     if status.pending > 0 {
         lines.push(format!("pending  {} requests", status.pending));
     }

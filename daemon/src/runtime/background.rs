@@ -6,7 +6,7 @@ use std::time::Duration;
 use raftbank_api::NodeReply;
 use raftbank_query::Sink;
 use raftbank_wire::server::Responder;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep};
 
 use super::Report;
@@ -16,6 +16,9 @@ use super::direct::Answer;
 const KEEPALIVE_EVERY: Duration = Duration::from_secs(1);
 /// Keep-alives stop after this long without progress, so that a client notices a hung disk.
 const KEEPALIVE_MAX: Duration = Duration::from_secs(600);
+
+/// Reports yield the processor to payments.
+const REPORT_NICENESS: i32 = 10;
 
 /// The client of a background read.
 pub struct Caller {
@@ -70,7 +73,22 @@ pub async fn run(
         () = caller.keep_alive(sends_progress) => return,
     };
     let shared = Arc::clone(&caller);
-    let mut task = tokio::task::spawn_blocking(move || work(&shared));
+    let (done, mut task) = oneshot::channel();
+    let run = move || {
+        let answer = work(&shared);
+        drop(shared);
+        let _ = done.send(answer);
+    };
+    if sends_progress {
+        // A thread of its own, because a lowered priority cannot be raised again. If it cannot start, `done` is dropped.
+        let _ = std::thread::Builder::new().name("report".to_owned()).spawn(|| {
+            // On Linux this affects only the calling thread.
+            let _ = rustix::process::nice(REPORT_NICENESS);
+            run();
+        });
+    } else {
+        tokio::task::spawn_blocking(run);
+    }
     let answer = tokio::select! {
         answer = &mut task => answer,
         // The permit is held until the thread has noticed, too.

@@ -3,27 +3,31 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use raftbank_api::{AccountQuery, ApiError, FailKind, NodeReply, NodeRequest, OldClient};
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, OldClient};
 use raftbank_ledger::{Block, NodeName, State};
 use raftbank_proofs::Join;
-use raftbank_query::listing;
-use raftbank_store::SledReader;
+use raftbank_query::listing::{self, NameOrder};
+use raftbank_store::{SledReader, StoreError};
 use raftbank_wire::admission::Secret;
 use raftbank_wire::old_clients::{OldProcess, OldProcesses};
 use raftbank_wire::server::{Incoming, Responder};
 use tokio::sync::{Semaphore, mpsc, watch};
 
+use super::Report;
+use super::background::{self, Caller};
 use super::direct::{self, Answer, failed};
 use super::rights::Rights;
-use super::{Report, background};
+use super::scrub::Scrubber;
 use raftbank_node::{Event, Node};
 
 /// Reads of blocks at a time; further ones wait.
 pub const READS_MAX: usize = 3;
 /// Verifications at a time: each holds a second state in memory.
 pub const VERIFICATIONS_MAX: usize = 1;
-/// Readers of the past or of all rows at a time: the same.
+/// Proofs of old balances at a time: each holds a second state in memory.
 pub const REPLAYS_MAX: usize = 1;
+/// Histories, statements and searches at a time. A slow client keeps its place.
+pub const QUERIES_MAX: usize = 16;
 /// Streams of all accounts at a time, and as many pages: a slow reader of a stream must not hold up pages.
 pub const LISTS_MAX: usize = 2;
 /// Accounts in all snapshots that are being read or wait for it. Each may keep a copy of its rows alive.
@@ -37,6 +41,9 @@ pub struct Clients {
     reads: Arc<Semaphore>,
     verifications: Arc<Semaphore>,
     replays: Arc<Semaphore>,
+    queries: Arc<Semaphore>,
+    name_order: Arc<NameOrder>,
+    scrubber: Scrubber,
     lists: Arc<Semaphore>,
     pages: Arc<Semaphore>,
     snapshot_rows: Arc<Semaphore>,
@@ -61,11 +68,16 @@ impl Clients {
     /// Nobody waits yet. Damage found while reading goes to `reports`.
     pub fn new(
         reader: SledReader,
+        scrubber: Scrubber,
+        state: &State,
         reports: mpsc::Sender<Report>,
         ways: Ways,
         rights: Rights,
         old: watch::Receiver<OldProcesses>,
     ) -> Self {
+        let (name_order, snapshot) = (Arc::<NameOrder>::default(), state.account_snapshot());
+        let order = Arc::clone(&name_order);
+        tokio::task::spawn_blocking(move || order.prepare(&snapshot));
         Self {
             waiting: BTreeMap::new(),
             next_token: 1,
@@ -73,6 +85,9 @@ impl Clients {
             reads: Arc::new(Semaphore::new(READS_MAX)),
             verifications: Arc::new(Semaphore::new(VERIFICATIONS_MAX)),
             replays: Arc::new(Semaphore::new(REPLAYS_MAX)),
+            queries: Arc::new(Semaphore::new(QUERIES_MAX)),
+            name_order,
+            scrubber,
             lists: Arc::new(Semaphore::new(LISTS_MAX)),
             pages: Arc::new(Semaphore::new(LISTS_MAX)),
             snapshot_rows: Arc::new(Semaphore::new(SNAPSHOT_ROWS_MAX as usize)),
@@ -128,12 +143,29 @@ impl Clients {
             return None;
         }
         let turn = match &request {
-            NodeRequest::AllAccounts { at: None, .. } => {
-                self.list(None, responder, node.state());
+            NodeRequest::AllAccounts { .. }
+            | NodeRequest::AccountPage { .. }
+            | NodeRequest::AccountsAt { account: None, .. } => {
+                self.list(request, responder, node.state());
                 return None;
             }
-            NodeRequest::AccountPage { query, .. } => {
-                self.list(Some(query.clone()), responder, node.state());
+            NodeRequest::Expired { after, until_ms } if node.state().archived().is_some() => {
+                let (after, until_ms, reader) = (after.clone(), *until_ms, self.reader.clone());
+                let recent = node.expired(after.clone(), until_ms);
+                self.spawn(&self.reads, responder, false, move |_| match recent {
+                    NodeReply::Held(recent) => {
+                        raftbank_query::expired(&reader.index().view(), recent, &after, until_ms).into()
+                    }
+                    refusal => Ok(refusal).into(),
+                });
+                return None;
+            }
+            NodeRequest::Storage => {
+                let scrubber = self.scrubber.clone();
+                self.spawn(&self.pages, responder, false, move |_| {
+                    let unreadable = |error: StoreError| failed(FailKind::Internal, "disk", error.to_string());
+                    Ok(scrubber.status().map_or_else(unreadable, NodeReply::Storage)).into()
+                });
                 return None;
             }
             NodeRequest::Block { .. }
@@ -147,11 +179,11 @@ impl Clients {
                 }
                 return None;
             }
-            NodeRequest::BalanceAt { .. }
-            | NodeRequest::Voters
-            | NodeRequest::Movements { .. }
-            | NodeRequest::AllAccounts { .. }
-            | NodeRequest::AccountsAt { .. } => &self.replays,
+            NodeRequest::BalanceAt { .. } | NodeRequest::Voters => &self.replays,
+            NodeRequest::Movements { .. }
+            | NodeRequest::History { .. }
+            | NodeRequest::Refunds { .. }
+            | NodeRequest::AccountsAt { .. } => &self.queries,
             _ => {
                 let token = self.next_token;
                 self.next_token += 1;
@@ -160,31 +192,44 @@ impl Clients {
             }
         };
         let sends_progress = !Arc::ptr_eq(turn, &self.reads);
-        let (turn, reader, reports) = (Arc::clone(turn), self.reader.clone(), self.reports.clone());
-        tokio::spawn(background::run(turn, responder, sends_progress, reports, move |caller| {
-            direct::answer(&request, &reader, head, caller)
-        }));
+        let reader = self.reader.clone();
+        self.spawn(turn, responder, sends_progress, move |caller| direct::answer(&request, &reader, head, caller));
         None
     }
 
-    /// Answers with one page of the accounts, or without a query with all of them.
-    fn list(&self, query: Option<AccountQuery>, responder: Responder<NodeReply>, state: &State) {
+    fn spawn(
+        &self,
+        turn: &Arc<Semaphore>,
+        responder: Responder<NodeReply>,
+        sends_progress: bool,
+        work: impl FnOnce(&Caller) -> Answer + Send + 'static,
+    ) {
+        tokio::spawn(background::run(Arc::clone(turn), responder, sends_progress, self.reports.clone(), work));
+    }
+
+    /// Answers a request for a page of the accounts, or for all of them.
+    fn list(&self, request: NodeRequest, responder: Responder<NodeReply>, state: &State) {
         let rows = u32::try_from(state.account_count()).unwrap_or(u32::MAX).clamp(1_024, SNAPSHOT_ROWS_MAX / 4);
         let Ok(pinned) = Arc::clone(&self.snapshot_rows).try_acquire_many_owned(rows) else {
             let message = "too many account listings are in progress on this node; retry shortly".to_owned();
             responder.finish(&failed(FailKind::NotExecuted, "overloaded", message));
             return;
         };
-        let (snapshot, is_stream) = (state.account_snapshot(), query.is_none());
-        let turn = Arc::clone(if is_stream { &self.lists } else { &self.pages });
-        tokio::spawn(background::run(turn, responder, is_stream, self.reports.clone(), move |caller| {
-            let last = match &query {
-                Some(query) => Ok(listing::page(&snapshot, query)),
-                None => listing::all(&snapshot, caller),
+        let (snapshot, is_page) = (state.account_snapshot(), matches!(request, NodeRequest::AccountPage { .. }));
+        let (reader, order) = (self.reader.clone(), Arc::clone(&self.name_order));
+        self.spawn(if is_page { &self.pages } else { &self.lists }, responder, !is_page, move |caller| {
+            let past = |at, is_stream| {
+                raftbank_query::accounts_at(&direct::view(&reader, snapshot.height)?, &snapshot, at, is_stream, caller)
+            };
+            let last = match request {
+                NodeRequest::AccountPage { query, .. } => Ok(listing::page(&snapshot, &order, &query)),
+                NodeRequest::AllAccounts { at: Some(at), .. } => past(at, true),
+                NodeRequest::AccountsAt { at, .. } => past(at, false),
+                _ => listing::all(&snapshot, caller),
             };
             drop(pinned);
             last.into()
-        }));
+        });
     }
 
     /// Hands an answer on. False: the client is gone, or was dropped because it does not keep up.

@@ -2,22 +2,14 @@
 //!
 //! Everything read here was checked when it was stored. If it contradicts itself the node is corrupt, and stops.
 
-use std::time::{Duration, Instant};
-
 use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, VerifiedReply};
+use raftbank_index::View;
 use raftbank_ledger::Hash;
-use raftbank_query::{Error, Sink, Source};
-use raftbank_store::{Reader, StoreError};
+use raftbank_query::{Error, Sink};
+use raftbank_store::{Reader, SledReader, StoreError, of_index};
 
 use super::Report;
 use crate::verify::{self, Against};
-
-/// How long a block that is committed may be on its way to the store; longer than any sync that is not hopeless.
-const STORED_WITHIN: Duration = Duration::from_secs(5);
-/// Between two looks for it.
-const LOOK_EVERY: Duration = Duration::from_millis(2);
-/// Bytes of records that are read at a time.
-const PORTION_BYTES: usize = 4 << 20;
 
 /// The end of an answer.
 #[derive(Debug)]
@@ -38,7 +30,10 @@ impl From<Result<NodeReply, Error>> for Answer {
                 (Some(failed(FailKind::Corruption, "corruption", problem.clone())), Some(Report::Damaged(problem)))
             }
             Err(Error::Storage(error)) => {
-                let error = *error.downcast::<StoreError>().expect("the only error of this source");
+                let error = match error.downcast::<raftbank_index::Error>() {
+                    Ok(error) => of_index(*error),
+                    Err(other) => *other.downcast::<StoreError>().expect("only the index and the store are read"),
+                };
                 let (kind, code) = match error {
                     StoreError::Corrupt { .. } => (FailKind::Corruption, "corruption"),
                     _ => (FailKind::Internal, "disk"),
@@ -50,54 +45,27 @@ impl From<Result<NodeReply, Error>> for Answer {
     }
 }
 
-/// Answers a request from the store. `head` is the node's height.
-pub fn answer(request: &NodeRequest, reader: &impl Reader, head: u64, client: &impl Sink) -> Answer {
-    let NodeRequest::Verify { against } = request else {
-        return raftbank_query::answer(request, &Stored(reader), head, client).into();
-    };
-    let against = against.map(|(size, root)| Against { size, root: Hash(root) });
-    verify(reader, against.as_ref(), head, client).unwrap_or_else(|error| Err(error).into())
+/// Answers a request from the store. The answer includes block `head`, the node's height when it was asked.
+pub fn answer(request: &NodeRequest, reader: &SledReader, head: u64, client: &impl Sink) -> Answer {
+    match (request, view(reader, head)) {
+        (NodeRequest::Verify { against }, Ok(_)) => {
+            let against = against.map(|(size, root)| Against { size, root: Hash(root) });
+            verify(reader, against.as_ref(), client).unwrap_or_else(|error| Err(error).into())
+        }
+        (_, view) => view.and_then(|view| raftbank_query::answer(request, &view, client)).into(),
+    }
 }
 
-/// The store as a source of committed blocks.
-struct Stored<'a, R>(&'a R);
-
-impl<R: Reader> Source for Stored<'_, R> {
-    /// A committed block may still be on its way to the store.
-    fn block(&self, height: u64) -> Result<Vec<u8>, Error> {
-        let started = Instant::now();
-        while started.elapsed() < STORED_WITHIN {
-            match self.0.block(height).map_err(storage)? {
-                Some(block) => return Ok(block.to_vec()),
-                None => std::thread::sleep(LOOK_EVERY),
-            }
-        }
-        Err(Error::disk_slow(height))
-    }
-
-    fn blocks(&self) -> impl Iterator<Item = Result<Vec<u8>, Error>> {
-        self.0.walk(0, PORTION_BYTES).filter_map(|record| {
-            record.map(|record| record.entry.map(|entry| entry.to_vec())).map_err(storage).transpose()
-        })
-    }
-
-    fn log_node(&self, level: u8, index: u64) -> Result<Hash, Error> {
-        let last = ((index + 1) << level) - 1;
-        if self.0.applied().1 <= last {
-            self.block(last)?;
-        }
-        let node = self.0.log_node(level, index).map_err(storage)?;
-        node.ok_or_else(|| Error::Corrupt(format!("node {index} at level {level} of the log tree is missing")))
-    }
+/// The index, once it has reached block `head`.
+pub fn view(reader: &SledReader, head: u64) -> Result<View, Error> {
+    Ok(reader.index().view_through(head)?)
 }
 
 fn storage(error: StoreError) -> Error {
     Error::Storage(Box::new(error))
 }
 
-fn verify(reader: &impl Reader, against: Option<&Against>, head: u64, client: &impl Sink) -> Result<Answer, Error> {
-    // What is committed now is verified, too.
-    Stored(reader).block(head)?;
+fn verify(reader: &impl Reader, against: Option<&Against>, client: &impl Sink) -> Result<Answer, Error> {
     let report = verify::books(reader, against, &mut |done, total| {
         client.send(&NodeReply::Progress { done, total });
         !client.is_closed()
@@ -121,8 +89,3 @@ fn verify(reader: &impl Reader, against: Option<&Against>, head: u64, client: &i
 pub fn failed(kind: FailKind, code: &str, message: String) -> NodeReply {
     ApiError::new(kind, code, message).into()
 }
-
-#[cfg(test)]
-mod report_tests;
-#[cfg(test)]
-mod tests;

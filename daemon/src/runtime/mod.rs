@@ -9,9 +9,11 @@ pub mod clients;
 pub mod diagnosis;
 pub mod direct;
 pub mod disk;
+pub mod lookups;
 pub mod miner;
 pub mod notices;
 pub mod rights;
+pub mod scrub;
 pub mod sync_times;
 
 use std::sync::Arc;
@@ -34,13 +36,14 @@ use tokio::time::sleep_until;
 use self::clients::Clients;
 use self::diagnosis::Around;
 use self::disk::Disk;
+use self::lookups::Lookups;
 use self::miner::Miner;
 use self::notices::Notices;
 use crate::folder::of_store;
 use crate::status::Status;
 use raftbank_node::driver::{Driver, Ended, Load, Ports};
 use raftbank_node::pace::Pace;
-use raftbank_node::{Event, LinkChange, Node, Notice, Now};
+use raftbank_node::{Event, LinkChange, Lookup, Node, Notice, Now};
 
 /// Most events of one source that are stepped before their actions are performed.
 const EVENTS_MAX: usize = 256;
@@ -80,6 +83,8 @@ pub struct Runtime {
     pub reader: SledReader,
     /// How many more may read old records.
     pub loads: Arc<Semaphore>,
+    /// Reads of the index for the node.
+    pub lookups: Lookups,
     /// Proof-of-work.
     pub miner: Miner,
     /// The turn for which the next block waits, and when to look at who has come.
@@ -144,7 +149,7 @@ impl Runtime {
         let tick = Duration::from_millis(self.tick_ms);
         let pace = Pace::new(tick, self.started.elapsed());
         let members_version = self.node.members_version();
-        let mut turn = Turn { runtime: self, driver, pace, members_version };
+        let mut turn = Turn { runtime: self, driver, pace, members_version, paused_since: None };
         let result = turn.run().await;
         turn.say().await;
         turn.runtime.notices.sum_up(true);
@@ -191,6 +196,10 @@ impl Ports for Runtime {
             let _ = reporter.blocking_send(report);
         });
         true
+    }
+
+    fn lookup(&mut self, lookup: Lookup) -> Option<Event> {
+        self.lookups.lookup(lookup)
     }
 
     fn reply(&mut self, token: u64, mut reply: NodeReply, last: bool) -> bool {
@@ -240,6 +249,8 @@ struct Turn {
     pace: Pace,
     /// Of the members that the relays were told.
     members_version: u64,
+    /// Since when the node has waited for a lookup.
+    paused_since: Option<Instant>,
 }
 
 /// What ended a wait.
@@ -297,8 +308,8 @@ impl Turn {
     /// Waits for the first thing to happen. What is durable comes first, then time, then peers, then clients.
     async fn wait(&mut self) -> Woken {
         let tick = self.runtime.started + self.pace.rest(self.driver.quiet_ticks(&self.runtime.node));
+        let open = self.takes_input();
         let Runtime { disk, reports, link_events, incoming, watchdog, look, .. } = &mut self.runtime;
-        let open = !disk.is_behind();
         let wake = [watchdog.due(), look.map(|(_, at)| at)].into_iter().flatten().fold(tick, Instant::min);
         tokio::select! {
             biased;
@@ -308,6 +319,11 @@ impl Turn {
             Some(event) = link_events.recv(), if open => Woken::Link(event),
             Some(request) = incoming.recv(), if open => Woken::Client(request),
         }
+    }
+
+    /// False while peers and clients have to wait in their bounded queues.
+    fn takes_input(&self) -> bool {
+        !self.runtime.disk.is_behind() && !self.runtime.node.is_paused()
     }
 
     /// Takes what else is ready, so that it is worked off together.
@@ -330,7 +346,7 @@ impl Turn {
             let Ok(report) = self.runtime.reports.try_recv() else { break };
             self.report(report)?;
         }
-        if self.runtime.disk.is_behind() {
+        if !self.takes_input() {
             return Ok(());
         }
         for _ in 0..EVENTS_MAX {
@@ -362,12 +378,26 @@ impl Turn {
             return Err(of_store(error));
         }
         self.driver.synced(self.runtime.disk.durable());
+        if let Some(event) = self.runtime.lookups.flushed().map_err(of_store)? {
+            self.driver.push(event);
+        }
+        if !self.runtime.node.is_paused() {
+            self.paused_since = None;
+        } else if self.paused_since.get_or_insert_with(Instant::now).elapsed() > disk::STALL {
+            let source = std::io::Error::from(std::io::ErrorKind::TimedOut);
+            return Err(of_store(StoreError::Io { what: "reading the index".to_owned(), source }));
+        }
         Ok(())
     }
 
     fn report(&mut self, report: Report) -> Result<(), Failure> {
         match report {
-            Report::Event(event) => self.driver.push(event),
+            Report::Event(event) => {
+                if let Event::Fetched { .. } = event {
+                    self.paused_since = None;
+                }
+                self.driver.push(event);
+            }
             Report::Shutdown => {
                 self.runtime.status.stopping();
                 self.driver.push(Event::Shutdown);

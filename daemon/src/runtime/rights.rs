@@ -79,6 +79,9 @@ fn reserved(request: &NodeRequest) -> Option<String> {
         | NodeRequest::AccountsAt { .. }
         | NodeRequest::AllAccounts { .. }
         | NodeRequest::AccountPage { .. }
+        | NodeRequest::History { .. }
+        | NodeRequest::Refunds { .. }
+        | NodeRequest::Storage
         | NodeRequest::Returned { .. }
         | NodeRequest::Expired { .. }
         | NodeRequest::Upgrade => None,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::fmt::Write as _;
 
-use raftbank_client::api::{FailKind, HELD_ROWS_MAX};
+use raftbank_client::api::{FailKind, HELD_ROWS_MAX, When};
 use raftbank_client::bodies::{EntryBody, HoldBody, LegBody};
 use raftbank_client::ledger::{
     Account, Block, Entry, Hash, Movement, Operation, Outcome, Pending, PendingStatus, RequestId, accounts_named,
@@ -20,6 +20,9 @@ use crate::rights::Rights;
 
 /// A listener is handed about so many bytes at a time: one that does not read keeps no more.
 const PART_BYTES: usize = 64 << 10;
+
+/// A read-ahead ends after this many blocks, or once it has this many requests.
+pub const READ_AHEAD: usize = 256;
 
 /// A ledger event.
 #[derive(Clone, Debug, Serialize, ToSchema)]
@@ -72,6 +75,42 @@ impl Events {
         };
         let expired = expired(node, before_ms, block.header.time_ms).await?;
         Ok(events(&block, &expired, &holds(node, &block).await?))
+    }
+
+    /// Reads some of the blocks after this one, up to height `last`. For small blocks, a round trip each would cost more
+    /// than reading them.
+    pub async fn read_ahead(&self, node: &NodeClient, last: u64) -> Result<Vec<Self>, ApiError> {
+        let last = last.min(self.height + READ_AHEAD as u64);
+        // On a connection of its own, because only closing that cancels the unread blocks.
+        let connection = node.sibling(node.socket().await, node.timeout());
+        let mut stream = connection.blocks(self.height + 1, Some(When::Height(last))).await?;
+        let (mut blocks, mut requests) = (Vec::new(), 0);
+        while let Some(block) = stream.next().await? {
+            requests += block.entries.len();
+            blocks.push(block);
+            if requests >= READ_AHEAD {
+                break;
+            }
+        }
+        drop((stream, connection));
+        let until_ms = blocks.last().map_or(self.time_ms, |block| block.header.time_ms);
+        let page = node.expired((self.time_ms, String::new()), until_ms).await?;
+        let (mut expired, mut all) = (&page.rows[..], Vec::new());
+        for block in &blocks {
+            let time_ms = block.header.time_ms;
+            if time_ms > page.time_ms || page.next.as_ref().is_some_and(|(next_ms, _)| *next_ms <= time_ms) {
+                break;
+            }
+            let due;
+            (due, expired) = expired.split_at(expired.partition_point(|(_, hold)| hold.expires_ms <= time_ms));
+            all.push(events(block, due, &holds(node, block).await?));
+        }
+        Ok(all)
+    }
+
+    /// How many events there are.
+    pub fn count(&self) -> usize {
+        self.all.len()
     }
 
     /// The next ones that somebody may hear, from this index on, and the place behind them. `with_hash`: their ids carry

@@ -16,7 +16,7 @@ use raftbank_client::{ApiError, NodeClient};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep};
 
-use super::block::Events;
+use super::block::{Events, READ_AHEAD};
 
 /// Memory for the events that are kept.
 const KEPT_BYTES_MAX: usize = 32 << 20;
@@ -125,6 +125,13 @@ impl Feed {
         let at = self.asked.load(Ordering::Relaxed);
         let events = Events::read(&self.nodes[at], height, before_ms).await;
         let events = events.inspect_err(|_| self.asked.store((at + 1) % self.nodes.len(), Ordering::Relaxed))?;
+        let last_old = self.head.borrow().saturating_sub(NEW_BLOCKS);
+        if height < last_old && events.count() < READ_AHEAD / 4 && self.kept().get(height + 1).is_none() {
+            // After an error, the listener reads these blocks one by one and meets it there.
+            for later in events.read_ahead(&self.nodes[at], last_old).await.unwrap_or_default() {
+                self.kept().keep(later);
+            }
+        }
         Ok(self.kept().keep(events))
     }
 

@@ -11,7 +11,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
-use raftbank_client::api::{ApiError, Diagnosis, Level, MemberPart, RelayStatusReply, StatusReply};
+use raftbank_client::api::{ApiError, Diagnosis, Level, MemberPart, RelayStatusReply, StatusReply, StorageReply};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
@@ -26,7 +26,10 @@ const INVALID_FRAME_CODES: [&str; 3] = ["damaged", "wrong_record", "impossible"]
 pub async fn collect(app: &App) -> Registry {
     let nodes = app.nodes.iter().map(|(socket, node)| {
         let node = node.within(DEADLINE);
-        (socket.display().to_string(), query(async move { tokio::try_join!(node.status(), node.diagnose()) }))
+        // A query of its own: a 0.2.0 node does not support it, and is up all the same.
+        let storage = node.clone();
+        let health = query(async move { tokio::try_join!(node.status(), node.diagnose()) });
+        (socket.display().to_string(), health, query(async move { storage.storage().await }))
     });
     let relays = app.config.bank.relays.iter().zip(&app.relays).map(|(socket, relay)| {
         let relay = relay.within(DEADLINE);
@@ -34,12 +37,15 @@ pub async fn collect(app: &App) -> Registry {
     });
     let (nodes, relays): (Vec<_>, Vec<_>) = (nodes.collect(), relays.collect());
     let mut samples = Samples::default();
-    for (socket, task) in nodes {
+    for (socket, task, storage) in nodes {
         let reply = task.await.ok().flatten();
         samples.node_up(&socket, reply.is_some());
         if let Some((status, diagnosis)) = reply {
             samples.node(&socket, &status, &diagnosis);
             samples.cluster(&status, app.bank.cluster());
+            if let Ok(Some(storage)) = storage.await {
+                samples.storage(&status.node, &storage);
+            }
         }
     }
     for (socket, task) in relays {
@@ -149,6 +155,26 @@ impl Samples {
         self.members(node, status, diagnosis);
     }
 
+    fn storage(&mut self, node: &str, storage: &StorageReply) {
+        let labels = [("node", node)];
+        for (name, help, value) in [
+            ("node_log_bytes", "Disk space of the log", storage.log_bytes),
+            ("node_log_ranges", "Number of sealed log ranges", storage.ranges),
+            ("node_index_bytes", "Disk space of the index and the snapshots", storage.index_bytes),
+            ("node_index_segments", "Number of index segments", storage.segments),
+            ("node_scrub_running", "1 while a scrub is running", u64::from(storage.scrubbing_bytes.is_some())),
+        ] {
+            self.set(name, help, &labels, value as f64);
+        }
+        let finished_ms = storage.last_scrub.map_or(0, |last| last.finished_ms);
+        for (name, help, time_ms) in [
+            ("node_scrub_timestamp_seconds", "End of the last complete scrub in Unix time, or 0", finished_ms),
+            ("node_scrub_interval_seconds", "Configured time between two scrubs", storage.scrub_interval_ms),
+        ] {
+            self.set(name, help, &labels, seconds(time_ms, 1e3));
+        }
+    }
+
     /// `pinned` is the cluster that the gateway serves.
     fn cluster(&mut self, status: &StatusReply, pinned: Option<[u8; 32]>) {
         let is_other = pinned.is_some_and(|cluster| cluster != status.cluster_id);
@@ -214,7 +240,7 @@ mod tests {
     use prometheus_client::encoding::text::encode;
     use raftbank_client::api::{
         Dropped, Finding, FolderFigures, MemberDiagnosis, MemberStatus, NodeRole, Refused, RelayConnection,
-        RelayCounters, SyncFigures,
+        RelayCounters, Scrub, SyncFigures,
     };
 
     use super::*;
@@ -290,6 +316,10 @@ mod tests {
         samples.relay_up("r", true);
         samples.node("s", &status(), &diagnosis());
         samples.cluster(&status(), Some([0xcd; 32]));
+        let last_scrub = Some(Scrub { finished_ms: 7_500, bytes: 1, corrupt_snapshots: 0 });
+        let storage = StorageReply { log_bytes: 8, index_bytes: 9, scrub_interval_ms: 60_000, ..Default::default() };
+        samples.storage("n1", &StorageReply { last_scrub, ..storage });
+        samples.storage("n2", &StorageReply { scrubbing_bytes: Some(0), ..storage });
         samples.relay("r", &relay);
         let mut text = String::new();
         encode(&mut text, &samples.registry()).unwrap();
@@ -340,6 +370,13 @@ mod tests {
     fn node_metrics_are_in_seconds_and_bytes() {
         let text = exposition();
         for line in [
+            "raftbank_node_log_bytes{node=\"n1\"} 8.0",
+            "raftbank_node_index_bytes{node=\"n1\"} 9.0",
+            "raftbank_node_scrub_interval_seconds{node=\"n1\"} 60.0",
+            "raftbank_node_scrub_timestamp_seconds{node=\"n1\"} 7.5",
+            "raftbank_node_scrub_running{node=\"n1\"} 0.0",
+            "raftbank_node_scrub_timestamp_seconds{node=\"n2\"} 0.0",
+            "raftbank_node_scrub_running{node=\"n2\"} 1.0",
             "raftbank_node_has_leader{node=\"n1\"} 0.0",
             "raftbank_node_other_cluster{node=\"n1\"} 1.0",
             "raftbank_node_role{node=\"n1\",role=\"leader\"} 1.0",

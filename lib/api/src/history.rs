@@ -84,3 +84,31 @@ pub struct VerifiedReply {
     /// Why verification failed.
     pub problem: Option<String>,
 }
+
+/// One end of a history. A request is never split, so a window can have a few more lines than were asked for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum HistoryWindow {
+    /// The oldest lines.
+    Oldest {
+        /// Only those after this height and index.
+        after: Option<(u64, u32)>,
+        /// How many.
+        lines: u64,
+    },
+    /// The newest lines.
+    Newest {
+        /// How many.
+        lines: u64,
+    },
+}
+
+/// What surrounds a window of a history.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HistoryReply {
+    /// The span, with `before` and `after` relative to the window.
+    pub moved: MovedReply,
+    /// The lines of the span before a window of the newest ones.
+    pub left_out: u64,
+    /// The span has more lines than the window.
+    pub has_more: bool,
+}

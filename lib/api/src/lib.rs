@@ -20,6 +20,7 @@ mod request;
 pub mod software;
 mod state;
 mod status;
+mod storage;
 mod upgrade;
 mod watch;
 mod write;
@@ -37,7 +38,7 @@ pub use diagnosis::{
 };
 pub use finding::{Finding, Level};
 pub use held::{HELD_ROWS_MAX, HeldReply, HeldRow};
-pub use history::{BalanceAtReply, MovedReply, MovementRow, VerifiedReply, When};
+pub use history::{BalanceAtReply, HistoryReply, HistoryWindow, MovedReply, MovementRow, VerifiedReply, When};
 pub use many::{MANY_BYTES_MAX, MANY_REQUESTS_MAX, Many, ManyError, unpack};
 pub use queue::{QUEUE_ROWS_MAX, QueuePlace, QueueReply, QueueRow};
 pub use relay::{
@@ -48,6 +49,7 @@ pub use reply::NodeReply;
 pub use request::{ASSETS_ASKED_MAX, NodeRequest};
 pub use state::{AccountsReply, BalanceReply, KEYS_ROWS_MAX, KeysReply, ValueReply};
 pub use status::{MemberPart, MemberStatus, NodeRole, StatusReply};
+pub use storage::{Scrub, StorageReply};
 pub use upgrade::{
     ALREADY_FINALIZED, MemberVersion, NEWER_VERSION, OLD_CLIENTS, OLD_CLIENTS_MAX, OldClient, RelayVersion,
     UNSUPPORTED, UPGRADE_REQUIRED, UpgradeReply,

@@ -130,6 +130,10 @@ pub enum NodeReply {
     Upgrade(UpgradeReply),
     /// One page of the accounts.
     AccountPage(crate::AccountPageReply),
+    /// The end of the response to `History`.
+    History(crate::HistoryReply),
+    /// What the data directory holds.
+    Storage(crate::StorageReply),
 }
 
 impl NodeReply {

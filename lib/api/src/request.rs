@@ -242,6 +242,24 @@ pub enum NodeRequest {
         /// The request fails with `lagging` if the node has not applied this block.
         height_min: u64,
     },
+    /// One end of an account's history in a span of heights or times. A stream of `Progress` and `Movements`, then `History`.
+    History {
+        /// The account's name.
+        account: String,
+        /// The start of the span; `None`: block 0.
+        from: Option<When>,
+        /// Its end; `None`: the last block.
+        to: Option<When>,
+        /// Which part of the span.
+        window: crate::HistoryWindow,
+    },
+    /// The refunds of a payment. A stream of `Progress` and `Movements`, then `Moved`.
+    Refunds {
+        /// The payment's request id.
+        payment: String,
+    },
+    /// What the data directory holds, and the last scrub. Response: `Storage`.
+    Storage,
 }
 
 impl Question for NodeRequest {
@@ -295,7 +313,13 @@ impl Question for NodeRequest {
             | Self::AccountsAt { .. }
             | Self::Returned { .. }
             | Self::Expired { .. } => 1,
-            Self::Upgrade | Self::Finalize { .. } | Self::AllAccounts { .. } | Self::AccountPage { .. } => 2,
+            Self::Upgrade
+            | Self::Finalize { .. }
+            | Self::AllAccounts { .. }
+            | Self::AccountPage { .. }
+            | Self::History { .. }
+            | Self::Refunds { .. }
+            | Self::Storage => 2,
         }
     }
 

@@ -539,3 +539,36 @@ fn random_bytes_decode_to_an_error_or_to_themselves() {
         }
     }
 }
+
+#[test]
+fn history_windows_and_refunds() {
+    let variant = Golden::variant;
+    let history = |window| NodeRequest::History { account: "a".into(), from: None, to: Some(When::Time(7)), window };
+    let golden = || variant(34).text("a").byte(0).byte(1).short(1).long(7);
+    check(history(HistoryWindow::Oldest { after: None, lines: 5 }), golden().short(0).byte(0).long(5));
+    let after = Some((2, 3));
+    check(history(HistoryWindow::Oldest { after, lines: 5 }), golden().short(0).byte(1).long(2).short(3).long(5));
+    check(history(HistoryWindow::Newest { lines: 5 }), golden().short(1).long(5));
+    let moved = MovedReply { from: 1, to: 2, before: -3, after: 4, state: None };
+    let golden = variant(30).long(1).long(2).huge(-3).huge(4).byte(0).long(6).byte(1);
+    check(NodeReply::History(HistoryReply { moved, left_out: 6, has_more: true }), golden);
+    check(NodeRequest::Refunds { payment: "p".into() }, variant(35).text("p"));
+}
+
+#[test]
+fn storage() {
+    check(NodeRequest::Storage, Golden::variant(36));
+    let sizes = || Golden::variant(31).long(1).long(2).long(3).long(4);
+    let fresh = StorageReply {
+        ranges: 1,
+        log_bytes: 2,
+        segments: 3,
+        index_bytes: 4,
+        scrub_interval_ms: 8,
+        ..Default::default()
+    };
+    check(NodeReply::Storage(fresh.clone()), sizes().byte(0).byte(0).long(8).byte(0));
+    let last_scrub = Some(Scrub { finished_ms: 6, bytes: 7, corrupt_snapshots: 10 });
+    let full = StorageReply { snapshot_height: Some(5), last_scrub, scrubbing_bytes: Some(9), ..fresh };
+    check(NodeReply::Storage(full), sizes().byte(1).long(5).byte(1).long(6).long(7).long(10).long(8).byte(1).long(9));
+}

@@ -98,6 +98,8 @@ pub struct Movements<P> {
     stream: Stream<NodeRequest>,
     progress: P,
     rows: std::vec::IntoIter<MovementRow>,
+    /// Set at the end of a window of history: the lines before it, and whether the span has more.
+    pub(crate) window: (u64, bool),
 }
 
 #[allow(clippy::missing_errors_doc)]
@@ -184,8 +186,21 @@ impl NodeClient {
         progress: P,
     ) -> Result<Movements<P>, ApiError> {
         let account = account.map(ToString::to_string);
-        let stream = self.stream(NodeRequest::Movements { account, from, to, after: None }).await?;
-        Ok(Movements { stream, progress, rows: Vec::new().into_iter() })
+        self.rows(NodeRequest::Movements { account, from, to, after: None }, progress).await
+    }
+
+    /// The rows that a request streams.
+    pub(crate) async fn rows<P: FnMut(u64, u64)>(
+        &self,
+        request: NodeRequest,
+        progress: P,
+    ) -> Result<Movements<P>, ApiError> {
+        Ok(Movements {
+            stream: self.stream(request).await?,
+            progress,
+            rows: Vec::new().into_iter(),
+            window: (0, false),
+        })
     }
 }
 
@@ -204,14 +219,19 @@ impl<P: FnMut(u64, u64)> Movements<P> {
             match self.stream.next().await? {
                 NodeReply::Progress { done, total } => (self.progress)(done, total),
                 NodeReply::Movements { rows } => self.rows = rows.into_iter(),
-                NodeReply::Moved(MovedReply { from, to, before, after, state }) => {
-                    let state = state.map(|state| account_state(&state)).transpose()?;
-                    return Ok(Err(Around { from, to, before, after, state }));
+                NodeReply::Moved(moved) => return around(moved).map(Err),
+                NodeReply::History(end) => {
+                    self.window = (end.left_out, end.has_more);
+                    return around(end.moved).map(Err);
                 }
                 other => return Err(unexpected(&other)),
             }
         }
     }
+}
+
+fn around(MovedReply { from, to, before, after, state }: MovedReply) -> Result<Around, ApiError> {
+    Ok(Around { from, to, before, after, state: state.map(|state| account_state(&state)).transpose()? })
 }
 
 /// Accounts after a write.

@@ -22,12 +22,14 @@ mod chain;
 mod cluster;
 mod payments;
 mod proofs;
+mod storage;
 
 pub use accounts::{AccountBody, AccountsBody, AssetBody, AssetsBody, BalanceBody, BalanceThenBody};
 pub use chain::{BlockBody, EntryBody, HeldBody, LegBody, OperationBody, RequestBody, ReversalBody, WrittenBody};
 pub use cluster::{FindingBody, MemberBody, MembersBody, ReachBody, RelayBody, StatusBody};
 pub use payments::{HistoryBody, HoldBody, HoldsBody, PaymentBody, PaymentsBody, PostingBody, StatementBody};
 pub use proofs::{BalanceProofBody, CheckpointBody, KeyBody, KeysBody, ReceiptBody};
+pub use storage::{ScrubBody, StorageBody};
 
 pub use crate::text::cell;
 

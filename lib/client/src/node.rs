@@ -2,7 +2,7 @@
 
 use raftbank_api::{
     ApiError, Diagnosis, FailKind, Interest, KeysReply, Many, NodeReply, NodeRequest, QueueReply, StatusReply,
-    ValueReply, VerifiedReply, WatchEvent, When, WriteResult, Written,
+    StorageReply, ValueReply, VerifiedReply, WatchEvent, When, WriteResult, Written,
 };
 use raftbank_ledger::{Block, Hash, Request};
 
@@ -90,6 +90,14 @@ impl NodeClient {
     /// The node's health.
     pub async fn diagnose(&self) -> Result<Diagnosis, ApiError> {
         answer!(self.ask(NodeRequest::Diagnose).await?, NodeReply::Diagnosis(diagnosis) => *diagnosis)
+    }
+
+    /// What the node's data directory holds, and its last scrub.
+    ///
+    /// # Errors
+    /// As [`Client::ask`](crate::Client::ask); `unsupported` from a node of level 1.
+    pub async fn storage(&self) -> Result<StorageReply, ApiError> {
+        answer!(self.ask(NodeRequest::Storage).await?, NodeReply::Storage(storage) => storage)
     }
 
     /// What happens at the node, from now on.

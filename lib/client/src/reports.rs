@@ -1,10 +1,18 @@
 //! Fetches histories and statements.
 
-use raftbank_api::{ApiError, FailKind};
+use raftbank_api::{ApiError, FailKind, HistoryWindow, NodeRequest, UNSUPPORTED, When};
 use raftbank_ledger::{Account, Asset, Balance, RequestId};
 use raftbank_query::{Around, Posting, Report, add_up, post};
 
-use crate::{NodeClient, Span};
+use crate::{Movements, NodeClient, Span};
+
+/// Postings, and where the next page begins.
+type Page = (Vec<Posting>, Option<(u64, u32)>);
+
+/// True if the node is too old for a request.
+pub(crate) fn is_unsupported<T>(result: &Result<T, ApiError>) -> bool {
+    matches!(result, Err(error) if error.code == UNSUPPORTED)
+}
 
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
@@ -19,7 +27,70 @@ impl NodeClient {
         span: Span,
         progress: impl FnMut(u64, u64),
     ) -> Result<Report, ApiError> {
-        let mut stream = self.movements(Some(&account), span.bounds(), progress).await?;
+        let stream = self.movements(Some(&account), span.bounds(), progress).await?;
+        self.read_report(account, span, stream).await
+    }
+
+    /// [`NodeClient::report`] with only the newest so many postings. Unless the span is one of days, the node reads no more.
+    ///
+    /// # Errors
+    /// As [`NodeClient::report`].
+    pub async fn newest_postings(
+        &self,
+        account: Account,
+        span: Span,
+        most: usize,
+        mut progress: impl FnMut(u64, u64),
+    ) -> Result<Report, ApiError> {
+        let mut report = if span.is_of_days() {
+            self.report(account, span, progress).await?
+        } else {
+            match self.newest_window(account.clone(), span, most, &mut progress).await {
+                window if is_unsupported(&window) => self.report(account, span, progress).await?,
+                window => window?,
+            }
+        };
+        report.keep_newest(most);
+        Ok(report)
+    }
+
+    async fn newest_window(
+        &self,
+        account: Account,
+        span: Span,
+        most: usize,
+        progress: impl FnMut(u64, u64),
+    ) -> Result<Report, ApiError> {
+        // The node counts what lies before a window only if the window has a line.
+        let ((from, to), window) = (span.bounds(), HistoryWindow::Newest { lines: most.max(1) as u64 });
+        let stream =
+            self.rows(NodeRequest::History { account: account.to_string(), from, to, window }, progress).await?;
+        let mut report = self.read_report(account, span, stream).await?;
+        if report.left_out > 0 {
+            report.opening = self.opening(&report).await?;
+        }
+        Ok(report)
+    }
+
+    /// The balance before a report's span. A window knows only the balance before itself.
+    async fn opening(&self, report: &Report) -> Result<Balance, ApiError> {
+        let Some(height) = report.from.checked_sub(1) else { return Ok(0) };
+        let (to, window) = (Some(When::Height(height)), HistoryWindow::Newest { lines: 0 });
+        let request = NodeRequest::History { account: report.account.to_string(), from: None, to, window };
+        let mut stream = self.rows(request, |_, _| {}).await?;
+        loop {
+            if let Err(around) = stream.next().await? {
+                return Ok(around.before);
+            }
+        }
+    }
+
+    async fn read_report(
+        &self,
+        account: Account,
+        span: Span,
+        mut stream: Movements<impl FnMut(u64, u64)>,
+    ) -> Result<Report, ApiError> {
         let mut postings = Vec::new();
         let Around { from, to, before, after, state } = loop {
             match stream.next().await? {
@@ -42,7 +113,18 @@ impl NodeClient {
         }
         self.fill_in_returned(asset, &mut postings).await?;
         let (opening, closing, later, ends_today) = (before, balance, after, span.ends_today());
-        Ok(Report { account, asset, from, to, opening, closing, later, ends_today, postings, left_out: 0 })
+        Ok(Report {
+            account,
+            asset,
+            from,
+            to,
+            opening,
+            closing,
+            later,
+            ends_today,
+            postings,
+            left_out: usize::try_from(stream.window.0).unwrap_or(usize::MAX),
+        })
     }
 
     /// A page of what happened to an account that counts this asset, the oldest first: behind this height and index, and at
@@ -57,7 +139,36 @@ impl NodeClient {
         after: Option<(u64, u32)>,
         rows: usize,
     ) -> Result<(Vec<Posting>, Option<(u64, u32)>), ApiError> {
-        // From the beginning, for the balances.
+        let (mut page, next) = match self.history_page(account, after, rows).await {
+            page if is_unsupported(&page) => self.history_from_start(account, after, rows).await?,
+            page => page?,
+        };
+        self.fill_in_returned(asset, &mut page).await?;
+        Ok((page, next))
+    }
+
+    async fn history_page(&self, account: &Account, after: Option<(u64, u32)>, rows: usize) -> Result<Page, ApiError> {
+        let window = HistoryWindow::Oldest { after, lines: rows as u64 };
+        let request = NodeRequest::History { account: account.to_string(), from: None, to: None, window };
+        let (mut stream, mut page) = (self.rows(request, |_, _| {}).await?, Vec::new());
+        let before = loop {
+            match stream.next().await? {
+                Ok(moved) => post(account, &moved, |posting| page.push(posting)),
+                Err(around) => break around.before,
+            }
+        };
+        add_up(before, &mut page);
+        let next = page.last().filter(|_| stream.window.1).map(|last| (last.height, last.index));
+        Ok((page, next))
+    }
+
+    /// For a 0.2.0 node, which must be read from the beginning for the balances.
+    async fn history_from_start(
+        &self,
+        account: &Account,
+        after: Option<(u64, u32)>,
+        rows: usize,
+    ) -> Result<Page, ApiError> {
         let mut stream = self.movements(Some(account), (None, None), |_, _| {}).await?;
         let (mut balance, mut last, mut page) = (0, None, Vec::new());
         let mut next = None;
@@ -74,9 +185,6 @@ impl NodeClient {
                 page.extend(postings);
             }
         }
-        // The rest of it would stand before the next answer.
-        drop(stream);
-        self.fill_in_returned(asset, &mut page).await?;
         Ok((page, next))
     }
 
@@ -105,5 +213,7 @@ fn differs(account: &Account, asset: Asset, found: Balance, expected: Balance, h
     ApiError::new(FailKind::Corruption, "balance_differs", message)
 }
 
+#[cfg(test)]
+mod fallback_tests;
 #[cfg(test)]
 mod tests;

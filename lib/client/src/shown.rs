@@ -89,24 +89,40 @@ impl NodeClient {
         payment: &RequestId,
         progress: impl FnMut(u64, u64),
     ) -> Result<Vec<(String, String)>, ApiError> {
+        let indexed = async {
+            let request = raftbank_api::NodeRequest::Refunds { payment: payment.to_string() };
+            refunds(self.rows(request, |_, _| {}).await?, payment).await
+        };
+        let indexed = indexed.await;
+        if !crate::reports::is_unsupported(&indexed) {
+            return indexed;
+        }
+        // A 0.2.0 node has no index of refunds.
         let mut accounts = Vec::new();
         accounts_named(&found.entry.request.operation, None, |account| accounts.push(account.clone()));
         // A `world` has more to look through. A post names no account itself.
         let account = accounts.into_iter().find(|account| !account.is_world());
         let span = (Some(When::Height(found.block.header.height)), None);
-        let mut stream = self.movements(account.as_ref(), span, progress).await?;
-        let mut parts = Vec::new();
-        while let Ok(moved) = stream.next().await? {
-            let request = moved.entry.request;
-            if let (Operation::Reverse { original, amount, .. }, Outcome::Committed) =
-                (request.operation, moved.entry.outcome)
-                && original.id == *payment
-            {
-                parts.push((request.id.to_string(), amount.map_or("all".to_owned(), |amount| amount.number())));
-            }
-        }
-        Ok(parts)
+        refunds(self.movements(account.as_ref(), span, progress).await?, payment).await
     }
+}
+
+/// The ids and amounts of a payment's refunds among some rows.
+async fn refunds(
+    mut stream: crate::Movements<impl FnMut(u64, u64)>,
+    payment: &RequestId,
+) -> Result<Vec<(String, String)>, ApiError> {
+    let mut parts = Vec::new();
+    while let Ok(moved) = stream.next().await? {
+        let request = moved.entry.request;
+        if let (Operation::Reverse { original, amount, .. }, Outcome::Committed) =
+            (request.operation, moved.entry.outcome)
+            && original.id == *payment
+        {
+            parts.push((request.id.to_string(), amount.map_or("all".to_owned(), |amount| amount.number())));
+        }
+    }
+    Ok(parts)
 }
 
 /// How much was given back, in words.

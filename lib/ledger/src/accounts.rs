@@ -1,6 +1,7 @@
 //! The accounts of a bank with their balances. An account keeps its number for ever, so what was found once is not looked for
 //! again.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::amount::{Amount, Balance};
@@ -154,10 +155,26 @@ pub struct AccountSnapshot {
     pub height: u64,
     /// The `world` accounts that exist but were never used. They are not among the rows.
     pub unused_worlds: Vec<(Account, AccountState)>,
+    /// The sum of all balances, by asset.
+    pub sums: BTreeMap<Asset, Balance>,
     rows: Rows,
 }
 
 impl AccountSnapshot {
+    /// How many rows there are.
+    pub fn count(&self) -> u32 {
+        u32::try_from(self.rows.len()).expect("memory ends before numbers do")
+    }
+
+    /// The account that was opened as this number, counting from 0.
+    ///
+    /// # Panics
+    /// If there is none.
+    pub fn row(&self, number: u32) -> (&Account, AccountState) {
+        let row = self.rows.at(number);
+        (&row.name, row.state())
+    }
+
     /// The accounts in the order in which they were opened.
     pub fn rows(&self) -> impl Iterator<Item = (&Account, AccountState)> {
         self.rows.iter()
@@ -169,6 +186,8 @@ impl AccountSnapshot {
 pub(crate) struct Accounts {
     rows: Rows,
     index: Index,
+    /// Running totals by asset, so that a page of accounts need not add up all of them.
+    sums: BTreeMap<Asset, Balance>,
 }
 
 impl Accounts {
@@ -205,6 +224,8 @@ impl Accounts {
     /// Sets the account with this number.
     pub fn put(&mut self, number: u32, AccountState { balance, asset, overdraft }: AccountState) {
         let row = self.rows.at_mut(number);
+        let sum = self.sums.entry(asset).or_default();
+        *sum = sum.wrapping_add(balance.wrapping_sub(row.balance));
         (row.balance, row.asset, row.overdraft) = (balance, asset, overdraft);
     }
 
@@ -219,6 +240,8 @@ impl Accounts {
     /// Adds an account that is not there yet.
     pub fn open(&mut self, account: &Account, AccountState { balance, asset, overdraft }: AccountState) {
         let number = u32::try_from(self.rows.len()).expect("memory ends before numbers do");
+        let sum = self.sums.entry(asset).or_default();
+        *sum = sum.wrapping_add(balance);
         self.rows.push(Row { name: account.clone(), balance, asset, overdraft });
         self.index.insert(self.hash(account), number);
     }
@@ -239,7 +262,7 @@ impl Accounts {
     pub fn snapshot(&self, height: u64, assets: impl Iterator<Item = Asset>) -> AccountSnapshot {
         let worlds = assets.map(|asset| (Account::world(asset), AccountState::new(asset, 0)));
         let unused_worlds = worlds.filter(|(world, _)| self.find(world).is_none()).collect();
-        AccountSnapshot { height, unused_worlds, rows: self.rows.clone() }
+        AccountSnapshot { height, unused_worlds, sums: self.sums.clone(), rows: self.rows.clone() }
     }
 
     /// Mixes a number that nobody else knows into the hashes of the names. Costs in all accounts.

@@ -215,6 +215,22 @@ impl Block {
         Ok((block, merkle::root(&leaves)))
     }
 
+    /// Splits an encoded block into its header and its entries, each with its length prefix, without decoding them.
+    ///
+    /// # Errors
+    /// The bytes do not have the shape of a block.
+    pub fn split(bytes: &[u8]) -> Result<(&[u8], Vec<&[u8]>), DecodeError> {
+        let mut reader = Reader(bytes);
+        Header::read(&mut reader)?;
+        let (header, mut entries) = (&bytes[..bytes.len() - reader.0.len()], Vec::new());
+        while !reader.0.is_empty() {
+            let rest = reader.0;
+            let length = reader.bytes32(ENTRY_BYTES_MAX, "entry")?.len();
+            entries.push(&rest[..4 + length]);
+        }
+        Ok((header, entries))
+    }
+
     fn read<'a>(bytes: &'a [u8], mut each: impl FnMut(&'a [u8])) -> Result<Self, DecodeError> {
         if bytes.len() > BLOCK_BYTES_MAX {
             let why = format!("{} bytes; at most {BLOCK_BYTES_MAX} are allowed", bytes.len());

@@ -2,6 +2,7 @@
 //! [`Verifier`](crate::Verifier).
 
 use crate::accounts::AccountState;
+use crate::archive::Fetched;
 use crate::asset::Assets;
 use crate::block::Block;
 use crate::ledger::{Ledger, value_key};
@@ -22,7 +23,7 @@ pub struct Books {
 impl Books {
     /// Applies the next block.
     pub fn apply(&mut self, block: &Block) {
-        self.ledger.replay(block, 0);
+        self.ledger.replay(block, Fetched::none(), 0);
     }
 
     /// All pending transfers.
@@ -57,7 +58,7 @@ impl Books {
 
     /// The state tree, to be compared with the last block's state root and to prove balances. Costs in all keys.
     pub fn tree(&self) -> Smt {
-        self.ledger.build_tree()
+        self.ledger.build_tree(Vec::new())
     }
 
     /// What proves an account's state, or that there is none, in such a tree.

@@ -61,6 +61,17 @@ impl Day {
         Self::new(number / 10_000, number / 100 % 100, number % 100)
     }
 
+    /// The day before; `None` for the first day that a ledger knows.
+    pub fn previous(self) -> Option<Self> {
+        let (year, month, day) = self.parts();
+        let (year, month) = match (month, day) {
+            (1, 1) => (year.checked_sub(1)?, 12),
+            (_, 1) => (year, month - 1),
+            _ => return Self::new(year, month, day - 1),
+        };
+        (28..=31).rev().find_map(|day| Self::new(year, month, day))
+    }
+
     /// Canonical bytes: the number, and 0 for no day.
     pub(crate) fn put(day: Option<Self>, out: &mut Vec<u8>) {
         out.extend_from_slice(&day.map_or(0, |day| day.0).to_be_bytes());

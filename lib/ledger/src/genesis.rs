@@ -321,7 +321,13 @@ impl Genesis {
             batch.push(request);
             labels.push(label);
         }
-        let executed = Ledger::default().run(Place { height: 0, time_ms: self.time_ms, seed: 0 }, &[], batch, None);
+        let executed = Ledger::default().run(
+            Place { height: 0, time_ms: self.time_ms, seed: 0 },
+            crate::Fetched::none(),
+            &[],
+            batch,
+            None,
+        );
         let entries = executed.entries();
         for (entry, what) in entries.iter().zip(labels) {
             if let Outcome::Refused(refusal) = entry.outcome {

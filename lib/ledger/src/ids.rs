@@ -18,7 +18,7 @@ struct Row {
     record: IdRecord,
 }
 
-/// All request ids of a chain.
+/// The request ids that are in memory.
 #[derive(Clone, Debug, Default)]
 pub struct Ids {
     rows: Slab<Row>,
@@ -64,7 +64,22 @@ impl Ids {
 
     /// Adds an id. Tells whether it is new; if not, nothing is changed.
     pub fn insert(&mut self, id: &RequestId, record: IdRecord) -> bool {
-        let text = id.as_str().as_bytes();
+        self.insert_text(id.as_str().as_bytes(), record)
+    }
+
+    /// Forgets the ids of the blocks up to `height`. Costs only in those that stay.
+    pub(crate) fn retain_above(&mut self, height: u64) {
+        let mut kept = Self { index: Index::seeded(self.index.seed()), ..Self::default() };
+        let count = u32::try_from(self.rows.len()).expect("memory ends before numbers do");
+        // Rows are in the order of the chain.
+        let first = (0..count).rev().take_while(|number| self.rows.at(*number).record.height > height).last();
+        for number in first.unwrap_or(count)..count {
+            kept.insert_text(self.text(number), self.rows.at(number).record.clone());
+        }
+        *self = kept;
+    }
+
+    fn insert_text(&mut self, text: &[u8], record: IdRecord) -> bool {
         let hash = self.index.hash(text);
         if self.index.find(hash, |number| self.text(number) == text).is_some() {
             return false;

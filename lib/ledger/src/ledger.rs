@@ -13,18 +13,19 @@ use std::ops::Range;
 
 use arrayvec::ArrayVec;
 
-pub use self::executed::{Decision, Executed, IdRecord};
+pub use self::executed::{Decision, Executed, IdRecord, Touched};
 pub(crate) use self::executed::{Effects, Place, Slot};
 use self::run::{Mode, Run};
 use crate::accounts::AccountState;
 use crate::amount::Balance;
+use crate::archive::{Evictable, Fetched};
 use crate::asset::{ASSETS_MAX, Asset};
 use crate::block::{BLOCK_REQUESTS_MAX, Block, put_entry};
 use crate::hash::Hash;
 use crate::ids::Ids;
 use crate::level::LEVEL_MIN;
 use crate::merkle;
-use crate::names::Account;
+use crate::names::{Account, RequestId};
 use crate::outcome::Outcome;
 use crate::pending;
 use crate::registry::{Registry, account_key};
@@ -42,18 +43,28 @@ pub(crate) struct Ledger {
     pub values: BTreeMap<Vec<u8>, Vec<u8>>,
     pub ids: Ids,
     pub tree: Smt,
+    /// Ids, finished holds and refunds of the blocks up to this height may be missing from memory.
+    pub archived: Option<u64>,
+    pub evictable: Evictable,
 }
 
 impl Ledger {
     /// What is known of a request.
-    pub fn decide(&self, request: &Request) -> Option<Decision> {
-        self.ids.get(&request.id).map(|record| repeat(record, request.digest()))
+    pub fn decide(&self, fetched: &Fetched, request: &Request) -> Option<Decision> {
+        self.record(fetched, &request.id).map(|record| repeat(record, request.digest()))
     }
 
-    /// A state tree over the current contents. Hashes all of them.
-    pub fn build_tree(&self) -> Smt {
+    /// What is kept of a request, in memory or in the archive.
+    pub fn record<'a>(&'a self, fetched: &'a Fetched, id: &RequestId) -> Option<&'a IdRecord> {
+        self.ids.get(id).or_else(|| fetched.found.get(id).map(|archived| &archived.record))
+    }
+
+    /// A state tree over the current contents and the leaves of the evicted ones. Hashes all of them.
+    pub fn build_tree(&self, mut leaves: Vec<(Hash, Hash)>) -> Smt {
         let mut tree = Smt::default();
-        tree.set(self.registry.leaves().chain(value_leaves(&self.values)).collect());
+        // Of a key that occurs twice the last counts, and memory is newer than the archive.
+        leaves.extend(self.registry.leaves().chain(value_leaves(&self.values)));
+        tree.set(leaves);
         tree
     }
 
@@ -82,16 +93,18 @@ impl Ledger {
     pub fn run<R: Borrow<Request>>(
         &self,
         place: Place,
+        fetched: &Fetched,
         under: &[&Executed],
         batch: impl IntoIterator<Item = R>,
         root: Option<Hash>,
     ) -> Executed {
         let Place { height, time_ms, .. } = place;
         let batch: Vec<R> = batch.into_iter().collect();
+        assert!(self.is_covered(fetched, batch.iter().map(Borrow::borrow)), "the batch was looked up first");
         let capacity = batch.len().min(BLOCK_REQUESTS_MAX);
         let digests = Request::digests(batch.iter().map(Borrow::borrow));
         self.fetch(batch.iter().map(Borrow::borrow));
-        let mut run = Run::new(self, under, place, capacity, Mode::Execute);
+        let mut run = Run::new(self, fetched, under, place, capacity, Mode::Execute);
         let mut decisions = Vec::with_capacity(capacity);
         let mut places = Vec::new();
         let mut body = Vec::new();
@@ -145,7 +158,7 @@ impl Ledger {
     /// does not have. Nothing is changed then.
     pub fn adopt(&mut self, executed: Executed) -> Result<(), Violation> {
         self.check_sums(&executed.effects)?;
-        self.apply(executed.effects);
+        self.apply(executed.height, executed.effects);
         self.tree.apply(executed.tree);
         for (id, record) in executed.ids.into_rows() {
             assert!(self.ids.insert(&id, record), "an id stands for one request");
@@ -160,17 +173,25 @@ impl Ledger {
 
     /// Applies the requests that a block records as committed. Ids and the state tree are left to the caller, who learns
     /// from the state root whether the block told the truth.
-    pub fn replay(&mut self, block: &Block, salt: u64) {
+    pub fn replay(&mut self, block: &Block, fetched: &Fetched, salt: u64) -> Touched {
         let place = Place::behind(&block.header.previous, block.header.height, block.header.time_ms, salt);
-        let mut run = Run::new(self, &[], place, block.entries.len(), Mode::Replay);
+        let mut run = Run::new(self, fetched, &[], place, block.entries.len(), Mode::Replay);
         for entry in block.entries.iter().filter(|entry| entry.outcome == Outcome::Committed) {
             let _ = run.apply(&entry.request);
         }
         let (effects, _) = run.finish();
-        self.apply(effects);
+        let before = |slot: &Slot| slot.number.map(|number| self.registry.accounts.at(number));
+        let touched = Touched {
+            accounts: effects.changed().map(|(account, slot, _)| (account.clone(), before(slot))).collect(),
+            finished_holds: effects.finished_holds().cloned().collect(),
+            refunded: effects.returned.keys().cloned().collect(),
+        };
+        self.apply(block.header.height, effects);
+        touched
     }
 
-    fn apply(&mut self, effects: Effects) {
+    fn apply(&mut self, height: u64, effects: Effects) {
+        effects.finished_holds().chain(effects.returned.keys()).for_each(|id| self.evictable.push(height, id));
         let registry = &mut self.registry;
         for (account, slot, after) in effects.changed() {
             match registry.number(account, slot.number) {

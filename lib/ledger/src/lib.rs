@@ -11,6 +11,7 @@ extern crate raftbank_planted;
 
 mod accounts;
 mod amount;
+mod archive;
 mod asset;
 mod block;
 mod books;
@@ -47,6 +48,7 @@ mod violation;
 
 pub use accounts::{AccountSnapshot, AccountState, OVERDRAFT_UNLIMITED};
 pub use amount::{Amount, AmountError, BALANCE_MAX, Balance};
+pub use archive::{Archived, Fetched};
 pub use asset::{ASSETS_KEY, ASSETS_MAX, Asset, AssetError, Assets, Money};
 pub use block::{
     BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, Block, Entry, HEADER_VERSION, Header, VERSION_PLAUSIBLE_MAX, header_hash_of,
@@ -58,7 +60,7 @@ pub use day::Day;
 pub use genesis::{Engine, GENESIS_KEY, Genesis, GenesisAccount, GenesisError, GenesisInfo, GenesisTransfer, Number};
 pub use hash::{Hash, HashError};
 pub use ids::Ids;
-pub use ledger::{Decision, Executed, IdRecord, value_key};
+pub use ledger::{Decision, Executed, IdRecord, Touched, value_key};
 pub use level::{LEVEL_KEY, LEVEL_MAX, LEVEL_MIN, level_raised_by};
 pub use log_tree::{LogNode, LogTree};
 pub use members::{

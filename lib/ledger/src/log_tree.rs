@@ -4,6 +4,7 @@
 //! that will ever be complete is handed out once, by the [`LogTree::push`] that completes it, so that a store can keep
 //! them all: a block costs two nodes on average, however long the chain is.
 
+use crate::bytes::{DecodeError, Reader};
 use crate::hash::Hash;
 use crate::merkle::{leaf_hash, node_hash};
 
@@ -39,6 +40,16 @@ impl LogTree {
         self.peaks.push(node.hash);
         self.size += 1;
         completed
+    }
+
+    pub(crate) fn encode_peaks(&self, out: &mut Vec<u8>) {
+        self.peaks.iter().for_each(|peak| out.extend_from_slice(&peak.0));
+    }
+
+    /// Reads a tree of `size` blocks: one peak for each set bit.
+    pub(crate) fn read_peaks(size: u64, reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let peaks = (0..size.count_ones()).map(|_| reader.array("peak").map(Hash)).collect::<Result<_, _>>()?;
+        Ok(Self { size, peaks })
     }
 
     /// How many blocks it holds.

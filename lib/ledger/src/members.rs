@@ -251,6 +251,33 @@ impl Members {
         out
     }
 
+    /// The earlier voters, which the canonical bytes omit. For snapshots.
+    pub(crate) fn encode_past(&self, out: &mut Vec<u8>) {
+        out.extend_from_slice(&(self.past.len() as u64).to_be_bytes());
+        for (height, voters) in &self.past {
+            out.extend_from_slice(&height.to_be_bytes());
+            out.push(u8::try_from(voters.len()).expect("at most VOTERS_MAX"));
+            for (number, Member { name, key, .. }) in voters {
+                out.extend_from_slice(&number.to_be_bytes());
+                put_text8(out, name.as_str());
+                out.extend_from_slice(&key.0);
+            }
+        }
+    }
+
+    pub(crate) fn read_past(&mut self, reader: &mut Reader<'_>) -> Result<(), DecodeError> {
+        for _ in 0..reader.u64("voter changes")? {
+            let voters = self.past.entry(reader.u64("height")?).or_default();
+            for _ in 0..reader.u8("voters")? {
+                let number = reader.u16("number")?;
+                let name =
+                    NodeName::parse(reader.text8("voter")?).map_err(|error| DecodeError::field("voter", error))?;
+                voters.push((number, Member { name, key: MemberKey(reader.array("key")?), role: MemberRole::Voter }));
+            }
+        }
+        Ok(())
+    }
+
     /// Reads canonical bytes. What was before the last change does not stand in them.
     ///
     /// # Errors

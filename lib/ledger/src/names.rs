@@ -107,7 +107,7 @@ name!(
 
 impl RequestId {
     /// Stands before all ids, and is none: where a range of them begins.
-    pub(crate) const BEFORE_ALL: Self = Self(ArrayString::new_const());
+    pub const BEFORE_ALL: Self = Self(ArrayString::new_const());
 }
 
 impl Author {

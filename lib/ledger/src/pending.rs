@@ -159,7 +159,7 @@ pub(crate) fn leaves(rows: &BTreeMap<RequestId, Pending>) -> impl Iterator<Item 
     rows.iter().map(|(id, pending)| (pending_key(id), Hash::of(&[&pending.encode()])))
 }
 
-/// All pending transfers there ever were, with what is derived from them.
+/// The open holds, the finished ones that are not evicted yet, and what is derived from them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Pendings {
     rows: BTreeMap<RequestId, Pending>,
@@ -281,6 +281,14 @@ impl Pendings {
             }
         }
         Ok(())
+    }
+
+    /// Forgets a hold that has finished.
+    pub(crate) fn evict(&mut self, id: &RequestId) {
+        if let Some(hold) = self.rows.remove(id) {
+            assert!(!hold.is_open(), "only finished holds are archived");
+            self.expired.remove(&(hold.expires_ms, id.clone()));
+        }
     }
 
     /// Makes a block's changes so.

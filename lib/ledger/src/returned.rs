@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::asset::Money;
-use crate::bytes::put_text8;
+use crate::bytes::{DecodeError, Reader, put_text8};
 use crate::hash::Hash;
 use crate::names::RequestId;
 use crate::request::Operation;
@@ -25,6 +25,18 @@ impl Returned {
         let mut out = self.amount.to_be_bytes().to_vec();
         put_text8(&mut out, self.by.as_str());
         out
+    }
+
+    /// Reads canonical bytes.
+    ///
+    /// # Errors
+    /// Anything that [`Returned::encode`] would not have written.
+    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut reader = Reader(bytes);
+        let amount = reader.u64("amount")?;
+        let by = RequestId::parse(reader.text8("refund")?).map_err(|error| DecodeError::field("refund", error))?;
+        reader.end()?;
+        Ok(Self { amount, by })
     }
 }
 

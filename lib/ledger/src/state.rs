@@ -1,4 +1,4 @@
-//! The state of the bank: balances, values, pending transfers, and every id that was ever used with its outcome.
+//! The state of the bank: balances, values, pending transfers, and the outcome of each request id.
 //!
 //! Execution is pure: [`State::execute`] computes what a batch does without touching the state, [`State::commit`] makes
 //! it so. One block is in flight at a time, so there is one overlay and nothing is ever rolled back.
@@ -8,6 +8,7 @@ use std::ops::Bound;
 
 use crate::accounts::AccountState;
 use crate::amount::Balance;
+use crate::archive::Fetched;
 use crate::asset::{Asset, Assets};
 use crate::block::{Block, HEADER_VERSION, Header, transaction_root};
 use crate::genesis::{Engine, Genesis};
@@ -25,7 +26,9 @@ use crate::returned::Returned;
 use crate::smt::StateProof;
 use crate::violation::Violation;
 
+mod fetching;
 mod replay;
+mod snapshot;
 
 pub use replay::Replay;
 
@@ -42,6 +45,13 @@ pub struct Tip {
     pub term: u64,
     /// The root of the state after it.
     pub state_root: Hash,
+}
+
+impl Tip {
+    fn of(header: &Header) -> Self {
+        let Header { height, time_ms, term, state_root, .. } = *header;
+        Self { height, hash: header.hash(), time_ms, term, state_root }
+    }
 }
 
 /// What a block adds to the chain, for the store.
@@ -101,7 +111,7 @@ impl State {
         let mut ledger = Ledger::default();
         let place = Place { height: 0, time_ms: info.time_ms, seed: 0 };
         let requests = genesis.entries.iter().map(|entry| &entry.request);
-        let executed = ledger.run(place, &[], requests, Some(genesis.header.transaction_root));
+        let executed = ledger.run(place, Fetched::none(), &[], requests, Some(genesis.header.transaction_root));
         compare(genesis, &executed)?;
         let hash = genesis.hash();
         let tip = Tip { height: 0, hash, time_ms: info.time_ms, term: 0, state_root: executed.state_root };
@@ -250,17 +260,30 @@ impl State {
 
     /// What the applied state knows of a request: its first outcome, or that its id stands for another one.
     pub fn decide(&self, request: &Request) -> Option<Decision> {
-        self.ledger.decide(request)
+        self.decide_with(Fetched::none(), request)
     }
 
     /// What this batch would do as the next block, made at this Unix time. A block's time is never before that of the
     /// block before, so that counts if it is later.
     pub fn execute<R: Borrow<Request>>(&self, batch: impl IntoIterator<Item = R>, time_ms: u64) -> Executed {
+        self.execute_with(Fetched::none(), batch, time_ms)
+    }
+
+    /// [`State::execute`] for a state that has evicted something.
+    ///
+    /// # Panics
+    /// Unless [`State::is_covered`].
+    pub fn execute_with<R: Borrow<Request>>(
+        &self,
+        fetched: &Fetched,
+        batch: impl IntoIterator<Item = R>,
+        time_ms: u64,
+    ) -> Executed {
         let clock_ms = time_ms;
         let time_ms = if planted!(TimeGoesBack) { clock_ms } else { clock_ms.max(self.tip.time_ms) };
         let expiry_ms = if planted!(ExpiryByClock) { clock_ms } else { time_ms };
         let place = Place::behind(&self.tip.hash, self.tip.height + 1, expiry_ms, self.salt);
-        let mut executed = self.ledger.run(place, &[], batch, None);
+        let mut executed = self.ledger.run(place, fetched, &[], batch, None);
         executed.time_ms = time_ms;
         executed
     }
@@ -268,13 +291,27 @@ impl State {
     /// The same as the block behind one that is executed and not committed yet.
     pub fn execute_behind<R: Borrow<Request>>(
         &self,
+        below: (&Header, &Executed),
+        batch: impl IntoIterator<Item = R>,
+        time_ms: u64,
+    ) -> Executed {
+        self.execute_behind_with(Fetched::none(), below, batch, time_ms)
+    }
+
+    /// [`State::execute_behind`] for a state that has evicted something.
+    ///
+    /// # Panics
+    /// Unless [`State::is_covered`].
+    pub fn execute_behind_with<R: Borrow<Request>>(
+        &self,
+        fetched: &Fetched,
         (header, executed): (&Header, &Executed),
         batch: impl IntoIterator<Item = R>,
         time_ms: u64,
     ) -> Executed {
         let time_ms = if planted!(TimeGoesBack) { time_ms } else { time_ms.max(header.time_ms) };
         let place = Place::behind(&header.hash(), header.height + 1, time_ms, self.salt);
-        self.ledger.run(place, &[executed], batch, None)
+        self.ledger.run(place, fetched, &[executed], batch, None)
     }
 
     /// Reads a block of this chain from its bytes, and checks all of it that needs no execution: canonical form, cluster,
@@ -304,6 +341,22 @@ impl State {
     /// # Errors
     /// The first thing that is wrong.
     pub fn check_after(&self, under: &[(&Header, &Executed)], block: &Block) -> Result<Executed, Violation> {
+        self.check_with(Fetched::none(), under, block)
+    }
+
+    /// [`State::check_after`] for a state that has evicted something.
+    ///
+    /// # Errors
+    /// The first thing that is wrong.
+    ///
+    /// # Panics
+    /// Unless [`State::is_covered`].
+    pub fn check_with(
+        &self,
+        fetched: &Fetched,
+        under: &[(&Header, &Executed)],
+        block: &Block,
+    ) -> Result<Executed, Violation> {
         let below = under.last().map(|(header, executed)| Tip {
             height: header.height,
             hash: header.hash(),
@@ -317,7 +370,7 @@ impl State {
         level::check(block, self.ledger.level(&under))?;
         let place = Place::behind(&tip.hash, tip.height + 1, header.time_ms, self.salt);
         let requests = block.entries.iter().map(|entry| &entry.request);
-        let executed = self.ledger.run(place, &under, requests, Some(header.transaction_root));
+        let executed = self.ledger.run(place, fetched, &under, requests, Some(header.transaction_root));
         compare(block, &executed)?;
         Ok(executed)
     }
@@ -361,7 +414,9 @@ impl State {
             term: header.term,
             state_root: executed.state_root,
         };
+        let requests = executed.requests();
         self.ledger.adopt(executed)?;
+        self.ledger.evict_rows(fetching::EVICTIONS_PER_STEP + 2 * requests);
         let log = self.log.push(tip.hash);
         self.tip = tip.clone();
         Ok(Delta { log, tip })

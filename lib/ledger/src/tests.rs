@@ -1,6 +1,7 @@
 //! What the tests of the ledger share: a small bank and its leader.
 #![allow(clippy::unwrap_used)]
 
+mod archive;
 mod chain;
 mod format;
 mod history;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::amount::Balance;
+use crate::archive::Fetched;
 use crate::asset::Asset;
 use crate::block::Block;
 use crate::log_tree::LogNode;
@@ -40,10 +41,23 @@ impl Verifier {
     /// The first thing that is wrong with it. The verifier stays at the block before.
     pub fn push(&mut self, bytes: &[u8]) -> Result<(), Violation> {
         let block = self.state.read_block(bytes)?;
-        let executed = self.state.check(&block)?;
+        self.push_with(&block, Fetched::none())
+    }
+
+    /// Evicts all ids, finished holds and refunds, to verify a long chain in bounded memory.
+    pub fn evict(&mut self) {
+        self.state.evict(self.state.tip().height);
+    }
+
+    /// [`Verifier::push`] after an eviction, for a block from [`State::read_block`].
+    ///
+    /// # Errors
+    /// As [`Verifier::push`].
+    pub fn push_with(&mut self, block: &Block, fetched: &Fetched) -> Result<(), Violation> {
+        let executed = self.state.check_with(fetched, &[], block)?;
         self.log_nodes = self.state.commit(executed, &block.header)?.log;
         self.blocks += 1;
-        self.transactions += count(&block);
+        self.transactions += count(block);
         Ok(())
     }
 

@@ -14,9 +14,23 @@ pub struct Chain {
     runs: Vec<(u64, Index)>,
     /// Complete nodes of the log tree, level by level.
     levels: Vec<Vec<Hash>>,
+    /// The store keeps the log tree elsewhere.
+    is_without_tree: bool,
 }
 
 impl Chain {
+    /// A chain of so many blocks that keeps no log tree. `runs` are the height and record index of each block that does not
+    /// directly follow the one before, and may include others.
+    pub fn without_tree(blocks: u64, runs: Vec<(u64, Index)>) -> Self {
+        Self { blocks, runs, levels: Vec::new(), is_without_tree: true }
+    }
+
+    /// The height of the block in a record; `None` for a no-op.
+    pub fn height_at(&self, index: Index) -> Option<u64> {
+        let (first, at) = self.runs.get(self.runs.partition_point(|(_, at)| *at <= index).checked_sub(1)?)?;
+        Some(first + (index - at)).filter(|height| self.index_of(*height) == Some(index))
+    }
+
     /// How many blocks there are.
     pub fn blocks(&self) -> u64 {
         self.blocks
@@ -29,7 +43,7 @@ impl Chain {
         if !follows {
             self.runs.push((height, index));
         }
-        for node in nodes {
+        for node in nodes.iter().filter(|_| !self.is_without_tree) {
             let level = usize::from(node.level);
             if self.levels.len() <= level {
                 self.levels.resize(level + 1, Vec::new());

@@ -8,8 +8,8 @@ use crate::StoreError;
 
 /// The newest format of a data directory. Raised with any change that an older program would misread.
 ///
-/// Format 8 has the layout of format 7, but its log may contain blocks of feature level 2.
-pub const FORMAT: u32 = 8;
+/// Formats 7 and 8 keep the whole log in one sled database. Format 9 adds sealed ranges and the index.
+pub const FORMAT: u32 = 9;
 /// The oldest format that this build opens.
 pub const FORMAT_MIN: u32 = 7;
 

@@ -2,7 +2,7 @@
 
 use crate::{error::StoreError, meta::Meta};
 use raftbank_consensus::{Durable, Entry, Index, NodeId, Record, Term, Write};
-use raftbank_ledger::{Delta, Hash, NodeName, State};
+use raftbank_ledger::{Delta, Fetched, Hash, NodeName, RequestId, State};
 use std::collections::BTreeMap;
 
 /// Everything to be written together. Writes of consensus come first, in their order, then the state.
@@ -123,6 +123,41 @@ pub trait Reader: Send + Sync + Clone {
     /// # Errors
     /// `Io`, or `Corrupt`: also if it should be there and is not.
     fn log_node(&self, level: u8, index: u64) -> Result<Option<Hash>, StoreError>;
+
+    /// Visits the records as the log itself stores them, from 0 on, until `each` returns false. [`Reader::records`] may
+    /// serve old ones from a derived copy.
+    ///
+    /// # Errors
+    /// `Io` or `Corrupt`.
+    fn each_stored(&self, each: &mut dyn FnMut(Record) -> bool) -> Result<(), StoreError> {
+        for record in self.walk(0, 4 << 20) {
+            if !each(record?) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// The height up to which [`Reader::fetch`] can answer.
+    fn archived(&self) -> Option<u64> {
+        None
+    }
+
+    /// What the archive held under these ids after block `as_of`.
+    ///
+    /// # Errors
+    /// `Io`.
+    fn fetch(&self, ids: Vec<RequestId>, as_of: u64) -> Result<Fetched, StoreError> {
+        Ok(Fetched { as_of, asked: ids, found: BTreeMap::new() })
+    }
+
+    /// Checks that the archive holds each id of the chain exactly once. Gives up, and returns false, when `go_on` does.
+    ///
+    /// # Errors
+    /// `Corrupt` if the chain has an id twice; `Io`.
+    fn audit(&self, _go_on: &mut dyn FnMut() -> bool) -> Result<bool, StoreError> {
+        Ok(true)
+    }
 
     /// Every record from `from` on, read in portions of about `portion_bytes` bytes, to the end of the log at that time.
     fn walk(&self, from: Index, portion_bytes: usize) -> Walk<Self> {

@@ -6,7 +6,9 @@ use raftbank_api::{
     ApiError, BalanceAfter, BalanceReply, FailKind, KeysReply, NodeReply, ValueReply, WriteOutcome, WriteResult,
     Written,
 };
-use raftbank_ledger::{Account, AccountState, Decision, Operation, Outcome, Request, RequestId, State, accounts_named};
+use raftbank_ledger::{
+    Account, AccountState, Decision, Fetched, Operation, Outcome, Request, RequestId, State, accounts_named,
+};
 
 use super::calls::{Call, Place};
 use super::kind::{Kind, Read};
@@ -48,14 +50,14 @@ fn result(request: &Request, height: u64, decision: &Decision) -> WriteResult {
 
 /// What the accounts have whose money a write moves, holds or frees, by name; nothing if it was refused. `None`: the state
 /// does not have it.
-pub(super) fn balances(kind: &Kind, state: &State) -> Option<Vec<BalanceAfter>> {
+pub(super) fn balances(kind: &Kind, state: &State, fetched: &Fetched) -> Option<Vec<BalanceAfter>> {
     let [request] = kind.requests() else { return Some(Vec::new()) };
-    let Decision::Duplicate { outcome: Outcome::Committed, .. } = state.decide(request)? else {
+    let Decision::Duplicate { outcome: Outcome::Committed, .. } = state.decide_with(fetched, request)? else {
         return Some(Vec::new());
     };
     let mut accounts = BTreeSet::new();
     let pending = match &request.operation {
-        Operation::Post { pending, .. } | Operation::Void { pending } => state.pendings().get(pending),
+        Operation::Post { pending, .. } | Operation::Void { pending } => state.hold_with(fetched, pending),
         _ => None,
     };
     accounts_named(&request.operation, pending, |account| _ = accounts.insert(account.clone()));

@@ -2,7 +2,7 @@
 
 use raftbank_api::{NodeReply, NodeRequest, OldClient, RelayConnection};
 use raftbank_consensus::{NodeId, Record, Role, Term, Timers};
-use raftbank_ledger::{Account, AccountState, Balance, Hash, Header, Members, NodeName};
+use raftbank_ledger::{Account, AccountState, Balance, Fetched, Hash, Header, Members, NodeName, RequestId};
 use raftbank_log::Batch;
 use raftbank_proofs::SignerKey;
 
@@ -115,6 +115,18 @@ pub enum Event {
         /// Consecutive records from `from` on.
         records: Vec<Record>,
     },
+    /// The answer to [`Action::Lookup`].
+    Fetched {
+        /// As asked.
+        job: u64,
+        /// What the archive holds under the ids.
+        fetched: Fetched,
+    },
+    /// The archive holds the blocks up to this height, and every later lookup reflects them. The node may evict them.
+    Archived {
+        /// The height of an applied block.
+        height: u64,
+    },
     /// The answer to [`Action::Mine`].
     Mined {
         /// As asked.
@@ -169,6 +181,9 @@ pub enum Action {
         /// Stop after this many bytes (at least one record is returned).
         bytes_max: usize,
     },
+    /// Look these ids up in the archive and answer with [`Event::Fetched`]. If that fails the process must end, because a
+    /// missing id would read as a new one.
+    Lookup(Lookup),
     /// Answer a client.
     Reply {
         /// The token of its request.
@@ -199,6 +214,17 @@ pub enum Action {
         /// For the log and for systemd's status line.
         reason: String,
     },
+}
+
+/// A read of the archive.
+#[derive(Debug)]
+pub struct Lookup {
+    /// To be repeated in the answer.
+    pub job: u64,
+    /// The request ids.
+    pub ids: Vec<RequestId>,
+    /// A block waits for it, so it must not queue behind the reads of clients.
+    pub is_urgent: bool,
 }
 
 /// Something worth logging.

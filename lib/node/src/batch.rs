@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 use raftbank_api::{MANY_BYTES_MAX, MANY_REQUESTS_MAX};
 use raftbank_consensus::{Index, Term};
-use raftbank_ledger::{BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, Decision, Executed, Header, Request};
+use raftbank_ledger::{BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, Decision, Executed, Fetched, Header, Request};
 
 use super::Action;
 use super::calls::{CallId, Calls};
@@ -51,6 +51,8 @@ pub(super) struct Batch<'a> {
     /// With the number of its requests.
     pub calls: Vec<(CallId, usize)>,
     pub requests: Vec<&'a Request>,
+    /// What the archive holds for them, as far as it was asked.
+    pub fetched: Fetched,
 }
 
 /// A block that is executed, without its nonce.
@@ -83,8 +85,18 @@ enum Ahead {
     Tried,
 }
 
+/// The lookup for the first so many `calls` of the queue.
+#[derive(Debug)]
+struct Prefetch {
+    job: u64,
+    calls: usize,
+    /// `None` until it is answered.
+    fetched: Option<Fetched>,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Batcher {
+    prefetch: Option<Prefetch>,
     queue: VecDeque<CallId>,
     /// What the next block waits for.
     gathering: Gathering,
@@ -157,7 +169,7 @@ impl Batcher {
         let mut waiting = 0;
         for id in &self.queue {
             waiting += calls.get(*id).map_or(0, |call| call.kind.count());
-            if waiting >= cx.config().ahead_requests_min {
+            if waiting >= cx.config().ahead_requests_min.max(MANY_REQUESTS_MAX) {
                 break;
             }
         }
@@ -176,10 +188,15 @@ impl Batcher {
     pub fn take<'a>(&mut self, all: &'a Calls, cx: &Context) -> Batch<'a> {
         const { assert!(MANY_REQUESTS_MAX <= BLOCK_REQUESTS_MAX && 2 * MANY_BYTES_MAX <= BLOCK_BYTES_MAX) };
         self.gathering.end();
+        let prefetch = self.prefetch.take();
+        // No call takes the place of one that expired during the lookup: under overload every lookup would be repeated.
+        let left_min = prefetch.as_ref().map_or(0, |prefetch| self.queue.len().saturating_sub(prefetch.calls));
         let (count_max, bytes_max) = (cx.config().batch_requests_max, cx.config().batch_bytes_max);
         let room = self.queue.len().min(count_max);
         let (mut calls, mut requests, mut bytes) = (Vec::with_capacity(room), Vec::with_capacity(room), 0);
-        while let Some(id) = self.queue.front().copied().filter(|_| requests.len() < count_max) {
+        while let Some(id) =
+            self.queue.front().copied().filter(|_| requests.len() < count_max && self.queue.len() > left_min)
+        {
             // Its deadline may have passed while it waited.
             if let Some(call) = all.get(id) {
                 let size = if let Kind::Many(many) = &call.kind { many.packed().len() } else { call.bytes };
@@ -194,7 +211,35 @@ impl Batcher {
             }
             self.queue.pop_front();
         }
-        Batch { calls, requests }
+        Batch { calls, requests, fetched: prefetch.and_then(|prefetch| prefetch.fetched).unwrap_or_default() }
+    }
+
+    /// These calls stay first in the queue until the lookup `job` is answered.
+    pub fn prefetch(&mut self, job: u64, calls: &[(CallId, usize)]) {
+        self.put_back(calls);
+        self.prefetch = Some(Prefetch { job, calls: calls.len(), fetched: None });
+    }
+
+    /// A lookup is answered.
+    pub fn fetched(&mut self, job: u64, fetched: Fetched) {
+        if let Some(prefetch) = self.prefetch.as_mut().filter(|prefetch| prefetch.job == job) {
+            prefetch.fetched = Some(fetched);
+            if self.ahead.is_none() && self.may_work_ahead == Ahead::Tried {
+                self.may_work_ahead = Ahead::May;
+            }
+        }
+    }
+
+    /// The next block waits for a lookup.
+    pub fn is_fetching(&self) -> bool {
+        self.prefetch.as_ref().is_some_and(|prefetch| prefetch.fetched.is_none())
+    }
+
+    /// One block is in flight, the next is executed, and enough waits for a third: its lookup can begin.
+    pub fn fetches_ahead(&self, calls: &Calls, cx: &Context) -> bool {
+        self.ahead.is_some()
+            && self.prefetch.is_none()
+            && self.waiting_requests(calls, cx) >= cx.config().batch_requests_max.min(MANY_REQUESTS_MAX / 2)
     }
 
     /// These are first in the next block.
@@ -243,6 +288,7 @@ impl Batcher {
     /// This node leads no more. Returns the calls that are in no block which has ever left it.
     pub fn give_up(&mut self, cx: &mut Context) -> Vec<CallId> {
         self.gathering.end();
+        self.prefetch = None;
         if let Some((job, _)) = &self.mining {
             cx.act(Action::CancelMine { job: *job });
         }

@@ -1,11 +1,12 @@
 //! How a leader makes blocks, and how every node applies them once they are committed.
 
 use raftbank_consensus::{Entry, Index, Input, NodeId, Record, Term};
-use raftbank_ledger::{Executed, Hash, Request, Violation, pow};
+use raftbank_ledger::{Executed, Hash, Request, RequestId, Violation, pow};
 
 use super::Node;
-use super::batch::{Built, Proposal, Waiters};
+use super::batch::{Batch, Built, Proposal, Waiters};
 use super::calls::{CallId, Origin};
+use super::lookups::Purpose;
 use super::members::roster;
 
 impl Node {
@@ -24,13 +25,12 @@ impl Node {
                 }
                 continue;
             }
-            if !self.batcher.is_ready(&self.calls, &self.cx) {
+            if self.batcher.is_fetching() || !self.batcher.is_ready(&self.calls, &self.cx) {
                 return;
             }
-            let batch = self.batcher.take(&self.calls, &self.cx);
-            let executed = self.chain.state().execute(batch.requests, self.peers.block_time_ms(&self.cx));
+            let Some((executed, calls)) = self.execute_next(false) else { return };
             let is_empty = executed.requests() == 0;
-            let built = self.built(self.chain.state().tip().hash, executed, batch.calls);
+            let built = self.built(self.chain.state().tip().hash, executed, calls);
             if is_empty {
                 // Repeats of what the chain has need no block.
                 self.answer_calls(built.header.height, &built.waiters);
@@ -68,19 +68,50 @@ impl Node {
     /// While a block is being stored and agreed on, executes the next one on top of it, if much waits for it. It leaves this
     /// node only once the block in flight is committed: if that comes to nothing, so does this.
     fn build_ahead(&mut self) {
-        let Some((header, below)) = self.chain.uncommitted().next() else { return };
-        if !self.batcher.works_ahead(&self.calls, &self.cx) {
+        if self.chain.uncommitted().next().is_none() {
             return;
         }
-        let batch = self.batcher.take(&self.calls, &self.cx);
-        let executed =
-            self.chain.state().execute_behind((header, below), batch.requests, self.peers.block_time_ms(&self.cx));
+        if self.chain.state().archived().is_some() && self.batcher.fetches_ahead(&self.calls, &self.cx) {
+            let Batch { calls, requests, .. } = self.batcher.take(&self.calls, &self.cx);
+            let ids = self.chain.state().lookup(requests.into_iter());
+            return self.prefetch(ids, &calls);
+        }
+        if self.batcher.is_fetching() || !self.batcher.works_ahead(&self.calls, &self.cx) {
+            return;
+        }
+        let Some((executed, calls)) = self.execute_next(true) else { return };
         if executed.requests() == 0 {
             // Repeats of what is in flight: answered once that is committed.
-            return self.batcher.put_back(&batch.calls);
+            return self.batcher.put_back(&calls);
         }
-        let ahead = self.built(header.hash(), executed, batch.calls);
+        let (below, _) = self.chain.uncommitted().next().expect("the block in flight");
+        let ahead = self.built(below.hash(), executed, calls);
         self.batcher.keep_ahead(ahead);
+    }
+
+    /// Executes the front of the queue, on top of the block in flight if `is_ahead`. `None`: its ids are fetched first.
+    fn execute_next(&mut self, is_ahead: bool) -> Option<(Executed, Vec<(CallId, usize)>)> {
+        let Batch { calls, requests, fetched } = self.batcher.take(&self.calls, &self.cx);
+        let state = self.chain.state();
+        if !state.is_covered(&fetched, requests.iter().copied()) {
+            let ids = state.lookup(requests.into_iter());
+            self.prefetch(ids, &calls);
+            return None;
+        }
+        let time_ms = self.peers.block_time_ms(&self.cx);
+        let executed = match self.chain.uncommitted().next().filter(|_| is_ahead) {
+            Some((header, below)) => state.execute_behind_with(&fetched, (header, below), requests, time_ms),
+            None => state.execute_with(&fetched, requests, time_ms),
+        };
+        if !fetched.found.is_empty() {
+            self.calls.look_at_balances(state, Some(&fetched));
+        }
+        Some((executed, calls))
+    }
+
+    fn prefetch(&mut self, ids: Vec<RequestId>, calls: &[(CallId, usize)]) {
+        let job = self.look_up(Purpose::Batch, ids);
+        self.batcher.prefetch(job, calls);
     }
 
     /// A block behind the one with this hash. Its calls wait for it.
@@ -153,7 +184,7 @@ impl Node {
             self.disk.applied(write);
             if let Some(notice) = notice {
                 self.heads.grown(self.chain.state().log());
-                self.calls.look_at_balances(self.chain.state());
+                self.calls.look_at_balances(self.chain.state(), None);
                 self.watchers.committed(&notice, &mut self.cx);
                 self.cx.notice(notice);
             } else if self.office.begins(record.term) {

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::{ApiError, BalanceAfter, FailKind, NodeReply, Reply};
 use raftbank_consensus::NodeId;
-use raftbank_ledger::{Account, Balance, Decision, Executed, Request, RequestId, State, postings};
+use raftbank_ledger::{Account, Balance, Decision, Executed, Fetched, Request, RequestId, State, postings};
 
 use super::Notice;
 use super::answers::{answers, balances, decided, repeats, set_repeats, without_outcome};
@@ -77,6 +77,15 @@ pub(super) struct Call {
     pub bytes: usize,
     /// What the accounts concerned have once the state has its request; none: nobody asks.
     pub balances: Option<Vec<BalanceAfter>>,
+    archive: Archive,
+}
+
+/// What a call knows of the archive. Most calls never ask: the leader looks up whole blocks.
+#[derive(Debug)]
+enum Archive {
+    NotAsked,
+    Asked,
+    Answered(Box<Fetched>),
 }
 
 /// What this node has to do for a call itself.
@@ -113,6 +122,10 @@ pub(super) struct Calls {
 }
 
 impl Call {
+    fn fetched(&self) -> &Fetched {
+        if let Archive::Answered(fetched) = &self.archive { fetched } else { Fetched::none() }
+    }
+
     /// A copy of this very call was handed on, or is in a block.
     pub fn may_commit(&self) -> bool {
         self.handed > 0 || self.place == Place::InBlock
@@ -169,8 +182,18 @@ impl Calls {
         }
         let balances = balances.then(Vec::new);
         let asked_ms = cx.now_ms();
-        let call =
-            Call { kind, origin, asked_ms, deadline_ms, place: Place::Waiting, handed: 0, height, bytes, balances };
+        let call = Call {
+            kind,
+            origin,
+            asked_ms,
+            deadline_ms,
+            place: Place::Waiting,
+            handed: 0,
+            height,
+            bytes,
+            balances,
+            archive: Archive::NotAsked,
+        };
         self.all.insert(id, Box::new(call));
         id
     }
@@ -205,10 +228,10 @@ impl Calls {
         let call = self.all.get_mut(&id)?;
         // Only a leader reads a batch.
         if (office.leads() || matches!(call.kind, Kind::Write { .. }))
-            && let Some(reply) = call.kind.known(state)
+            && let Some(reply) = call.kind.known(state, call.fetched())
         {
             if self.curious.remove(&id) {
-                call.balances = balances(&call.kind, state);
+                call.balances = balances(&call.kind, state, call.fetched());
             }
             return Some(Served::Known(reply));
         }
@@ -224,6 +247,47 @@ impl Calls {
             call.place = Place::Waiting;
         }
         None
+    }
+
+    /// The ids to look up for a write, unless nothing is evicted or its lookup is in flight or still current.
+    pub fn begin_lookup(&mut self, id: CallId, state: &State) -> Option<Vec<RequestId>> {
+        state.archived()?;
+        let call = self.all.get_mut(&id)?;
+        let requests = || call.kind.requests().iter();
+        if matches!(call.archive, Archive::Asked) || state.is_covered(call.fetched(), requests()) {
+            return None;
+        }
+        let ids = state.lookup(requests());
+        call.archive = Archive::Asked;
+        Some(ids)
+    }
+
+    /// Lets a call wait if its lookup is in flight. Returns whether it does.
+    pub fn waits_for_lookup(&mut self, id: CallId) -> bool {
+        let call = self.all.get_mut(&id).filter(|call| matches!(call.archive, Archive::Asked));
+        call.map(|call| call.place = Place::Waiting).is_some()
+    }
+
+    /// A call's lookup is answered. Returns whether the call must be routed again.
+    pub fn fetched(&mut self, id: CallId, fetched: Fetched, state: &State, cx: &mut Context) -> bool {
+        let Some(call) = self.all.get_mut(&id) else { return false };
+        let has_found = !fetched.found.is_empty();
+        call.archive = Archive::Answered(Box::new(fetched));
+        if has_found {
+            self.look_at_balances(state, None);
+            self.confirm_told(state, cx);
+        }
+        self.get(id).is_some_and(|call| call.place == Place::Waiting)
+    }
+
+    /// True if a peer calls this write decided, and this node cannot confirm that yet.
+    pub fn is_told(&self, id: CallId) -> bool {
+        self.told.contains_key(&id)
+    }
+
+    /// All such writes.
+    pub fn told(&self) -> Vec<CallId> {
+        self.told.keys().copied().collect()
     }
 
     /// This call is in a block now.
@@ -307,7 +371,8 @@ impl Calls {
     /// What a peer says of a write is passed on once this node's own chain says so, and in the chain's words: a member may
     /// lie. An honest leader tells of the commit right before it answers. Returns what has to wait for that.
     fn confirm(&mut self, id: CallId, repeats: Vec<bool>, state: &State, cx: &mut Context) -> Option<Vec<bool>> {
-        let Some(mut reply) = self.all.get(&id)?.kind.known(state) else { return Some(repeats) };
+        let call = self.all.get(&id)?;
+        let Some(mut reply) = call.kind.known(state, call.fetched()) else { return Some(repeats) };
         // Only who executed it knows whether it was there before.
         set_repeats(&mut reply, &repeats);
         self.finish_answered(id, reply, cx);
@@ -315,11 +380,11 @@ impl Calls {
     }
 
     /// A block was applied. Whoever wants to know the balances after its request gets those of this very state.
-    pub fn look_at_balances(&mut self, state: &State) {
+    pub fn look_at_balances(&mut self, state: &State, fetched: Option<&Fetched>) {
         let Self { all, curious, .. } = self;
         curious.retain(|id| {
             let Some(call) = all.get_mut(id) else { return false };
-            let after = balances(&call.kind, state);
+            let after = balances(&call.kind, state, fetched.unwrap_or(call.fetched()));
             let is_known = after.is_some();
             call.balances = after.or(call.balances.take());
             !is_known

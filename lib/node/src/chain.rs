@@ -7,8 +7,8 @@ use std::collections::VecDeque;
 
 use raftbank_consensus::{Entry, Index, Message, Record, Term, Write};
 use raftbank_ledger::{
-    Account, AccountState, Balance, Block, Delta, Executed, Hash, Header, MemberChange, Members, Operation, Outcome,
-    State, Violation,
+    Account, AccountState, Balance, Block, Delta, Executed, Fetched, Hash, Header, MemberChange, Members, Operation,
+    Outcome, RequestId, State, Violation,
 };
 use raftbank_log::StateWrite;
 use raftbank_proofs::{Checkpoint, Head, is_key};
@@ -39,6 +39,15 @@ enum Known {
     Made(Header, Executed),
 }
 
+/// The result of checking the next record.
+pub(super) enum Check {
+    Passed(Index),
+    /// This node computes another result than the leader.
+    Failed(Record, Violation),
+    /// These ids must be fetched first.
+    Needs(Vec<RequestId>),
+}
+
 #[derive(Debug)]
 pub(super) struct Chain {
     state: State,
@@ -52,13 +61,23 @@ pub(super) struct Chain {
     known: VecDeque<(Entry, Known)>,
     /// The members after each record behind the applied ones that changes them.
     ahead: Vec<(Index, Members)>,
+    /// What the archive holds for the next unchecked record.
+    fetched: Fetched,
 }
 
 impl Chain {
     /// `behind` are the records of the log that are not applied yet.
     pub fn new(state: State, applied: Index, behind: Vec<Record>) -> Self {
         let (checked, known) = (VecDeque::new(), VecDeque::new());
-        let mut chain = Self { state, applied, checked, unchecked: VecDeque::new(), known, ahead: Vec::new() };
+        let mut chain = Self {
+            state,
+            applied,
+            checked,
+            unchecked: VecDeque::new(),
+            known,
+            ahead: Vec::new(),
+            fetched: Fetched::default(),
+        };
         chain.push(&behind);
         chain
     }
@@ -222,19 +241,50 @@ impl Chain {
 
     /// Checks the next record of the log, if there is one. Returns its index, or why this node has another result than the
     /// leader. None is left out, however many are not committed: what was not checked would be confirmed all the same.
-    pub fn check_next(&mut self, cx: &Context) -> Option<Result<Index, (Record, Violation)>> {
+    pub fn check_next(&mut self, cx: &Context) -> Option<Check> {
         let is_next = |record: &Record| record.index == self.last_checked() + 1;
         let record = self.unchecked.front().is_some_and(is_next).then(|| self.unchecked.pop_front()).flatten()?;
         if planted!(StateNotChecked | WrongResultIgnored) {
-            return Some(Ok(record.index));
+            return Some(Check::Passed(record.index));
+        }
+        if let Some(ids) = self.missing(&record) {
+            self.unchecked.push_front(record);
+            return Some(Check::Needs(ids));
         }
         Some(match self.execute(&record, cx) {
             Ok(block) => {
                 self.checked.push_back(Checked { term: record.term, block });
-                Ok(record.index)
+                Check::Passed(record.index)
             }
-            Err(violation) => Err((record, violation)),
+            Err(violation) => Check::Failed(record, violation),
         })
+    }
+
+    /// The ids to fetch before this record can be executed. A malformed block needs none: executing it will say why.
+    fn missing(&mut self, record: &Record) -> Option<Vec<RequestId>> {
+        self.state.archived()?;
+        let entry = record.entry.as_ref()?;
+        let place = match self.known.iter().position(|(known, _)| std::ptr::eq(&**known, &**entry)) {
+            Some(place) => place,
+            None => {
+                let block = self.read_block(entry, record.term, None).ok()?;
+                self.known.push_front((entry.clone(), Known::Read(block)));
+                0
+            }
+        };
+        let Known::Read(block) = &self.known[place].1 else { return None };
+        let requests = || block.entries.iter().map(|entry| &entry.request);
+        (!self.state.is_covered(&self.fetched, requests())).then(|| self.state.lookup(requests()))
+    }
+
+    /// The answer to [`Check::Needs`].
+    pub fn fetched(&mut self, fetched: Fetched) {
+        self.fetched = fetched;
+    }
+
+    /// The archive holds the blocks up to this height.
+    pub fn evict(&mut self, height: u64) {
+        self.state.evict(height);
     }
 
     fn execute(&mut self, record: &Record, cx: &Context) -> Result<Option<Done>, Violation> {
@@ -253,9 +303,10 @@ impl Chain {
             Some((_, Known::Read(block))) => block,
             None => self.read_block(entry, record.term, None)?,
         };
+        let fetched = std::mem::take(&mut self.fetched);
         let under: Vec<(&Header, &Executed)> =
             self.uncommitted().map(|(header, executed)| (header, executed)).collect();
-        let executed = self.state.check_after(&under, &block)?;
+        let executed = self.state.check_with(&fetched, &under, &block)?;
         let before = under.iter().rev().find_map(|(_, executed)| executed.members());
         check_members(record, &block, &executed, before.unwrap_or(self.state.members()), cx)?;
         Ok(Some((block.header, executed)))

@@ -17,7 +17,7 @@ use raftbank_ledger::Header;
 use raftbank_log::Batch;
 use raftbank_proofs::encryption_key;
 
-use crate::{Action, Event, LinkChange, Node, Notice, Now};
+use crate::{Action, Event, LinkChange, Lookup, Node, Notice, Now};
 
 /// The first pause between two attempts to find a session with another node, in heartbeats.
 const PAUSE_BEATS: u64 = 5;
@@ -48,6 +48,8 @@ pub trait Ports {
     fn persist(&mut self, group: Option<u64>, batch: Batch);
     /// Queues a read, answered by [`Event::Loaded`]. False: it cannot be queued now.
     fn load(&mut self, load: Load) -> bool;
+    /// Reads the archive: at once (`Some`), or later, answered by [`Event::Fetched`].
+    fn lookup(&mut self, lookup: Lookup) -> Option<Event>;
     /// Answers a client. False: the client is gone.
     fn reply(&mut self, token: u64, reply: NodeReply, last: bool) -> bool;
     /// Searches a nonce: at once (`Some`), or later, answered by [`Event::Mined`].
@@ -212,6 +214,7 @@ impl Driver {
                         self.events.push_back(Event::ApiGone { token });
                     }
                 }
+                Action::Lookup(lookup) => self.events.extend(ports.lookup(lookup)),
                 Action::Mine { job, header } => self.events.extend(ports.mine(job, header)),
                 Action::CancelMine { job } => ports.cancel_mine(job),
                 Action::Gather { turn, wait_us } => ports.gather(turn, wait_us),

@@ -32,7 +32,12 @@ impl Node {
         match body {
             Body::Consensus(message) | Body::ConsensusAt { message, .. } => self.consensus_arrived(from, message),
             Body::Forward { call, request } => self.forwarded(from, call, request),
-            Body::Answer { call, reply } => self.calls.answered(from, call, reply, self.chain.state(), cx),
+            Body::Answer { call, reply } => {
+                self.calls.answered(from, call, reply, self.chain.state(), cx);
+                if self.calls.is_told(call.number) {
+                    self.look_up_call(call.number);
+                }
+            }
             Body::SignHead { size, root, key } => {
                 let claim = self.heads.sign(from, size, Hash(root), key, cx);
                 self.impossible(from, claim);

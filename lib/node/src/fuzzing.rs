@@ -1,12 +1,13 @@
 //! For tests and fuzz targets only: bytes as a program of what happens to three nodes, and what must be true of them
 //! after each step.
 //!
-//! What happens: time, clients, slow disks, restarts, frames that are lost, late, repeated or bent, and frames that a
-//! hostile member has made up: well-formed, of the right cluster and incarnation, and lies. Whatever it is, no node
+//! What happens: time, clients, slow disks, evictions, restarts, frames that are lost, late, repeated or bent, and frames
+//! that a hostile member has made up: well-formed, of the right cluster and incarnation, and lies. Whatever it is, no node
 //! panics, writes what its store must refuse, sends what it could not read itself, or gives an answer that does not
 //! belong to the question. As long as nothing was bent or made up, none stops on its own either, and all agree on the
 //! chain.
 
+mod archive;
 mod forge;
 pub(crate) mod machine;
 mod rules;
@@ -18,6 +19,7 @@ use raftbank_consensus::NodeId;
 use raftbank_ledger::{Block, Hash};
 use raftbank_proofs::Head;
 
+pub use self::archive::Archive;
 pub use self::forge::Victim;
 use self::machine::Machine;
 use super::{Event, LinkChange, Now};
@@ -86,6 +88,8 @@ struct World {
     lied: bool,
     /// Nothing of the kind is allowed.
     honest: bool,
+    /// The nodes evict all that they have applied whenever time passes.
+    archives: bool,
 }
 
 /// What member `from` makes up for another one: well-formed, and whatever the program wants it to say.
@@ -148,6 +152,7 @@ impl World {
             heads: BTreeMap::new(),
             lied: false,
             honest: false,
+            archives: setup & 8 != 0,
             genesis,
         };
         for id in 0..MEMBERS {
@@ -215,6 +220,11 @@ impl World {
 
     /// So many ticks of all nodes; with `carry`, frames arrive at once.
     fn pass(&mut self, ticks: u8, carry: bool) {
+        for id in 0..if self.archives { MEMBERS } else { 0 } {
+            if let Some(height) = self.machines[usize::from(id)].archive(&self.genesis) {
+                self.event(id, Event::Archived { height });
+            }
+        }
         for _ in 0..ticks {
             self.mono_ms += TICK_MS;
             for id in 0..MEMBERS {

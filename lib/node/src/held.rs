@@ -1,10 +1,11 @@
 //! What accounts hold for pending transfers, as this node's applied state has it.
 
 use raftbank_api::{ASSETS_ASKED_MAX, FailKind, HELD_ROWS_MAX, HeldReply, HeldRow, NodeReply};
-use raftbank_ledger::{Account, Pending, RequestId};
+use raftbank_ledger::{Account, Fetched, Pending, RequestId};
 
 use super::Node;
 use super::answers::failed;
+use super::lookups::Query;
 
 /// Most pending transfers that one question looks at: the node answers nobody else meanwhile.
 const LOOKED_AT_MAX: usize = 10_000;
@@ -38,7 +39,8 @@ impl Node {
     }
 
     /// Those whose time ended before anybody posted or voided them, behind `after` up to `until_ms`.
-    pub(super) fn expired(&self, (after_ms, id): (u64, String), until_ms: u64) -> NodeReply {
+    /// Omits those that are evicted: the caller adds them from the archive.
+    pub fn expired(&self, (after_ms, id): (u64, String), until_ms: u64) -> NodeReply {
         let id = match Some(id).filter(|id| !id.is_empty()).map(|id| RequestId::parse(&id)).transpose() {
             Ok(id) => id,
             Err(error) => return failed(FailKind::Usage, "bad_id", &error.to_string()),
@@ -50,14 +52,20 @@ impl Node {
         self.listed(page.into_iter().map(|(id, pending)| row(id, pending)).collect(), next)
     }
 
-    /// Those with these ids, whatever became of them.
-    pub(super) fn held_by_id(&self, ids: &[String]) -> NodeReply {
+    /// Begins a read of the holds or refunds with these ids.
+    pub(super) fn query_ids(&mut self, token: u64, query: Query, ids: &[String]) {
         if ids.len() > HELD_ROWS_MAX {
             let message = format!("{} ids; at most {HELD_ROWS_MAX} at a time", ids.len());
-            return failed(FailKind::Usage, "too_many", &message);
+            return self.cx.reply(token, failed(FailKind::Usage, "too_many", &message));
         }
-        let ids = ids.iter().filter_map(|id| RequestId::parse(id).ok());
-        let rows = ids.filter_map(|id| self.chain.state().pendings().get(&id).map(|pending| row(&id, pending)));
+        // An invalid id keeps its place in the answer, under an id that no request can have.
+        let ids = ids.iter().map(|id| RequestId::parse(id).unwrap_or(RequestId::BEFORE_ALL));
+        self.query(token, query, ids.collect());
+    }
+
+    /// The holds with these ids, open or finished.
+    pub(super) fn holds(&self, ids: &[RequestId], fetched: &Fetched) -> NodeReply {
+        let rows = ids.iter().filter_map(|id| self.chain.state().hold_with(fetched, id).map(|hold| row(id, hold)));
         self.listed(rows.collect(), None)
     }
 
@@ -72,17 +80,11 @@ impl Node {
         NodeReply::Assets { assets: state.assets().encode(), of: accounts.iter().map(code).collect() }
     }
 
-    /// What was given back of these payments.
-    pub(super) fn returned(&self, ids: &[String]) -> NodeReply {
-        if ids.len() > HELD_ROWS_MAX {
-            let message = format!("{} ids; at most {HELD_ROWS_MAX} at a time", ids.len());
-            return failed(FailKind::Usage, "too_many", &message);
-        }
-        let row = |id: &String| {
-            let returned = self.chain.state().returned(&RequestId::parse(id).ok()?)?;
-            Some((returned.amount, returned.by.as_str().to_owned()))
-        };
-        NodeReply::Returned { rows: ids.iter().map(row).collect() }
+    /// How much of these payments was refunded.
+    pub(super) fn refunds(&self, ids: &[RequestId], fetched: &Fetched) -> NodeReply {
+        let refund = |id| self.chain.state().returned_with(fetched, id);
+        let rows = ids.iter().map(|id| refund(id).map(|refund| (refund.amount, refund.by.as_str().to_owned())));
+        NodeReply::Returned { rows: rows.collect() }
     }
 
     fn listed(&self, rows: Vec<HeldRow>, next: Option<(u64, String)>) -> NodeReply {

@@ -5,7 +5,8 @@ use std::slice;
 
 use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED, UPGRADE_REQUIRED};
 use raftbank_ledger::{
-    Account, Author, Decision, DecodeError, LEVEL_MIN, MemberChange, NodeName, Operation, Request, RequestId, State,
+    Account, Author, Decision, DecodeError, Fetched, LEVEL_MIN, MemberChange, NodeName, Operation, Request, RequestId,
+    State,
 };
 use raftbank_proofs::is_key;
 
@@ -238,13 +239,14 @@ impl Kind {
     }
 
     /// The answer to writes that the state has, or that can be in no chain.
-    pub fn known(&self, state: &State) -> Option<NodeReply> {
+    pub fn known(&self, state: &State, fetched: &Fetched) -> Option<NodeReply> {
         if let Self::Many(many) = self
             && let Err(message) = many.requests()
         {
             return Some(failed(FailKind::Usage, "bad_request", &message));
         }
-        let decisions: Option<Vec<Decision>> = self.requests().iter().map(|request| state.decide(request)).collect();
+        let decisions: Option<Vec<Decision>> =
+            self.requests().iter().map(|request| state.decide_with(fetched, request)).collect();
         decisions.filter(|all| !all.is_empty()).map(|all| decided(self, state.tip().height, &all))
     }
 }

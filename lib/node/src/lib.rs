@@ -27,6 +27,7 @@
 //! | `Calls` | every request that this node owes an answer for |
 //! | `Batcher` | what waits for a block, and the block under way |
 //! | `Reads` | reads that wait until a majority has confirmed the leader |
+//! | `Lookups` | reads of the archive of old ids, holds and refunds |
 //! | `Peers` | whose frames are accepted, when each was heard, and their clocks |
 //! | `Doubts` | what a leader says and this node does not believe |
 //! | `Heads` | signed heads of the chain |
@@ -58,6 +59,7 @@ mod heads;
 mod held;
 mod kind;
 mod lead;
+mod lookups;
 mod many;
 mod members;
 pub mod message;
@@ -80,20 +82,21 @@ use raftbank_consensus::{self as consensus, Input, NodeId, Output, Protocol, Rec
 use raftbank_ledger::{self as ledger, Hash, MemberKey, Members, State, Violation, header_hash_of};
 use raftbank_proofs::{Checkpoint, SignerKey};
 
-pub use self::api::{Action, Event, LinkChange, NodeConfig, Notice, Now};
+pub use self::api::{Action, Event, LinkChange, Lookup, NodeConfig, Notice, Now};
 pub use self::batch::{AHEAD_REQUESTS_MIN, NONCES_INLINE};
 pub use self::gather::GATHER_CALLS_MIN;
 pub use self::members::roster;
 
 use self::batch::Batcher;
 use self::calls::Calls;
-use self::chain::Chain;
+use self::chain::{Chain, Check};
 use self::context::Context;
 use self::disk::{Awaited, Disk};
 use self::doubts::Doubts;
 use self::findings::Troubles;
 use self::heads::Heads;
 use self::lead::Handover;
+use self::lookups::{Lookups, Purpose};
 use self::office::Office;
 use self::peers::{Peers, Refusal};
 use self::reads::Reads;
@@ -131,6 +134,7 @@ pub struct Node {
     calls: Calls,
     batcher: Batcher,
     reads: Reads,
+    lookups: Lookups,
     peers: Peers,
     doubts: Doubts,
     heads: Heads,
@@ -180,6 +184,7 @@ impl Node {
             calls: Calls::default(),
             batcher: Batcher::default(),
             reads: Reads::default(),
+            lookups: Lookups::default(),
             peers: Peers::new(met, &cx),
             doubts: Doubts::default(),
             survey: Survey::default(),
@@ -201,10 +206,21 @@ impl Node {
     /// As [`Node::step`]. `more`: another event follows in the same turn, before the actions are performed, so what shares
     /// one message may wait for it.
     pub fn step_in_turn(&mut self, now: Now, event: Event, more: bool) -> Vec<Action> {
-        self.cx.begin(now, more);
-        if self.cx.has_stopped() {
-            return Vec::new();
+        let mut next = self.lookups.admit(event);
+        while let Some(event) = next.filter(|_| !self.cx.has_stopped()) {
+            self.cx.begin(now, more || self.lookups.has_deferred());
+            self.handle_event(event);
+            next = self.lookups.resume();
         }
+        self.cx.take_actions()
+    }
+
+    /// True while the node defers all events until a lookup is answered. The driver should hold back what it can.
+    pub fn is_paused(&self) -> bool {
+        self.lookups.is_checking()
+    }
+
+    fn handle_event(&mut self, event: Event) {
         match event {
             Event::Tick => self.tick(),
             Event::Frame { from, payload } => self.frame(from, &payload),
@@ -219,6 +235,8 @@ impl Node {
             Event::OldClients(clients) => self.survey.set_old_clients(clients),
             Event::Synced { group } => self.synced(group),
             Event::Loaded { peer, from, records } => self.inputs.push_back(Input::Loaded { peer, from, records }),
+            Event::Fetched { job, fetched } => self.fetched(job, fetched),
+            Event::Archived { height } => self.archived(height),
             Event::Mined { job, nonce } => self.mined(job, nonce),
             Event::Gathered { turn } => self.batcher.gathered(turn),
             Event::Shutdown => self.office.shutdown(self.cx.now_ms()),
@@ -227,7 +245,6 @@ impl Node {
         if !self.cx.has_stopped() {
             self.watchers.said(&mut self.cx);
         }
-        self.cx.take_actions()
     }
 
     fn tick(&mut self) {
@@ -284,23 +301,30 @@ impl Node {
         if self.cx.has_stopped() {
             return;
         }
-        self.chain.end_step();
+        // During a pause the log write is still held back, and it may contain records that are applied already.
+        if !self.is_paused() {
+            self.chain.end_step();
+            self.disk.write_state(&mut self.cx);
+        }
         self.batcher.end_step();
         self.heads.settle(self.chain.state().members(), &mut self.cx);
-        self.disk.write_state(&mut self.cx);
         self.stop_if_done();
     }
 
     /// What the engine hears next.
     fn next_input(&mut self) -> Option<Input> {
-        if self.cx.has_stopped() {
+        if self.cx.has_stopped() || self.is_paused() {
             return None;
         }
         // The records of the log come first, one by one. What is known to be committed is applied as soon as it is checked: so
         // the next block is executed on top of that, and not of a pile of others.
         match self.chain.check_next(&self.cx) {
-            Some(Ok(index)) => return Some(Input::Checked(index)),
-            Some(Err((record, violation))) => return self.dispute(&record, &violation),
+            Some(Check::Passed(index)) => return Some(Input::Checked(index)),
+            Some(Check::Failed(record, violation)) => return self.dispute(&record, &violation),
+            Some(Check::Needs(ids)) => {
+                self.look_up(Purpose::Check, ids);
+                return None;
+            }
             None => self.disk.write_log(&mut self.cx),
         }
         if self.inputs.is_empty() {
@@ -446,6 +470,7 @@ impl Node {
             let clients = self.calls.give_all_back(&mut self.cx);
             self.end_calls(clients);
             self.end_surveys();
+            self.end_queries();
             self.heads.expire_all(self.has_leader(), &mut self.cx);
             self.cx.stop(exit_code, reason);
         }

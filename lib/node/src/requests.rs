@@ -2,17 +2,18 @@
 
 use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, Question, STOPPING};
 use raftbank_consensus::NodeId;
-use raftbank_ledger::{Executed, RequestId};
+use raftbank_ledger::{Executed, Fetched, RequestId};
 
 use super::Node;
 use super::answers::failed;
-use super::calls::{CallId, Origin, Served};
+use super::calls::{CallId, Origin, Place, Served};
 use super::kind::{Asked, Kind, Read};
+use super::lookups::Query;
 use super::message::CallName;
 use super::survey::Asker;
 use super::upgrade::Gate;
 
-const IS_STOPPING: &str = "this node is shutting down; use another node";
+pub(super) const IS_STOPPING: &str = "this node is shutting down; use another node";
 const IS_OVERLOADED: &str = "too many requests are in flight on this node; retry shortly";
 
 impl Node {
@@ -28,13 +29,16 @@ impl Node {
                 return self.heads.ask(token, size_min, timeout_ms, self.has_leader(), &mut self.cx);
             }
             NodeRequest::Held { account, after } => self.held(account.as_deref(), after),
-            NodeRequest::HeldById { ids } => self.held_by_id(&ids),
+            NodeRequest::HeldById { ids } => return self.query_ids(token, Query::Holds, &ids),
             NodeRequest::Expired { after, until_ms } => self.expired(after, until_ms),
-            NodeRequest::Returned { ids } => self.returned(&ids),
+            NodeRequest::Returned { ids } => return self.query_ids(token, Query::Refunds, &ids),
             NodeRequest::Assets { accounts } => self.assets(&accounts),
             NodeRequest::Status => self.status(),
             NodeRequest::Diagnose => self.diagnosis(),
-            NodeRequest::Find { id } => self.find(&id),
+            NodeRequest::Find { id } => match RequestId::parse(&id) {
+                Ok(id) => return self.query(token, Query::Position, vec![id]),
+                Err(error) => failed(FailKind::Usage, "bad_id", &error.to_string()),
+            },
             NodeRequest::Queue => self.queue(),
             NodeRequest::Upgrade => return self.begin_survey(Asker::Status { token }),
             _ => return self.admit(request, Origin::Client { token }),
@@ -43,12 +47,8 @@ impl Node {
     }
 
     /// Where a request stands in the chain, as far as it is applied here.
-    fn find(&self, id: &str) -> NodeReply {
-        let id = match RequestId::parse(id) {
-            Ok(id) => id,
-            Err(error) => return failed(FailKind::Usage, "bad_id", &error.to_string()),
-        };
-        match self.chain.state().request(&id) {
+    pub(super) fn position(&self, id: &RequestId, fetched: &Fetched) -> NodeReply {
+        match self.chain.state().request_with(fetched, id) {
             Some(record) => NodeReply::Found { height: record.height, index: record.index },
             None => {
                 let message = format!("request id {id} was not found in the chain up to block {}", self.chain.height());
@@ -109,10 +109,17 @@ impl Node {
         }
         match self.calls.route(id, &self.office, self.peers.is_linked(), self.chain.state(), &mut self.cx) {
             Some(Served::Block) if self.calls.get(id).is_some_and(|call| call.kind.raises_level().is_some()) => {
+                if self.waits_for_archive(id) {
+                    return;
+                }
                 self.begin_survey(Asker::Finalize(id));
             }
             Some(Served::Block) => match self.objection(id) {
-                Some(error) => drop(self.calls.finish(id, error.into(), &mut self.cx)),
+                Some(error) => {
+                    if !self.waits_for_archive(id) {
+                        self.calls.finish(id, error.into(), &mut self.cx);
+                    }
+                }
                 None => self.batcher.queue(id),
             },
             Some(Served::Read) => match self.calls.get(id).map(|call| &call.kind) {
@@ -126,6 +133,10 @@ impl Node {
                 if let Some(Origin::Peer { peer, .. }) = self.calls.finish(id, reply, &mut self.cx) {
                     self.tell_commits(peer);
                 }
+            }
+            // Without a leader, this node can still recognise a duplicate.
+            None if self.calls.get(id).is_some_and(|call| call.place == Place::Waiting && call.kind.count() == 1) => {
+                self.look_up_call(id)
             }
             None => {}
         }

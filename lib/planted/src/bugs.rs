@@ -199,6 +199,18 @@ bugs! {
     DurableBeforeSync "durable-before-sync"
         "The driver reports a group as durable before its sync has ended (found in an audit of Raft libraries)."
 
+    // Index.
+    ForgottenId "forgotten-id"
+        "A flush leaves request ids out of the index, so a late retry pays twice."
+    StaleFilter "stale-filter"
+        "A merged segment keeps the filter of its first input, so later ids look new."
+    DroppedPosting "dropped-posting"
+        "A posting is left out of an account's history."
+    SnapshotOfAnotherHeight "snapshot-of-another-height"
+        "A snapshot is taken for the state at the height in its file name, whichever block it was written after."
+    StaleLookup "stale-lookup"
+        "A batch is executed with a lookup that is older than the last eviction, so the evicted ids look new."
+
     // Upgrades.
     FinalizeTooEarly "finalize-too-early"
         "The feature level is raised while a member still runs an older binary."

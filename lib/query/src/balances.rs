@@ -1,67 +1,93 @@
 //! Past balances, by height, time or value date.
 
-use std::collections::{BTreeMap, BTreeSet};
+use raftbank_api::{AccountsReply, NodeReply, When};
+use raftbank_ledger::{Account, AccountSnapshot, AccountState, Balance, Day, accounts_named};
 
-use raftbank_api::{AccountsReply, When};
-use raftbank_ledger::{Account, AccountState, Balance, Block, Books, Operation, Outcome, postings};
+use crate::blocks::decoded;
+use crate::source::step;
+use crate::span::{Bounds, Span};
+use crate::{Error, Position, Sink, Source, listing};
 
-use crate::blocks::walk;
-use crate::movements::{Holds, day};
-use crate::proofs::proven_tree;
-use crate::span::{Part, Span};
-use crate::{Error, Sink, Source};
+/// An account after the first so many blocks.
+pub fn booked(source: &impl Source, account: &Account, blocks: u64) -> Result<Option<AccountState>, Error> {
+    let Some(last) = blocks.checked_sub(1) else { return Ok(None) };
+    let mut state = None;
+    source.mentions(account, Position(0)..=Position::end_of(last), true, &mut |mention| {
+        state = mention.state;
+        Ok(false)
+    })?;
+    Ok(state)
+}
 
-/// All accounts as they were, or one of them. On a day: with all that counts for it or for an earlier one, whenever it was
-/// entered.
-pub fn accounts_at(
-    source: &impl Source,
-    only: Option<Account>,
-    at: When,
-    head: u64,
-    sink: &impl Sink,
-) -> Result<AccountsReply, Error> {
+/// A balance after the first so many blocks. With a `day`: by value date at its end, given the blocks booked until then.
+pub fn balance(source: &impl Source, account: &Account, blocks: u64, day: Option<Day>) -> Result<Balance, Error> {
+    let correction = day.map_or(Ok(0), |day| source.date_correction(account, day))?;
+    Ok(booked(source, account, blocks)?.map_or(0, |state| state.balance) + correction)
+}
+
+/// A moment resolved against the chain, and the height of the last block that matters for it.
+fn resolve(source: &impl Source, at: When) -> Result<(Bounds, u64), Error> {
+    let head = source.head();
     if let When::Height(height) = at
         && height > head
     {
         return Err(Error::unknown_block(height));
     }
     let bounds = Span { from: None, to: Some(at) }.bounds(source, head)?;
-    let last = bounds.last(head);
-    let (mut books, mut holds, mut header) = (Books::default(), Holds::default(), None);
-    let (mut later, mut not_yet) = (BTreeMap::<Account, Balance>::new(), BTreeSet::new());
-    let mut look = |block: &Block| {
-        for entry in &block.entries {
-            let hold = holds.of(entry, block.header.time_ms);
-            let is_done = entry.outcome == Outcome::Committed;
-            if !is_done || bounds.part(block.header.height, day(&entry.request, block.header.time_ms)) != Part::After {
-                continue;
-            }
-            let pending = hold.as_ref().map(|(pending, _)| pending);
-            postings(&entry.request.operation, pending, |account, change| {
-                *later.entry(account.clone()).or_default() += change;
-            });
-            if let Operation::Open { account, .. } = &entry.request.operation {
-                not_yet.insert(account.clone());
-            }
+    Ok((bounds, if bounds.days.is_some() { head } else { bounds.end - 1 }))
+}
+
+/// An account at a moment. On a day it includes every payment with that value date or an earlier one, whenever booked.
+fn row(source: &impl Source, account: &Account, bounds: Bounds) -> Result<Option<(String, Vec<u8>)>, Error> {
+    let mut state = booked(source, account, bounds.end)?;
+    if let Some((_, Some(day))) = bounds.days {
+        let balance = state.map_or(0, |state| state.balance) + source.date_correction(account, day)?;
+        // A backdated payment can precede the account, and a `world` is never opened.
+        if state.is_none() && (balance != 0 || account.is_world()) {
+            state = booked(source, account, source.head() + 1)?;
         }
-    };
-    walk(source, last, sink, |block| {
-        look(&block);
-        books.apply(&block);
-        header = Some(block.header);
-        Ok(())
-    })?;
-    if let Some(header) = header {
-        proven_tree(&books, &header)?;
+        // Overdrafts and closures have no value date.
+        state = state.map(|state| state.with_overdraft(0).with_balance(balance));
     }
-    let accounts = books.accounts().filter(|(account, _)| only.as_ref().is_none_or(|only| only == *account));
-    let as_it_was = |(account, state): (&Account, AccountState)| {
-        let balance = state.balance - later.get(account).copied().unwrap_or(0);
-        let was_there = balance != 0 || !not_yet.contains(account);
-        // Overdrafts and closures have no value date: those of today would say nothing about that day.
-        let state = if bounds.are_days() { state.with_overdraft(0) } else { state };
-        was_there.then(|| (account.as_str().to_owned(), state.with_balance(balance).encode()))
-    };
-    let accounts = accounts.filter_map(as_it_was).collect();
-    Ok(AccountsReply { height: last, accounts })
+    Ok(state.map(|state| (account.as_str().to_owned(), state.encode())))
+}
+
+pub fn account_at(source: &impl Source, account: &Account, at: When) -> Result<NodeReply, Error> {
+    let (bounds, height) = resolve(source, at)?;
+    Ok(NodeReply::Accounts(AccountsReply { height, accounts: row(source, account, bounds)?.into_iter().collect() }))
+}
+
+/// All accounts at a moment, in name order: as a stream, or else in one reply. `known` supplies the names.
+///
+/// # Errors
+/// See [`Error`].
+pub fn accounts_at(
+    source: &impl Source,
+    known: &AccountSnapshot,
+    at: When,
+    is_stream: bool,
+    sink: &impl Sink,
+) -> Result<NodeReply, Error> {
+    let (bounds, height) = resolve(source, at)?;
+    let mut newer = Vec::new();
+    for height in known.height + 1..=height {
+        for entry in decoded(source, height)?.entries {
+            accounts_named(&entry.request.operation, None, |account| newer.push(account.clone()));
+        }
+        newer.sort_unstable();
+        newer.dedup();
+    }
+    // A post does not name its accounts, and may be the first use of a `world`.
+    newer.extend(known.unused_worlds.iter().map(|(world, _)| world.clone()));
+    let mut names: Vec<&Account> = known.rows().map(|(account, _)| account).chain(&newer).collect();
+    names.sort_unstable();
+    names.dedup();
+    let rows = (0..)
+        .zip(&names)
+        .map(|(done, account)| step(sink, done, names.len() as u64).and_then(|()| row(source, account, bounds)));
+    let rows = rows.filter_map(Result::transpose);
+    if is_stream {
+        return listing::stream(height, rows, sink);
+    }
+    Ok(NodeReply::Accounts(AccountsReply { height, accounts: rows.collect::<Result<_, _>>()? }))
 }

@@ -7,6 +7,7 @@
 mod balances;
 mod blocks;
 mod error;
+mod holds;
 pub mod listing;
 mod movements;
 mod payment;
@@ -17,23 +18,25 @@ mod source;
 mod span;
 
 use raftbank_api::{FailKind, NodeReply, NodeRequest};
-use raftbank_ledger::Account;
+use raftbank_ledger::{Account, RequestId};
 
+pub use self::balances::accounts_at;
 pub use self::error::Error;
+pub use self::holds::expired;
 pub use self::payment::{Part, Payment, Search};
 pub use self::posting::{Posting, Report, add_up, post};
 pub use self::proofs::balance_now;
 pub use self::row::{Around, Moved};
-pub use self::source::{Sink, Source};
+pub use self::source::{Mention, Position, Sink, Source};
 
 use self::span::Span;
 
-/// Serves a read of the chain up to block `head`, and returns the final reply.
+/// Serves a read of the chain, and returns the final reply. Lists of all accounts come from [`accounts_at`].
 ///
 /// # Errors
 /// See [`Error`].
-pub fn answer(request: &NodeRequest, source: &impl Source, head: u64, sink: &impl Sink) -> Result<NodeReply, Error> {
-    let optional = |name: &Option<String>| name.as_deref().map(Account::parse).transpose();
+pub fn answer(request: &NodeRequest, source: &impl Source, sink: &impl Sink) -> Result<NodeReply, Error> {
+    let head = source.head();
     match request {
         NodeRequest::Block { height } => blocks::block(source, *height, head),
         NodeRequest::Blocks { from, to } => blocks::stream(source, *from, *to, head, sink),
@@ -42,16 +45,21 @@ pub fn answer(request: &NodeRequest, source: &impl Source, head: u64, sink: &imp
         NodeRequest::BalanceAt { account, height } => {
             proofs::balance_at(source, &Account::parse(account)?, height.unwrap_or(head), head, sink)
         }
-        NodeRequest::Voters => proofs::voters(source, head, sink),
+        NodeRequest::Voters => proofs::voters(source, sink),
         NodeRequest::Movements { account, from, to, after } => {
-            movements::stream(source, optional(account)?, Span { from: *from, to: *to }, *after, head, sink)
+            let account = account.as_deref().map(Account::parse).transpose()?;
+            movements::stream(source, account.as_ref(), Span { from: *from, to: *to }, *after, sink)
         }
-        NodeRequest::AccountsAt { account, at } => {
-            balances::accounts_at(source, optional(account)?, *at, head, sink).map(NodeReply::Accounts)
+        NodeRequest::History { account, from, to, window } => {
+            movements::history(source, &Account::parse(account)?, Span { from: *from, to: *to }, *window, sink)
         }
-        NodeRequest::AllAccounts { at: Some(at), .. } => {
-            let all = balances::accounts_at(source, None, *at, head, sink)?;
-            listing::stream(all.height, all.accounts.into_iter(), sink)
+        NodeRequest::Refunds { payment } => {
+            let payment = RequestId::parse(payment)
+                .map_err(|error| Error::failed(FailKind::Usage, "bad_id", error.to_string()))?;
+            movements::refunds(source, &payment, sink)
+        }
+        NodeRequest::AccountsAt { account: Some(account), at } => {
+            balances::account_at(source, &Account::parse(account)?, *at)
         }
         _ => Err(Error::failed(FailKind::Internal, "internal", "this request is not a query")),
     }

@@ -1,23 +1,26 @@
 //! Lists of accounts. They are built from a snapshot on a blocking thread, so the node keeps committing meanwhile.
 
-use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use raftbank_api::{ACCOUNT_ROWS_MAX, AccountPageReply, AccountQuery, AccountsReply, NodeReply};
-use raftbank_ledger::{Account, AccountSnapshot, AccountState, Asset, Balance};
+use raftbank_ledger::{AccountSnapshot, AccountState};
 
 use crate::source::deliver;
 use crate::{Error, Sink};
+
+/// So many new accounts are scanned for each page before they are sorted in.
+const UNSORTED_MAX: usize = 16_384;
 
 /// Sends rows in messages of bounded size, at least one so that the client learns the height. Returns the closing
 /// reply.
 pub(crate) fn stream(
     height: u64,
-    rows: impl Iterator<Item = (String, Vec<u8>)>,
+    rows: impl Iterator<Item = Result<(String, Vec<u8>), Error>>,
     sink: &impl Sink,
 ) -> Result<NodeReply, Error> {
     let (mut rows, mut count) = (rows.peekable(), 0);
     loop {
-        let accounts: Vec<_> = rows.by_ref().take(ACCOUNT_ROWS_MAX).collect();
+        let accounts: Vec<_> = rows.by_ref().take(ACCOUNT_ROWS_MAX).collect::<Result<_, _>>()?;
         count += accounts.len() as u64;
         deliver(sink, &NodeReply::Accounts(AccountsReply { height, accounts }))?;
         if rows.peek().is_none() {
@@ -30,22 +33,50 @@ pub(crate) fn stream(
 pub fn all(snapshot: &AccountSnapshot, sink: &impl Sink) -> Result<NodeReply, Error> {
     let mut rows: Vec<_> = snapshot.rows().map(|(account, state)| (account.as_str(), state)).collect();
     rows.sort_unstable_by_key(|(name, _)| *name);
-    stream(snapshot.height, rows.into_iter().map(encoded), sink)
+    stream(snapshot.height, rows.into_iter().map(encoded).map(Ok), sink)
 }
 
-/// One page, with the sums over all accounts.
-pub fn page(snapshot: &AccountSnapshot, query: &AccountQuery) -> NodeReply {
-    let mut sums = BTreeMap::<Asset, Balance>::new();
+/// The accounts' numbers in name order, so that a page need not look at all of them. Accounts are never removed or
+/// renamed, so the order stays valid and only lacks the newest ones.
+#[derive(Debug, Default)]
+pub struct NameOrder(Mutex<Arc<Vec<u32>>>);
+
+impl NameOrder {
+    /// The order of all but at most `UNSORTED_MAX` accounts of the snapshot. It may include newer ones.
+    fn of(&self, snapshot: &AccountSnapshot) -> Arc<Vec<u32>> {
+        let mut sorted = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if snapshot.count() as usize > sorted.len() + UNSORTED_MAX {
+            let mut numbers: Vec<u32> = sorted.iter().copied().chain(sorted.len() as u32..snapshot.count()).collect();
+            // The stable sort merges the sorted part in linear time.
+            numbers.sort_by_key(|number| snapshot.row(*number).0);
+            *sorted = Arc::new(numbers);
+        }
+        Arc::clone(&sorted)
+    }
+
+    /// Sorts ahead of the first page.
+    pub fn prepare(&self, snapshot: &AccountSnapshot) {
+        self.of(snapshot);
+    }
+}
+
+/// One page, with the sums over all accounts. Only a filter makes it look at all of them.
+pub fn page(snapshot: &AccountSnapshot, order: &NameOrder, query: &AccountQuery) -> NodeReply {
+    let order = (query.contains.is_empty() && query.patterns.is_empty()).then(|| order.of(snapshot));
+    let sorted =
+        order.as_deref().filter(|sorted| sorted.len() <= snapshot.count() as usize).map_or(&[][..], Vec::as_slice);
+    let later = &sorted[sorted.partition_point(|number| snapshot.row(*number).0.as_str() <= query.after.as_str())..];
+    let (next, skipped) = later.split_at(later.len().min(ACCOUNT_ROWS_MAX.min(query.limit as usize)));
+    let numbers = next.iter().copied().chain(sorted.len() as u32..snapshot.count());
     let unused = snapshot.unused_worlds.iter().map(|(account, state)| (account, *state));
-    let rows = snapshot.rows().chain(unused).map(|(account, state): (&Account, AccountState)| {
-        *sums.entry(state.asset).or_default() += state.balance;
-        (account.as_str(), state)
-    });
-    let (rows, more) = query.select(rows);
+    let rows = numbers.map(|number| snapshot.row(number)).chain(unused.clone());
+    let (rows, more) = query.select(rows.map(|(account, state)| (account.as_str(), state)));
+    let mut sums = snapshot.sums.clone();
+    unused.for_each(|(_, state)| _ = sums.entry(state.asset).or_default());
     NodeReply::AccountPage(AccountPageReply {
         height: snapshot.height,
         accounts: rows.into_iter().map(encoded).collect(),
-        more,
+        more: more + skipped.len() as u64,
         sums: sums.into_iter().map(|(asset, sum)| AccountState::new(asset, 0).with_balance(sum).encode()).collect(),
     })
 }

@@ -1,106 +1,198 @@
 //! The requests that touched an account, or all that moved money: the rows of histories, statements and searches.
 
-use std::collections::BTreeMap;
+use raftbank_api::{HistoryReply, HistoryWindow, MovedReply, MovementRow, NodeReply};
+use raftbank_ledger::{Account, Entry, Operation, Outcome, Pending, RequestId};
 
-use raftbank_api::{MovedReply, MovementRow, NodeReply};
-use raftbank_ledger::{
-    Account, Books, Day, Entry, Header, Operation, Outcome, Pending, Request, RequestId, accounts_named, postings,
-};
+use crate::balances::{balance, booked};
+use crate::blocks::decoded;
+use crate::source::{deliver, step};
+use crate::span::{Bounds, Span};
+use crate::{Error, Mention, Position, Sink, Source};
 
-use crate::blocks::walk;
-use crate::proofs::proven_tree;
-use crate::source::deliver;
-use crate::span::{Bounds, Part, Span};
-use crate::{Error, Sink, Source};
+/// A reply is sent once it holds about so many bytes.
+const REPLY_BYTES: usize = 256 << 10;
 
-/// Movements of one reply. Its requests are those of one block, and what is told beside them fits, too.
-const ROWS_MAX: usize = 4_096;
+/// Sends rows in replies of bounded size.
+struct Rows<'a, S, K> {
+    source: &'a S,
+    sink: &'a K,
+    rows: Vec<MovementRow>,
+    bytes: usize,
+}
 
-/// Pending transfers as they were made, with their memos: a post or a void does not say itself whose money it is about. Those
-/// that have ended are kept for who comes too late.
-#[derive(Default)]
-pub struct Holds(BTreeMap<RequestId, (Pending, String)>);
+impl<'a, S: Source, K: Sink> Rows<'a, S, K> {
+    fn new(source: &'a S, sink: &'a K) -> Self {
+        Self { source, sink, rows: Vec::new(), bytes: 0 }
+    }
 
-impl Holds {
-    /// The pending transfer that this request posts or voids, or would; one that it makes is remembered.
-    pub fn of(&mut self, Entry { request, outcome }: &Entry, time_ms: u64) -> Option<(Pending, String)> {
-        match &request.operation {
-            Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes } if *outcome == Outcome::Committed => {
-                let not_by = request.by.clone().filter(|_| *four_eyes);
-                let pending = Pending::new(from.clone(), to.clone(), *amount, time_ms.saturating_add(*timeout_ms));
-                self.0.insert(request.id.clone(), (Pending { not_by, ..pending }, memo.clone()));
-                None
-            }
-            Operation::Post { pending, .. } | Operation::Void { pending } => self.0.get(pending).cloned(),
+    fn push_at(&mut self, position: Position) -> Result<(), Error> {
+        let (time_ms, entry) = self.source.entry(position)?;
+        self.push(position, time_ms, &entry)
+    }
+
+    fn push(&mut self, position: Position, time_ms: u64, entry: &Entry) -> Result<(), Error> {
+        let hold = match &entry.request.operation {
+            Operation::Post { pending, .. } | Operation::Void { pending } => self.hold(pending, position)?,
             _ => None,
+        };
+        let entry = entry.encode();
+        self.bytes += 32 + entry.len() + hold.as_ref().map_or(0, |(hold, memo)| hold.len() + memo.len());
+        self.rows.push(MovementRow { height: position.height(), index: position.index(), time_ms, entry, hold });
+        if self.bytes >= REPLY_BYTES { self.flush() } else { Ok(()) }
+    }
+
+    /// A hold as it was placed, with its memo: a post or a void does not say whose money it is about.
+    fn hold(&self, id: &RequestId, before: Position) -> Result<Option<(Vec<u8>, String)>, Error> {
+        let found = self
+            .source
+            .find(id)?
+            .filter(|(position, _, entry)| *position < before && entry.outcome == Outcome::Committed);
+        let Some((_, time_ms, Entry { request, .. })) = found else { return Ok(None) };
+        let Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes } = request.operation else {
+            return Ok(None);
+        };
+        let hold = Pending::new(from, to, amount, time_ms.saturating_add(timeout_ms));
+        Ok(Some((Pending { not_by: request.by.filter(|_| four_eyes), ..hold }.encode(), memo)))
+    }
+
+    fn flush(&mut self) -> Result<(), Error> {
+        self.bytes = 0;
+        match std::mem::take(&mut self.rows) {
+            rows if rows.is_empty() => Ok(()),
+            rows => deliver(self.sink, &NodeReply::Movements { rows }),
         }
     }
 }
 
-/// The day that a request counts for.
-pub fn day(request: &Request, time_ms: u64) -> Day {
-    request.date.unwrap_or_else(|| Day::of(time_ms))
+fn following(after: Option<(u64, u32)>) -> Position {
+    after.map_or(Position(0), |(height, index)| Position(Position::new(height, index).0 + 1))
 }
 
-/// Sends the requests of a span that name an account, or all that move money.
+/// Streams the requests of a span that name an account, or all that moved money, in chain order.
 pub fn stream(
     source: &impl Source,
-    account: Option<Account>,
+    account: Option<&Account>,
     span: Span,
     after: Option<(u64, u32)>,
-    head: u64,
     sink: &impl Sink,
 ) -> Result<NodeReply, Error> {
-    let bounds = span.bounds(source, head)?;
-    let last = bounds.last(head);
-    let (mut books, mut holds, mut header) = (Books::default(), Holds::default(), None);
-    let mut moved = MovedReply { from: 0, to: last, before: 0, after: 0, state: None };
-    if let Bounds::Blocks(from, _) = bounds {
-        moved.from = from;
+    let bounds = span.bounds(source, source.head())?;
+    let (first, mut rows) = (following(after), Rows::new(source, sink));
+    // Payments that are dated into the span but were booked before or after it.
+    let mut dated = bounds.days.map_or(Ok(Vec::new()), |(first, last)| source.dated(account, first, last))?;
+    dated.retain(|position| *position >= first);
+    dated
+        .iter()
+        .take_while(|position| position.height() < bounds.start)
+        .try_for_each(|position| rows.push_at(*position))?;
+    let first = first.max(Position::new(bounds.start, 0));
+    match (account, bounds.end.checked_sub(1)) {
+        (Some(account), Some(last)) => {
+            source.mentions(account, first..=Position::end_of(last), false, &mut |mention| {
+                if bounds.admits(mention.date) {
+                    rows.push_at(mention.position)?;
+                }
+                if sink.is_closed() { Err(Error::Disconnected) } else { Ok(true) }
+            })?
+        }
+        (Some(_), None) => {}
+        (None, _) => {
+            for height in first.height()..bounds.end {
+                step(sink, height - first.height(), bounds.end - first.height())?;
+                let block = decoded(source, height)?;
+                for (index, entry) in (0..).zip(&block.entries) {
+                    let (position, request) = (Position::new(height, index), &entry.request);
+                    let is_payment = request.operation.moves_money() && entry.outcome == Outcome::Committed;
+                    if is_payment && position >= first && bounds.admits(request.date) {
+                        rows.push(position, block.header.time_ms, entry)?;
+                    }
+                }
+            }
+        }
     }
-    walk(source, last, sink, |block| {
-        let Header { height, time_ms, .. } = block.header;
-        let mut rows = Vec::new();
-        for (index, entry) in (0..).zip(&block.entries) {
-            let hold = holds.of(entry, time_ms);
-            let (operation, pending) = (&entry.request.operation, hold.as_ref().map(|(pending, _)| pending));
-            let is_meant = match &account {
-                Some(account) => {
-                    let mut named = false;
-                    accounts_named(operation, pending, |other| named |= other == account);
-                    named
-                }
-                None => operation.moves_money() && entry.outcome == Outcome::Committed,
-            };
-            if !is_meant {
-                continue;
+    dated
+        .iter()
+        .skip_while(|position| position.height() < bounds.end)
+        .try_for_each(|position| rows.push_at(*position))?;
+    rows.flush()?;
+    around(source, account, bounds).map(NodeReply::Moved)
+}
+
+/// The balances on both sides of a span.
+fn around(source: &impl Source, account: Option<&Account>, bounds: Bounds) -> Result<MovedReply, Error> {
+    let (from, to) = if bounds.days.is_some() { (0, source.head()) } else { (bounds.start, bounds.end - 1) };
+    let mut moved = MovedReply { from, to, before: 0, after: 0, state: None };
+    let Some(account) = account else { return Ok(moved) };
+    let state = booked(source, account, to + 1)?;
+    match bounds.days {
+        None => moved.before = balance(source, account, bounds.start.min(bounds.end), None)?,
+        Some((first, last)) => {
+            if let Some(first) = first {
+                moved.before = balance(source, account, bounds.start, first.previous())?;
             }
-            let part = bounds.part(height, day(&entry.request, time_ms));
-            if part == Part::Within {
-                if after.is_none_or(|after| (height, index) > after) {
-                    let hold = hold.map(|(pending, memo)| (pending.encode(), memo));
-                    rows.push(MovementRow { height, index, time_ms, entry: entry.encode(), hold });
-                }
-            } else if let Some(account) = &account
-                && entry.outcome == Outcome::Committed
-            {
-                let sum = if part == Part::Before { &mut moved.before } else { &mut moved.after };
-                postings(operation, pending, |other, change| *sum += if other == account { change } else { 0 });
+            if last.is_some() {
+                moved.after = state.map_or(0, |state| state.balance) - balance(source, account, bounds.end, last)?;
             }
         }
-        if account.is_some() {
-            books.apply(&block);
+    }
+    Ok(MovedReply { state: state.map(|state| state.encode()), ..moved })
+}
+
+/// Streams one end of an account's history in a span of heights or times.
+pub fn history(
+    source: &impl Source,
+    account: &Account,
+    span: Span,
+    window: HistoryWindow,
+    sink: &impl Sink,
+) -> Result<NodeReply, Error> {
+    let bounds = span.bounds(source, source.head())?;
+    if bounds.days.is_some() {
+        return Err(Error::bad_range("a page of history is bounded by heights or times, not by value dates"));
+    }
+    let mut moved = around(source, Some(account), bounds)?;
+    let (start, end) = (Position::new(bounds.start, 0), Position::end_of(moved.to));
+    let (first, wanted, is_reverse) = match window {
+        HistoryWindow::Oldest { after, lines } => (start.max(following(after)), lines, false),
+        HistoryWindow::Newest { lines } => (start, lines, true),
+    };
+    // Only the two ends are kept, so that a large window costs no memory.
+    let (mut ends, mut lines, mut beyond) = (None, 0, None);
+    source.mentions(account, first..=end, is_reverse, &mut |mention| {
+        if lines >= wanted {
+            beyond = Some(*mention);
+        } else {
+            ends = Some((ends.map_or(*mention, |(first, _)| first), *mention));
+            lines += u64::from(mention.lines);
         }
-        header = Some(block.header);
-        while !rows.is_empty() {
-            let rest = rows.split_off(rows.len().min(ROWS_MAX));
-            deliver(sink, &NodeReply::Movements { rows: std::mem::replace(&mut rows, rest) })?;
-        }
-        Ok(())
+        Ok(beyond.is_none())
     })?;
-    if let (Some(account), Some(header)) = (&account, header) {
-        proven_tree(&books, &header)?;
-        moved.state = books.account(account).map(|state| state.encode());
+    let ends = ends.map(|(one, other)| if is_reverse { (other, one) } else { (one, other) });
+    let mut rows = Rows::new(source, sink);
+    if let Some((oldest, newest)) = ends {
+        source.mentions(account, oldest.position..=newest.position, false, &mut |mention| {
+            rows.push_at(mention.position).map(|()| true)
+        })?;
     }
-    Ok(NodeReply::Moved(moved))
+    let closing = balance(source, account, bounds.end, None)?;
+    let balance_after = |mention: Mention| mention.state.map_or(0, |state| state.balance);
+    // An empty window lies just before the next line, or else at the end of the span.
+    let oldest = ends.map(|(oldest, _)| oldest).or(beyond.filter(|_| !is_reverse));
+    moved.before = oldest.map_or(closing, |oldest| balance_after(oldest) - oldest.change);
+    moved.after = closing - ends.map_or(moved.before, |(_, newest)| balance_after(newest));
+    let mut left_out = 0;
+    if let Some(older) = beyond.filter(|_| is_reverse) {
+        let earlier = start.0.checked_sub(1).map_or(Ok(0), |last| source.lines_through(account, Position(last)))?;
+        left_out = source.lines_through(account, older.position)? - earlier;
+    }
+    rows.flush()?;
+    Ok(NodeReply::History(HistoryReply { moved, left_out, has_more: beyond.is_some() }))
+}
+
+/// Streams the refunds of a payment.
+pub fn refunds(source: &impl Source, payment: &RequestId, sink: &impl Sink) -> Result<NodeReply, Error> {
+    let mut rows = Rows::new(source, sink);
+    source.refunds(payment)?.into_iter().try_for_each(|position| rows.push_at(position))?;
+    rows.flush()?;
+    Ok(NodeReply::Moved(MovedReply { from: 0, to: source.head(), before: 0, after: 0, state: None }))
 }

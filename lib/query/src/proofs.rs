@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 
 use raftbank_api::{BalanceAtReply, FailKind, NodeReply};
 use raftbank_ledger::{
-    Account, AccountState, Books, Hash, Header, MemberChange, Operation, Outcome, PlaceInTree, Smt, State, StateProof,
-    merkle,
+    Account, AccountState, Hash, MemberChange, Operation, Outcome, PlaceInTree, State, StateProof, merkle,
 };
 use raftbank_proofs::{Checkpoint, LogProof, VotersProof};
 
-use crate::blocks::walk;
-use crate::source::deliver;
+use crate::blocks::decoded;
+use crate::source::{deliver, step};
 use crate::{Error, Sink, Source};
 
 pub fn inclusion(source: &impl Source, height: u64, size: u64, head: u64) -> Result<NodeReply, Error> {
@@ -42,18 +41,6 @@ fn hashes(hashes: Vec<Hash>) -> NodeReply {
     NodeReply::Hashes { hashes: hashes.into_iter().map(|hash| hash.0).collect() }
 }
 
-/// The state tree after the block with this header, which is the last one in the books.
-pub fn proven_tree(books: &Books, header: &Header) -> Result<Smt, Error> {
-    let (tree, expected) = (books.tree(), header.state_root);
-    let found = tree.root();
-    if found == expected {
-        return Ok(tree);
-    }
-    let height = header.height;
-    let problem = format!("the blocks up to {height} give the state root {found}, but its header says {expected}");
-    Err(Error::Corrupt(problem))
-}
-
 pub fn balance_at(
     source: &impl Source,
     account: &Account,
@@ -64,47 +51,35 @@ pub fn balance_at(
     if height > head {
         return Err(Error::unknown_block(height));
     }
-    let (mut books, mut last) = (Books::default(), None);
-    walk(source, height, sink, |block| {
-        books.apply(&block);
-        last = Some(block.header);
-        Ok(())
-    })?;
-    let header = last.ok_or_else(|| Error::disk_slow(height))?;
-    let proof = Books::prove(&proven_tree(&books, &header)?, account);
-    Ok(balance_reply(account, books.account(account), height, proof))
+    let (found, proof) = source.state_at(height, &mut |done, total| step(sink, done, total))?.prove(account);
+    Ok(balance_reply(account, found, height, proof))
 }
 
-/// Each change of the voters, proven by the head that those before have signed.
-pub fn voters(source: &impl Source, head: u64, sink: &impl Sink) -> Result<NodeReply, Error> {
-    // The heads stand in later blocks than those that they prove.
+/// Each change of the voters, proven by a checkpoint that the previous voters signed.
+pub fn voters(source: &impl Source, sink: &impl Sink) -> Result<NodeReply, Error> {
+    // A checkpoint stands in a later block than the one that it proves.
     let mut signed = BTreeMap::new();
-    walk(source, head, sink, |block| {
-        let height = block.header.height;
-        for entry in block.entries.iter().filter(|entry| entry.outcome == Outcome::Committed) {
+    for height in source.signed_blocks()? {
+        for entry in decoded(source, height)?.entries.iter().filter(|entry| entry.outcome == Outcome::Committed) {
             if let Operation::Member(MemberChange::Signed { note }) = &entry.request.operation {
-                let checkpoint = Checkpoint::parse(note);
-                let checkpoint = checkpoint.map_err(|error| Error::Corrupt(format!("block {height}: {error}")))?;
+                let checkpoint =
+                    Checkpoint::parse(note).map_err(|error| Error::Corrupt(format!("block {height}: {error}")))?;
                 signed.insert(checkpoint.head.size - 1, checkpoint);
             }
         }
-        Ok(())
-    })?;
-    let (mut books, mut count) = (Books::default(), 0);
-    let Some(last) = signed.last_key_value().map(|(height, _)| *height) else {
-        return Ok(NodeReply::End { count });
-    };
-    walk(source, last, sink, |block| {
-        books.apply(&block);
-        let Some(checkpoint) = signed.remove(&block.header.height) else { return Ok(()) };
-        let (header, size) = (block.header, checkpoint.head.size);
-        let siblings = Books::prove_members(&proven_tree(&books, &header)?).siblings;
-        let hashes = merkle::inclusion(size - 1, size, &mut |level, index| source.log_node(level, index))?;
-        let log = LogProof { height: header.height, hashes, checkpoint };
-        let proof = VotersProof { members: books.members().clone(), header, siblings, log }.to_string();
-        count += 1;
-        deliver(sink, &NodeReply::Voters { proof })
-    })?;
+    }
+    let count = signed.len() as u64;
+    for (height, checkpoint) in signed {
+        let state = source.state_at(height, &mut |done, total| step(sink, done, total))?;
+        let hashes = merkle::inclusion(height, height + 1, &mut |level, index| source.log_node(level, index))?;
+        let proof = VotersProof {
+            members: state.members().clone(),
+            header: source.header(height)?,
+            siblings: state.prove_members().siblings,
+            log: LogProof { height, hashes, checkpoint },
+        };
+        deliver(sink, &NodeReply::Voters { proof: proof.to_string() })?;
+    }
     Ok(NodeReply::End { count })
 }
 

@@ -5,71 +5,56 @@ use raftbank_ledger::{Day, Header};
 
 use crate::{Error, Source};
 
-/// What lies between two moments.
+/// A span as a client gives it.
 #[derive(Clone, Copy)]
 pub struct Span {
     pub from: Option<When>,
     pub to: Option<When>,
 }
 
-/// The same, to look things up in.
-pub enum Bounds {
-    /// First and last height.
-    Blocks(u64, u64),
-    /// First and last value date.
-    Days(Option<Day>, Option<Day>),
-}
-
-/// Where something lies that has one place in time.
-#[derive(PartialEq)]
-pub enum Part {
-    Before,
-    Within,
-    After,
+/// A span resolved against the chain.
+#[derive(Clone, Copy)]
+pub struct Bounds {
+    /// The blocks of the span, or those that were booked on its days. The end is exclusive.
+    pub start: u64,
+    pub end: u64,
+    /// The first and last value date, if it is a span of days.
+    pub days: Option<(Option<Day>, Option<Day>)>,
 }
 
 impl Bounds {
-    pub fn part(&self, height: u64, day: Day) -> Part {
-        let (before, after) = match self {
-            Self::Blocks(from, to) => (height < *from, height > *to),
-            Self::Days(from, to) => (from.is_some_and(|from| day < from), to.is_some_and(|to| day > to)),
-        };
-        match (before, after) {
-            (true, _) => Part::Before,
-            (_, true) => Part::After,
-            _ => Part::Within,
-        }
-    }
-
-    pub fn are_days(&self) -> bool {
-        matches!(self, Self::Days(..))
-    }
-
-    /// The last block that counts.
-    pub fn last(&self, head: u64) -> u64 {
-        if let Self::Blocks(_, to) = self { *to } else { head }
+    /// For a request in one of its blocks: true unless its value date lies outside.
+    pub fn admits(&self, date: Option<Day>) -> bool {
+        let (Some((first, last)), Some(date)) = (self.days, date) else { return true };
+        first.is_none_or(|first| date >= first) && last.is_none_or(|last| date <= last)
     }
 }
 
 impl Span {
     pub fn bounds(self, source: &impl Source, head: u64) -> Result<Bounds, Error> {
+        if ![self.from, self.to].iter().any(|when| matches!(when, Some(When::Day(_)))) {
+            return heights(source, self.from, self.to, head).map(|(start, last)| Bounds {
+                start,
+                end: last + 1,
+                days: None,
+            });
+        }
         let day = |when: Option<When>| match when {
             None => Ok(None),
-            Some(When::Day(number)) => Day::of_number(number).map(Some).ok_or(()),
-            Some(_) => Err(()),
-        };
-        if [self.from, self.to].iter().any(|when| matches!(when, Some(When::Day(_)))) {
-            let (Ok(from), Ok(to)) = (day(self.from), day(self.to)) else {
-                return Err(Error::bad_range("a date goes with another date, not with a height or a time"));
-            };
-            if let (Some(from), Some(to)) = (from, to)
-                && to < from
-            {
-                return Err(Error::bad_range(format!("the span ends on {to}, before it begins on {from}")));
+            Some(When::Day(number)) => {
+                Day::of_number(number).map(Some).ok_or_else(|| Error::bad_range(format!("{number} is not a date")))
             }
-            return Ok(Bounds::Days(from, to));
+            Some(_) => Err(Error::bad_range("a date cannot be combined with a height or a time")),
+        };
+        let (first, last) = (day(self.from)?, day(self.to)?);
+        if let (Some(first), Some(last)) = (first, last)
+            && last < first
+        {
+            return Err(Error::bad_range(format!("the span ends on {last}, before it begins on {first}")));
         }
-        heights(source, self.from, self.to, head).map(|(from, to)| Bounds::Blocks(from, to))
+        let start = first.map_or(Ok(0), |first| count(source, head, |header| Day::of(header.time_ms) < first))?;
+        let end = last.map_or(Ok(head + 1), |last| count(source, head, |header| Day::of(header.time_ms) <= last))?;
+        Ok(Bounds { start, end, days: Some((first, last)) })
     }
 }
 
@@ -86,7 +71,7 @@ pub fn heights(source: &impl Source, from: Option<When>, to: Option<When>, head:
     if let Some(When::Height(_)) = from
         && first > head
     {
-        return Err(Error::bad_range(format!("block {first} is still to come: this node's head is block {head}")));
+        return Err(Error::bad_range(format!("block {first} does not exist yet: this node's head is block {head}")));
     }
     if is_reversed {
         return Err(Error::bad_range(format!("the span ends with block {last}, before it begins with block {first}")));
@@ -95,20 +80,21 @@ pub fn heights(source: &impl Source, from: Option<When>, to: Option<When>, head:
 }
 
 /// The first block from then on, or the last one until then. Block 0 counts as the last one until any time before it.
-fn height(source: &impl Source, when: When, first: bool, head: u64) -> Result<u64, Error> {
-    let wanted = match when {
-        When::Height(height) => return Ok(height),
-        When::Time(time_ms) => time_ms,
-        When::Day(_) => return Err(Error::bad_range("blocks have no value dates: a height or a time is expected")),
-    };
-    // Times never fall along the chain.
+fn height(source: &impl Source, when: When, is_first: bool, head: u64) -> Result<u64, Error> {
+    match when {
+        When::Height(height) => Ok(height),
+        When::Time(time_ms) if is_first => count(source, head, |header| header.time_ms < time_ms),
+        When::Time(time_ms) => Ok(count(source, head, |header| header.time_ms <= time_ms)?.saturating_sub(1)),
+        When::Day(_) => Err(Error::bad_range("blocks have no value dates: give a height or a time")),
+    }
+}
+
+/// How many blocks are early enough. Block times never decrease.
+fn count(source: &impl Source, head: u64, is_early: impl Fn(&Header) -> bool) -> Result<u64, Error> {
     let (mut low, mut high) = (0, head + 1);
     while low < high {
         let middle = low + (high - low) / 2;
-        let bytes = source.block(middle)?;
-        let header = Header::of_block(&bytes).map_err(|error| Error::Corrupt(format!("block {middle}: {error}")))?;
-        let is_before = if first { header.time_ms < wanted } else { header.time_ms <= wanted };
-        if is_before { low = middle + 1 } else { high = middle }
+        if is_early(&source.header(middle)?) { low = middle + 1 } else { high = middle }
     }
-    Ok(if first { low } else { low.saturating_sub(1) })
+    Ok(low)
 }

@@ -54,7 +54,7 @@ impl Fault {
     fn advice(self) -> &'static str {
         match self {
             Self::Full => {
-                "; the disk is full: free at least 32 MiB on this file system or enlarge it, then restart the node; \
+                "; the disk is full: free at least 256 MiB on this file system or enlarge it, then restart the node; \
                  no acknowledged data is lost"
             }
             Self::Quota => {

@@ -82,6 +82,53 @@ pub(crate) fn replace_file(path: &Path, bytes: &[u8]) -> Result<(), StoreError> 
     }
 }
 
+/// Renames a file or directory, and syncs the directories on both sides.
+pub(crate) fn rename(from: &Path, to: &Path) -> Result<(), StoreError> {
+    fs::rename(from, to).map_err(|error| StoreError::io("renaming to", to, error))?;
+    let parents = [to.parent(), from.parent().filter(|parent| Some(*parent) != to.parent())];
+    parents.into_iter().flatten().try_for_each(sync_dir)
+}
+
+/// Removes a directory with its contents, if it exists.
+pub(crate) fn remove_dir_all(dir: &Path) -> Result<(), StoreError> {
+    match fs::remove_dir_all(dir) {
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(StoreError::io("removing", dir, error)),
+        _ => Ok(()),
+    }
+}
+
+/// Syncs every file and directory under `dir`, then `dir`: sled syncs neither its `conf` nor any directory.
+pub(crate) fn sync_tree(dir: &Path) -> Result<(), StoreError> {
+    for (path, is_dir) in list(dir)? {
+        if is_dir { sync_tree(&path)? } else { sync_file(&path)? }
+    }
+    sync_dir(dir)
+}
+
+/// Copies a directory with its contents, without a sync.
+pub(crate) fn copy_tree(from: &Path, to: &Path) -> Result<(), StoreError> {
+    fs::create_dir(to).map_err(|error| StoreError::io("creating", to, error))?;
+    for (path, is_dir) in list(from)? {
+        let target = to.join(path.file_name().unwrap_or_default());
+        if is_dir {
+            copy_tree(&path, &target)?;
+        } else {
+            fs::copy(&path, &target)
+                .map_err(|error| StoreError::io(&format!("copying {} to", path.display()), &target, error))?;
+        }
+    }
+    Ok(())
+}
+
+/// The files and directories in `dir`, and which of them are directories.
+pub(crate) fn list(dir: &Path) -> Result<Vec<(PathBuf, bool)>, StoreError> {
+    let entry =
+        |entry: std::io::Result<fs::DirEntry>| entry.and_then(|entry| Ok((entry.path(), entry.file_type()?.is_dir())));
+    fs::read_dir(dir)
+        .and_then(|entries| entries.map(entry).collect())
+        .map_err(|error| StoreError::io("listing", dir, error))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

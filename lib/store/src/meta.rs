@@ -5,16 +5,10 @@
 //! later format, so that an older program can say "newer format" rather than "damaged".
 
 use crate::crashsafe;
-use raftbank_ledger::{Hash, LEVEL_MIN, NodeName};
+use raftbank_ledger::{Hash, NodeName};
 use raftbank_log::StoreError;
 use raftbank_log::{FORMAT, FORMAT_MIN, Meta};
 use std::{fs, io::ErrorKind, path::Path};
-
-/// The oldest format that can hold blocks of a feature level. A directory stays in it, so that an upgrade can be rolled
-/// back until it is finalized.
-pub(crate) fn format_for(level: u32) -> u32 {
-    if level > LEVEL_MIN { FORMAT } else { FORMAT_MIN }
-}
 
 const MAGIC: [u8; 8] = *b"RAFTBANK";
 const FIXED_BYTES: usize = 8 + 4 + 32 + 8 + 2 + 1;

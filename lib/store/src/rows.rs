@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `r` index u64, part u16 | a record of the log, see [`crate::record`]; guarded by its digest |
 //! | `o` | incarnation u64: the folder that these rows belong to |
+//! | `f` | index u64: the first record of this range; absent for 0 |
 //! | `h` | term u64, voted u8, vote u16: the hard state |
 //! | `m` | version u64; then for each member that was met: its number u16, incarnation u64 |
 //!
@@ -15,6 +16,7 @@ use raftbank_log::shape::Peers;
 
 pub(crate) const RECORD: u8 = b'r';
 pub(crate) const OWNER: u8 = b'o';
+pub(crate) const FIRST: u8 = b'f';
 pub(crate) const HARD: u8 = b'h';
 pub(crate) const MEMBERS: u8 = b'm';
 
@@ -60,6 +62,16 @@ pub(crate) fn seal_owner(incarnation: u64) -> Vec<u8> {
 /// The same read back.
 pub(crate) fn unseal_owner(value: &[u8]) -> Option<u64> {
     Some(u64::from_be_bytes(unseal(&[OWNER], value)?.try_into().ok()?))
+}
+
+/// The sealed index of a range's first record.
+pub(crate) fn seal_first(first: Index) -> Vec<u8> {
+    seal(&[FIRST], first.to_be_bytes().to_vec())
+}
+
+/// The same read back.
+pub(crate) fn unseal_first(value: &[u8]) -> Option<Index> {
+    Some(u64::from_be_bytes(unseal(&[FIRST], value)?.try_into().ok()?))
 }
 
 /// The sealed hard state.

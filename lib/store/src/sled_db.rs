@@ -6,7 +6,7 @@
 //!   the first write, because a write-back error is reported once per open file description;
 //! - no more than [`UNSYNCED_BYTES_MAX`] are written between two syncs: sled reuses a segment once its successor was
 //!   *written*, and a power cut must not find the old copy overwritten while the new one is only in the page cache;
-//! - recovery takes a failed read for the end of the log and zeroes the rest, so the file is read once beforehand;
+//! - recovery takes a failed read for the end of the log and zeroes the rest, so only copies are ever opened;
 //! - a write that fails late wakes nobody in sled, so somebody looks after those who wait: see [`crate::io_watchdog`].
 
 use crate::{counts, crashsafe, io_watchdog::IoWatchdog, quiet};
@@ -15,6 +15,7 @@ use std::{
     fs::{File, OpenOptions},
     io::{self, ErrorKind},
     ops::RangeBounds,
+    os::unix::fs::FileExt,
     path::{Path, PathBuf},
     thread,
     time::Duration,
@@ -24,7 +25,7 @@ use std::{
 pub(crate) const UNSYNCED_BYTES_MAX: usize = 4 << 20;
 
 /// sled's page cache. Its default is 1 GiB per database.
-const CACHE_BYTES: u64 = 64 << 20;
+const CACHE_BYTES: u64 = 8 << 20;
 /// Size of a segment of sled's file, the largest that it allows. A leaf page above a quarter of it would go to `blobs/`,
 /// which sled never syncs.
 const SEGMENT_BYTES: usize = 16 << 20;
@@ -37,9 +38,25 @@ const LOCK_PAUSE: Duration = Duration::from_millis(50);
 /// The readable side: cheap to clone, used from any thread.
 #[derive(Clone)]
 pub(crate) struct Tree {
-    db: sled::Db,
+    db: Db,
     config: sled::Config,
     dir: PathBuf,
+}
+
+/// Closing sled panics if its last sync fails. Nothing rests on that sync: all that was promised was synced before.
+#[derive(Clone)]
+struct Db(Option<sled::Db>);
+
+impl Db {
+    fn get(&self) -> &sled::Db {
+        self.0.as_ref().expect("it is taken only when dropped")
+    }
+}
+
+impl Drop for Db {
+    fn drop(&mut self) {
+        let _ = quiet::catch(|| self.0 = None);
+    }
 }
 
 /// The writable side: one per folder.
@@ -53,31 +70,50 @@ pub(crate) struct SledDb {
     unsynced_bytes: usize,
     /// Written since the last sync.
     dirty: bool,
+    is_durable: bool,
 }
 
 impl SledDb {
     /// Opens or makes sled's files in `sled_dir`. `data_dir` is only for messages.
     pub fn open(sled_dir: &Path, data_dir: &Path) -> Result<SledDb, StoreError> {
+        Self::open_as(sled_dir, data_dir, true)
+    }
+
+    /// Opens a throwaway copy, which is never synced.
+    pub fn open_scratch(sled_dir: &Path, data_dir: &Path) -> Result<SledDb, StoreError> {
+        Self::open_as(sled_dir, data_dir, false)
+    }
+
+    /// Closes and opens it, which is the only way to empty sled's cache.
+    pub fn reopen(self) -> Result<SledDb, StoreError> {
+        let (sled_dir, data_dir, is_durable) =
+            (self.handle_path.with_file_name(""), self.tree.dir.clone(), self.is_durable);
+        drop(self);
+        Self::open_as(&sled_dir, &data_dir, is_durable)
+    }
+
+    fn open_as(sled_dir: &Path, data_dir: &Path, is_durable: bool) -> Result<SledDb, StoreError> {
         let handle_path = sled_dir.join("db");
         let existing = handle_path.try_exists().map_err(|error| StoreError::io("reading", &handle_path, error))?;
         let handle = if existing {
             let handle = open_handle(&handle_path)?;
             // What a killed predecessor left in the page cache becomes durable before sled builds on it.
-            sync_handle(&handle, &handle_path)?;
-            check_readable(&handle).map_err(|error| StoreError::io("reading", &handle_path, error))?;
+            if is_durable {
+                sync_handle(&handle, &handle_path)?;
+            }
             remove_unfinished(sled_dir)?;
             Some(handle)
         } else {
             None
         };
         let config = config(sled_dir);
-        let db = open_locked(&config, data_dir)?;
+        let db = Db(Some(open_locked(&config, data_dir)?));
         // A fresh file: sled itself wrote its first page while opening; that write was not promised to anybody.
         let handle = match handle {
             Some(handle) => handle,
             None => open_handle(&handle_path)?,
         };
-        let watchdog = IoWatchdog::start(&db, &config)
+        let watchdog = IoWatchdog::start(db.get(), &config)
             .map_err(|error| StoreError::io("starting the maintenance thread for", sled_dir, error))?;
         let mut engine = SledDb {
             _watchdog: watchdog,
@@ -86,6 +122,7 @@ impl SledDb {
             handle_path,
             unsynced_bytes: 0,
             dirty: true,
+            is_durable,
         };
         engine.sync()?;
         Ok(engine)
@@ -125,7 +162,7 @@ impl SledDb {
             return Ok(());
         }
         self.tree.guard("flushing", |db| db.flush())?;
-        if !planted!(SyncDoesNothing) {
+        if self.is_durable && !planted!(SyncDoesNothing) {
             sync_handle(&self.handle, &self.handle_path)?;
         }
         self.dirty = false;
@@ -152,7 +189,7 @@ impl Tree {
     }
 
     fn guard<T>(&self, doing: &str, work: impl FnOnce(&sled::Db) -> sled::Result<T>) -> Result<T, StoreError> {
-        match quiet::catch(|| work(&self.db)) {
+        match quiet::catch(|| work(self.db.get())) {
             Ok(Ok(value)) => Ok(value),
             Ok(Err(error)) => Err(classify(doing, &self.dir, &self.config, error)),
             Err(message) => Err(gave_up(doing, &self.dir, &self.config, &message)),
@@ -182,8 +219,9 @@ pub fn sled_for_tests(data_dir: &Path) -> Result<sled::Db, StoreError> {
 
 /// Rows of a range; ends after the first error.
 pub(crate) struct Scan {
-    tree: Tree,
+    /// Dropped first, so that `tree` closes sled.
     iter: Option<sled::Iter>,
+    tree: Tree,
 }
 
 /// Key and value.
@@ -220,17 +258,21 @@ fn remove_unfinished(sled_dir: &Path) -> Result<(), StoreError> {
     if removed { crashsafe::sync_dir(sled_dir) } else { Ok(()) }
 }
 
-/// Reads the whole file. That finds bad sectors before sled does, and lets sled read from the page cache.
-fn check_readable(file: &File) -> io::Result<()> {
-    let (mut buffer, mut offset) = (vec![0; 1 << 20], 0);
-    loop {
-        match std::os::unix::fs::FileExt::read_at(file, &mut buffer, offset) {
-            Ok(0) => return Ok(()),
-            Ok(count) => offset += count as u64,
-            Err(error) if error.kind() == ErrorKind::Interrupted => {}
-            Err(error) => return Err(error),
+/// Reads sled's file in a directory, as sled does. This tells a lasting read error from corruption.
+pub(crate) fn check_readable(sled_dir: &Path) -> Result<(), StoreError> {
+    let path = sled_dir.join("db");
+    let read = || {
+        let (file, mut buffer, mut offset) = (File::open(&path)?, vec![0; 1 << 20], 0);
+        loop {
+            match file.read_at(&mut buffer, offset) {
+                Ok(0) => return Ok(()),
+                Ok(count) => offset += count as u64,
+                Err(error) if error.kind() == ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+            }
         }
-    }
+    };
+    read().map_err(|error| StoreError::io("reading", &path, error))
 }
 
 fn open_handle(path: &Path) -> Result<File, StoreError> {

@@ -1,6 +1,6 @@
 //! A log of real blocks, with what each of them changes: what a node would hand to its store.
 
-use raftbank_consensus::{Entry, Index, Record, Term, Write};
+use raftbank_consensus::{Entry, Index, Members, NodeId, Record, Term, Write};
 use raftbank_ledger::{
     Account, Amount, Asset, Author, Block, Day, Delta, Genesis, Hash, NodeName, Operation, Original, Outcome, Request,
     RequestId, State,
@@ -169,6 +169,13 @@ impl Chain {
         let block = Block::decode(record.entry.as_ref().unwrap()).unwrap();
         assert!(block.entries.iter().all(|entry| entry.outcome == Outcome::Committed), "{block:?}");
         record
+    }
+
+    /// Marks the last record as one that changes the members. The store does not compare that with the block.
+    pub fn change_members(&mut self) {
+        let learners = vec![NodeId(4 + self.last_index() as u16)];
+        let members = Members { voters: [1, 2, 3].map(NodeId).to_vec(), learners };
+        self.links.last_mut().unwrap().record.members = Some(Box::new(members));
     }
 
     /// Appends the no-op of a term.

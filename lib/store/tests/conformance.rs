@@ -1,5 +1,6 @@
 //! What every store must keep, checked on the one in memory and the one on disk with the same random histories.
 
+use crate::aged;
 use crate::common::{self, Chain};
 use proptest::prelude::*;
 use raftbank_consensus::{HardState, Index, NodeId, TermRun, Write};
@@ -36,18 +37,19 @@ impl Place for Memory {
     }
 }
 
-struct Disk(tempfile::TempDir);
+/// With `IS_SMALL`, ranges are sealed and the index flushes and merges all the time.
+struct Disk<const IS_SMALL: bool = false>(tempfile::TempDir);
 
-impl Place for Disk {
+impl<const IS_SMALL: bool> Place for Disk<IS_SMALL> {
     type S = SledStore;
     type R = SledReader;
-    fn create() -> Disk {
+    fn create() -> Self {
         let dir = tempfile::tempdir().unwrap();
         SledStore::create(dir.path(), &common::meta(), &common::genesis()).unwrap();
         Disk(dir)
     }
     fn open(&self) -> Result<(SledStore, SledReader, Opened), StoreError> {
-        SledStore::open(self.0.path(), &common::expected())
+        if IS_SMALL { aged::open(self.0.path()) } else { SledStore::open(self.0.path(), &common::expected()) }
     }
     fn kill(&self, store: SledStore) {
         drop(store);
@@ -130,6 +132,9 @@ impl Model {
             let request =
                 if value_bytes == 0 { self.chain.transfer("") } else { self.chain.put("some key", value_bytes) };
             self.chain.block(self.hard.term, vec![request]);
+            if self.chain.last_index().is_multiple_of(4) {
+                self.chain.change_members();
+            }
         }
     }
 
@@ -211,7 +216,7 @@ impl Model {
         assert_eq!(reader.log_node(1, u64::MAX).unwrap(), None);
     }
 
-    fn check_opened(&self, opened: &Opened) {
+    fn check_opened(&self, reader: &impl Reader, opened: &Opened) {
         assert_eq!(opened.durable.hard, self.hard);
         assert_eq!(opened.durable.terms, self.runs());
         assert_eq!(opened.durable.last_index, self.chain.last_index());
@@ -222,7 +227,9 @@ impl Model {
         let state = self.chain.state_at(self.applied);
         assert_eq!(opened.state.tip(), state.tip());
         assert_eq!(opened.state.log(), state.log());
-        assert!(opened.state.ids() == state.ids());
+        assert!(opened.state.archived().is_some() || opened.state.ids() == state.ids());
+        aged::assert_knows_ids(&self.chain, reader, opened);
+        assert_eq!(aged::stored(reader).unwrap(), self.chain.records(0));
         assert!(opened.state.accounts().eq(state.accounts()));
         assert!(opened.state.values().eq(state.values()));
         assert_eq!(opened.state.pendings(), state.pendings());
@@ -234,7 +241,7 @@ fn run<P: Place>(steps: &[Step]) {
     let place = P::create();
     let (mut store, mut reader, opened) = place.open().unwrap();
     let mut model = Model::new();
-    model.check_opened(&opened);
+    model.check_opened(&reader, &opened);
     // What no kill may take back of the state.
     let mut known = 0;
     for step in steps.iter().chain([&Step::Kill]) {
@@ -265,7 +272,7 @@ fn run<P: Place>(steps: &[Step]) {
                     model.applied
                 );
                 (model.applied, known) = (opened.applied, opened.applied);
-                model.check_opened(&opened);
+                model.check_opened(&reader, &opened);
             }
             other => store.write(&model.batch(other)).unwrap(),
         }
@@ -286,6 +293,18 @@ proptest! {
     #[test]
     fn sled_keeps_random_histories(steps in prop::collection::vec(step(), 0..40)) {
         run::<Disk>(&steps);
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: common::rounds(4, 200) as u32,
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
+    #[test]
+    fn sled_keeps_random_histories_across_ranges(steps in prop::collection::vec(step(), 20..60)) {
+        run::<Disk<true>>(&steps);
     }
 }
 
@@ -341,6 +360,7 @@ fn memory_refuses_contradictions() {
 #[test]
 fn sled_refuses_contradictions() {
     refuses_contradictions::<Disk>();
+    refuses_contradictions::<Disk<true>>();
 }
 
 /// A record that a follower disputes is cut off, and nothing comes in its place until a leader sends something else.

@@ -23,7 +23,7 @@ fn format_of(dir: &Path) -> u8 {
 }
 
 #[test]
-fn the_format_rises_with_the_first_level_record_and_not_before() {
+fn a_level_that_this_build_does_not_know_is_refused_as_newer() {
     for level in [2, 3] {
         let base = tempfile::tempdir().unwrap();
         create(base.path());
@@ -35,15 +35,13 @@ fn the_format_rises_with_the_first_level_record_and_not_before() {
         chain.small_block(1);
         store.write(&chain.append_batch(1)).unwrap();
         store.sync().unwrap();
-        assert_eq!(format_of(base.path()), 7, "0.2.0 still opens it");
         chain.block(1, vec![Request::raise_level(RequestId::parse("finalize").unwrap(), level)]);
         store.write(&chain.append_batch(2)).unwrap();
-        assert_eq!(format_of(base.path()), 8, "before the record is synced");
         store.write(&Batch { state: vec![chain.applied(1), chain.applied(2)], ..Batch::default() }).unwrap();
         store.close().unwrap();
         drop(reader);
         SledStore::renumber(base.path(), 5).unwrap();
-        assert_eq!(format_of(base.path()), 8);
+        assert_eq!(u32::from(format_of(base.path())), raftbank_store::FORMAT);
         match SledStore::open(base.path(), &common::expected()) {
             Ok((_, _, opened)) => assert_eq!((opened.state.level(), level), (2, 2)),
             Err(error) => {

@@ -47,6 +47,13 @@ unsafe extern "C" {
 /// As `pwrite(2)`.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn pwrite64(file: i32, bytes: *const u8, count: usize, offset: i64) -> isize {
+    // SAFETY: the caller's arguments, unchanged.
+    crate::syscalls::intercept_write(file, || unsafe { write_or_fail(file, bytes, count, offset) })
+}
+
+/// # Safety
+/// As `pwrite(2)`.
+unsafe fn write_or_fail(file: i32, bytes: *const u8, count: usize, offset: i64) -> isize {
     // SAFETY: the caller's file is open, and its bytes are readable.
     let (file, bytes) = unsafe { (BorrowedFd::borrow_raw(file), std::slice::from_raw_parts(bytes, count)) };
     let result = if is_due(file) {

@@ -1,8 +1,9 @@
 //! A process of its own that writes, and is killed or runs out of disk.
 
+use crate::aged;
 use crate::common::{self, Chain};
 use raftbank_consensus::{HardState, Write};
-use raftbank_store::{Batch, Reader, SledStore, Store};
+use raftbank_store::{Batch, Limits, Reader, SledStore, Store};
 use std::{
     io::{BufRead, BufReader, Write as _},
     path::Path,
@@ -11,13 +12,17 @@ use std::{
 
 /// Where the child works; the test does nothing without it.
 const CHILD_DIR: &str = "RAFTBANK_STORE_TEST_CHILD_DIR";
+/// If set, the child seals ranges and flushes the index all the time.
+const CHILD_SMALL: &str = "RAFTBANK_STORE_TEST_CHILD_SMALL";
 
 /// Not a test of its own: the other tests run it as a child. It writes blocks and prints the index of each once it is
 /// synced, until it is killed or an error ends it; then it prints `exit` with the error's exit code.
 #[test]
 fn child_writer() {
     let Some(dir) = std::env::var_os(CHILD_DIR) else { return };
-    let (mut store, reader, opened) = SledStore::open(Path::new(&dir), &common::expected()).unwrap();
+    let limits = if std::env::var_os(CHILD_SMALL).is_some() { aged::SMALL } else { Limits::default() };
+    let (mut store, reader, opened) =
+        SledStore::open_watched(Path::new(&dir), &common::expected(), limits, |_| ()).unwrap();
     let mut chain = Chain::new();
     let mut applied = opened.applied;
     let mut out = std::io::stdout();
@@ -70,11 +75,21 @@ fn synced(line: &str) -> Option<u64> {
 
 #[test]
 fn a_killed_writer_lost_nothing_it_had_synced() {
+    assert_eq!(kill_again_and_again("", 6), 0);
+}
+
+#[test]
+fn a_writer_that_is_killed_among_seals_and_flushes_lost_nothing_it_had_synced() {
+    assert!(kill_again_and_again(&format!("export {CHILD_SMALL}=1;"), common::rounds(4, 12)) >= 5);
+}
+
+/// Returns how many ranges were sealed.
+fn kill_again_and_again(shell: &str, rounds: u64) -> u64 {
     let base = tempfile::tempdir().unwrap();
     SledStore::create(base.path(), &common::meta(), &common::genesis()).unwrap();
-    let mut acknowledged = 0;
-    for round in 0..6 {
-        let mut writer = child("", base.path());
+    let (mut acknowledged, mut ranges) = (0, 0);
+    for round in 0..rounds {
+        let mut writer = child(shell, base.path());
         let lines = BufReader::new(writer.stdout.take().unwrap()).lines();
         let mut progress = 0;
         for line in lines {
@@ -97,8 +112,11 @@ fn a_killed_writer_lost_nothing_it_had_synced() {
         let records: Vec<_> = reader.walk(0, 1 << 20).map(Result::unwrap).collect();
         assert_eq!(records.len() as u64, opened.durable.last_index + 1);
         assert!(opened.notes.iter().any(|note| note.contains("did not shut down cleanly")));
+        assert!(aged::stored(&reader).unwrap() == records);
+        ranges = reader.log_usage().0;
         drop((store, reader));
     }
+    ranges
 }
 
 /// `ulimit -f` stands in for a full disk: the file cannot grow, and the signal for it is ignored.

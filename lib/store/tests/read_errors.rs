@@ -1,63 +1,102 @@
-//! A bad sector in sled's file: the start reports exit code 7, and once the sector reads again every record is there.
-//!
-//! This test binary defines `pread64`, so the standard library calls it instead of libc's.
-#![allow(unsafe_code)]
+//! Read errors during a start: it succeeds or reports exit code 7, and the next one finds every record.
 
+use crate::aged::{self, SMALL};
 use crate::common::{self, Chain};
-use raftbank_consensus::{HardState, NodeId, Write};
-use raftbank_store::{Reader, SledStore, Store};
+use crate::syscalls::{self, Op};
+use raftbank_consensus::{Index, Write};
+use raftbank_store::{Batch, Store};
 use rustix::io::Errno;
-use std::{fs, os::fd::BorrowedFd, path::PathBuf, sync::Mutex};
+use std::{
+    fs,
+    path::Path,
+    sync::mpsc,
+    time::{SystemTime, UNIX_EPOCH},
+};
+use tempfile::TempDir;
 
-/// Reads of this file that cover this offset fail.
-static BAD_SECTOR: Mutex<Option<(PathBuf, u64)>> = Mutex::new(None);
+const LAST: Index = 14;
 
-unsafe extern "C" {
-    fn __errno_location() -> *mut i32;
+/// As after a power cut: the last three records were acknowledged, but the watermark that says so was not synced.
+fn with_a_lagging_watermark(chain: &Chain) -> TempDir {
+    let dir = aged::directory(SMALL, chain, LAST - 3);
+    let (mut store, _, _) = aged::open(dir.path()).unwrap();
+    let synced = fs::read(dir.path().join("mark")).unwrap();
+    for from in LAST - 2..=LAST {
+        let writes = vec![Write::Splice { from, records: vec![chain.record(from)] }];
+        store.write(&Batch { writes, ..Batch::default() }).unwrap();
+        store.sync().unwrap();
+    }
+    drop(store);
+    fs::write(dir.path().join("mark"), synced).unwrap();
+    dir
 }
 
-/// # Safety
-/// As `pread(2)`.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn pread64(file: i32, bytes: *mut u8, count: usize, offset: i64) -> isize {
-    // SAFETY: the caller's file is open, and its buffer is writable.
-    let (fd, bytes) = unsafe { (BorrowedFd::borrow_raw(file), std::slice::from_raw_parts_mut(bytes, count)) };
-    let range = offset as u64..offset as u64 + count as u64;
-    let is_bad = BAD_SECTOR.lock().unwrap().as_ref().is_some_and(|(path, bad)| {
-        range.contains(bad) && fs::read_link(format!("/proc/self/fd/{file}")).is_ok_and(|link| link == *path)
-    });
-    match if is_bad { Err(Errno::IO) } else { rustix::io::pread(fd, bytes, range.start) } {
-        Ok(count) => count as isize,
-        Err(error) => {
-            // SAFETY: this thread's own errno.
-            unsafe { *__errno_location() = error.raw_os_error() };
-            -1
+/// Fails each read of the files that `is_hit` selects in turn: once, or with all later reads of that file.
+fn fail_each_read(original: &Path, chain: &Chain, written: SystemTime, every: u64, is_hit: fn(&Path) -> bool) {
+    for (is_lasting, every) in [(false, every), (true, every * common::rounds(3, 1))] {
+        for nth in (0..).step_by(every as usize) {
+            let (dir, (sender, receiver)) = (aged::copy_of(original), mpsc::channel());
+            fs::File::open(dir.path().join("mark")).unwrap().set_modified(written).unwrap();
+            let (mut reads, mut bad) = (0, None);
+            let watch = syscalls::watch(dir.path(), move |op, path| {
+                if op != Op::Read || !is_hit(path) {
+                    return Ok(());
+                }
+                reads += 1;
+                if reads == nth + 1 {
+                    sender.send(path.to_owned()).unwrap();
+                    bad = Some(path.to_owned());
+                    return Err(Errno::IO);
+                }
+                if is_lasting && bad.as_deref() == Some(path) { Err(Errno::IO) } else { Ok(()) }
+            });
+            let result = aged::open(dir.path()).map(|(_, _, opened)| opened.durable.last_index);
+            drop(watch);
+            let failed = receiver.try_recv().ok();
+            let case = format!("read {nth} of {failed:?}, lasting: {is_lasting}: {result:?}");
+            assert!(result.map_or_else(|error| error.exit_code() == 7, |last| last == LAST), "{case}");
+            aged::assert_recovers(dir.path(), chain, LAST, &case);
+            if failed.is_none() {
+                assert!(nth > 0, "no read was seen");
+                break;
+            }
         }
     }
 }
 
 #[test]
-fn a_bad_sector_stops_the_start_and_destroys_nothing() {
-    let base = tempfile::tempdir().unwrap();
-    let dir = base.path().join("data");
-    SledStore::create(&dir, &common::meta(), &common::genesis()).unwrap();
-    let (mut store, _, _) = SledStore::open(&dir, &common::expected()).unwrap();
-    let mut chain = Chain::new();
-    let requests = (0..20).map(|_| chain.put("key", 60_000)).collect();
-    chain.block(1, requests);
-    let mut batch = chain.append_batch(1);
-    batch.writes.insert(0, Write::Hard(HardState { term: 1, vote: Some(NodeId(1)) }));
-    store.write(&batch).unwrap();
-    store.close().unwrap();
+fn a_failed_read_of_any_file_is_never_corruption() {
+    let chain = aged::chain(LAST);
+    let dir = aged::directory(SMALL, &chain, LAST);
+    fail_each_read(dir.path(), &chain, SystemTime::now(), common::rounds(29, 1), |_| true);
+}
 
-    for offset in [0, 4_096, 600_000, 1_200_000] {
-        *BAD_SECTOR.lock().unwrap() = Some((dir.join("sled/db").canonicalize().unwrap(), offset));
-        let result = SledStore::open(&dir, &common::expected()).map(drop);
-        *BAD_SECTOR.lock().unwrap() = None;
-        let error = result.unwrap_err();
-        assert_eq!(error.exit_code(), 7, "offset {offset}: {error}");
-        assert!(error.to_string().contains("Input/output error"), "offset {offset}: {error}");
-    }
-    let (_store, reader, _) = SledStore::open(&dir, &common::expected()).unwrap();
-    assert!(reader.records(1, usize::MAX).unwrap() == chain.records(1), "records were lost");
+#[test]
+fn a_failed_read_during_a_rebuild_is_never_corruption() {
+    let chain = aged::chain(LAST);
+    let dir = aged::directory(SMALL, &chain, LAST);
+    fs::remove_dir_all(dir.path().join("index")).unwrap();
+    let is_of_a_range = |path: &Path| path.starts_with("ranges") || path.starts_with("scratch");
+    fail_each_read(dir.path(), &chain, SystemTime::now(), common::rounds(67, 1), is_of_a_range);
+}
+
+/// sled takes the failed read for the end of its log, and the watermark cannot contradict it.
+#[test]
+fn a_failed_read_beyond_the_watermark_loses_no_record() {
+    let chain = aged::chain(LAST);
+    let dir = with_a_lagging_watermark(&chain);
+    fail_each_read(dir.path(), &chain, UNIX_EPOCH, common::rounds(5, 1), |path| path == Path::new("sled/db"));
+}
+
+#[test]
+fn a_lasting_read_error_stops_the_start_and_destroys_nothing() {
+    let chain = aged::chain(LAST);
+    let dir = aged::directory(SMALL, &chain, LAST);
+    let is_bad = |op, path: &Path| op == Op::Read && path == Path::new("sled/db");
+    let watch = syscalls::watch(dir.path(), move |op, path| if is_bad(op, path) { Err(Errno::IO) } else { Ok(()) });
+    let error = aged::open(dir.path()).map(drop).unwrap_err();
+    drop(watch);
+    assert_eq!(error.exit_code(), 7, "{error}");
+    assert!(error.to_string().contains("Input/output error"), "{error}");
+    aged::assert_recovers(dir.path(), &chain, LAST, "once the file reads again");
 }

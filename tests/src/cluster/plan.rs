@@ -55,6 +55,14 @@ impl Plan {
         }
     }
 
+    /// Makes the nodes seal log ranges, flush, merge and evict after a few requests, as they do after millions.
+    #[must_use]
+    pub fn aging(mut self) -> Self {
+        let settings = [("RANGE_BYTES", "65536"), ("FLUSH_REQUESTS", "64")];
+        self.environment.extend(settings.map(|(key, value)| (format!("RAFTBANKD_STORAGE__{key}"), value.to_owned())));
+        self
+    }
+
     /// Like [`Plan::new`], with election timeouts so long that a busy machine does not depose the leader.
     pub fn stable(nodes: usize) -> Self {
         Self { timers: Some([50, 1_000, 2_000]), ..Self::new(nodes) }

@@ -46,6 +46,10 @@ struct Desk {
 }
 
 impl Ports for Desk {
+    fn lookup(&mut self, _: raftbank_node::Lookup) -> Option<raftbank_node::Event> {
+        unreachable!("nothing is evicted here")
+    }
+
     fn send(&mut self, to: NodeId, payload: Vec<u8>) {
         self.frames.push((to, payload));
     }

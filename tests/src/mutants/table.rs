@@ -10,6 +10,7 @@ pub fn hunters(bug: Bug) -> &'static [Hunter] {
     const CHANNEL: Hunter = Hunter::Tests("channel");
     const CONSENSUS: Hunter = Hunter::Tests("consensus");
     const DAEMON: Hunter = Hunter::Tests("daemon");
+    const INDEX: Hunter = Hunter::Tests("index");
     const LEDGER: Hunter = Hunter::Tests("ledger");
     const NODE: Hunter = Hunter::Tests("node");
     const RELAY: Hunter = Hunter::Tests("relay");
@@ -42,6 +43,8 @@ pub fn hunters(bug: Bug) -> &'static [Hunter] {
         | Bug::PromisesOfOldMembers => &[Core, Bank],
         // Rare in the simulators, and seen at once by hand.
         Bug::OlderTermCommit | Bug::TermUnbounded => &[CONSENSUS, Bank],
+        Bug::ForgottenId | Bug::StaleFilter | Bug::DroppedPosting | Bug::SnapshotOfAnotherHeight => &[INDEX],
+        Bug::StaleLookup => &[LEDGER, Bank],
         Bug::RecordsNotChecked => &[NODE, Bank],
         Bug::NoCheckQuorum | Bug::NoPreVote | Bug::FollowersOneBehind => &[Scenes, Bank],
         Bug::IdExpires

@@ -11,6 +11,7 @@ use raftbank_ledger::{AccountState, Request};
 use super::event::Event;
 use super::many;
 use super::operator::OPERATOR;
+use super::queries::Answered;
 use super::requests;
 use super::world::World;
 use crate::history::{Attempt, Fate, Sight, View};
@@ -128,6 +129,9 @@ impl World {
             let ids = self.ids();
             self.clients[at].home = self.kernel.dice.pick(&ids);
         }
+        if self.archiving.is_some() && self.kernel.dice.chance(200) {
+            self.query(at, self.clients[at].home, self.clients[at].next_id);
+        }
         let task = self.next_task(at);
         let timeout_us = self.kernel.dice.pick(&[200_000, 1_000_000, 3_000_000]);
         let client = &mut self.clients[at];
@@ -158,7 +162,7 @@ impl World {
         if let Some(open) = &client.open {
             return Task::Write(open.request.clone());
         }
-        if !client.old.is_empty() && self.kernel.dice.chance(60) {
+        if !client.old.is_empty() && self.kernel.dice.chance(if self.archiving.is_some() { 150 } else { 60 }) {
             let number = self.kernel.dice.below(client.old.len() as u64) as usize;
             let (request, fate) = client.old[number].clone();
             if self.kernel.dice.chance(500) {
@@ -245,6 +249,11 @@ impl World {
                 let sight = Sight::Account(account, Some(state));
                 self.sees(node, now_us, false, Some(height), sight);
             }
+            return Ok(());
+        }
+        if let Some((request, first)) = process.queries.remove(&token) {
+            let heights = first..=process.node.state().tip().height;
+            self.answered.push(Answered { node, request, reply, heights });
             return Ok(());
         }
         let Some(client) = process.tokens.remove(&token) else {

@@ -4,6 +4,7 @@ use std::rc::Rc;
 
 use raftbank_api::{NodeReply, NodeRequest};
 use raftbank_consensus::NodeId;
+use raftbank_ledger::Fetched;
 use raftbank_node::LinkChange;
 use raftbank_node::driver::Load;
 
@@ -38,6 +39,33 @@ pub enum Event {
         node: NodeId,
         epoch: u64,
         load: Load,
+    },
+    /// The machine's archive takes more blocks.
+    Flush {
+        node: NodeId,
+        epoch: u64,
+    },
+    /// The node learns of that.
+    Archived {
+        node: NodeId,
+        epoch: u64,
+        height: u64,
+    },
+    Fetched {
+        node: NodeId,
+        epoch: u64,
+        job: u64,
+        fetched: Fetched,
+    },
+    LookupFailed {
+        node: NodeId,
+        epoch: u64,
+    },
+    /// A read by id arrives.
+    Query {
+        node: NodeId,
+        epoch: u64,
+        request: NodeRequest,
     },
     Mined {
         node: NodeId,

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use raftbank_api::NodeReply;
+use raftbank_api::{NodeReply, NodeRequest};
 use raftbank_consensus::{NodeId, Timers, Write};
 use raftbank_ledger::{Block, Hash, Header, LEVEL_MAX, Members, NodeName, RequestId};
 use raftbank_node::driver::{Driver, Load, Ports};
-use raftbank_node::{Event, Node, NodeConfig, Notice, Now};
+use raftbank_node::fuzzing::Archive;
+use raftbank_node::{Event, Lookup, Node, NodeConfig, Notice, Now};
 use raftbank_proofs::Checkpoint;
 use raftbank_store::{
     Batch, Expected, MemoryDisk, MemoryImage, MemoryReader, MemoryStore, Meta, Opened, Reader, StoreError,
@@ -58,6 +59,8 @@ pub enum Asked {
     Say(NodeId, Vec<u8>),
     /// Read old records.
     Load(Load),
+    /// Read the archive.
+    Lookup(Lookup),
     /// Answer a client, after this many of the writes in the queue.
     Reply { token: u64, reply: NodeReply, last: bool, writes: usize },
     /// Search a nonce.
@@ -93,6 +96,11 @@ pub struct Desk {
 }
 
 impl Ports for Desk {
+    fn lookup(&mut self, lookup: Lookup) -> Option<Event> {
+        self.asked.push(Asked::Lookup(lookup));
+        None
+    }
+
     fn send(&mut self, to: NodeId, payload: Vec<u8>) {
         self.asked.push(Asked::Send(to, payload));
     }
@@ -159,6 +167,8 @@ pub struct Process {
     pub linked: Vec<bool>,
     /// Clients that wait for an answer: token to client.
     pub tokens: BTreeMap<u64, usize>,
+    /// Reads by id that wait for an answer, by token, with the height at which they came.
+    pub queries: BTreeMap<u64, (NodeRequest, u64)>,
     /// The token of a watcher, if there is one.
     pub watcher: Option<u64>,
     /// The newest token of an operator, if there is one.
@@ -195,6 +205,8 @@ pub struct Machine {
     pub id: NodeId,
     /// Survives the process.
     pub disk: MemoryDisk,
+    /// Survives the process, too. `None` until the first flush.
+    pub archive: Option<Archive>,
     /// Of the disk.
     pub incarnation: u64,
     /// Its name as a member.
@@ -241,6 +253,7 @@ impl Machine {
         Self {
             id,
             disk: charter.disk(id, &name),
+            archive: None,
             incarnation: 100 + u64::from(id.0),
             name,
             keys: vec![key],
@@ -298,7 +311,14 @@ impl Machine {
     /// The disk is damaged.
     pub fn start(&mut self, charter: &Charter, relays: usize, seed: u64, now_us: u64) -> Result<(), StoreError> {
         let expected = Expected { cluster_id: charter.genesis.hash(), node: self.name.clone() };
-        let (store, reader, opened) = self.disk.open(&expected)?;
+        let (store, reader, mut opened) = self.disk.open(&expected)?;
+        let height = opened.state.tip().height;
+        // The store may no longer know that the last archived blocks are committed. Then the archive is rebuilt.
+        self.archive.take_if(|archive| archive.height() > height);
+        if let Some(archive) = &self.archive {
+            let restored = archive.restore(&reader, height);
+            opened.state = restored.map_err(|violation| StoreError::corrupt(format!("its snapshot: {violation}")))?;
+        }
         let config = NodeConfig {
             id: self.id,
             name: self.name.clone(),
@@ -332,6 +352,7 @@ impl Machine {
             held_ticks: 0,
             linked: vec![false; relays],
             tokens: BTreeMap::new(),
+            queries: BTreeMap::new(),
             watcher: None,
             operator: None,
             flipped: false,

@@ -9,11 +9,15 @@
 //! faults are aimed at the leader. Clients write and read meanwhile. In the second phase everything heals, and the bank
 //! must serve every client, bring every machine up to date and resolve every unknown outcome, within a bound.
 //!
+//! In four banks of five the nodes evict their past, start from snapshots and depend on lookups that are slow or fail
+//! (`archive`), and clients also read by id (`queries`).
+//!
 //! In every third bank one bit in a hundred frames flips, and in some of them one member lies (`liar`).
 //!
 //! `observe.rs` says what must hold at every step, [`crate::history`] what must hold in the end. The same seed gives the
 //! same run, byte for byte. A finer simulator of consensus alone is [`crate::consensus_sim`].
 
+mod archive;
 mod client;
 mod counts;
 mod event;
@@ -25,6 +29,7 @@ mod many;
 mod observe;
 mod operator;
 mod process;
+mod queries;
 mod requests;
 mod run;
 #[cfg(test)]

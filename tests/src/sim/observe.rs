@@ -10,7 +10,7 @@
 //! - **A leader that hears no majority makes way**, and **a node that hears nobody does not raise its term** (check-quorum
 //!   and pre-vote, thesis §6.2 and §9.6).
 //! - **Signed heads** are those of the chain, see [`super::heads`].
-//! - **Nobody stops without a reason**: exit code 6 only where something was damaged, 7 only where a sync failed.
+//! - **Nobody stops without a reason**: exit code 6 only where something was damaged, 7 only where a sync or a lookup failed.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -142,7 +142,9 @@ impl World {
             violated!("{node:?} starts on a disk that was rolled back");
         }
         let epoch = machine.epoch;
+        self.counts.snapshot_starts += u64::from(machine.archive.is_some());
         self.kernel.line(format_args!("{node:?} starts"));
+        self.flush_later(node);
         self.observer.begins(node, now_us);
         let phase_us = self.kernel.dice.below(TICK_MS * 1_000);
         self.later(phase_us, Event::Tick { node, epoch });

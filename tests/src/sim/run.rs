@@ -156,11 +156,13 @@ fn judged(world: &mut World) -> Result<(), Violation> {
     let (summary, model) = judge(&longest, &world.history)?;
     let owes = |(name, state): &(String, AccountState)| state.balance < 0 && !name.starts_with("world");
     world.counts.owing += model.accounts_at(u64::MAX).into_iter().filter(owes).count() as u64;
-    for bytes in &longest {
-        let block = Block::decode(bytes).map_err(|error| Violation(error.to_string()))?;
-        world.only_what_was_asked(&block)?;
-        world.count_outcomes(&block);
+    let blocks: Result<Vec<Block>, _> = longest.iter().map(|bytes| Block::decode(bytes)).collect();
+    let blocks = blocks.map_err(|error| Violation(error.to_string()))?;
+    for block in &blocks {
+        world.only_what_was_asked(block)?;
+        world.count_outcomes(block);
     }
+    world.judge_queries(&blocks)?;
     world.kernel.trace.mix(&[summary.blocks, summary.requests, summary.committed, summary.unknown_found]);
     Ok(())
 }

@@ -3,6 +3,7 @@
 use raftbank_ledger::Engine;
 
 use super::World;
+use super::archive::SEEDS_WITHOUT_ARCHIVE;
 use crate::kernel::{assert_repeats, assert_seeds_hold, run_seed};
 
 /// What a few hundred seeds may miss by chance.
@@ -20,8 +21,16 @@ fn the_same_seed_is_the_same_run() {
 }
 
 #[test]
+fn the_same_seed_is_the_same_run_with_archives() {
+    let run = || run_seed::<World>(Engine::Raft, 4, true).unwrap_or_else(|failure| panic!("{failure}"));
+    let first = run();
+    assert!(first.counts.flushes > 0 && first.counts.snapshot_starts > 0, "{:?}", first.counts);
+    assert!(first == run(), "twice the same");
+}
+
+#[test]
 fn those_that_once_found_something_hold() {
-    for seed in [6, 14, 530, 687, 758, 4_909, 5_799, 7_936, 21_744, 12_080, 27_980, 37_071] {
+    for seed in SEEDS_WITHOUT_ARCHIVE {
         run_seed::<World>(Engine::Raft, seed, false).unwrap_or_else(|failure| panic!("{failure}"));
     }
 }

@@ -9,6 +9,7 @@ use raftbank_ledger::{Engine, Genesis, LEVEL_MAX, LEVEL_MIN, Members};
 use raftbank_node::{self as node, LinkChange, Notice};
 use raftbank_store::{Reader, Store};
 
+use super::archive::Archiving;
 use super::client::Client;
 use super::counts::Counts;
 use super::event::Event;
@@ -17,6 +18,7 @@ use super::liar::Liar;
 use super::machine::{Asked, Charter, Machine, TICK_MS};
 use super::observe::Observer;
 use super::operator::Operator;
+use super::queries::Answered;
 use super::requests::genesis;
 use super::upgrade::{Upgrade, level_written};
 use crate::history::History;
@@ -37,7 +39,11 @@ pub struct World {
     pub(super) operator: Operator,
     pub(super) upgrade: Upgrade,
     pub(super) faults: Option<Faults>,
+    /// `None`: nothing is ever evicted.
+    pub(super) archiving: Option<Archiving>,
     pub(super) clients: Vec<Client>,
+    /// The reads by id so far.
+    pub(super) answered: Vec<Answered>,
     /// A member that lies.
     pub(super) liar: Option<Liar>,
     /// It has broken a promise.
@@ -96,7 +102,9 @@ impl World {
             operator: Operator::default(),
             upgrade: Upgrade::default(),
             faults: None,
+            archiving: Archiving::draw(seed),
             clients: Vec::new(),
+            answered: Vec::new(),
             liar: None,
             betrayed: false,
             asked: BTreeSet::new(),
@@ -157,6 +165,11 @@ impl World {
             | Event::SyncDone { node, epoch }
             | Event::MarkDue { node, epoch }
             | Event::Loaded { node, epoch, .. }
+            | Event::Flush { node, epoch }
+            | Event::Archived { node, epoch, .. }
+            | Event::Fetched { node, epoch, .. }
+            | Event::LookupFailed { node, epoch }
+            | Event::Query { node, epoch, .. }
             | Event::Mined { node, epoch, .. }
             | Event::Gathered { node, epoch, .. }
             | Event::Link { node, epoch, .. }
@@ -235,12 +248,16 @@ impl World {
         let (epoch, now) = (machine.epoch, machine.now(now_us));
         let Some(process) = machine.process.as_mut() else { return Ok(()) };
         // As the daemon does: what wakes a node that is at rest comes after the ticks that it has slept through.
-        if !matches!(event, Event::Tick { .. } | Event::MarkDue { .. }) {
+        if !matches!(event, Event::Tick { .. } | Event::MarkDue { .. } | Event::Flush { .. }) {
             (0..std::mem::take(&mut process.held_ticks)).for_each(|_| process.driver.tick(now));
         }
         match event {
             Event::Turn { .. } => return self.turn(node),
             Event::Tick { .. } => {
+                if process.node.is_paused() {
+                    // It handles nothing meanwhile, like a stopped process.
+                    self.observer.begins(node, now_us);
+                }
                 let ticked = self.observer.ticks(&process.node, node, now_us);
                 process.held_ticks += 1;
                 let sleeps = process.held_ticks <= process.driver.quiet_ticks(&process.node);
@@ -277,6 +294,22 @@ impl World {
                     Err(error) => violated!("{node:?} cannot read its records: {error}"),
                 };
                 process.driver.push(node::Event::Loaded { peer: load.peer, from: load.from, records });
+            }
+            Event::Flush { .. } => return self.flush(node),
+            Event::Archived { height, .. } => process.driver.push(node::Event::Archived { height }),
+            Event::Fetched { job, fetched, .. } => {
+                self.counts.stale_lookups += u64::from(Some(fetched.as_of) < process.node.state().archived());
+                process.driver.push(node::Event::Fetched { job, fetched });
+            }
+            Event::LookupFailed { .. } => {
+                self.lookup_failed(node);
+                return Ok(());
+            }
+            Event::Query { request, .. } => {
+                let token = self.next_token;
+                self.next_token += 1;
+                process.queries.insert(token, (request.clone(), process.node.state().tip().height));
+                process.driver.push(node::Event::Api { token, request });
             }
             Event::Mined { job, nonce, .. } => {
                 self.counts.mined += 1;
@@ -335,7 +368,6 @@ impl World {
             let Some(process) = machine.process.as_mut() else { return Ok(()) };
             process.driver.step(&mut process.node, || now);
             let ended = process.driver.perform(&mut process.desk);
-            let idle = process.driver.is_idle();
             let (_, _, term) = process.node.role();
             let applied = process.node.applied();
             self.kernel.trace.mix(&[now_us, u64::from(node.0), term, applied]);
@@ -344,7 +376,7 @@ impl World {
                 self.kernel.line(format_args!("{node:?} ends with {}: {}", ended.exit_code, ended.reason));
                 return self.ended(node, ended.exit_code, &ended.reason);
             }
-            if idle {
+            if self.machine(node).process.as_ref().is_none_or(|process| process.driver.is_idle()) {
                 break;
             }
         }
@@ -388,6 +420,7 @@ impl World {
                     let delay_us = self.kernel.dice.range(100, 5_000);
                     self.later(delay_us, Event::Loaded { node, epoch, load });
                 }
+                Asked::Lookup(lookup) => self.look_up(node, lookup)?,
                 Asked::Reply { token, reply, last, writes } => {
                     let replied = self.replied(node, token, reply, last, writes);
                     self.judged(replied)?;

@@ -103,7 +103,7 @@ pub async fn run(options: Options) -> Result<Report> {
 async fn round(engine: Engine, seed: u64, time: Duration, disks: bool, report: &mut Report) -> Result<String> {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let nodes = if rng.random_bool(0.3) { 5 } else { 3 };
-    let mut plan = Plan { engine, ..Plan::new(nodes) };
+    let mut plan = Plan { engine, ..Plan::new(nodes).aging() };
     // Most transfers succeed and some are refused: both are outcomes.
     plan.balance = 20_000;
     let mut hands = Hands::new(plan, disks).await?;

@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use raftbank_tests::ask::{heal, partition};
 use raftbank_tests::cluster::{PATIENCE, Plan};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{Api, transfer};
 
@@ -90,6 +90,35 @@ async fn the_greeting_and_hashes_are_opt_in() {
     let hash = api.get(&format!("/v1/blocks/{height}")).json["hash"].as_str().unwrap().to_owned();
     assert_eq!(resumed.event().unwrap(), (String::new(), format!("{height}-0-{hash}"), data));
     assert_eq!(resume(&api, &format!("{height}-0")).event().unwrap().1, format!("{height}-0-{hash}"));
+}
+
+#[tokio::test]
+async fn old_blocks_that_are_read_ahead_have_the_events_of_the_live_stream() {
+    let mut api = Api::start(Plan::new(1)).await;
+    let first = api.height() + 1;
+    let mut live = Stream::open(&api, "", "").accepted();
+    let mut heard = Vec::new();
+    for round in 0..2 {
+        let hold = json!({ "from": "a0", "to": "a1", "amount": "7", "expires_in_s": 1 });
+        (0..2).for_each(|number| _ = api.commit("/v1/holds", &format!("hold-{round}-{number}"), &hold));
+        let mut expired = 0;
+        while expired < 2 {
+            heard.push(live.event().unwrap());
+            expired += usize::from(heard.last().unwrap().2["verb"] == "expire");
+        }
+        for number in 0..200 {
+            pay(&api, &format!("pay-{round}-{number}"));
+            heard.push(live.event().unwrap());
+        }
+    }
+    // The gateway forgets the blocks that it has read when it watches the node anew.
+    drop(live);
+    api.cluster.stop_node(0).await.unwrap();
+    api.cluster.start_node(0).unwrap();
+    api.cluster.leader().await.unwrap();
+    pay(&api, "later");
+    let mut old = Stream::open(&api, &format!("?from={first}"), "").accepted();
+    assert_eq!(Vec::from_iter(heard.iter().map(|_| old.event().unwrap())), heard);
 }
 
 #[tokio::test]

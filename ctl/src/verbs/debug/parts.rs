@@ -1,13 +1,14 @@
 //! What goes into a bundle, part by part. Each has its own deadline and says why it cannot be had.
 
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Write as _;
 use std::fs;
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use raftbank_client::bodies::StatusBody;
 use raftbank_client::{ApiError, NodeClient};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -15,7 +16,7 @@ use toml::Table;
 
 use crate::local::command::{self, Ran};
 use crate::local::{files, in_time, people};
-use crate::output::{to_object, versioned};
+use crate::output::versioned;
 use crate::verbs::doctor::{self, View};
 
 /// A longer part is cut, in bytes.
@@ -82,7 +83,9 @@ async fn asked(view: &View, limit: Duration) -> Vec<Part> {
     // The head of the log tree that a majority has signed: hashes and signatures. There may be none yet.
     let signed = node.within(limit.min(CHECKPOINT_WAIT));
     let (status, checkpoint) = tokio::join!(node.status(), signed.checkpoint(0));
-    let status = status.map_err(told).and_then(|status| pretty(&versioned(to_object(StatusBody::from(&status)))));
+    let storage = view.storage.as_ref().and_then(|storage| storage.as_ref().ok());
+    let status =
+        status.map_err(told).and_then(|status| pretty(&versioned(crate::verbs::status::as_json(&status, storage))));
     let diagnosis = view.diagnosis.as_ref().map_err(Clone::clone).and_then(|diagnosis| {
         shown(diagnosis, |object| object["cluster_id"] = json!(hex::encode(diagnosis.cluster_id)))
     });
@@ -196,34 +199,37 @@ fn environment(view: &View) -> String {
 
 /// Names, sizes, modes and owners of what is in a folder; no contents.
 fn listing(dir: &Path) -> Result<String, String> {
-    let (mut text, mut left) = (String::new(), ENTRIES_MAX);
-    list(dir, Path::new("."), DEPTH_MAX, &mut left, &mut text)
-        .map_err(|error| format!("{}: {error}", dir.display()))?;
-    if left == 0 {
-        let _ = writeln!(text, "(truncated after {ENTRIES_MAX} entries)");
-    }
-    Ok(text)
-}
-
-fn list(dir: &Path, shown: &Path, depth: usize, left: &mut usize, text: &mut String) -> std::io::Result<()> {
-    let mut entries: Vec<_> = fs::read_dir(dir)?.take(ENTRIES_MAX).collect::<Result<_, _>>()?;
-    entries.sort_by_key(fs::DirEntry::file_name);
-    for entry in entries {
-        if *left == 0 {
-            return Ok(());
+    // Breadth first, so that the many files of sealed ranges and index segments do not crowd out the rest.
+    let (mut rows, mut queue) = (BTreeMap::new(), VecDeque::from([(PathBuf::from("."), DEPTH_MAX)]));
+    while let Some((shown, depth)) = queue.pop_front() {
+        let entries = match fs::read_dir(dir.join(&shown)) {
+            Ok(entries) => entries,
+            Err(error) if depth == DEPTH_MAX => return Err(format!("{}: {error}", dir.display())),
+            // What may not be seen is told by its mode.
+            Err(_) => continue,
+        };
+        let mut entries = Vec::from_iter(entries.map_while(Result::ok).take(ENTRIES_MAX - rows.len()));
+        // The active range first: `sled` sorts behind `index` and `ranges`.
+        entries.sort_by_key(|entry| Reverse(entry.file_name()));
+        for entry in entries {
+            let Ok(meta) = entry.metadata() else { continue };
+            let path = shown.join(entry.file_name());
+            if meta.is_dir() && depth > 0 {
+                queue.push_back((path.clone(), depth - 1));
+            }
+            rows.insert(path, meta);
         }
-        *left -= 1;
-        let Ok(meta) = entry.metadata() else { continue };
-        let path = shown.join(entry.file_name());
+    }
+    let mut text = String::new();
+    for (path, meta) in &rows {
         let (mode, owner, group) = (meta.mode() & 0o7777, people::user(meta.uid()), people::group(meta.gid()));
         let kind = if meta.is_dir() { "d" } else { "-" };
         let _ = writeln!(text, "{kind} {mode:04o} {owner}:{group} {:>12} {}", meta.len(), path.display());
-        if meta.is_dir() && depth > 0 {
-            // What may not be seen is told by its mode.
-            let _ = list(&entry.path(), &path, depth - 1, left, text);
-        }
     }
-    Ok(())
+    if rows.len() == ENTRIES_MAX {
+        let _ = writeln!(text, "(truncated after {ENTRIES_MAX} entries)");
+    }
+    Ok(text)
 }
 
 /// Free space of the data folder's file system, and its mount.
@@ -378,5 +384,16 @@ mod tests {
         let text = listing(dir.path()).expect("listed");
         assert!(text.contains("./sled/db") && text.contains(" 6 ") && !text.contains("s3cret"), "{text}");
         assert!(listing(&dir.path().join("missing")).is_err());
+    }
+
+    #[test]
+    fn many_sealed_ranges_do_not_crowd_the_active_one_out_of_the_listing() {
+        let dir = tempfile::tempdir().expect("a directory");
+        for name in (0..super::ENTRIES_MAX).map(|first| format!("ranges/{first}")).chain(["sled/blobs".to_owned()]) {
+            std::fs::create_dir_all(dir.path().join(name)).expect("made");
+        }
+        let text = listing(dir.path()).expect("a listing");
+        assert!(text.contains("./sled/blobs") && text.ends_with("entries)\n"), "{text}");
+        assert_eq!(text.lines().count(), super::ENTRIES_MAX + 1);
     }
 }

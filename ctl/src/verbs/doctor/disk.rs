@@ -1,7 +1,7 @@
 //! The disk under the data folder: what kind it is, how it is mounted, what is left of it, how long a sync takes.
 
 use std::fs::{self, File};
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -20,6 +20,10 @@ const FREE_BYTES_PROBLEM: u64 = 64 << 20;
 const FREE_BYTES_WARNING: u64 = 1 << 30;
 /// The same in percent of the file system.
 const FREE_PERCENT_WARNING: u64 = 10;
+/// What a start needs beyond the copy of the active log range.
+const START_SPARE_BYTES: u64 = 32 << 20;
+/// The first data format with log ranges and an index.
+const RANGES_FORMAT: u32 = 9;
 /// So many syncs are measured, as long as there is time.
 const SYNCS: usize = 16;
 /// A disk that takes longer makes each block wait.
@@ -145,7 +149,31 @@ fn space(view: &View, dir: &Path) -> Option<Finding> {
     });
     let told = view.diagnosed().and_then(|diagnosis| diagnosis.folder);
     let FolderFigures { free_bytes: free, total_bytes: total, .. } = told.or(seen)?;
-    Some(room(free, total))
+    let (general, start) = (room(free, total), view.data_dir().and_then(|dir| room_to_start(dir, free)));
+    Some(start.filter(|start| start.level >= general.level).unwrap_or(general))
+}
+
+/// A start works on a copy of the active log range, and a conversion also builds the index. A node without the room for
+/// that keeps running, but does not come back. `None` if there is room, or this user cannot tell.
+fn room_to_start(dir: &Path, free: u64) -> Option<Finding> {
+    let check = "disk.space";
+    // After an interrupted start, `sled` is an unfinished copy.
+    let log = fs::metadata(dir.join("sled.previous/db")).or_else(|_| fs::metadata(dir.join("sled/db"))).ok()?.len();
+    let mut format = [0; 4];
+    File::open(dir.join("meta")).ok()?.read_exact_at(&mut format, 8).ok()?;
+    let is_converted = u32::from_be_bytes(format) >= RANGES_FORMAT;
+    let needed = START_SPARE_BYTES + if is_converted { log } else { log / 2 * 3 };
+    if free >= needed {
+        return None;
+    }
+    let (free, needed) = (bytes(free), bytes(needed));
+    Some(if is_converted {
+        let message = format!("{free} free, but the next start needs {needed} to copy the active log range");
+        Finding::problem(check, message, "free up space or move to a larger disk before the node restarts")
+    } else {
+        let message = format!("{free} free, but converting the data directory to the current format needs {needed}");
+        Finding::warning(check, message, "free up space or move to a larger disk before you upgrade this node")
+    })
 }
 
 /// A disk without inodes is as good as full, whatever space it has. `total` is 0 where they are made as they are needed.
@@ -229,7 +257,7 @@ fn measure(dir: &Path, limit: Duration) -> Result<Vec<Duration>, Errno> {
     let begun = Instant::now();
     let mut times = Vec::with_capacity(SYNCS);
     for number in 0..SYNCS as u64 {
-        std::os::unix::fs::FileExt::write_all_at(&file, &[0x5a; 4_096], number * 4_096).map_err(number_of)?;
+        file.write_all_at(&[0x5a; 4_096], number * 4_096).map_err(number_of)?;
         let started = Instant::now();
         file.sync_data().map_err(number_of)?;
         times.push(started.elapsed());
@@ -258,7 +286,29 @@ mod tests {
     use raftbank_api::Level;
     use rustix::io::Errno;
 
-    use super::{inodes, judge, kind, measure, mount_of, room, unmeasured};
+    use super::{inodes, judge, kind, measure, mount_of, room, room_to_start, unmeasured};
+
+    #[test]
+    fn free_space_must_cover_the_next_start() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let level = |free_mib: u64| room_to_start(dir.path(), free_mib << 20).map(|finding| finding.level);
+        let format = |format: u32| {
+            let meta = [b"RAFTBANK".as_slice(), &format.to_be_bytes()].concat();
+            std::fs::write(dir.path().join("meta"), meta).expect("written");
+        };
+        let log = |name: &str, mib: u64| {
+            std::fs::create_dir(dir.path().join(name)).expect("made");
+            std::fs::File::create(dir.path().join(name).join("db")).expect("made").set_len(mib << 20).expect("sized");
+        };
+        assert_eq!(level(0), None, "before --init");
+        log("sled", 100);
+        format(7);
+        assert_eq!((level(181), level(182)), (Some(Level::Warning), None));
+        format(9);
+        assert_eq!((level(131), level(132)), (Some(Level::Problem), None));
+        log("sled.previous", 200);
+        assert_eq!((level(231), level(232)), (Some(Level::Problem), None));
+    }
 
     #[test]
     fn room_is_judged_by_bytes_and_percent() {

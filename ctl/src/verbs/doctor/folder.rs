@@ -16,6 +16,9 @@ use crate::local::people;
 const REASON_BYTES_MAX: u64 = 1_000;
 /// The user of the packaged unit.
 const USER: &str = "raftbank";
+/// The files and directories that a node writes to.
+const FILES: [&str; 11] =
+    ["meta", "mark", "join", "sled", "sled/db", "sled.previous", "ranges", "index", "scratch", "scrub", "corrupt"];
 
 /// Looks at folder and socket.
 pub fn check(view: &View) -> Vec<Finding> {
@@ -93,7 +96,7 @@ fn owner(view: &View, dir: &Path, meta: &Metadata) -> Option<Finding> {
     let check = "data.owner";
     let owner = people::user(meta.uid());
     let expected = if view.is_packaged() && view.place.instance.is_none() { USER } else { owner.as_str() };
-    let foreign = ["meta", "mark", "join", "sled", "sled/db", "corrupt"].iter().find_map(|name| {
+    let foreign = FILES.iter().find_map(|name| {
         let uid = fs::symlink_metadata(dir.join(name)).ok()?.uid();
         (uid != meta.uid()).then(|| (dir.join(name), people::user(uid)))
     });

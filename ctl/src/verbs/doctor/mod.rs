@@ -9,6 +9,7 @@ mod config;
 mod disk;
 mod folder;
 mod relay;
+pub mod scrub;
 #[cfg(test)]
 mod tests;
 mod units;
@@ -21,6 +22,7 @@ use raftbank_api::{FailKind, Finding, Level};
 use raftbank_client::bodies::FindingBody;
 use serde_json::{Value, json};
 
+pub use self::disk::bytes;
 pub use self::view::{ConfigArgs, View};
 use crate::context::Context;
 use crate::failure::Failure;
@@ -65,7 +67,8 @@ pub async fn examine(view: Arc<View>) -> Vec<Finding> {
         units::check(&view),
     );
     let cluster = cluster::check(&view, cluster_id.as_deref());
-    [config, folder, disk, clock, relay, cluster, units].concat()
+    let scrub = Vec::from_iter(scrub::check(&view, scrub::now_ms()));
+    [config, scrub, folder, disk, clock, relay, cluster, units].concat()
 }
 
 /// What there is to say of files; that their disk hangs, if it does.

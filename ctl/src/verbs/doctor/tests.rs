@@ -7,9 +7,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raftbank_api::{Diagnosis, Finding, Level, MemberDiagnosis, RelayDiagnosis, RelayStatusReply};
+use raftbank_api::{
+    ApiError, Diagnosis, FailKind, Finding, Level, MemberDiagnosis, RelayDiagnosis, RelayStatusReply, Scrub,
+    StorageReply, UNSUPPORTED,
+};
 
-use super::{View, as_json, as_text, clock, cluster, examine, folder};
+use super::{View, as_json, as_text, clock, cluster, examine, folder, scrub};
 use crate::args::Format;
 use crate::local::absent::Why;
 use crate::local::files::{GenesisFile, NodeFile};
@@ -26,6 +29,7 @@ fn view(dir: &Path) -> View {
         node: Ok(node),
         genesis: None,
         diagnosis: Err("nobody".to_owned()),
+        storage: None,
         why: None,
         relay_config: dir.join("relayd.toml"),
         relay_socket: dir.join("relay.sock"),
@@ -164,4 +168,37 @@ fn findings_are_told_alike_to_people_and_scripts() {
     assert_eq!(lines[3], "                   -> do this");
     assert_eq!(lines.last(), Some(&"1 problem, 0 warnings"));
     assert_eq!(as_json(&findings[..1])["ok"], true);
+}
+
+#[test]
+fn a_scrub_is_overdue_after_two_intervals_and_an_hour() {
+    const HOUR_MS: u64 = 3_600_000;
+    const NOW_MS: u64 = 1_000 * HOUR_MS;
+    let check = |storage: Result<StorageReply, ApiError>, uptime_ms| {
+        let diagnosis = Ok(Diagnosis { uptime_ms, ..Diagnosis::default() });
+        scrub::check(&View { diagnosis, storage: Some(storage), ..view(Path::new("/nowhere")) }, NOW_MS)
+    };
+    let aged = |age_ms: Option<u64>| StorageReply {
+        last_scrub: age_ms.map(|age_ms| Scrub { finished_ms: NOW_MS - age_ms, bytes: 5 << 20, corrupt_snapshots: 0 }),
+        scrub_interval_ms: 24 * HOUR_MS,
+        ..StorageReply::default()
+    };
+    let level = |age_ms, uptime_ms| check(Ok(aged(age_ms)), uptime_ms).unwrap().level;
+    assert_eq!(level(Some(49 * HOUR_MS), NOW_MS), Level::Ok);
+    assert_eq!(level(Some(49 * HOUR_MS + 1), 0), Level::Warning);
+    assert_eq!(level(None, 49 * HOUR_MS), Level::Note);
+    assert_eq!(level(None, 49 * HOUR_MS + 1), Level::Warning);
+
+    let last_scrub = Some(Scrub { finished_ms: NOW_MS, bytes: 1 << 20, corrupt_snapshots: 2 });
+    let repaired = check(Ok(StorageReply { last_scrub, ..aged(None) }), 0).unwrap();
+    assert_eq!(repaired.level, Level::Warning);
+    assert!(repaired.message.ends_with("corrupt snapshots removed: 2"), "{repaired:?}");
+
+    let running = StorageReply { scrubbing_bytes: Some(2 << 20), ..aged(Some(3 * HOUR_MS)) };
+    let text = "finished 3 h ago, 5 MiB read, no corruption; running now, 2 MiB read so far";
+    assert_eq!(scrub::describe(&running, NOW_MS), text);
+    assert!(scrub::describe(&aged(Some(0)), NOW_MS - 1).starts_with("finished 0 s ago"), "the clock went back");
+
+    assert_eq!(check(Err(ApiError::new(FailKind::Usage, UNSUPPORTED, "too old")), 0), None);
+    assert_eq!(check(Err(ApiError::new(FailKind::Internal, "disk", "EIO")), 0).unwrap().level, Level::Note);
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use raftbank_api::{Diagnosis, Finding, RelayDiagnosis};
+use raftbank_api::{Diagnosis, Finding, RelayDiagnosis, StorageReply};
 use raftbank_client::{ApiError, NodeClient, RelayClient};
 
 use crate::context::Context;
@@ -43,6 +43,8 @@ pub struct View {
     pub genesis: Option<Result<GenesisFile, Unseen>>,
     /// What the node says of itself.
     pub diagnosis: Result<Diagnosis, String>,
+    /// What it says of its data directory, once it was asked.
+    pub storage: Option<Result<StorageReply, ApiError>>,
     /// Why it does not answer.
     pub why: Option<Why>,
     /// The relay's configuration.
@@ -69,7 +71,8 @@ impl View {
         let mut view = read.unwrap_or_else(|silent| Self::unread(args, socket, relay_socket, &silent));
         let node = NodeClient::new(&view.place.socket, total / 2);
         let relay = RelayClient::new(&view.relay_socket, total / 2);
-        let (diagnosis, relay_diagnosis) = tokio::join!(node.diagnose(), relay.diagnose());
+        let (diagnosis, storage, relay_diagnosis) = tokio::join!(node.diagnose(), node.storage(), relay.diagnose());
+        view.storage = Some(storage);
         let told = |error: ApiError| error.message;
         (view.diagnosis, view.relay_diagnosis) = (diagnosis.map_err(told), relay_diagnosis.map_err(told));
         if view.diagnosis.is_err() {
@@ -113,6 +116,7 @@ impl View {
             node: Err(unseen(place.config.as_deref().unwrap_or(&place.socket))),
             genesis: None,
             diagnosis: Err(String::new()),
+            storage: None,
             why: None,
             relay: Err(unseen(&relay_config)),
             relay_asked: args.relay_config.is_some(),

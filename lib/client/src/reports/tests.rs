@@ -13,12 +13,12 @@ use super::{Posting, add_up, differs, post};
 use crate::Moved;
 use crate::bodies::PostingBody;
 
-fn account(name: &str) -> Account {
+pub(super) fn account(name: &str) -> Account {
     Account::parse(name).expect("an account")
 }
 
 /// Block 0 with 100 for `a`, and a block with a few requests.
-fn blocks() -> Vec<Block> {
+pub(super) fn blocks() -> Vec<Block> {
     let genesis = Genesis {
         name: "test".into(),
         salt: "salt".into(),
@@ -129,7 +129,7 @@ fn a_balance_that_does_not_add_up_is_corruption() {
     assert!(error.message.contains("0.66 EUR") && error.message.contains("0.65"), "{}", error.message);
 }
 
-fn amount(value: u64) -> Money {
+pub(super) fn amount(value: u64) -> Money {
     Amount::new(value).expect("an amount").into()
 }
 
@@ -138,7 +138,7 @@ fn leg(from: &str, to: &str, value: u64, memo: &str) -> Leg {
 }
 
 /// Executes a block on top of these, and what it leaves.
-fn push(state: &mut State, time_ms: u64, operations: Vec<(String, Operation)>) -> Block {
+pub(super) fn push(state: &mut State, time_ms: u64, operations: Vec<(String, Operation)>) -> Block {
     let request = |(id, operation): (String, Operation)| {
         Request::new(RequestId::parse(&id).expect("an id"), operation).expect("a request")
     };

@@ -82,7 +82,23 @@ pub(crate) struct Effects {
     pub returned: BTreeMap<RequestId, Returned>,
 }
 
+/// What a replayed block changed.
+#[derive(Clone, Debug, Default)]
+pub struct Touched {
+    /// The accounts that changed, each with its state before the block.
+    pub accounts: Vec<(Account, Option<AccountState>)>,
+    /// The holds that were posted, voided or expired.
+    pub finished_holds: Vec<RequestId>,
+    /// The payments that were refunded.
+    pub refunded: Vec<RequestId>,
+}
+
 impl Effects {
+    /// The holds that the block posts, voids or expires.
+    pub fn finished_holds(&self) -> impl Iterator<Item = &RequestId> {
+        self.pendings.rows.iter().filter(|(_, hold)| !hold.is_open()).map(|(id, _)| id)
+    }
+
     /// The accounts that change, with their new state.
     pub fn changed(&self) -> impl Iterator<Item = (&Account, &Slot, AccountState)> {
         let changed = self.accounts.rows().iter().filter(|(_, slot)| slot.is_changed);

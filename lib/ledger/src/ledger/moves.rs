@@ -105,6 +105,7 @@ impl Run<'_> {
         };
         let below = || self.under.iter().rev().find_map(|below| below.effects.returned.get(id));
         let before = self.returned.get(id).or_else(below).or_else(|| self.ledger.registry.returned.get(id));
+        let before = before.or_else(|| self.fetched.found.get(id)?.refund.as_ref());
         let before = before.filter(|_| !planted!(ReversalNotCounted)).map_or(0, |returned| returned.amount);
         let part = returned::part(operation, amount);
         if part > went - before {

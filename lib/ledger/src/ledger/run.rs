@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use super::{Effects, Executed, IdRecord, Ledger, Place, Slot};
 use crate::accounts::AccountState;
 use crate::amount::{BALANCE_MAX, Balance};
+use crate::archive::Fetched;
 use crate::asset::{ASSETS_KEY, Assets, Money};
 use crate::day::Day;
 use crate::members::{MEMBERS_KEY, MemberChange, Members};
@@ -32,6 +33,7 @@ pub(super) enum Mode {
 /// A block in progress: its changes so far, layered over the ledger and the uncommitted blocks `under` it.
 pub(super) struct Run<'a> {
     pub ledger: &'a Ledger,
+    pub fetched: &'a Fetched,
     pub under: &'a [&'a Executed],
     pub mode: Mode,
     height: u64,
@@ -48,10 +50,18 @@ pub(super) struct Run<'a> {
 
 impl<'a> Run<'a> {
     /// Begins a block of about so many requests. Holds that are due expire first.
-    pub fn new(ledger: &'a Ledger, under: &'a [&'a Executed], place: Place, requests: usize, mode: Mode) -> Self {
+    pub fn new(
+        ledger: &'a Ledger,
+        fetched: &'a Fetched,
+        under: &'a [&'a Executed],
+        place: Place,
+        requests: usize,
+        mode: Mode,
+    ) -> Self {
         let Place { height, time_ms, seed } = place;
         Self {
             ledger,
+            fetched,
             under,
             mode,
             height,
@@ -63,7 +73,7 @@ impl<'a> Run<'a> {
             level: None,
             returned: BTreeMap::new(),
             ids: Table::new(seed, if mode == Mode::Execute { requests } else { 0 }),
-            pendings: PendingRun::new(&ledger.registry.pendings, under, time_ms),
+            pendings: PendingRun::new(&ledger.registry.pendings, fetched, under, time_ms),
         }
     }
 
@@ -79,7 +89,7 @@ impl Run<'_> {
     pub(super) fn record(&self, id: &RequestId) -> Option<&IdRecord> {
         let earlier = self.ids.get(id).filter(|_| !planted!(RepeatInBlockTwice));
         let below = || self.under.iter().rev().find_map(|below| below.ids.get(id));
-        earlier.or_else(below).or_else(|| self.ledger.ids.get(id))
+        earlier.or_else(below).or_else(|| self.ledger.record(self.fetched, id))
     }
 
     /// Where the account stands in this run; it is looked up in the bank once.

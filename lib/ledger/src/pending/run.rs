@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{EXPIRED_PER_BLOCK, Pending, PendingStatus, Pendings};
 use crate::amount::Balance;
+use crate::archive::Fetched;
 use crate::ledger::Executed;
 use crate::names::{Account, RequestId};
 use crate::outcome::Refusal;
@@ -21,6 +22,7 @@ pub(crate) struct PendingChanges {
 #[derive(Debug)]
 pub(crate) struct PendingRun<'a> {
     base: &'a Pendings,
+    fetched: &'a Fetched,
     under: &'a [&'a Executed],
     time_ms: u64,
     pub changes: PendingChanges,
@@ -28,8 +30,8 @@ pub(crate) struct PendingRun<'a> {
 
 impl<'a> PendingRun<'a> {
     /// Begins a block of this time: what is due expires first.
-    pub fn new(base: &'a Pendings, under: &'a [&'a Executed], time_ms: u64) -> Self {
-        let mut run = Self { base, under, time_ms, changes: PendingChanges::default() };
+    pub fn new(base: &'a Pendings, fetched: &'a Fetched, under: &'a [&'a Executed], time_ms: u64) -> Self {
+        let mut run = Self { base, fetched, under, time_ms, changes: PendingChanges::default() };
         for (_, id) in run.due() {
             run.close(&id, PendingStatus::Expired, 0, None);
         }
@@ -55,7 +57,8 @@ impl<'a> PendingRun<'a> {
 
     fn get(&self, id: &RequestId) -> Option<&Pending> {
         let below = || self.under.iter().rev().find_map(|below| below.effects.pendings.rows.get(id));
-        self.changes.rows.get(id).or_else(below).or_else(|| self.base.rows.get(id))
+        let archived = || self.fetched.found.get(id)?.hold.as_ref();
+        self.changes.rows.get(id).or_else(below).or_else(|| self.base.rows.get(id)).or_else(archived)
     }
 
     /// What was moved of a transfer, in the smallest unit.

@@ -2,17 +2,21 @@
 //! computed and compared only once, at the end.
 
 use super::{Delta, State, Tip};
+use crate::accounts::AccountState;
+use crate::archive::Fetched;
 use crate::block::Block;
+use crate::hash::Hash;
 use crate::ids::Ids;
-use crate::ledger::IdRecord;
+use crate::ledger::{IdRecord, Touched};
 use crate::level;
+use crate::names::Account;
 use crate::registry::Registry;
 use crate::request::Request;
 use crate::violation::Violation;
 
 /// A state that is being made again.
-#[derive(Debug)]
-pub struct Replay(State);
+#[derive(Clone, Debug)]
+pub struct Replay(pub(super) State);
 
 impl Replay {
     /// Begins with block 0. For the `salt` see [`State::salt_tables`].
@@ -30,24 +34,53 @@ impl Replay {
     /// # Errors
     /// It does not follow the one before, or uses an id again.
     pub fn push(&mut self, block: &Block) -> Result<Delta, Violation> {
-        let state = &mut self.0;
-        let header = &block.header;
+        let (delta, _) = self.apply(block, Fetched::none())?;
+        self.remember_ids(block)?;
+        Ok(delta)
+    }
+
+    /// Applies the next block without recording its ids. `fetched` holds its [`State::references`].
+    ///
+    /// # Errors
+    /// It does not follow the one before.
+    pub fn apply(&mut self, block: &Block, fetched: &Fetched) -> Result<(Delta, Touched), Violation> {
+        let (state, header) = (&mut self.0, &block.header);
         state.check_follows(&state.tip, header)?;
         level::check(block, state.level())?;
-        let requests = block.entries.iter().map(|entry| &entry.request);
-        let digests = Request::digests(requests.clone());
-        state.ledger.fetch(requests);
-        let ledger = &mut state.ledger;
-        ledger.replay(block, state.salt);
+        let touched = state.ledger.replay(block, fetched, state.salt);
+        state.tip = Tip::of(header);
+        Ok((Delta { log: state.log.push(state.tip.hash), tip: state.tip.clone() }, touched))
+    }
+
+    /// Records the ids of an applied block.
+    ///
+    /// # Errors
+    /// One of them is in memory already.
+    pub fn remember_ids(&mut self, block: &Block) -> Result<(), Violation> {
+        let digests = Request::digests(block.entries.iter().map(|entry| &entry.request));
         for ((entry, digest), index) in block.entries.iter().zip(digests).zip(0..) {
-            let record = IdRecord { height: header.height, index, digest, outcome: entry.outcome };
-            if !ledger.ids.insert(&entry.request.id, record) {
+            let record = IdRecord { height: block.header.height, index, digest, outcome: entry.outcome };
+            if !self.0.ledger.ids.insert(&entry.request.id, record) {
                 return Err(Violation::IdTwice(entry.request.id.to_string()));
             }
         }
-        let (hash, time_ms, term, state_root) = (header.hash(), header.time_ms, header.term, header.state_root);
-        state.tip = Tip { height: header.height, hash, time_ms, term, state_root };
-        Ok(Delta { log: state.log.push(hash), tip: state.tip.clone() })
+        Ok(())
+    }
+
+    /// The state so far. Its state tree is not maintained, so it can neither prove nor execute.
+    pub fn state(&self) -> &State {
+        &self.0
+    }
+
+    /// An account, unless it has no leaf: unlike [`State::account`], this omits a `world` that was never used.
+    pub fn account(&self, account: &Account) -> Option<AccountState> {
+        self.0.ledger.registry.accounts.get(account)
+    }
+
+    /// Evicts everything that can be archived up to the tip.
+    pub fn evict(&mut self) {
+        self.0.ledger.evict(self.0.tip.height);
+        self.0.ledger.evict_rows(usize::MAX);
     }
 
     /// How many accounts, values and pending transfers there are: what [`Replay::finish`] costs.
@@ -62,8 +95,16 @@ impl Replay {
     /// # Errors
     /// It is not the one that the block speaks of.
     pub fn finish(self) -> Result<State, Violation> {
+        self.finish_with(Vec::new())
+    }
+
+    /// [`Replay::finish`] after evictions. `evicted` are the leaves of the archived holds and refunds, the oldest first.
+    ///
+    /// # Errors
+    /// The state root is not that of the last block.
+    pub fn finish_with(self, evicted: Vec<(Hash, Hash)>) -> Result<State, Violation> {
         let Self(mut state) = self;
-        state.ledger.tree = state.ledger.build_tree();
+        state.ledger.tree = state.ledger.build_tree(evicted);
         let (expected, found) = (state.ledger.root(), state.tip.state_root);
         if found != expected {
             return Err(Violation::StateRoot { expected, found });

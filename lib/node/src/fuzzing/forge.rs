@@ -4,7 +4,7 @@
 
 use raftbank_api::{ApiError, BalanceReply, FailKind, NodeReply, ValueReply, WriteOutcome, Written};
 use raftbank_consensus::{Members, NodeId};
-use raftbank_ledger::{AccountState, Asset, Block, Hash, Header, NodeName, State, pow};
+use raftbank_ledger::{AccountState, Asset, Block, Fetched, Hash, Header, NodeName, State, pow};
 use raftbank_log::{MemoryReader, Reader};
 use raftbank_proofs::{Checkpoint, Head};
 
@@ -217,7 +217,9 @@ fn forge_block(
     }
     let proposer = NodeName::parse(&format!("n{}", from + 1)).expect("a name");
     let time_ms = if program.byte() < 240 { wall_ms } else { program.near(wall_ms) };
-    let executed = state.execute(batch, time_ms);
+    // The liar takes every evicted id for a new one.
+    let fetched = Fetched { as_of: state.tip().height, asked: state.lookup(batch.iter()), ..Fetched::default() };
+    let executed = state.execute_with(&fetched, batch, time_ms);
     let header = executed.seal(state, term, proposer);
     let nonce = pow::mine(&header, 0, 1 << 10).unwrap_or(0);
     let block = Block { header: Header { nonce, ..header }, entries: executed.entries() };

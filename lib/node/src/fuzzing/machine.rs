@@ -10,7 +10,7 @@ use raftbank_proofs::{KeyKind, SignerKey, node_key_name};
 
 use super::super::message::Envelope;
 use super::super::{AHEAD_REQUESTS_MIN, Action, Event, GATHER_CALLS_MIN, NONCES_INLINE, Node, NodeConfig, Notice, Now};
-use super::{MEMBERS, TICK_MS, rules};
+use super::{Archive, MEMBERS, TICK_MS, rules};
 
 /// What a node did that others notice.
 #[derive(Debug, Default)]
@@ -44,6 +44,7 @@ pub(super) struct Process {
     unsynced: VecDeque<u64>,
     groups: u64,
     height: u64,
+    archive: Option<Archive>,
 }
 
 /// The name of the member at this place, from 0.
@@ -135,7 +136,8 @@ impl Machine {
         let Opened { durable, applied, state, peers, .. } = opened;
         let (mut node, actions) = Node::open(config, durable, applied, state, peers, now);
         node.tell_details(true);
-        self.process = Some(Process { node, reader, store, unsynced: VecDeque::new(), groups: 0, height });
+        self.process =
+            Some(Process { node, reader, store, unsynced: VecDeque::new(), groups: 0, height, archive: None });
         // What a node does at its start is written; who it greets hears it again with the first tick.
         let mut events = VecDeque::new();
         let mut sent = Sent::default();
@@ -159,6 +161,14 @@ impl Machine {
 
     pub fn process(&self) -> Option<&Process> {
         self.process.as_ref()
+    }
+
+    /// Archives all applied blocks, and returns the height of the last.
+    pub fn archive(&mut self, genesis: &Block) -> Option<u64> {
+        let process = self.process.as_mut()?;
+        let archive = process.archive.get_or_insert_with(|| Archive::new(genesis).expect("a genesis"));
+        archive.advance(&process.reader, process.height).expect("what was applied can be replayed");
+        Some(archive.height())
     }
 
     /// Syncs the oldest group that waits.
@@ -202,6 +212,10 @@ impl Machine {
                             events.extend(self.sync().map(|group| Event::Synced { group }));
                         }
                     }
+                }
+                Action::Lookup(lookup) => {
+                    let fetched = process.archive.as_ref().expect("only an archive is asked").fetch(lookup.ids);
+                    events.push_back(Event::Fetched { job: lookup.job, fetched });
                 }
                 Action::Load { peer, from, bytes_max } => {
                     let records = process.reader.records(from, bytes_max).expect("what was written can be read");

@@ -10,8 +10,8 @@ use raftbank_ledger::{
 };
 use raftbank_proofs::SignerKey;
 
-use crate::fuzzing::linked;
 use crate::fuzzing::machine::{self, config};
+use crate::fuzzing::{Archive, linked};
 use crate::message::{Body, Envelope};
 use crate::{Action, Event, LinkChange, Node, NodeConfig, Notice, Now};
 
@@ -42,6 +42,10 @@ pub struct Bank {
     pub written: Vec<Vec<Block>>,
     /// Short waits that are not over; `None`: they are over at once.
     pub gathers: Option<Vec<(usize, u64)>>,
+    /// Of the nodes that have evicted something.
+    archives: BTreeMap<usize, Archive>,
+    /// Nodes whose lookups wait, with the answers as they were when asked. All others are instant.
+    pub slow_lookups: BTreeMap<usize, Vec<Event>>,
     pub mono_ms: u64,
     pub next_token: u64,
 }
@@ -85,6 +89,8 @@ impl Bank {
             log: vec![BTreeMap::new(); members],
             written: vec![Vec::new(); members],
             gathers: None,
+            archives: BTreeMap::new(),
+            slow_lookups: BTreeMap::new(),
             mono_ms: 0,
             next_token: 0,
         };
@@ -162,6 +168,7 @@ impl Bank {
     }
 
     pub fn perform(&mut self, id: usize, actions: Vec<Action>) {
+        let mut fetched = Vec::new();
         for action in actions {
             if let Action::Persist { batch, .. } = &action {
                 for write in &batch.writes {
@@ -169,6 +176,9 @@ impl Bank {
                         self.log[id].split_off(from);
                         self.log[id].extend(records.iter().map(|record| (record.index, record.clone())));
                     }
+                }
+                for write in &batch.state {
+                    assert!(self.log[id].contains_key(&write.index), "a record is in the log before its state is");
                 }
                 let splices = batch.writes.iter().filter_map(|write| match write {
                     Write::Splice { records, .. } => Some(records),
@@ -188,6 +198,10 @@ impl Bank {
                     Some(gathers) => gathers.push((id, turn)),
                     None => self.event(id, Event::Gathered { turn }),
                 },
+                Action::Lookup(lookup) => {
+                    let answer = Event::Fetched { job: lookup.job, fetched: self.archives[&id].fetch(lookup.ids) };
+                    self.slow_lookups.get_mut(&id).unwrap_or(&mut fetched).push(answer);
+                }
                 Action::Load { peer, from, .. } => {
                     let records = self.log[id].range(from..).take(50).map(|(_, record)| record.clone()).collect();
                     self.event(id, Event::Loaded { peer, from, records });
@@ -208,6 +222,27 @@ impl Bank {
                 Action::Stop { exit_code, reason } => self.stops[id] = Some((exit_code, reason)),
             }
         }
+        fetched.into_iter().for_each(|answer| self.event(id, answer));
+    }
+
+    /// A node archives all that it has applied, and evicts it.
+    pub fn evict(&mut self, id: usize) {
+        let archive = self.archives.entry(id).or_insert_with(|| Archive::new(&self.genesis).unwrap());
+        let entries = self.log[id].range(..=self.nodes[id].applied()).filter_map(|(_, record)| record.entry.as_ref());
+        for entry in entries.skip(archive.height() as usize) {
+            archive.push(&Block::decode(entry).unwrap()).unwrap();
+        }
+        let height = archive.height();
+        self.event(id, Event::Archived { height });
+    }
+
+    /// Answers the lookups that wait at a node, and returns their number. Those that follow wait again.
+    pub fn answer_lookups(&mut self, id: usize) -> usize {
+        let answers = self.slow_lookups.insert(id, Vec::new()).unwrap();
+        let count = answers.len();
+        answers.into_iter().for_each(|answer| self.event(id, answer));
+        self.deliver();
+        count
     }
 
     pub fn deliver(&mut self) {

@@ -19,6 +19,10 @@ struct Taken {
 }
 
 impl Ports for Taken {
+    fn lookup(&mut self, _: crate::Lookup) -> Option<Event> {
+        unreachable!("these tests evict nothing")
+    }
+
     fn send(&mut self, _: NodeId, _: Vec<u8>) {}
 
     fn says(&mut self, to: NodeId, content: &[u8], _: Option<&[u8]>) {

@@ -17,7 +17,7 @@ use std::{fs, io::ErrorKind, path::Path};
 
 pub(super) fn create(dir: &Path, meta: &Meta, genesis: &Block) -> Result<(), StoreError> {
     let layout = Layout::new(dir);
-    let format = meta::format_for(meta.check_genesis(dir, genesis)?);
+    meta.check_genesis(dir, genesis)?;
     match layout.standing()? {
         Standing::Folder | Standing::Foreign => return Err(StoreError::AlreadyThere { dir: dir.to_owned() }),
         Standing::Unfinished => clear(&layout)?,
@@ -38,7 +38,7 @@ pub(super) fn create(dir: &Path, meta: &Meta, genesis: &Block) -> Result<(), Sto
         sled.insert(&[rows::MEMBERS], rows::seal_members(&Peers::default()))?;
         sled.sync()?;
     }
-    sync_tree(&layout.sled())?;
+    crashsafe::sync_tree(&layout.sled())?;
     let mark = Mark {
         incarnation: meta.incarnation,
         term: 0,
@@ -51,18 +51,14 @@ pub(super) fn create(dir: &Path, meta: &Meta, genesis: &Block) -> Result<(), Sto
         closed: true,
     };
     MarkFile::create(&layout.mark(), mark)?;
-    meta::write(&layout.meta(), meta, format)?;
+    meta::write(&layout.meta(), meta, crate::FORMAT)?;
     remove_file(&layout.creating())?;
     crashsafe::sync_dir(dir)
 }
 
 /// Removes what an interrupted creation left, the marker last.
 fn clear(layout: &Layout) -> Result<(), StoreError> {
-    match fs::remove_dir_all(layout.sled()) {
-        Ok(()) => {}
-        Err(error) if error.kind() == ErrorKind::NotFound => {}
-        Err(error) => return Err(StoreError::io("removing", &layout.sled(), error)),
-    }
+    crashsafe::remove_dir_all(&layout.sled())?;
     for path in [layout.mark(), layout.meta()] {
         remove_file(&path)?;
         remove_file(&path.with_extension("new"))?;
@@ -76,19 +72,4 @@ fn remove_file(path: &Path) -> Result<(), StoreError> {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         Err(error) => Err(StoreError::io("removing", path, error)),
     }
-}
-
-/// Syncs every file and folder under `dir`, then `dir`: sled syncs neither its `conf` nor any folder.
-fn sync_tree(dir: &Path) -> Result<(), StoreError> {
-    let entries = fs::read_dir(dir).map_err(|error| StoreError::io("listing", dir, error))?;
-    for entry in entries {
-        let entry = entry.map_err(|error| StoreError::io("listing", dir, error))?;
-        let kind = entry.file_type().map_err(|error| StoreError::io("listing", dir, error))?;
-        if kind.is_dir() {
-            sync_tree(&entry.path())?;
-        } else {
-            crashsafe::sync_file(&entry.path())?;
-        }
-    }
-    crashsafe::sync_dir(dir)
 }

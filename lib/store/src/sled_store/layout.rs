@@ -55,6 +55,27 @@ impl Layout {
     pub fn sled(&self) -> PathBuf {
         self.root.join("sled")
     }
+    /// The active range's last good version, while `sled` is being replaced: see [`super::active`].
+    pub fn previous(&self) -> PathBuf {
+        self.root.join("sled.previous")
+    }
+    /// The sealed ranges. They never change, so a copy shares them with its original.
+    pub fn ranges(&self) -> PathBuf {
+        self.shown.join("ranges")
+    }
+    pub fn index(&self) -> PathBuf {
+        self.root.join("index")
+    }
+    /// Throwaway files, removed at each start.
+    pub fn scratch(&self) -> PathBuf {
+        self.root.join("scratch")
+    }
+    pub fn root(&self) -> &Path {
+        &self.root
+    }
+    pub fn is_copy(&self) -> bool {
+        self.root != self.shown
+    }
     /// Stands there from the first to the last step of making the folder.
     pub fn creating(&self) -> PathBuf {
         self.root.join("creating")
@@ -87,7 +108,7 @@ impl Layout {
                 Some("creating") => return Ok(Standing::Unfinished),
                 // Not even the marker could be finished, as on a full disk.
                 Some("creating.new") => begun = true,
-                Some("meta" | "mark" | "sled") => ours = true,
+                Some("meta" | "mark" | "sled" | "sled.previous" | "ranges") => ours = true,
                 // The root of a file system of its own.
                 Some("lost+found") => {}
                 _ => others = true,

@@ -3,9 +3,9 @@
 use crate::{
     record::{self, Head, RecordDigest, Stored},
     rows,
-    sled_db::{Scan, Tree},
+    sled_db::{Scan, SledDb, Tree},
 };
-use raftbank_consensus::{Index, Term};
+use raftbank_consensus::{Index, Record, Term};
 use raftbank_log::StoreError;
 use std::iter::Peekable;
 
@@ -21,7 +21,7 @@ pub(super) struct Log<'a> {
 impl<'a> Log<'a> {
     /// Begins at a record.
     pub fn at(tree: &'a Tree, index: Index) -> Result<Self, StoreError> {
-        Ok(Self { tree, rows: scan(tree, index)?.peekable(), next: index, before: None })
+        Ok(Self { tree, rows: rows_from(tree, index)?.peekable(), next: index, before: None })
     }
 
     /// True if there are no more rows.
@@ -67,7 +67,40 @@ impl<'a> Log<'a> {
     }
 }
 
-fn scan(tree: &Tree, from: Index) -> Result<Scan, StoreError> {
+/// What a record counts for beside its entry, in sled's cache and in a range's size.
+const RECORD_OVERHEAD_BYTES: u64 = 256;
+/// sled's cache is not bounded, so a database is reopened after so much was read. Only one of format 7 is that large.
+const READ_BYTES_MAX: u64 = if cfg!(test) { 64 << 10 } else { 96 << 20 };
+
+pub(super) fn weight(record: &Record) -> u64 {
+    RECORD_OVERHEAD_BYTES + record.entry.as_ref().map_or(0, |entry| entry.len() as u64)
+}
+
+/// Visits each record from `from` on, or the error in its place, until `each` returns false. Hands the database back.
+pub(super) fn scan<E: From<StoreError>>(
+    mut sled: SledDb,
+    from: Index,
+    mut each: impl FnMut(Index, Result<Stored, StoreError>) -> Result<bool, E>,
+) -> Result<SledDb, E> {
+    let (mut next, mut before) = (from, None);
+    loop {
+        let (mut log, mut bytes) = (Log { before, ..Log::at(sled.tree(), next)? }, 0);
+        while bytes < READ_BYTES_MAX {
+            let stored = (!log.has_ended()).then(|| log.read());
+            bytes += stored.iter().flatten().map(|stored| weight(&stored.record)).sum::<u64>();
+            if !stored.map_or(Ok(false), |stored| each(next, stored))? {
+                drop(log);
+                return Ok(sled);
+            }
+            next += 1;
+        }
+        before = log.before;
+        drop(log);
+        sled = sled.reopen()?;
+    }
+}
+
+fn rows_from(tree: &Tree, from: Index) -> Result<Scan, StoreError> {
     tree.scan(rows::record_key(from, 0)..=rows::record_key(Index::MAX, u16::MAX))
 }
 
@@ -80,13 +113,13 @@ pub(super) fn digest_at(tree: &Tree, index: Index) -> Result<RecordDigest, Store
 
 /// The keys of all rows from a record on.
 pub(super) fn keys(tree: &Tree, from: Index) -> Result<Vec<sled::IVec>, StoreError> {
-    scan(tree, from)?.map(|row| row.map(|(key, _)| key)).collect()
+    rows_from(tree, from)?.map(|row| row.map(|(key, _)| key)).collect()
 }
 
 /// True if any record from this one on is whole, whatever stands before it.
 pub(super) fn has_whole(tree: &Tree, from: Index) -> Result<bool, StoreError> {
     let index = |key: &[u8]| rows::parse_record_key(key).map(|(index, _)| index);
-    let rows = scan(tree, from)?.collect::<Result<Vec<_>, _>>()?;
+    let rows = rows_from(tree, from)?.collect::<Result<Vec<_>, _>>()?;
     Ok(rows.chunk_by(|(one, _), (other, _)| index(one) == index(other)).any(|rows| {
         let parts: Vec<&sled::IVec> = rows.iter().map(|(_, value)| value).collect();
         index(&rows[0].0).is_some_and(|index| record::assemble(index, &parts).is_some())

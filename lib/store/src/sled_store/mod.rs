@@ -1,17 +1,21 @@
-//! The store on disk: one folder per node with the files `meta` and `mark` and sled's folder `sled`.
-//!
-//! Everything is in sled's one default tree, so one batch of sled is one atomic change of anything. What may be
-//! promised when is decided here and written down in docs/internals/storage.md.
+//! The store on disk: a data directory with the files `meta` and `mark`, the active log range `sled/`, the sealed ones
+//! in `ranges/`, and `index/`. `docs/internals/storage.md` states what is promised when.
 
+mod active;
 mod copy;
 mod create;
+mod derived;
 mod layout;
+mod lock;
 mod log;
 mod open;
+mod ranges;
 mod reader;
 mod salvage;
+mod seal;
 
 pub use copy::FolderCopy;
+pub use derived::of_index;
 pub use reader::SledReader;
 pub use salvage::Salvage;
 
@@ -25,26 +29,31 @@ use crate::{
 };
 use layout::{Layout, Standing};
 use raftbank_consensus::{HardState, Index, Record, Write};
-use raftbank_ledger::{Block, MemberNumber, level_raised_by};
+use raftbank_index::Worker;
+use raftbank_ledger::{Block, MemberNumber};
 use raftbank_log::{
-    Batch, Expected, Meta, Opened, Store, StoreError,
+    Batch, Expected, Meta, Opened, Reader, Store, StoreError,
     shape::{Peers, Shape, check_hard},
 };
 use std::{
+    collections::VecDeque,
     path::Path,
-    sync::{Arc, PoisonError, RwLock},
+    sync::{Arc, PoisonError},
 };
 
 /// The writing side of a data folder.
 pub struct SledStore {
-    sled: SledDb,
+    worker: Worker,
+    /// `None` while a range is sealed, and after that has failed.
+    sled: Option<SledDb>,
     mark: MarkFile,
     layout: Layout,
     meta: Meta,
-    /// As in the file `meta`.
-    format: u32,
-    /// Locked for writing while rows change, so that a reader never sees half a splice.
-    shape: Arc<RwLock<Shape>>,
+    limits: Limits,
+    /// The size of the active range, by [`log::weight`].
+    active_bytes: u64,
+    /// The last applied record and all after it.
+    recent: VecDeque<Record>,
     hard: HardState,
     members: Peers,
     last_digest: RecordDigest,
@@ -52,6 +61,31 @@ pub struct SledStore {
     /// vote, or what is known of the other members.
     promise_pending: bool,
     failed: bool,
+    /// Last, so that the directory stays locked until everything else is closed.
+    reader: SledReader,
+}
+
+/// When the store seals a range and the index flushes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Limits {
+    /// The active range is sealed at so many bytes of records. A start reads and copies all of it, and sled may keep all of
+    /// it in memory.
+    pub range_bytes: u64,
+    /// Those of the index.
+    pub index: raftbank_index::Limits,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self { range_bytes: 64 << 20, index: raftbank_index::Limits::default() }
+    }
+}
+
+fn stopped() -> StoreError {
+    StoreError::Io {
+        what: "using the log".to_owned(),
+        source: std::io::Error::other("the store stopped at its first error"),
+    }
 }
 
 impl SledStore {
@@ -70,7 +104,7 @@ impl SledStore {
     /// # Errors
     /// `Missing`, `Format`, `Mismatch`, `InUse`, `Corrupt`, `Io`.
     pub fn open(dir: &Path, expected: &Expected) -> Result<(SledStore, SledReader, Opened), StoreError> {
-        Self::open_watched(dir, expected, |_| ())
+        Self::open_watched(dir, expected, Limits::default(), |_| ())
     }
 
     /// [`open`](SledStore::open), which tells how far it has come. It may take minutes.
@@ -80,9 +114,10 @@ impl SledStore {
     pub fn open_watched(
         dir: &Path,
         expected: &Expected,
+        limits: Limits,
         mut on_progress: impl FnMut(Progress),
     ) -> Result<(SledStore, SledReader, Opened), StoreError> {
-        open::open(Layout::new(dir), Some(expected), &mut on_progress)
+        open::open(Layout::new(dir), Some(expected), limits, &mut on_progress)
     }
 
     /// Reads a stopped node's folder without changing one byte of it: a copy in the system's folder for temporary files
@@ -137,24 +172,43 @@ impl SledStore {
     }
 
     fn write_batch(&mut self, batch: &Batch) -> Result<(), StoreError> {
-        let shape = Arc::clone(&self.shape);
-        let mut shape = shape.write().unwrap_or_else(PoisonError::into_inner);
+        let shared = Arc::clone(&self.reader.contents);
+        let mut contents = shared.write().unwrap_or_else(PoisonError::into_inner);
         for write in &batch.writes {
             match write {
                 Write::Hard(hard) => self.write_hard(*hard)?,
-                Write::Splice { from, records } => self.splice(*from, records, &mut shape)?,
+                Write::Splice { from, records } => self.splice(*from, records, &mut contents.shape)?,
             }
         }
         if self.members.take(batch) {
-            self.sled.insert(&[rows::MEMBERS], rows::seal_members(&self.members))?;
+            let row = rows::seal_members(&self.members);
+            self.sled()?.insert(&[rows::MEMBERS], row)?;
             self.promise_pending = true;
         }
-        batch.state.iter().try_for_each(|write| shape.apply(write))
+        let mut blocks = Vec::new();
+        for write in &batch.state {
+            let record = self.recent.get(1).cloned();
+            let note = record.as_ref().and_then(|record| derived::note(&contents.shape, record));
+            contents.shape.apply(write)?;
+            let Record { index, entry, members, .. } = record.expect("an applied record is in the log");
+            self.recent.pop_front();
+            contents.changes.extend(members.map(|members| (index, *members)));
+            blocks.extend(entry.filter(|_| write.delta.is_some()).map(|entry| (entry, note)));
+        }
+        // The index may make this thread wait, and must not make readers wait with it.
+        drop(contents);
+        blocks.into_iter().try_for_each(|(entry, note)| self.worker.push(entry, note)).map_err(of_index)?;
+        // After a commit nobody waits for this thread, at least at low load.
+        if batch.state.is_empty() { Ok(()) } else { self.seal_if_full() }
+    }
+
+    fn sled(&mut self) -> Result<&mut SledDb, StoreError> {
+        self.sled.as_mut().ok_or_else(stopped)
     }
 
     fn write_hard(&mut self, hard: HardState) -> Result<(), StoreError> {
         check_hard(&self.hard, &hard)?;
-        self.sled.insert(&[rows::HARD], rows::seal_hard(&hard))?;
+        self.sled()?.insert(&[rows::HARD], rows::seal_hard(&hard))?;
         self.promise_pending |= hard != self.hard;
         self.hard = hard;
         Ok(())
@@ -165,46 +219,37 @@ impl SledStore {
         if from <= shape.last_index {
             self.cut(from)?;
             shape.cut(from);
+            self.recent.retain(|record| record.index < from);
         }
         for record in records {
-            self.raise_format_for(record)?;
             let Some((digest, parts)) = record::rows_of(record, shape.term_at(shape.last_index)) else {
                 return Err(StoreError::corrupt(format!("the entry of record {} is too long to store", record.index)));
             };
-            parts.into_iter().try_for_each(|(key, value)| self.sled.insert(&key, value))?;
+            parts.into_iter().try_for_each(|(key, value)| self.sled()?.insert(&key, value))?;
             self.last_digest = digest;
+            self.active_bytes += log::weight(record);
+            self.recent.push_back(record.clone());
             shape.push(record.index, record.term);
-        }
-        Ok(())
-    }
-
-    /// Durably raises the format before a block of a higher feature level is stored. An older program then refuses the
-    /// directory instead of taking that block for corruption.
-    fn raise_format_for(&mut self, record: &Record) -> Result<(), StoreError> {
-        let needed = record.entry.as_deref().and_then(level_raised_by).map(meta::format_for);
-        if let Some(format) = needed.filter(|format| *format > self.format) {
-            meta::write(&self.layout.meta(), &self.meta, format)?;
-            self.format = format;
         }
         Ok(())
     }
 
     /// Removes all records from `from` on. The mark gives up its promise before.
     fn cut(&mut self, from: Index) -> Result<(), StoreError> {
-        let (last_index, last_digest) = (from - 1, log::digest_at(self.sled.tree(), from - 1)?);
+        let (last_index, last_digest) = (from - 1, log::digest_at(self.sled()?.tree(), from - 1)?);
         if self.mark.current().last_index >= from {
             self.mark.lower(Mark { last_index, last_digest, ..*self.mark.current() })?;
         }
         // From the end on: whatever a crash leaves is a log without a gap.
-        let keys = log::keys(self.sled.tree(), from)?;
-        keys.iter().rev().try_for_each(|key| self.sled.remove(key))?;
+        let keys = log::keys(self.sled()?.tree(), from)?;
+        keys.iter().rev().try_for_each(|key| self.sled()?.remove(key))?;
         self.last_digest = last_digest;
         Ok(())
     }
 
     fn sync_all(&mut self) -> Result<(), StoreError> {
         // sled first: the mark must never promise what sled does not hold.
-        self.sled.sync()?;
+        self.sled()?.sync()?;
         self.mark.write(self.current_mark(false))?;
         if self.promise_pending {
             self.mark.sync()?;
@@ -214,7 +259,7 @@ impl SledStore {
     }
 
     fn current_mark(&self, closed: bool) -> Mark {
-        let shape = self.shape.read().unwrap_or_else(PoisonError::into_inner);
+        let shape = &self.reader.contents().shape;
         Mark {
             incarnation: self.meta.incarnation,
             term: self.hard.term,
@@ -241,13 +286,16 @@ impl Store for SledStore {
     fn sync_mark(&mut self) -> Result<(), StoreError> {
         self.attempt(|store| {
             store.sync_all()?;
-            store.mark.sync()
+            store.mark.sync()?;
+            store.seal_if_full()
         })
     }
 
     fn close(mut self) -> Result<(), StoreError> {
         self.attempt(|store| {
             store.sync_all()?;
+            // Readers may outlive the store. If this fails, the next start indexes the rest.
+            let _ = store.reader.index.view_through(store.reader.applied().1 - 1);
             store.mark.write(store.current_mark(true))?;
             store.mark.sync()
         })

@@ -1,43 +1,100 @@
-//! Opening a data folder: nothing is believed before it was compared with the mark and with itself.
-//!
-//! Each step takes what the one before has found and gives something that only it can make. So none can be left out, and
-//! none can come too early.
+//! Opening a data directory: nothing is trusted before it is compared with the watermark and with itself.
 
-use super::{
-    SledReader, SledStore,
-    layout::{Layout, Standing},
-    log::{self, Log},
-};
-use crate::{
-    crashsafe,
-    mark::{Mark, MarkFile},
-    meta,
-    progress::{Counter, OnProgress, Progress},
-    record::RecordDigest,
-    rows,
-    sled_db::{SledDb, Tree},
-};
-use raftbank_consensus::{Durable, HardState, Index, Record};
-use raftbank_ledger::{State, Violation};
-use raftbank_log::{
-    Expected, Meta, Opened, Store, StoreError,
-    derive::{Derived, random_salt},
-    shape::{Peers, Shape},
-};
+use std::collections::VecDeque;
 use std::sync::{Arc, RwLock};
+
+use raftbank_consensus::{Durable, HardState, Index, Record, Term};
+use raftbank_index::Worker;
+use raftbank_log::shape::Peers;
+use raftbank_log::{Expected, FORMAT, Meta, Opened, Store, StoreError};
+
+use super::derived::{Committed, Derived, of_index};
+use super::layout::{Layout, Standing};
+use super::reader::Contents;
+use super::{Limits, SledReader, SledStore, active, lock, log, ranges};
+use crate::mark::{Mark, MarkFile};
+use crate::progress::{Counter, OnProgress, Progress};
+use crate::record::RecordDigest;
+use crate::sled_db::{SledDb, Tree};
+use crate::{crashsafe, meta, rows};
 
 pub(super) fn open(
     layout: Layout,
     expected: Option<&Expected>,
+    limits: Limits,
     on_progress: OnProgress<'_>,
 ) -> Result<(SledStore, SledReader, Opened), StoreError> {
+    identify(&layout, expected)?;
+    let lock = Arc::new(lock::lock(&layout)?);
     let (meta, format) = identify(&layout, expected)?;
-    let files = open_files(layout, meta, format, on_progress)?;
-    let promised = check_promises(files)?;
-    let logged = read_log(promised, on_progress)?;
-    let whole = make_state(logged, on_progress)?;
-    let clean = cut_torn_tail(whole)?;
-    hand_over(clean)
+    active::roll_back(&layout)?;
+    layout.check_sled()?;
+    let mut notes = Vec::new();
+    if format < FORMAT && !layout.is_copy() {
+        // The old log becomes the first range as it is. From here on older programs refuse the directory.
+        active::check_room_to_convert(&layout)?;
+        meta::write(&layout.meta(), &meta, FORMAT)?;
+        notes.push(format!("converted the data directory from format {format} to {FORMAT}"));
+    }
+    on_progress(Progress::Opening { bytes: active::bytes(&layout) });
+    let found_before = if may_lag(&layout)? { first_opinion(&layout, on_progress)? } else { 0 };
+    let mut attempt = |is_retry: bool| {
+        on_progress(Progress::Opening { bytes: active::bytes(&layout) });
+        let loaded = active::begin_copy(&layout, is_retry)
+            .and_then(|()| load(&layout, &meta, limits, found_before, on_progress));
+        if loaded.is_err() {
+            // If this fails, the next start rolls back.
+            let _ = active::roll_back(&layout);
+        }
+        loaded
+    };
+    // To sled a read error looks like corruption. Real corruption is still there on a second copy.
+    let mut loaded = match attempt(false) {
+        Err(StoreError::Corrupt { what, .. }) => {
+            let loaded = attempt(true)?;
+            notes.push(format!(
+                "the log could be read only at the second attempt; check the disk for read errors ({what})"
+            ));
+            loaded
+        }
+        loaded => loaded?,
+    };
+    // A rebuild may have left copies of sealed ranges there.
+    crashsafe::remove_dir_all(&layout.scratch())?;
+    active::commit(&layout, &layout.scratch())?;
+    crashsafe::remove_dir_all(&layout.scratch())?;
+    loaded.promised.files.notes.append(&mut notes);
+    hand_over(loaded, limits, lock)
+}
+
+/// True if acknowledged records may lie beyond the watermark. It is written before each acknowledgement but synced only
+/// once a second, so that takes an unclean stop and a reboot.
+fn may_lag(layout: &Layout) -> Result<bool, StoreError> {
+    let is_of_this_boot = || {
+        let age = std::fs::metadata(layout.mark()).ok()?.modified().ok()?.elapsed().ok()?;
+        let uptime_s: f64 = std::fs::read_to_string("/proc/uptime").ok()?.split(' ').next()?.parse().ok()?;
+        Some(age.as_secs_f64() < uptime_s)
+    };
+    Ok(!MarkFile::open(&layout.mark())?.file.current().closed && is_of_this_boot() != Some(true))
+}
+
+/// The last record of a throwaway copy. Beyond the watermark, only a second recovery can tell the end of the log from a
+/// read error.
+fn first_opinion(layout: &Layout, on_progress: OnProgress<'_>) -> Result<Index, StoreError> {
+    let mark = *MarkFile::open(&layout.mark())?.file.current();
+    let found = active::begin_copy(layout, true)
+        .and_then(|()| SledDb::open_scratch(&layout.sled(), &layout.shown))
+        .and_then(|sled| read_active(sled, &mark, mark.committed, on_progress))
+        .and_then(|(_, active, damage)| match damage {
+            Some((_, error @ StoreError::Io { .. })) => Err(error),
+            _ => Ok(active.last_index),
+        });
+    active::roll_back(layout)?;
+    match found {
+        // The start proper finds it again if it is real.
+        Err(StoreError::Corrupt { .. }) => Ok(0),
+        found => found,
+    }
 }
 
 /// Reads whose folder it is, before anything is opened that might change.
@@ -61,7 +118,6 @@ pub(super) fn identify(layout: &Layout, expected: Option<&Expected>) -> Result<(
 struct Files {
     layout: Layout,
     meta: Meta,
-    format: u32,
     sled: SledDb,
     mark: MarkFile,
     /// The mark as it was found: what this node has promised.
@@ -69,13 +125,8 @@ struct Files {
     notes: Vec<String>,
 }
 
-fn open_files(layout: Layout, meta: Meta, format: u32, on_progress: OnProgress<'_>) -> Result<Files, StoreError> {
-    layout.check_sled()?;
-    let bytes = std::fs::metadata(layout.sled().join("db")).map_or(0, |found| found.len());
-    on_progress(Progress::Opening { bytes });
+fn open_files(layout: Layout, meta: Meta) -> Result<Files, StoreError> {
     let sled = SledDb::open(&layout.sled(), &layout.shown)?;
-    // sled renames a snapshot file while it opens.
-    crashsafe::sync_dir(&layout.sled())?;
     let found = MarkFile::open(&layout.mark())?;
     let promised = *found.file.current();
     if promised.incarnation != meta.incarnation {
@@ -95,7 +146,7 @@ fn open_files(layout: Layout, meta: Meta, format: u32, on_progress: OnProgress<'
     }
     let torn = "one slot of the durability watermark was torn or corrupt; using the other";
     let notes = if found.bad_slots > 0 { vec![torn.to_owned()] } else { Vec::new() };
-    Ok(Files { layout, meta, format, sled, mark: found.file, promised, notes })
+    Ok(Files { layout, meta, sled, mark: found.file, promised, notes })
 }
 
 /// Term, vote and what is known of the other members are no older than what was promised.
@@ -131,55 +182,99 @@ fn check_promises(files: Files) -> Result<Promised, StoreError> {
     Ok(Promised { files, hard, members })
 }
 
-/// Every record is whole and belongs behind the one before, and none that was promised is missing.
-struct Logged {
-    promised: Promised,
-    shape: Shape,
+/// The records of the active range: each is intact and follows the one before.
+struct Active {
+    first: Index,
+    last_index: Index,
+    last_term: Term,
     last_digest: RecordDigest,
-    /// What follows from the records that are known to be committed.
-    derived: Derived,
-    /// The records after those.
-    tail: Vec<Record>,
-    /// Keys of an end that never arrived whole.
-    torn: Vec<sled::IVec>,
+    bytes: u64,
+    /// The last committed record and all after it.
+    recent: VecDeque<Record>,
 }
 
-fn read_log(promised: Promised, on_progress: OnProgress<'_>) -> Result<Logged, StoreError> {
-    let (tree, mark) = (promised.files.sled.tree().clone(), promised.files.promised);
-    let derived = Derived::new(promised.files.meta.cluster_id, random_salt());
-    let (shape, last_digest, tail, torn) = (Shape::default(), [0; 32], Vec::new(), Vec::new());
-    let mut found = Logged { promised, shape, last_digest, derived, tail, torn };
-    let committed = if planted!(ReplaySkipped) { 0 } else { mark.committed };
-    let mut counter = Counter::new(on_progress, "records", mark.last_index.checked_add(1));
-    let mut log = Log::at(&tree, 0)?;
-    for index in 0.. {
-        if log.has_ended() {
-            break;
-        }
-        let stored = match log.read() {
-            Ok(stored) => stored,
-            Err(damage) => {
-                found.torn = torn_tail(&tree, &mark, index, damage)?;
-                break;
-            }
-        };
-        found.shape.push(index, stored.record.term);
-        found.last_digest = stored.digest;
-        if index <= committed {
-            found.derived.push(&stored.record).map_err(|why| match why.is_newer() {
-                true => {
-                    StoreError::Newer { dir: found.promised.files.layout.shown.clone(), index, why: why.to_string() }
-                }
-                false => no_state(&tree, index, &why),
-            })?;
-            found.shape.applied = index;
-        } else {
-            found.tail.push(stored.record);
-        }
-        counter.add(1);
+struct Loaded {
+    promised: Promised,
+    active: Active,
+    ranges: Vec<ranges::Range>,
+    derived: Derived,
+}
+
+/// The log must reach record `found_before`.
+fn load(
+    layout: &Layout,
+    meta: &Meta,
+    limits: Limits,
+    found_before: Index,
+    on_progress: OnProgress<'_>,
+) -> Result<Loaded, StoreError> {
+    let Promised { files, hard, members } = check_promises(open_files(layout.clone(), meta.clone())?)?;
+    let Files { sled, promised, mut notes, .. } = files;
+    let committed = if planted!(ReplaySkipped) { 0 } else { promised.committed };
+    let (mut sled, active, damage) = read_active(sled, &promised, committed, on_progress)?;
+    let torn = damage.map_or(Ok(Vec::new()), |(index, damage)| torn_tail(sled.tree(), &promised, index, damage))?;
+    check_end(sled.tree(), &promised, hard, &active)?;
+    if active.last_index < found_before {
+        return Err(sled.tree().corrupt(format!("record {found_before} could be read once, but not again")));
     }
-    check_end(&tree, &mark, &found)?;
-    Ok(found)
+    if !torn.is_empty() {
+        // From the end on: what is left if that is interrupted is a torn tail again.
+        torn.iter().rev().try_for_each(|key| sled.remove(key))?;
+        sled.sync()?;
+        notes.push(format!(
+            "a torn tail after record {} was truncated; none of it had been acknowledged (the durability watermark \
+             is at {})",
+            active.last_index, promised.last_index
+        ));
+    }
+    let ranges = ranges::list(layout, meta.incarnation, active.first)?;
+    let head = (!planted!(MarkNotChecked | ReplaySkipped | DamageTakenForTornTail)).then_some(promised.head);
+    let log =
+        Committed { layout, meta, ranges: &ranges, last: committed.min(active.last_index), head, limits: limits.index };
+    let (sled, derived) = log.derive(sled, on_progress, &mut notes)?;
+    // Deriving may have reopened sled.
+    if log::digest_at(sled.tree(), active.last_index)? != active.last_digest {
+        return Err(sled.tree().corrupt(format!("record {} changed while the node started", active.last_index)));
+    }
+    let promised = check_promises(Files { sled, notes, ..files })?;
+    if (promised.hard, &promised.members) != (hard, &members) {
+        return Err(promised.files.sled.tree().corrupt("term and vote changed while the node started"));
+    }
+    Ok(Loaded { promised, active, ranges, derived })
+}
+
+/// Also returns the first record that could not be read, with the reason.
+#[expect(clippy::type_complexity, reason = "taken apart at once")]
+fn read_active(
+    sled: SledDb,
+    mark: &Mark,
+    committed: Index,
+    on_progress: OnProgress<'_>,
+) -> Result<(SledDb, Active, Option<(Index, StoreError)>), StoreError> {
+    let first = sled.tree().get(&[rows::FIRST])?.map_or(Some(0), |value| rows::unseal_first(&value));
+    let first = first.filter(|first| *first <= mark.committed);
+    let first =
+        first.ok_or_else(|| sled.tree().corrupt("the active log range begins after the last committed record"))?;
+    let mut active =
+        Active { first, last_index: first, last_term: 0, last_digest: [0; 32], bytes: 0, recent: VecDeque::new() };
+    let mut counter = Counter::new(on_progress, "records", mark.last_index.saturating_sub(first).checked_add(1));
+    let mut damage = None;
+    let sled = log::scan(sled, first, |index, stored| {
+        match stored {
+            Ok(stored) => {
+                (active.last_index, active.last_term, active.last_digest) = (index, stored.record.term, stored.digest);
+                active.bytes += log::weight(&stored.record);
+                if index <= committed {
+                    active.recent.clear();
+                }
+                active.recent.push_back(stored.record);
+                counter.add(1);
+            }
+            Err(error) => damage = Some((index, error)),
+        }
+        Ok::<_, StoreError>(damage.is_none())
+    })?;
+    Ok((sled, active, damage))
 }
 
 /// The keys of all rows from a damaged record on, if they are what a write left that never ended: then nothing of it was
@@ -193,11 +288,11 @@ fn torn_tail(tree: &Tree, mark: &Mark, from: Index, damage: StoreError) -> Resul
 }
 
 /// The log must hold at least what the mark says was promised.
-fn check_end(tree: &Tree, mark: &Mark, found: &Logged) -> Result<(), StoreError> {
+fn check_end(tree: &Tree, mark: &Mark, hard: HardState, found: &Active) -> Result<(), StoreError> {
     if planted!(MarkNotChecked | DamageTakenForTornTail) {
         return Ok(());
     }
-    let (last_index, term) = (found.shape.last_index, found.promised.hard.term);
+    let (last_index, term) = (found.last_index, hard.term);
     // After a clean stop the next start rewrites the mark before anything else.
     if mark.closed && (last_index > mark.last_index || term > mark.term) {
         return Err(tree.corrupt(format!(
@@ -223,63 +318,23 @@ fn check_end(tree: &Tree, mark: &Mark, found: &Logged) -> Result<(), StoreError>
             tree.corrupt(format!("record {} differs from the one that was synced at that index", mark.last_index))
         );
     }
-    let last_term = found.shape.term_at(last_index);
+    let last_term = found.last_term;
     if last_term > term {
         return Err(tree.corrupt(format!("the last record has term {last_term}, but the node's own term is {term}")));
     }
     Ok(())
 }
 
-fn no_state(tree: &Tree, index: Index, why: &Violation) -> StoreError {
-    tree.corrupt(format!("record {index} is committed, but is not a valid successor of the preceding blocks: {why}"))
-}
-
-/// The state is the one that the last applied block speaks of.
-struct Whole {
-    promised: Promised,
-    shape: Shape,
-    last_digest: RecordDigest,
-    state: State,
-    tail: Vec<Record>,
-    torn: Vec<sled::IVec>,
-}
-
-fn make_state(logged: Logged, on_progress: OnProgress<'_>) -> Result<Whole, StoreError> {
-    let Logged { promised, mut shape, last_digest, derived, tail, torn } = logged;
-    on_progress(Progress::Hashing { leaves: derived.leaves() });
-    let state;
-    (shape.chain, state) = derived.finish().map_err(|why| no_state(promised.files.sled.tree(), shape.applied, &why))?;
-    shape.head = state.tip().hash;
-    if shape.head.0 != promised.files.promised.head
-        && !planted!(MarkNotChecked | ReplaySkipped | DamageTakenForTornTail)
-    {
-        let (index, tree) = (shape.applied, promised.files.sled.tree());
-        return Err(tree.corrupt(format!("the blocks up to record {index} differ from those that were applied")));
-    }
-    Ok(Whole { promised, shape, last_digest, state, tail, torn })
-}
-
-/// Nothing is left of an end that never arrived whole.
-struct Clean(Whole);
-
-fn cut_torn_tail(mut whole: Whole) -> Result<Clean, StoreError> {
-    let Files { sled, notes, promised: mark, .. } = &mut whole.promised.files;
-    if !whole.torn.is_empty() {
-        // From the end on: what is left if that is interrupted is a torn tail again.
-        whole.torn.iter().rev().try_for_each(|key| sled.remove(key))?;
-        sled.sync()?;
-        notes.push(format!(
-            "a torn tail after record {} was truncated; none of it had been acknowledged (the durability watermark \
-             is at {})",
-            whole.shape.last_index, mark.last_index
-        ));
-    }
-    Ok(Clean(whole))
-}
-
-fn hand_over(Clean(whole): Clean) -> Result<(SledStore, SledReader, Opened), StoreError> {
-    let Whole { promised: Promised { files, hard, members }, shape, last_digest, state, tail, .. } = whole;
-    let Files { layout, meta, format, sled, mark, promised, mut notes } = files;
+fn hand_over(
+    loaded: Loaded,
+    limits: Limits,
+    lock: Arc<Option<std::fs::File>>,
+) -> Result<(SledStore, SledReader, Opened), StoreError> {
+    let Loaded { promised: Promised { files, hard, members }, active, ranges, derived } = loaded;
+    let Files { layout, meta, sled, mark, promised, mut notes } = files;
+    let Derived { indexer, state, mut shape, changes } = derived;
+    let tail: Vec<Record> = active.recent.iter().skip(1).cloned().collect();
+    tail.iter().for_each(|record| shape.push(record.index, record.term));
     if !promised.closed {
         notes.push(format!(
             "the node did not shut down cleanly; its log ends at record {}, the durability watermark is at {}, and \
@@ -302,22 +357,27 @@ fn hand_over(Clean(whole): Clean) -> Result<(SledStore, SledReader, Opened), Sto
         peers: members.peers.clone(),
         notes,
     };
-    let shared = Arc::new(RwLock::new(shape));
-    let reader = SledReader { tree: sled.tree().clone(), shape: Arc::clone(&shared) };
+    let index = indexer.index().clone();
+    let contents = Contents { shape, changes, ranges, first: active.first, tree: Some(sled.tree().clone()) };
+    let reader =
+        SledReader { contents: Arc::new(RwLock::new(contents)), index, layout: Arc::new(layout.clone()), _lock: lock };
     let mut store = SledStore {
-        sled,
+        worker: Worker::start(indexer).map_err(of_index)?,
+        sled: Some(sled),
         mark,
         layout,
         meta,
-        format,
-        shape: shared,
+        limits,
         hard,
         members,
-        last_digest,
+        last_digest: active.last_digest,
+        active_bytes: active.bytes,
+        recent: active.recent,
         promise_pending: false,
         failed: false,
+        reader: reader.clone(),
     };
-    // All of this is durable: the sled synced what it found. From here on the mark vouches for it.
+    // All of this is durable by now. From here on the watermark vouches for it.
     store.sync_mark()?;
     Ok((store, reader, opened))
 }

@@ -1,31 +1,53 @@
-//! Reading while the node runs.
+//! Reading while the node runs. Blocks and old records come from the index; only verification opens sealed ranges.
 
-use super::log::Log;
-use crate::sled_db::Tree;
-use raftbank_consensus::{Entry, Index, Record};
-use raftbank_ledger::Hash;
-use raftbank_log::{Reader, StoreError, shape::Shape};
+use std::fs::File;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
-/// The reading side of a data folder. While one of these lives, the folder stays locked.
+use raftbank_consensus::{Entry, Index, Record};
+use raftbank_index::Error as IndexError;
+use raftbank_ledger::{Fetched, Hash, RequestId};
+use raftbank_log::shape::Shape;
+use raftbank_log::{Reader, StoreError};
+
+use super::derived::{MemberChanges, of_index};
+use super::layout::Layout;
+use super::log::Log;
+use super::ranges::{Range, of_seal};
+use crate::sled_db::Tree;
+
+/// Bytes of records that are read from the active range under one lock.
+const PORTION_BYTES: usize = 1 << 20;
+
+/// What the writer shares with the readers.
+pub(super) struct Contents {
+    pub shape: Shape,
+    pub changes: MemberChanges,
+    pub ranges: Vec<Range>,
+    /// The first record of the active range.
+    pub first: Index,
+    /// `None` after a failure to begin a new range.
+    pub tree: Option<Tree>,
+}
+
+/// The reading side of a data directory. While one of these lives, the directory stays locked.
 #[derive(Clone)]
 pub struct SledReader {
-    pub(super) tree: Tree,
-    pub(super) shape: Arc<RwLock<Shape>>,
+    /// Locked for writing while rows change, so that a reader never sees half a splice.
+    pub(super) contents: Arc<RwLock<Contents>>,
+    pub(super) index: raftbank_index::Index,
+    pub(super) layout: Arc<Layout>,
+    pub(super) _lock: Arc<Option<File>>,
 }
 
-impl SledReader {
-    fn shape(&self) -> RwLockReadGuard<'_, Shape> {
-        self.shape.read().unwrap_or_else(PoisonError::into_inner)
-    }
+fn length(record: &Record) -> usize {
+    record.entry.as_ref().map_or(0, |entry| entry.len())
 }
 
-impl Reader for SledReader {
-    fn records(&self, from: Index, bytes_max: usize) -> Result<Vec<Record>, StoreError> {
-        let shape = self.shape();
-        let (mut records, mut bytes) = (Vec::new(), 0_usize);
-        let mut log = Log::at(&self.tree, from)?;
-        for _ in from..=shape.last_index {
+impl Contents {
+    fn active_records(&self, from: Index, bytes_max: usize) -> Result<Vec<Record>, StoreError> {
+        let tree = self.tree.as_ref().ok_or_else(super::stopped)?;
+        let (mut records, mut bytes, mut log) = (Vec::new(), 0_usize, Log::at(tree, from)?);
+        for _ in from..=self.shape.last_index {
             bytes = bytes.saturating_add(log.next_length());
             if bytes > bytes_max && !records.is_empty() {
                 break;
@@ -34,22 +56,134 @@ impl Reader for SledReader {
         }
         Ok(records)
     }
+}
 
-    fn block(&self, height: u64) -> Result<Option<Entry>, StoreError> {
-        let Some(index) = self.shape().chain.index_of(height) else { return Ok(None) };
-        // It is applied, and so it never changes: the writer need not wait.
-        match Log::at(&self.tree, index)?.read()?.record.entry {
-            Some(entry) => Ok(Some(entry)),
-            None => Err(self.tree.corrupt(format!("record {index} does not contain the expected block {height}"))),
+impl SledReader {
+    pub(super) fn contents(&self) -> RwLockReadGuard<'_, Contents> {
+        self.contents.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The index, for queries and lookups.
+    pub fn index(&self) -> &raftbank_index::Index {
+        &self.index
+    }
+
+    /// How many sealed ranges there are, and the disk space of the whole log.
+    pub fn log_usage(&self) -> (u64, u64) {
+        let active = super::active::bytes(&self.layout);
+        let ranges = &self.contents().ranges;
+        (ranges.len() as u64, active + ranges.iter().map(|range| range.seal.bytes()).sum::<u64>())
+    }
+
+    /// Compares every sealed file of the log and the index with its checksum. `pace` hears of each portion read, and
+    /// returns false to give up; the result is then `None`. Otherwise it is the number of corrupt snapshots removed.
+    ///
+    /// # Errors
+    /// `Corrupt` if a range is; `Io`, also for a corrupt index.
+    pub fn scrub(&self, pace: &mut dyn FnMut(u64) -> bool) -> Result<Option<u64>, StoreError> {
+        let ranges = self.contents().ranges.clone();
+        for range in ranges {
+            // The next start needs the seal itself.
+            let seal = Range::read(&range.seal.dir)?.seal;
+            if seal.fields != range.seal.fields {
+                return Err(StoreError::corrupt(format!("{} was replaced by another range", seal.dir.display())));
+            }
+            if !seal.scrub(pace).map_err(of_seal)? {
+                return Ok(None);
+            }
+        }
+        self.index.scrub(pace).map_err(of_index)
+    }
+
+    /// A record of a sealed range, put together from the index.
+    fn archived_record(&self, index: Index) -> Result<Record, StoreError> {
+        let contents = self.contents();
+        let (term, height) = (contents.shape.term_at(index), contents.shape.chain.height_at(index));
+        let members = contents.changes.get(&index).cloned().map(Box::new);
+        drop(contents);
+        Ok(Record { index, term, entry: height.map(|height| self.indexed_block(height)).transpose()?, members })
+    }
+
+    fn indexed_block(&self, height: u64) -> Result<Entry, StoreError> {
+        self.index.view_through(height).and_then(|view| view.block(height)).map(Entry::from).map_err(of_index)
+    }
+}
+
+impl Reader for SledReader {
+    fn records(&self, from: Index, bytes_max: usize) -> Result<Vec<Record>, StoreError> {
+        let (mut records, mut bytes) = (Vec::new(), 0_usize);
+        loop {
+            // The active range may be sealed at any time.
+            let (index, contents) = (from + records.len() as u64, self.contents());
+            if index >= contents.first {
+                let room = bytes_max.saturating_sub(bytes);
+                let rest = contents.active_records(index, room)?;
+                if records.is_empty() || rest.first().is_some_and(|record| length(record) <= room) {
+                    records.extend(rest);
+                }
+                return Ok(records);
+            }
+            drop(contents);
+            let record = self.archived_record(index)?;
+            bytes = bytes.saturating_add(length(&record));
+            if bytes > bytes_max && !records.is_empty() {
+                return Ok(records);
+            }
+            records.push(record);
         }
     }
 
+    fn block(&self, height: u64) -> Result<Option<Entry>, StoreError> {
+        (height < self.applied().1).then(|| self.indexed_block(height)).transpose()
+    }
+
     fn applied(&self) -> (Index, u64) {
-        let shape = self.shape();
+        let shape = &self.contents().shape;
         (shape.applied, shape.chain.blocks())
     }
 
     fn log_node(&self, level: u8, index: u64) -> Result<Option<Hash>, StoreError> {
-        Ok(self.shape().chain.node(level, index))
+        let end = 1_u64.checked_shl(level.into()).and_then(|size| index.checked_add(1)?.checked_mul(size));
+        let Some(end) = end.filter(|end| *end <= self.applied().1) else { return Ok(None) };
+        self.index.view_through(end - 1).and_then(|view| view.log_node(level, index)).map(Some).map_err(of_index)
+    }
+
+    fn each_stored(&self, each: &mut dyn FnMut(Record) -> bool) -> Result<(), StoreError> {
+        let (mut next, last) = (0, self.contents().shape.last_index);
+        while next <= last {
+            // The active range may be sealed at any time.
+            let contents = self.contents();
+            if let Some(range) = contents.ranges.iter().find(|range| next < range.last).cloned() {
+                drop(contents);
+                if !range.each::<StoreError>(&self.layout, next, &mut |record| Ok(each(record)))? {
+                    break;
+                }
+                next = range.last;
+                continue;
+            }
+            let records = contents.active_records(next, PORTION_BYTES)?;
+            drop(contents);
+            next += records.len() as u64;
+            if records.is_empty() || !records.into_iter().all(&mut *each) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn archived(&self) -> Option<u64> {
+        self.index.view().archived()
+    }
+
+    fn fetch(&self, ids: Vec<RequestId>, as_of: u64) -> Result<Fetched, StoreError> {
+        self.index.view().fetch(ids, as_of).map_err(of_index)
+    }
+
+    fn audit(&self, go_on: &mut dyn FnMut() -> bool) -> Result<bool, StoreError> {
+        let last = self.applied().1 - 1;
+        self.index.view_through(last).and_then(|view| view.audit(go_on)).map_err(|error| match error {
+            IndexError::Chain { .. } => StoreError::corrupt(error.to_string()),
+            other => of_index(other),
+        })
     }
 }

@@ -1,20 +1,30 @@
 //! Reading what can be read of a folder, also of one that no node would start from, to compare it with a healthy one.
 
-use super::{copy, layout::Layout, log::Log, open};
-use crate::sled_db::{SledDb, Tree};
+use std::cell::RefCell;
+use std::path::Path;
+
 use raftbank_consensus::{Index, Record};
 use raftbank_log::StoreError;
-use std::path::Path;
 use tempfile::TempDir;
+
+use super::layout::Layout;
+use super::log::Log;
+use super::ranges::Range;
+use super::{Limits, copy, open};
+use crate::crashsafe;
+use crate::sled_db::SledDb;
 
 /// What can be read of a stopped node's folder: what a node would start with, or, if none would start, the records that are
 /// there. It is read from a copy, which is removed when this is dropped.
 pub struct Salvage {
     /// The last applied record, or why no node would start.
     pub applied: Result<Index, String>,
-    tree: Tree,
-    // Dropped in this order: sled lets go of its files before they are removed.
-    _sled: SledDb,
+    layout: Layout,
+    ranges: Vec<Range>,
+    /// The sealed range that was read last.
+    sealed: RefCell<Option<(Index, SledDb, TempDir)>>,
+    // Dropped in this order: sled closes its files before they are removed.
+    active: SledDb,
     _copy: TempDir,
 }
 
@@ -31,11 +41,13 @@ impl Salvage {
         let copy = copy::copied(dir)?;
         let layout = Layout::copy_of(dir, copy.path());
         layout.check_sled()?;
-        let (sled, applied) = match open::open(layout.clone(), None, &mut |_| ()) {
-            Ok((store, _, opened)) => (store.sled, Ok(opened.applied)),
-            Err(error) => (SledDb::open(&layout.sled(), &layout.shown)?, Err(error.to_string())),
-        };
-        Ok(Self { applied, tree: sled.tree().clone(), _sled: sled, _copy: copy })
+        let applied = open::open(layout.clone(), None, Limits::default(), &mut |_| ());
+        let applied = applied.map(|(_, _, opened)| opened.applied).map_err(|error| error.to_string());
+        let active = SledDb::open_scratch(&layout.sled(), &layout.shown)?;
+        // Those that are missing or unreadable show as missing records.
+        let ranges = crashsafe::list(&layout.ranges()).unwrap_or_default();
+        let ranges = ranges.iter().filter_map(|(dir, _)| Range::read(dir).ok()).collect();
+        Ok(Self { applied, layout, ranges, sealed: RefCell::default(), active, _copy: copy })
     }
 
     /// A record of the log; `None` if there is none, or no more.
@@ -43,7 +55,15 @@ impl Salvage {
     /// # Errors
     /// It cannot be read.
     pub fn record(&self, index: Index) -> Result<Option<Record>, StoreError> {
-        let mut log = Log::at(&self.tree, index)?;
+        let mut sealed = self.sealed.borrow_mut();
+        let range = self.ranges.iter().find(|range| (range.first..range.last).contains(&index));
+        if let Some(range) = range.filter(|range| sealed.as_ref().is_none_or(|(first, ..)| *first != range.first)) {
+            *sealed = None;
+            let (sled, copy) = range.open_copy(&self.layout)?;
+            *sealed = Some((range.first, sled, copy));
+        }
+        let sled = range.and(sealed.as_ref()).map_or(&self.active, |(_, sled, _)| sled);
+        let mut log = Log::at(sled.tree(), index)?;
         if log.has_ended() { Ok(None) } else { log.read().map(|stored| Some(stored.record)) }
     }
 }

@@ -52,7 +52,7 @@ fn the_mark_is_lowered_and_synced_before_the_log_is_cut() {
     store.sync().unwrap();
     store.write(&no_ops(6, 7, 2)).unwrap();
     assert_eq!(store.mark.current().last_index, 5);
-    assert_eq!(store.mark.current().last_digest, log::digest_at(store.sled.tree(), 5).unwrap());
+    assert_eq!(log::digest_at(store.sled().unwrap().tree(), 5).unwrap(), store.mark.current().last_digest);
     assert!(!store.mark.is_dirty());
     store.sync().unwrap();
     assert_eq!(store.mark.current().last_index, 7);
@@ -73,7 +73,7 @@ fn opening_tells_how_far_it_has_come() {
     let expected = Expected { cluster_id: first.meta.cluster_id, node: first.meta.node.clone() };
     first.close().unwrap();
     let mut told = Vec::new();
-    SledStore::open_watched(dir.path(), &expected, |progress| told.push(progress)).unwrap();
+    SledStore::open_watched(dir.path(), &expected, Limits::default(), |progress| told.push(progress)).unwrap();
     assert!(matches!(told.first(), Some(Progress::Opening { bytes }) if *bytes > 0), "{told:?}");
     let log: Vec<u64> = told
         .iter()
@@ -83,4 +83,28 @@ fn opening_tells_how_far_it_has_come() {
         })
         .collect();
     assert_eq!(log, [0, 256, 512, 768]);
+}
+
+/// In unit tests a scan reopens sled after 256 no-ops.
+#[test]
+fn a_format_7_log_that_does_not_fit_the_cache_converts() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut old = store(dir.path());
+    old.write(&hard(1)).unwrap();
+    old.write(&no_ops(1, 1_000, 1)).unwrap();
+    let state = (1..=700).map(|index| raftbank_log::StateWrite { index, term: 1, height: None, delta: None }).collect();
+    old.write(&Batch { state, ..Batch::default() }).unwrap();
+    let (identity, records) = (old.meta.clone(), old.reader.records(0, usize::MAX).unwrap());
+    old.close().unwrap();
+    meta::write(&dir.path().join("meta"), &identity, 7).unwrap();
+    let expected = Expected { cluster_id: identity.cluster_id, node: identity.node };
+    // The second start rebuilds from the sealed range.
+    for _ in 0..2 {
+        std::fs::remove_dir_all(dir.path().join("index")).unwrap();
+        let limits = Limits { range_bytes: 1 << 10, ..Limits::default() };
+        let (_store, reader, opened) = SledStore::open_watched(dir.path(), &expected, limits, |_| ()).unwrap();
+        assert_eq!((opened.applied, reader.log_usage().0), (700, 1));
+        assert_eq!(opened.durable.tail, records[701..]);
+        assert_eq!(reader.records(0, usize::MAX).unwrap(), records);
+    }
 }

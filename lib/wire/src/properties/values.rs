@@ -5,11 +5,11 @@ use proptest::option;
 use proptest::prelude::*;
 
 use raftbank_api::{
-    AccountsReply, ApiError, BalanceAfter, BalanceReply, FailKind, HeldReply, HeldRow, Interest, KeysReply,
-    LinkCommand, LinkCut, LinkReply, MemberPart, MemberStatus, MovedReply, MovementRow, NodeReply, NodeRequest,
-    NodeRole, PartitionCommand, PartitionReply, QueuePlace, QueueReply, QueueRow, RelayCounters, RelayDiagnosis,
-    RelayMember, RelayReply, RelayRequest, RelayStatusReply, StatusReply, ValueReply, VerifiedReply, WatchEvent, When,
-    WriteOutcome, Written,
+    AccountsReply, ApiError, BalanceAfter, BalanceReply, FailKind, HeldReply, HeldRow, HistoryReply, HistoryWindow,
+    Interest, KeysReply, LinkCommand, LinkCut, LinkReply, MemberPart, MemberStatus, MovedReply, MovementRow, NodeReply,
+    NodeRequest, NodeRole, PartitionCommand, PartitionReply, QueuePlace, QueueReply, QueueRow, RelayCounters,
+    RelayDiagnosis, RelayMember, RelayReply, RelayRequest, RelayStatusReply, Scrub, StatusReply, StorageReply,
+    ValueReply, VerifiedReply, WatchEvent, When, WriteOutcome, Written,
 };
 
 mod health;
@@ -37,6 +37,44 @@ fn when() -> impl Strategy<Value = When> {
         any::<u64>().prop_map(When::Time),
         any::<u32>().prop_map(When::Day),
     ]
+}
+
+fn window() -> impl Strategy<Value = HistoryWindow> {
+    prop_oneof![
+        any::<(Option<(u64, u32)>, u64)>().prop_map(|(after, lines)| HistoryWindow::Oldest { after, lines }),
+        any::<u64>().prop_map(|lines| HistoryWindow::Newest { lines }),
+    ]
+}
+
+fn moved() -> impl Strategy<Value = MovedReply> {
+    (any::<[u64; 2]>(), any::<[i128; 2]>(), option::of(bytes()))
+        .prop_map(|([from, to], [before, after], state)| MovedReply { from, to, before, after, state })
+}
+
+fn storage() -> impl Strategy<Value = StorageReply> {
+    let scrub = any::<[u64; 3]>().prop_map(|[finished_ms, bytes, corrupt_snapshots]| Scrub {
+        finished_ms,
+        bytes,
+        corrupt_snapshots,
+    });
+    (any::<[u64; 5]>(), any::<[Option<u64>; 2]>(), option::of(scrub)).prop_map(
+        |(
+            [ranges, log_bytes, segments, index_bytes, scrub_interval_ms],
+            [snapshot_height, scrubbing_bytes],
+            last_scrub,
+        )| {
+            StorageReply {
+                ranges,
+                log_bytes,
+                segments,
+                index_bytes,
+                snapshot_height,
+                last_scrub,
+                scrub_interval_ms,
+                scrubbing_bytes,
+            }
+        },
+    )
 }
 
 pub fn request() -> impl Strategy<Value = NodeRequest> {
@@ -89,6 +127,10 @@ pub fn request() -> impl Strategy<Value = NodeRequest> {
         (option::of(text()), when()).prop_map(|(account, at)| NodeRequest::AccountsAt { account, at }),
         vec(text(), 0..4).prop_map(|ids| NodeRequest::Returned { ids }),
         ((any::<u64>(), text()), any::<u64>()).prop_map(|(after, until_ms)| NodeRequest::Expired { after, until_ms }),
+        (text(), option::of(when()), option::of(when()), window())
+            .prop_map(|(account, from, to, window)| NodeRequest::History { account, from, to, window }),
+        text().prop_map(|payment| NodeRequest::Refunds { payment }),
+        Just(NodeRequest::Storage),
     ]
 }
 
@@ -185,6 +227,7 @@ pub fn reply() -> impl Strategy<Value = NodeReply> {
         waited_ms,
     });
     let of_nodes = prop_oneof![
+        storage().prop_map(NodeReply::Storage),
         (text(), any::<u64>()).prop_map(|(node, term)| NodeReply::Leads { node, term }),
         (text(), option::of(text()), any::<u64>(), vec(waiting, 0..4))
             .prop_map(|(node, leader, total, rows)| NodeReply::Queue(QueueReply { node, leader, total, rows })),
@@ -195,14 +238,14 @@ pub fn reply() -> impl Strategy<Value = NodeReply> {
         .prop_map(|((height, index, time_ms), entry, hold)| MovementRow { height, index, time_ms, entry, hold });
     let of_reports = prop_oneof![
         vec(movement, 0..4).prop_map(|rows| NodeReply::Movements { rows }),
-        (any::<[u64; 2]>(), any::<[i128; 2]>(), option::of(bytes())).prop_map(
-            |([from, to], [before, after], state)| NodeReply::Moved(MovedReply { from, to, before, after, state })
-        ),
+        moved().prop_map(NodeReply::Moved),
+        (moved(), any::<u64>(), any::<bool>())
+            .prop_map(|(moved, left_out, has_more)| NodeReply::History(HistoryReply { moved, left_out, has_more })),
         vec(option::of((any::<u64>(), text())), 0..4).prop_map(|rows| NodeReply::Returned { rows }),
         (bytes(), vec(option::of(text()), 0..4)).prop_map(|(assets, of)| NodeReply::Assets { assets, of }),
     ];
     let health = health::diagnosis().prop_map(|diagnosis| NodeReply::Diagnosis(Box::new(diagnosis)));
-    prop_oneof![3 => of_writes, 9 => of_reads, 3 => of_nodes, 4 => of_reports, 1 => health]
+    prop_oneof![3 => of_writes, 9 => of_reads, 4 => of_nodes, 5 => of_reports, 1 => health]
 }
 
 pub fn relay_reply() -> impl Strategy<Value = RelayReply> {

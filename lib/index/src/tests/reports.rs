@@ -3,31 +3,16 @@
 use raftbank_api::REPLY_BYTES_MAX;
 use raftbank_api::{AccountsReply, FailKind, MovedReply, MovementRow, NodeReply, NodeRequest, When};
 use raftbank_ledger::{
-    Account, AccountState, Amount, Asset, Balance, Day, Entry, Leg, Money, Operation, Original, Pending, Request,
-    postings,
+    Account, AccountState, Asset, Balance, Day, Entry, Leg, Operation, Original, Pending, Request, postings,
 };
 
-use super::tests::{Chain, Taker, code};
-use super::{Answer, answer};
-use crate::tests::{account, request};
+use raftbank_query::Error;
 
-const DAY: u64 = 86_400_000;
-/// Noon of 30 November 2026 in UTC.
-const NOON: u64 = 1_796_040_000_000;
+use super::chain::{Chain, Taker, code};
+use super::{DAY, NOON, account, cases, credit, money, open, request};
+
 /// Times of the blocks: noon of 28 and 30 November, twice on 2 December, and on 4 December.
 const TIMES: [u64; 5] = [NOON - 2 * DAY, NOON, NOON + 2 * DAY, NOON + 2 * DAY + 9, NOON + 4 * DAY];
-
-fn money(amount: u64) -> Money {
-    Amount::new(amount).expect("valid").into()
-}
-
-fn open(name: &str) -> Operation {
-    Operation::Open { account: account(name), asset: Asset::NONE, overdraft: 0 }
-}
-
-fn credit(name: &str, amount: u64) -> Operation {
-    Operation::Credit { account: account(name), amount: money(amount), memo: String::new() }
-}
 
 fn transfer(from: &str, to: &str, amount: u64) -> Operation {
     Operation::Transfer { from: account(from), to: account(to), amount: money(amount), memo: String::new() }
@@ -92,7 +77,7 @@ fn question(account: Option<&str>, from: Option<When>, to: Option<When>, after: 
 
 fn ask(chain: &Chain, question: &NodeRequest) -> (Vec<MovementRow>, MovedReply) {
     let (replies, answer) = chain.ask(question);
-    let Some(NodeReply::Moved(moved)) = answer.last else { panic!("{question:?}: {answer:?}") };
+    let NodeReply::Moved(moved) = answer else { panic!("{question:?}: {answer:?}") };
     let rows = replies.into_iter().flat_map(|reply| match reply {
         NodeReply::Movements { rows } => rows,
         NodeReply::Progress { .. } => Vec::new(),
@@ -355,11 +340,10 @@ fn accounts_are_told_as_they_were() {
 #[test]
 fn who_has_gone_is_told_no_more() {
     let chain = story();
-    let taker = Taker::new(3);
-    let Answer { last, report } =
-        answer(&question(Some("alice"), None, None, None), &chain.reader, chain.head(), &taker);
-    assert!(last.is_none() && report.is_none());
-    assert_eq!(taker.got.borrow().len(), 3);
+    let taker = Taker::new(0);
+    let answer = chain.serve(&chain.view(), &question(Some("alice"), None, None, None), &taker);
+    assert!(matches!(answer, Err(Error::Disconnected)), "{answer:?}");
+    assert_eq!(taker.got.borrow().len(), 0);
 }
 
 /// Each of them says what it posts, which is more than the block had to hold.
@@ -374,12 +358,19 @@ fn a_block_full_of_posts_is_told_in_several_answers() {
         let hold = Operation::Pending { from, to, amount, timeout_ms: 9, memo, four_eyes: false };
         request(&id("hold", number), hold)
     };
-    (0..4).for_each(|part| chain.push(2, (part * 4_096..(part + 1) * 4_096).map(holds).collect()));
-    chain.push(2, (0..16_384).map(|number| request(&id("post", number), post(&id("hold", number), 1))).collect());
+    let part = cases(512, 4_096);
+    (0..4).for_each(|number| chain.push(2, (number * part..(number + 1) * part).map(holds).collect()));
+    chain.push(2, (0..4 * part).map(|number| request(&id("post", number), post(&id("hold", number), 1))).collect());
     let question = question(Some(&alice), Some(When::Height(6)), None, None);
     let (replies, _) = chain.ask(&question);
     let longest = replies.iter().map(|reply| raftbank_codec::encode(reply).len()).max();
+    let taker = Taker::new(3);
+    assert!(matches!(chain.serve(&chain.view(), &question, &taker), Err(Error::Disconnected)));
+    assert_eq!(taker.got.borrow().len(), 3, "a client that goes midway is sent no more");
     assert!(longest.is_some_and(|longest| longest < REPLY_BYTES_MAX as usize - 64), "{longest:?}");
     let (rows, moved) = ask(&chain, &question);
-    assert_eq!((rows.len(), sum(&rows, &account(&alice)), moved.before), (16_384, -16_384, 1 << 20));
+    assert_eq!(
+        (rows.len() as u64, sum(&rows, &account(&alice)), moved.before),
+        (4 * part, -Balance::from(4 * part), 1 << 20)
+    );
 }

@@ -1,0 +1,74 @@
+//! Serves the node's lookups in the index. Most end at the filters, on the node's own thread.
+
+use std::sync::mpsc::{self, Sender};
+
+use raftbank_index::Index;
+use raftbank_ledger::Fetched;
+use raftbank_node::{Event, Lookup};
+use raftbank_store::{StoreError, of_index};
+
+use super::Report;
+
+/// Longer lookups go to a thread even if the filters would settle them, to leave the node's thread to execution.
+const INLINE_IDS_MAX: usize = 512;
+
+/// The way from the node to the index.
+pub struct Lookups {
+    index: Index,
+    /// What the node was last told.
+    archived: Option<u64>,
+    /// The node bounds both queues. Blocks have a thread of their own, so that they never wait for clients' reads.
+    urgent: Sender<Lookup>,
+    other: Sender<Lookup>,
+}
+
+impl Lookups {
+    /// Starts the threads, which end when this is dropped.
+    pub fn start(index: Index, reports: &tokio::sync::mpsc::Sender<Report>) -> std::io::Result<Self> {
+        let start = |name: &str| {
+            let ((jobs, queue), index, reports) = (mpsc::channel(), index.clone(), reports.clone());
+            let thread = std::thread::Builder::new().name(name.to_owned()).spawn(move || {
+                for Lookup { job, ids, .. } in queue {
+                    let view = index.view();
+                    let fetched = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
+                        view.fetch(ids, view.archived().unwrap_or(0))
+                    }));
+                    let panicked = |_| Err(raftbank_index::Error::Corrupt("a lookup panicked".to_owned()));
+                    let report = match fetched.unwrap_or_else(panicked) {
+                        Ok(fetched) => Report::Event(Event::Fetched { job, fetched }),
+                        Err(error) => Report::ReadFailed(of_index(error)),
+                    };
+                    drop(view);
+                    // Nobody listens once the node has stopped.
+                    let _ = reports.blocking_send(report);
+                }
+            });
+            thread.map(|_| jobs)
+        };
+        Ok(Self { urgent: start("lookup-blocks")?, other: start("lookup-clients")?, archived: None, index })
+    }
+
+    /// Answers at once if no disk is needed.
+    pub fn lookup(&self, lookup: Lookup) -> Option<Event> {
+        if lookup.ids.len() <= INLINE_IDS_MAX
+            && let view = self.index.view()
+            && !view.may_contain(&lookup.ids)
+        {
+            let fetched = Fetched { as_of: view.archived().unwrap_or(0), asked: lookup.ids, ..Fetched::default() };
+            return Some(Event::Fetched { job: lookup.job, fetched });
+        }
+        // The threads outlive this.
+        let _ = if lookup.is_urgent { &self.urgent } else { &self.other }.send(lookup);
+        None
+    }
+
+    /// The event for a flush since the last call.
+    ///
+    /// # Errors
+    /// The index has stopped.
+    pub fn flushed(&mut self) -> Result<Option<Event>, StoreError> {
+        let archived = self.index.archived().map_err(of_index)?;
+        let is_new = std::mem::replace(&mut self.archived, archived) != archived;
+        Ok(archived.filter(|_| is_new).map(|height| Event::Archived { height }))
+    }
+}

@@ -1,0 +1,132 @@
+//! The scrub: a throttled, periodic read of all sealed files, which a start no longer checks.
+//!
+//! The last result is kept in the file `scrub` (finish time in Unix milliseconds, bytes, corrupt snapshots), so a
+//! restart does not repeat it.
+
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use raftbank_api::{Scrub, StorageReply};
+use raftbank_store::{SledReader, StoreError, of_index};
+
+use super::Report;
+use crate::config::Storage;
+
+/// The wall clock can jump, so a wait is never longer than this.
+const RECHECK_EVERY: Duration = Duration::from_secs(60);
+
+/// Scrubs until the last clone is dropped.
+#[derive(Clone)]
+pub struct Scrubber {
+    reader: SledReader,
+    status: Arc<Mutex<StorageReply>>,
+    _stop: Sender<()>,
+}
+
+struct Worker {
+    reader: SledReader,
+    status: Arc<Mutex<StorageReply>>,
+    stop: Receiver<()>,
+    file: PathBuf,
+    settings: Storage,
+}
+
+impl Scrubber {
+    /// Starts the thread. Corruption goes to `reports`.
+    pub fn start(
+        reader: SledReader,
+        data_dir: &Path,
+        settings: Storage,
+        reports: tokio::sync::mpsc::Sender<Report>,
+    ) -> std::io::Result<Self> {
+        let file = data_dir.join("scrub");
+        let scrub_interval_ms = settings.scrub_interval_s.saturating_mul(1_000);
+        let status = Arc::new(Mutex::new(StorageReply {
+            last_scrub: read(&file),
+            scrub_interval_ms,
+            ..StorageReply::default()
+        }));
+        let (_stop, stop) = mpsc::channel();
+        let worker = Worker { reader: reader.clone(), status: Arc::clone(&status), stop, file, settings };
+        std::thread::Builder::new().name("scrub".to_owned()).spawn(move || {
+            if let Err(error) = worker.run() {
+                // Nobody listens once the node has stopped.
+                let _ = reports.blocking_send(Report::ReadFailed(error));
+            }
+        })?;
+        Ok(Self { reader, status, _stop })
+    }
+
+    /// What the data directory holds. Reads the disk.
+    pub fn status(&self) -> Result<StorageReply, StoreError> {
+        let ((ranges, log_bytes), index) = (self.reader.log_usage(), self.reader.index().usage().map_err(of_index)?);
+        Ok(StorageReply {
+            ranges,
+            log_bytes,
+            segments: index.segments,
+            index_bytes: index.bytes,
+            snapshot_height: index.snapshot,
+            ..lock(&self.status).clone()
+        })
+    }
+}
+
+impl Worker {
+    fn run(&self) -> Result<(), StoreError> {
+        while self.wait_until_due() {
+            let (started, mut bytes) = (Instant::now(), 0);
+            lock(&self.status).scrubbing_bytes = Some(0);
+            let result = self.reader.scrub(&mut |read| {
+                bytes += read;
+                lock(&self.status).scrubbing_bytes = Some(bytes);
+                let due = Duration::from_secs_f64(bytes as f64 / (self.settings.scrub_mib_per_s << 20) as f64);
+                self.sleep(due.saturating_sub(started.elapsed()))
+            })?;
+            let Some(corrupt_snapshots) = result else { break };
+            let finished_ms = super::now(started).wall_ms;
+            let scrub = Scrub { finished_ms, bytes, corrupt_snapshots };
+            // Losing this only makes the next start scrub again.
+            if let Err(error) = std::fs::write(&self.file, format!("{finished_ms} {bytes} {corrupt_snapshots}\n")) {
+                tracing::warn!("cannot record the scrub in {}: {error}", self.file.display());
+            }
+            if bytes > 0 {
+                tracing::info!("scrub finished: {} MiB read, {}", bytes.div_ceil(1 << 20), scrub.verdict());
+            }
+            let mut status = lock(&self.status);
+            (status.last_scrub, status.scrubbing_bytes) = (Some(scrub), None);
+        }
+        Ok(())
+    }
+
+    /// Returns false when the node stops.
+    fn wait_until_due(&self) -> bool {
+        loop {
+            let StorageReply { last_scrub, scrub_interval_ms, .. } = *lock(&self.status);
+            let age_ms = last_scrub.and_then(|last| super::now(Instant::now()).wall_ms.checked_sub(last.finished_ms));
+            let Some(left_ms) = age_ms.and_then(|age_ms| scrub_interval_ms.checked_sub(age_ms)).filter(|ms| *ms > 0)
+            else {
+                return true;
+            };
+            if !self.sleep(Duration::from_millis(left_ms).min(RECHECK_EVERY)) {
+                return false;
+            }
+        }
+    }
+
+    /// Returns false when the node stops.
+    fn sleep(&self, duration: Duration) -> bool {
+        self.stop.recv_timeout(duration) == Err(RecvTimeoutError::Timeout)
+    }
+}
+
+fn lock(status: &Mutex<StorageReply>) -> MutexGuard<'_, StorageReply> {
+    status.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn read(file: &Path) -> Option<Scrub> {
+    let text = std::fs::read_to_string(file).ok()?;
+    let mut numbers = text.strip_suffix('\n')?.split(' ').map(|number| number.parse().ok());
+    Some(Scrub { finished_ms: numbers.next()??, bytes: numbers.next()??, corrupt_snapshots: numbers.next()?? })
+}

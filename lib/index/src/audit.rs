@@ -1,0 +1,108 @@
+//! Checks of the whole index: the scrub compares checksums, and the audit compares the ids with the blocks.
+
+use raftbank_ledger::Violation;
+use raftbank_query::Position;
+
+use crate::snapshot::Snapshot;
+use crate::view::Scan;
+use crate::{Error, Index, View, keys};
+
+impl Index {
+    /// Compares every file with its checksum. `pace` hears of each portion read, and returns false to give up; the
+    /// result is then `None`. Otherwise it is the number of corrupt snapshots, which are removed: older ones serve instead.
+    ///
+    /// # Errors
+    /// `Corrupt` if a segment is; the next start rebuilds it. `Io`.
+    pub fn scrub(&self, pace: &mut dyn FnMut(u64) -> bool) -> Result<Option<u64>, Error> {
+        let (mut next, mut removed) = (0, 0);
+        // One segment at a time, so that a slow scrub does not keep merged ones on the disk.
+        let segment_at = |height| self.view().segments.iter().find(|segment| segment.span.last >= height).cloned();
+        while let Some(segment) = segment_at(next) {
+            if !segment.seal.scrub(pace).map_err(|error| segment.condemn(error))? {
+                return Ok(None);
+            }
+            next = segment.span.last + 1;
+        }
+        let dir = self.view().tables.dir.clone();
+        // The newest one may be being written.
+        for snapshot in Snapshot::list(&dir)?.iter().rev().skip(1) {
+            if snapshot.is_intact(pace)? == Some(false) {
+                tracing::warn!("removing the corrupt snapshot {}", snapshot.path.display());
+                snapshot.remove()?;
+                removed += 1;
+            }
+        }
+        Ok(pace(0).then_some(removed))
+    }
+}
+
+impl View {
+    /// Checks that the index finds every request id of its blocks, and that none occurs twice. `go_on` is called now and
+    /// then, and returns false to give up, which this then returns too.
+    ///
+    /// # Errors
+    /// `Chain` if an id occurs twice; `Corrupt`, `Io`.
+    pub fn audit(&self, go_on: &mut dyn FnMut() -> bool) -> Result<bool, Error> {
+        // Looking up each id would take a random read. Equal sums of salted hashes show that the sets are equal.
+        let fingerprint = |hash: u64, position: u64| {
+            keys::hash(self.salt, [hash.to_be_bytes(), position.to_be_bytes()].as_flattened())
+        };
+        let part_of = |height| self.segments.partition_point(|segment| segment.span.last < height);
+        let mut sums = vec![0_u64; self.segments.len() + 1];
+        for height in 0..self.blocks {
+            if !go_on() {
+                return Ok(false);
+            }
+            let part = part_of(height);
+            for (index, entry) in (0..).zip(&self.decoded_block(height)?.entries) {
+                let hash = self.hash(&entry.request.id);
+                if self.segments.get(part).is_some_and(|segment| !segment.filter.contains_hash(hash)) {
+                    return Err(self.corrupt(height, "has a filter that lacks a request id"));
+                }
+                sums[part] = sums[part].wrapping_add(fingerprint(hash, Position::new(height, index).0));
+            }
+        }
+        // In slices of the buckets, so that memory stays small however many ids there are.
+        let step = 32;
+        for first in (0..keys::BUCKETS).step_by(step) {
+            if !go_on() {
+                return Ok(false);
+            }
+            let (start, end, mut ids) = (keys::bucket(first), keys::bucket(first + step), Vec::new());
+            self.scan(
+                &Scan { keys: &start[..]..=&end[..], heights: 0..=self.height(), is_reverse: false },
+                |(_, row)| {
+                    ids.extend(keys::ids_in(&row).filter(|(_, position)| Position(*position).height() < self.blocks));
+                    Ok::<_, Error>(true)
+                },
+            )?;
+            for (hash, position) in &ids {
+                let part = part_of(Position(*position).height());
+                sums[part] = sums[part].wrapping_sub(fingerprint(*hash, *position));
+            }
+            ids.sort_unstable();
+            ids.chunk_by(|one, other| one.0 == other.0)
+                .filter(|same| same.len() > 1)
+                .try_for_each(|same| self.check_distinct(same))?;
+        }
+        match sums.iter().position(|sum| *sum != 0) {
+            Some(part) => Err(self.corrupt(
+                self.segments.get(part).map_or(self.height(), |segment| segment.span.first),
+                "or of a later one lacks a request id",
+            )),
+            None => Ok(true),
+        }
+    }
+
+    fn check_distinct(&self, same_hash: &[(u64, u64)]) -> Result<(), Error> {
+        let mut seen = Vec::new();
+        for position in same_hash.iter().map(|(_, position)| Position(*position)) {
+            let id = self.entry(position)?.1.request.id;
+            if seen.contains(&id) {
+                return Err(Error::Chain { height: position.height(), violation: Violation::IdTwice(id.to_string()) });
+            }
+            seen.push(id);
+        }
+        Ok(())
+    }
+}

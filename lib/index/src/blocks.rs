@@ -1,0 +1,121 @@
+//! The compressed copy of the blocks, and the log tree over them.
+
+use raftbank_ledger::{Block, Entry, Hash, Header, LogNode, merkle};
+use raftbank_query::Position;
+
+use crate::memtable::Memtable;
+use crate::{Error, View, keys};
+
+/// One entry is read without its whole block, at the price of a copy of the header in each chunk.
+const CHUNK_ENTRIES: u32 = 64;
+/// Lower nodes of the log tree are computed from the headers: storing them would double the rows of small blocks.
+const STORED_LEVEL_MIN: u8 = 4;
+
+pub fn write(memtable: &mut Memtable, height: u64, bytes: &[u8], nodes: &[LogNode]) -> Result<(), Error> {
+    let (header, entries) = Block::split(bytes).map_err(|_| Error::malformed("block"))?;
+    let mut chunks = entries.chunks(CHUNK_ENTRIES as usize);
+    let (mut raw, first) = (Vec::new(), chunks.next().unwrap_or_default());
+    for (number, chunk) in (0..).zip(std::iter::once(first).chain(chunks)) {
+        raw.clear();
+        raw.extend_from_slice(header);
+        chunk.iter().for_each(|entry| raw.extend_from_slice(entry));
+        let mut packed = lz4_flex::compress_prepend_size(&raw);
+        packed.shrink_to_fit();
+        memtable.insert(chunk_key(Position::new(height, number * CHUNK_ENTRIES)), packed);
+    }
+    for node in nodes.iter().filter(|node| node.level >= STORED_LEVEL_MIN) {
+        memtable.insert(keys::with(&[keys::NODE, node.level], node.index), node.hash.0.to_vec());
+    }
+    Ok(())
+}
+
+fn chunk_key(first: Position) -> Vec<u8> {
+    keys::with(&[keys::BLOCK], first.0)
+}
+
+impl View {
+    fn chunk(&self, height: u64, index: u32) -> Result<Vec<u8>, Error> {
+        let row = self.get(height, &chunk_key(Position::new(height, index - index % CHUNK_ENTRIES)))?;
+        lz4_flex::decompress_size_prepended(&row).map_err(|_| self.corrupt(height, "does not decompress"))
+    }
+
+    /// The header of an indexed block.
+    ///
+    /// # Errors
+    /// `Io`, `Corrupt`.
+    pub fn header(&self, height: u64) -> Result<Header, Error> {
+        let header = Header::of_block(&self.chunk(height, 0)?).ok().filter(|header| header.height == height);
+        header.ok_or_else(|| self.corrupt(height, "has a malformed header"))
+    }
+
+    /// A block's bytes, guarded only by the table's checksums.
+    pub(crate) fn unchecked_block(&self, height: u64) -> Result<Vec<u8>, Error> {
+        let malformed = |_| self.corrupt(height, "is malformed");
+        let mut bytes = self.chunk(height, 0)?;
+        let count = Header::of_block(&bytes).map_err(malformed)?.request_count;
+        let header_bytes = Block::split(&bytes).map_err(malformed)?.0.len();
+        for index in (CHUNK_ENTRIES..count).step_by(CHUNK_ENTRIES as usize) {
+            bytes.extend_from_slice(self.chunk(height, index)?.get(header_bytes..).unwrap_or_default());
+        }
+        Ok(bytes)
+    }
+
+    pub(crate) fn decoded_block(&self, height: u64) -> Result<Block, Error> {
+        Block::decode(&self.unchecked_block(height)?).map_err(|_| self.corrupt(height, "is malformed"))
+    }
+
+    /// The bytes of an indexed block. Its entries are checked against its header, and that against the next block.
+    ///
+    /// # Errors
+    /// `Io`, `Corrupt`.
+    pub fn block(&self, height: u64) -> Result<Vec<u8>, Error> {
+        let bytes = self.unchecked_block(height)?;
+        let malformed = |_| self.corrupt(height, "is malformed");
+        let (header, (_, entries)) =
+            (Header::of_block(&bytes).map_err(malformed)?, Block::split(&bytes).map_err(malformed)?);
+        let leaves: Vec<Hash> = entries.iter().map(|entry| merkle::leaf_hash(&entry[4..])).collect();
+        let is_linked = height >= self.height() || self.header(height + 1)?.previous == header.hash();
+        if header.height != height || merkle::root(&leaves) != header.transaction_root || !is_linked {
+            return Err(self.corrupt(height, "does not match the block's hash"));
+        }
+        Ok(bytes)
+    }
+
+    /// One entry, with its block's time.
+    pub(crate) fn entry(&self, position: Position) -> Result<(u64, Entry), Error> {
+        let chunk = self.chunk(position.height(), position.index())?;
+        let read = || {
+            let (header, entries) = Block::split(&chunk).ok()?;
+            let entry = entries.get((position.index() % CHUNK_ENTRIES) as usize)?;
+            Some((Header::decode(header).ok()?.time_ms, Entry::decode(&entry[4..]).ok()?))
+        };
+        read().ok_or_else(|| self.corrupt(position.height(), "lacks an entry"))
+    }
+
+    /// The hash of a complete subtree of the log tree whose blocks are all indexed.
+    ///
+    /// # Errors
+    /// `Io`, `Corrupt`.
+    pub fn log_node(&self, level: u8, index: u64) -> Result<Hash, Error> {
+        let heights = index << level..(index + 1) << level;
+        if level >= STORED_LEVEL_MIN {
+            let row = self.get(heights.end - 1, &keys::with(&[keys::NODE, level], index))?;
+            return <[u8; 32]>::try_from(&*row).map(Hash).map_err(|_| Error::malformed("tree node"));
+        }
+        let leaves = heights.map(|height| Ok(merkle::leaf_hash(&self.header(height)?.hash().0)));
+        Ok(merkle::root(&leaves.collect::<Result<Vec<_>, Error>>()?))
+    }
+
+    /// The notes that came with the blocks, by height.
+    ///
+    /// # Errors
+    /// `Io`, `Corrupt`.
+    pub fn notes(&self) -> Result<Vec<(u64, Vec<u8>)>, Error> {
+        let mut notes = Vec::new();
+        self.scan_prefix(&[keys::NOTE], self.height(), |(key, note)| {
+            notes.push((keys::suffix(&key), note.to_vec()));
+            Ok(())
+        })?;
+        Ok(notes)
+    }
+}

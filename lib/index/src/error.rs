@@ -1,0 +1,57 @@
+//! Errors of the index.
+
+use std::io;
+use std::path::Path;
+
+use raftbank_ledger::Violation;
+
+/// Why the index cannot answer or go on.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The operating system refused a read or a write.
+    #[error("{what}: {source}")]
+    Io {
+        /// The operation, with its path.
+        what: String,
+        /// The system's error.
+        source: io::Error,
+    },
+    /// A file is corrupt or contradicts another one.
+    #[error("{0}")]
+    Corrupt(String),
+    /// A block does not follow from the state that the index has.
+    #[error("block {height}: {violation}")]
+    Chain {
+        /// The block.
+        height: u64,
+        /// What is wrong.
+        violation: Violation,
+    },
+    /// The indexer has not reached this block in time.
+    #[error("block {0} is not indexed yet")]
+    Behind(u64),
+}
+
+impl Error {
+    pub(crate) fn io(doing: &str, path: &Path) -> impl FnOnce(io::Error) -> Self {
+        move |source| Self::Io { what: format!("{doing} {}", path.display()), source }
+    }
+
+    pub(crate) fn malformed(what: &str) -> Self {
+        Self::Corrupt(format!("the index holds a malformed {what}"))
+    }
+
+    /// A second error with the same meaning, for an error that several threads must report.
+    pub(crate) fn duplicate(&self) -> Self {
+        match self {
+            Self::Io { what, source } => {
+                let other = || io::Error::new(source.kind(), source.to_string());
+                Self::Io {
+                    what: what.clone(),
+                    source: source.raw_os_error().map_or_else(other, io::Error::from_raw_os_error),
+                }
+            }
+            other => Self::Corrupt(other.to_string()),
+        }
+    }
+}

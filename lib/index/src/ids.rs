@@ -1,0 +1,148 @@
+//! Lookups by request id: the request itself, its hold and its refunds.
+
+use std::collections::BTreeMap;
+
+use raftbank_ledger::{
+    Archived, Entry, Fetched, Hash, IdRecord, Operation, Pending, RequestId, Returned, pending_key, returned_key,
+};
+use raftbank_query::Position;
+
+use crate::view::Scan;
+use crate::{Error, View, keys};
+
+impl View {
+    /// False if the segments certainly hold none of these ids. Reads only memory.
+    pub fn may_contain(&self, ids: &[RequestId]) -> bool {
+        ids.iter()
+            .map(|id| self.hash(id))
+            .any(|hash| self.segments.iter().any(|segment| segment.filter.contains_hash(hash)))
+    }
+
+    pub(crate) fn hash(&self, id: &RequestId) -> u64 {
+        keys::hash(self.salt, id.as_str().as_bytes())
+    }
+
+    /// What the segments held under these ids after block `as_of`.
+    ///
+    /// # Errors
+    /// `Behind` if no segment has that block, because the answer would lack ids; `Io`, `Corrupt`.
+    pub fn fetch(&self, ids: Vec<RequestId>, as_of: u64) -> Result<Fetched, Error> {
+        if as_of > self.archived().unwrap_or(0) {
+            return Err(Error::Behind(as_of));
+        }
+        let hashes: Vec<u64> = ids.iter().map(|id| self.hash(id)).collect();
+        let mut found = BTreeMap::new();
+        // One filter at a time and without a branch, so that the processor overlaps the cache misses.
+        for segment in self.segments.iter().take_while(|segment| segment.span.first <= as_of) {
+            let hits: Vec<bool> = hashes.iter().map(|hash| segment.filter.contains_hash(*hash)).collect();
+            for (id, _) in ids.iter().zip(hits).filter(|(_, is_hit)| *is_hit) {
+                let request = self.find_between(id, segment.span.first, segment.span.last.min(as_of))?;
+                if let Some((position, _, entry)) = request {
+                    found.insert(id.clone(), self.archived_row(position, &entry, as_of)?);
+                }
+            }
+        }
+        Ok(Fetched { as_of, asked: ids, found })
+    }
+
+    fn archived_row(
+        &self,
+        position: Position,
+        Entry { request, outcome }: &Entry,
+        as_of: u64,
+    ) -> Result<Archived, Error> {
+        let latest = |kind| self.last_row(&keys::named(kind, request.id.as_str()), as_of, as_of);
+        let hold = if let Operation::Pending { .. } = request.operation { latest(keys::HOLD)? } else { None };
+        let refund = latest(keys::REFUNDED)?.map(|(_, row)| Returned::decode(&row));
+        Ok(Archived {
+            record: IdRecord {
+                height: position.height(),
+                index: position.index(),
+                digest: request.digest(),
+                outcome: *outcome,
+            },
+            hold: hold.map(|(_, row)| Pending::decode(&row)).transpose().map_err(|_| Error::malformed("hold"))?,
+            refund: refund.transpose().map_err(|_| Error::malformed("refund"))?,
+        })
+    }
+
+    /// A request with its position and its block's time.
+    pub(crate) fn find(&self, id: &RequestId) -> Result<Option<(Position, u64, Entry)>, Error> {
+        let hash = self.hash(id);
+        for segment in self.segments.iter().rev().filter(|segment| segment.filter.contains_hash(hash)) {
+            if let Some(found) = self.find_between(id, segment.span.first, segment.span.last)? {
+                return Ok(Some(found));
+            }
+        }
+        self.find_between(id, self.archived().map_or(0, |last| last + 1), self.height())
+    }
+
+    fn find_between(&self, id: &RequestId, first: u64, last: u64) -> Result<Option<(Position, u64, Entry)>, Error> {
+        let hash = self.hash(id);
+        let (bucket, mut found) = (keys::bucket(keys::bucket_of(hash)), None);
+        let end = keys::with(&bucket, u64::MAX);
+        self.scan(&Scan { keys: &bucket[..]..=&end[..], heights: first..=last, is_reverse: false }, |(_, row)| {
+            for position in
+                keys::ids_in(&row).filter(|(other, _)| *other == hash).map(|(_, position)| Position(position))
+            {
+                // The hash only narrows the search: the entry decides.
+                if position.height() <= last
+                    && let (time_ms, entry) = self.entry(position)?
+                    && entry.request.id == *id
+                {
+                    found = Some((position, time_ms, entry));
+                }
+            }
+            Ok::<_, Error>(found.is_none())
+        })?;
+        Ok(found)
+    }
+
+    /// The state tree's leaves for the holds that finished and the refunds that were made up to block `as_of`, with
+    /// older versions before newer ones.
+    pub(crate) fn evicted_leaves(&self, as_of: u64) -> Result<Vec<(Hash, Hash)>, Error> {
+        let mut leaves = Vec::new();
+        for (kind, key_of) in [(keys::HOLD, pending_key as fn(&RequestId) -> Hash), (keys::REFUNDED, returned_key)] {
+            self.scan_prefix(&[kind], as_of, |(key, value)| {
+                if keys::suffix(&key) <= as_of {
+                    leaves.push((key_of(&id_in(key.get(1..key.len().saturating_sub(9)))?), Hash::of(&[&value])));
+                }
+                Ok(())
+            })?;
+        }
+        Ok(leaves)
+    }
+
+    /// Up to `limit` holds that expired in the blocks up to `last`, in order of expiry: after the place `after`, and no
+    /// later than `until_ms`.
+    pub(crate) fn expired(
+        &self,
+        (after_ms, after_id): &(u64, String),
+        until_ms: u64,
+        last: u64,
+        limit: usize,
+    ) -> Result<Vec<(RequestId, Pending)>, Error> {
+        // Without an id, the place is after that whole millisecond.
+        let place: &[u8] = if after_id.is_empty() { &[0xff] } else { after_id.as_bytes() };
+        let start = [&keys::with(&[keys::EXPIRED], *after_ms), place, &[0]].concat();
+        let end = [keys::with(&[keys::EXPIRED], until_ms), vec![0xff]].concat();
+        let mut holds = Vec::new();
+        if start > end {
+            return Ok(holds);
+        }
+        // Holds expire in this order, so later segments hold later keys.
+        self.scan(&Scan { keys: &start[..]..=&end[..], heights: 0..=last, is_reverse: false }, |(key, _)| {
+            let id = id_in(key.get(9..))?;
+            if let Some((_, row)) = self.last_row(&keys::named(keys::HOLD, id.as_str()), last, last)? {
+                holds.push((id, Pending::decode(&row).map_err(|_| Error::malformed("hold"))?));
+            }
+            Ok::<_, Error>(holds.len() < limit)
+        })?;
+        Ok(holds)
+    }
+}
+
+fn id_in(bytes: Option<&[u8]>) -> Result<RequestId, Error> {
+    let text = bytes.and_then(|bytes| std::str::from_utf8(bytes).ok());
+    text.and_then(|text| RequestId::parse(text).ok()).ok_or_else(|| Error::malformed("id"))
+}

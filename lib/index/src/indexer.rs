@@ -1,0 +1,164 @@
+//! Builds the index from committed blocks.
+//!
+//! The indexer replays the blocks on a ledger of its own. So the index is a function of the blocks alone, the same code
+//! serves a running node, a start and a rebuild, and snapshots cost the node's thread nothing.
+
+use std::ops::Bound;
+use std::path::Path;
+use std::sync::{Arc, PoisonError};
+
+use raftbank_ledger::{Block, Fetched, Replay, State, Touched};
+
+use crate::rows::{OpenRows, Replayed};
+use crate::segment::Span;
+use crate::snapshot::{Restored, Snapshot, broken, work_of};
+use crate::{Error, Index, Limits, View, blocks, keys, merge, postings};
+
+/// The writing side of an index.
+pub struct Indexer {
+    pub(crate) index: Index,
+    pub(crate) limits: Limits,
+    /// `None` before block 0.
+    replay: Option<Replay>,
+    rows: OpenRows,
+    /// What the memtable holds.
+    requests: u64,
+    bytes: u64,
+    /// See [`crate::snapshot`].
+    work: u64,
+    snapshot_work: u64,
+    /// False once a [`Worker`](crate::Worker) merges on a thread of its own.
+    pub(crate) merges: bool,
+}
+
+impl Indexer {
+    /// Opens or creates the index in `dir`, and restores the ledger at the end of its segments. `owner` tells one data
+    /// directory from another. Segments are dropped from the end until `is_committed` accepts the rest.
+    ///
+    /// # Errors
+    /// `Io`. After any other error the directory is to be deleted and rebuilt.
+    pub fn open(
+        dir: &Path,
+        owner: u64,
+        limits: Limits,
+        is_committed: &mut dyn FnMut(&View) -> Result<bool, Error>,
+        progress: &mut dyn FnMut(u64, u64),
+        notes: &mut Vec<String>,
+    ) -> Result<Self, Error> {
+        let index = Index::open(dir, owner, is_committed, notes)?;
+        let view = index.view();
+        let rows = OpenRows::new(view.salt);
+        let mut indexer =
+            Self { index, limits, replay: None, rows, requests: 0, bytes: 0, work: 0, snapshot_work: 0, merges: true };
+        if let Some(height) = view.archived() {
+            let Restored { mut replay, work, snapshot_work } = view.restore(height, &mut |done, total| {
+                progress(done, total);
+                Ok::<_, Error>(())
+            })?;
+            replay.evict();
+            (indexer.replay, indexer.work, indexer.snapshot_work) = (Some(replay), work, snapshot_work);
+        }
+        Ok(indexer)
+    }
+
+    /// The readable side.
+    pub fn index(&self) -> &Index {
+        &self.index
+    }
+
+    /// How many leaves [`Indexer::state`] hashes, apart from the evicted ones.
+    pub fn leaves(&self) -> u64 {
+        self.replay.as_ref().map_or(0, Replay::leaves)
+    }
+
+    /// Indexes the next block. A `note` is kept with it: see [`View::notes`].
+    ///
+    /// # Errors
+    /// `Chain` if it does not follow; `Io`, `Corrupt`.
+    pub fn push(&mut self, bytes: &[u8], note: Option<Vec<u8>>) -> Result<(), Error> {
+        let view = self.index.view();
+        let height = view.blocks;
+        let block = Block::decode(bytes).map_err(|error| broken(height)(error.into()))?;
+        let (replay, fetched, (delta, touched)) = match &mut self.replay {
+            Some(replay) => {
+                let fetched = view.references(replay, &block)?;
+                let applied = replay.apply(&block, &fetched).map_err(broken(height))?;
+                (replay, fetched, applied)
+            }
+            empty @ None => {
+                let (replay, delta) = Replay::new(&block, view.salt).map_err(broken(height))?;
+                (empty.insert(replay), Fetched::default(), (delta, Touched::default()))
+            }
+        };
+        {
+            let mut memtable = view.memtable.write().unwrap_or_else(PoisonError::into_inner);
+            blocks::write(&mut memtable, height, bytes, &delta.log)?;
+            self.rows.write(&mut memtable, Replayed { block: &block, replay, fetched: &fetched, touched: &touched });
+            if let Some(note) = note {
+                memtable.insert(keys::with(&[keys::NOTE], height), note);
+            }
+        }
+        self.requests += block.entries.len() as u64;
+        self.bytes += bytes.len() as u64;
+        self.work += work_of(&block);
+        let mut current = self.index.lock();
+        current.view.blocks += 1;
+        if current.waiting > 0 {
+            self.index.0.changed.notify_all();
+        }
+        drop(current);
+        let blocks = height - view.archived().unwrap_or(0);
+        if self.requests.max(8 * blocks).max(self.bytes / 128) >= self.limits.flush_requests {
+            self.flush()?;
+        }
+        Ok(())
+    }
+
+    /// Writes the memtable as a segment, and a snapshot if one is due.
+    ///
+    /// # Errors
+    /// `Io`, `Corrupt`.
+    pub fn flush(&mut self) -> Result<(), Error> {
+        let view = self.index.view();
+        let first = view.archived().map_or(0, |last| last + 1);
+        let Some(replay) = self.replay.as_mut().filter(|_| first < view.blocks) else { return Ok(()) };
+        let span = Span { first, last: view.height(), level: 0, requests: self.requests, salt: view.salt };
+        let memtable = view.memtable();
+        let rows = memtable.range(Bound::Unbounded, Bound::Unbounded).map(|(key, value)| {
+            let value = if key[0] == keys::CORRECTIONS { postings::fold_corrections(&value)?.into() } else { value };
+            Ok((key, value))
+        });
+        let segment = Arc::new(view.tables.write(span, rows)?);
+        drop(memtable);
+        let mut current = self.index.lock();
+        current.view.segments = current.view.segments.iter().cloned().chain([segment]).collect();
+        current.view.memtable = Arc::default();
+        self.index.0.changed.notify_all();
+        drop(current);
+        (self.rows, self.requests, self.bytes) = (OpenRows::new(view.salt), 0, 0);
+        replay.evict();
+        // A snapshot costs in all rows, so it waits until replaying would cost as much.
+        if self.work - self.snapshot_work >= replay.leaves() {
+            Snapshot::write(&view.tables.dir, replay, self.work, self.limits.snapshot_spacing())?;
+            self.snapshot_work = self.work;
+        }
+        drop(view);
+        while self.merges && merge::next(&self.index, self.limits)? {}
+        Ok(())
+    }
+
+    /// The state for a node to start with: checked against the last block's state root, and with the ids that no segment
+    /// holds yet.
+    ///
+    /// # Errors
+    /// `Chain` if the root differs or an id occurs twice; `Io`, `Corrupt`.
+    pub fn state(&self) -> Result<State, Error> {
+        let view = self.index.view();
+        let mut replay = self.replay.clone().ok_or_else(|| Error::Corrupt("block 0 is missing".to_owned()))?;
+        // Block 0 was executed, not replayed, and left its ids in memory.
+        for height in view.archived().unwrap_or(0) + 1..view.blocks {
+            replay.remember_ids(&view.decoded_block(height)?).map_err(broken(height))?;
+        }
+        view.finish(replay)
+    }
+}

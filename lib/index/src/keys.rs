@@ -1,0 +1,76 @@
+//! The rows of the index. Numbers are big-endian, and a name ends with a zero byte.
+//!
+//! | key | value |
+//! | --- | --- |
+//! | `b` position | LZ4 of a block's header and the 64 entries from that position on |
+//! | `c` account, position | what value dates shift between days: (height, day, change) each |
+//! | `d` account, day, position | positions of the requests with that value date that were booked on another day. No account: all payments |
+//! | `e` expiry, id | nothing: the hold expired |
+//! | `h` id, height | the hold, which finished at that height |
+//! | `i` bucket, position | (hash of an id, its position) each |
+//! | `n` level, index | a node of the log tree, from level 4 up |
+//! | `p` account, position | the account's postings from that position on; see [`crate::postings`] |
+//! | `r` id, height | the payment's refund total as of that height |
+//! | `s` height | nothing: the block holds a signed voter change |
+//! | `t` height | the caller's note on the block |
+//! | `u` id, position | nothing: a refund of the payment |
+//!
+//! Every key belongs to one block or starts at one, so no key is ever rewritten and merging is a plain union.
+
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+pub const BLOCK: u8 = b'b';
+pub const CORRECTIONS: u8 = b'c';
+pub const DATED: u8 = b'd';
+pub const EXPIRED: u8 = b'e';
+pub const HOLD: u8 = b'h';
+pub const IDS: u8 = b'i';
+pub const NODE: u8 = b'n';
+pub const POSTINGS: u8 = b'p';
+pub const REFUNDED: u8 = b'r';
+pub const SIGNED: u8 = b's';
+pub const NOTE: u8 = b't';
+pub const REFUND: u8 = b'u';
+
+/// Ids share rows, because the cost of a flush or a merge is per row.
+pub const BUCKETS: usize = 1 << 13;
+
+/// The prefix of the rows about one account or request.
+pub fn named(kind: u8, name: &str) -> Vec<u8> {
+    [&[kind], name.as_bytes(), &[0]].concat()
+}
+
+pub fn with(prefix: &[u8], number: u64) -> Vec<u8> {
+    [prefix, &number.to_be_bytes()].concat()
+}
+
+/// The number at the end of a key.
+pub fn suffix(key: &[u8]) -> u64 {
+    key.last_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
+}
+
+/// The part of a key that [`named`] made, for the kinds that a segment's filter knows.
+pub fn subject(key: &[u8]) -> Option<&[u8]> {
+    let is_filtered = matches!(*key.first()?, CORRECTIONS | DATED | HOLD | POSTINGS | REFUNDED | REFUND);
+    let end = key.iter().position(|byte| *byte == 0).filter(|_| is_filtered)?;
+    Some(&key[..=end])
+}
+
+/// The salt is random, so that clients cannot choose ids that collide.
+pub fn hash(salt: u64, bytes: &[u8]) -> u64 {
+    xxh3_64_with_seed(bytes, salt)
+}
+
+pub fn bucket_of(hash: u64) -> usize {
+    // The filter uses the highest and the lowest bits.
+    (hash >> 28) as usize % BUCKETS
+}
+
+pub fn bucket(number: usize) -> [u8; 3] {
+    [IDS, (number >> 8) as u8, number as u8]
+}
+
+/// The hashes and positions in a row of ids.
+pub fn ids_in(row: &[u8]) -> impl Iterator<Item = (u64, u64)> {
+    row.as_chunks::<16>().0.iter().map(|pair| (suffix(&pair[..8]), suffix(pair)))
+}

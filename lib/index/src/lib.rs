@@ -1,0 +1,65 @@
+//! Everything that is derived from the chain and lives on disk: request ids, postings, a compressed copy of the blocks,
+//! finished holds, refunds and state snapshots. All of it can be deleted and rebuilt from the log.
+//!
+//! An [`Indexer`] replays committed blocks into a memtable, which is flushed as an immutable segment: an `lsm-tree`
+//! written by one sorted ingestion, a Bloom filter, and a seal with checksums. Small segments are merged into larger
+//! ones. Readers take a [`View`] from the [`Index`]. `docs/internals/storage.md` has the design.
+#![forbid(unsafe_code)]
+
+#[macro_use]
+extern crate raftbank_planted;
+
+mod audit;
+mod blocks;
+mod error;
+mod ids;
+mod indexer;
+mod keys;
+mod memtable;
+mod merge;
+mod postings;
+mod rows;
+pub mod seal;
+mod segment;
+mod shared;
+mod snapshot;
+mod source;
+#[cfg(test)]
+mod tests;
+mod varint;
+mod view;
+mod worker;
+
+pub use self::error::Error;
+pub use self::indexer::Indexer;
+pub use self::shared::{Index, Usage};
+pub use self::view::View;
+pub use self::worker::Worker;
+
+/// When the index flushes, merges and takes snapshots.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Limits {
+    /// The memtable is flushed at so many requests, at an eighth as many blocks, or at 128 times as many bytes. This
+    /// bounds both memory and the work of a start.
+    pub flush_requests: u64,
+    /// So many segments of one level are merged into one.
+    pub merge_segments: usize,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self { flush_requests: 1 << 18, merge_segments: 16 }
+    }
+}
+
+impl Limits {
+    /// The replay work between two snapshots that are kept for good. It bounds the time that an old proof takes.
+    fn snapshot_spacing(self) -> u64 {
+        16 * self.flush_requests
+    }
+
+    /// Merging stops at this size: it would rewrite much and save few filter probes.
+    fn merged_requests_max(self) -> u64 {
+        48 * self.flush_requests
+    }
+}

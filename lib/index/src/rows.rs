@@ -1,0 +1,162 @@
+//! Turns a replayed block into rows of the memtable.
+
+use std::collections::HashMap;
+
+use foldhash::fast::FixedState;
+use raftbank_ledger::{
+    Account, Balance, Block, Day, Entry, Fetched, MemberChange, Movement, Operation, Outcome, Pending, PendingStatus,
+    Replay, RequestId, Touched, accounts_named, movements,
+};
+use raftbank_query::Position;
+
+use crate::keys;
+use crate::memtable::{Handle, Memtable};
+use crate::postings::{self, Posting, ROW_BYTES};
+
+/// The rows of the current memtable that later blocks append to.
+pub struct OpenRows {
+    salt: u64,
+    buckets: Vec<Option<Handle>>,
+    accounts: HashMap<Account, postings::Writer, FixedState>,
+    /// Rows of value dates, by prefix.
+    dates: HashMap<Vec<u8>, Handle>,
+}
+
+/// A block, and the ledger after it.
+#[derive(Clone, Copy)]
+pub struct Replayed<'a> {
+    pub block: &'a Block,
+    pub replay: &'a Replay,
+    pub fetched: &'a Fetched,
+    pub touched: &'a Touched,
+}
+
+impl OpenRows {
+    pub fn new(salt: u64) -> Self {
+        Self {
+            salt,
+            buckets: vec![None; keys::BUCKETS],
+            accounts: HashMap::with_hasher(FixedState::with_seed(salt)),
+            dates: HashMap::new(),
+        }
+    }
+
+    pub fn write(&mut self, memtable: &mut Memtable, replayed: Replayed<'_>) {
+        let Replayed { block, replay, fetched, touched } = replayed;
+        let (height, day) = (block.header.height, Day::of(block.header.time_ms));
+        for (account, before) in &touched.accounts {
+            self.accounts.entry(account.clone()).or_insert_with(|| postings::Writer::new(*before));
+        }
+        // A post that precedes its hold in the block refers to nothing.
+        let is_hold = |(_, entry): &(u32, &Entry)| matches!(entry.request.operation, Operation::Pending { .. });
+        let placed: HashMap<&RequestId, u32> =
+            (0..).zip(&block.entries).filter(is_hold).map(|(index, entry)| (&entry.request.id, index)).collect();
+        let mut named = Vec::new();
+        for (index, entry) in (0..).zip(&block.entries) {
+            let (position, request) = (Position::new(height, index), &entry.request);
+            let is_committed = entry.outcome == Outcome::Committed;
+            self.write_id(memtable, &request.id, position);
+            let mut hold = None;
+            match &request.operation {
+                Operation::Post { pending, .. } | Operation::Void { pending } => {
+                    let is_placed = placed.get(pending).is_none_or(|placed| *placed < index);
+                    hold = replay.state().hold_with(fetched, pending).filter(|_| is_placed);
+                }
+                Operation::Reverse { original, .. } if is_committed => {
+                    memtable
+                        .insert(keys::with(&keys::named(keys::REFUND, original.id.as_str()), position.0), Vec::new());
+                }
+                Operation::Member(MemberChange::Signed { .. }) if is_committed => {
+                    memtable.insert(keys::with(&[keys::SIGNED], height), Vec::new());
+                }
+                _ => {}
+            }
+            let date = request.date.filter(|date| *date != day);
+            if let Some(date) = date.filter(|_| is_committed) {
+                self.write_dated(memtable, "", date, position);
+            }
+            let sets_terms = matches!(
+                request.operation,
+                Operation::Open { .. } | Operation::Overdraft { .. } | Operation::Close { .. }
+            );
+            changes(entry, hold, &mut named);
+            for (account, change, lines) in named.drain(..) {
+                if let Some(date) = date {
+                    self.write_dated(memtable, account.as_str(), date, position);
+                    let row =
+                        self.date_row(memtable, keys::named(keys::CORRECTIONS, account.as_str()), position, usize::MAX);
+                    postings::put_correction(row, height, date.number(), change);
+                    postings::put_correction(row, height, day.number(), -change);
+                }
+                let new = || postings::Writer::new(replay.account(&account).filter(|_| height > 0));
+                let writer = self.accounts.entry(account.clone()).or_insert_with(new);
+                let terms = if sets_terms || !writer.exists() { replay.account(&account) } else { None };
+                writer.push(memtable, &account, Posting { position, change, lines, date, terms });
+            }
+        }
+        write_finished(memtable, replayed);
+    }
+
+    fn write_id(&mut self, memtable: &mut Memtable, id: &RequestId, position: Position) {
+        if planted!(ForgottenId) && position.0 % 11 == 5 {
+            return;
+        }
+        let hash = keys::hash(self.salt, id.as_str().as_bytes());
+        let bucket = keys::bucket_of(hash);
+        let new = || memtable.insert(keys::with(&keys::bucket(bucket), position.0), Vec::new());
+        let row = *self.buckets[bucket].get_or_insert_with(new);
+        memtable.value_mut(row).extend_from_slice([hash.to_be_bytes(), position.0.to_be_bytes()].as_flattened());
+    }
+
+    fn write_dated(&mut self, memtable: &mut Memtable, account: &str, date: Day, position: Position) {
+        let prefix = keys::with(&keys::named(keys::DATED, account), date.number().into());
+        self.date_row(memtable, prefix, position, ROW_BYTES).extend_from_slice(&position.0.to_be_bytes());
+    }
+
+    fn date_row<'a>(
+        &mut self,
+        memtable: &'a mut Memtable,
+        prefix: Vec<u8>,
+        position: Position,
+        bytes_max: usize,
+    ) -> &'a mut Vec<u8> {
+        let open = self.dates.get(&prefix).copied().filter(|row| memtable.value_mut(*row).len() < bytes_max);
+        let row = open.unwrap_or_else(|| {
+            let row = memtable.insert(keys::with(&prefix, position.0), Vec::new());
+            self.dates.insert(prefix, row);
+            row
+        });
+        memtable.value_mut(row)
+    }
+}
+
+/// The accounts that a request names, each once, with its change and its lines in the account's history.
+fn changes(Entry { request, outcome }: &Entry, hold: Option<&Pending>, named: &mut Vec<(Account, Balance, u32)>) {
+    let mut add = |account: &Account, change, lines| match named.iter_mut().find(|(other, ..)| other == account) {
+        Some(known) => (known.1, known.2) = (known.1 + change, known.2 + lines),
+        None => named.push((account.clone(), change, 1)),
+    };
+    if !request.operation.moves_money() {
+        return accounts_named(&request.operation, hold, |account| add(account, 0, 0));
+    }
+    movements(&request.operation, hold, |Movement { from, to, amount, .. }| {
+        let amount = if *outcome == Outcome::Committed { amount.into() } else { 0 };
+        add(from, -amount, 1);
+        add(to, amount, u32::from(from != to));
+    });
+}
+
+/// The holds and refund totals that the ledger may evict.
+fn write_finished(memtable: &mut Memtable, Replayed { block, replay, touched, .. }: Replayed<'_>) {
+    let (state, height) = (replay.state(), block.header.height);
+    for (id, hold) in touched.finished_holds.iter().filter_map(|id| Some((id, state.pendings().get(id)?))) {
+        memtable.insert(keys::with(&keys::named(keys::HOLD, id.as_str()), height), hold.encode());
+        if hold.status == PendingStatus::Expired {
+            memtable
+                .insert([&keys::with(&[keys::EXPIRED], hold.expires_ms), id.as_str().as_bytes()].concat(), Vec::new());
+        }
+    }
+    for (id, refund) in touched.refunded.iter().filter_map(|id| Some((id, state.returned(id)?))) {
+        memtable.insert(keys::with(&keys::named(keys::REFUNDED, id.as_str()), height), refund.encode());
+    }
+}

@@ -1,0 +1,214 @@
+//! A segment: the immutable index of a span of blocks, in the directory `FIRST-LAST`.
+//!
+//! `lsm-tree` checksums the blocks of its tables, but believes its version file, and opens a directory without one as an
+//! empty tree. Either could forget an id. So all files but the tables are checked against the seal before it opens them.
+//! Of a table, which is too large for that, the end is checked: it tells the table from any other, and locates its blocks.
+
+use std::fs::{self, File};
+use std::io::{ErrorKind, Read};
+use std::ops::RangeInclusive;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use lsm_tree::config::{FilterPolicy, PinningPolicy};
+use lsm_tree::{AbstractTree, AnyTree, Cache, Config, DescriptorTable, Guard, SeqNo, SequenceNumberCounter, Slice};
+use sbbf_rs_safe::Filter;
+
+use crate::seal::{self, Seal};
+use crate::{Error, keys};
+
+/// Raised when the rows change. Segments of another version are discarded and rebuilt.
+const VERSION: u64 = 1;
+/// 2.5 bytes of memory for each id, and about one false positive in 2,500 probes.
+const FILTER_BITS_PER_KEY: usize = 20;
+const FILTER: &str = "filter";
+const TREE: &str = "tree";
+/// Covers a table's trailer, section list and metadata, which has its time of creation.
+const TABLE_END_BYTES: u64 = 2_048;
+const CACHE_BYTES: u64 = 8 << 20;
+const OPEN_FILES_MAX: usize = 128;
+
+pub type Row = (Slice, Slice);
+
+/// What a seal says of a segment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Span {
+    pub first: u64,
+    pub last: u64,
+    /// How often its rows were merged.
+    pub level: u64,
+    pub requests: u64,
+    pub salt: u64,
+}
+
+/// What all segments of an index share.
+pub struct Tables {
+    pub dir: PathBuf,
+    /// Tells this index from that of another data directory.
+    pub owner: u64,
+    cache: Arc<Cache>,
+    files: Arc<DescriptorTable>,
+}
+
+pub struct Segment {
+    pub span: Span,
+    pub seal: Seal,
+    pub filter: Filter,
+    tree: AnyTree,
+    is_merged: AtomicBool,
+}
+
+impl Tables {
+    pub fn new(dir: PathBuf, owner: u64) -> Self {
+        Self {
+            dir,
+            owner,
+            cache: Arc::new(Cache::with_capacity_bytes(CACHE_BYTES)),
+            files: Arc::new(DescriptorTable::new(OPEN_FILES_MAX)),
+        }
+    }
+
+    fn tree(&self, dir: &Path) -> Result<AnyTree, Error> {
+        Config::new(dir.join(TREE), SequenceNumberCounter::default(), SequenceNumberCounter::default())
+            .use_cache(Arc::clone(&self.cache))
+            .use_descriptor_table(Some(Arc::clone(&self.files)))
+            // The segment's own filter stands in front. Only the top of a table's block index stays in memory.
+            .filter_policy(FilterPolicy::disabled())
+            .index_block_partitioning_policy(PinningPolicy::all(true))
+            .open()
+            .map_err(|error| classify(dir, error))
+    }
+
+    /// Writes sorted rows as a new segment, durably. Whatever an error or a crash leaves has no seal.
+    pub fn write(&self, span: Span, rows: impl Iterator<Item = Result<Row, Error>>) -> Result<Segment, Error> {
+        let Span { first, last, level, requests, salt } = span;
+        let dir = self.dir.join(format!("{first:012}-{last:012}"));
+        fs::create_dir(&dir).map_err(Error::io("creating", &dir))?;
+        let mut hashes = Vec::with_capacity(usize::try_from(requests + requests / 8).unwrap_or(0));
+        let tree = self.tree(&dir)?;
+        let mut ingestion = tree.ingestion().map_err(|error| classify(&dir, error))?;
+        for row in rows {
+            let (key, value) = row?;
+            if key[0] == keys::IDS {
+                hashes.extend(keys::ids_in(&value).map(|(hash, _)| hash));
+            } else if let Some(hash) = keys::subject(&key).map(|subject| keys::hash(salt, subject))
+                && hashes.last() != Some(&hash)
+            {
+                hashes.push(hash);
+            }
+            ingestion.write(key, value).map_err(|error| classify(&dir, error))?;
+        }
+        ingestion.finish().map_err(|error| classify(&dir, error))?;
+        // Opening removes old version files, so the tree is sealed as it is after that.
+        drop(tree);
+        let tree = self.tree(&dir)?;
+        let mut filter = Filter::new(FILTER_BITS_PER_KEY, hashes.len());
+        if planted!(StaleFilter) && level > 0 {
+            hashes.truncate(hashes.len() / 2);
+        }
+        hashes.into_iter().for_each(|hash| _ = filter.insert_hash(hash));
+        fs::write(dir.join(FILTER), filter.as_bytes()).map_err(Error::io("writing the filter of", &dir))?;
+        let seal = Seal::write(&dir, vec![VERSION, self.owner, first, last, level, requests, salt, table_ends(&dir)?])?;
+        seal::sync_dir(&self.dir).map_err(Error::io("syncing", &self.dir))?;
+        Ok(Segment { span, seal, filter, tree, is_merged: AtomicBool::new(false) })
+    }
+
+    /// Opens a sealed segment.
+    pub fn open(&self, dir: &Path) -> Result<Segment, Error> {
+        let seal = Seal::read(dir)?;
+        let (span, ends) = match seal.fields[..] {
+            [VERSION, owner, first, last, level, requests, salt, ends] if owner == self.owner => {
+                (Span { first, last, level, requests, salt }, ends)
+            }
+            _ => return Err(Error::Corrupt(format!("{} belongs to another version or node", dir.display()))),
+        };
+        let mut filter = Filter::new(1, 0);
+        for (name, length) in seal.files() {
+            if name == FILTER {
+                let path = dir.join(FILTER);
+                filter = Filter::new(8, usize::try_from(length).unwrap_or(0));
+                File::open(&path)
+                    .and_then(|mut file| file.read_exact(filter.as_bytes_mut()))
+                    .map_err(Error::io("reading", &path))?;
+                seal.expect(FILTER, crc32fast::hash(filter.as_bytes()))?;
+            } else if !name.contains("/tables/") {
+                seal.check(name, &mut |_| true)?;
+            }
+        }
+        if table_ends(dir)? != ends {
+            return Err(Error::Corrupt(format!("{} has a corrupt table or one of another segment", dir.display())));
+        }
+        // A panic of the library must lead to a rebuild, not to a node that never starts.
+        let opened = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| self.tree(dir)));
+        let tree = opened.unwrap_or_else(|_| Err(Error::Corrupt(format!("{} cannot be opened", dir.display()))))?;
+        Ok(Segment { span, seal, filter, tree, is_merged: AtomicBool::new(false) })
+    }
+}
+
+impl Segment {
+    pub fn range(&self, keys: RangeInclusive<&[u8]>) -> impl DoubleEndedIterator<Item = Result<Row, Error>> + use<'_> {
+        let rows = self.tree.range::<&[u8], _>(keys, SeqNo::MAX, None);
+        rows.map(|row| row.into_inner().map_err(|error| self.condemn(classify(&self.seal.dir, error))))
+    }
+
+    pub fn get(&self, key: &[u8]) -> Result<Option<Slice>, Error> {
+        self.tree.get(key, SeqNo::MAX).map_err(|error| self.condemn(classify(&self.seal.dir, error)))
+    }
+
+    /// If the error means that the segment is corrupt or on a bad sector, has the next start rebuild it.
+    pub fn condemn(&self, error: Error) -> Error {
+        let is_lasting = match &error {
+            Error::Io { source, .. } => source.raw_os_error() == Some(rustix::io::Errno::IO.raw_os_error()),
+            _ => true,
+        };
+        if is_lasting {
+            // If this fails too, the same error is found again.
+            let _ = fs::remove_file(self.seal.dir.join(seal::NAME));
+        }
+        error
+    }
+
+    /// Has its files removed once the last reader is done with it.
+    pub fn retire(&self) {
+        self.is_merged.store(true, Ordering::Relaxed);
+    }
+}
+
+impl Drop for Segment {
+    fn drop(&mut self) {
+        if *self.is_merged.get_mut() {
+            // The next start removes what is left.
+            let _ = fs::remove_dir_all(&self.seal.dir);
+        }
+    }
+}
+
+/// A checksum over the ends of a segment's tables.
+fn table_ends(dir: &Path) -> Result<u64, Error> {
+    let mut paths = crate::shared::list(&dir.join(TREE).join("tables"))?;
+    paths.sort();
+    let mut crc = crc32fast::Hasher::new();
+    for path in paths {
+        let read = File::open(&path).and_then(|file| {
+            let length = file.metadata()?.len();
+            let mut end = vec![0; length.min(TABLE_END_BYTES) as usize];
+            file.read_exact_at(&mut end, length.saturating_sub(TABLE_END_BYTES)).map(|()| end)
+        });
+        crc.update(&read.map_err(Error::io("reading", &path))?);
+    }
+    Ok(crc.finalize().into())
+}
+
+fn classify(dir: &Path, error: lsm_tree::Error) -> Error {
+    match error {
+        lsm_tree::Error::Io(source)
+            if source.raw_os_error().is_some()
+                && !matches!(source.kind(), ErrorKind::NotFound | ErrorKind::InvalidInput) =>
+        {
+            Error::io("accessing", dir)(source)
+        }
+        other => Error::Corrupt(format!("{} is corrupt: {other}", dir.display())),
+    }
+}

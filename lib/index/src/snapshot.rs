@@ -1,0 +1,168 @@
+//! State snapshots, in the files `snapshot-HEIGHT-WORK`: the hash of the block, the ledger's snapshot, and a CRC-32.
+//!
+//! WORK measures what replaying the chain up to that block costs. It spaces the snapshots that are kept.
+
+use std::fs::{self, File};
+use std::io::{BufWriter, ErrorKind, Read, Write};
+use std::path::{Path, PathBuf};
+
+use raftbank_ledger::{Block, Fetched, Replay, State, Violation};
+
+use crate::{Error, View, seal};
+
+const PREFIX: &str = "snapshot-";
+/// The newest ones are always kept, so that losing one costs little.
+const NEWEST_KEPT: usize = 2;
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Snapshot {
+    pub height: u64,
+    pub work: u64,
+    pub path: PathBuf,
+}
+
+/// What replaying a block costs, in requests.
+pub fn work_of(block: &Block) -> u64 {
+    4 + block.entries.len() as u64
+}
+
+impl Snapshot {
+    pub fn named(path: PathBuf) -> Option<Self> {
+        let (height, work) = path.file_name()?.to_str()?.strip_prefix(PREFIX)?.split_once('-')?;
+        Some(Self { height: height.parse().ok()?, work: work.parse().ok()?, path })
+    }
+
+    /// The snapshots in a directory, the oldest first.
+    pub fn list(dir: &Path) -> Result<Vec<Self>, Error> {
+        let mut all: Vec<Self> = crate::shared::list(dir)?.into_iter().filter_map(Self::named).collect();
+        all.sort();
+        Ok(all)
+    }
+
+    /// Writes a snapshot, and removes those that it makes unnecessary.
+    pub fn write(dir: &Path, replay: &Replay, work: u64, spacing: u64) -> Result<(), Error> {
+        let tip = replay.state().tip();
+        let path = dir.join(format!("{PREFIX}{:012}-{work}", tip.height));
+        // Written in place: a torn file fails its checksum like a corrupt one, and the previous snapshot is still there.
+        let write = || {
+            let (mut file, mut crc) =
+                (BufWriter::with_capacity(1 << 18, File::create(&path)?), crc32fast::Hasher::new());
+            let mut put = |bytes: &[u8]| {
+                crc.update(bytes);
+                file.write_all(bytes)
+            };
+            put(&tip.hash.0)?;
+            replay.write_snapshot(put)?;
+            file.write_all(&crc.finalize().to_be_bytes())?;
+            file.into_inner()?.sync_all()?;
+            seal::sync_dir(dir)
+        };
+        write().map_err(Error::io("writing", &path))?;
+        let (all, mut kept) = (Self::list(dir)?, 0);
+        for old in &all[..all.len().saturating_sub(NEWEST_KEPT)] {
+            if old.work >= kept + spacing {
+                kept = old.work;
+            } else {
+                old.remove()?;
+            }
+        }
+        Ok(())
+    }
+
+    pub fn remove(&self) -> Result<(), Error> {
+        match fs::remove_file(&self.path) {
+            Err(error) if error.kind() != ErrorKind::NotFound => Err(Error::io("removing", &self.path)(error)),
+            _ => Ok(()),
+        }
+    }
+
+    /// `None` if it is gone, torn, corrupt, or not that of the block at its height.
+    fn load(&self, view: &View, genesis: &Block) -> Result<Option<Replay>, Error> {
+        let bytes = match fs::read(&self.path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+            read => read.map_err(Error::io("reading", &self.path))?,
+        };
+        let header = view.header(self.height)?;
+        let checked = bytes.split_last_chunk().filter(|(body, crc)| crc32fast::hash(body).to_be_bytes() == **crc);
+        let body = checked.and_then(|(body, _)| body.split_first_chunk::<32>());
+        let body = body.filter(|(hash, _)| **hash == header.hash().0 || planted!(SnapshotOfAnotherHeight));
+        Ok(body.and_then(|(_, body)| Replay::from_snapshot(genesis, &header, body, view.salt).ok()))
+    }
+
+    /// Reads the file and compares its checksum. `None`: `pace` gave up, or the file was removed meanwhile.
+    pub fn is_intact(&self, pace: &mut dyn FnMut(u64) -> bool) -> Result<Option<bool>, Error> {
+        let mut read = || {
+            let mut file = File::open(&self.path)?;
+            let (Some(length), mut stored) = (file.metadata()?.len().checked_sub(4), [0; 4]) else {
+                return Ok(Some(false));
+            };
+            let Some(crc) = seal::checksum((&file).take(length), pace)? else { return Ok(None) };
+            file.read_exact(&mut stored).map(|()| Some(stored == crc.to_be_bytes()))
+        };
+        match read() {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            read => read.map_err(Error::io("reading", &self.path)),
+        }
+    }
+}
+
+/// The ledger at some height, without its state tree.
+pub struct Restored {
+    pub replay: Replay,
+    pub work: u64,
+    /// The work of the snapshot that it started from.
+    pub snapshot_work: u64,
+}
+
+pub fn broken(height: u64) -> impl FnOnce(Violation) -> Error {
+    move |violation| Error::Chain { height, violation }
+}
+
+impl View {
+    /// Loads the newest usable snapshot up to `height`, and replays the blocks after it. `progress` hears of each block.
+    pub(crate) fn restore<E: From<Error>>(
+        &self,
+        height: u64,
+        progress: &mut dyn FnMut(u64, u64) -> Result<(), E>,
+    ) -> Result<Restored, E> {
+        let genesis = self.decoded_block(0)?;
+        let mut found = None;
+        for snapshot in Snapshot::list(&self.tables.dir)?.iter().rev() {
+            if snapshot.height <= height
+                && Some(snapshot.height) <= self.archived()
+                && let Some(replay) = snapshot.load(self, &genesis)?
+            {
+                found = Some((replay, snapshot.work));
+                break;
+            }
+        }
+        let (mut replay, snapshot_work) = match found {
+            Some(found) => found,
+            None => (Replay::new(&genesis, self.salt).map_err(broken(0))?.0, work_of(&genesis)),
+        };
+        let (first, mut work) = (replay.state().tip().height + 1, snapshot_work);
+        for next in first..=height {
+            progress(next - first, height + 1 - first)?;
+            let block = self.decoded_block(next)?;
+            replay.apply(&block, &self.references(&replay, &block)?).map_err(broken(next))?;
+            work += work_of(&block);
+        }
+        Ok(Restored { replay, work, snapshot_work })
+    }
+
+    /// Fetches the evicted holds and payments that a block refers to.
+    pub(crate) fn references(&self, replay: &Replay, block: &Block) -> Result<Fetched, Error> {
+        let ids = replay.state().references(block.entries.iter().map(|entry| &entry.request));
+        match replay.state().archived().filter(|_| !ids.is_empty()) {
+            Some(as_of) => self.fetch(ids, as_of),
+            None => Ok(Fetched::default()),
+        }
+    }
+
+    /// Builds the state tree, and compares its root with the block's.
+    pub(crate) fn finish(&self, replay: Replay) -> Result<State, Error> {
+        let evicted = replay.state().archived().map(|as_of| self.evicted_leaves(as_of)).transpose()?;
+        let height = replay.state().tip().height;
+        replay.finish_with(evicted.unwrap_or_default()).map_err(broken(height))
+    }
+}

@@ -1,0 +1,197 @@
+//! A chain with its index, and a client that asks it.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest};
+use raftbank_ledger::{Block, Engine, Genesis, GenesisAccount, MemberKey, NodeName, Request, State};
+use raftbank_query::{Error as QueryError, Sink};
+use tempfile::TempDir;
+
+use super::account;
+use crate::{Error, Indexer, Limits, View};
+
+pub const OWNER: u64 = 7;
+/// A flush every second block, so that even a short chain has merged segments, small ones and a memtable.
+pub const SMALL: Limits = Limits { flush_requests: 16, merge_segments: 2 };
+
+/// A client that takes so many replies before it goes.
+pub struct Taker {
+    pub got: RefCell<Vec<NodeReply>>,
+    patience: usize,
+}
+
+impl Taker {
+    pub fn new(patience: usize) -> Self {
+        Self { got: RefCell::default(), patience }
+    }
+}
+
+impl Sink for Taker {
+    fn send(&self, reply: &NodeReply) {
+        self.send_blocking(reply);
+    }
+
+    fn send_blocking(&self, reply: &NodeReply) -> bool {
+        let is_open = !self.is_closed();
+        if is_open {
+            self.got.borrow_mut().push(reply.clone());
+        }
+        is_open
+    }
+
+    fn is_closed(&self) -> bool {
+        self.got.borrow().len() >= self.patience
+    }
+}
+
+/// In memory where possible: these tests sync thousands of files, and none of them cuts the power.
+pub fn scratch() -> TempDir {
+    tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap()
+}
+
+/// The files under a directory, by relative path.
+pub fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let (mut all, mut dirs) = (BTreeMap::new(), vec![dir.to_owned()]);
+    while let Some(next) = dirs.pop() {
+        for path in crate::shared::list(&next).unwrap() {
+            if path.is_dir() {
+                dirs.push(path);
+            } else {
+                all.insert(path.strip_prefix(dir).unwrap().to_owned(), fs::read(&path).unwrap());
+            }
+        }
+    }
+    all
+}
+
+/// A new directory with these files.
+pub fn directory(files: &BTreeMap<PathBuf, Vec<u8>>) -> TempDir {
+    let dir = scratch();
+    for (name, bytes) in files {
+        let path = dir.path().join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, bytes).unwrap();
+    }
+    dir
+}
+
+pub fn open_index(dir: &Path, limits: Limits) -> Result<Indexer, Error> {
+    Indexer::open(dir, OWNER, limits, &mut |_| Ok(true), &mut |_, _| {}, &mut Vec::new())
+}
+
+/// Pushes the blocks that the index lacks.
+pub fn catch_up(indexer: &mut Indexer, blocks: &[Block]) -> Result<(), Error> {
+    let indexed = indexer.index().view().blocks as usize;
+    blocks[indexed..].iter().try_for_each(|block| indexer.push(&block.encode(), None))
+}
+
+pub fn node(name: &str) -> NodeName {
+    NodeName::parse(name).unwrap()
+}
+
+pub fn genesis() -> Genesis {
+    Genesis {
+        name: "t".to_owned(),
+        salt: "s".to_owned(),
+        members: [(node("n1"), MemberKey([1; 32]))].into(),
+        difficulty: 0,
+        engine: Engine::Raft,
+        level: 1,
+        time_ms: 1,
+        assets: BTreeMap::new(),
+        accounts: vec![GenesisAccount::new(account("alice"), 0)],
+        transfers: Vec::new(),
+    }
+}
+
+/// The blocks, the state after each, which never evicts, and their index.
+pub struct Chain {
+    pub blocks: Vec<Block>,
+    pub states: Vec<State>,
+    pub limits: Limits,
+    indexer: Option<Indexer>,
+    pub dir: TempDir,
+}
+
+impl Chain {
+    pub fn begun() -> Self {
+        Self::with(&genesis(), SMALL)
+    }
+
+    pub fn with(genesis: &Genesis, limits: Limits) -> Self {
+        let (block, dir) = (genesis.block().unwrap(), scratch());
+        let states = vec![State::new(&block).unwrap().0];
+        let mut chain = Self { blocks: vec![block], states, limits, indexer: None, dir };
+        chain.reopen();
+        chain
+    }
+
+    /// Loses the memtable like a crash, and indexes its blocks again.
+    pub fn reopen(&mut self) {
+        self.indexer = None;
+        let indexer = self.indexer.insert(open_index(self.dir.path(), self.limits).unwrap());
+        catch_up(indexer, &self.blocks).unwrap();
+    }
+
+    /// Appends a block of this time.
+    pub fn push(&mut self, time_ms: u64, requests: Vec<Request>) {
+        let mut state = self.state().clone();
+        let executed = state.execute(requests, time_ms);
+        let block = Block { header: executed.seal(&state, 1, node("n1")), entries: executed.entries() };
+        state.commit(executed, &block.header).unwrap();
+        self.indexer().push(&block.encode(), None).unwrap();
+        self.blocks.push(block);
+        self.states.push(state);
+    }
+
+    pub fn indexer(&mut self) -> &mut Indexer {
+        self.indexer.as_mut().unwrap()
+    }
+
+    pub fn view(&self) -> View {
+        self.indexer.as_ref().unwrap().index().view()
+    }
+
+    pub fn state(&self) -> &State {
+        self.states.last().unwrap()
+    }
+
+    pub fn head(&self) -> u64 {
+        self.states.len() as u64 - 1
+    }
+
+    /// Routes a request as a node does.
+    pub fn serve(&self, view: &View, request: &NodeRequest, taker: &Taker) -> Result<NodeReply, QueryError> {
+        match request {
+            NodeRequest::AccountsAt { account: None, at } => {
+                // The node's list of names may be older than the view.
+                let known = self.states[view.height() as usize / 2].account_snapshot();
+                raftbank_query::accounts_at(view, &known, *at, false, taker)
+            }
+            _ => raftbank_query::answer(request, view, taker),
+        }
+    }
+
+    /// The streamed replies, and the last one.
+    pub fn ask(&self, request: &NodeRequest) -> (Vec<NodeReply>, NodeReply) {
+        let taker = Taker::new(usize::MAX);
+        let last = match self.serve(&self.view(), request, &taker) {
+            Err(QueryError::Rejected(error)) => NodeReply::Failed(error),
+            other => other.unwrap(),
+        };
+        (taker.got.into_inner(), last)
+    }
+
+    pub fn last(&self, request: &NodeRequest) -> NodeReply {
+        self.ask(request).1
+    }
+}
+
+pub fn code(reply: &NodeReply) -> (FailKind, &str) {
+    let NodeReply::Failed(ApiError { kind, code, message }) = reply else { panic!("{reply:?}") };
+    assert!(!message.is_empty());
+    (*kind, code)
+}

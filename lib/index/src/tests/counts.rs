@@ -1,0 +1,153 @@
+//! What a start and a page of history cost does not grow with the chain.
+
+use std::cell::Cell;
+use std::ops::RangeInclusive;
+
+use raftbank_api::{HistoryWindow, NodeReply, NodeRequest};
+use raftbank_ledger::{Account, Balance, Day, Entry, Hash, Header, Pending, RequestId, State};
+use raftbank_query::{Error, Mention, Position, Source};
+
+use super::chain::{Chain, OWNER, Taker, directory, files, genesis};
+use super::{credit, request};
+use crate::snapshot::Snapshot;
+use crate::{Indexer, Limits, View};
+
+/// Counts each call and each visited posting, and refuses whatever reads whole blocks.
+struct Counting(View, Cell<u64>);
+
+impl Counting {
+    fn count(&self) -> &impl Source {
+        self.1.set(self.1.get() + 1);
+        &self.0
+    }
+}
+
+impl Source for Counting {
+    fn head(&self) -> u64 {
+        self.0.head()
+    }
+
+    fn header(&self, height: u64) -> Result<Header, Error> {
+        self.count().header(height)
+    }
+
+    fn block(&self, height: u64) -> Result<Vec<u8>, Error> {
+        panic!("block {height} was read whole")
+    }
+
+    fn log_node(&self, level: u8, index: u64) -> Result<Hash, Error> {
+        self.count().log_node(level, index)
+    }
+
+    fn entry(&self, position: Position) -> Result<(u64, Entry), Error> {
+        self.count().entry(position)
+    }
+
+    fn find(&self, id: &RequestId) -> Result<Option<(Position, u64, Entry)>, Error> {
+        self.count().find(id)
+    }
+
+    fn mentions(
+        &self,
+        account: &Account,
+        span: RangeInclusive<Position>,
+        is_reverse: bool,
+        each: &mut dyn FnMut(&Mention) -> Result<bool, Error>,
+    ) -> Result<(), Error> {
+        self.count().mentions(account, span, is_reverse, &mut |mention| {
+            self.count();
+            each(mention)
+        })
+    }
+
+    fn lines_through(&self, account: &Account, position: Position) -> Result<u64, Error> {
+        self.count().lines_through(account, position)
+    }
+
+    fn dated(&self, account: Option<&Account>, first: Option<Day>, last: Option<Day>) -> Result<Vec<Position>, Error> {
+        self.count().dated(account, first, last)
+    }
+
+    fn date_correction(&self, account: &Account, day: Day) -> Result<Balance, Error> {
+        self.count().date_correction(account, day)
+    }
+
+    fn refunds(&self, payment: &RequestId) -> Result<Vec<Position>, Error> {
+        self.count().refunds(payment)
+    }
+
+    fn signed_blocks(&self) -> Result<Vec<u64>, Error> {
+        self.count().signed_blocks()
+    }
+
+    fn expired(
+        &self,
+        after: &(u64, String),
+        until_ms: u64,
+        last: u64,
+        limit: usize,
+    ) -> Result<Vec<(RequestId, Pending)>, Error> {
+        self.count().expired(after, until_ms, last, limit)
+    }
+
+    fn state_at(&self, height: u64, _: &mut dyn FnMut(u64, u64) -> Result<(), Error>) -> Result<State, Error> {
+        panic!("the chain was replayed up to block {height}")
+    }
+}
+
+fn grow(chain: &mut Chain, blocks: u64, requests: u64) {
+    for _ in 0..blocks {
+        let height = chain.head();
+        chain.push(2, (0..requests).map(|index| request(&format!("{height}-{index}"), credit("alice", 1))).collect());
+    }
+}
+
+#[test]
+fn twenty_lines_of_a_busy_account_cost_the_same_at_any_age() {
+    // A flush holds several rows of the account's postings.
+    let mut chain = Chain::with(&genesis(), Limits { flush_requests: 1_500, merge_segments: 2 });
+    let reads = [1, 15].map(|blocks| {
+        grow(&mut chain, blocks, 350);
+        let (source, window) = (Counting(chain.view(), Cell::new(0)), HistoryWindow::Newest { lines: 20 });
+        let request = NodeRequest::History { account: "alice".to_owned(), from: None, to: None, window };
+        let reply = raftbank_query::answer(&request, &source, &Taker::new(usize::MAX)).unwrap();
+        let NodeReply::History(reply) = reply else { panic!("{reply:?}") };
+        let credits = 350 * chain.head() - 20;
+        assert_eq!((reply.left_out, reply.moved.before), (credits + 1, credits.into()), "one line opened the account");
+        source.1.get()
+    });
+    assert!(reads[0] == reads[1] && reads[0] < 80, "{reads:?}");
+}
+
+#[test]
+fn a_start_replays_only_the_blocks_after_the_newest_usable_snapshot() {
+    let mut chain = Chain::begun();
+    grow(&mut chain, 41, 2);
+    let (dir, archived) = (directory(&files(chain.dir.path())), chain.view().archived().unwrap());
+    let replayed = || {
+        let mut count = 0;
+        Indexer::open(dir.path(), OWNER, chain.limits, &mut |_| Ok(true), &mut |_, _| count += 1, &mut Vec::new())
+            .unwrap();
+        count
+    };
+    let snapshots = Snapshot::list(dir.path()).unwrap();
+    assert!(snapshots.len() >= 2 && archived - snapshots[snapshots.len() - 1].height <= 2, "{snapshots:?}");
+    for snapshot in snapshots.iter().rev() {
+        assert_eq!(replayed(), archived - snapshot.height);
+        snapshot.remove().unwrap();
+    }
+    assert_eq!(replayed(), archived);
+}
+
+#[test]
+fn old_snapshots_are_thinned_to_an_even_spacing() {
+    let mut chain = Chain::begun();
+    grow(&mut chain, 100, 7);
+    let works: Vec<u64> = Snapshot::list(chain.dir.path()).unwrap().iter().map(|snapshot| snapshot.work).collect();
+    let (spacing, flush) = (chain.limits.snapshot_spacing(), 2 * 11);
+    let [old @ .., previous, newest] = &works[..] else { panic!("{works:?}") };
+    assert_eq!((old.len(), newest - previous), (4, flush), "{works:?}");
+    for (earlier, later) in [0].iter().chain(old).zip(old) {
+        assert!((spacing..spacing + flush).contains(&(later - earlier)), "{works:?}");
+    }
+}

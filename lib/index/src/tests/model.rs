@@ -1,0 +1,197 @@
+//! What each query must answer, found by walking all blocks. It shares no code with the index.
+
+use std::collections::BTreeMap;
+
+use raftbank_api::{HistoryReply, HistoryWindow, MovedReply, MovementRow, When};
+use raftbank_ledger::{
+    Account, Archived, Balance, Block, Day, Entry, Operation, Outcome, Pending, RequestId, State, accounts_named,
+    postings,
+};
+use raftbank_query::{Moved, post};
+
+/// A request with all that a query selects by.
+pub struct Booked {
+    pub moved: Moved,
+    day: Day,
+    named: Vec<Account>,
+    changes: BTreeMap<Account, Balance>,
+}
+
+impl Booked {
+    fn change(&self, account: &Account) -> Balance {
+        self.changes.get(account).copied().unwrap_or(0)
+    }
+
+    /// As many as a client makes of it.
+    fn lines(&self, account: &Account) -> u64 {
+        let mut lines = 0;
+        post(account, &self.moved, |_| lines += 1);
+        lines
+    }
+
+    pub fn place(&self) -> (u64, u32) {
+        (self.moved.height, self.moved.index)
+    }
+
+    fn row(&self) -> MovementRow {
+        let Moved { height, index, time_ms, entry, hold } = self.moved.clone();
+        MovementRow {
+            height,
+            index,
+            time_ms,
+            entry: entry.encode(),
+            hold: hold.map(|(hold, memo)| (hold.encode(), memo)),
+        }
+    }
+}
+
+pub struct Model<'a> {
+    pub states: &'a [State],
+    pub requests: Vec<Booked>,
+}
+
+pub type Span = (Option<When>, Option<When>);
+
+impl<'a> Model<'a> {
+    pub fn new(blocks: &[Block], states: &'a [State]) -> Self {
+        let (mut requests, mut holds) = (Vec::new(), BTreeMap::new());
+        for block in blocks {
+            let (height, time_ms) = (block.header.height, block.header.time_ms);
+            for (index, entry) in (0..).zip(&block.entries) {
+                let (request, is_committed) = (&entry.request, entry.outcome == Outcome::Committed);
+                let mut hold: Option<(Pending, String)> = None;
+                match request.operation.clone() {
+                    Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes } if is_committed => {
+                        let not_by = request.by.clone().filter(|_| four_eyes);
+                        let placed = Pending { not_by, ..Pending::new(from, to, amount, time_ms + timeout_ms) };
+                        holds.insert(request.id.clone(), (placed, memo));
+                    }
+                    Operation::Post { pending, .. } | Operation::Void { pending } => {
+                        hold = holds.get(&pending).cloned()
+                    }
+                    _ => {}
+                }
+                let (pending, mut named, mut changes) =
+                    (hold.as_ref().map(|hold| &hold.0), Vec::new(), BTreeMap::new());
+                accounts_named(&request.operation, pending, |account| named.push(account.clone()));
+                if is_committed {
+                    postings(&request.operation, pending, |account, change| {
+                        *changes.entry(account.clone()).or_default() += change;
+                    });
+                }
+                let moved = Moved { height, index, time_ms, entry: entry.clone(), hold };
+                requests.push(Booked { moved, day: request.date.unwrap_or(Day::of(time_ms)), named, changes });
+            }
+        }
+        Self { states, requests }
+    }
+
+    pub fn head(&self) -> u64 {
+        self.states.len() as u64 - 1
+    }
+
+    /// The first and last block that a span reads. Value dates can lie in any block.
+    fn heights(&self, (from, to): Span) -> (u64, u64) {
+        let before = |time_ms| self.states.iter().filter(|state| state.tip().time_ms < time_ms).count() as u64;
+        let first = match from {
+            Some(When::Height(height)) => height,
+            Some(When::Time(time_ms)) => before(time_ms),
+            _ => 0,
+        };
+        let last = match to {
+            Some(When::Height(height)) => height.min(self.head()),
+            Some(When::Time(time_ms)) => before(time_ms + 1).saturating_sub(1),
+            _ => self.head(),
+        };
+        (first, last)
+    }
+
+    fn select(&self, account: Option<&Account>, span: Span) -> (Vec<&Booked>, MovedReply) {
+        let (from, to) = self.heights(span);
+        let state = account.and_then(|account| self.states[to as usize].prove(account).0).map(|state| state.encode());
+        let (mut within, mut moved) = (Vec::new(), MovedReply { from, to, before: 0, after: 0, state });
+        for booked in self.requests.iter().filter(|booked| booked.moved.height <= to) {
+            let Entry { request, outcome } = &booked.moved.entry;
+            let is_payment = request.operation.moves_money() && *outcome == Outcome::Committed;
+            let (change, day) = (account.map_or(0, |account| booked.change(account)), booked.day.number());
+            if booked.moved.height < from || matches!(span.0, Some(When::Day(first)) if day < first) {
+                moved.before += change;
+            } else if matches!(span.1, Some(When::Day(last)) if day > last) {
+                moved.after += change;
+            } else if account.map_or(is_payment, |account| booked.named.contains(account)) {
+                within.push(booked);
+            }
+        }
+        (within, moved)
+    }
+
+    pub fn movements(
+        &self,
+        account: Option<&Account>,
+        span: Span,
+        after: Option<(u64, u32)>,
+    ) -> (Vec<MovementRow>, MovedReply) {
+        let (within, moved) = self.select(account, span);
+        (within.into_iter().filter(|booked| Some(booked.place()) > after).map(Booked::row).collect(), moved)
+    }
+
+    pub fn history(&self, account: &Account, span: Span, window: HistoryWindow) -> (Vec<MovementRow>, HistoryReply) {
+        let (all, mut moved) = self.select(Some(account), span);
+        let lines_of = |some: &[&Booked]| some.iter().map(|booked| booked.lines(account)).sum::<u64>();
+        let sum_of = |some: &[&Booked]| some.iter().map(|booked| booked.change(account)).sum::<Balance>();
+        let (first, end, left_out, has_more) = match window {
+            HistoryWindow::Oldest { after, lines } => {
+                let first = all.partition_point(|booked| Some(booked.place()) <= after);
+                let end = (first..all.len()).find(|end| lines_of(&all[first..*end]) >= lines).unwrap_or(all.len());
+                (first, end, 0, end < all.len())
+            }
+            HistoryWindow::Newest { lines } => {
+                let first = (0..=all.len()).rfind(|first| lines_of(&all[*first..]) >= lines).unwrap_or(0);
+                (first, all.len(), lines_of(&all[..first]), first > 0)
+            }
+        };
+        moved.before += sum_of(&all[..first]);
+        moved.after += sum_of(&all[end..]);
+        (all[first..end].iter().map(|booked| booked.row()).collect(), HistoryReply { moved, left_out, has_more })
+    }
+
+    pub fn accounts_at(&self, at: When) -> (u64, Vec<(String, Vec<u8>)>) {
+        let height = self.heights((None, Some(at))).1;
+        let rows = self.states[height as usize].accounts().filter_map(|(account, state)| {
+            let When::Day(day) = at else { return Some((account.to_string(), state.encode())) };
+            let until = || self.requests.iter().filter(|booked| booked.day.number() <= day);
+            let balance: Balance = until().map(|booked| booked.change(account)).sum();
+            let was_opened = until().any(|booked| {
+                let Entry { request, outcome } = &booked.moved.entry;
+                *outcome == Outcome::Committed
+                    && matches!(&request.operation, Operation::Open { account: opened, .. } if opened == account)
+            });
+            (balance != 0 || was_opened || account.is_world())
+                .then(|| (account.to_string(), state.with_overdraft(0).with_balance(balance).encode()))
+        });
+        (height, rows.collect())
+    }
+
+    pub fn refunds(&self, payment: &RequestId) -> Vec<MovementRow> {
+        let is_refund = |booked: &&Booked| {
+            let Entry { request, outcome } = &booked.moved.entry;
+            *outcome == Outcome::Committed
+                && matches!(&request.operation, Operation::Reverse { original, .. } if original.id == *payment)
+        };
+        self.requests.iter().filter(is_refund).map(Booked::row).collect()
+    }
+
+    pub fn ids(&self) -> Vec<RequestId> {
+        self.requests.iter().map(|booked| booked.moved.entry.request.id.clone()).collect()
+    }
+
+    pub fn archived(&self, as_of: u64) -> BTreeMap<RequestId, Archived> {
+        let state = &self.states[as_of as usize];
+        let row = |(id, record)| {
+            let hold = state.pendings().get(&id).filter(|hold| !hold.is_open()).cloned();
+            let refund = state.returned(&id).cloned();
+            (id, Archived { record, hold, refund })
+        };
+        state.ids().sorted().into_iter().map(row).collect()
+    }
+}

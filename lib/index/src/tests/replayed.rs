@@ -1,0 +1,285 @@
+//! On random chains, every indexed answer equals a replay, and a state that evicts executes like one that does not.
+
+use std::collections::BTreeSet;
+
+use raftbank_api::{AccountsReply, HeldReply, HeldRow, HistoryWindow, MovementRow, NodeReply, NodeRequest, When};
+use raftbank_ledger::{Block, Day, Decision, Fetched, Operation, Outcome, Pending, RequestId, State, merkle};
+use raftbank_query::{Error as QueryError, Position, Source};
+
+use super::chain::{Chain, Taker};
+use super::model::{Model, Span};
+use super::random::Random;
+use super::{DAY, NOON, account, cases, credit, id, money, request};
+use crate::{Limits, View};
+
+/// Compares a view with the model. A wrong answer panics; an error of the index is returned.
+pub struct Comparison<'a> {
+    chain: &'a Chain,
+    view: &'a View,
+    model: Model<'a>,
+}
+
+impl<'a> Comparison<'a> {
+    pub fn new(chain: &'a Chain, view: &'a View) -> Self {
+        let end = view.blocks as usize;
+        Self { chain, view, model: Model::new(&chain.blocks[..end], &chain.states[..end]) }
+    }
+
+    fn ask(&self, request: &NodeRequest) -> Result<(Vec<MovementRow>, NodeReply), QueryError> {
+        let taker = Taker::new(usize::MAX);
+        let last = self.chain.serve(self.view, request, &taker)?;
+        let rows = taker.got.into_inner().into_iter().flat_map(|reply| match reply {
+            NodeReply::Movements { rows } => rows,
+            _ => Vec::new(),
+        });
+        Ok((rows.collect(), last))
+    }
+
+    /// Every id, with its hold and refunds.
+    pub fn ids(&self, as_of: u64) -> Result<(), QueryError> {
+        let mut ids = self.model.ids();
+        ids.push(id("never"));
+        let found = self.model.archived(as_of);
+        assert!(found.keys().all(|id| self.view.may_contain(std::slice::from_ref(id))), "a filter forgot an id");
+        let fetched = self.view.fetch(ids.clone(), as_of)?;
+        assert_eq!(fetched.found.len(), found.len(), "ids were forgotten");
+        assert_eq!(fetched, Fetched { as_of, asked: ids, found });
+        Ok(())
+    }
+
+    pub fn blocks(&self) -> Result<(), QueryError> {
+        let (blocks, mut signed) = (&self.chain.blocks[..self.model.states.len()], Vec::new());
+        for (height, block) in (0..).zip(blocks) {
+            assert_eq!(self.view.block(height)?, block.encode());
+            let is_signed = block.entries.iter().any(|entry| {
+                matches!(entry.request.operation, Operation::Member(raftbank_ledger::MemberChange::Signed { .. }))
+                    && entry.outcome == Outcome::Committed
+            });
+            signed.extend(is_signed.then_some(height));
+        }
+        assert_eq!(self.view.signed_blocks()?, signed);
+        let leaves: Vec<_> = blocks.iter().map(|block| merkle::leaf_hash(&block.hash().0)).collect();
+        for level in 0..8 {
+            for (index, leaves) in (0..).zip(leaves.chunks_exact(1 << level)) {
+                assert_eq!(self.view.log_node(level, index)?, merkle::root(leaves));
+            }
+        }
+        Ok(())
+    }
+
+    fn span(&self, random: &mut Random, kinds: u64) -> Span {
+        let head = self.model.head();
+        let (kind, days) = (random.below(kinds), (random.time_ms - NOON) / DAY + 12);
+        let mut ends = [0, 0].map(|_| match kind {
+            0 => random.below(head + 1),
+            1 => self.model.states[random.below(head + 1) as usize].tip().time_ms + random.below(3) - 1,
+            _ => Day::of(NOON - 6 * DAY + random.below(days) * DAY).number().into(),
+        });
+        ends.sort_unstable();
+        let [from, to] = ends.map(|end| {
+            let when = [When::Height(end), When::Time(end), When::Day(end as u32)][kind as usize];
+            Some(when).filter(|_| !random.one_in(4))
+        });
+        (from, to)
+    }
+
+    fn cursor(&self, random: &mut Random) -> Option<(u64, u32)> {
+        let (height, index) = self.model.requests[random.below(self.model.requests.len() as u64) as usize].place();
+        random.pick(&[None, None, None, Some((height, index)), Some((height, index)), Some((height, u32::MAX))])
+    }
+
+    /// One random question of each kind.
+    pub fn queries(&self, random: &mut Random) -> Result<(), QueryError> {
+        let account = random.pick(&random.accounts());
+        for only in [Some(&account), None].into_iter().take(1 + usize::from(random.one_in(4))) {
+            let ((from, to), after) = (self.span(random, 3), self.cursor(random));
+            let request = NodeRequest::Movements { account: only.map(ToString::to_string), from, to, after };
+            let (rows, moved) = self.model.movements(only, (from, to), after);
+            assert_eq!(self.ask(&request)?, (rows, NodeReply::Moved(moved)), "{request:?}");
+        }
+
+        let ((from, to), lines) = (self.span(random, 2), random.pick(&[0, 1, 2, 5, 20]));
+        let windows = [HistoryWindow::Newest { lines }, HistoryWindow::Oldest { after: self.cursor(random), lines }];
+        for window in windows {
+            let request = NodeRequest::History { account: account.to_string(), from, to, window };
+            let (rows, reply) = self.model.history(&account, (from, to), window);
+            assert_eq!(self.ask(&request)?, (rows, NodeReply::History(reply)), "{request:?}");
+        }
+
+        let at = self.span(random, 3).1.unwrap_or(When::Height(self.model.head()));
+        let (height, all) = self.model.accounts_at(at);
+        let one = all.iter().filter(|(name, _)| name == account.as_str()).cloned().collect();
+        for (account, accounts) in [(Some(account.to_string()), one), (None, all)] {
+            let request = NodeRequest::AccountsAt { account, at };
+            assert_eq!(self.ask(&request)?.1, NodeReply::Accounts(AccountsReply { height, accounts }), "{request:?}");
+        }
+        Ok(())
+    }
+
+    pub fn proof(&self, random: &mut Random) -> Result<(), QueryError> {
+        let (account, height) = (random.pick(&random.accounts()).to_string(), random.below(self.model.head() + 1));
+        let expected = raftbank_query::balance_now(&account, &self.model.states[height as usize])?;
+        assert_eq!(self.ask(&NodeRequest::BalanceAt { account, height: Some(height) })?.1, expected);
+        Ok(())
+    }
+
+    fn requests(&self) -> Result<(), QueryError> {
+        for moved in self.model.requests.iter().map(|booked| &booked.moved) {
+            let id = &moved.entry.request.id;
+            let expected = (Position::new(moved.height, moved.index), moved.time_ms, moved.entry.clone());
+            assert_eq!(self.view.find(id)?, Some(expected));
+            assert_eq!(self.ask(&NodeRequest::Refunds { payment: id.to_string() })?.0, self.model.refunds(id));
+        }
+        for entry in self.chain.blocks[self.model.states.len()..].iter().flat_map(|block| &block.entries) {
+            assert_eq!(self.view.find(&entry.request.id)?, None, "it is newer than the view");
+        }
+        Ok(())
+    }
+}
+
+/// What a node answers from memory alone.
+fn expired(state: &State, (after_ms, after_id): &(u64, String), until_ms: u64) -> HeldReply {
+    let (height, time_ms) = (state.tip().height, state.tip().time_ms);
+    let holds = state.pendings().expired((*after_ms, RequestId::parse(after_id).ok()), until_ms.min(time_ms));
+    let rows = holds.map(|(id, hold)| HeldRow { id: id.to_string(), pending: hold.encode() }).collect();
+    HeldReply { height, time_ms, rows, next: None }
+}
+
+fn compare_expired(chain: &Chain, evicting: &State, random: &mut Random) {
+    let mut places = vec![(0, String::new())];
+    for HeldRow { id, pending } in expired(chain.state(), &places[0], u64::MAX).rows {
+        let expires_ms = Pending::decode(&pending).unwrap().expires_ms;
+        places.extend([(expires_ms, id), (expires_ms, String::new())]);
+    }
+    for (after, until_ms) in [(places[0].clone(), u64::MAX), (random.pick(&places), random.pick(&places).0)] {
+        let reply = raftbank_query::expired(&chain.view(), expired(evicting, &after, until_ms), &after, until_ms);
+        assert_eq!(reply.unwrap(), NodeReply::Held(expired(chain.state(), &after, until_ms)), "{after:?} {until_ms}");
+    }
+}
+
+pub fn assert_same(restored: &State, expected: &State) {
+    assert_eq!((restored.tip(), restored.log()), (expected.tip(), expected.log()));
+    assert_eq!((restored.members(), restored.assets()), (expected.members(), expected.assets()));
+    assert!(restored.accounts().eq(expected.accounts()) && restored.values().eq(expected.values()));
+    assert!(restored.pendings().open().eq(expected.pendings().open()));
+}
+
+/// Executes the next batch on both states, and notes what became of the requests that needed the archive.
+fn step(chain: &mut Chain, evicting: &mut State, random: &mut Random, seen: &mut BTreeSet<String>) {
+    let batch = random.batch();
+    let fetch = |as_of| chain.view().fetch(evicting.lookup(batch.iter()), as_of).unwrap();
+    // The index may be ahead of the last eviction.
+    let fetched = chain.view().archived().map(fetch).unwrap_or_default();
+    let executed = evicting.execute_with(&fetched, &batch, random.time_ms);
+    let expected = chain.state().execute(&batch, random.time_ms);
+    assert_eq!((&executed.decisions, executed.state_root), (&expected.decisions, expected.state_root));
+    for (request, decision) in batch.iter().zip(&executed.decisions) {
+        let is_evicted = |id| fetched.found.contains_key(id) && evicting.request(id).is_none();
+        let is_late = evicting.references([request].into_iter()).iter().any(|id| fetched.found.contains_key(id));
+        match decision {
+            Decision::Duplicate { .. } if is_evicted(&request.id) => seen.insert("duplicate".to_owned()),
+            Decision::IdReused if is_evicted(&request.id) => seen.insert("id_reused".to_owned()),
+            Decision::Included { outcome, .. } if is_late => seen.insert(outcome.code().to_owned()),
+            _ => false,
+        };
+    }
+    chain.push(random.time_ms, batch);
+    let Block { header, .. } = chain.blocks.last().unwrap();
+    evicting.commit(executed, header).unwrap();
+}
+
+#[test]
+fn every_answer_equals_a_replay_of_the_chain() {
+    let mut seen = BTreeSet::new();
+    for seed in 0..cases(4, 40) {
+        println!("seed {seed}");
+        let mut random = Random::new(seed);
+        let limits = Limits { flush_requests: random.pick(&[12, 24, 48]), merge_segments: random.pick(&[2, 3]) };
+        let mut chain = Chain::with(&random.genesis(), limits);
+        let mut evicting = chain.state().clone();
+        for round in 0..3 {
+            let mut older = chain.view();
+            for _ in 0..16 {
+                if random.one_in(12) {
+                    drop(older);
+                    chain.reopen();
+                    evicting = chain.indexer().state().unwrap();
+                    assert_same(&evicting, chain.state());
+                    older = chain.view();
+                } else if random.one_in(20) {
+                    chain.indexer().flush().unwrap();
+                }
+                step(&mut chain, &mut evicting, &mut random, &mut seen);
+                if let Some(height) = chain.view().archived().filter(|_| random.one_in(2)) {
+                    evicting.evict(height);
+                }
+                compare_expired(&chain, &evicting, &mut random);
+            }
+            // A view ignores the blocks, flushes and merges that came after it.
+            for view in [older, chain.view()] {
+                let comparison = Comparison::new(&chain, &view);
+                if let Some(archived) = view.archived() {
+                    comparison.ids(random.below(archived + 1)).unwrap();
+                }
+                (0..8).for_each(|_| comparison.queries(&mut random).unwrap());
+                comparison.proof(&mut random).unwrap();
+                if round == 1 {
+                    comparison.requests().unwrap();
+                    assert!(view.audit(&mut || true).unwrap());
+                }
+            }
+        }
+        let view = chain.view();
+        let comparison = Comparison::new(&chain, &view);
+        comparison.ids(view.archived().unwrap()).and_then(|()| comparison.blocks()).unwrap();
+        assert!(view.segments.iter().any(|segment| segment.span.level > 0), "nothing was merged");
+    }
+    for case in ["duplicate", "id_reused", "committed", "exceeds_original", "already_posted", "pending_expired"] {
+        assert!(seen.contains(case), "no request that needed the archive ended as {case}: {seen:?}");
+    }
+}
+
+#[test]
+fn a_lookup_beyond_the_segments_is_refused() {
+    let (chain, _) = Random::chain(0, 5, Limits::default());
+    assert!(matches!(chain.view().fetch(vec![id("r0")], 5), Err(crate::Error::Behind(5))));
+}
+
+#[test]
+fn pages_of_expired_holds_continue_from_the_archive_into_memory() {
+    let mut chain = Chain::begun();
+    chain.push(2, vec![request("in", credit("alice", 9_000))]);
+    for (time_ms, count) in [(10, 1_300), (20, 900)] {
+        let hold = |number: u64| {
+            let (from, to, timeout_ms, memo) = (account("alice"), account("world"), 1 + number % 3, String::new());
+            let hold = Operation::Pending { from, to, amount: money(1), timeout_ms, memo, four_eyes: false };
+            request(&format!("{time_ms}-{number}"), hold)
+        };
+        chain.push(time_ms, (0..count).map(hold).collect());
+    }
+    chain.push(30, Vec::new());
+    let (evicting, mut rows, mut pages) = (chain.indexer().state().unwrap(), Vec::new(), 0);
+    assert_eq!(evicting.pendings().rows().len(), 900);
+    let mut next = Some((0, String::new()));
+    while let Some(after) = next {
+        let page = raftbank_query::expired(&chain.view(), expired(&evicting, &after, 99), &after, 99).unwrap();
+        let NodeReply::Held(page) = page else { panic!("{page:?}") };
+        rows.extend(page.rows);
+        (next, pages) = (page.next, pages + 1);
+    }
+    assert_eq!((pages, rows.len()), (3, 2_200));
+    assert_eq!(rows, expired(chain.state(), &(0, String::new()), 99).rows);
+}
+
+#[test]
+fn the_audit_finds_an_id_that_was_paid_again_after_its_eviction() {
+    let (mut chain, batch) = (Chain::begun(), [request("twice", credit("alice", 1))]);
+    chain.push(2, batch.to_vec());
+    chain.indexer().flush().unwrap();
+    let state = chain.indexer().state().unwrap();
+    let forgetful = Fetched { as_of: 1, asked: vec![id("twice")], ..Fetched::default() };
+    let executed = state.execute_with(&forgetful, &batch, 2);
+    let block = Block { header: executed.seal(&state, 1, super::chain::node("n1")), entries: executed.entries() };
+    chain.indexer().push(&block.encode(), None).unwrap();
+    assert!(matches!(chain.view().audit(&mut || true), Err(crate::Error::Chain { height: 2, .. })));
+}

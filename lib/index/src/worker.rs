@@ -1,0 +1,133 @@
+//! Runs the indexer and the merges on threads of their own, behind a bounded queue.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::thread::{self, JoinHandle};
+
+use crate::{Error, Index, Indexer, Limits, merge};
+
+/// Beyond this the store's thread waits, which in turn slows the node down.
+const QUEUED_BYTES_MAX: usize = 32 << 20;
+/// Unless a reader waits, the indexer is woken only for this much: a wake-up for each small block would delay commits.
+const WAKE_BYTES: usize = 128 << 10;
+
+type Bytes = Box<dyn AsRef<[u8]> + Send>;
+
+pub(crate) enum Job {
+    Block(Bytes, Option<Vec<u8>>),
+    Flush,
+}
+
+/// Feeds an index in the background. Dropping it abandons the queue: a start indexes those blocks from the log.
+pub struct Worker {
+    index: Index,
+    threads: Vec<JoinHandle<()>>,
+    wake_bytes: usize,
+}
+
+impl Worker {
+    /// Starts the threads.
+    ///
+    /// # Errors
+    /// `Io`.
+    pub fn start(mut indexer: Indexer) -> Result<Self, Error> {
+        indexer.merges = false;
+        let (index, limits) = (indexer.index.clone(), indexer.limits);
+        let wake_bytes = usize::try_from(limits.flush_requests).map_or(WAKE_BYTES, |limit| limit.min(WAKE_BYTES));
+        let mut worker = Self { index: index.clone(), threads: Vec::new(), wake_bytes };
+        worker.spawn("indexer", move || index_blocks(indexer))?;
+        worker.spawn("index-merge", move || merge_segments(&index, limits))?;
+        Ok(worker)
+    }
+
+    fn spawn(&mut self, name: &str, work: impl FnOnce() -> Result<(), Error> + Send + 'static) -> Result<(), Error> {
+        let index = self.index.clone();
+        let thread = thread::Builder::new().name(name.to_owned()).spawn(move || {
+            let panicked = |_| Err(Error::Corrupt("an index thread panicked; see standard error".to_owned()));
+            if let Err(error) = catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(panicked) {
+                index.lock().failure.get_or_insert(error);
+                index.0.changed.notify_all();
+            }
+        });
+        self.threads.push(thread.map_err(|source| Error::Io { what: format!("starting the thread {name}"), source })?);
+        Ok(())
+    }
+
+    /// Queues the next committed block. Waits while the queue is full.
+    ///
+    /// # Errors
+    /// The error that stopped the index.
+    pub fn push(&self, block: impl AsRef<[u8]> + Send + 'static, note: Option<Vec<u8>>) -> Result<(), Error> {
+        let bytes = block.as_ref().len();
+        self.queue(Job::Block(Box::new(block), note), bytes)
+    }
+
+    /// Has the queued blocks written to a segment soon.
+    ///
+    /// # Errors
+    /// The error that stopped the index.
+    pub fn flush(&self) -> Result<(), Error> {
+        self.queue(Job::Flush, WAKE_BYTES)
+    }
+
+    fn queue(&self, job: Job, bytes: usize) -> Result<(), Error> {
+        let mut current = self.index.lock();
+        while current.queued_bytes > QUEUED_BYTES_MAX && current.failure.is_none() {
+            current = self.index.wait(current);
+        }
+        if let Some(failure) = &current.failure {
+            return Err(failure.duplicate());
+        }
+        current.queue.push_back(job);
+        current.queued_bytes += bytes;
+        if current.waiting > 0 || current.queued_bytes >= self.wake_bytes {
+            self.index.0.changed.notify_all();
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Worker {
+    fn drop(&mut self) {
+        self.index.lock().is_closing = true;
+        self.index.0.changed.notify_all();
+        // They catch their own panics.
+        self.threads.drain(..).for_each(|thread| _ = thread.join());
+    }
+}
+
+fn index_blocks(mut indexer: Indexer) -> Result<(), Error> {
+    let index = indexer.index.clone();
+    let mut current = index.lock();
+    while !current.is_closing {
+        let Some(job) = current.queue.pop_front() else {
+            current = index.wait(current);
+            continue;
+        };
+        let was_full = current.queued_bytes > QUEUED_BYTES_MAX;
+        current.queued_bytes -= if let Job::Block(bytes, _) = &job { (**bytes).as_ref().len() } else { WAKE_BYTES };
+        drop(current);
+        if was_full {
+            index.0.changed.notify_all();
+        }
+        match job {
+            Job::Block(bytes, note) => indexer.push((*bytes).as_ref(), note)?,
+            Job::Flush => indexer.flush()?,
+        }
+        current = index.lock();
+    }
+    Ok(())
+}
+
+fn merge_segments(index: &Index, limits: Limits) -> Result<(), Error> {
+    loop {
+        let mut current = index.lock();
+        while !current.is_closing && merge::due(&current.view, limits).is_none() {
+            current = index.wait(current);
+        }
+        if current.is_closing {
+            return Ok(());
+        }
+        drop(current);
+        merge::next(index, limits)?;
+    }
+}

@@ -1,0 +1,111 @@
+//! What a state has evicted from memory, and how it gets it back.
+//!
+//! Request ids, finished holds and refund totals grow with the chain, so a node archives them on disk and evicts them.
+//! The ledger does no I/O: before a batch is executed, the caller fetches the ids that [`State::lookup`] names and
+//! passes them in as [`Fetched`]. Execution asserts that they cover the batch, so "not fetched" never reads as "new".
+//!
+//! [`State::lookup`]: crate::State::lookup
+
+use std::collections::{BTreeMap, VecDeque};
+
+use crate::ledger::{IdRecord, Ledger};
+use crate::names::RequestId;
+use crate::pending::Pending;
+use crate::request::{Operation, Request};
+use crate::returned::Returned;
+
+/// What the archive holds under one request id.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Archived {
+    /// The request's position, digest and outcome.
+    pub record: IdRecord,
+    /// The hold that it placed, once that has finished.
+    pub hold: Option<Pending>,
+    /// How much of it was refunded.
+    pub refund: Option<Returned>,
+}
+
+/// The archive's answer to a lookup.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Fetched {
+    /// The answer reflects the blocks up to this height.
+    pub as_of: u64,
+    /// The ids that were looked up, in the order of the lookup.
+    pub asked: Vec<RequestId>,
+    /// Those of them that exist.
+    pub found: BTreeMap<RequestId, Archived>,
+}
+
+impl Fetched {
+    /// No lookup. Suffices for a state that has evicted nothing.
+    pub fn none() -> &'static Self {
+        static NONE: Fetched = Fetched { as_of: 0, asked: Vec::new(), found: BTreeMap::new() };
+        &NONE
+    }
+}
+
+/// The finished holds and refund totals that are still in memory, by the height of their last change.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Evictable {
+    changes: VecDeque<(u64, RequestId)>,
+    latest: BTreeMap<RequestId, u64>,
+}
+
+impl Evictable {
+    pub fn push(&mut self, height: u64, id: &RequestId) {
+        self.changes.push_back((height, id.clone()));
+        self.latest.insert(id.clone(), height);
+    }
+}
+
+impl Ledger {
+    /// The earlier request that this one refers to, unless memory alone can decide it.
+    pub fn reference<'a>(&self, request: &'a Request) -> Option<&'a RequestId> {
+        match &request.operation {
+            Operation::Post { pending, .. } | Operation::Void { pending } => {
+                Some(pending).filter(|id| self.registry.pendings.get(id).is_none())
+            }
+            Operation::Reverse { original, .. } => Some(&original.id),
+            _ => None,
+        }
+    }
+
+    /// Every id that executing these requests reads.
+    pub fn needed<'a>(&self, requests: impl Iterator<Item = &'a Request>) -> impl Iterator<Item = &'a RequestId> {
+        requests.flat_map(|request| std::iter::once(&request.id).chain(self.reference(request)))
+    }
+
+    /// True if memory and `fetched` together hold everything that these requests read.
+    pub fn is_covered<'a>(&self, fetched: &Fetched, requests: impl Iterator<Item = &'a Request>) -> bool {
+        let Some(archived) = self.archived else { return true };
+        // Requests may have been dropped from the batch since the lookup, but not reordered.
+        let mut asked = fetched.asked.iter();
+        let mut needed = self.needed(requests).peekable();
+        let is_current = fetched.as_of >= archived || planted!(StaleLookup);
+        needed.peek().is_none() || is_current && needed.all(|id| asked.any(|other| other == id))
+    }
+
+    /// The archive now holds the blocks up to `height`.
+    pub fn evict(&mut self, height: u64) {
+        if self.archived.is_none_or(|archived| archived < height) {
+            self.archived = Some(height);
+            self.ids.retain_above(height);
+        }
+    }
+
+    /// Drops up to `limit` finished holds and refund totals that the archive holds. Their leaves stay in the state tree.
+    pub fn evict_rows(&mut self, limit: usize) {
+        let Evictable { changes, latest } = &mut self.evictable;
+        for _ in 0..limit {
+            if changes.front().is_none_or(|(height, _)| Some(*height) > self.archived) {
+                return;
+            }
+            let Some((height, id)) = changes.pop_front() else { return };
+            if latest.get(&id) == Some(&height) {
+                latest.remove(&id);
+                self.registry.pendings.evict(&id);
+                self.registry.returned.remove(&id);
+            }
+        }
+    }
+}

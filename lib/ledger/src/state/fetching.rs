@@ -1,0 +1,64 @@
+//! Reads of a state that has evicted its past: see [`crate::archive`].
+
+use super::State;
+use crate::archive::Fetched;
+use crate::ledger::{Decision, IdRecord};
+use crate::names::RequestId;
+use crate::pending::Pending;
+use crate::request::Request;
+use crate::returned::Returned;
+
+/// Holds and refunds are evicted in portions, so that no single step takes long.
+pub(super) const EVICTIONS_PER_STEP: usize = 8_192;
+
+impl State {
+    /// The height up to which ids, finished holds and refunds may be evicted.
+    pub fn archived(&self) -> Option<u64> {
+        self.ledger.archived
+    }
+
+    /// Evicts what the blocks up to `height` left behind. From now on the caller must be able to fetch it.
+    ///
+    /// # Panics
+    /// If that block is not applied yet.
+    pub fn evict(&mut self, height: u64) {
+        assert!(height <= self.tip.height, "only applied blocks are archived");
+        self.ledger.evict(height);
+        self.ledger.evict_rows(EVICTIONS_PER_STEP);
+    }
+
+    /// The ids to fetch before these requests are executed.
+    pub fn lookup<'a>(&self, requests: impl Iterator<Item = &'a Request>) -> Vec<RequestId> {
+        self.ledger.needed(requests).cloned().collect()
+    }
+
+    /// Of those, the holds and payments that the requests refer to.
+    pub fn references<'a>(&self, requests: impl Iterator<Item = &'a Request>) -> Vec<RequestId> {
+        requests.filter_map(|request| self.ledger.reference(request)).cloned().collect()
+    }
+
+    /// True if these requests can be executed with `fetched`. A lookup stops covering them when more is evicted.
+    pub fn is_covered<'a>(&self, fetched: &Fetched, requests: impl Iterator<Item = &'a Request>) -> bool {
+        self.ledger.is_covered(fetched, requests)
+    }
+
+    /// [`State::decide`], including what was fetched.
+    pub fn decide_with(&self, fetched: &Fetched, request: &Request) -> Option<Decision> {
+        self.ledger.decide(fetched, request)
+    }
+
+    /// [`State::request`], including what was fetched.
+    pub fn request_with<'a>(&'a self, fetched: &'a Fetched, id: &RequestId) -> Option<&'a IdRecord> {
+        self.ledger.record(fetched, id)
+    }
+
+    /// A hold, open or finished.
+    pub fn hold_with<'a>(&'a self, fetched: &'a Fetched, id: &RequestId) -> Option<&'a Pending> {
+        self.pendings().get(id).or_else(|| fetched.found.get(id)?.hold.as_ref())
+    }
+
+    /// [`State::returned`], including what was fetched.
+    pub fn returned_with<'a>(&'a self, fetched: &'a Fetched, id: &RequestId) -> Option<&'a Returned> {
+        self.returned(id).or_else(|| fetched.found.get(id)?.refund.as_ref())
+    }
+}

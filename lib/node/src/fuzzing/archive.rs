@@ -1,0 +1,120 @@
+//! A model of the on-disk index, for the harnesses that run a node with evictions.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+
+use raftbank_ledger::{
+    Archived, Block, Fetched, Hash, Header, IdRecord, Replay, RequestId, State, Violation, pending_key, returned_key,
+};
+use raftbank_log::{MemoryReader, Reader};
+
+/// The ids, finished holds and refunds of a chain up to some height, and the ledger that remains without them.
+#[derive(Debug)]
+pub struct Archive {
+    genesis: Block,
+    last: Header,
+    replay: Replay,
+    rows: BTreeMap<RequestId, Archived>,
+}
+
+impl Archive {
+    /// An archive of block 0.
+    ///
+    /// # Errors
+    /// It is no genesis block.
+    pub fn new(genesis: &Block) -> Result<Self, Violation> {
+        let (mut replay, _) = Replay::new(genesis, 0)?;
+        replay.evict();
+        let mut archive =
+            Self { genesis: genesis.clone(), last: genesis.header.clone(), replay, rows: BTreeMap::new() };
+        archive.add_ids(genesis)?;
+        Ok(archive)
+    }
+
+    /// The height of its last block.
+    pub fn height(&self) -> u64 {
+        self.last.height
+    }
+
+    /// Archives the next block.
+    ///
+    /// # Errors
+    /// It does not follow the one before, or uses an id again.
+    pub fn push(&mut self, block: &Block) -> Result<(), Violation> {
+        let (_, touched) = self.replay.apply(block, &self.references(&self.replay, block))?;
+        self.add_ids(block)?;
+        let state = self.replay.state();
+        for id in &touched.finished_holds {
+            self.rows.get_mut(id).expect("a request placed the hold").hold = state.pendings().get(id).cloned();
+        }
+        for id in &touched.refunded {
+            self.rows.get_mut(id).expect("a request made the payment").refund = state.returned(id).cloned();
+        }
+        self.replay.evict();
+        self.last = block.header.clone();
+        Ok(())
+    }
+
+    /// Archives a store's applied blocks up to `height`.
+    ///
+    /// # Errors
+    /// As [`Archive::push`].
+    ///
+    /// # Panics
+    /// If the store has not applied them.
+    pub fn advance(&mut self, reader: &MemoryReader, height: u64) -> Result<(), Violation> {
+        (self.height() + 1..=height).try_for_each(|height| self.push(&applied(reader, height)?))
+    }
+
+    /// Answers a lookup.
+    pub fn fetch(&self, ids: Vec<RequestId>) -> Fetched {
+        let found = ids.iter().filter_map(|id| Some((id.clone(), self.rows.get(id)?.clone()))).collect();
+        Fetched { as_of: self.height(), asked: ids, found }
+    }
+
+    /// The state after block `height` as a start builds it: from a snapshot, the evicted leaves and the later blocks.
+    ///
+    /// # Errors
+    /// The result is not the state that the block commits to.
+    ///
+    /// # Panics
+    /// If the store has not applied that block.
+    pub fn restore(&self, reader: &MemoryReader, height: u64) -> Result<State, Violation> {
+        let mut snapshot = Vec::new();
+        let Ok(()) = self.replay.write_snapshot(|bytes| {
+            snapshot.extend_from_slice(bytes);
+            Ok::<_, Infallible>(())
+        });
+        let mut replay = Replay::from_snapshot(&self.genesis, &self.last, &snapshot, 0)?;
+        for height in self.height() + 1..=height {
+            let block = applied(reader, height)?;
+            replay.apply(&block, &self.references(&replay, &block))?;
+            replay.remember_ids(&block)?;
+        }
+        let mut leaves = Vec::new();
+        for (id, Archived { hold, refund, .. }) in &self.rows {
+            leaves.extend(hold.as_ref().map(|hold| (pending_key(id), Hash::of(&[&hold.encode()]))));
+            leaves.extend(refund.as_ref().map(|refund| (returned_key(id), Hash::of(&[&refund.encode()]))));
+        }
+        replay.finish_with(leaves)
+    }
+
+    fn references(&self, replay: &Replay, block: &Block) -> Fetched {
+        self.fetch(replay.state().references(block.entries.iter().map(|entry| &entry.request)))
+    }
+
+    fn add_ids(&mut self, block: &Block) -> Result<(), Violation> {
+        for (index, entry) in (0..).zip(&block.entries) {
+            let (id, digest) = (&entry.request.id, entry.request.digest());
+            let record = IdRecord { height: block.header.height, index, digest, outcome: entry.outcome };
+            if self.rows.insert(id.clone(), Archived { record, hold: None, refund: None }).is_some() {
+                return Err(Violation::IdTwice(id.to_string()));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn applied(reader: &MemoryReader, height: u64) -> Result<Block, Violation> {
+    Ok(Block::decode(&reader.block(height).ok().flatten().expect("the block is applied"))?)
+}

@@ -1,0 +1,72 @@
+//! Replacing the active range, `sled/`: by a copy at each start, and by a new range when it is full.
+//!
+//! Both begin by renaming it to `sled.previous`, and commit by renaming that away. As long as `sled.previous` exists it
+//! is the truth, and `sled/` is unfinished work.
+//!
+//! A start works on a copy because sled's recovery takes a failed read for the end of its log, and erases the rest.
+
+use std::path::Path;
+
+use raftbank_log::StoreError;
+
+use super::layout::{Layout, file_type};
+use crate::{crashsafe, sled_db};
+
+/// What sled needs beyond its files in order to open.
+const SPARE_BYTES: u64 = 32 << 20;
+
+/// Undoes a replacement that was not committed.
+pub(super) fn roll_back(layout: &Layout) -> Result<(), StoreError> {
+    // A predecessor may have been killed between a rename and its sync, and what follows builds on that rename.
+    if !layout.is_copy() && file_type(&layout.ranges())?.is_some() {
+        crashsafe::sync_dir(&layout.ranges())?;
+    }
+    crashsafe::sync_dir(layout.root())?;
+    if file_type(&layout.previous())?.is_some() {
+        crashsafe::remove_dir_all(&layout.sled())?;
+        crashsafe::rename(&layout.previous(), &layout.sled())?;
+    }
+    crashsafe::remove_dir_all(&layout.scratch())
+}
+
+/// Sets the range aside. It must be closed.
+pub(super) fn begin(layout: &Layout) -> Result<(), StoreError> {
+    crashsafe::rename(&layout.sled(), &layout.previous())
+}
+
+/// Sets the range aside and puts a copy in its place. With `reads_back`, a bad sector in the copy is reported before sled
+/// can erase it: on a file system with reflinks, copying reads nothing.
+pub(super) fn begin_copy(layout: &Layout, reads_back: bool) -> Result<(), StoreError> {
+    begin(layout)?;
+    crashsafe::copy_tree(&layout.previous(), &layout.sled())?;
+    if reads_back { sled_db::check_readable(&layout.sled()) } else { Ok(()) }
+}
+
+/// Makes the new `sled/` durable, and then moves the previous one to `to`.
+pub(super) fn commit(layout: &Layout, to: &Path) -> Result<(), StoreError> {
+    crashsafe::sync_tree(&layout.sled())?;
+    crashsafe::sync_dir(layout.root())?;
+    crashsafe::rename(&layout.previous(), to)
+}
+
+/// The size of sled's main file.
+pub(super) fn bytes(layout: &Layout) -> u64 {
+    std::fs::metadata(layout.sled().join("db")).map_or(0, |file| file.len())
+}
+
+/// Refuses to convert a format 7 directory unless the disk has room for the log's copy and for the index.
+pub(super) fn check_room_to_convert(layout: &Layout) -> Result<(), StoreError> {
+    let disk = rustix::fs::statvfs(layout.root())
+        .map_err(|error| StoreError::io("measuring the free space of", layout.root(), error.into()))?;
+    let (free, needed) = (disk.f_bavail.saturating_mul(disk.f_frsize), bytes(layout) / 2 * 3 + SPARE_BYTES);
+    if free >= needed {
+        return Ok(());
+    }
+    let what = format!(
+        "converting {} to the current format needs {} MiB of free space, and the disk has {} MiB. Nothing was changed",
+        layout.shown.display(),
+        needed.div_ceil(1 << 20),
+        free >> 20
+    );
+    Err(StoreError::Io { what, source: rustix::io::Errno::NOSPC.into() })
+}

@@ -1,0 +1,120 @@
+//! Sealed ranges of the log: full sled databases in `ranges/FIRST`, which never change again.
+//!
+//! A range's last record is also the first of the next one. Only verification and rebuilds read a sealed range, and
+//! they read a copy, because sled writes when it opens.
+
+use std::path::{Path, PathBuf};
+
+use raftbank_consensus::{Index, Record};
+use raftbank_index::seal::Seal;
+use raftbank_log::StoreError;
+use tempfile::TempDir;
+
+use super::layout::{Layout, file_type};
+use super::log;
+use crate::crashsafe;
+use crate::sled_db::{self, SledDb};
+
+#[derive(Clone, Debug)]
+pub(super) struct Range {
+    pub first: Index,
+    /// It may hold later records, which were not committed when it was sealed.
+    pub last: Index,
+    pub seal: Seal,
+}
+
+/// A corrupt range is corruption of the log, unlike a corrupt index.
+pub(super) fn of_seal(error: raftbank_index::Error) -> StoreError {
+    match error {
+        raftbank_index::Error::Io { what, source } => StoreError::Io { what, source },
+        other => StoreError::corrupt(format!("a sealed log range is corrupt: {other}")),
+    }
+}
+
+pub(super) fn path(layout: &Layout, first: Index) -> PathBuf {
+    layout.ranges().join(format!("{first:012}"))
+}
+
+/// The ranges that lead from record 0 to `active`, the first record of the active range.
+pub(super) fn list(layout: &Layout, incarnation: u64, active: Index) -> Result<Vec<Range>, StoreError> {
+    let (mut ranges, mut first) = (Vec::new(), 0);
+    while first < active {
+        let range = Range::read(&path(layout, first))?;
+        if range.seal.fields[0] != incarnation || range.first != first || range.last > active {
+            return Err(StoreError::corrupt(format!("{} belongs to another log", range.seal.dir.display())));
+        }
+        first = range.last;
+        ranges.push(range);
+    }
+    if file_type(&path(layout, active))?.is_some() {
+        return Err(StoreError::corrupt(format!(
+            "the active log range is an old copy: {} exists",
+            path(layout, active).display()
+        )));
+    }
+    Ok(ranges)
+}
+
+impl Range {
+    pub fn read(dir: &Path) -> Result<Self, StoreError> {
+        let seal = Seal::read(dir).map_err(of_seal)?;
+        match seal.fields[..] {
+            [_, first, last] if first < last => Ok(Self { first, last, seal }),
+            _ => Err(StoreError::corrupt(format!("{} is not a log range", dir.display()))),
+        }
+    }
+
+    /// Seals the closed range that [`super::active::begin`] has set aside.
+    pub fn seal(layout: &Layout, incarnation: u64, first: Index, last: Index) -> Result<Self, StoreError> {
+        let mut seal = Seal::write(&layout.previous(), vec![incarnation, first, last]).map_err(of_seal)?;
+        seal.dir = path(layout, first);
+        Ok(Self { first, last, seal })
+    }
+
+    /// Opens a copy, which is removed when the second value is dropped.
+    pub fn open_copy(&self, layout: &Layout) -> Result<(SledDb, TempDir), StoreError> {
+        let scratch = layout.scratch();
+        let copy = std::fs::create_dir_all(&scratch).and_then(|()| tempfile::tempdir_in(&scratch));
+        let copy = copy.map_err(|error| StoreError::io("creating a directory in", &scratch, error))?;
+        let dir = copy.path().join("sled");
+        crashsafe::copy_tree(&self.seal.dir, &dir)?;
+        Ok((SledDb::open_scratch(&dir, &layout.shown)?, copy))
+    }
+
+    /// Visits the records from `from` to the last but one, until `each` returns false, which this then returns too.
+    pub fn each<E: From<StoreError>>(
+        &self,
+        layout: &Layout,
+        from: Index,
+        each: &mut dyn FnMut(Record) -> Result<bool, E>,
+    ) -> Result<bool, E> {
+        for (name, _) in self.seal.files() {
+            self.seal.check(name, &mut |_| true).map_err(of_seal)?;
+        }
+        let (mut next, mut has_failed) = (from, false);
+        loop {
+            let mut verdict = Ok(true);
+            let read = self.open_copy(layout).and_then(|(sled, _copy)| {
+                log::scan::<StoreError>(sled, next, |index, stored| {
+                    let record = stored?.record;
+                    (next, verdict) = (index + 1, each(record));
+                    Ok(next < self.last && matches!(verdict, Ok(true)))
+                })
+                .map(drop)
+            });
+            if !verdict? {
+                return Ok(false);
+            }
+            let error = match read {
+                Ok(()) if next == self.last => return Ok(true),
+                Ok(()) => StoreError::corrupt(format!("record {next} is missing from {}", self.seal.dir.display())),
+                Err(error) => error,
+            };
+            // The checksums were right, so sled probably hit a read error.
+            if std::mem::replace(&mut has_failed, true) || !matches!(error, StoreError::Corrupt { .. }) {
+                sled_db::check_readable(&self.seal.dir)?;
+                return Err(error.into());
+            }
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! Sealing the active range and beginning the next.
+
+use std::sync::{Arc, PoisonError};
+
+use raftbank_log::StoreError;
+
+use super::derived::of_index;
+use super::ranges::{self, Range};
+use super::{SledStore, active, lock, log, stopped};
+use crate::sled_db::SledDb;
+use crate::{crashsafe, record, rows};
+
+impl SledStore {
+    /// Seals the active range if it is full. The next one starts with the last applied record, so the records that a new
+    /// leader may still replace are always in the active range.
+    pub(super) fn seal_if_full(&mut self) -> Result<(), StoreError> {
+        let kept = |store: &Self| store.recent.iter().map(log::weight).sum::<u64>();
+        if self.active_bytes < self.limits.range_bytes || self.layout.is_copy() || self.active_bytes < 2 * kept(self) {
+            return Ok(());
+        }
+        let shared = Arc::clone(&self.reader.contents);
+        let (first, last) = (self.reader.contents().first, self.reader.contents().shape.applied);
+        if first == last {
+            return Ok(());
+        }
+        // The watermark must never point into a sealed range. Both slots: either may be the one that survives.
+        self.sync_all()?;
+        self.mark.lower(*self.mark.current())?;
+        // So that the next start need not open the sealed range.
+        self.worker.flush().map_err(of_index)?;
+
+        let mut contents = shared.write().unwrap_or_else(PoisonError::into_inner);
+        contents.tree = None;
+        drop(self.sled.take().ok_or_else(stopped)?);
+        lock::wait_until_closed(&self.layout)?;
+        active::begin(&self.layout)?;
+        let range = Range::seal(&self.layout, self.meta.incarnation, first, last)?;
+        let mut sled = SledDb::open(&self.layout.sled(), &self.layout.shown)?;
+        sled.insert(&[rows::OWNER], rows::seal_owner(self.meta.incarnation))?;
+        sled.insert(&[rows::FIRST], rows::seal_first(last))?;
+        sled.insert(&[rows::HARD], rows::seal_hard(&self.hard))?;
+        sled.insert(&[rows::MEMBERS], rows::seal_members(&self.members))?;
+        for record in &self.recent {
+            let (_, parts) =
+                record::rows_of(record, contents.shape.term_at(record.index - 1)).expect("it was stored before");
+            parts.into_iter().try_for_each(|(key, value)| sled.insert(&key, value))?;
+        }
+        sled.sync()?;
+        crashsafe::create_dir_all(&self.layout.ranges())?;
+        active::commit(&self.layout, &ranges::path(&self.layout, first))?;
+
+        contents.ranges.push(range);
+        (contents.first, contents.tree) = (last, Some(sled.tree().clone()));
+        (self.sled, self.active_bytes) = (Some(sled), kept(self));
+        Ok(())
+    }
+}

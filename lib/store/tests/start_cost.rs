@@ -1,0 +1,52 @@
+//! The work of a start does not grow with the chain.
+
+use crate::aged;
+use crate::common::{self, Chain};
+use crate::syscalls;
+use raftbank_store::{Limits, Progress, SledStore, Store};
+
+const VALUE_BYTES: u64 = 8_000;
+/// A range holds about 30 blocks, and the index flushes after 16.
+const LIMITS: Limits =
+    Limits { range_bytes: 256 << 10, index: raftbank_index::Limits { flush_requests: 1_024, merge_segments: 4 } };
+
+/// A start does its work on the calling thread.
+fn bytes_read() -> Option<u64> {
+    let counters = std::fs::read_to_string("/proc/thread-self/io").ok()?;
+    counters.lines().find_map(|line| line.strip_prefix("rchar: ")?.parse().ok())
+}
+
+/// The bytes that a start reads, and the records and blocks that it goes through.
+fn cost(chain: &Chain, last: u64) -> (Option<u64>, u64) {
+    let dir = aged::directory(LIMITS, chain, last);
+    // The index may have been stopped just before a flush.
+    SledStore::open_watched(dir.path(), &common::expected(), LIMITS, |_| ()).unwrap().0.close().unwrap();
+    let _watch = syscalls::watch(dir.path(), |_, _| Ok(()));
+    let (before, mut replayed) = (bytes_read(), 0);
+    let count = |progress| {
+        if let Progress::Reading { done: 0, total, .. } = progress {
+            replayed += total.unwrap();
+        }
+    };
+    let (_store, _, opened) = SledStore::open_watched(dir.path(), &common::expected(), LIMITS, count).unwrap();
+    assert_eq!(opened.applied, last - 1);
+    (bytes_read().zip(before).map(|(after, before)| after - before), replayed)
+}
+
+#[test]
+fn a_start_reads_and_replays_no_more_of_a_long_chain() {
+    let (mut chain, short, long) = (Chain::new(), 50, common::rounds(400, 2_000));
+    for _ in 0..long {
+        let request = chain.put("key", VALUE_BYTES as usize);
+        chain.block(1, vec![request]);
+    }
+    let (few, many) = (cost(&chain, short), cost(&chain, long));
+    println!("{short} blocks: {few:?}; {long} blocks: {many:?}");
+    // One range, and two flushes.
+    assert!(few.1.max(many.1) <= 32 + 2 * 16);
+    let Some((few, many)) = few.0.zip(many.0) else {
+        return println!("bytes skipped: no I/O accounting in this kernel");
+    };
+    // How full the active range is differs; it is read once to copy it, once by sled and once to check it.
+    assert!(many <= few + 4 * LIMITS.range_bytes);
+}

@@ -1,0 +1,127 @@
+//! Lets a test see, and fail, the file operations of every thread under one directory.
+//!
+//! This test binary defines the libc functions that the standard library calls, and forwards them to the real ones. Syncs
+//! under a watched directory are reported but not performed: [`crate::disk`] models them.
+#![allow(unsafe_code)]
+
+use rustix::io::Errno;
+use std::{
+    cell::Cell,
+    ffi::{CStr, OsStr, c_char, c_void},
+    os::unix::ffi::OsStrExt,
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, OnceLock, RwLock},
+};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Op {
+    Read,
+    Write,
+    Create,
+    Sync,
+    /// Reported with the new name.
+    Rename,
+    Remove,
+}
+
+type Hook = Arc<Mutex<dyn FnMut(Op, &Path) -> Result<(), Errno> + Send>>;
+
+static WATCHED: RwLock<Vec<(PathBuf, Hook)>> = RwLock::new(Vec::new());
+
+thread_local! {
+    /// A hook's own operations are not reported.
+    static IS_IN_HOOK: Cell<bool> = const { Cell::new(false) };
+}
+
+/// The directory is watched until this is dropped.
+pub struct Watch(PathBuf);
+
+/// Calls `hook` before each operation under `dir`, with the path relative to it. No other one runs meanwhile.
+pub fn watch(dir: &Path, hook: impl FnMut(Op, &Path) -> Result<(), Errno> + Send + 'static) -> Watch {
+    assert_eq!(dir, dir.canonicalize().unwrap(), "descriptors are resolved to canonical paths");
+    WATCHED.write().unwrap().push((dir.to_owned(), Arc::new(Mutex::new(hook))));
+    Watch(dir.to_owned())
+}
+
+impl Drop for Watch {
+    fn drop(&mut self) {
+        WATCHED.write().unwrap().retain(|(dir, _)| *dir != self.0);
+    }
+}
+
+unsafe extern "C" {
+    fn __errno_location() -> *mut i32;
+    fn dlsym(handle: *mut c_void, name: *const c_char) -> *mut c_void;
+}
+
+const RTLD_NEXT: *mut c_void = -1_isize as *mut c_void;
+const O_CREAT: i32 = 0o100;
+
+fn of_file(file: i32) -> Option<PathBuf> {
+    std::fs::read_link(format!("/proc/self/fd/{file}")).ok()
+}
+
+fn of_name(name: *const c_char) -> Option<PathBuf> {
+    // SAFETY: every caller passes on a path argument of libc.
+    Some(OsStr::from_bytes(unsafe { CStr::from_ptr(name) }.to_bytes()).into())
+}
+
+/// Runs `real` unless a hook refuses.
+fn intercept(op: Op, path: impl FnOnce() -> Option<PathBuf>, real: impl FnOnce() -> isize) -> isize {
+    if IS_IN_HOOK.get() || WATCHED.read().unwrap().is_empty() {
+        return real();
+    }
+    let found = path().and_then(|path| {
+        let watched = WATCHED.read().unwrap();
+        watched.iter().find_map(|(dir, hook)| Some((path.strip_prefix(dir).ok()?.to_owned(), Arc::clone(hook))))
+    });
+    let Some((path, hook)) = found else { return real() };
+    let mut hook = hook.lock().unwrap();
+    IS_IN_HOOK.set(true);
+    let verdict = hook(op, &path);
+    IS_IN_HOOK.set(false);
+    let result = verdict.map(|()| if op == Op::Sync { 0 } else { real() });
+    // SAFETY: this thread's own errno, which unlocking may overwrite.
+    let errno = result.map_or_else(Errno::raw_os_error, |_| unsafe { *__errno_location() });
+    drop(hook);
+    // SAFETY: as above.
+    unsafe { *__errno_location() = errno };
+    result.unwrap_or(-1)
+}
+
+/// For `pwrite64`, which [`crate::late`] defines.
+pub fn intercept_write(file: i32, real: impl FnOnce() -> isize) -> isize {
+    intercept(Op::Write, || of_file(file), real)
+}
+
+macro_rules! interpose {
+    ($($op:ident $name:ident($($argument:ident: $type:ty),*) -> $result:ty, $path:expr;)*) => {$(
+        /// # Safety
+        /// As libc's function of this name.
+        #[unsafe(no_mangle)]
+        pub unsafe extern "C" fn $name($($argument: $type),*) -> $result {
+            type Real = unsafe extern "C" fn($($type),*) -> $result;
+            static REAL: OnceLock<Real> = OnceLock::new();
+            let name = concat!(stringify!($name), "\0").as_ptr().cast();
+            // SAFETY: libc's function has this signature.
+            let real = REAL.get_or_init(|| unsafe { std::mem::transmute::<*mut c_void, Real>(dlsym(RTLD_NEXT, name)) });
+            // SAFETY: the caller's arguments, unchanged.
+            intercept(Op::$op, || $path, || unsafe { real($($argument),*) } as isize) as $result
+        }
+    )*};
+}
+
+interpose! {
+    Read read(file: i32, bytes: *mut u8, count: usize) -> isize, of_file(file);
+    Read pread64(file: i32, bytes: *mut u8, count: usize, offset: i64) -> isize, of_file(file);
+    Write write(file: i32, bytes: *const u8, count: usize) -> isize, of_file(file);
+    Write ftruncate64(file: i32, length: i64) -> i32, of_file(file);
+    Write copy_file_range(from: i32, at: *mut i64, to: i32, to_at: *mut i64, count: usize, flags: u32) -> isize, of_file(to);
+    Create open64(name: *const c_char, flags: i32, mode: u32) -> i32, of_name(name).filter(|_| flags & O_CREAT != 0);
+    Create mkdir(name: *const c_char, mode: u32) -> i32, of_name(name);
+    Sync fsync(file: i32) -> i32, of_file(file);
+    Sync fdatasync(file: i32) -> i32, of_file(file);
+    Rename rename(from: *const c_char, to: *const c_char) -> i32, of_name(to);
+    Remove unlink(name: *const c_char) -> i32, of_name(name);
+    Remove unlinkat(dir: i32, name: *const c_char, flags: i32) -> i32, Some(of_file(dir).unwrap_or_default().join(of_name(name)?));
+}
