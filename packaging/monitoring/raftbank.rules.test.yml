@@ -384,3 +384,16 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 5h }
       - { expr: *firing, eval_time: 6h1m, exp_samples: [{ labels: '{alertname="RaftbankVersionsMixed"}', value: 1 }] }
+  # n1 never finishes a scrub, n2 scrubs all the time, and n3 finishes a late one after seven hours.
+  - name: RaftbankScrubOverdue
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_node_scrub_interval_seconds{node="n1"}', values: "3600x500" }
+      - { series: 'raftbank_node_scrub_interval_seconds{node="n2"}', values: "3600x500" }
+      - { series: 'raftbank_node_scrub_interval_seconds{node="n3"}', values: "3600x500" }
+      - { series: 'raftbank_node_scrub_timestamp_seconds{node="n1"}', values: "0x500" }
+      - { series: 'raftbank_node_scrub_timestamp_seconds{node="n2"}', values: "0+60x500" }
+      - { series: 'raftbank_node_scrub_timestamp_seconds{node="n3"}', values: "0x419 25200x80" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 7h59m }
+      - { expr: *firing, eval_time: 8h2m, exp_samples: [{ labels: '{alertname="RaftbankScrubOverdue"}', value: 1 }] }

@@ -155,6 +155,16 @@ groups:
           description: This is extrapolated from its growth over the last six hours.
           runbook: docs/guide/alerts.md#raftbankdiskfills
 
+      - alert: RaftbankScrubOverdue
+        # The timestamp is 0 before the first scrub, and old after a long stop: `for` gives that scrub time to finish.
+        expr: time() - raftbank_node_scrub_timestamp_seconds > 2 * raftbank_node_scrub_interval_seconds
+        for: 6h
+        labels: { severity: warning }
+        annotations:
+          summary: The scrub of {{ $labels.node }} is overdue
+          description: Corruption in old log ranges and index segments goes unnoticed until they are read.
+          runbook: docs/guide/alerts.md#raftbankscruboverdue
+
       - alert: RaftbankSyncsSlow
         expr: |
           raftbank_node_sync_seconds{quantile="0.5"} > 0.05

@@ -3,6 +3,7 @@
 Usage: rolling.py OLD_PROGRAMS NEW_PROGRAMS ENGINE
 """
 
+import itertools
 import json
 import subprocess
 import sys
@@ -14,6 +15,8 @@ from checks import expect, expect_error, passed
 from client_checks import run_example, use_bankctl, use_gateway
 from cluster import GATEWAY, Cluster, Failure, wait_for
 from load import Listener, Load, chain_ids
+from raftbank import Bank
+from storage import Payment, data_format, expect_refused, set_aside, wait_for_sealed_files, with_small_limits
 
 GENESIS = """name = "upgrade"
 salt = "upgrade"
@@ -48,6 +51,9 @@ class Upgrade:
         self.listener = Listener(cluster, OLD_GATEWAY, self.token)
         self.load = Load(cluster, old, self.token)
         self.load.progress()
+        self.payment = Payment(cluster, old)
+        first, self.event_after_cursor = self.events(OLD_GATEWAY, None, 2)
+        self.cursor = first.cursor
         # From here on the operator uses the new bankctl.
         cluster.programs = new
 
@@ -56,7 +62,16 @@ class Upgrade:
         use_bankctl(self.cluster, self.new, "new-ctl")
         self.cluster.start(NEW_GATEWAY)
         use_gateway(self.cluster, NEW_GATEWAY, self.token, "new-http")
+        connection = self.cluster.connect(NEW_GATEWAY)
+        connection.request("GET", "/metrics")
+        metrics = connection.getresponse().read().decode()
+        connection.close()
+        expect('raftbank_node_height{node="n1"}' in metrics, True, f"the height of a released node in {metrics}")
+        expect("raftbank_node_scrub" in metrics, False, "scrub metrics of released nodes")
         self.cluster.stop(NEW_GATEWAY)
+        expect(self.cluster.ctl("status", at="n1")["storage"], None, "the storage of a released node")
+        newest = self.cluster.ctl("history", "new-ctl-account", "--limit", "2", at="n1")["postings"]
+        expect(newest, self.cluster.ctl("history", "new-ctl-account", at="n1")["postings"][-2:], "the newest postings")
         passed("the new bankctl and gateway work against released nodes")
         expect_error(self.cluster.bankctl("-o", "json", "upgrade", at="n1"), 2, "unsupported")
         passed("`bankctl upgrade` is unsupported on a released node")
@@ -66,7 +81,7 @@ class Upgrade:
         self.replace("n1", self.new)
         self.lead("n1")
         self.expect_blocked_by("n2", "n3", LEARNER)
-        self.replace("n1", self.old)
+        self.roll_back("n1")
         self.replace("n1", self.new)
         self.replace("relay", self.new)
         self.replace("n2", self.new)
@@ -80,12 +95,25 @@ class Upgrade:
         self.wait_for_levels()
 
         # The others have now seen n2 support level 2, and must not rely on that.
-        self.replace("n2", self.old)
+        # Whichever of them leads, the released n2 has to catch up from sealed ranges.
+        for node in ("n1", "n3"):
+            wait_for_sealed_files(self.cluster, node)
+        self.roll_back("n2")
         self.expect_blocked_by("n2")
         self.replace("n2", self.new)
         for name in ("relay", GATEWAY):
             self.replace(name, self.old)
             self.replace(name, self.new)
+
+    def history_is_kept(self) -> None:
+        """Blocks, ids, receipts and event cursors from before the conversion."""
+        for node in self.cluster.nodes:
+            expect(data_format(self.cluster.dir / f"{node}.data"), 9, f"the data format of {node}")
+            self.payment.expect_kept(node, self.new)
+        for gateway in (GATEWAY, OLD_GATEWAY):
+            (event,) = self.events(gateway, self.cursor, 1)
+            expect(event.id, self.event_after_cursor.id, f"the event after a released cursor on {gateway}")
+        passed("blocks, ids, receipts and cursors from before the conversion are valid")
 
     def old_clients_use_new_nodes(self, stage: str) -> None:
         """`stage` also keeps the ids of two calls apart."""
@@ -167,6 +195,37 @@ class Upgrade:
         self.load.progress()
         passed(f"{name} is {'upgraded' if programs == self.new else 'rolled back'}")
 
+    def roll_back(self, node: str) -> None:
+        """The release cannot open a converted directory, so the node is added again and copies the log."""
+        cluster = self.cluster
+        others = [other for other in cluster.nodes if other not in (node, LEARNER)]
+
+        def member(at: str) -> Any:
+            return next(member for member in cluster.ctl("member", at=at)["members"] if member["id"] == node)
+
+        cluster.stop(node)
+        expect_refused(cluster, node, self.old)
+        set_aside(cluster, node)
+        wait_for(f"{node} to be unreachable", lambda: not any(member(other)["reachable"] for other in others))
+        self.load.progress()
+        config = ("--config", f"{node}.toml")
+        key = cluster.output("raftbankd", *config, "--key", programs=self.old).strip()
+        (cluster.dir / f"{node}.join").write_text(cluster.ctl("member", "add", node, key, at=others[0])["join"])
+        cluster.output("raftbankd", *config, "--init", "--join", f"{node}.join", programs=self.old)
+        cluster.start_nodes([node], self.old)
+        wait_for(f"{node} to vote again", lambda: not any(member(at)["joining"] for at in (node, *others)))
+        self.load.progress()
+        expect(data_format(cluster.dir / f"{node}.data"), 7, f"the data format of {node}")
+        self.payment.expect_kept(node, self.old)
+        cluster.ctl("verify", at=node)
+        passed(f"the release refuses the converted {node}, which is rolled back by adding it again")
+
+    def events(self, gateway: str, after: str | None, count: int) -> list[Any]:
+        """The events after a cursor, or the first ones from the height of `self.payment`."""
+        with Bank(f"http://{self.cluster.addresses[gateway]}", self.token) as bank:
+            start = 0 if after else self.payment.height
+            return list(itertools.islice(bank.events(after, from_=start), count))
+
     def lead(self, node: str) -> None:
         """Leadership transfer fails while the target lags, which under load it may."""
         wait_for(f"{node} to lead", lambda: self.cluster.bankctl("lead", node, at="n1").returncode == 0)
@@ -220,9 +279,10 @@ def main(old: Path, new: Path, engine: str) -> None:
         tempfile.TemporaryDirectory(prefix="rb") as directory,
         Cluster(Path(directory), old, relays=("relay", "relay2")) as cluster,
     ):
-        upgrade = Upgrade(cluster, old, new, engine)
+        upgrade = Upgrade(cluster, old, with_small_limits(new, cluster.dir / "new"), engine)
         upgrade.new_clients_use_old_nodes()
         upgrade.roll()
+        upgrade.history_is_kept()
         upgrade.old_clients_use_new_nodes("before")
         upgrade.silent_member_blocks_finalize()
         upgrade.finalize()

@@ -1,15 +1,15 @@
-//! The package's `preinst` refuses to install programs that cannot read the data on the machine, wherever it is.
+//! The package's `preinst` refuses to install programs that cannot read or convert the data on the machine.
 #![allow(clippy::unwrap_used)]
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-/// What `preinst upgrade` of a package that reads formats 7 and 8 says of the file system below `root`.
+/// What `preinst upgrade` of a package that reads formats 7 to 9 says of the file system below `root`.
 fn preinst(root: &Path) -> (bool, String) {
     let script = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../debian/preinst")).unwrap();
     let path = root.join("preinst");
-    fs::write(&path, script.replace("@FORMAT@", "8")).unwrap();
+    fs::write(&path, script.replace("@FORMAT@", "9")).unwrap();
     let output = Command::new("sh").arg(path).args(["upgrade", "9.9"]).env("DPKG_ROOT", root).output().unwrap();
     (output.status.success(), String::from_utf8(output.stderr).unwrap())
 }
@@ -20,6 +20,18 @@ fn folder(root: &Path, path: &str, format: u32) {
     fs::create_dir_all(&dir).unwrap();
     let meta = [b"RAFTBANK".as_slice(), &format.to_be_bytes(), &[0; 40]].concat();
     fs::write(dir.join("meta"), meta).unwrap();
+}
+
+/// A data folder whose log is a sparse file of this size.
+fn folder_with_log(root: &Path, path: &str, format: u32, bytes: u64) {
+    folder(root, path, format);
+    fs::create_dir_all(root.join(path).join("sled")).unwrap();
+    fs::File::create(root.join(path).join("sled/db")).unwrap().set_len(bytes).unwrap();
+}
+
+fn free_bytes(dir: &Path) -> u64 {
+    let output = Command::new("stat").args(["-f", "-c", "%a %S"]).arg(dir).output().unwrap();
+    String::from_utf8(output.stdout).unwrap().split_whitespace().map(|word| word.parse::<u64>().unwrap()).product()
 }
 
 fn configured(root: &Path, file: &str, text: &str) {
@@ -33,12 +45,13 @@ fn data_that_the_programs_can_read_is_no_obstacle() {
     assert_eq!(preinst(root.path()), (true, String::new()), "an empty machine");
     folder(root.path(), "var/lib/raftbank/n1", 7);
     folder(root.path(), "var/lib/raftbank/n2", 8);
+    folder(root.path(), "var/lib/raftbank/n3", 9);
     assert_eq!(preinst(root.path()), (true, String::new()));
 }
 
 #[test]
 fn data_of_another_format_is_refused_wherever_it_is() {
-    for (path, format) in [("var/lib/raftbank/n1", 9), ("var/lib/raftbank-n2/n2", 9), ("var/lib/raftbank/n1", 6)] {
+    for (path, format) in [("var/lib/raftbank/n1", 10), ("var/lib/raftbank-n2/n2", 10), ("var/lib/raftbank/n1", 6)] {
         let root = tempfile::tempdir().unwrap();
         folder(root.path(), path, format);
         let (installs, said) = preinst(root.path());
@@ -68,4 +81,32 @@ fn what_is_no_data_folder_says_nothing() {
         fs::write(dir.join("meta"), bytes).unwrap();
         assert_eq!(preinst(root.path()), (true, String::new()), "{bytes:?}");
     }
+}
+
+#[test]
+fn a_disk_that_is_too_small_for_the_conversion_is_refused() {
+    let root = tempfile::tempdir().unwrap();
+    let log_mib = (free_bytes(root.path()) >> 21) * 2;
+    for format in [7, 8] {
+        folder_with_log(root.path(), "var/lib/raftbank/n1", format, log_mib << 20);
+        let (installs, said) = preinst(root.path());
+        let words = ["var/lib/raftbank/n1", &format!("needs {} MiB", log_mib / 2 * 3 + 32), "Nothing was changed"];
+        assert!(!installs && words.iter().all(|word| said.contains(word)), "{said}");
+    }
+    folder(root.path(), "var/lib/raftbank/n1", 9);
+    assert_eq!(preinst(root.path()), (true, String::new()), "it is converted already");
+}
+
+#[test]
+fn nodes_on_one_file_system_are_added_up_and_each_counts_once() {
+    let root = tempfile::tempdir().unwrap();
+    // Each needs two thirds of the free space, which leaves a margin for what other processes write meanwhile.
+    let log = free_bytes(root.path()) / 9 * 4;
+    folder_with_log(root.path(), "var/lib/raftbank/n1", 7, log);
+    configured(root.path(), "raftbankd.toml", "node.data_dir = '/var/lib/raftbank/n1/'\n");
+    assert_eq!(preinst(root.path()), (true, String::new()));
+    folder_with_log(root.path(), "srv/the books", 7, log);
+    configured(root.path(), "n2.env", "RAFTBANKD_NODE__DATA_DIR=\"/srv/the books\"\n");
+    let (installs, said) = preinst(root.path());
+    assert!(!installs && said.contains("raftbank/n1") && said.contains("srv/the books"), "{said}");
 }

@@ -64,9 +64,29 @@ under_load() {
   load_stop && load_sum && return $status
 }
 
-roll_back_and_forward() {
+# 16 MiB are enough for the running node, but not for the conversion.
+small_disk_is_refused() {
+  local pid before status=0
+  pid=$(property n2 raftbankd MainPID) before=$(on n2 sha256sum /usr/bin/raftbankd)
+  fallocate -l $(($(df --output=avail -B1 "$(disk n2)" | tail -n 1) - 16 * 1048576)) "$(disk n2)/filler" || return 1
+  refused apt_install n2 /mnt/deb/new.deb >/dev/null || status=1
+  disk_empty n2
+  [ $status = 0 ] || { echo "it was installed"; return 1; }
+  grep "^raftbank: converting the data in /var/lib/raftbank/n2 needs" "$STAGE/said" || { cat "$STAGE/said"; return 1; }
+  [ "$(property n2 raftbankd MainPID)" = "$pid" ] && [ "$(on n2 sha256sum /usr/bin/raftbankd)" = "$before" ] && serves n2
+}
+
+# The release cannot read a converted directory, so n2 is added again and copies the log from the others.
+roll_back() {
+  local status=0
+  load_start n1 n3
+  on n2 systemctl stop raftbankd && on n2 mv /var/lib/raftbank/n2 /root/n2.converted &&
+    apt_install n2 --allow-downgrades /mnt/deb/old.deb && let_in n2 && until_true all_serve >/dev/null || status=1
+  load_stop && load_sum && return $status
+}
+
+forward_again() {
   local said
-  apt_install n2 --allow-downgrades /mnt/deb/old.deb && until_true all_serve >/dev/null || return 1
   said=$(ctl n1 upgrade finalize --force)
   [[ $said == *'"upgrade_required"'* ]] || { echo "finalize with a released member: $said"; return 1; }
   upgrade_one n2 && until_true all_serve >/dev/null
@@ -92,10 +112,13 @@ new_package_reinstalls() { apt_install n2 --reinstall /mnt/deb/new.deb && until_
 
 release_suite() {
   must "the released gateway starts" released_gateway_starts
+  must "a disk that is too small for the conversion is refused, and the node goes on" small_disk_is_refused
   must "a rolling upgrade from the release under load" with_http_load upgrade rolling_upgrade
   check "the gateway was upgraded with its host" gateway_runs_the_new_program
   check "the configuration is kept" configuration_is_kept
-  must "a host goes back to the release, and forward again" with_http_load rollback under_load roll_back_and_forward
+  must "the released package is refused on converted data, and the node goes on" released_package_is_refused
+  must "a host goes back to the release by being added again" with_http_load rollback roll_back
+  must "and forward again" with_http_load forward under_load forward_again
   must "finalize raises the level under load" with_http_load finalize under_load finalize
   check "after finalize the released package is refused, and the node goes on" released_package_is_refused
   check "the new package installs over finalized data" new_package_reinstalls
