@@ -88,9 +88,9 @@ counts:
 counts-record:
     tests/counts/run --record
 
-# Measure and plot how a growing ledger performs (takes an hour)
+# Measure and plot how a ledger performs as it ages (half an hour, 35 GB of disk)
 growth:
-    tests/bench/grow
+    tests/bench/age
 
 # Benchmark in rounds, alongside etcd and PostgreSQL if installed: `just bench --runs 5 --seconds 5`
 bench *arguments:

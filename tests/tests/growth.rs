@@ -1,109 +1,87 @@
-//! `tests/bench/grow` with tiny sizes, from the folders to the plots.
+//! The offline ledger generator, and the benchmark `tests/bench/age` at tiny sizes.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use raftbank_store::{Expected, SledStore};
 use raftbank_tests::binaries::program;
+use raftbank_tests::fill::{Options, fill};
 use serde_json::Value;
 
-/// Figures that are drawn over each axis.
-const FIGURES: [&str; 5] = ["throughput", "memory", "start", "disk", "written"];
+fn in_tests(path: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
+}
+
+/// Runs the benchmark, and returns the tables that it prints.
+fn age(configure: impl FnOnce(&mut Command) -> &mut Command) -> Result<String> {
+    let output = configure(Command::new("python3").arg(in_tests("bench/age"))).output().context("python3")?;
+    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    Ok(String::from_utf8(output.stdout)?)
+}
 
 #[test]
-#[ignore = "a benchmark of half a minute; `.ci/extended long` runs it"]
-fn tiny_banks_are_measured_and_drawn() -> Result<()> {
+fn a_generated_ledger_opens_with_a_block_for_each_transfer() -> Result<()> {
+    let dir = tempfile::tempdir()?;
+    let made = fill(dir.path(), Options { transfers: 1_100, accounts: 10, days: 11, hot: true }, |_| ())?;
+    assert_eq!((made.blocks, made.requests), (1_101, 1_120));
+    let data = dir.path().join("n1");
+    let meta = SledStore::meta(&data)?;
+    let (_store, _, opened) = SledStore::open(&data, &Expected { cluster_id: meta.cluster_id, node: meta.node })?;
+    let state = opened.state;
+    // A hundred blocks a day, up to 2025-01-01.
+    assert_eq!((state.tip().height, state.tip().time_ms), (1_101, 1_735_689_600_000 - 864_000));
+    Ok(())
+}
+
+#[test]
+#[ignore = "a benchmark of two minutes; `.ci/extended long` runs it"]
+fn every_part_runs_at_a_tiny_size() -> Result<()> {
     let dir = tempfile::tempdir()?;
     // The programs of this build are beside that of the suites.
     program("bankctl")?;
-    let programs = Path::new(env!("CARGO_BIN_EXE_raftbank-tests")).parent().context("a folder")?;
-    let output = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("bench/grow"))
-        .args([
-            "--blocks",
-            "200,100",
-            "--accounts",
-            "50,400",
-            "--seconds",
-            "1",
-            "--pairs",
-            "1",
-            "--starts",
-            "1",
-            "--from",
-        ])
-        .arg(programs)
-        .arg("--out")
-        .arg(dir.path())
-        .output()?;
-    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let report: Value = serde_json::from_slice(&std::fs::read(dir.path().join("growth.json"))?)?;
-    for (axis, sizes) in [("blocks", [(100, 100), (200, 200)]), ("accounts", [(50, 50), (400, 400)])] {
-        let points = report[axis].as_array().context("points")?;
-        let found: Vec<_> = points.iter().map(|point| (point["blocks"].as_u64(), point["accounts"].as_u64())).collect();
-        assert_eq!(found, sizes.map(|(blocks, accounts)| (Some(blocks), Some(accounts))));
-        for point in points {
-            // All accounts in one block; then one transfer in each.
-            let wanted = 2 * point["accounts"].as_u64().unwrap_or(0) + point["blocks"].as_u64().unwrap_or(0) - 1;
-            assert_eq!(point["requests"].as_u64(), Some(wanted), "{point}");
-            let figures =
-                ["/folder_bytes", "/ratio/median", "/start_s/median", "/memory_bytes/2", "/written_per_transfer"];
-            for figure in figures {
-                ensure!(
-                    point.pointer(figure).and_then(Value::as_f64).is_some_and(|value| value > 0.0),
-                    "{figure}: {point}"
-                );
-            }
-        }
-        for figure in FIGURES {
-            well_formed(&dir.path().join(format!("growth-{axis}-{figure}.svg")), 2)?;
-        }
+    let programs = Path::new(env!("CARGO_BIN_EXE_raftbank-tests")).parent().context("a directory")?;
+    let sizes = "--sizes 1e3 --verify-at 1e3 --accounts 50 --batch 100 --singles 300 --hot 1e3 --holds 400 \
+                 --many-accounts 200,400 --runs 1 --seconds 1 --reserve-gb 0";
+    let tables =
+        age(|command| command.args(sizes.split_whitespace()).arg("--from").arg(programs).arg("--out").arg(dir.path()))?;
+    let results: Value = serde_json::from_slice(&std::fs::read(dir.path().join("age.json"))?)?;
+    let figures = [
+        "/batches/1000/rate",
+        "/batches/1000/start_s/median",
+        "/batches/1000/queries/history/rows",
+        "/batches/1000/verify/peak_bytes",
+        "/singles/300/queries/statement/rows",
+        "/hot/1000/queries/events/rows",
+        "/holds/posted/holds",
+        "/accounts/listing/page_s/median",
+        "/small/idle/resident_bytes",
+        "/join/n3/rate",
+    ];
+    for figure in figures {
+        let value = results.pointer(figure).and_then(Value::as_f64);
+        ensure!(value.is_some_and(|value| value > 0.0), "{figure}: {results}");
     }
+    // The benchmark infers the number of transfers from their ids; `verify` counts them.
+    let count =
+        |name: &str| results.pointer(&format!("/batches/1000/{name}")).and_then(Value::as_u64).context("a count");
+    let counted = count("transfers")? + count("payments/alone/transfers")? + count("payments/beside/transfers")?;
+    let others = count("verify/requests")?.checked_sub(counted).context("more transfers than requests")?;
+    // Two for each account, two warm-ups of 200 payments, and what was in flight at the end of each.
+    ensure!((100..700).contains(&others), "{others} requests besides the transfers");
+    ensure!(tables.contains("| Resident memory"), "{tables}");
     Ok(())
 }
 
 #[test]
-fn the_plots_in_the_documentation_are_those_of_the_figures_beside_them() -> Result<()> {
-    if !raftbank_tests::has_python("drawing the plots") {
+fn the_plot_in_the_documentation_is_that_of_the_results_beside_it() -> Result<()> {
+    if !raftbank_tests::has_python("drawing the plot") {
         return Ok(());
     }
-    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/plots");
-    let dir = tempfile::tempdir()?;
-    draw(&docs.join("growth.json"), dir.path())?;
-    let mut drawn = 0;
-    for entry in std::fs::read_dir(dir.path())? {
-        let entry = entry?;
-        let kept = docs.join(entry.file_name());
-        ensure!(std::fs::read(entry.path())? == std::fs::read(&kept)?, "draw {} anew", kept.display());
-        drawn += 1;
-    }
-    assert_eq!(drawn, 2 * FIGURES.len());
-    Ok(())
-}
-
-fn draw(file: &Path, folder: &Path) -> Result<()> {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("bench/plot.py");
-    let output = Command::new("python3").arg(script).arg(file).arg(folder).output().context("python3")?;
-    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    Ok(())
-}
-
-/// A picture that a strict reader takes, with so many points, all of them inside.
-fn well_formed(file: &Path, points: usize) -> Result<()> {
-    const CHECK: &str = "
-import sys, xml.etree.ElementTree as tree
-root = tree.parse(sys.argv[1]).getroot()
-name = '{http://www.w3.org/2000/svg}'
-_, _, width, height = map(float, root.get('viewBox').split())
-points = [(float(p.get('cx')), float(p.get('cy'))) for p in root.iter(name + 'circle')]
-assert root.tag == name + 'svg', root.tag
-assert len(points) == int(sys.argv[2]), points
-assert all(0 < x < width and 0 < y < height for x, y in points), points
-assert len({x for x, _ in points}) == len(points), points
-line = root.find(name + 'polyline').get('points').split()
-assert len(line) == len(points), line
-";
-    let points = points.to_string();
-    let output = Command::new("python3").args(["-c", CHECK]).arg(file).arg(points).output().context("python3")?;
-    ensure!(output.status.success(), "{}: {}", file.display(), String::from_utf8_lossy(&output.stderr));
+    let (docs, dir) = (in_tests("../docs/plots"), tempfile::tempdir()?);
+    std::fs::copy(docs.join("age.json"), dir.path().join("age.json")).context("docs/plots/age.json")?;
+    age(|command| command.arg("--report").arg("--out").arg(dir.path()))?;
+    let is_current = std::fs::read(dir.path().join("age.svg"))? == std::fs::read(docs.join("age.svg"))?;
+    ensure!(is_current, "redraw docs/plots/age.svg with `tests/bench/age --report`");
     Ok(())
 }

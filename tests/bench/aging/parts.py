@@ -1,0 +1,263 @@
+"""The parts of the benchmark. Each builds a ledger and saves its figures stage by stage."""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import shutil
+import subprocess
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from typing import Callable
+
+from bank import figure, say, spread
+
+from . import queries
+from .cluster import Cluster
+from .load import Loader
+from .results import Json, Results
+
+# A generous estimate for a block of one transfer.
+DISK_BYTES_PER_BLOCK = 2_000
+BACKGROUND_PAYMENTS_PER_S = 500
+
+
+@dataclass
+class Bench:
+    """What a part works with."""
+
+    part: str
+    options: argparse.Namespace
+    programs: Path
+    directory: Path
+    results: Results
+
+    def cluster(self, name: str | None = None, old: bool = False, fresh: bool = False) -> Cluster:
+        directory = self.directory / (name or self.part)
+        if fresh and directory.exists():
+            shutil.rmtree(directory)
+        return Cluster(self.options.old.resolve() if old else self.programs, directory)
+
+    def begin(self) -> None:
+        """Replaces the part's earlier results."""
+        self.results.discard(self.part)
+        machine = {"cores": os.cpu_count(), "memory_bytes": figure("/proc/meminfo", "MemTotal") * 1024}
+        self.results.save("conditions", "machine", machine)
+
+    def save(self, stage: object, figures: Json) -> None:
+        self.results.save(self.part, str(stage), figures)
+
+    def note(self, stage: object, figures: Json) -> None:
+        say(f"  {json.dumps(figures)}")
+        self.save(stage, figures)
+
+    def tool(self, *words: object) -> None:
+        subprocess.run([self.programs / "raftbank-tests", *map(str, words)], check=True, stdout=subprocess.DEVNULL)
+
+    def clean(self, keep: str | None) -> None:
+        for path in self.directory.iterdir():
+            if path.is_dir() and path.name != keep:
+                shutil.rmtree(path)
+
+
+def starts(bench: Bench, cluster: Cluster) -> Json:
+    seconds = [round(cluster.restart(), 3) for _ in range(bench.options.runs)]
+    return {"start_s": spread(seconds), "started_bytes": cluster.resident(), "start_peak_bytes": cluster.peak()}
+
+
+def survey(bench: Bench, cluster: Cluster, stage: int, heights: Sequence[int], figures: Json) -> None:
+    """Measures disk, starts and queries at the ledger's current size. The queries go to the blocks in `heights`."""
+    options, attempt = bench.options, bench.results.attempt
+    bench.results.discard(bench.part, str(stage))
+    sizes = {"peak_bytes": cluster.peak(), "disk_bytes": cluster.disk(), "index_bytes": cluster.disk("index")}
+    bench.note(stage, figures | sizes | {"blocks": cluster.height()})
+    bench.note(stage, starts(bench, cluster))
+    places, timings = queries.probes(cluster, heights, options.runs), {}
+    for name in queries.QUERIES:
+        timings[name] = attempt(name, partial(queries.measure, cluster, name, places))
+        bench.save(stage, {"queries": timings})
+    payments = partial(queries.beside_reports, cluster, places, options.accounts, options.seconds)
+    bench.save(stage, {"payments": attempt("payments", payments)})
+    bench.note(stage, {"queries_peak_bytes": cluster.peak()})
+
+
+def verify(cluster: Cluster) -> Json:
+    cluster.reset_peak()
+    begun = time.monotonic()
+    requests = cluster.ctl("verify", timeout_s=3600)["transactions"]
+    return {"seconds": time.monotonic() - begun, "peak_bytes": cluster.peak(), "requests": requests}
+
+
+def export(cluster: Cluster) -> Json:
+    cluster.reset_peak()
+    return cluster.stream("export") | {"peak_bytes": cluster.peak()}
+
+
+def batches(bench: Bench) -> None:
+    with bench.cluster() as cluster:
+        loader = Loader(cluster, bench.options)
+        if not loader.rounds:
+            bench.begin()
+        for size in bench.options.sizes:
+            if loader.transfers >= 2 * size:
+                continue
+            is_reached = loader.grow(size)
+            bench.save("load", {"rounds": loader.rounds, "disk_too_short_for": None if is_reached else size})
+            stage = size if is_reached else loader.transfers
+            survey(bench, cluster, stage, loader.heights, {"transfers": loader.transfers} | loader.recent())
+            if size in bench.options.verify_at:
+                for name, job in (("verify", verify), ("export", export)):
+                    bench.save(stage, {name: bench.results.attempt(name, partial(job, cluster))})
+            if not is_reached:
+                return
+
+
+def hot(bench: Bench) -> None:
+    bench.begin()
+    with bench.cluster() as cluster:
+        loader = Loader(cluster, bench.options, "hot")
+        stage = bench.options.hot if loader.grow(bench.options.hot) else loader.transfers
+        survey(bench, cluster, stage, loader.heights, {"transfers": loader.transfers} | loader.recent())
+
+
+def singles(bench: Bench) -> None:
+    options, cluster = bench.options, bench.cluster()
+    done = cluster.directory / "transfers"
+    if not done.exists():
+        cluster = bench.cluster(fresh=True)
+        room = shutil.disk_usage(bench.directory).free - options.reserve_gb * 1e9
+        transfers = max(0, min(options.singles, int(room / DISK_BYTES_PER_BLOCK)))
+        if transfers < options.singles:
+            say(f"the disk is short: generating {transfers:,} of {options.singles:,} blocks")
+        bench.tool("fill", cluster.directory, "--transfers", transfers, "--accounts", options.accounts, "--hot")
+        done.write_text(str(transfers))
+    transfers = int(done.read_text())
+    bench.begin()
+    with cluster:
+        # So that memory is that of a node at work, and the kill interrupts a log with a tail.
+        cluster.ctl("bench", "--yes", "--accounts", options.accounts, "--skew", "hot", "--seconds", options.seconds)
+        figures = {"transfers": transfers, "resident_bytes": cluster.resident()}
+        survey(bench, cluster, transfers, range(1, transfers), figures)
+
+
+def rate(bench: Bench) -> None:
+    bench.begin()
+    with bench.cluster("new", fresh=True) as new, bench.cluster("old", old=True, fresh=True) as old:
+        loaders = {"new": Loader(new, bench.options), "old": Loader(old, bench.options)}
+        rates: dict[str, list[float]] = {"new": [], "old": []}
+        for number in range(bench.options.runs):
+            for name in ("old", "new") if number % 2 else ("new", "old"):
+                rates[name].append(loaders[name].round(bench.options.seconds))
+            ratios = [ours / theirs for ours, theirs in zip(rates["new"], rates["old"])]
+            bench.note("rounds", {name: spread(values) for name, values in (rates | {"ratio": ratios}).items()})
+
+
+def small(bench: Bench) -> None:
+    bench.begin()
+    with bench.cluster(fresh=True) as cluster:
+        load = ["--accounts", 1_000, "--rate", 2_000, "--seconds", bench.options.seconds]
+        report = cluster.ctl("bench", "--yes", *load)
+        cluster.ctl("statement", queries.SUBJECT)
+        transfers = report["transfers"] + round(report["rate"] * report["warm_up_seconds"])
+        figures = {"accounts": report["accounts"], "transfers": transfers, "resident_bytes": cluster.resident()}
+        bench.note("idle", figures | {"peak_bytes": cluster.peak()} | starts(bench, cluster))
+
+
+def open_accounts(cluster: Cluster, accounts: int) -> None:
+    """`bankctl bench` opens its accounts before it reads."""
+    load = ["--mode", "read", "--rate", 1, "--seconds", 1]
+    cluster.ctl("bench", "--yes", "--accounts", accounts, *load, timeout_s=1800)
+
+
+def holds(bench: Bench) -> None:
+    bench.begin()
+    # The first quarter fills the caches, which would otherwise count as memory per hold.
+    total, accounts = bench.options.holds, bench.options.accounts
+    with bench.cluster(fresh=True) as cluster:
+        open_accounts(cluster, accounts)
+        done = 0
+        for stage, count in (("warm", total // 4), ("posted", total)):
+            begun = time.monotonic()
+            bench.tool("holds", cluster.directory / "n1.sock", "--count", count - done, "--accounts", accounts)
+            figures = {"holds": count, "rate": (count - done) / (time.monotonic() - begun)}
+            figures |= {"resident_bytes": cluster.resident(), "peak_bytes": cluster.peak()}
+            bench.note(stage, figures | {"disk_bytes": cluster.disk()} | starts(bench, cluster))
+            done = count
+
+
+def many_accounts(bench: Bench) -> None:
+    bench.begin()
+    with bench.cluster(fresh=True) as cluster:
+        for count in bench.options.many_accounts:
+            open_accounts(cluster, count)
+            figures = {"accounts": count, "resident_bytes": cluster.resident()}
+            bench.note(count, figures | {"start_s": spread([cluster.restart() for _ in range(bench.options.runs)])})
+        # A single node cannot lose an election.
+        for number in range(2, bench.options.members + 1):
+            say(f"  n{number} joins")
+            cluster.add(f"n{number}")
+        cluster.wait_for_gateway()
+        count, term, pages = bench.options.many_accounts[-1], cluster.ctl("status")["term"], []
+        for number in range(5):
+            begun = time.monotonic()
+            with cluster.get(f"/v1/accounts?limit=1000&after=bench:{count * number // 5:07}") as response:
+                response.read()
+            pages.append(time.monotonic() - begun)
+        bench.note("listing", {"accounts": count, "members": bench.options.members, "page_s": spread(pages)})
+        with cluster.payments(bench.options.accounts, BACKGROUND_PAYMENTS_PER_S) as payments:
+            listing = cluster.stream("accounts")
+        bench.note("listing", listing | {"payments": payments, "elections": cluster.ctl("status")["term"] - term})
+
+
+def join(bench: Bench) -> None:
+    bench.begin()
+    with bench.cluster("hot") as cluster:
+        loader = Loader(cluster, bench.options, "hot")
+        loader.grow(bench.options.hot)
+        # The first one joins a single voter. Only from the second on can a stalled leader be replaced.
+        for _ in range(bench.options.joins):
+            status = cluster.ctl("status")
+            voters = len(status["members"])
+            node = f"n{voters + 1}"
+            cluster.reset_peak()
+            with cluster.payments(bench.options.accounts, BACKGROUND_PAYMENTS_PER_S) as payments:
+                begun = time.monotonic()
+                cluster.add(node)
+                seconds = time.monotonic() - begun
+            figures = {"voters": voters, "transfers": loader.transfers, "seconds": seconds, "payments": payments}
+            figures |= {"rate": loader.transfers / seconds, "elections": cluster.ctl("status")["term"] - status["term"]}
+            bench.note(node, figures | {"peak_bytes": cluster.peak(node), "first_peak_bytes": cluster.peak()})
+
+
+def convert(bench: Bench) -> None:
+    bench.begin()
+    with bench.cluster(old=True, fresh=True) as old:
+        loader = Loader(old, bench.options)
+        loader.grow(bench.options.convert)
+        probe, head = queries.probes(old, loader.heights, 1)[0], old.ctl("status")["head"]
+    disk = old.disk()
+    with bench.cluster() as new:
+        figures = {"transfers": loader.transfers, "seconds": new.first_start_s, "peak_bytes": new.peak()}
+        bench.note("first", figures | {"old_disk_bytes": disk, "disk_bytes": new.disk()})
+        if new.ctl("status")["head"] != head:
+            raise RuntimeError("the conversion changed the head of the chain")
+        queries.retry(new, probe)
+        bench.note("first", starts(bench, new))
+
+
+ALL: dict[str, Callable[[Bench], None]] = {
+    "small": small,
+    "rate": rate,
+    "batches": batches,
+    "hot": hot,
+    "join": join,
+    "singles": singles,
+    "holds": holds,
+    "accounts": many_accounts,
+    "convert": convert,
+}
+NEED_OLD = {"rate", "convert"}
