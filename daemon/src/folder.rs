@@ -5,7 +5,7 @@ use std::io::{ErrorKind, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
-use raftbank_ledger::{MemberKey, MemberNumber};
+use raftbank_ledger::{Block, MemberKey, MemberNumber};
 use raftbank_proofs::{JOIN_BYTES_MAX, Join, SignerKey, normalize, read_limit};
 use raftbank_service::{EXIT_DISK, Failure};
 use raftbank_store::{Meta, SledStore, StoreError};
@@ -18,6 +18,8 @@ use crate::{marker, signer};
 
 /// In the data folder of a member that was added: what it was told.
 const JOIN_NAME: &str = "join";
+/// In the data directory of a node that has no genesis file: block 0.
+const GENESIS_NAME: &str = "block0";
 
 /// Makes the data folder of a first member of a new bank.
 pub fn init(config: &Config, bank: &Bank, keys: &[SignerKey]) -> Result<(), Failure> {
@@ -40,24 +42,50 @@ pub fn join(config: &Config, path: &Path, keys: &[SignerKey]) -> Result<Bank, Fa
     }
     let (bank, dir) = (Bank::of_block(join.genesis.clone())?, &config.node.data_dir);
     make(dir, config, &bank, join.number)?;
-    let write = || {
-        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(dir.join(JOIN_NAME))?;
-        file.write_all(join.to_string().as_bytes())?;
-        file.sync_all()?;
-        File::open(dir)?.sync_all()
-    };
-    write().map_err(|source| of_store(StoreError::Io { what: format!("writing to {}", dir.display()), source }))?;
+    write_new(dir, JOIN_NAME, join.to_string().as_bytes())?;
     Ok(bank)
 }
 
-/// Copies what a member was told that was added, if it was, to a new folder.
-pub fn copy_join(from: &Path, to: &Path) -> Result<(), Failure> {
-    let (from, to) = (from.join(JOIN_NAME), to.join(JOIN_NAME));
-    if !exists(&from) {
-        return Ok(());
+fn write_new(dir: &Path, name: &str, content: &[u8]) -> Result<(), Failure> {
+    let write = || {
+        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(dir.join(name))?;
+        file.write_all(content)?;
+        file.sync_all()?;
+        File::open(dir)?.sync_all()
+    };
+    write().map_err(|source| of_store(StoreError::Io { what: format!("writing to {}", dir.display()), source }))
+}
+
+/// Keeps block 0 in a new data directory. The node then starts without a genesis file, and ignores `node.genesis`.
+pub fn keep_genesis(dir: &Path, block: &Block) -> Result<(), Failure> {
+    write_new(dir, GENESIS_NAME, &block.encode())
+}
+
+/// The ledger of a data directory that [keeps its block 0](keep_genesis).
+pub fn kept_genesis(config: &Config) -> Result<Option<Bank>, Failure> {
+    let (dir, path) = (&config.node.data_dir, config.node.data_dir.join(GENESIS_NAME));
+    let bytes = match fs::read(&path) {
+        Ok(bytes) => bytes,
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        Err(error) => {
+            return Err(Failure::io(format!("cannot read {}", path.display()))(error).at("node.data_dir", dir));
+        }
+    };
+    let cluster_id = SledStore::meta(dir).map_err(of_store)?.cluster_id;
+    let block = Block::decode(&bytes).ok().filter(|block| block.hash() == cluster_id);
+    let bank = block.and_then(|block| Bank::of_block(block).ok());
+    bank.map(Some).ok_or_else(|| Failure::Corrupt(format!("{} is corrupt", path.display())))
+}
+
+/// Copies the files that stand in for a genesis file to a new data directory.
+pub fn copy_origin(from: &Path, to: &Path) -> Result<(), Failure> {
+    for name in [JOIN_NAME, GENESIS_NAME] {
+        let path = from.join(name);
+        if exists(&path) {
+            write_new(to, name, &fs::read(&path).map_err(Failure::io(format!("reading {}", path.display())))?)?;
+        }
     }
-    let copied = fs::copy(&from, &to).and_then(|_| File::open(&to)?.sync_all());
-    copied.map_err(Failure::io(format!("copying {} to {}", from.display(), to.display())))
+    Ok(())
 }
 
 /// What a member was told that was added; `None` for a first one.

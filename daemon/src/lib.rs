@@ -6,6 +6,7 @@
 extern crate raftbank_planted;
 
 pub mod args;
+pub mod chain_writer;
 pub mod check;
 pub mod config;
 pub mod dump;
@@ -14,10 +15,12 @@ pub mod genesis;
 pub mod import;
 pub mod loading;
 pub mod marker;
+pub mod progress;
 pub mod refound;
 pub mod runtime;
 pub mod server;
 pub mod signer;
+pub mod staging;
 pub mod status;
 #[cfg(test)]
 mod tests;

@@ -74,12 +74,13 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         return made(&config, &bank);
     }
     let join = folder::joined(&config)?;
-    let bank = match &join {
-        Some(join) => Bank::of_block(join.genesis.clone())?,
-        None => Bank::load(&config.node.genesis)?,
+    let (bank, number) = match (&join, folder::kept_genesis(&config)?) {
+        (Some(join), _) => (Bank::of_block(join.genesis.clone())?, Some(join.number)),
+        (None, Some(bank)) => (bank, Some(SledStore::meta(&config.node.data_dir).map_err(of_store)?.number)),
+        (None, None) => (Bank::load(&config.node.genesis)?, None),
     };
     if args.check_config {
-        let number = join.as_ref().map_or_else(|| Ok(bank.founder(&config.node.id)?.0), |join| Ok(join.number))?;
+        let number = number.map_or_else(|| bank.founder(&config.node.id).map(|(number, _)| number), Ok)?;
         print!("{}", check::report(&config, &bank, number, &ways(&config, join.as_ref())?.0));
         return Ok(0);
     }

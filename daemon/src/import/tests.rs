@@ -2,10 +2,12 @@
 #![allow(clippy::unwrap_used)]
 
 use std::fs;
+use std::path::PathBuf;
 
-use raftbank_ledger::{Account, Amount, NodeName, Operation, Request, RequestId, pow};
+use raftbank_ledger::{Account, Amount, Block, NodeName, Operation, Request, RequestId, pow};
 use raftbank_proofs::block_json;
 use raftbank_service::config::Settings;
+use raftbank_store::{Expected, SledStore};
 use tempfile::TempDir;
 
 use super::*;

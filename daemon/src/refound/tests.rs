@@ -1,6 +1,8 @@
 //! The survivor keeps all that its folder has, and is alone then.
 #![allow(clippy::unwrap_used)]
 
+use std::fs;
+
 use raftbank_ledger::MemberNumber;
 
 use super::*;
