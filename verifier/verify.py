@@ -598,6 +598,78 @@ def entry_of(source):
     return Entry(id_, by, operation, outcome, sized("I", request) + bytes([OUTCOMES.index(outcome)]),
                  operation.json | {"id": id_, "outcome": outcome, "by": by})
 
+# ---- Format 3 (release 9810521): no authors, value dates, assets or overdrafts
+
+FORMAT_3_VERBS, FORMAT_3_OUTCOMES = list(READ)[:9], OUTCOMES[:11]
+
+def units_of(source: dict, low: int = 1) -> int:
+    return decimal(item(source, "amount"), low, I63, "the amount")
+
+def format_3_transfer(source: dict) -> tuple[tuple, bytes, bytes, dict]:
+    """As transfer_of, but the memo's bytes come separately: a hold has its timeout before them."""
+    payer, payee, units, memo = account_of(source, "from"), account_of(source, "to"), units_of(source), memo_of(source)
+    return ((payer, payee, Money(units, NO_ASSET)), sized("B", payer) + sized("B", payee) + struct.pack(">Q", units),
+            sized("H", memo), {"from": payer, "to": payee, "amount": str(units), "memo": memo})
+
+def format_3_arguments(verb: str, source: dict) -> tuple[tuple, bytes, dict]:
+    """The arguments as an Operation has them, their canonical bytes, and their keys in the object."""
+    if verb in ("put", "void"):
+        return READ[verb](source)
+    if verb == "open":
+        account = account_of(source)
+        return (account, NO_ASSET, 0), sized("B", account), {"account": account}
+    if verb in ("credit", "debit"):
+        account, units = account_of(source), units_of(source)
+        return ((*(("world", account) if verb == "credit" else (account, "world")), Money(units, NO_ASSET)),
+                sized("B", account) + struct.pack(">Q", units), {"account": account, "amount": str(units)})
+    if verb == "post":
+        (pending,), body, spelled = void_of(source)
+        units = units_of(source, 0)  # 0 posts all of it
+        amount = Money(units, NO_ASSET) if units else None
+        return (pending, amount), body + struct.pack(">Q", units), spelled | {"amount": str(units)}
+    if verb == "linked":
+        legs = [format_3_transfer(leg) for leg in item(source, "transfers", list)]
+        need(2 <= len(legs) <= 128, f"{len(legs)} linked transfers, not 2 to 128")
+        body = struct.pack(">H", len(legs)) + b"".join(leg[1] + leg[2] for leg in legs)
+        return (len(legs), [leg[0] for leg in legs]), body, {"transfers": [leg[3] for leg in legs]}
+    arguments, body, memo, spelled = format_3_transfer(source)
+    if verb == "transfer":
+        return arguments, body + memo, spelled
+    timeout = item(source, "timeout_ms", int)
+    need(1 <= timeout <= MAX_TIMEOUT, f"a timeout of {timeout} ms is not in 1 to {MAX_TIMEOUT}")
+    return (*arguments, timeout, False), body + struct.pack(">Q", timeout) + memo, spelled | {"timeout_ms": timeout}
+
+def is_current_transfer(data: bytes) -> bool:
+    """Whether a transfer's arguments also decode in the current format. A receipt does not name its format, and the
+    author and value date of a crafted transfer can pass for the accounts of format 3. No other verb allows that."""
+    fields = Fields(data, "the bytes")
+    try:
+        fields.text8()  # the author
+        day = f"{fields.number(4):08}"
+        day_of({"date": f"{day[:-4]}-{day[-4:-2]}-{day[-2:]}"})
+        for _ in ("from", "to"):
+            name(ACCOUNT, fields.text8().decode("latin-1"), "account name")
+        asset_of(fields.text8().decode("latin-1"), fields.number(1))
+        fields.take(8)
+        fields.take(fields.number(2))
+        fields.end()
+    except Invalid:
+        return False
+    return True
+
+def format_3_entry(source: dict) -> Entry:
+    verb, outcome = item(source, "verb"), item(source, "outcome")
+    need(verb in FORMAT_3_VERBS and outcome in FORMAT_3_OUTCOMES, '"by" is missing')
+    id_, code = name(ACCOUNT, item(source, "id"), "request id"), bytes([1 + FORMAT_3_VERBS.index(verb)])
+    arguments, body, spelled = format_3_arguments(verb, source)
+    operation = Operation(verb, arguments, code + body, {"verb": verb} | spelled)
+    encoded = sized("I", code + sized("B", id_) + body) + bytes([OUTCOMES.index(outcome)])
+    return Entry(id_, "", operation, outcome, encoded, operation.json | {"id": id_, "outcome": outcome})
+
+def is_format_3(source: object) -> bool:
+    """Whether a request's object is of format 3. Every later one has "by", if only an empty one."""
+    return isinstance(source, dict) and "by" not in source
+
 # ---- Header, block
 
 FIELDS = {"version": "I", "cluster_id": "32s", "height": "Q", "previous": "32s", "term": "Q", "proposer": "text8",
@@ -626,8 +698,9 @@ def header_decode(data):
     start, end = struct.unpack(">I32sQ32sQ", data[:84]), struct.unpack(">QI32s32sBQ", data[-85:])
     return Header(*start, data[85:-85].decode("latin-1"), *end).check()
 
-def block_of(line):
-    """Header and entries of a line of an export; the line is what they are spelled as."""
+def block_of(line, read_entry=None):
+    """Header and entries of a line of an export; the line is what they are spelled as. Without read_entry, its first
+    request decides the format."""
     try:
         source = parse_json(line.decode("utf-8"))
     except UnicodeDecodeError:
@@ -635,7 +708,9 @@ def block_of(line):
     for key in ("schema", "version"):
         if isinstance(source, dict) and type(source.get(key)) is int and 1 < source[key] <= MAX_VERSION:
             raise Newer(f"block {key} {source[key]}")
-    entries = [entry_of(request) for request in item(source, "requests", list)]
+    requests = item(source, "requests", list)
+    read_entry = read_entry or (format_3_entry if requests and is_format_3(requests[0]) else entry_of)
+    entries = [read_entry(request) for request in requests]
 
     def value(key, code):
         if key == "request_count":
@@ -785,6 +860,7 @@ def assets_decode(data):
 
 class Bank:
     """What each request does. Those that can be refused return why, or None."""
+    is_world = staticmethod(is_world)
 
     def __init__(self):
         # By name; by code (a bank without assets has the empty one).
@@ -798,7 +874,7 @@ class Bank:
 
     def account(self, account):
         """The account, or None. A world is there before its first use."""
-        if account in self.accounts or not is_world(account):
+        if account in self.accounts or not self.is_world(account):
             return self.accounts.get(account)
         asset = self.assets.get(account[len("world:"):])
         return Account(0, asset, 0) if asset and asset.world() == account else None
@@ -818,7 +894,7 @@ class Bank:
             return "account_closed"
         if not payer.asset == payee.asset == amount.asset:
             return "asset_mismatch"
-        if not is_world(source) and payer.balance + payer.overdraft - self.held.get(source, 0) < amount.units:
+        if not self.is_world(source) and payer.balance + payer.overdraft - self.held.get(source, 0) < amount.units:
             return "insufficient_funds"
         return "balance_overflow" if payee.balance + amount.units > I63 else None
 
@@ -852,13 +928,13 @@ class Bank:
             return "account_exists"
         if state and state.asset != asset:
             return "asset_mismatch"
-        if is_world(account) or self.assets.get(asset.code) != asset:
+        if self.is_world(account) or self.assets.get(asset.code) != asset:
             return "unknown_asset"
         self.set(account, Account(0, asset, overdraft))
 
     def own(self, account):
         """Why somebody's account cannot be changed, if it cannot."""
-        if is_world(account) or account not in self.accounts:
+        if self.is_world(account) or account not in self.accounts:
             return "unknown_account"
         return "account_closed" if self.accounts[account].overdraft == CLOSED else None
 
@@ -1011,10 +1087,35 @@ class Bank:
         self.touched = set()
         return state_root(self.tree)
 
+class Format3Bank(Bank):
+    """The same rules, but no reserved keys, one world, no empty blocks and shorter leaves."""
+
+    @staticmethod
+    def is_world(account: str) -> bool:
+        return account == "world"
+
+    def execute(self, entry: Entry, height: int, time: int, index: int = 0) -> str:
+        if entry.verb != "put":
+            return super().execute(entry, height, time, index)
+        self.put(*entry.arguments)
+        return "committed"
+
+    def leaf(self, kind: str, of: str) -> tuple[bytes, bytes]:
+        if kind == "account":
+            return state_leaf(account_key(of), self.accounts[of].balance.to_bytes(16, "big", signed=True))
+        held = self.pendings[of]
+        value = (struct.pack(">BQ", Held.CODES[held.status], held.expires) + sized("B", held.source)
+                 + sized("B", held.target) + struct.pack(">QQ", held.amount.units, held.posted))
+        return state_leaf(pending_key(of), value)
+
+    def root_after(self, entries: list[Entry], height: int, time: int) -> bytes:
+        need(entries, "the block has no requests")
+        return super().root_after(entries, height, time)
+
 # ---- Block 0
 
-def check_genesis(header, entries):
-    """Whether it is as a genesis file makes it. Returns the members and the assets."""
+def genesis_puts(header: Header, entries: list[Entry], counts: tuple[int, ...]) -> list[Entry]:
+    """Checks what block 0 has in every format. Returns its puts without the level record: one of `counts` many."""
     need((header.cluster_id, header.previous) == (ZEROS, ZEROS) and (header.term, header.nonce) == (0, 0)
          and header.proposer == "genesis", "cluster id, previous, term, nonce or proposer is wrong for block 0")
     for entry in entries:
@@ -1024,7 +1125,7 @@ def check_genesis(header, entries):
     if puts and level_of(puts[-1]):
         puts.pop()
     known = ["put", "open", "credit", "transfer"]
-    need(set(verbs) <= set(known) and verbs == sorted(verbs, key=known.index) and len(puts) in (2, 3),
+    need(set(verbs) <= set(known) and verbs == sorted(verbs, key=known.index) and len(puts) in counts,
          "the requests are not valid for block 0")
     for index, entry in enumerate(entries):
         need(entry.id == f"genesis:{index}" and entry.outcome == "committed", f"request {index} is invalid in block 0")
@@ -1034,7 +1135,27 @@ def check_genesis(header, entries):
     credited = [entry.arguments[1] for entry in entries if entry.verb == "credit"]
     need(credited == [account for account in opened if account in set(credited)],
          "the credits are not one per account, in account order")
-    (first, parameters), (second, members), *assets = (entry.arguments for entry in puts)
+    return puts
+
+def check_format_3_genesis(header: Header, entries: list[Entry]) -> Members:
+    """As check_genesis. The members have no keys: format 3 kept them outside the chain."""
+    key, parameters = genesis_puts(header, entries, (1,))[0].arguments
+    need(key == b"raftbank/genesis" and not any(map(level_of, entries)), "the parameters have the wrong key")
+    fields = Fields(parameters, "the parameters")
+    for text in (fields.text8(), fields.text8()):
+        need(1 <= len(text) <= 128, "the cluster name or salt is not 1 to 128 bytes")
+        need(text.decode("utf-8", "ignore").encode() == text, "the cluster name or salt is not UTF-8")
+    nodes = [fields.node() for _ in range(fields.number(1))]
+    need(1 <= len(set(nodes)) == len(nodes) <= 7, "the initial member list is invalid")
+    difficulty, time = fields.number(1), fields.number(8)
+    fields.end()
+    need(difficulty <= 24, "the difficulty is above 24")
+    need((header.difficulty, header.time_ms) == (difficulty, time), "difficulty or time does not match the parameters")
+    return Members(1, len(nodes) + 1, 0, ZEROS, {n: Member(node, None, VOTER) for n, node in enumerate(nodes, 1)})
+
+def check_genesis(header, entries):
+    """Whether it is as a genesis file makes it. Returns the members and the assets."""
+    (first, parameters), (second, members), *assets = (put.arguments for put in genesis_puts(header, entries, (2, 3)))
     need((first, second) == (b"raftbank/genesis", MEMBERS), "the parameters or the members have the wrong key")
     need(not assets or assets[0][0] == ASSETS, "the assets have the wrong key")
     fields = Fields(parameters, "the parameters")
@@ -1182,7 +1303,10 @@ def check_block_proof(header, proof, text, signatures, keys):
     return f"\nc2sp.org/tlog-proof@v1\nindex {index}\n{spell_hashes(path)}\n{checkpoint.spelled}", checkpoint
 
 def request_of(text):
-    entry = entry_of(parse_json(text))
+    source = parse_json(text)
+    entry = format_3_entry(source) if is_format_3(source) else entry_of(source)
+    is_ambiguous = is_format_3(source) and entry.verb == "transfer" and is_current_transfer(entry.operation.encoded[1:])
+    need(not is_ambiguous, "the request's bytes are those of a transfer with an author and a value date")
     need(spell_json(entry.json) == text, "the request is not in canonical form")
     return entry
 
@@ -1224,6 +1348,10 @@ def check_balance(data, keys):
     balance = field(lines, "balance")
     if balance == "none":
         root, state, said = ZEROS, "none", f"there was no account {account}"
+    elif lines and lines[0].startswith("block "):
+        # Format 3. Its value has 16 bytes and a current one more, so neither passes for the other.
+        units = decimal(balance, -2**127 if account == "world" else 0, I63, "the balance")
+        root, state, said = state_leaf(key, units.to_bytes(16, "big", signed=True))[0], units, f"{account} had {units}"
     else:
         number, _, code = balance.partition(" ")
         money = money_of(number, code, -2**127 if is_world(account) else -I63, I63, "the balance")
@@ -1263,13 +1391,19 @@ def check_consistency(old_data, data, keys):
 
 def check_export(stream, cluster=None, keys=None, checkpoint=None):
     """Executes all of the chain again; with a checkpoint and its keys, the chain has to contain its head."""
-    bank, log, last, refused = Bank(), Tree(), None, 0
+    bank, log, last, refused, read_entry = Bank(), Tree(), None, 0, None
     while line := stream.readline(MAX_LINE + 1):
         try:
             need(line.endswith(b"\n"), f"the line is unterminated or has more than {MAX_LINE} bytes")
-            header, entries = block_of(line)
+            header, entries = block_of(line, read_entry)
             if last is None:
-                (bank.members, bank.assets), id_ = check_genesis(header, entries), header.hash()
+                # Block 0 decides the format of the whole chain.
+                if entries and is_format_3(entries[0].json):
+                    bank, read_entry = Format3Bank(), format_3_entry
+                    bank.members = check_format_3_genesis(header, entries)
+                else:
+                    (bank.members, bank.assets), read_entry = check_genesis(header, entries), entry_of
+                id_ = header.hash()
                 need(cluster in (None, id_.hex()), f"the cluster id is {id_.hex()}, not {cluster}")
             before = bank.members
             check_block(last, header, entries, bank)
@@ -1282,7 +1416,7 @@ def check_export(stream, cluster=None, keys=None, checkpoint=None):
         if checkpoint and checkpoint.size == log.size:
             need(checkpoint.origin == origin, f"the checkpoint is for {checkpoint.origin}, but the chain is {origin}")
             need(checkpoint.root == log.root(), f"the first {log.size} blocks do not match the checkpoint")
-            need({(key.name, key.public) for key in keys.voters_of(log.size)}
+            need({(key.name, key.public if read_entry is entry_of else None) for key in keys.voters_of(log.size)}
                  == {(f"{origin}/{voter.name}", voter.key) for voter in voters},
                  f"the keys do not match the full set of voters before block {header.height}")
         refused += sum(entry.outcome != "committed" for entry in entries)
@@ -1346,7 +1480,7 @@ def run(args):
         return check_balance(read(args.file), keys)
     return check_consistency(read(args.old), read(args.proof), keys)
 
-def arguments():
+def arguments(words=None):
     def cluster(text):
         return text if re.fullmatch("[0-9a-f]{64}", text) else parser.error("--cluster takes 64 lower-case hex digits")
 
@@ -1362,7 +1496,7 @@ def arguments():
         if command == "export":
             sub.add_argument("--checkpoint", metavar="FILE", help="a signed checkpoint that the chain must contain")
             sub.add_argument("--cluster", metavar="HEX", type=cluster, help="the expected cluster id")
-    args = parser.parse_args()
+    args = parser.parse_args(words)
     if args.command == "export" and bool(args.checkpoint) != bool(args.keys):
         parser.error("--checkpoint and --keys must be used together")
     return args
