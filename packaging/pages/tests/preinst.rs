@@ -1,4 +1,5 @@
-//! The package's `preinst` refuses to install programs that cannot read or convert the data on the machine.
+//! The package's `preinst` refuses to install programs that cannot read or convert the data on the machine, and
+//! `postinst` names the migration of format 3.
 #![allow(clippy::unwrap_used)]
 
 use std::fs;
@@ -7,10 +8,19 @@ use std::process::Command;
 
 /// What `preinst upgrade` of a package that reads formats 7 to 9 says of the file system below `root`.
 fn preinst(root: &Path) -> (bool, String) {
-    let script = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../debian/preinst")).unwrap();
-    let path = root.join("preinst");
-    fs::write(&path, script.replace("@FORMAT@", "9")).unwrap();
-    let output = Command::new("sh").arg(path).args(["upgrade", "9.9"]).env("DPKG_ROOT", root).output().unwrap();
+    run(root, include_str!("../../debian/preinst"), "upgrade")
+}
+
+fn postinst(root: &Path) -> (bool, String) {
+    run(root, include_str!("../../debian/postinst"), "configure")
+}
+
+/// Runs a maintainer script, completed as by `build-deb`.
+fn run(root: &Path, script: &str, action: &str) -> (bool, String) {
+    let path = root.join("script");
+    let script = script.replace("@FORMAT@", "9").replace("#DATA_DIRS#", include_str!("../../debian/data-dirs.sh"));
+    fs::write(&path, script).unwrap();
+    let output = Command::new("sh").arg(path).args([action, "9.9"]).env("DPKG_ROOT", root).output().unwrap();
     (output.status.success(), String::from_utf8(output.stderr).unwrap())
 }
 
@@ -69,6 +79,40 @@ fn data_of_another_format_is_refused_wherever_it_is() {
         assert!(preinst(root.path()).0, "a folder that nobody names");
         configured(root.path(), file, text);
         assert!(!preinst(root.path()).0, "{text}");
+    }
+}
+
+#[test]
+fn a_stopped_node_of_format_3_is_accepted_and_the_migration_is_named() {
+    let root = tempfile::tempdir().unwrap();
+    assert_eq!(postinst(root.path()), (true, String::new()), "an empty machine");
+    // No room is needed, because nothing is converted by itself.
+    folder_with_log(root.path(), "var/lib/raftbank/n1", 3, free_bytes(root.path()));
+    // That release ran its instances with DynamicUser=.
+    folder(root.path(), "var/lib/private/raftbank-n2/n2", 3);
+    std::os::unix::fs::symlink("private/raftbank-n2", root.path().join("var/lib/raftbank-n2")).unwrap();
+    assert_eq!(preinst(root.path()), (true, String::new()));
+    let (configured, said) = postinst(root.path());
+    let words = ["raftbank/n1 has format 3", "raftbank-n2/n2 has format 3", "raftbankd --migrate", "migration.md"];
+    assert!(configured && words.iter().all(|word| said.contains(word)), "{said}");
+
+    folder(root.path(), "var/lib/raftbank/migrated", 9);
+    assert_eq!([preinst(root.path()), postinst(root.path())], [(true, String::new()), (true, String::new())]);
+}
+
+#[test]
+fn a_running_node_of_format_3_is_refused() {
+    let root = tempfile::tempdir().unwrap();
+    for (format, installs) in [(3, false), (9, true)] {
+        let dir = format!("var/lib/raftbank/format-{format}");
+        folder_with_log(root.path(), &dir, format, 1);
+        let log = fs::File::open(root.path().join(&dir).join("sled/db")).unwrap();
+        log.lock().unwrap();
+        let (installed, said) = preinst(root.path());
+        // Not left to the drop: a child of another test may hold a copy of the descriptor.
+        log.unlock().unwrap();
+        let words = [&dir, "Nothing was changed", "systemctl stop raftbank.target", "--migrate"];
+        assert!(installed == installs && (installs || words.iter().all(|word| said.contains(word))), "{said}");
     }
 }
 
