@@ -56,6 +56,11 @@ pub struct Args {
     #[arg(long, value_name = "FILE", requires = "init")]
     pub join: Option<PathBuf>,
 
+    /// After a lost disk, create the data directory from the join file ID.join beside the configuration, then run the
+    /// node. With --init, exit instead of running it. Without that file, print the commands that make it.
+    #[arg(long, conflicts_with_all = ["check_config", "new_key", "key", "verify", "import", "refound", "dump"])]
+    pub rejoin: bool,
+
     /// Replay every block in a stopped node's data directory and check the results against those recorded.
     #[arg(long, value_name = "DIR", groups = ["action", "printing"])]
     pub verify: Option<PathBuf>,

@@ -224,6 +224,7 @@ impl Timers {
 
 impl Settings for Config {
     const PREFIX: &'static str = "RAFTBANKD";
+    const RENAMED: &'static [(&'static str, &'static str, &'static str)] = &[("relay", "address", "addresses")];
 
     fn check(&self) -> Result<(), String> {
         let Node { data_dir, genesis, key, .. } = &self.node;

@@ -25,6 +25,7 @@ pub fn folder(dir: &Path) -> Result<(), Failure> {
 fn write(salvage: &Salvage, reason: Option<&str>, out: &mut impl Write) -> Result<(), Failure> {
     let mut line = |value: &Value| writeln!(out, "{value}").map_err(Failure::io("cannot write to standard output"));
     let mut damage: Vec<String> = salvage.applied.clone().err().into_iter().collect();
+    let mut height = None;
     for index in 0.. {
         match salvage.record(index) {
             Ok(None) => break,
@@ -34,6 +35,8 @@ fn write(salvage: &Salvage, reason: Option<&str>, out: &mut impl Write) -> Resul
                     let mut object = block_json(&block);
                     if salvage.applied.as_ref().map_or(true, |applied| index > *applied) {
                         object["uncommitted"] = true.into();
+                    } else {
+                        height = Some(block.header.height);
                     }
                     line(&object)?;
                 }
@@ -45,7 +48,7 @@ fn write(salvage: &Salvage, reason: Option<&str>, out: &mut impl Write) -> Resul
             }
         }
     }
-    line(&json!({ "stopped": reason, "damage": damage }))?;
+    line(&json!({ "stored": "tip", "height": height, "stopped": reason, "damage": damage }))?;
     out.flush().map_err(Failure::io("cannot write to standard output"))
 }
 

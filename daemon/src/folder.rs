@@ -3,7 +3,7 @@
 use std::fs::{self, File, OpenOptions};
 use std::io::{ErrorKind, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use raftbank_ledger::{Block, MemberKey, MemberNumber};
 use raftbank_proofs::{JOIN_BYTES_MAX, Join, SignerKey, normalize, read_limit};
@@ -12,6 +12,7 @@ use raftbank_store::{Meta, SledStore, StoreError};
 use rand::TryRng;
 use rand::rngs::{SysError, SysRng};
 
+use crate::args::Args;
 use crate::config::Config;
 use crate::genesis::Bank;
 use crate::{marker, signer};
@@ -26,6 +27,28 @@ pub fn init(config: &Config, bank: &Bank, keys: &[SignerKey]) -> Result<(), Fail
     let (number, key) = bank.founder(&config.node.id)?;
     check_key(keys, key, "the genesis file")?;
     make(&config.node.data_dir, config, bank, number)
+}
+
+/// The join file that `--join` names or `--rejoin` implies.
+///
+/// A member that lost its disk has forgotten its votes, so the others must admit it again under a new number. In release
+/// 9810521, `--rejoin` needed no such step.
+pub fn join_file(args: &Args, config: &Config, key: &SignerKey) -> Result<Option<PathBuf>, Failure> {
+    // A start with `--rejoin` that was interrupted is repeated with the same flag.
+    let resumes = !args.init && exists(&config.node.data_dir.join(JOIN_NAME));
+    if args.join.is_some() || !args.rejoin || resumes {
+        return Ok(args.join.clone());
+    }
+    let (node, key) = (&config.node.id, signer::public(key));
+    let path = args.config.with_file_name(format!("{node}.join"));
+    if exists(&path) {
+        return Ok(Some(path));
+    }
+    Err(Failure::Usage(format!(
+        "--rejoin needs a join file. On a running member, run `(umask 077; bankctl member add {node} {key} > \
+         {node}.join)`, copy that file to {}, and repeat this command",
+        path.display()
+    )))
 }
 
 /// Makes the data folder of a member that was added.

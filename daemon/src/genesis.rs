@@ -32,6 +32,16 @@ struct LevelOnly {
     level: u32,
 }
 
+/// Format 3 listed the members by name, without keys.
+#[derive(serde::Deserialize)]
+struct NamesOnly {
+    members: Vec<String>,
+}
+
+const FORMAT_3: &str = "lists its members without keys, as release 9810521 (format 3) did. To keep that ledger, run \
+    `raftbankd --migrate OLD_DATA_DIR --config FILE` (see guide/migration.md). For a new cluster, replace the list with \
+    a [members] table of the lines that `raftbankd --key` prints on each node";
+
 impl Bank {
     /// Reads and checks a genesis file.
     pub fn load(path: &Path) -> Result<Self, Failure> {
@@ -58,8 +68,10 @@ impl Bank {
         {
             return Err(fail(GenesisError::LevelNewer(level).to_string()));
         }
-        let genesis: Genesis =
-            toml::from_str(text).map_err(|error| fail(format!("is not valid: {}", unquoted(text, &error))))?;
+        let genesis: Genesis = toml::from_str(text).map_err(|error| match toml::from_str::<NamesOnly>(text) {
+            Ok(file) if !file.members.is_empty() => fail(FORMAT_3.to_owned()),
+            _ => fail(format!("is not valid: {}", unquoted(text, &error))),
+        })?;
         let block = genesis.block().map_err(|error| fail(format!("is not valid: {}", Private(error))))?;
         Self::of_block(block)
     }

@@ -69,9 +69,12 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         return Ok(0);
     }
     let in_data_dir = |failure: Failure| failure.at("node.data_dir", &config.node.data_dir);
-    if let Some(file) = &args.join {
-        let bank = folder::join(&config, file, &keys).map_err(in_data_dir)?;
-        return made(&config, &bank);
+    if let Some(file) = folder::join_file(args, &config, &keys[0])? {
+        let bank = folder::join(&config, &file, &keys).map_err(in_data_dir)?;
+        made(&config, &bank)?;
+        if args.init {
+            return Ok(0);
+        }
     }
     let join = folder::joined(&config)?;
     let (bank, number) = match (&join, folder::kept_genesis(&config)?) {

@@ -317,7 +317,8 @@ fn start_relay(dir: &Path) -> (SocketAddr, oneshot::Sender<()>) {
     let listen = listener.local_addr().expect("bound");
     let (path, secret) = (dir.join("relay.secret"), secret::make().expect("random numbers"));
     std::fs::write(&path, secret.to_text()).expect("written");
-    let relay = Relay { listen, secret: path, data_dir: dir.join("relay"), socket: dir.join("relay.sock") };
+    let (data_dir, socket) = (dir.join("relay"), dir.join("relay.sock"));
+    let relay = Relay { listen, secret: path, data_dir, socket, members: Vec::new(), cluster: String::new() };
     std::fs::create_dir(&relay.data_dir).expect("made");
     let config = Config { relay, log: Log::default() };
     std::thread::spawn(move || {

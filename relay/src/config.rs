@@ -3,9 +3,12 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use raftbank_service::config::{Settings, check_socket};
+use raftbank_api::relay_problem::RelayProblem;
+use raftbank_service::config::{Settings, check_socket, list};
 use raftbank_service::log::Level;
 use serde::Deserialize;
+
+use crate::admission::Refusal;
 
 /// A valid configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -33,6 +36,38 @@ pub struct Relay {
     /// The Unix socket for `bankctl`.
     #[serde(default = "default_socket")]
     pub socket: PathBuf,
+    /// Admit only members with these names. Empty: any member.
+    #[serde(default, deserialize_with = "list")]
+    pub members: Vec<String>,
+    /// Admit only nodes of this cluster, given in hexadecimal. Empty: the cluster of the first quorum that connects.
+    #[serde(default)]
+    pub cluster: String,
+}
+
+impl Relay {
+    /// Checks a node against `members` and `cluster`.
+    ///
+    /// # Errors
+    /// One of them excludes it.
+    pub(crate) fn allows(&self, cluster_id: &[u8; 32], name: &str) -> Result<(), Refusal> {
+        let id = hex::encode(cluster_id);
+        if !self.cluster.is_empty() && !self.cluster.eq_ignore_ascii_case(&id) {
+            let detail = format!(
+                "its relay.cluster is {}, and this node's cluster is {id}. A migration or --refound changes the id: \
+                 update or remove that key in relayd.toml, and restart the relay",
+                self.cluster
+            );
+            return Err(Refusal { code: "other_cluster", message: RelayProblem::OtherCluster.message(&detail) });
+        }
+        if !self.members.is_empty() && !self.members.iter().any(|member| member == name) {
+            let message = format!(
+                "this relay's relay.members does not list {name:?}: add the name or remove that key in relayd.toml, and \
+                 restart the relay"
+            );
+            return Err(Refusal { code: "other_members", message });
+        }
+        Ok(())
+    }
 }
 
 /// `[log]`
@@ -55,7 +90,7 @@ fn default_folder() -> PathBuf {
     PathBuf::from("/var/lib/raftbank-relay")
 }
 
-fn default_socket() -> PathBuf {
+pub(crate) fn default_socket() -> PathBuf {
     PathBuf::from("/run/raftbank-relay/relayd.sock")
 }
 
@@ -67,6 +102,16 @@ impl Settings for Config {
             if path.as_os_str().is_empty() {
                 return Err(format!("{key} is empty: set it to a path"));
             }
+        }
+        let Relay { members, cluster, .. } = &self.relay;
+        let is_name = |name: &&String| {
+            (1..=32).contains(&name.len()) && name.bytes().all(|c| c.is_ascii_alphanumeric() || b"._-".contains(&c))
+        };
+        if let Some(name) = members.iter().find(|name| !is_name(name)) {
+            return Err(format!("relay.members: {name:?} is not a node name: use 1 to 32 of a-z A-Z 0-9 . _ -"));
+        }
+        if !cluster.is_empty() && hex::decode_to_slice(cluster, &mut [0; 32]).is_err() {
+            return Err(format!("relay.cluster = {cluster:?} is not a cluster id of 64 hexadecimal digits"));
         }
         check_socket("relay.socket", &self.relay.socket)
     }
@@ -107,7 +152,8 @@ mod tests {
         let with = |line: &str| format!("{GOOD}{line}\n");
         let cases = [
             (with("lisen = 1"), "lisen"),
-            (with("members = [\"n1\"]"), "members"),
+            (with("members = [\"n1 n2\"]"), "relay.members"),
+            (with("cluster = \"12ab\""), "relay.cluster"),
             (with("secret = \"\""), "relay.secret"),
             (with("data_dir = \"\""), "relay.data_dir"),
             (with("socket = \"\""), "relay.socket"),
@@ -124,5 +170,11 @@ mod tests {
     #[test]
     fn the_shipped_file_is_valid() {
         read(include_str!("../../etc/relayd.toml"), &[]).unwrap();
+    }
+
+    #[test]
+    fn the_file_of_release_9810521_is_valid() {
+        let config = read(include_str!("../../tests/releases/9810521/etc/relayd.toml"), &[]).unwrap();
+        assert_eq!(config.relay.members, ["n1", "n2", "n3"]);
     }
 }

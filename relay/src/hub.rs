@@ -1,7 +1,6 @@
 //! What all connections share: the router, admission, and the timer for what is delayed and what ends by itself.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -15,7 +14,7 @@ use rand::rngs::SysError;
 use tokio::sync::Notify;
 
 use crate::admission::{Admission, Agreed, Bank, Refusal};
-use crate::config::Config;
+use crate::config::{Config, Relay};
 use crate::data_dir;
 use crate::faults::FaultError;
 use crate::refusals::Refusals;
@@ -35,8 +34,8 @@ pub struct Hub {
     sooner: Notify,
     /// A node has told how far the other relays are.
     elsewhere: Notify,
-    /// Where the list of members is kept.
-    data_dir: PathBuf,
+    /// Who may connect, and where the list of members is kept.
+    config: Relay,
     started: Instant,
 }
 
@@ -86,7 +85,7 @@ impl Hub {
             }),
             sooner: Notify::new(),
             elsewhere: Notify::new(),
-            data_dir: config.relay.data_dir.clone(),
+            config: config.relay.clone(),
             started: Instant::now(),
         }))
     }
@@ -97,7 +96,8 @@ impl Hub {
     /// See [`Admission::check`].
     pub fn check(&self, hello: &Hello, key: &[u8; 32]) -> Result<Option<u64>, Refusal> {
         let state = self.lock();
-        state.admission.check(hello, key)?;
+        let place = state.admission.check(hello, key)?;
+        self.config.allows(&hello.cluster_id, &place.name)?;
         Ok(state.router.session(hello.number))
     }
 
@@ -139,8 +139,8 @@ impl Hub {
             tracing::info!(version = bank.roster.version, "the members are {}", members.join(", "));
             state.router.set_members(&bank.roster);
             state.router.tell_members(&bank.roster);
-            if let Err(error) = data_dir::write(&self.data_dir, &bank) {
-                let dir = self.data_dir.display();
+            if let Err(error) = data_dir::write(&self.config.data_dir, &bank) {
+                let dir = self.config.data_dir.display();
                 tracing::warn!("cannot save the member list in {dir}: {error}; it will be relearned after a restart");
             }
         }

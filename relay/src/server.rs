@@ -15,7 +15,7 @@ use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
 use crate::args::Args;
-use crate::config::Config;
+use crate::config::{Config, default_socket};
 use crate::hub::{Hub, SOFTWARE};
 use crate::{admin, conn, data_dir, secret};
 
@@ -27,6 +27,9 @@ const OPERATORS_MAX: usize = 64;
 const SIGNALS_MAX: usize = 16;
 /// For the answers in flight when the relay stops.
 const STOP_GRACE: Duration = Duration::from_millis(500);
+
+/// The socket in the sample configuration of release 9810521. Under systemd, that directory now belongs to the node.
+const FORMER_SOCKET: &str = "/run/raftbank/relayd.sock";
 
 /// Does what the command line asks for and returns the exit code. What ends a running relay is logged.
 ///
@@ -58,13 +61,15 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
 fn report(config: &Config) -> String {
     let relay = &config.relay;
     let messages = if config.log.messages { "logged" } else { "not logged" };
-    let lines = [
+    let mut lines = vec![
         ("listen", relay.listen.to_string()),
         ("secret", relay.secret.display().to_string()),
         ("folder", relay.data_dir.display().to_string()),
         ("socket", relay.socket.display().to_string()),
         ("messages", messages.to_owned()),
     ];
+    lines.extend([("members", relay.members.join(", ")), ("cluster", relay.cluster.clone())]);
+    lines.retain(|(_, value)| !value.is_empty());
     lines.iter().map(|(name, value)| format!("{name:<14}{value}\n")).collect()
 }
 
@@ -87,7 +92,18 @@ async fn live(path: &Path, config: &Config, logging: &Logging) -> Result<(), Fai
     let listener = TcpListener::bind(config.relay.listen).await.map_err(cannot_listen(config))?;
     let address = listener.local_addr().map_err(cannot_listen(config))?;
     // Last: this leaves a file behind.
-    let bound = server::bind(&config.relay.socket).await.map_err(|error| match error {
+    let mut socket = config.relay.socket.clone();
+    let mut bound = server::bind(&socket).await;
+    if socket == Path::new(FORMER_SOCKET) && matches!(bound, Err(BindError::Io { .. })) {
+        socket = default_socket();
+        tracing::warn!(
+            "relay.socket = \"{FORMER_SOCKET}\" cannot be used, so the socket is {}; remove the key from {}",
+            socket.display(),
+            path.display()
+        );
+        bound = server::bind(&socket).await;
+    }
+    let bound = bound.map_err(|error| match error {
         BindError::Io { path, source } => Failure::of_setting("relay.socket", &path, source),
         error => Failure::Usage(format!("relay.socket: {error}")),
     })?;
@@ -97,7 +113,7 @@ async fn live(path: &Path, config: &Config, logging: &Logging) -> Result<(), Fai
     let operators = server::spawn(bound, bounds, requests);
     tracing::info!(
         %address,
-        socket = %config.relay.socket.display(),
+        socket = %socket.display(),
         "{SOFTWARE} starting; it forwards no messages until a quorum of members has connected"
     );
     let mut say = notify::ready as fn(&str);

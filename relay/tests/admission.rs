@@ -143,3 +143,16 @@ async fn a_dead_connection_gives_way() {
     alive.send(0, "here");
     n1.hears(1, "here").await;
 }
+
+#[tokio::test]
+async fn the_configuration_can_restrict_members_and_cluster() {
+    let (members, cluster) = ("RAFTBANK_RELAYD_RELAY__MEMBERS", "RAFTBANK_RELAYD_RELAY__CLUSTER");
+    let relay = Relay::start_with(&[(members, "n1,n2"), (cluster, &"C1".repeat(32))]);
+    // Even as the first to connect.
+    let (code, message) = refused(&relay, 1, Hello { cluster_id: [0xd2; 32], ..hello(1) }).await;
+    assert!(code == "other_cluster" && message.contains("relay.cluster") && message.contains("d2d2"), "{message}");
+    let _admitted = [relay.node(1).await, relay.node(2).await];
+    // The name comes from the member list, not from the node.
+    let (code, message) = refused(&relay, 3, Hello { node: "n1".into(), ..hello(3) }).await;
+    assert!(code == "other_members" && message.contains("relay.members does not list \"n3\""), "{message}");
+}

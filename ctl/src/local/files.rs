@@ -104,11 +104,18 @@ pub fn table(path: &Path) -> Result<Table, Unseen> {
 /// Reads a node's configuration. Variables such as `RAFTBANKD_NODE__ID` take the place of what it says.
 pub fn node(path: &Path, environment: &[(String, String)]) -> Result<NodeFile, Unseen> {
     let mut table = table(path)?;
+    // `address` is the former name of `addresses`.
+    if let Some(Value::Table(relay)) = table.get_mut("relay")
+        && let Some(address) = relay.remove("address")
+    {
+        relay.insert("addresses".to_owned(), vec![address].into());
+    }
     for (name, value) in environment {
         let name = name.to_lowercase();
         if let Some((section, key)) = name.strip_prefix("raftbankd_").and_then(|name| name.split_once("__"))
             && let Value::Table(section) = table.entry(section).or_insert_with(|| Table::new().into())
         {
+            let key = if key == "address" { "addresses" } else { key };
             let value =
                 if key == "addresses" { value.split(',').collect::<Vec<_>>().into() } else { value.clone().into() };
             section.insert(key.to_owned(), value);
@@ -127,7 +134,9 @@ pub fn node(path: &Path, environment: &[(String, String)]) -> Result<NodeFile, U
 
 /// The socket that a relay's configuration names.
 pub fn socket_of_relay(path: &Path) -> Result<Option<PathBuf>, Unseen> {
-    Ok(string(&table(path)?, "relay", "socket").map(PathBuf::from))
+    let socket = string(&table(path)?, "relay", "socket").map(PathBuf::from);
+    // A relay that cannot use the path of release 9810521 falls back to the default.
+    Ok(socket.filter(|socket| socket != Path::new("/run/raftbank/relayd.sock") || socket.exists()))
 }
 
 /// Reads a genesis file.

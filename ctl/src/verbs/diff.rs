@@ -138,6 +138,9 @@ impl Report<'_> {
             json!({
                 "name": self.names[at], "blocks": sum.blocks, "uncommitted": sum.uncommitted,
                 "stopped": remarks.stopped, "damage": remarks.damage, "broken": sum.broken,
+                "height": sum.blocks.checked_sub(1),
+                // Release 9810521 stored balances as rows that could contradict its blocks. Its scripts read this list.
+                "differs_from_own_chain": [],
             })
         };
         let block = self.differ.as_ref().map(|differ| {

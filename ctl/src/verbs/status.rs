@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use raftbank_api::{RelayConnection, StatusReply, StorageReply};
+use raftbank_api::{Finding, MemberPart, RelayConnection, StatusReply, StorageReply};
 use raftbank_client::bodies::{StatusBody, StorageBody};
 use serde_json::{Value, json};
 
@@ -43,7 +43,24 @@ pub async fn run(context: &mut Context) -> Result<(), Failure> {
 pub fn as_json(status: &StatusReply, storage: Option<&StorageReply>) -> Value {
     let mut object = json!(StatusBody::from(status));
     object["storage"] = json!(storage.map(StorageBody::from));
+    object["condition"] = json!(condition(status));
     object
+}
+
+/// What keeps this node from its full duty, in one word. Release 9810521 had this in place of `findings`.
+fn condition(status: &StatusReply) -> Option<&'static str> {
+    let is_joining = status.members.iter().any(|member| member.id == status.node && member.part == MemberPart::Joining);
+    // The finding is also raised for another member's clock.
+    let is_own_clock = |finding: &Finding| finding.check == "clock.offset" && finding.message.contains("this node");
+    if is_joining {
+        Some("rejoining")
+    } else if status.findings.iter().any(is_own_clock) {
+        Some("clock_skew")
+    } else if status.members.len() > 1 && !status.relays.iter().any(|relay| relay.connected) {
+        Some("no_relay")
+    } else {
+        None
+    }
 }
 
 fn as_text(status: &StatusReply, storage: Option<&StorageReply>, out: Out) -> String {

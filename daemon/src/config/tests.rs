@@ -165,3 +165,19 @@ fn batches_are_bounded() {
         refused(&format!("{GOOD}\n[batch]\n{batch}\n"), &[], &[key]);
     }
 }
+
+#[test]
+fn relay_address_of_release_9810521_is_one_of_addresses() {
+    let old = include_str!("../../../tests/releases/9810521/etc/raftbankd.toml");
+    let (former, current) = (("RAFTBANKD_RELAY__ADDRESS", "a:1"), ("RAFTBANKD_RELAY__ADDRESSES", "b:2,c:3"));
+    let relays = |text: &str, variables: &[_]| load(text, variables).expect("valid").relay.addresses;
+    assert_eq!(relays(old, &[]), ["127.0.0.1:7400"]);
+    assert_eq!(relays(old, &[former]), ["a:1"]);
+    assert_eq!(relays(old, &[current]), ["b:2", "c:3"]);
+    assert_eq!(relays(GOOD, &[former]), ["a:1"]);
+    let added = format!("{GOOD}address = \"a:1\"\n");
+    assert_eq!(relays(&added.replace("[\"127.0.0.1:7400\"]", "[]"), &[]), ["a:1"]);
+    refused(&added, &[], &["relay.address", "only one"]);
+    refused(GOOD, &[former, current], &["relay.address", "only one"]);
+    refused(old, &[(former.0, "no-port")], &["relay.address", "no port"]);
+}

@@ -22,7 +22,7 @@ fn blocks_and_damage_are_told_though_no_node_would_start() {
     SledStore::create(&dir, &meta, &block).unwrap();
     let told = lines(&dir);
     assert_eq!((told[0]["height"].as_u64(), &told[0]["uncommitted"]), (Some(0), &Value::Null));
-    assert_eq!(told[1], json!({ "stopped": "why", "damage": [] }));
+    assert_eq!(told[1], json!({ "stored": "tip", "height": 0, "stopped": "why", "damage": [] }));
 
     let db = raftbank_store::sled_for_tests(&dir).unwrap();
     db.remove("o").unwrap().unwrap();

@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::io::Read;
 use std::path::Path;
 
-use config::{Environment, File, FileFormat, Value, ValueKind};
+use config::{ConfigError, Environment, File, FileFormat, Value, ValueKind};
 use raftbank_codec::excerpt;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
@@ -22,6 +22,9 @@ const SOCKET_PATH_BYTES_MAX: usize = 107;
 pub trait Settings: DeserializeOwned {
     /// Begins the names of the variables: with `RAFTBANKD`, `RAFTBANKD_NODE__ID=n1` overrides `id` of `[node]`.
     const PREFIX: &'static str;
+
+    /// Keys that an earlier release named differently: section, former name, name.
+    const RENAMED: &'static [(&'static str, &'static str, &'static str)] = &[];
 
     /// Looks at the values that their types alone don't restrict.
     ///
@@ -64,12 +67,32 @@ fn read<T: Settings>(path: &Path, text: &str, variables: Option<HashMap<String, 
         .add_source(environment)
         .build()
         .and_then(|mut config| {
+            T::RENAMED.iter().try_for_each(|names| rename(&mut config.cache, *names))?;
             forbid_rounding(&mut config.cache);
             config.try_deserialize()
         })
         .map_err(|error| wrong(path, &error.to_string()))?;
     settings.check().map_err(|what| wrong(path, &what))?;
     Ok(settings)
+}
+
+/// Moves a value from its former key to the current one. The environment overrides the file under either name.
+fn rename(root: &mut Value, (section, former, current): (&str, &str, &str)) -> Result<(), ConfigError> {
+    let ValueKind::Table(root) = &mut root.kind else { return Ok(()) };
+    let Some(ValueKind::Table(table)) = root.get_mut(section).map(|value| &mut value.kind) else { return Ok(()) };
+    let Some(value) = table.remove(former) else { return Ok(()) };
+    // The file is parsed from a string, so only variables have an origin.
+    let is_variable = |value: &Value| value.origin().is_some();
+    let is_empty = |value: &Value| matches!(&value.kind, ValueKind::Array(items) if items.is_empty());
+    match table.get(current).filter(|other| !is_empty(other)).map(is_variable) {
+        Some(other) if other == is_variable(&value) => {
+            let both = format!("{section}.{former} is the former name of {section}.{current}: set only one of them");
+            return Err(ConfigError::Message(both));
+        }
+        Some(true) => {}
+        Some(false) | None => drop(table.insert(current.to_owned(), value)),
+    }
+    Ok(())
 }
 
 /// The variables of this process that have the prefix of `T`.

@@ -43,7 +43,7 @@ pub struct SecretError;
 
 /// What to do where the file with the secret is not there.
 pub const NO_SECRET: &str = "no such file. Copy it from another machine in the cluster or, for the first relay, create it with \
- `raftbank-relayd --new-secret`";
+ `(umask 077; raftbank-relayd --new-secret > FILE)`";
 
 impl Secret {
     /// From 32 random bytes.

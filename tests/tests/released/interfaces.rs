@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
@@ -86,19 +87,22 @@ fn has_metric(metrics: &str, recorded: &str) -> bool {
 
 #[test]
 fn commands_keep_their_flags() -> Result<()> {
-    each_release(|release| {
-        for line in fs::read_to_string(release.join("flags.txt"))?.lines() {
-            let (command, flags) = line.split_once(':').context("COMMAND: FLAGS")?;
-            let mut words = command.split(' ');
-            let mut help = Command::new(program(words.next().context("a program")?)?);
-            let help = String::from_utf8(succeed(help.args(words).arg("--help"))?.stdout)?;
-            // Only the list of options counts: an example may still mention a flag that is gone.
-            let options = help.lines().map(str::trim_start).filter(|line| line.starts_with('-'));
-            let listed: BTreeSet<_> = options.flat_map(|line| line.split([' ', ',', '[', '=']).take(3)).collect();
-            for flag in flags.split_whitespace() {
-                ensure!(listed.contains(flag), "`{command}` no longer has {flag}");
-            }
+    each_release(flags_exist)
+}
+
+/// Every command and flag in a release's `flags.txt` is in today's help.
+pub fn flags_exist(release: &Path) -> Result<()> {
+    for line in fs::read_to_string(release.join("flags.txt"))?.lines() {
+        let (command, flags) = line.split_once(':').context("COMMAND: FLAGS")?;
+        let mut words = command.split(' ');
+        let mut help = Command::new(program(words.next().context("a program")?)?);
+        let help = String::from_utf8(succeed(help.args(words).arg("--help"))?.stdout)?;
+        // Only the list of options counts: an example may still mention a flag that is gone.
+        let options = help.lines().map(str::trim_start).filter(|line| line.starts_with('-'));
+        let listed: BTreeSet<_> = options.flat_map(|line| line.split([' ', ',', '[', '=']).take(3)).collect();
+        for flag in flags.split_whitespace() {
+            ensure!(listed.contains(flag), "`{command}` no longer has {flag}");
         }
-        Ok(())
-    })
+    }
+    Ok(())
 }

@@ -7,6 +7,7 @@ mod cluster;
 mod compare;
 mod data;
 mod fixtures;
+mod format_3;
 mod interfaces;
 mod proofs;
 mod wire;

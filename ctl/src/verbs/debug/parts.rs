@@ -163,7 +163,7 @@ fn configuration(table: &Table) -> String {
 fn is_public(section: &str, key: &str) -> bool {
     match section {
         "node" => ["id", "data_dir", "genesis", "socket"].contains(&key),
-        "relay" => ["addresses", "listen", "data_dir", "socket"].contains(&key),
+        "relay" => ["addresses", "address", "members", "cluster", "listen", "data_dir", "socket"].contains(&key),
         _ => ["timers", "batch", "checkpoints", "log"].contains(&section),
     }
 }
