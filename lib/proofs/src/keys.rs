@@ -125,6 +125,11 @@ impl Keys {
         since.map_or(&self.first, |change| &change.voters)
     }
 
+    /// The proofs of the voter changes, oldest first.
+    pub fn voter_changes(&self) -> impl Iterator<Item = &VotersProof> {
+        self.changes.iter().map(|change| &change.proof)
+    }
+
     /// The witnesses' keys, in the file's order.
     pub fn witnesses(&self) -> &[VerifierKey] {
         &self.witnesses

@@ -1,0 +1,92 @@
+//! Checks that blocks form a hash chain, and follows the membership, without executing them.
+
+use raftbank_ledger::{Block, Hash, MemberChange, Members, Operation, Outcome, State, Violation};
+use raftbank_proofs::{KeyKind, Keys, ProofError, VerifierKey, node_key_name};
+
+/// The last block of a backup.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Tip {
+    /// Its height.
+    pub height: u64,
+    /// Its hash.
+    pub hash: Hash,
+}
+
+/// The blocks seen so far.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Chain {
+    pub tip: Option<Tip>,
+    /// Whether any of them changed the membership.
+    pub members_changed: bool,
+    /// Known only if they began with block 0.
+    origin: Option<Origin>,
+}
+
+#[derive(Clone, Debug)]
+struct Origin {
+    cluster_id: Hash,
+    difficulty: u8,
+    members: Members,
+    /// The members when the cluster got its present identity.
+    first: Members,
+}
+
+impl Chain {
+    pub fn after(tip: Option<Tip>) -> Self {
+        Self { tip, ..Self::default() }
+    }
+
+    pub fn next_height(&self) -> u64 {
+        self.tip.map_or(0, |tip| tip.height + 1)
+    }
+
+    /// Adds the next block. If the chain began with block 0, this includes all of [`Block::check_static`].
+    pub fn push(&mut self, block: &Block) -> Result<(), Violation> {
+        let header = &block.header;
+        if header.height != self.next_height() {
+            return Err(Violation::Height { expected: self.next_height(), found: header.height });
+        }
+        match self.tip {
+            None => {
+                let (state, _) = State::new(block)?;
+                let (members, first) = (state.members().clone(), state.members().clone());
+                self.origin = Some(Origin { cluster_id: block.hash(), difficulty: state.difficulty(), members, first });
+            }
+            Some(tip) if header.previous != tip.hash => {
+                return Err(Violation::Previous { expected: tip.hash, found: header.previous });
+            }
+            Some(_) => {
+                let known = self.origin.as_ref().map(|origin| (origin.difficulty, origin.cluster_id));
+                let (difficulty, cluster_id) = known.unwrap_or((header.difficulty, header.cluster_id));
+                block.check_static(difficulty, cluster_id)?;
+                self.follow_members(block)?;
+            }
+        }
+        self.tip = Some(Tip { height: header.height, hash: block.hash() });
+        Ok(())
+    }
+
+    fn follow_members(&mut self, block: &Block) -> Result<(), Violation> {
+        for entry in block.entries.iter().filter(|entry| entry.outcome == Outcome::Committed) {
+            let Operation::Member(change) = &entry.request.operation else { continue };
+            self.members_changed = true;
+            let Some(origin) = &mut self.origin else { continue };
+            let changed = origin.members.change(change, block.header.height);
+            changed.map_err(|_| Violation::Members("it commits a change that the ledger refuses"))?;
+            if let MemberChange::Refound { .. } = change {
+                origin.first = origin.members.clone();
+            }
+        }
+        Ok(())
+    }
+
+    /// The keys of the first voters under the chain's present identity; `None` unless it began with block 0.
+    pub fn first_keys(&self) -> Option<Result<Keys, ProofError>> {
+        let Origin { cluster_id, first, .. } = self.origin.as_ref()?;
+        let identity = first.identity(*cluster_id);
+        let keys = first
+            .voters()
+            .map(|(_, voter)| VerifierKey::new(&node_key_name(&identity, &voter.name), KeyKind::Node, &voter.key.0));
+        Some(keys.collect::<Result<_, _>>().and_then(Keys::new))
+    }
+}

@@ -1,0 +1,59 @@
+//! Why a backup cannot be written or read.
+
+use std::fmt::Display;
+use std::io;
+use std::path::{Path, PathBuf};
+
+/// Why a backup cannot be written or read.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// A file is changed, truncated or missing.
+    #[error("{}: {why}", path.display())]
+    Corrupt {
+        /// The file.
+        path: PathBuf,
+        /// What is wrong with it.
+        why: String,
+    },
+    /// The blocks handed to a writer do not continue the backup.
+    #[error("{0}")]
+    Diverged(String),
+    /// This version cannot judge the backup.
+    #[error("{}: written by a newer version of raftbank", .0.display())]
+    Newer(PathBuf),
+    /// The directory cannot be used as asked.
+    #[error("{message}")]
+    Refused {
+        /// A stable code for programs.
+        code: &'static str,
+        /// The reason.
+        message: String,
+    },
+    /// The operating system refused.
+    #[error("{what}: {source}")]
+    Io {
+        /// What was attempted.
+        what: String,
+        /// Why it failed.
+        source: io::Error,
+    },
+}
+
+impl Error {
+    pub(crate) fn corrupt(path: &Path, why: impl Display) -> Self {
+        Self::Corrupt { path: path.to_owned(), why: why.to_string() }
+    }
+
+    pub(crate) fn io(verb: &str, path: &Path) -> impl FnOnce(io::Error) -> Self {
+        move |source| Self::Io { what: format!("cannot {verb} {}", path.display()), source }
+    }
+
+    /// For a file that the backup must have.
+    pub(crate) fn reading(path: &Path) -> impl FnOnce(io::Error) -> Self {
+        move |source| match source.kind() {
+            io::ErrorKind::NotFound => Self::corrupt(path, "it is missing"),
+            io::ErrorKind::NotADirectory | io::ErrorKind::IsADirectory => Self::corrupt(path, source),
+            _ => Self::io("read", path)(source),
+        }
+    }
+}

@@ -1,0 +1,21 @@
+//! A backup is a directory of numbered increments. Each holds the blocks since the one before, a keys file, a signed
+//! checkpoint and a manifest with checksums. It is written as `partial/` and renamed when complete, and never changes
+//! afterwards. `docs/reference/formats.md` specifies the files.
+#![forbid(unsafe_code)]
+
+mod chain;
+mod chunk;
+mod directory;
+mod error;
+mod manifest;
+#[cfg(test)]
+mod tests;
+mod verify;
+mod writer;
+
+pub use chain::Tip;
+pub use directory::{Backup, Increment};
+pub use error::Error;
+pub use manifest::Manifest;
+pub use verify::Verified;
+pub use writer::{CHUNK_BYTES, Writer};

@@ -1,0 +1,138 @@
+//! An increment's manifest: TOML between a version line and a checksum of itself.
+
+use std::fs::File;
+use std::io::Read;
+use std::path::Path;
+
+use raftbank_ledger::Hash;
+use serde::{Deserialize, Serialize};
+
+use crate::{Error, chunk};
+
+pub(crate) const MANIFEST: &str = "manifest.toml";
+pub(crate) const KEYS: &str = "keys.txt";
+pub(crate) const CHECKPOINT: &str = "checkpoint.txt";
+
+const VERSION_PREFIX: &str = "# raftbank backup v";
+const CHECKSUM_PREFIX: &str = "# sha256 ";
+/// No file of a backup is larger, so each can be read into memory.
+const FILE_BYTES_MAX: u64 = 64 << 20;
+
+/// What an increment holds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Manifest {
+    /// The cluster's identity.
+    #[serde(with = "hex")]
+    pub cluster: Hash,
+    /// The checksum of the previous increment's manifest; zeros in the first.
+    #[serde(with = "hex")]
+    pub previous: Hash,
+    /// When the increment was finished, in Unix milliseconds.
+    pub created_ms: u64,
+    /// No quorum confirmed that it covers every acknowledged write.
+    pub local: bool,
+    /// The height of the backup's last block.
+    pub height: u64,
+    /// That block's hash.
+    #[serde(with = "hex")]
+    pub head: Hash,
+    /// The increment's other files, the chunks in chain order.
+    pub(crate) files: Vec<FileEntry>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct FileEntry {
+    pub name: String,
+    pub bytes: u64,
+    #[serde(with = "hex")]
+    pub sha256: Hash,
+}
+
+impl FileEntry {
+    pub fn of(name: String, content: &[u8]) -> Self {
+        Self { name, bytes: content.len() as u64, sha256: Hash::of(&[content]) }
+    }
+
+    pub fn check_size(&self, path: &Path, found: u64) -> Result<(), Error> {
+        if found == self.bytes {
+            return Ok(());
+        }
+        Err(Error::corrupt(path, format!("it has {found} bytes, but the manifest says {}", self.bytes)))
+    }
+
+    /// The file's content, checked against the manifest.
+    pub fn read(&self, dir: &Path) -> Result<Vec<u8>, Error> {
+        let path = dir.join(&self.name);
+        let content = read(&path)?;
+        self.check_size(&path, content.len() as u64)?;
+        if Hash::of(&[&content]) != self.sha256 {
+            return Err(Error::corrupt(&path, "its checksum differs from the manifest's"));
+        }
+        Ok(content)
+    }
+}
+
+impl Manifest {
+    pub(crate) fn encode(&self) -> String {
+        let body = format!("{VERSION_PREFIX}1\n{}", toml::to_string(self).expect("numbers and strings"));
+        format!("{body}{CHECKSUM_PREFIX}{}\n", Hash::of(&[body.as_bytes()]))
+    }
+
+    /// Reads a manifest, and returns it with its checksum.
+    pub(crate) fn read(path: &Path) -> Result<(Self, Hash), Error> {
+        let text = String::from_utf8(read(path)?).unwrap_or_default();
+        let body = &text[..text.rfind(CHECKSUM_PREFIX).unwrap_or(0)];
+        let checksum = Hash::of(&[body.as_bytes()]);
+        if text[body.len()..] != format!("{CHECKSUM_PREFIX}{checksum}\n") {
+            return Err(Error::corrupt(path, "it does not match the checksum in its last line"));
+        }
+        match body.lines().next().and_then(|line| line.strip_prefix(VERSION_PREFIX)?.parse::<u32>().ok()) {
+            Some(1) => {}
+            Some(2..) => return Err(Error::Newer(path.to_owned())),
+            _ => return Err(Error::corrupt(path, "it is not a backup manifest")),
+        }
+        let manifest: Self = toml::from_str(body).map_err(|error| Error::corrupt(path, error.message()))?;
+        // Names are joined to the increment's path, so they must not be able to leave it.
+        let is_known = |name: &str| name == KEYS || name == CHECKPOINT || chunk::span(name).is_some();
+        if !manifest.files.iter().all(|file| is_known(&file.name)) {
+            return Err(Error::corrupt(path, "it lists a file that no backup has"));
+        }
+        if manifest.file(KEYS).is_none() || !manifest.local && manifest.file(CHECKPOINT).is_none() {
+            return Err(Error::corrupt(path, "it lists no keys file or no checkpoint"));
+        }
+        Ok((manifest, checksum))
+    }
+
+    pub(crate) fn file(&self, name: &str) -> Option<&FileEntry> {
+        self.files.iter().find(|file| file.name == name)
+    }
+
+    /// The size of the increment's files, without the manifest.
+    pub fn bytes(&self) -> u64 {
+        self.files.iter().map(|file| file.bytes).sum()
+    }
+}
+
+pub(crate) fn read(path: &Path) -> Result<Vec<u8>, Error> {
+    let mut content = Vec::new();
+    File::open(path)
+        .and_then(|file| file.take(FILE_BYTES_MAX).read_to_end(&mut content))
+        .map_err(Error::reading(path))?;
+    Ok(content)
+}
+
+mod hex {
+    use raftbank_ledger::Hash;
+    use serde::de::Error;
+    use serde::{Deserialize, Deserializer, Serializer};
+
+    pub fn serialize<S: Serializer>(hash: &Hash, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(hash)
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Hash, D::Error> {
+        String::deserialize(deserializer)?.parse().map_err(|_| D::Error::custom("expected 64 hexadecimal digits"))
+    }
+}

@@ -1,0 +1,220 @@
+//! Backups of a small chain: increments, interruptions, damage and forgery.
+#![allow(clippy::unwrap_used)]
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use raftbank_ledger::{Account, Amount, Block, Genesis, Hash, NodeName, Operation, Request, RequestId, State};
+use raftbank_proofs::{Checkpoint, Head, KeyKind, Keys, SignerKey, node_key_name};
+use tempfile::TempDir;
+
+use crate::manifest::{FileEntry, MANIFEST};
+use crate::{Backup, Error, Manifest, Verified, Writer};
+
+/// About four blocks.
+const CHUNK_BYTES: usize = 1_000;
+
+struct Ledger {
+    state: State,
+    blocks: Vec<Block>,
+    key: SignerKey,
+}
+
+impl Ledger {
+    fn new(salt: &str) -> Self {
+        let public = Hash(SignerKey::new("n", KeyKind::Node, &[1; 32]).unwrap().verifier().public());
+        let text = format!(
+            "name = 't'\nsalt = '{salt}'\ndifficulty = 0\ntime_ms = 1\nmembers.n1 = '{public}'\naccounts = [{{name = 'a'}}]"
+        );
+        let block = toml::from_str::<Genesis>(&text).unwrap().block().unwrap();
+        let name = node_key_name(&block.hash(), &NodeName::parse("n1").unwrap());
+        let key = SignerKey::new(&name, KeyKind::Node, &[1; 32]).unwrap();
+        Self { state: State::new(&block).unwrap().0, blocks: vec![block], key }
+    }
+
+    fn grow(&mut self, blocks: usize, memo: &str) -> &mut Self {
+        for _ in 0..blocks {
+            let (account, amount) = (Account::parse("a").unwrap(), Amount::new(1).unwrap().into());
+            let id = RequestId::parse(&format!("r{}", self.blocks.len())).unwrap();
+            let request = Request::new(id, Operation::Credit { account, amount, memo: memo.to_owned() }).unwrap();
+            let executed = self.state.execute([request], self.blocks.len() as u64);
+            let header = executed.seal(&self.state, 1, NodeName::parse("n1").unwrap());
+            self.blocks.push(Block { header: header.clone(), entries: executed.entries() });
+            self.state.commit(executed, &header).unwrap();
+        }
+        self
+    }
+
+    fn keys(&self) -> Keys {
+        Keys::new(vec![self.key.verifier().clone()]).unwrap()
+    }
+
+    fn checkpoint(&self) -> Checkpoint {
+        let (cluster_id, log) = (self.state.cluster_id(), self.state.log());
+        let mut checkpoint = Checkpoint::new(Head { cluster_id, size: log.size(), root: log.root() });
+        checkpoint.sign(&self.key, 0);
+        checkpoint
+    }
+
+    /// Writes the missing blocks, and returns how many there were.
+    fn write(&self, dir: &Path) -> Result<(Writer, usize), Error> {
+        let mut writer = Writer::open(dir, self.state.cluster_id(), CHUNK_BYTES)?;
+        writer.resume(Some(self.state.tip().height), |_| ())?;
+        let missing = &self.blocks[writer.tip().map_or(0, |tip| tip.height as usize + 1)..];
+        missing.iter().try_for_each(|block| writer.push(block))?;
+        Ok((writer, missing.len()))
+    }
+
+    fn back_up(&self, dir: &Path) -> Result<usize, Error> {
+        let (writer, written) = self.write(dir)?;
+        let keys = writer.first_keys()?;
+        writer.finish(&keys, Some(&self.checkpoint()), false, 7).map(|_| written)
+    }
+}
+
+fn read(dir: &Path, keys: Option<&Keys>) -> Result<(Vec<Block>, Verified), Error> {
+    let mut blocks = Vec::new();
+    let verified = Backup::open(dir)?.verify(keys, |block, bytes| {
+        assert_eq!(block.encode(), bytes);
+        blocks.push(block);
+        Ok::<_, Error>(())
+    })?;
+    Ok((blocks, verified))
+}
+
+fn files(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+    let list = |dir: &Path| fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()).collect::<Vec<_>>();
+    let mut paths: Vec<PathBuf> = list(dir).iter().flat_map(|increment| list(increment)).collect();
+    paths.sort();
+    paths.into_iter().map(|path| (path.clone(), fs::read(path).unwrap())).collect()
+}
+
+fn blamed(error: Error) -> PathBuf {
+    let Error::Corrupt { path, .. } = error else { panic!("not corruption: {error}") };
+    path
+}
+
+fn refusal<T>(result: Result<T, Error>) -> &'static str {
+    let Err(Error::Refused { code, .. }) = result else { panic!("not refused") };
+    code
+}
+
+fn two_increments() -> (TempDir, Ledger) {
+    let (dir, mut ledger) = (TempDir::new().unwrap(), Ledger::new("s"));
+    ledger.grow(9, "").back_up(dir.path()).unwrap();
+    ledger.grow(6, "").back_up(dir.path()).unwrap();
+    (dir, ledger)
+}
+
+#[test]
+fn an_increment_adds_only_new_blocks_and_changes_no_file() {
+    let (dir, mut ledger) = two_increments();
+    let before = files(dir.path());
+    assert_eq!(ledger.grow(3, "").back_up(dir.path()).unwrap(), 3);
+    assert!(files(dir.path()).starts_with(&before));
+    let (blocks, verified) = read(dir.path(), Some(&ledger.keys())).unwrap();
+    assert_eq!((blocks, verified.signed_height, verified.time_ms), (ledger.blocks, Some(18), 18));
+}
+
+#[test]
+fn every_changed_truncated_extended_or_missing_file_is_named() {
+    let (dir, _) = two_increments();
+    for (path, content) in files(dir.path()) {
+        let flipped = (0..content.len()).step_by(23).map(|at| {
+            let mut content = content.clone();
+            content[at] ^= 1;
+            content
+        });
+        let resized = [Vec::new(), content[..content.len() - 1].to_vec(), [&content[..], b"\n"].concat()];
+        for damaged in flipped.chain(resized) {
+            fs::write(&path, damaged).unwrap();
+            assert_eq!(blamed(read(dir.path(), None).unwrap_err()), path);
+        }
+        fs::remove_file(&path).unwrap();
+        assert_eq!(blamed(read(dir.path(), None).unwrap_err()), path);
+        fs::write(&path, content).unwrap();
+    }
+    fs::remove_dir_all(dir.path().join("000001")).unwrap();
+    assert_eq!(blamed(read(dir.path(), None).unwrap_err()), dir.path().join("000001").join(MANIFEST));
+}
+
+#[test]
+fn an_interrupted_run_keeps_its_intact_chunks_and_the_earlier_backup() {
+    let (dir, mut ledger) = two_increments();
+    let partial = dir.path().join("partial");
+    drop(ledger.grow(30, "").write(dir.path()).unwrap());
+    assert_eq!(read(dir.path(), None).unwrap().0, ledger.blocks[..16]);
+
+    let chunks: Vec<_> = files(dir.path()).into_iter().filter(|(path, _)| path.starts_with(&partial)).collect();
+    let (path, content) = &chunks[2];
+    fs::write(path, &content[..content.len() - 1]).unwrap();
+    fs::write(partial.join("writing"), "half a chunk").unwrap();
+    let first_lost = crate::chunk::span(path.file_name().unwrap().to_str().unwrap()).unwrap().into_inner().0;
+    assert_eq!(ledger.back_up(dir.path()).unwrap(), 46 - first_lost as usize);
+    assert_eq!(read(dir.path(), None).unwrap().0, ledger.blocks);
+    assert!(!partial.exists() && !dir.path().join("000003/writing").exists());
+}
+
+#[test]
+fn foreign_and_busy_directories_are_refused() {
+    let (dir, ledger) = two_increments();
+    assert_eq!(refusal(Ledger::new("other").back_up(dir.path())), "other_cluster");
+    assert_eq!(refusal(ledger.back_up(&dir.path().join("000001"))), "not_a_backup");
+    assert_eq!(refusal(Backup::open(&dir.path().join("000001"))), "no_backup");
+    let running = ledger.write(dir.path()).unwrap();
+    assert_eq!(refusal(ledger.back_up(dir.path())), "backup_running");
+    drop(running);
+    let theirs = dir.path().join("partial/notes.txt");
+    fs::create_dir(dir.path().join("partial")).unwrap();
+    fs::write(&theirs, "").unwrap();
+    assert_eq!((refusal(ledger.back_up(dir.path())), theirs.exists()), ("not_a_backup", true));
+}
+
+#[test]
+fn a_rewritten_chain_does_not_continue_a_backup() {
+    let (dir, _) = two_increments();
+    let result = Ledger::new("s").grow(20, "rewritten").back_up(dir.path());
+    assert!(matches!(result, Err(Error::Diverged(_))), "{result:?}");
+}
+
+#[test]
+fn forged_blocks_with_matching_checksums_fail_at_the_signature() {
+    let (dir, mut honest, mut forged) = (TempDir::new().unwrap(), Ledger::new("s"), Ledger::new("s"));
+    let (writer, _) = forged.grow(5, "forged").write(dir.path()).unwrap();
+    writer.finish(&honest.keys(), Some(&honest.grow(5, "").checkpoint()), false, 7).unwrap();
+    assert!(blamed(read(dir.path(), None).unwrap_err()).ends_with("checkpoint.txt"));
+
+    // The forger's own key, in a keys file that names the right cluster.
+    let dir = TempDir::new().unwrap();
+    forged.key = SignerKey::new(honest.key.verifier().name(), KeyKind::Node, &[2; 32]).unwrap();
+    forged.write(dir.path()).unwrap().0.finish(&forged.keys(), Some(&forged.checkpoint()), false, 7).unwrap();
+    assert!(blamed(read(dir.path(), None).unwrap_err()).ends_with("keys.txt"));
+    assert!(blamed(read(dir.path(), Some(&honest.keys())).unwrap_err()).ends_with("checkpoint.txt"));
+}
+
+#[test]
+fn trusted_keys_do_not_vouch_for_unsigned_blocks() {
+    let (dir, mut ledger) = two_increments();
+    ledger.grow(2, "").write(dir.path()).unwrap().0.finish(&ledger.keys(), None, true, 7).unwrap();
+    let (blocks, verified) = read(dir.path(), None).unwrap();
+    assert_eq!((blocks.len(), verified.signed_height), (18, Some(15)));
+    assert!(blamed(read(dir.path(), Some(&ledger.keys())).unwrap_err()).ends_with("000003/manifest.toml"));
+
+    assert_eq!(ledger.back_up(dir.path()).unwrap(), 0);
+    assert_eq!(read(dir.path(), Some(&ledger.keys())).unwrap().1.signed_height, Some(17));
+}
+
+#[test]
+fn a_manifest_cannot_name_other_paths_and_may_be_newer() {
+    let (dir, _) = two_increments();
+    let path = dir.path().join("000002").join(MANIFEST);
+    let (mut manifest, _) = Manifest::read(&path).unwrap();
+    let keys = fs::read(dir.path().join("000001/keys.txt")).unwrap();
+    manifest.files.push(FileEntry::of("../000001/keys.txt".to_owned(), &keys));
+    fs::write(&path, manifest.encode()).unwrap();
+    assert_eq!(blamed(Backup::open(dir.path()).unwrap_err()), path);
+
+    let body = "# raftbank backup v2\nanything\n";
+    fs::write(&path, format!("{body}# sha256 {}\n", Hash::of(&[body.as_bytes()]))).unwrap();
+    assert!(matches!(Backup::open(dir.path()), Err(Error::Newer(_))));
+}

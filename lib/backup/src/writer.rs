@@ -1,0 +1,224 @@
+//! Adds an increment to a backup. Each chunk is synced under its final name in `partial/`, so an interrupted run loses
+//! at most one chunk of work, and never touches an earlier increment.
+
+use std::fs::{self, DirBuilder, File, TryLockError};
+use std::io::{ErrorKind, Write};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+
+use raftbank_ledger::{Block, Hash};
+use raftbank_proofs::{Checkpoint, Keys, origin};
+
+use crate::chain::Chain;
+use crate::chunk::{self, Encoder};
+use crate::directory::{increment_name, list};
+use crate::manifest::{self, CHECKPOINT, FileEntry, KEYS, MANIFEST};
+use crate::{Backup, Error, Increment, Manifest, Tip};
+
+/// A chunk ends at this many bytes of blocks, before compression.
+pub const CHUNK_BYTES: usize = 16 << 20;
+const PARTIAL: &str = "partial";
+const TEMPORARY: &str = "writing";
+/// A backup holds every balance and memo.
+const DIRECTORY_MODE: u32 = 0o750;
+
+/// An increment that is being written.
+pub struct Writer {
+    dir: PathBuf,
+    partial: PathBuf,
+    cluster: Hash,
+    earlier: Option<Backup>,
+    chain: Chain,
+    files: Vec<FileEntry>,
+    chunk: Option<Encoder>,
+    chunk_bytes: usize,
+    _lock: File,
+}
+
+impl Writer {
+    /// Opens or creates the backup of a cluster.
+    ///
+    /// # Errors
+    /// `Refused` if the directory is in use, or holds anything but this cluster's backup; those of [`Backup::open`].
+    pub fn open(dir: &Path, cluster: Hash, chunk_bytes: usize) -> Result<Self, Error> {
+        let refused = |code, why: String| Err(Error::Refused { code, message: format!("{} {why}", dir.display()) });
+        if dir.exists() && !dir.is_dir() {
+            return refused("not_a_backup", "is not a directory".to_owned());
+        }
+        create_dir(dir)?;
+        let lock = File::open(dir).map_err(Error::io("open", dir))?;
+        // Some network file systems cannot lock a directory. That is no reason to go without a backup.
+        if let Err(TryLockError::WouldBlock) = lock.try_lock() {
+            return refused("backup_running", "is being written by another backup".to_owned());
+        }
+        let earlier = Backup::find(dir)?;
+        let is_foreign = |name: &&String| !name.starts_with('.') && ![PARTIAL, "lost+found"].contains(&name.as_str());
+        match earlier.as_ref().map(|earlier| earlier.last().manifest.cluster) {
+            Some(other) if other != cluster => {
+                let (other, this) = (origin(&other), origin(&cluster));
+                return refused("other_cluster", format!("holds a backup of {other}, but this cluster is {this}"));
+            }
+            Some(_) => {}
+            None => {
+                if let Some(name) = list(dir)?.iter().find(is_foreign) {
+                    return refused("not_a_backup", format!("is neither empty nor a backup: it contains {name:?}"));
+                }
+            }
+        }
+        let (dir, partial) = (dir.to_owned(), dir.join(PARTIAL));
+        let chain = Chain::after(earlier.as_ref().map(|earlier| earlier.last().tip()));
+        Ok(Self { dir, partial, cluster, earlier, chain, files: Vec::new(), chunk: None, chunk_bytes, _lock: lock })
+    }
+
+    /// The newest complete increment.
+    pub fn previous(&self) -> Option<&Increment> {
+        self.earlier.as_ref().map(Backup::last)
+    }
+
+    /// The last block so far.
+    pub fn tip(&self) -> Option<Tip> {
+        self.chain.tip
+    }
+
+    /// Starts over from the previous increment, and takes up the intact chunks of an interrupted run that end at or below
+    /// `height_max`. `None` takes up none. `progress` hears the height reached.
+    ///
+    /// # Errors
+    /// `Io`.
+    pub fn resume(&mut self, height_max: Option<u64>, mut progress: impl FnMut(u64)) -> Result<(), Error> {
+        (self.chain, self.files, self.chunk) = (Chain::after(self.previous().map(Increment::tip)), Vec::new(), None);
+        let is_leftover =
+            |name: &str| chunk::span(name).is_some() || [TEMPORARY, KEYS, CHECKPOINT, MANIFEST].contains(&name);
+        let names = if self.partial.exists() { list(&self.partial)? } else { Vec::new() };
+        if let Some(name) = names.iter().find(|name| !is_leftover(name)) {
+            let message = format!("{} contains {name:?}, which no backup has written", self.partial.display());
+            return Err(Error::Refused { code: "not_a_backup", message });
+        }
+        for name in names {
+            let (path, next) = (self.partial.join(&name), self.chain.next_height());
+            let span = chunk::span(&name).filter(|span| *span.start() == next && Some(*span.end()) <= height_max);
+            if let Some(span) = span {
+                let (content, mut chain) = (manifest::read(&path)?, self.chain.clone());
+                let push = |block, _| chain.push(&block).map_err(|violation| Error::corrupt(&path, violation));
+                if chunk::decode(&path, &content, push).is_ok() && chain.next_height() == span.end() + 1 {
+                    self.chain = chain;
+                    self.files.push(FileEntry::of(name, &content));
+                    progress(*span.end());
+                    continue;
+                }
+            }
+            fs::remove_file(&path).map_err(Error::io("remove", &path))?;
+        }
+        Ok(())
+    }
+
+    /// Adds the next block.
+    ///
+    /// # Errors
+    /// `Diverged`, `Io`.
+    pub fn push(&mut self, block: &Block) -> Result<(), Error> {
+        let height = block.header.height;
+        let pushed = self.chain.push(block);
+        pushed.map_err(|violation| {
+            Error::Diverged(format!("block {height} does not continue the backup: {violation}"))
+        })?;
+        let chunk = self.chunk.get_or_insert_with(|| Encoder::new(height));
+        chunk.push(&block.encode());
+        if chunk.bytes >= self.chunk_bytes { self.finish_chunk() } else { Ok(()) }
+    }
+
+    /// Whether a block of this increment changed the membership, so that the previous keys file is out of date.
+    pub fn members_changed(&self) -> bool {
+        self.chain.members_changed
+    }
+
+    /// The keys of the first voters under the cluster's identity.
+    ///
+    /// # Errors
+    /// `Diverged` if the blocks so far do not give that identity; those of [`Increment::keys`].
+    pub fn first_keys(&self) -> Result<Keys, Error> {
+        let keys = match self.previous() {
+            Some(previous) => Keys::new(previous.keys()?.voters_of(0).to_vec()).ok(),
+            None => self.chain.first_keys().and_then(Result::ok),
+        };
+        let keys = keys.filter(|keys| keys.cluster_id() == self.cluster);
+        keys.ok_or_else(|| Error::Diverged(format!("the blocks are not those of {}", origin(&self.cluster))))
+    }
+
+    /// Completes the increment. Once this returns, it is durable.
+    ///
+    /// # Errors
+    /// `Io`.
+    ///
+    /// # Panics
+    /// If the backup has no block.
+    pub fn finish(
+        mut self,
+        keys: &Keys,
+        checkpoint: Option<&Checkpoint>,
+        local: bool,
+        created_ms: u64,
+    ) -> Result<Increment, Error> {
+        self.finish_chunk()?;
+        self.add(KEYS.to_owned(), keys.to_string().as_bytes())?;
+        if let Some(checkpoint) = checkpoint {
+            self.add(CHECKPOINT.to_owned(), checkpoint.to_string().as_bytes())?;
+        }
+        let Tip { height, hash: head } = self.chain.tip.expect("a backup has a block");
+        let previous = self.previous().map_or(Hash::ZERO, |previous| previous.checksum);
+        let files = std::mem::take(&mut self.files);
+        let manifest = Manifest { cluster: self.cluster, previous, created_ms, local, height, head, files };
+        self.write(MANIFEST, manifest.encode().as_bytes())?;
+        sync_dir(&self.partial)?;
+        let (manifest, checksum) = Manifest::read(&self.partial.join(MANIFEST))?;
+        let dir = self.dir.join(increment_name(self.earlier.map_or(0, |earlier| earlier.increments().len()) + 1));
+        fs::rename(&self.partial, &dir).map_err(Error::io("create", &dir))?;
+        sync_dir(&self.dir)?;
+        Ok(Increment { dir, manifest, checksum })
+    }
+
+    fn finish_chunk(&mut self) -> Result<(), Error> {
+        let Some((name, content)) = self.chunk.take().map(Encoder::finish) else { return Ok(()) };
+        self.add(name, &content)
+    }
+
+    fn add(&mut self, name: String, content: &[u8]) -> Result<(), Error> {
+        self.write(&name, content)?;
+        self.files.push(FileEntry::of(name, content));
+        Ok(())
+    }
+
+    fn write(&self, name: &str, content: &[u8]) -> Result<(), Error> {
+        create_dir(&self.partial)?;
+        let (temporary, path) = (self.partial.join(TEMPORARY), self.partial.join(name));
+        let written = File::create(&temporary).and_then(|mut file| {
+            file.write_all(content)?;
+            file.sync_all()?;
+            fs::rename(&temporary, &path)
+        });
+        if written.is_err() {
+            // Gives a full disk its last bytes back.
+            let _ = fs::remove_file(&temporary);
+        }
+        written.map_err(Error::io("write", &path))
+    }
+}
+
+/// Creates a directory and its parents durably.
+fn create_dir(dir: &Path) -> Result<(), Error> {
+    if dir.is_dir() {
+        return Ok(());
+    }
+    let parent = dir.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    if parent != dir && !parent.exists() {
+        create_dir(parent)?;
+    }
+    match DirBuilder::new().mode(DIRECTORY_MODE).create(dir) {
+        Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(Error::io("create", dir)(error)),
+        _ => sync_dir(parent),
+    }
+}
+
+fn sync_dir(dir: &Path) -> Result<(), Error> {
+    File::open(dir).and_then(|dir| dir.sync_all()).map_err(Error::io("sync", dir))
+}
