@@ -7,9 +7,9 @@ use clap::{Command, CommandFactory, FromArgMatches, Parser, Subcommand};
 use crate::context::{Context, Options};
 use crate::failure::Failure;
 use crate::verbs::{
-    accounts, asset, balance, blocks, checkpoint, consistency, debug, diff, doctor, export, faults, find, get, history,
-    import, keys, lead, linked, member, pending, queue, receipt, reverse, show, statement, status, transfer, upgrade,
-    verify, verify_consistency, verify_receipt, watch, witness, writes,
+    accounts, asset, backup, balance, blocks, checkpoint, consistency, debug, diff, doctor, export, faults, find, get,
+    history, import, keys, lead, linked, member, pending, queue, receipt, restore, reverse, show, statement, status,
+    transfer, upgrade, verify, verify_consistency, verify_receipt, watch, witness, writes,
 };
 use crate::{bench, demo, dev};
 
@@ -142,6 +142,10 @@ pub enum Verb {
     Verify(verify::VerifyArgs),
     /// Find the block and account where two nodes diverge
     Diff(diff::DiffArgs),
+    /// Back up the ledger incrementally, or verify a backup
+    Backup(backup::BackupArgs),
+    /// Create a node's data directory from a backup
+    Restore(restore::RestoreArgs),
     /// Create a node's data directory from a full export
     Import(import::ImportArgs),
 
@@ -245,6 +249,8 @@ async fn run(context: &mut Context, verb: Verb) -> Result<(), Failure> {
         Verb::Debug { action } => debug::run(context, action).await,
         Verb::Verify(args) => verify::run(context, args).await,
         Verb::Diff(args) => diff::run(context, args).await,
+        Verb::Backup(args) => backup::run(context, args).await,
+        Verb::Restore(args) => restore::run(context, args),
         Verb::Import(args) => import::run(context, args),
         Verb::Keys(args) => keys::run(context, args).await,
         Verb::Checkpoint(args) => checkpoint::run(context, args).await,

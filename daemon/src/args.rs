@@ -73,6 +73,23 @@ pub struct Args {
     #[arg(long, value_name = "FILE", groups = ["action", "printing"])]
     pub import: Option<PathBuf>,
 
+    /// Create the data directory from a backup, as the only member of a cluster with a new identity, and exit.
+    /// `bankctl restore` runs this.
+    #[arg(long, value_name = "DIR", groups = ["action", "printing"])]
+    pub restore: Option<PathBuf>,
+
+    /// Restore only up to this block.
+    #[arg(long, value_name = "HEIGHT", requires = "restore")]
+    pub to_height: Option<u64>,
+
+    /// Restore only the blocks made up to this Unix time in milliseconds.
+    #[arg(long, value_name = "TIME", requires = "restore", conflicts_with = "to_height")]
+    pub to_time_ms: Option<u64>,
+
+    /// Restore only if this keys file vouches for the backup.
+    #[arg(long, value_name = "FILE", requires = "restore")]
+    pub keys: Option<PathBuf>,
+
     /// After permanent quorum loss, force a new cluster with a new identity and this stopped node as its only member, and
     /// exit. Read the procedure first (runbook.md, Quorum loss).
     #[arg(long, group = "action")]
@@ -82,7 +99,7 @@ pub struct Args {
     #[arg(long, value_name = "DIR", group = "action")]
     pub dump: Option<PathBuf>,
 
-    /// Output format of `--verify` and `--import`.
+    /// Output format of the actions that report a result, such as `--verify`.
     #[arg(short, long, value_enum, value_name = "FORMAT", default_value = "table", requires = "printing")]
     pub output: Output,
 }

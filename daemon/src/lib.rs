@@ -17,6 +17,7 @@ pub mod loading;
 pub mod marker;
 pub mod progress;
 pub mod refound;
+pub mod restore;
 pub mod runtime;
 pub mod server;
 pub mod signer;

@@ -7,7 +7,7 @@
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use raftbank_ledger::{Block, Hash, MemberChange, Operation, Request, RequestId, State};
+use raftbank_ledger::{Block, Hash, MemberChange, Operation, Outcome, Request, RequestId, State};
 use raftbank_service::Failure;
 use raftbank_store::{Expected, Reader, SledStore, Store};
 
@@ -74,24 +74,35 @@ fn fill(config: &Config, bank: &Bank, new: &Path) -> Result<(State, Hash), Failu
     let identity = Hash(folder::seed()?);
     // The term of the block before: no leader has made this one.
     let term = writer.state().tip().term;
-    force(&mut writer, config, term, MemberChange::Refound { number, identity })?;
+    force(&mut writer, config, term, vec![MemberChange::Refound { number, identity }])?;
     let state = writer.finish(number)?;
     folder::copy_origin(dir, new)?;
     old_store.close().map_err(of_store)?;
     Ok((state, identity))
 }
 
-/// Appends a block with a membership change that no quorum has agreed to.
-pub(crate) fn force(writer: &mut ChainWriter, config: &Config, term: u64, change: MemberChange) -> Result<(), Failure> {
-    if let Err(refusal) = writer.state().members().with(&change) {
-        let (kind, node) = (change.kind(), &config.node.id);
-        return Err(Failure::Usage(format!("the ledger refuses `member {kind}` for {node}: {}", refusal.code())));
-    }
-    let id = RequestId::parse(&format!("refound-{:016x}", folder::random()?)).expect("letters, digits and a hyphen");
-    let request = Request::new(id, Operation::Member(change)).expect("within its bounds");
+/// Appends a block of membership changes that no quorum has agreed to.
+pub(crate) fn force(
+    writer: &mut ChainWriter,
+    config: &Config,
+    term: u64,
+    changes: Vec<MemberChange>,
+) -> Result<(), Failure> {
+    let request = |change| {
+        let id =
+            RequestId::parse(&format!("refound-{:016x}", folder::random()?)).expect("letters, digits and a hyphen");
+        Ok(Request::new(id, Operation::Member(change)).expect("within its bounds"))
+    };
+    let requests = changes.into_iter().map(request).collect::<Result<_, Failure>>()?;
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let now_ms = u64::try_from(now.as_millis()).unwrap_or(u64::MAX);
-    writer.execute(vec![request], now_ms, term, config.node.id.clone()).map(drop)
+    let block = writer.execute(requests, now_ms, term, config.node.id.clone())?;
+    match block.entries.iter().find(|entry| entry.outcome != Outcome::Committed) {
+        Some(entry) => {
+            Err(Failure::Usage(format!("{} cannot become the only member: {}", config.node.id, entry.outcome.code())))
+        }
+        None => Ok(()),
+    }
 }
 
 #[cfg(test)]

@@ -28,6 +28,7 @@ use crate::config::Config;
 use crate::folder::of_store;
 use crate::genesis::Bank;
 use crate::loading::Loading;
+use crate::restore::{self, Cut};
 use crate::runtime::clients::{Clients, LISTS_MAX, READS_MAX, REPLAYS_MAX, VERIFICATIONS_MAX, Ways};
 use crate::runtime::diagnosis::{Around, LOOKS_MAX};
 use crate::runtime::disk::Disk;
@@ -61,6 +62,14 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     let config = Config::load(&args.config)?;
     if args.new_key {
         println!("{}", signer::line(&config.node.id, &signer::renew(&config.node.key)?));
+        return Ok(0);
+    }
+    if let Some(backup) = &args.restore {
+        let cut = args.to_height.map(Cut::Height).or(args.to_time_ms.map(Cut::Time));
+        let restored = restore::restore(&config, backup, cut, args.keys.as_deref());
+        let restored = restored.map_err(|failure| failure.at("node.data_dir", &config.node.data_dir))?;
+        hand_over(&config)?;
+        println!("{}", restored.report(&config, args.output));
         return Ok(0);
     }
     let keys = signer::load(&config.node.key)?;

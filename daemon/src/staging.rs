@@ -3,6 +3,7 @@
 
 use std::fs::{self, File};
 use std::io::ErrorKind;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use raftbank_service::Failure;
@@ -18,6 +19,14 @@ pub fn create<T>(dir: &Path, suffix: &str, fill: impl FnOnce(&Path) -> Result<T,
     if !SledStore::is_vacant(dir).map_err(of_store)? {
         return Err(Failure::Usage(format!(
             "{} already exists, and a data directory is never overwritten: move it aside or change node.data_dir",
+            dir.display()
+        )));
+    }
+    let device = |path: &Path| fs::metadata(path).map(|metadata| metadata.dev()).ok();
+    if dir.is_symlink() || device(dir) != device(&dir.join("..")) {
+        return Err(Failure::Usage(format!(
+            "{} is a mount point or a symbolic link, which cannot be replaced: set node.data_dir to a directory \
+             inside it",
             dir.display()
         )));
     }

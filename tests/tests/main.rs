@@ -4,6 +4,7 @@ mod accounting;
 mod aging;
 mod answers;
 mod asking;
+mod backup;
 mod bad_input;
 mod bench;
 mod bundle;

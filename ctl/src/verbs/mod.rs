@@ -3,6 +3,7 @@
 
 pub mod accounts;
 pub mod asset;
+pub mod backup;
 pub mod balance;
 pub mod batch;
 pub mod blocks;
@@ -26,6 +27,7 @@ pub mod postings;
 pub mod queue;
 pub mod raftbankd;
 pub mod receipt;
+pub mod restore;
 pub mod reverse;
 pub mod show;
 pub mod statement;

@@ -7,7 +7,7 @@ use raftbank_api::{Finding, MemberPart, RelayConnection, StatusReply, StorageRep
 use raftbank_client::bodies::{StatusBody, StorageBody};
 use serde_json::{Value, json};
 
-use super::doctor::{bytes, level, scrub};
+use super::doctor::{backup, bytes, level, scrub};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::local::absent;
@@ -75,6 +75,7 @@ fn as_text(status: &StatusReply, storage: Option<&StorageReply>, out: Out) -> St
     if let Some(storage) = storage {
         lines.push(format!("storage  log {}, index {}", bytes(storage.log_bytes), bytes(storage.index_bytes)));
         lines.push(format!("scrub    {}", scrub::describe(storage, scrub::now_ms())));
+        lines.push(format!("backup   {}", backup::describe(storage, scrub::now_ms())));
     }
     if status.pending > 0 {
         lines.push(format!("pending  {} requests", status.pending));

@@ -16,6 +16,7 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use super::Report;
 use super::background::{self, Caller};
 use super::direct::{self, Answer, failed};
+use super::last_backup;
 use super::rights::Rights;
 use super::scrub::Scrubber;
 use raftbank_node::{Event, Node};
@@ -160,9 +161,15 @@ impl Clients {
                 });
                 return None;
             }
-            NodeRequest::Storage => {
+            NodeRequest::Storage | NodeRequest::RecordBackup { .. } => {
                 let scrubber = self.scrubber.clone();
                 self.spawn(&self.pages, responder, false, move |_| {
+                    if let NodeRequest::RecordBackup { height } = request
+                        && let Err(error) = last_backup::write(scrubber.data_dir(), height)
+                    {
+                        return Ok(failed(FailKind::Internal, "disk", format!("cannot record the backup: {error}")))
+                            .into();
+                    }
                     let unreadable = |error: StoreError| failed(FailKind::Internal, "disk", error.to_string());
                     Ok(scrubber.status().map_or_else(unreadable, NodeReply::Storage)).into()
                 });

@@ -9,6 +9,7 @@ pub mod clients;
 pub mod diagnosis;
 pub mod direct;
 pub mod disk;
+mod last_backup;
 pub mod lookups;
 pub mod miner;
 pub mod notices;

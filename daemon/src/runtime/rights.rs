@@ -82,6 +82,7 @@ fn reserved(request: &NodeRequest) -> Option<String> {
         | NodeRequest::History { .. }
         | NodeRequest::Refunds { .. }
         | NodeRequest::Storage
+        | NodeRequest::RecordBackup { .. }
         | NodeRequest::Returned { .. }
         | NodeRequest::Expired { .. }
         | NodeRequest::Upgrade => None,

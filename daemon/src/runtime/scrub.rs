@@ -21,6 +21,7 @@ const RECHECK_EVERY: Duration = Duration::from_secs(60);
 #[derive(Clone)]
 pub struct Scrubber {
     reader: SledReader,
+    data_dir: PathBuf,
     status: Arc<Mutex<StorageReply>>,
     _stop: Sender<()>,
 }
@@ -56,7 +57,12 @@ impl Scrubber {
                 let _ = reports.blocking_send(Report::ReadFailed(error));
             }
         })?;
-        Ok(Self { reader, status, _stop })
+        Ok(Self { reader, data_dir: data_dir.to_owned(), status, _stop })
+    }
+
+    /// The directory that is scrubbed.
+    pub fn data_dir(&self) -> &Path {
+        &self.data_dir
     }
 
     /// What the data directory holds. Reads the disk.
@@ -68,6 +74,7 @@ impl Scrubber {
             segments: index.segments,
             index_bytes: index.bytes,
             snapshot_height: index.snapshot,
+            last_backup: super::last_backup::read(&self.data_dir),
             ..lock(&self.status).clone()
         })
     }

@@ -167,7 +167,9 @@ impl Samples {
             self.set(name, help, &labels, value as f64);
         }
         let finished_ms = storage.last_scrub.map_or(0, |last| last.finished_ms);
+        let backup_ms = storage.last_backup.map_or(0, |last| last.finished_ms);
         for (name, help, time_ms) in [
+            ("node_backup_timestamp_seconds", "End of the last backup through this node in Unix time, or 0", backup_ms),
             ("node_scrub_timestamp_seconds", "End of the last complete scrub in Unix time, or 0", finished_ms),
             ("node_scrub_interval_seconds", "Configured time between two scrubs", storage.scrub_interval_ms),
         ] {
@@ -239,7 +241,7 @@ mod tests {
 
     use prometheus_client::encoding::text::encode;
     use raftbank_client::api::{
-        Dropped, Finding, FolderFigures, MemberDiagnosis, MemberStatus, NodeRole, Refused, RelayConnection,
+        Dropped, Finding, FolderFigures, LastBackup, MemberDiagnosis, MemberStatus, NodeRole, Refused, RelayConnection,
         RelayCounters, Scrub, SyncFigures,
     };
 
@@ -318,7 +320,8 @@ mod tests {
         samples.cluster(&status(), Some([0xcd; 32]));
         let last_scrub = Some(Scrub { finished_ms: 7_500, bytes: 1, corrupt_snapshots: 0 });
         let storage = StorageReply { log_bytes: 8, index_bytes: 9, scrub_interval_ms: 60_000, ..Default::default() };
-        samples.storage("n1", &StorageReply { last_scrub, ..storage });
+        let last_backup = Some(LastBackup { finished_ms: 9_500, height: 1 });
+        samples.storage("n1", &StorageReply { last_scrub, last_backup, ..storage });
         samples.storage("n2", &StorageReply { scrubbing_bytes: Some(0), ..storage });
         samples.relay("r", &relay);
         let mut text = String::new();
@@ -372,6 +375,8 @@ mod tests {
         for line in [
             "raftbank_node_log_bytes{node=\"n1\"} 8.0",
             "raftbank_node_index_bytes{node=\"n1\"} 9.0",
+            "raftbank_node_backup_timestamp_seconds{node=\"n1\"} 9.5",
+            "raftbank_node_backup_timestamp_seconds{node=\"n2\"} 0.0",
             "raftbank_node_scrub_interval_seconds{node=\"n1\"} 60.0",
             "raftbank_node_scrub_timestamp_seconds{node=\"n1\"} 7.5",
             "raftbank_node_scrub_running{node=\"n1\"} 0.0",

@@ -260,6 +260,11 @@ pub enum NodeRequest {
     },
     /// What the data directory holds, and the last scrub. Response: `Storage`.
     Storage,
+    /// Note that a backup signed by a quorum has just finished, for monitoring. Response: `Storage`.
+    RecordBackup {
+        /// The height of the backup's last block.
+        height: u64,
+    },
 }
 
 impl Question for NodeRequest {
@@ -319,7 +324,8 @@ impl Question for NodeRequest {
             | Self::AccountPage { .. }
             | Self::History { .. }
             | Self::Refunds { .. }
-            | Self::Storage => 2,
+            | Self::Storage
+            | Self::RecordBackup { .. } => 2,
         }
     }
 

@@ -21,6 +21,17 @@ pub struct StorageReply {
     pub scrub_interval_ms: u64,
     /// Bytes read so far by the scrub that is running.
     pub scrubbing_bytes: Option<u64>,
+    /// The last backup that was taken through this node and signed by a quorum.
+    pub last_backup: Option<LastBackup>,
+}
+
+/// A finished backup.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LastBackup {
+    /// When it ended, in Unix milliseconds.
+    pub finished_ms: u64,
+    /// The height of its last block.
+    pub height: u64,
 }
 
 /// A complete pass over all sealed files.

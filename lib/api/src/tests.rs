@@ -567,8 +567,13 @@ fn storage() {
         scrub_interval_ms: 8,
         ..Default::default()
     };
-    check(NodeReply::Storage(fresh.clone()), sizes().byte(0).byte(0).long(8).byte(0));
+    check(NodeReply::Storage(fresh.clone()), sizes().byte(0).byte(0).long(8).byte(0).byte(0));
     let last_scrub = Some(Scrub { finished_ms: 6, bytes: 7, corrupt_snapshots: 10 });
-    let full = StorageReply { snapshot_height: Some(5), last_scrub, scrubbing_bytes: Some(9), ..fresh };
-    check(NodeReply::Storage(full), sizes().byte(1).long(5).byte(1).long(6).long(7).long(10).long(8).byte(1).long(9));
+    let last_backup = Some(LastBackup { finished_ms: 11, height: 12 });
+    let full = StorageReply { snapshot_height: Some(5), last_scrub, last_backup, scrubbing_bytes: Some(9), ..fresh };
+    check(
+        NodeReply::Storage(full),
+        sizes().byte(1).long(5).byte(1).long(6).long(7).long(10).long(8).byte(1).long(9).byte(1).long(11).long(12),
+    );
+    check(NodeRequest::RecordBackup { height: 3 }, Golden::variant(37).long(3));
 }

@@ -29,7 +29,7 @@ pub use chain::{BlockBody, EntryBody, HeldBody, LegBody, OperationBody, RequestB
 pub use cluster::{FindingBody, MemberBody, MembersBody, ReachBody, RelayBody, StatusBody};
 pub use payments::{HistoryBody, HoldBody, HoldsBody, PaymentBody, PaymentsBody, PostingBody, StatementBody};
 pub use proofs::{BalanceProofBody, CheckpointBody, KeyBody, KeysBody, ReceiptBody};
-pub use storage::{ScrubBody, StorageBody};
+pub use storage::{BackupBody, ScrubBody, StorageBody};
 
 pub use crate::text::cell;
 

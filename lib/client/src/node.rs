@@ -100,6 +100,14 @@ impl NodeClient {
         answer!(self.ask(NodeRequest::Storage).await?, NodeReply::Storage(storage) => storage)
     }
 
+    /// Tells the node that a backup up to this height has finished, for `doctor` and the metrics.
+    ///
+    /// # Errors
+    /// As [`NodeClient::storage`].
+    pub async fn record_backup(&self, height: u64) -> Result<(), ApiError> {
+        answer!(self.ask(NodeRequest::RecordBackup { height }).await?, NodeReply::Storage(_) => ())
+    }
+
     /// What happens at the node, from now on.
     pub async fn watch(&self, interest: Interest) -> Result<Events, ApiError> {
         Ok(Events(self.stream(NodeRequest::Watch(interest)).await?))

@@ -99,6 +99,11 @@ impl Members {
         self.version
     }
 
+    /// The number that the next new member gets.
+    pub fn next_number(&self) -> MemberNumber {
+        self.next
+    }
+
     /// All members in the order of their numbers.
     pub fn iter(&self) -> impl Iterator<Item = (MemberNumber, &Member)> {
         self.all.iter().map(|(number, member)| (*number, member))

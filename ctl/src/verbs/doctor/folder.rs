@@ -17,8 +17,21 @@ const REASON_BYTES_MAX: u64 = 1_000;
 /// The user of the packaged unit.
 const USER: &str = "raftbank";
 /// The files and directories that a node writes to.
-const FILES: [&str; 11] =
-    ["meta", "mark", "join", "sled", "sled/db", "sled.previous", "ranges", "index", "scratch", "scrub", "corrupt"];
+const FILES: [&str; 13] = [
+    "meta",
+    "mark",
+    "join",
+    "sled",
+    "sled/db",
+    "sled.previous",
+    "ranges",
+    "index",
+    "scratch",
+    "scrub",
+    "corrupt",
+    "block0",
+    "backup",
+];
 
 /// Looks at folder and socket.
 pub fn check(view: &View) -> Vec<Finding> {

@@ -3,6 +3,7 @@
 //! Each subject is a file of its own. All of them run at the same time, none longer than the timeout; what this user may
 //! not see is a note, not a failure. Nothing is changed.
 
+pub mod backup;
 mod clock;
 mod cluster;
 mod config;
@@ -68,7 +69,8 @@ pub async fn examine(view: Arc<View>) -> Vec<Finding> {
     );
     let cluster = cluster::check(&view, cluster_id.as_deref());
     let scrub = Vec::from_iter(scrub::check(&view, scrub::now_ms()));
-    [config, scrub, folder, disk, clock, relay, cluster, units].concat()
+    let backup = Vec::from_iter(backup::check(&view, scrub::now_ms()));
+    [config, scrub, backup, folder, disk, clock, relay, cluster, units].concat()
 }
 
 /// What there is to say of files; that their disk hangs, if it does.

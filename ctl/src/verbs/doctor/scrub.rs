@@ -40,17 +40,22 @@ pub fn describe(storage: &StorageReply, now_ms: u64) -> String {
     let last = storage.last_scrub.map_or_else(
         || "not finished yet".to_owned(),
         |last| {
-            let age = match now_ms.saturating_sub(last.finished_ms) / 1_000 {
-                seconds @ 0..120 => format!("{seconds} s"),
-                seconds @ 120..7_200 => format!("{} min", seconds / 60),
-                seconds => format!("{} h", seconds / 3_600),
-            };
+            let age = age(last.finished_ms, now_ms);
             format!("finished {age} ago, {} read, {}", bytes(last.bytes), last.verdict())
         },
     );
     match storage.scrubbing_bytes {
         Some(read) => format!("{last}; running now, {} read so far", bytes(read)),
         None => last,
+    }
+}
+
+/// The time since a moment, as in `3 h`.
+pub fn age(then_ms: u64, now_ms: u64) -> String {
+    match now_ms.saturating_sub(then_ms) / 1_000 {
+        seconds @ 0..120 => format!("{seconds} s"),
+        seconds @ 120..7_200 => format!("{} min", seconds / 60),
+        seconds => format!("{} h", seconds / 3_600),
     }
 }
 

@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raftbank_api::{
-    ApiError, Diagnosis, FailKind, Finding, Level, MemberDiagnosis, RelayDiagnosis, RelayStatusReply, Scrub,
-    StorageReply, UNSUPPORTED,
+    ApiError, Diagnosis, FailKind, Finding, LastBackup, Level, MemberDiagnosis, RelayDiagnosis, RelayStatusReply,
+    Scrub, StorageReply, UNSUPPORTED,
 };
 
-use super::{View, as_json, as_text, clock, cluster, examine, folder, scrub};
+use super::{View, as_json, as_text, backup, clock, cluster, examine, folder, scrub};
 use crate::args::Format;
 use crate::local::absent::Why;
 use crate::local::files::{GenesisFile, NodeFile};
@@ -201,4 +201,17 @@ fn a_scrub_is_overdue_after_two_intervals_and_an_hour() {
 
     assert_eq!(check(Err(ApiError::new(FailKind::Usage, UNSUPPORTED, "too old")), 0), None);
     assert_eq!(check(Err(ApiError::new(FailKind::Internal, "disk", "EIO")), 0).unwrap().level, Level::Note);
+}
+
+#[test]
+fn a_backup_is_overdue_after_26_hours() {
+    const NOW_MS: u64 = 100 * 3_600_000;
+    let check = |age_ms: Option<u64>| {
+        let last_backup = age_ms.map(|age_ms| LastBackup { finished_ms: NOW_MS - age_ms, height: 7 });
+        let storage = Some(Ok(StorageReply { last_backup, ..StorageReply::default() }));
+        backup::check(&View { storage, ..view(Path::new("/nowhere")) }, NOW_MS).unwrap()
+    };
+    let levels = [None, Some(26 * 3_600_000), Some(26 * 3_600_000 + 1)].map(|age_ms| check(age_ms).level);
+    assert_eq!(levels, [Level::Note, Level::Ok, Level::Warning]);
+    assert_eq!(check(Some(180_000)).message, "the last backup finished 3 min ago, up to block 7");
 }

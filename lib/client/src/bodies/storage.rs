@@ -1,6 +1,6 @@
 //! A node's log, index and scrub.
 
-use raftbank_api::{Scrub, StorageReply};
+use raftbank_api::{LastBackup, Scrub, StorageReply};
 
 bodies! {
     /// What a node's data directory holds.
@@ -21,6 +21,16 @@ bodies! {
         scrub_interval_ms: u64,
         /// Bytes read so far, while a scrub is running.
         scrubbing_bytes: Option<u64>,
+        /// The last backup through this node that a quorum signed, if there was one.
+        last_backup: Option<BackupBody>,
+    }
+
+    /// A finished backup.
+    struct BackupBody {
+        /// When it ended, in Unix milliseconds.
+        finished_ms: u64,
+        /// Height of its last block.
+        height: u64,
     }
 
     /// A complete scrub.
@@ -49,6 +59,9 @@ impl From<&StorageReply> for StorageBody {
             }),
             scrub_interval_ms: storage.scrub_interval_ms,
             scrubbing_bytes: storage.scrubbing_bytes,
+            last_backup: storage
+                .last_backup
+                .map(|LastBackup { finished_ms, height }| BackupBody { finished_ms, height }),
         }
     }
 }

@@ -6,10 +6,10 @@ use proptest::prelude::*;
 
 use raftbank_api::{
     AccountsReply, ApiError, BalanceAfter, BalanceReply, FailKind, HeldReply, HeldRow, HistoryReply, HistoryWindow,
-    Interest, KeysReply, LinkCommand, LinkCut, LinkReply, MemberPart, MemberStatus, MovedReply, MovementRow, NodeReply,
-    NodeRequest, NodeRole, PartitionCommand, PartitionReply, QueuePlace, QueueReply, QueueRow, RelayCounters,
-    RelayDiagnosis, RelayMember, RelayReply, RelayRequest, RelayStatusReply, Scrub, StatusReply, StorageReply,
-    ValueReply, VerifiedReply, WatchEvent, When, WriteOutcome, Written,
+    Interest, KeysReply, LastBackup, LinkCommand, LinkCut, LinkReply, MemberPart, MemberStatus, MovedReply,
+    MovementRow, NodeReply, NodeRequest, NodeRole, PartitionCommand, PartitionReply, QueuePlace, QueueReply, QueueRow,
+    RelayCounters, RelayDiagnosis, RelayMember, RelayReply, RelayRequest, RelayStatusReply, Scrub, StatusReply,
+    StorageReply, ValueReply, VerifiedReply, WatchEvent, When, WriteOutcome, Written,
 };
 
 mod health;
@@ -57,11 +57,12 @@ fn storage() -> impl Strategy<Value = StorageReply> {
         bytes,
         corrupt_snapshots,
     });
-    (any::<[u64; 5]>(), any::<[Option<u64>; 2]>(), option::of(scrub)).prop_map(
+    (any::<[u64; 5]>(), any::<[Option<u64>; 2]>(), option::of(scrub), any::<Option<[u64; 2]>>()).prop_map(
         |(
             [ranges, log_bytes, segments, index_bytes, scrub_interval_ms],
             [snapshot_height, scrubbing_bytes],
             last_scrub,
+            backup,
         )| {
             StorageReply {
                 ranges,
@@ -72,6 +73,7 @@ fn storage() -> impl Strategy<Value = StorageReply> {
                 last_scrub,
                 scrub_interval_ms,
                 scrubbing_bytes,
+                last_backup: backup.map(|[finished_ms, height]| LastBackup { finished_ms, height }),
             }
         },
     )
@@ -131,6 +133,7 @@ pub fn request() -> impl Strategy<Value = NodeRequest> {
             .prop_map(|(account, from, to, window)| NodeRequest::History { account, from, to, window }),
         text().prop_map(|payment| NodeRequest::Refunds { payment }),
         Just(NodeRequest::Storage),
+        any::<u64>().prop_map(|height| NodeRequest::RecordBackup { height }),
     ]
 }
 
