@@ -397,3 +397,12 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 7h59m }
       - { expr: *firing, eval_time: 8h2m, exp_samples: [{ labels: '{alertname="RaftbankScrubOverdue"}', value: 1 }] }
+  # n1 takes no backups. n2 takes its last one after ten hours.
+  - name: RaftbankBackupOverdue
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_node_backup_timestamp_seconds{job="raftbank", node="n1"}', values: "0x2400" }
+      - { series: 'raftbank_node_backup_timestamp_seconds{job="raftbank", node="n2"}', values: "0+60x599 36000x1800" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 37h59m }
+      - { expr: *firing, eval_time: 38h2m, exp_samples: [{ labels: '{alertname="RaftbankBackupOverdue"}', value: 1 }] }

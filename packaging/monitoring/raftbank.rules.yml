@@ -165,6 +165,16 @@ groups:
           description: Corruption in old log ranges and index segments goes unnoticed until they are read.
           runbook: docs/guide/alerts.md#raftbankscruboverdue
 
+      - alert: RaftbankBackupOverdue
+        # A backup through any node will do. The timestamp is 0 on a node that has taken none.
+        expr: time() - max by (job) (raftbank_node_backup_timestamp_seconds) > 26 * 3600
+        for: 2h
+        labels: { severity: warning }
+        annotations:
+          summary: The ledger has not been backed up for over a day
+          description: If all disks were lost now, so would be every payment since the last backup.
+          runbook: docs/guide/alerts.md#raftbankbackupoverdue
+
       - alert: RaftbankSyncsSlow
         expr: |
           raftbank_node_sync_seconds{quantile="0.5"} > 0.05
