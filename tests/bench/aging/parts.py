@@ -16,7 +16,7 @@ from typing import Callable
 
 from bank import figure, say, spread
 
-from . import queries
+from . import backup, queries
 from .cluster import Cluster
 from .load import Loader
 from .results import Json, Results
@@ -233,6 +233,19 @@ def join(bench: Bench) -> None:
             bench.note(node, figures | {"peak_bytes": cluster.peak(node), "first_peak_bytes": cluster.peak()})
 
 
+def backup_and_restore(bench: Bench) -> None:
+    bench.begin()
+    directory, restored = bench.directory / "backup", bench.directory / "restored"
+    for leftover in (directory, restored):
+        shutil.rmtree(leftover, ignore_errors=True)
+    with bench.cluster("hot") as cluster:
+        loader = Loader(cluster, bench.options, "hot")
+        loader.grow(bench.options.hot)
+        figures = backup.take(cluster, directory, bench.options.accounts, BACKGROUND_PAYMENTS_PER_S)
+    figures["restore"] = backup.restore(bench.programs, directory, restored)
+    bench.note("first", figures | {"transfers": loader.transfers})
+
+
 def convert(bench: Bench) -> None:
     bench.begin()
     with bench.cluster(old=True, fresh=True) as old:
@@ -255,6 +268,7 @@ ALL: dict[str, Callable[[Bench], None]] = {
     "batches": batches,
     "hot": hot,
     "join": join,
+    "backup": backup_and_restore,
     "singles": singles,
     "holds": holds,
     "accounts": many_accounts,

@@ -139,6 +139,22 @@ def join(part: Json) -> Iterator[tuple[str, str]]:
         yield label, f"{cost}; {disturbance(stage)}"
 
 
+def backup(part: Json) -> Iterator[tuple[str, str]]:
+    first = part["first"]
+    full, increment, restore, count = first["full"], first["increment"], first["restore"], first["transfers"]
+
+    def rate_of(stage: Json, peak: str) -> str:
+        return f"{round(count / stage['seconds'], -3):,.0f} transfers/s, peak {mib(stage[peak])}"
+
+    cost = f"{rate_of(full, 'client_peak_bytes')}, {full['bytes'] / count:.0f} bytes per transfer"
+    label = f"Backup of {amount(count)} transfers from {first['members']} nodes under load"
+    yield label, f"{cost}; {disturbance(first | full)}"
+    size = f"{increment['bytes'] / 1024:,.0f} KiB"
+    yield "The next increment, with the payments made meanwhile", f"{duration(increment['seconds'])}, {size}"
+    yield "`backup verify`", rate_of(first["verify"], "client_peak_bytes")
+    yield "`restore`", rate_of(restore, "peak_bytes")
+
+
 def convert(part: Json) -> Iterator[tuple[str, str]]:
     first = part["first"]
     disk = f"disk from {mib(first['old_disk_bytes'])} to {mib(first['disk_bytes'])}"
@@ -146,7 +162,7 @@ def convert(part: Json) -> Iterator[tuple[str, str]]:
     yield f"Converting {amount(first['transfers'])} transfers from the older build", f"{cost}; {disk}"
 
 
-OTHERS = {"small": small, "rate": rate, "holds": holds, "accounts": accounts, "join": join, "convert": convert}
+OTHERS = {part.__name__: part for part in (small, rate, holds, accounts, join, backup, convert)}
 
 
 def cell(of: Callable[[Json], str], stage: Json) -> str:
