@@ -15,7 +15,8 @@ folders() {
 format_of() {
   head -c 12 "$1" 2>/dev/null | od -An -v -tu1 -w12 |
     while read -r r a f t b n1 n2 k w x y z; do
-      [ "$r $a $f $t $b $n1 $n2 $k" = "82 65 70 84 66 65 78 75" ] && [ -n "$z" ] || continue
+      [ "$r $a $f $t $b $n1 $n2 $k" = "82 65 70 84 66 65 78 75" ] || continue
+      [ -n "$z" ] || continue
       echo $((((w * 256 + x) * 256 + y) * 256 + z))
     done
 }

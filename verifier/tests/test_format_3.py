@@ -24,7 +24,8 @@ class Recorded(Case):
         verbs = set()
         for path in RELEASE.glob("receipt-*.txt"):
             request = RELEASE / (path.stem.replace("receipt-", "request-") + ".json")
-            said = verify.check_receipt(path.read_bytes(), self.keys, request.read_bytes() if request.exists() else None)
+            given = request.read_bytes() if request.exists() else None
+            said = verify.check_receipt(path.read_bytes(), self.keys, given)
             verbs.add(said.split('"')[1])
         self.assertEqual(verbs, set(verify.FORMAT_3_VERBS))
         self.assertIn('"transfer" pay-1 from alice to bob 40, committed',
@@ -44,7 +45,8 @@ class Recorded(Case):
         self.refused("ends before", check_export, b"".join(lines[:-1]), keys=self.keys, checkpoint=head)
 
     def test_no_altered_bit_passes(self) -> None:
-        for check, name in ((verify.check_receipt, "receipt-post-all.txt"), (verify.check_balance, "balance-alice.txt")):
+        checks = {"receipt-post-all.txt": verify.check_receipt, "balance-alice.txt": verify.check_balance}
+        for name, check in checks.items():
             # The rest is the same in both formats.
             claim, separator, rest = read(name).partition(b"\nblock ")
             for altered in flips(claim):
