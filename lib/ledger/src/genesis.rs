@@ -296,9 +296,9 @@ impl Genesis {
         operations.append(&mut credits);
         for GenesisTransfer { from, to, amount } in &self.transfers {
             let what = format!("transfer from {from} to {to}");
-            let asset = counts
-                .get(from)
-                .ok_or_else(|| GenesisError::refused(&what, "the payer is not an account in the genesis file"))?;
+            let (account, role) = if from.is_world() { (to, "payee") } else { (from, "payer") };
+            let unknown = || GenesisError::refused(&what, format!("the {role} is not an account in the genesis file"));
+            let asset = counts.get(account).ok_or_else(unknown)?;
             let amount = amount.of(*asset, &what)?;
             let operation = Operation::Transfer { from: from.clone(), to: to.clone(), amount, memo: String::new() };
             operations.push((what, operation));

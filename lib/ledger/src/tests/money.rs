@@ -444,3 +444,14 @@ proptest! {
         assert_same(&replay.finish().unwrap(), &state);
     }
 }
+
+#[test]
+fn world_can_pay_in_a_genesis_file() {
+    let from_world = |to| Genesis {
+        transfers: vec![GenesisTransfer { from: account("world"), to: account(to), amount: 7.into() }],
+        ..genesis()
+    };
+    let (state, _) = State::new(&from_world("bob").block().unwrap()).unwrap();
+    assert_eq!([state.balance(&account("bob")), state.balance(&account("world"))], [Some(7), Some(-107)]);
+    assert!(from_world("nobody").block().unwrap_err().to_string().contains("the payee is not an account"));
+}
