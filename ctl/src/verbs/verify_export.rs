@@ -6,7 +6,7 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 
 use raftbank_ledger::{Block, Hash, State, Verifier, Violation};
-use raftbank_proofs::{Export, ExportError, Head, Keys, node_key_name, origin};
+use raftbank_proofs::{Export, ExportError, Head, Keys, ProofError, node_key_name, origin};
 
 use crate::failure::Failure;
 use crate::files;
@@ -48,6 +48,9 @@ pub fn run(path: &Path, against: Option<&Head>, keys: Option<&Keys>) -> Result<R
     report.map_err(|error| match error {
         Unjudged::Io(error) => files::unreadable(path, &error),
         Unjudged::Newer(why) => files::newer(format!("{}: {why}", path.display())),
+        Unjudged::Format3 => {
+            Failure::usage(ProofError::Format3.code(), format!("{}: {}", path.display(), ProofError::Format3))
+        }
     })
 }
 
@@ -55,6 +58,7 @@ pub fn run(path: &Path, against: Option<&Head>, keys: Option<&Keys>) -> Result<R
 enum Unjudged {
     Io(std::io::Error),
     Newer(String),
+    Format3,
 }
 
 /// Executes all of it.
@@ -74,6 +78,7 @@ fn verify(reader: impl BufRead, against: Option<&Head>, keys: Option<&Keys>) -> 
             Err(ExportError::Line { line, error }) if error.is_newer() => {
                 return Err(Unjudged::Newer(format!("line {line}: {error}")));
             }
+            Err(ExportError::Line { error: ProofError::Format3, .. }) => return Err(Unjudged::Format3),
             Err(error @ ExportError::Line { .. }) => Err(error.to_string()),
         };
         if let Err(why) = checked {

@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use raftbank_client::{signer, when};
-use raftbank_ledger::{Entry, Hash, merkle};
+use raftbank_ledger::Entry;
 use raftbank_proofs::{
-    BalanceProof, Checkpoint, Head, Keys, PROOF_BYTES_MAX, ProofError, Receipt, ReceiptRequest, entry_json,
+    BalanceProof, Checkpoint, Head, Keys, PROOF_BYTES_MAX, ProofError, Receipt, ReceiptRequest, entry_json, format3,
 };
 use serde_json::{Value, json};
 
@@ -59,10 +59,21 @@ pub fn keys_needed(keys: Option<&Path>) -> Result<&Path, Failure> {
     })
 }
 
-fn request(path: &Path) -> Result<Entry, Failure> {
+/// A request that is supplied apart from its receipt.
+#[derive(Debug)]
+pub enum Supplied {
+    Current(Entry),
+    Format3(Entry),
+}
+
+fn request(path: &Path) -> Result<Supplied, Failure> {
     let text = files::canonical(path, REQUEST_BYTES_MAX)?;
     let line = text.strip_suffix('\n').unwrap_or(&text);
-    raftbank_proofs::parse_entry(line).map_err(|error| unproven(path, &error))
+    let request = match format3::is_entry(line) {
+        true => format3::parse_entry(line).map(Supplied::Format3),
+        false => raftbank_proofs::parse_entry(line).map(Supplied::Current),
+    };
+    request.map_err(|error| unproven(path, &error))
 }
 
 /// What a file has proven.
@@ -111,7 +122,7 @@ impl Proven {
 }
 
 /// Checks a file of any of the three kinds.
-pub fn check(path: &Path, text: &str, request: Option<&Entry>, keys: &Keys) -> Result<Proven, Failure> {
+pub fn check(path: &Path, text: &str, request: Option<&Supplied>, keys: &Keys) -> Result<Proven, Failure> {
     let first = text.lines().next().unwrap_or_default();
     let fail = |error| match error {
         ProofError::Malformed { .. } => unproven(path, &error)
@@ -123,7 +134,14 @@ pub fn check(path: &Path, text: &str, request: Option<&Entry>, keys: &Keys) -> R
         Some(_) => Err(Failure::usage("bad_argument", "--request applies only to receipts, and this file is not one")),
     };
     if first.starts_with("raftbank receipt") {
-        return receipt(&Receipt::parse(text).map_err(fail)?, path, request, keys);
+        return receipt(text, request, keys).map_err(fail)?.ok_or_else(|| {
+            let message = "this receipt contains only the hash of its request; pass the request with --request FILE";
+            Failure::usage("request_needed", message).hint("bankctl receipt ID --request-out FILE")
+        });
+    }
+    if first.starts_with("raftbank balance") && format3::is_balance(text) {
+        let (proof, signers) = format3::check_balance(text, Some(keys)).map_err(fail)?;
+        return apart(balance(&proof, &signers, keys));
     }
     if first.starts_with("raftbank balance") {
         let proof = BalanceProof::parse(text).map_err(fail)?;
@@ -147,15 +165,37 @@ pub fn check(path: &Path, text: &str, request: Option<&Entry>, keys: &Keys) -> R
     Err(failure.hint(hint))
 }
 
-fn receipt(receipt: &Receipt, path: &Path, request: Option<&Entry>, keys: &Keys) -> Result<Proven, Failure> {
-    if let (ReceiptRequest::Leaf(leaf), None) = (&receipt.request, request) {
-        // All but the request can be checked: a receipt that is no good is told from one that is not complete.
-        leads(receipt, *leaf, keys).map_err(|error| unproven(path, &error))?;
-        let message = "this receipt contains only the hash of its request; pass the request with --request FILE";
-        return Err(Failure::usage("request_needed", message).hint("bankctl receipt ID --request-out FILE"));
+/// `None` if the receipt is valid as far as it goes, but its request was not supplied.
+fn receipt(text: &str, request: Option<&Supplied>, keys: &Keys) -> Result<Option<Proven>, ProofError> {
+    let (receipt, inline) =
+        if format3::is_receipt(text) { format3::parse_receipt(text)? } else { (Receipt::parse(text)?, None) };
+    let inline = inline.map(Supplied::Format3);
+    let current = |request| {
+        let proven = receipt.check(request, Some(keys))?;
+        Ok(Some(proven_request(&receipt, &proven.entry, entry_json, &proven.signers, keys)))
+    };
+    match (request.or(inline.as_ref()), &receipt.request) {
+        (Some(Supplied::Format3(entry)), _) => {
+            let signers = format3::check_request(&receipt, entry, Some(keys))?;
+            Ok(Some(proven_request(&receipt, entry, format3::entry_json, &signers, keys)))
+        }
+        (Some(Supplied::Current(_)), _) if inline.is_some() => {
+            Err(ProofError::NotProven("the receipt is for another request".to_owned()))
+        }
+        (Some(Supplied::Current(entry)), _) => current(Some(entry)),
+        (None, ReceiptRequest::Whole(_)) => current(None),
+        (None, ReceiptRequest::Leaf(leaf)) => receipt.check_leaf(*leaf, Some(keys)).map(|_| None),
     }
-    let proven = receipt.check(request, Some(keys)).map_err(|error| unproven(path, &error))?;
-    let (header, entry) = (&receipt.header, &proven.entry);
+}
+
+fn proven_request(
+    receipt: &Receipt,
+    entry: &Entry,
+    json: fn(&Entry) -> Value,
+    signers: &[&str],
+    keys: &Keys,
+) -> Proven {
+    let header = &receipt.header;
     let sentence = format!(
         "{}\nplace      block {}, request {}, made at {}",
         describe::entry(entry),
@@ -165,19 +205,9 @@ fn receipt(receipt: &Receipt, path: &Path, request: Option<&Entry>, keys: &Keys)
     );
     let fields = json!({
         "kind": "receipt", "height": header.height, "index": receipt.index, "time_ms": header.time_ms,
-        "request": entry_json(entry),
+        "request": json(entry),
     });
-    Ok(Proven::new(sentence, fields, &receipt.log.checkpoint.head, &proven.signers, keys))
-}
-
-/// Whether a receipt leads from its leaf to a checkpoint that counts.
-fn leads(receipt: &Receipt, leaf: Hash, keys: &Keys) -> Result<(), ProofError> {
-    let (index, header) = (receipt.index.into(), &receipt.header);
-    let root = merkle::root_by_inclusion(leaf, index, header.request_count.into(), &receipt.hashes)?;
-    if root != header.transaction_root {
-        return Err(ProofError::NotProven("the request is not in the block".to_owned()));
-    }
-    receipt.log.check(header, Some(keys)).map(drop)
+    Proven::new(sentence, fields, &receipt.log.checkpoint.head, signers, keys)
 }
 
 fn balance(proof: &BalanceProof, signers: &[&str], keys: &Keys) -> Proven {

@@ -68,8 +68,17 @@ impl BalanceProof {
     /// # Errors
     /// Why it proves nothing.
     pub fn check<'a>(&self, keys: Option<&'a Keys>) -> Result<ProvenBalance<'a>, ProofError> {
+        self.check_with(AccountState::hash, keys)
+    }
+
+    /// [`BalanceProof::check`] with the function that hashes an account's value in the state tree.
+    pub(crate) fn check_with<'a>(
+        &self,
+        hash: fn(&AccountState) -> Hash,
+        keys: Option<&'a Keys>,
+    ) -> Result<ProvenBalance<'a>, ProofError> {
         let end = match (self.state, self.other) {
-            (Some(state), None) => PlaceInTree::Value(state.hash()),
+            (Some(state), None) => PlaceInTree::Value(hash(&state)),
             (None, Some((key, value))) => PlaceInTree::Other { key, value },
             (None, None) => PlaceInTree::Empty,
             (Some(_), Some(_)) => {

@@ -28,6 +28,12 @@ pub enum ProofError {
     /// It uses a version, verb or outcome that this build does not know. Nothing was verified.
     #[error("written by a newer version of raftbank, or altered: this one does not know {0}")]
     Newer(String),
+    /// An export of format 3 was read as a current one. Nothing was verified.
+    #[error(
+        "written by release 9810521 (format 3), which has to be migrated: run `raftbankd --migrate EXPORT --config \
+         FILE` (migration.md)"
+    )]
+    Format3,
 }
 
 impl ProofError {
@@ -39,6 +45,7 @@ impl ProofError {
             Self::Signature(_) => "not_signed",
             Self::NotProven(_) => "not_proven",
             Self::Newer(_) => "newer_version",
+            Self::Format3 => "migration_required",
         }
     }
 

@@ -5,6 +5,7 @@ use std::io::{BufRead, Read};
 use raftbank_ledger::Block;
 
 use crate::error::ProofError;
+use crate::format3;
 use crate::json::parse_block;
 
 /// Longest line, in bytes: a block of 4 MiB in JSON, with every character of every memo escaped, is shorter.
@@ -34,12 +35,18 @@ pub struct Export<R> {
     line: u64,
     buffer: Vec<u8>,
     ended: bool,
+    is_format3: bool,
 }
 
 impl<R: BufRead> Export<R> {
     /// Reads from `reader`, one line in memory at a time.
     pub fn new(reader: R) -> Self {
-        Self { reader, line: 0, buffer: Vec::new(), ended: false }
+        Self { reader, line: 0, buffer: Vec::new(), ended: false, is_format3: false }
+    }
+
+    /// The same for an export of [`format3`].
+    pub fn format3(reader: R) -> Self {
+        Self { is_format3: true, ..Self::new(reader) }
     }
 
     fn read(&mut self) -> Result<Option<Block>, ExportError> {
@@ -55,7 +62,11 @@ impl<R: BufRead> Export<R> {
             return Err(wrong("this line is unterminated or too long for a block"));
         };
         let text = std::str::from_utf8(text).map_err(|_| wrong("this line is not UTF-8"))?;
-        parse_block(text).map(Some).map_err(|error| ExportError::Line { line, error })
+        let block = match if self.is_format3 { format3::parse_block(text) } else { parse_block(text) } {
+            Err(_) if line == 1 && format3::parse_block(text).is_ok() => Err(ProofError::Format3),
+            block => block,
+        };
+        block.map(Some).map_err(|error| ExportError::Line { line, error })
     }
 }
 

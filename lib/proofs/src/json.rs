@@ -134,6 +134,10 @@ fn operation_json(date: Option<Day>, operation: &Operation) -> Value {
 
 /// A block: its bytes can be made from it.
 pub fn block_json(block: &Block) -> Value {
+    block_json_with(block, entry_json)
+}
+
+pub(crate) fn block_json_with(block: &Block, entry_json: fn(&Entry) -> Value) -> Value {
     let header = &block.header;
     json!({
         "schema": 1, "height": header.height, "hash": block.hash().to_string(),
@@ -161,6 +165,19 @@ pub fn parse_entry(line: &str) -> Result<Entry, ProofError> {
 /// # Errors
 /// Any other spelling.
 pub fn parse_block(line: &str) -> Result<Block, ProofError> {
+    let block = parse_block_with(line, |request| match request {
+        Value::Object(object) => Fields { what: "the request", object: object.clone() }.entry(),
+        _ => Err(ProofError::malformed("the block", "its \"requests\" is missing or invalid")),
+    })?;
+    text::same("the block", line, &block_json(&block).to_string())?;
+    Ok(block)
+}
+
+/// Reads the header, and each request with `entry`. The caller checks the spelling.
+pub(crate) fn parse_block_with(
+    line: &str,
+    entry: fn(&Value) -> Result<Entry, ProofError>,
+) -> Result<Block, ProofError> {
     let fields = Fields::parse("the block", line)?;
     for (field, known) in [("schema", 1), ("version", HEADER_VERSION)] {
         if let Some(found) = fields
@@ -174,13 +191,7 @@ pub fn parse_block(line: &str) -> Result<Block, ProofError> {
     let Some(Value::Array(requests)) = fields.object.get("requests") else {
         return Err(fields.wrong("requests"));
     };
-    let entries: Vec<Entry> = requests
-        .iter()
-        .map(|request| match request {
-            Value::Object(object) => Fields { what: "the request", object: object.clone() }.entry(),
-            _ => Err(fields.wrong("requests")),
-        })
-        .collect::<Result<_, _>>()?;
+    let entries: Vec<Entry> = requests.iter().map(entry).collect::<Result<_, _>>()?;
     let header = Header {
         version: u32::try_from(fields.number("version")?).map_err(|_| fields.wrong("version"))?,
         cluster_id: fields.hash("cluster_id")?,
@@ -195,9 +206,7 @@ pub fn parse_block(line: &str) -> Result<Block, ProofError> {
         difficulty: u8::try_from(fields.number("difficulty")?).map_err(|_| fields.wrong("difficulty"))?,
         nonce: fields.number("nonce")?,
     };
-    let block = Block { header, entries };
-    text::same("the block", line, &block_json(&block).to_string())?;
-    Ok(block)
+    Ok(Block { header, entries })
 }
 
 /// An object that is being read.

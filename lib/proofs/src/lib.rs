@@ -10,6 +10,7 @@ mod checkpoint;
 mod consistency;
 mod error;
 mod export;
+pub mod format3;
 mod join;
 mod json;
 mod key;

@@ -17,7 +17,7 @@ pub const RECEIPT_BYTES_MAX: usize = 4 << 10;
 /// Longest file with a proof that is read, in bytes.
 pub const PROOF_BYTES_MAX: usize = 64 << 10;
 /// Longest line with a request in a receipt, the word in front of it included.
-const REQUEST_LINE_MAX: usize = 700;
+pub(crate) const REQUEST_LINE_MAX: usize = 700;
 
 /// What a receipt says of the request itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,13 +101,20 @@ impl Receipt {
                 return Err(ProofError::NotProven(why.to_owned()));
             }
         };
-        let leaf = merkle::leaf_hash(&entry.encode());
+        let signers = self.check_leaf(merkle::leaf_hash(&entry.encode()), keys)?;
+        Ok(ProvenReceipt { entry: entry.clone(), signers })
+    }
+
+    /// Checks that it leads from this leaf to a valid checkpoint. Returns the signers' names.
+    ///
+    /// # Errors
+    /// Why it proves nothing.
+    pub fn check_leaf<'a>(&self, leaf: Hash, keys: Option<&'a Keys>) -> Result<Vec<&'a str>, ProofError> {
         let (index, count) = (self.index.into(), self.header.request_count.into());
         if merkle::root_by_inclusion(leaf, index, count, &self.hashes)? != self.header.transaction_root {
             return Err(ProofError::NotProven("the request is not in the block".to_owned()));
         }
-        let signers = self.log.check(&self.header, keys)?;
-        Ok(ProvenReceipt { entry: entry.clone(), signers })
+        self.log.check(&self.header, keys)
     }
 }
 

@@ -2,10 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use raftbank_ledger::Entry;
 use raftbank_proofs::{Keys, parse_entry};
 
-use super::check;
+use super::{Supplied, check};
 
 fn read(name: &str) -> String {
     let path: PathBuf = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/vectors").join(name);
@@ -17,10 +16,10 @@ fn keys() -> Keys {
 }
 
 /// The receipt that holds only its request's hash, and the request.
-fn long() -> (String, Entry) {
+fn long() -> (String, Supplied) {
     let request = parse_entry(read("request-long.json").trim_end()).expect("a request");
     let name = format!("receipt-{}.txt", request.request.id);
-    (read(&name), request)
+    (read(&name), Supplied::Current(request))
 }
 
 #[test]
@@ -53,7 +52,7 @@ fn a_long_request_has_to_be_given() {
     let failure = check(Path::new("f"), &text, None, &keys()).expect_err("without its request");
     assert_eq!((failure.exit_code(), failure.code.as_str()), (2, "request_needed"));
     let proven = check(Path::new("f"), &text, Some(&request), &keys()).expect("proven");
-    assert_eq!(proven.fields["request"]["id"], request.request.id.as_str());
+    assert_eq!(proven.fields["request"].to_string(), read("request-long.json").trim_end());
     let failure = check(Path::new("f"), &read("receipt-r4.txt"), Some(&request), &keys()).expect_err("another request");
     assert_eq!(failure.exit_code(), 6);
     let failure = check(Path::new("f"), &read("checkpoint-9.txt"), Some(&request), &keys()).expect_err("no receipt");

@@ -174,7 +174,11 @@ function requestOf(text) {
     throw new Invalid("the request is not JSON");
   }
   need(spelled === text, "the request is not in canonical form");
-  const of = new Members(source), id = of.name("id"), by = of.take("by") ? of.name("by") : [0];
+  const of = new Members(source), id = of.name("id");
+  if (!of.has("by") && !Object.keys(source).some(key => key.length === 2 && !["id", "to"].includes(key))) {
+    throw new Older();
+  }
+  const by = of.take("by") ? of.name("by") : [0];
   const outcome = positionIn(OUTCOMES, of.take("outcome"), "outcome"), [verb, ...rest] = operation(of);
   of.end();
   return { source, entry: joined([sized(4, joined([verb, id, by, ...rest])), [outcome]]) };
