@@ -90,6 +90,19 @@ pub struct Args {
     #[arg(long, value_name = "FILE", requires = "restore")]
     pub keys: Option<PathBuf>,
 
+    /// Create the data directory from a stopped node's directory or an export of release 9810521 (format 3), and exit.
+    /// The result is a cluster of one, which the other members join. Read the procedure first (migration.md).
+    #[arg(long, value_name = "OLD", groups = ["action", "printing"], conflicts_with = "rejoin")]
+    pub migrate: Option<PathBuf>,
+
+    /// With `--migrate`: only verify the old chain's hashes and print where it ends. Needs no configuration.
+    #[arg(long, requires = "migrate")]
+    pub inspect: bool,
+
+    /// With `--migrate`: a checkpoint file that the old chain must contain.
+    #[arg(long, value_name = "FILE", requires = "migrate")]
+    pub checkpoint: Option<PathBuf>,
+
     /// After permanent quorum loss, force a new cluster with a new identity and this stopped node as its only member, and
     /// exit. Read the procedure first (runbook.md, Quorum loss).
     #[arg(long, group = "action")]

@@ -69,7 +69,7 @@ pub fn join(config: &Config, path: &Path, keys: &[SignerKey]) -> Result<Bank, Fa
     Ok(bank)
 }
 
-fn write_new(dir: &Path, name: &str, content: &[u8]) -> Result<(), Failure> {
+pub(crate) fn write_new(dir: &Path, name: &str, content: &[u8]) -> Result<(), Failure> {
     let write = || {
         let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(dir.join(name))?;
         file.write_all(content)?;

@@ -5,7 +5,7 @@ use std::io::BufReader;
 use std::path::Path;
 
 use raftbank_ledger::{Genesis, State};
-use raftbank_proofs::{Export, ExportError};
+use raftbank_proofs::{Export, ExportError, ProofError};
 use raftbank_service::Failure;
 
 use crate::args::Output;
@@ -86,6 +86,7 @@ fn fill(config: &Config, bank: &Bank, dir: &Path, mut blocks: Export<BufReader<F
 fn unreadable(error: ExportError) -> Failure {
     match error {
         ExportError::Io(error) => Failure::io("reading the export")(error),
+        ExportError::Line { error: why @ ProofError::Format3, .. } => Failure::Usage(format!("the export was {why}")),
         ExportError::Line { error: ref why, .. } if why.is_newer() => Failure::Usage(format!("the export, {error}")),
         ExportError::Line { .. } => Failure::Corrupt(format!("the export is not a valid chain: {error}")),
     }

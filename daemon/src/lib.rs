@@ -15,6 +15,7 @@ pub mod genesis;
 pub mod import;
 pub mod loading;
 pub mod marker;
+pub mod migrate;
 pub mod progress;
 pub mod refound;
 pub mod restore;

@@ -39,7 +39,7 @@ use crate::runtime::rights::{self, Rights};
 use crate::runtime::scrub::Scrubber;
 use crate::runtime::{self, LOADS_MAX, Report, Runtime, roster};
 use crate::status::Status;
-use crate::{check, dump, folder, import, marker, refound, signer, verify};
+use crate::{check, dump, folder, import, marker, migrate, refound, signer, verify};
 
 /// Requests of clients that may wait for the loop.
 const INCOMING_MAX: usize = 1_024;
@@ -53,6 +53,12 @@ pub const SOFTWARE: &str = concat!("raftbankd/", env!("CARGO_PKG_VERSION"));
 
 /// Does what the command line asks for and returns the exit code.
 pub fn run(args: &Args) -> Result<u8, Failure> {
+    if let Some(old) = &args.migrate {
+        println!("{}", migrate::run(args, old)?);
+        return Ok(0);
+    }
+    args.import.iter().try_for_each(|export| migrate::refuse_export(export))?;
+    args.verify.iter().chain(&args.dump).try_for_each(|dir| migrate::refuse_directory(dir, &args.config))?;
     if let Some(dir) = &args.verify {
         return verify::folder(dir, args.against, args.output);
     }
@@ -71,6 +77,10 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         hand_over(&config)?;
         println!("{}", restored.report(&config, args.output));
         return Ok(0);
+    }
+    if !args.key {
+        // Before the key and the genesis file, which such a node lacks or has in the old form.
+        migrate::refuse_directory(&config.node.data_dir, &args.config)?;
     }
     let keys = signer::load(&config.node.key)?;
     if args.key {

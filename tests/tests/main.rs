@@ -21,6 +21,7 @@ mod kills;
 mod leading;
 mod listing;
 mod members;
+mod migration;
 mod month;
 mod pages;
 mod past;

@@ -57,6 +57,9 @@ Examples:
         /// Use timers that tolerate message delays of several seconds.
         #[arg(long)]
         slow: bool,
+        /// Migrate a cluster of release 9810521 (format 3) first. Its data is kept in DIR/format3.
+        #[arg(long)]
+        migrate: bool,
     },
     /// Add a node and wait until it is a voter
     #[command(after_help = "Example:\n  bankctl dev add n4 --dir bank")]

@@ -6,19 +6,22 @@ use std::time::Duration;
 use raftbank_client::NodeClient;
 use raftbank_ledger::{Asset, Engine, LEVEL_MAX};
 use tokio::net::UnixListener;
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, timeout};
 
 use super::gateway::{Gateway, HTTP};
 use super::genesis::{self, Accounts};
 use super::layout::Layout;
 use super::supervisor::Supervisor;
-use super::{control, process};
+use super::{add, control, migrate, process};
 use crate::failure::Failure;
 use crate::local::command::binary;
 use crate::local::place::CONTROL_SOCKET;
 
 /// How long a slow process may delay readiness once there is a leader.
 const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long each request may take while members join a migrated cluster.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Settings of a development cluster.
@@ -41,6 +44,8 @@ pub struct Options {
     pub restart: bool,
     /// Use timers that tolerate message delays of several seconds.
     pub slow: bool,
+    /// Migrate a cluster of format 3 instead of refusing it.
+    pub migrate: bool,
 }
 
 /// A running development cluster.
@@ -61,22 +66,61 @@ impl Cluster {
             return Err(Failure::usage("in_use", message).hint("stop it first, or use another --dir"));
         }
         layout.check_genesis(options.engine, options.level, &options.assets, &options.accounts)?;
+        let is_migration_due = migrate::is_due(&layout, options.migrate)?;
         process::stop_orphans(&layout).await;
         layout.write_configs(options.slow)?;
-        genesis::init(
-            &daemon,
-            &layout,
-            options.engine.unwrap_or_default(),
-            options.level.unwrap_or(LEVEL_MAX),
-            &options.assets,
-            &options.accounts,
-        )
-        .await?;
+        if is_migration_due {
+            migrate::run(&daemon, &layout).await?;
+        }
+        if migrate::is_old_cluster(&layout) {
+            Self::join_missing(&layout, &daemon, &relay).await?;
+        } else {
+            let (engine, level) = (options.engine.unwrap_or_default(), options.level.unwrap_or(LEVEL_MAX));
+            genesis::init(&daemon, &layout, engine, level, &options.assets, &options.accounts).await?;
+        }
         let http = if options.http { Gateway::prepare(&layout).await? } else { None };
+        Self::launch(layout, &daemon, &relay, http, options.restart)
+    }
+
+    /// Runs the nodes of a migrated cluster that have a data directory, until the others have joined them.
+    async fn join_missing(layout: &Layout, daemon: &Path, relay: &Path) -> Result<(), Failure> {
+        let mut present = layout.clone();
+        let missing: Vec<String> = present.nodes.extract_if(.., |node| !layout.data_dir(node).exists()).collect();
+        if missing.is_empty() {
+            return Ok(());
+        }
+        let mut terminate = signal(SignalKind::terminate()).map_err(|error| Failure::internal(error.to_string()))?;
+        let cluster = Self::launch(present, daemon, relay, None, true)?;
+        let joined = async {
+            cluster.wait_until_ready().await;
+            for node in &missing {
+                add::run(&layout.dir, node, JOIN_TIMEOUT).await?;
+            }
+            Ok(())
+        };
+        let interrupted =
+            || Err(Failure::internal("interrupted while members were joining; run dev up again to resume"));
+        let result = tokio::select! {
+            result = joined => result,
+            _ = tokio::signal::ctrl_c() => interrupted(),
+            _ = terminate.recv() => interrupted(),
+        };
+        cluster.stop().await;
+        result
+    }
+
+    fn launch(
+        layout: Layout,
+        daemon: &Path,
+        relay: &Path,
+        http: Option<Gateway>,
+        restart: bool,
+    ) -> Result<Self, Failure> {
+        let control = layout.dir.join(CONTROL_SOCKET);
         let _ = std::fs::remove_file(&control); // stale if the previous run was killed
         let listener = UnixListener::bind(&control)
             .map_err(|error| Failure::internal(format!("{}: {error}", control.display())))?;
-        let supervisor = Supervisor::start(layout, daemon, relay, http, options.restart)?;
+        let supervisor = Supervisor::start(layout, daemon.to_owned(), relay.to_owned(), http, restart)?;
         let control = tokio::spawn(control::serve(listener, supervisor.clone()));
         Ok(Self { supervisor, control })
     }

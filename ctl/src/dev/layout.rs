@@ -47,7 +47,9 @@ impl Layout {
                     format!("{} contains a cluster that was created with {} nodes", dir.display(), found.len());
                 return Err(Failure::usage("other_cluster", message).hint("omit -n, or use another --dir"));
             }
-            found.extend(added(&dir));
+            // The members of a migrated cluster have joined it, but are in its genesis file too.
+            let added: Vec<String> = added(&dir).into_iter().filter(|node| !found.contains(node)).collect();
+            found.extend(added);
             found
         } else {
             (1..=nodes.unwrap_or(3)).map(|number| format!("n{number}")).collect()
@@ -221,7 +223,13 @@ fn relays_of(dir: &Path) -> Option<usize> {
 
 fn members(genesis: &Path) -> Result<Vec<String>, Failure> {
     let wrong = |what: String| Failure::usage("bad_genesis", what);
-    let members = local::files::genesis(genesis).map_err(|unseen| wrong(unseen.to_string()))?.members;
+    let members = match super::migrate::old_members(genesis) {
+        Some(members) => members,
+        None => local::files::genesis(genesis).map_err(|unseen| wrong(unseen.to_string()))?.members,
+    };
+    if members.is_empty() {
+        return Err(wrong(format!("{} lists no members", genesis.display())));
+    }
     // The names become file names, so they must be validated.
     match members.iter().find_map(|name| NodeName::parse(name).err()) {
         Some(error) => Err(wrong(format!("{}: {error}", genesis.display()))),

@@ -8,6 +8,7 @@ mod events;
 mod gateway;
 mod genesis;
 mod layout;
+mod migrate;
 mod process;
 mod supervisor;
 
@@ -29,10 +30,10 @@ use crate::output::{line, note};
 
 pub async fn run(context: &Context, action: DevAction) -> Result<(), Failure> {
     match action {
-        DevAction::Up { nodes, relays, dir, assets, accounts, engine, level, no_http, no_restart, slow } => {
+        DevAction::Up { nodes, relays, dir, assets, accounts, engine, level, no_http, no_restart, slow, migrate } => {
             let (accounts, http, restart) = (accounts.unwrap_or_default(), !no_http, !no_restart);
             let level = level.map(u32::from);
-            up(&dir, Options { nodes, relays, assets, accounts, engine, level, http, restart, slow }).await
+            up(&dir, Options { nodes, relays, assets, accounts, engine, level, http, restart, slow, migrate }).await
         }
         DevAction::Add { node, dir } => add::run(&dir, &node, context.timeout).await,
         DevAction::Kill { node, dir } => {

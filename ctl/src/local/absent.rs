@@ -171,7 +171,12 @@ fn unconfigured(config: &Path, unseen: &Unseen) -> Why {
 
 /// The configuration and the genesis file were edited, and agree.
 fn genesis(config: &Path, file: &NodeFile, check: &str) -> Result<(), Why> {
-    if file.has_joined() {
+    if file.has_format3() {
+        let next =
+            ["migrate one member with raftbankd --migrate, and let the others join it (migration.md)".to_owned()];
+        return Err(Why::new("migration_required", "the data directory has format 3 (release 9810521)", next));
+    }
+    if file.ignores_genesis_file() {
         return Ok(());
     }
     let path = &file.genesis;

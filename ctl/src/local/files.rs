@@ -57,9 +57,15 @@ pub struct NodeFile {
 }
 
 impl NodeFile {
-    /// The node was added to a bank that runs: its data folder has what the genesis file has for others.
-    pub fn has_joined(&self) -> bool {
-        self.data_dir.as_ref().is_some_and(|dir| dir.join("join").exists())
+    /// The node joined, or was restored or migrated, so its data directory has block 0.
+    pub fn ignores_genesis_file(&self) -> bool {
+        self.data_dir.as_ref().is_some_and(|dir| ["join", "block0"].iter().any(|name| dir.join(name).exists()))
+    }
+
+    /// The data directory was written by release 9810521.
+    pub fn has_format3(&self) -> bool {
+        let meta = self.data_dir.as_ref().and_then(|dir| std::fs::read(dir.join("meta")).ok());
+        meta.is_some_and(|meta| meta.starts_with(b"RAFTBANK\0\0\0\x03"))
     }
 }
 

@@ -155,6 +155,19 @@ fn a_long_file_is_refused_and_a_salt_is_not_quoted() {
 }
 
 #[tokio::test]
+async fn the_old_genesis_file_is_not_blamed_before_or_after_a_migration() {
+    let system = System::new();
+    system.config("n1");
+    system.write("etc/raftbank/genesis.toml", "salt = \"s\"\nmembers = [\"n1\"]\n");
+    fs::create_dir(system.path("data")).unwrap();
+    system.write("data/meta", "RAFTBANK\0\0\0\x03");
+    assert_eq!(system.code().await, "migration_required");
+    system.write("data/meta", "");
+    system.write("data/block0", "");
+    assert_ne!(system.code().await, "not_a_member");
+}
+
+#[tokio::test]
 async fn a_lost_disk_is_not_begun_anew() {
     let system = System::new();
     system.config("n2");

@@ -32,4 +32,4 @@ pub use raftbank_log::{
 pub use raftbank_log::{MemoryDisk, MemoryImage, MemoryReader, MemoryStore};
 #[cfg(feature = "testing")]
 pub use sled_db::sled_for_tests;
-pub use sled_store::{FolderCopy, Limits, Salvage, SledReader, SledStore, of_index};
+pub use sled_store::{FolderCopy, Limits, RawRows, Salvage, SledReader, SledStore, of_index};

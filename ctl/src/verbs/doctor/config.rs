@@ -17,7 +17,7 @@ pub async fn check(view: &View) -> (Vec<Finding>, Option<String>) {
     let ((node, cluster_id), relay) = tokio::join!(node(view), relay(view));
     let mut findings = Vec::from_iter(node);
     if let (Ok(file), Some(Ok(genesis))) = (&view.node, &view.genesis)
-        && !file.has_joined()
+        && !file.ignores_genesis_file()
     {
         findings.push(salt(genesis, &file.genesis));
         findings.push(member(genesis, file.id.as_deref().unwrap_or_default()));

@@ -10,12 +10,14 @@ mod lock;
 mod log;
 mod open;
 mod ranges;
+mod raw;
 mod reader;
 mod salvage;
 mod seal;
 
 pub use copy::FolderCopy;
 pub use derived::of_index;
+pub use raw::RawRows;
 pub use reader::SledReader;
 pub use salvage::Salvage;
 

@@ -1,0 +1,75 @@
+//! Checks that a member's log is complete, as far as the other members' directories beside it can show.
+//!
+//! Among any majority of the members, the most up-to-date log contains every committed record (Raft thesis §3.6.1).
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use raftbank_service::Failure;
+
+use super::directory::{Directory, Meta};
+use super::source::{Scratch, Source};
+use super::survey::Survey;
+
+/// What is known about the completeness of a chain.
+#[derive(Default)]
+pub struct Comparison {
+    /// The members whose logs were read, including the source.
+    pub members: BTreeSet<String>,
+    /// They are a majority, so no acknowledged request is missing.
+    pub is_complete: bool,
+}
+
+/// Fails if another member is still running, or has a more recent log.
+pub fn compare(source: &Source, survey: &Survey, scratch: &Scratch) -> Result<Comparison, Failure> {
+    let Some((meta, end)) = &survey.node else { return Ok(Comparison::default()) };
+    let mut members: BTreeSet<_> = (!meta.is_rejoining).then(|| meta.node.clone()).into_iter().collect();
+    let mut newest = ((end.term, end.index), None);
+    for path in siblings(source.path(), meta) {
+        let peer = match read(&path, scratch) {
+            Ok(peer) => peer,
+            Err(Failure::Corrupt(why)) => {
+                eprintln!("raftbankd: warning: not comparing with {}: {why}", path.display());
+                continue;
+            }
+            Err(failure) => return Err(failure),
+        };
+        let Some((meta, end)) = &peer.node else { continue };
+        members.extend((!meta.is_rejoining).then(|| meta.node.clone()));
+        if (end.term, end.index) > newest.0 {
+            newest = ((end.term, end.index), Some(peer));
+        }
+    }
+    // A log that is ahead only by no-ops has the same chain.
+    if let Some(peer) = newest.1.filter(|peer| peer.head != survey.head) {
+        return Err(Failure::Usage(format!(
+            "{} ends at block {}, but {} has a more recent log, which ends at block {}. Migrate that directory \
+             instead, or acknowledged payments may be lost",
+            survey.path.display(),
+            survey.head.height,
+            peer.path.display(),
+            peer.head.height
+        )));
+    }
+    let is_complete = members.len() > survey.parameters.members.len() / 2;
+    if meta.is_rejoining && !is_complete {
+        let path = survey.path.display();
+        return Err(Failure::Usage(format!("{path} was still catching up after --rejoin: migrate another member")));
+    }
+    Ok(Comparison { members, is_complete })
+}
+
+/// The other directories of the same cluster in the parent of `dir`.
+fn siblings(dir: &Path, meta: &Meta) -> BTreeSet<PathBuf> {
+    let Ok(dir) = dir.canonicalize() else { return BTreeSet::new() };
+    let entries = dir.parent().and_then(|parent| fs::read_dir(parent).ok()).into_iter().flatten().flatten();
+    let paths = entries.filter_map(|entry| entry.path().canonicalize().ok()).filter(|path| *path != dir);
+    paths.filter(|path| Meta::read(path).is_ok_and(|other| other.cluster_id == meta.cluster_id)).collect()
+}
+
+fn read(path: &Path, scratch: &Scratch) -> Result<Survey, Failure> {
+    let copy = Scratch::new(&scratch.0)?;
+    let directory = Directory::open(path, &copy.0.join("peer"))?;
+    Survey::of(&Source::Directory(Box::new(directory)), None)
+}

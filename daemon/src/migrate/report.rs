@@ -1,0 +1,191 @@
+//! The output of `--migrate`, for people and as JSON.
+
+use std::path::PathBuf;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use raftbank_ledger::{Hash, NodeName, State, Tip};
+use serde_json::{Value, json};
+
+use super::REPORT_NAME;
+use super::names::Renames;
+use super::peers::Comparison;
+use super::survey::Survey;
+use crate::args::Output;
+use crate::config::Config;
+
+/// The table lists at most this many renames; the JSON has all.
+const RENAMES_SHOWN_MAX: usize = 20;
+
+/// The result of a migration.
+pub struct Report {
+    data_dir: PathBuf,
+    node: NodeName,
+    relay_secret: PathBuf,
+    cluster_id: Hash,
+    tip: Tip,
+    log_root: Hash,
+    accounts: usize,
+    open_holds: usize,
+    old: Survey,
+    comparison: Comparison,
+    renames: Renames,
+    created: Vec<PathBuf>,
+}
+
+impl Report {
+    pub fn new(
+        config: &Config,
+        state: &State,
+        old: Survey,
+        comparison: Comparison,
+        renames: Renames,
+        created: Vec<PathBuf>,
+    ) -> Self {
+        Self {
+            data_dir: config.node.data_dir.clone(),
+            node: config.node.id.clone(),
+            relay_secret: config.relay.secret.clone(),
+            cluster_id: state.cluster_id(),
+            tip: state.tip().clone(),
+            log_root: state.log().root(),
+            accounts: state.account_count(),
+            open_holds: state.pendings().open().count(),
+            old,
+            comparison,
+            renames,
+            created,
+        }
+    }
+
+    pub fn render(&self, output: Output) -> String {
+        match output {
+            Output::Table => self.table(),
+            Output::Json => self.json().to_string(),
+        }
+    }
+
+    /// What the operator still has to rule out, unless a majority's logs or a checkpoint of the head were seen.
+    pub fn warning(&self) -> Option<String> {
+        let height = self.old.head.height;
+        if self.comparison.is_complete || self.old.checkpoint_size == Some(height + 1) {
+            return None;
+        }
+        Some(format!(
+            "{} ends at block {height}, and nothing here shows that the cluster acknowledged no later one. Before you \
+             start this node, run `raftbankd --migrate DIR --inspect` on each old member. If the one with the most \
+             recent log has another head than {}, delete {} and migrate that member instead",
+            self.old.path.display(),
+            self.old.head.hash(),
+            self.data_dir.display()
+        ))
+    }
+
+    pub fn json(&self) -> Value {
+        let Renames { accounts, keys, genesis_ids, ids } = &self.renames;
+        let accounts = accounts.iter().map(|(from, to)| json!({ "kind": "account", "from": from, "to": to }));
+        let ids = genesis_ids.iter().chain(ids).map(|(from, to)| json!({ "kind": "id", "from": from, "to": to }));
+        let keys = keys.iter().map(|(from, to)| {
+            json!({
+                "kind": "key", "from": String::from_utf8_lossy(from), "to": String::from_utf8_lossy(to),
+                "from_base64": STANDARD.encode(from), "to_base64": STANDARD.encode(to),
+            })
+        });
+        json!({
+            "schema": 1, "data_dir": self.data_dir.display().to_string(), "node": self.node,
+            "cluster": self.cluster_id.to_string(), "height": self.tip.height, "head": self.tip.hash.to_string(),
+            "log_root": self.log_root.to_string(), "accounts": self.accounts, "open_holds": self.open_holds,
+            "old": survey_json(&self.old), "compared_members": self.comparison.members, "warning": self.warning(),
+            "renamed": accounts.chain(keys).chain(ids).collect::<Vec<_>>(),
+            "created": self.created.iter().map(|path| path.display().to_string()).collect::<Vec<_>>(),
+        })
+    }
+
+    fn table(&self) -> String {
+        let (dir, node) = (self.data_dir.display(), &self.node);
+        let mut rows = survey_rows(&self.old);
+        if self.comparison.members.len() > 1 {
+            rows.push(("compared", Vec::from_iter(self.comparison.members.iter().cloned()).join(", ")));
+        }
+        rows.push(("new cluster", self.cluster_id.to_string()));
+        rows.push(("new head", self.tip.hash.to_string()));
+        let (accounts, holds) = (self.accounts, self.open_holds);
+        rows.push(("verified", format!("every outcome and value, {accounts} accounts, {holds} open holds")));
+        rows.extend(self.renamed().into_iter().map(|text| ("renamed", text)));
+        rows.extend(self.created.iter().map(|path| ("created", path.display().to_string())));
+        rows.push(("report", self.data_dir.join(REPORT_NAME).display().to_string()));
+        format!(
+            "made {dir} for {node}, a cluster of one at height {}\n{}\n\n\
+             next: copy {} to the relays' machines, and start the relays and this node.\n\
+             Add the other members with `bankctl member add`; do not migrate them (migration.md)",
+            self.tip.height,
+            table(&rows),
+            self.relay_secret.display()
+        )
+    }
+
+    fn renamed(&self) -> Vec<String> {
+        let Renames { accounts, keys, genesis_ids, ids } = &self.renames;
+        let all = (ids.iter().map(|(from, to)| format!("id {from} -> {to}")))
+            .chain(accounts.iter().map(|(from, to)| format!("account {from} -> {to}")))
+            .chain(keys.iter().map(|(from, to)| format!("key {} -> {}", from.escape_ascii(), to.escape_ascii())));
+        let mut lines: Vec<_> = all.take(RENAMES_SHOWN_MAX).collect();
+        let more = ids.len() + accounts.len() + keys.len() - lines.len();
+        lines.extend((more > 0).then(|| format!("and {more} more; see the report")));
+        let last = genesis_ids.len();
+        lines.extend((last > 0).then(|| format!("id genesis:N -> genesis:N+1, for N from 1 to {last}")));
+        lines
+    }
+}
+
+/// The output of `--inspect`.
+pub fn inspection(survey: &Survey, output: Output) -> String {
+    match output {
+        Output::Table => table(&survey_rows(survey)),
+        Output::Json => {
+            let mut object = survey_json(survey);
+            object["schema"] = json!(1);
+            object.to_string()
+        }
+    }
+}
+
+fn survey_json(old: &Survey) -> Value {
+    let mut object = json!({
+        "source": old.path.display().to_string(), "cluster": old.genesis.hash().to_string(),
+        "members": old.parameters.members, "height": old.head.height, "head": old.head.hash().to_string(),
+        "log_root": old.log_root.to_string(), "requests": old.requests, "checkpoint_size": old.checkpoint_size,
+    });
+    if let Some((meta, end)) = &old.node {
+        object["node"] = json!(meta.node);
+        object["rejoining"] = json!(meta.is_rejoining);
+        object["last_term"] = json!(end.term);
+        object["last_index"] = json!(end.index);
+        object["unconfirmed_blocks"] = json!(end.unconfirmed_blocks);
+    }
+    object
+}
+
+fn survey_rows(old: &Survey) -> Vec<(&'static str, String)> {
+    let mut rows = vec![
+        ("old cluster", format!("{} ({})", old.genesis.hash(), old.parameters.members.join(", "))),
+        ("old head", format!("{} (block {}, {} requests in all)", old.head.hash(), old.head.height, old.requests)),
+    ];
+    if let Some((meta, end)) = &old.node {
+        let rejoining = if meta.is_rejoining { "; still rejoining" } else { "" };
+        rows.push(("old log", format!("term {}, record {} on {}{rejoining}", end.term, end.index, meta.node)));
+        if end.unconfirmed_blocks > 0 {
+            let first = old.head.height + 1 - end.unconfirmed_blocks;
+            rows.push((
+                "tail",
+                format!("from block {first} on, the node had not seen the commit; these blocks are kept"),
+            ));
+        }
+    }
+    rows.extend(old.checkpoint_size.map(|size| ("checkpoint", format!("matches up to block {}", size - 1))));
+    rows
+}
+
+fn table(rows: &[(&str, String)]) -> String {
+    rows.iter().map(|(name, value)| format!("{name:<13}{value}")).collect::<Vec<_>>().join("\n")
+}
