@@ -92,9 +92,9 @@ fn a_stopped_node_of_format_3_is_accepted_and_the_migration_is_named() {
     folder(root.path(), "var/lib/private/raftbank-n2/n2", 3);
     std::os::unix::fs::symlink("private/raftbank-n2", root.path().join("var/lib/raftbank-n2")).unwrap();
     assert_eq!(preinst(root.path()), (true, String::new()));
-    let (configured, said) = postinst(root.path());
+    let (succeeded, said) = postinst(root.path());
     let words = ["raftbank/n1 has format 3", "raftbank-n2/n2 has format 3", "raftbankd --migrate", "migration.md"];
-    assert!(configured && words.iter().all(|word| said.contains(word)), "{said}");
+    assert!(succeeded && words.iter().all(|word| said.contains(word)), "{said}");
     assert!(!said.contains("names no relay"), "{said}");
     configured(root.path(), "raftbankd.toml", include_str!("../../../etc/raftbankd.toml"));
     assert!(postinst(root.path()).1.contains("names no relay"), "dpkg has replaced the unedited configuration");
