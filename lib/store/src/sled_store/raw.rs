@@ -8,6 +8,9 @@ use raftbank_log::StoreError;
 use super::layout::Layout;
 use crate::sled_db::SledDb;
 
+/// A key and its value.
+type Row = (Vec<u8>, Vec<u8>);
+
 /// A copy of a directory's sled database: opening sled writes to it. The original stays locked against its node.
 pub struct RawRows {
     db: SledDb,
@@ -46,7 +49,7 @@ impl RawRows {
         &self,
         first: &[u8],
         last: &[u8],
-    ) -> Result<impl Iterator<Item = Result<(Vec<u8>, Vec<u8>), StoreError>> + use<>, StoreError> {
+    ) -> Result<impl Iterator<Item = Result<Row, StoreError>> + use<>, StoreError> {
         let rows = self.db.tree().scan(first..=last)?;
         Ok(rows.map(|row| row.map(|(key, value)| (key.to_vec(), value.to_vec()))))
     }
