@@ -16,9 +16,12 @@ use crate::folder::of_store;
 /// # Errors
 /// `dir` holds anything, `fill` fails, or the disk does.
 pub fn create<T>(dir: &Path, suffix: &str, fill: impl FnOnce(&Path) -> Result<T, Failure>) -> Result<T, Failure> {
-    if !SledStore::is_vacant(dir).map_err(of_store)? {
+    // Only an empty directory can be renamed over.
+    if !SledStore::is_vacant(dir).map_err(of_store)?
+        || fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_some())
+    {
         return Err(Failure::Usage(format!(
-            "{} already exists, and a data directory is never overwritten: move it aside or change node.data_dir",
+            "{} is not empty, and a data directory is never overwritten: move it aside or change node.data_dir",
             dir.display()
         )));
     }

@@ -119,7 +119,7 @@ async fn a_cluster_that_loses_everything_is_restored_and_grows_again() {
     ctl.save("new-keys.txt", &["keys"]).unwrap();
     run(&joined, "backup anew");
     assert_eq!(run(&ctl, "backup verify anew --keys new-keys.txt")["cluster"], restored["cluster"]);
-    assert_eq!(fails(&ctl, 6, "backup verify anew --keys first-keys.txt").0, "backup_corrupt");
+    assert_eq!(fails(&ctl, 6, "backup verify anew --keys first-keys.txt").0, "backup_untrusted");
     assert_eq!(cluster.casualties(), Vec::<String>::new());
 }
 
@@ -146,6 +146,12 @@ async fn a_restore_to_an_earlier_block_lists_what_it_drops() {
     }
     assert!(!cluster.data(0).exists() && !cluster.data(0).with_extension("restoring").exists());
     fs::write(&chunk, content).unwrap();
+
+    fs::create_dir_all(cluster.data(0).join("lost+found")).unwrap();
+    assert!(fails(&ctl, 2, &restore(&cluster, "backup")).1.contains("is not empty"));
+    fs::remove_dir_all(cluster.data(0)).unwrap();
+    let said = ctl.text(&words(&restore(&cluster, "backup --to 2099-01-01T00:00+01:00"))).unwrap();
+    assert!(said.contains("the cut is at 2098-12-31T23:00:00Z") && said.contains("nothing was dropped"), "{said}");
 
     let time = raftbank_client::when::utc(time_ms);
     for (to, ids) in [
@@ -203,4 +209,17 @@ async fn only_a_backup_with_a_quorum_counts() {
         last["finished_ms"].as_u64().unwrap() / 1_000
     );
     eventually("the metric appears", || gateway.ask("", "GET /metrics", &[], None).unwrap().text.contains(&series));
+}
+
+#[test]
+fn killing_bankctl_stops_the_restore() {
+    let cluster = Cluster::make(Plan::new(1)).unwrap();
+    let (ctl, pipe) = (cluster.ctl(0), cluster.file("keys.fifo"));
+    assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    let mut bankctl = ctl.command(&words(&restore(&cluster, "backup --keys keys.fifo"))).unwrap().spawn().unwrap();
+    // This returns once raftbankd has opened the pipe, and a write fails once it is gone.
+    let mut keys = fs::OpenOptions::new().write(true).open(&pipe).unwrap();
+    bankctl.kill().unwrap();
+    bankctl.wait().unwrap();
+    eventually("raftbankd ends", || std::io::Write::write(&mut keys, b"\n").is_err());
 }

@@ -69,8 +69,8 @@ pub async fn follow(node: &NodeClient, mut keys: Keys) -> Result<Keys, Failure> 
     let now = keys_of(&node.status().await?)?;
     if keys.cluster_id() != now.cluster_id() {
         let message = format!(
-            "the keys belong to {}, but the node to {}: it is a different cluster, or a new one was forced with \
-             --refound",
+            "the keys belong to {}, but the node to {}: it is a different cluster, or a new one after a \
+             restore or --refound",
             keys.origin(),
             now.origin()
         );

@@ -13,7 +13,7 @@ use std::sync::mpsc;
 use raftbank_backup::{Backup, Error};
 use raftbank_ledger::{Block, Hash, MemberChange, MemberKey, MemberNumber, Members, NodeName, State};
 use raftbank_proofs::{KEYS_BYTES_MAX, Keys, normalize, read_limit};
-use raftbank_service::Failure;
+use raftbank_service::{EXIT_DISK, Failure};
 
 use self::dropped::Dropped;
 pub use self::report::Restored;
@@ -56,12 +56,22 @@ pub fn restore(config: &Config, dir: &Path, cut: Option<Cut>, keys: Option<&Path
     }
     staging::create(&config.node.data_dir, "restoring", |staged| {
         let path = &config.node.key;
-        let key = if folder::exists(path) { signer::load(path)?.remove(0) } else { signer::renew(path)? };
+        let key = folder::exists(path).then(|| signer::load(path)).transpose()?;
         let (writer, dropped) = replay(config, staged, &backup, cut, trusted.as_ref())?;
+        let is_key_new = key.is_none();
+        let key = key.map_or_else(|| signer::renew(path), |mut keys| Ok(keys.remove(0)))?;
         let (tip, dropped) = (writer.state().tip().clone(), dropped.finish()?);
         let state = take_over(writer, config, signer::public(&key))?;
         let identity = state.members().identity(state.cluster_id());
-        Ok(Restored { source: backup.last().clone(), tip, level: state.level(), identity, dropped })
+        Ok(Restored { source: backup.last().clone(), tip, level: state.level(), identity, cut, dropped, is_key_new })
+    })
+    .map_err(|failure| match failure {
+        // The usual advice is for a node that runs.
+        Failure::Io { what, source, .. } if source.kind() == std::io::ErrorKind::StorageFull => {
+            let text = format!("nothing was restored: {what}: {source}. Free some space and run this again");
+            Failure::Other { exit_code: EXIT_DISK, text }
+        }
+        other => other,
     })
 }
 
@@ -149,7 +159,9 @@ fn read_keys(path: &Path) -> Result<Keys, Failure> {
 
 fn of_backup(error: Error) -> Failure {
     match error {
-        Error::Corrupt { .. } | Error::Diverged(_) => Failure::Corrupt(format!("nothing was restored: {error}")),
+        Error::Corrupt { .. } | Error::Untrusted(_) | Error::Diverged(_) => {
+            Failure::Corrupt(format!("nothing was restored: {error}"))
+        }
         Error::Newer(_) | Error::Refused { .. } => Failure::Usage(error.to_string()),
         // Not as `Failure::Io`, which would be taken for a fault of the data directory.
         Error::Io { what, source } => {

@@ -5,6 +5,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use raftbank_backup::Increment;
 use raftbank_ledger::{Hash, Tip};
 
+use super::Cut;
 use super::dropped::{FILE_NAME, Summary};
 use crate::args::Output;
 use crate::config::Config;
@@ -22,13 +23,15 @@ pub struct Restored {
     pub(super) tip: Tip,
     pub(super) level: u32,
     pub(super) identity: Hash,
+    pub(super) cut: Option<Cut>,
     pub(super) dropped: Summary,
+    pub(super) is_key_new: bool,
 }
 
 impl Restored {
     /// The result, for `--output`.
     pub fn report(&self, config: &Config, output: Output) -> String {
-        let Self { source, tip, level, identity, dropped } = self;
+        let Self { source, tip, level, identity, cut, dropped, is_key_new } = self;
         let (dir, node) = (&config.node.data_dir, &config.node.id);
         let ids: Vec<&str> = dropped.ids.iter().map(|id| id.as_str()).collect();
         let (file, keys) = (dir.join(FILE_NAME), source.keys_path());
@@ -42,8 +45,14 @@ impl Restored {
             })
             .to_string();
         }
-        let time = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(tip.time_ms.min(TIME_MS_MAX)));
-        let mut lines = Vec::new();
+        let utc = |ms: u64| humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(ms.min(TIME_MS_MAX)));
+        let (time, mut lines) = (utc(tip.time_ms), Vec::new());
+        if let Some(Cut::Time(time_ms)) = cut {
+            lines.push(format!("the cut is at {}", utc(*time_ms)));
+        }
+        if cut.is_some() && tip.height == source.manifest.height {
+            lines.push("warning: nothing was dropped, because the backup has no block after the cut".to_owned());
+        }
         if dropped.count > 0 {
             let more = dropped.count - ids.len() as u64;
             lines.push(format!(
@@ -52,10 +61,12 @@ impl Restored {
             ));
             lines.extend(ids.iter().map(|id| format!("  {id}")));
             lines.extend((more > 0).then(|| format!("  and {} more", grouped(more))));
-            lines.push(format!("all of them are in {}\n", file.display()));
+            lines
+                .push(format!("{} has all of them with their outcomes; their receipts still verify\n", file.display()));
         }
         lines.push(format!("restored {} up to block {}, made at {time}", dir.display(), tip.height));
         lines.push(format!("{node} is the only member of cluster {identity}, at feature level {level}"));
+        lines.extend(is_key_new.then(|| format!("created its private key {}", config.node.key.display())));
         lines.push(format!("earlier receipts verify against {}", keys.display()));
         if source.manifest.local {
             lines.push(

@@ -15,6 +15,9 @@ pub enum Error {
         /// What is wrong with it.
         why: String,
     },
+    /// The backup is intact, but the given keys do not vouch for it.
+    #[error("{0}")]
+    Untrusted(String),
     /// The blocks handed to a writer do not continue the backup.
     #[error("{0}")]
     Diverged(String),

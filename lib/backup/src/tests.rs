@@ -189,7 +189,7 @@ fn forged_blocks_with_matching_checksums_fail_at_the_signature() {
     forged.key = SignerKey::new(honest.key.verifier().name(), KeyKind::Node, &[2; 32]).unwrap();
     forged.write(dir.path()).unwrap().0.finish(&forged.keys(), Some(&forged.checkpoint()), false, 7).unwrap();
     assert!(blamed(read(dir.path(), None).unwrap_err()).ends_with("keys.txt"));
-    assert!(blamed(read(dir.path(), Some(&honest.keys())).unwrap_err()).ends_with("checkpoint.txt"));
+    assert!(matches!(read(dir.path(), Some(&honest.keys())), Err(Error::Untrusted(_))));
 }
 
 #[test]
@@ -198,7 +198,7 @@ fn trusted_keys_do_not_vouch_for_unsigned_blocks() {
     ledger.grow(2, "").write(dir.path()).unwrap().0.finish(&ledger.keys(), None, true, 7).unwrap();
     let (blocks, verified) = read(dir.path(), None).unwrap();
     assert_eq!((blocks.len(), verified.signed_height), (18, Some(15)));
-    assert!(blamed(read(dir.path(), Some(&ledger.keys())).unwrap_err()).ends_with("000003/manifest.toml"));
+    assert!(matches!(read(dir.path(), Some(&ledger.keys())), Err(Error::Untrusted(why)) if why.contains("--local")));
 
     assert_eq!(ledger.back_up(dir.path()).unwrap(), 0);
     assert_eq!(read(dir.path(), Some(&ledger.keys())).unwrap().1.signed_height, Some(17));

@@ -29,7 +29,7 @@ impl Backup {
     /// Without, the backup is checked against the members in its own chain, which shows damage but not forgery.
     ///
     /// # Errors
-    /// `Corrupt` with the first file that is wrong; `Newer`, `Io`; that of `each`.
+    /// `Corrupt` with the first file that is wrong; `Untrusted`, `Newer`, `Io`; that of `each`.
     pub fn verify<E: From<Error>>(
         &self,
         trusted: Option<&Keys>,
@@ -103,7 +103,7 @@ impl Increment {
         else {
             let why = "this increment was taken with --local and no quorum has signed its last block, so no keys file \
                        can vouch for it";
-            return Err(Error::corrupt(&self.dir.join(MANIFEST), why));
+            return Err(Error::Untrusted(format!("{}: {why}", self.dir.display())));
         };
         // Witnesses do not cosign a backup's checkpoint.
         let mut keys = trusted.clone().without_witnesses();
@@ -114,6 +114,6 @@ impl Increment {
             // Changes that precede the trusted keys are rejected, and not needed.
             let _ = keys.follow(change.clone());
         }
-        checkpoint.check(&keys).map(drop).map_err(|error| Error::corrupt(&path, error))
+        checkpoint.check(&keys).map(drop).map_err(|error| Error::Untrusted(format!("{}: {error}", path.display())))
     }
 }

@@ -3,7 +3,7 @@
 
 use std::fs::{self, DirBuilder, File, TryLockError};
 use std::io::{ErrorKind, Write};
-use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use raftbank_ledger::{Block, Hash};
@@ -21,6 +21,7 @@ const PARTIAL: &str = "partial";
 const TEMPORARY: &str = "writing";
 /// A backup holds every balance and memo.
 const DIRECTORY_MODE: u32 = 0o750;
+const FILE_MODE: u32 = 0o640;
 
 /// An increment that is being written.
 pub struct Writer {
@@ -48,9 +49,7 @@ impl Writer {
         create_dir(dir)?;
         let lock = File::open(dir).map_err(Error::io("open", dir))?;
         // Some network file systems cannot lock a directory. That is no reason to go without a backup.
-        if let Err(TryLockError::WouldBlock) = lock.try_lock() {
-            return refused("backup_running", "is being written by another backup".to_owned());
-        }
+        let is_busy = matches!(lock.try_lock(), Err(TryLockError::WouldBlock));
         let earlier = Backup::find(dir)?;
         let is_foreign = |name: &&String| !name.starts_with('.') && ![PARTIAL, "lost+found"].contains(&name.as_str());
         match earlier.as_ref().map(|earlier| earlier.last().manifest.cluster) {
@@ -64,6 +63,9 @@ impl Writer {
                     return refused("not_a_backup", format!("is neither empty nor a backup: it contains {name:?}"));
                 }
             }
+        }
+        if is_busy {
+            return refused("backup_running", "is being written by another backup".to_owned());
         }
         let (dir, partial) = (dir.to_owned(), dir.join(PARTIAL));
         let chain = Chain::after(earlier.as_ref().map(|earlier| earlier.last().tip()));
@@ -191,11 +193,14 @@ impl Writer {
     fn write(&self, name: &str, content: &[u8]) -> Result<(), Error> {
         create_dir(&self.partial)?;
         let (temporary, path) = (self.partial.join(TEMPORARY), self.partial.join(name));
-        let written = File::create(&temporary).and_then(|mut file| {
-            file.write_all(content)?;
-            file.sync_all()?;
-            fs::rename(&temporary, &path)
-        });
+        let written =
+            File::options().write(true).create(true).truncate(true).mode(FILE_MODE).open(&temporary).and_then(
+                |mut file| {
+                    file.write_all(content)?;
+                    file.sync_all()?;
+                    fs::rename(&temporary, &path)
+                },
+            );
         if written.is_err() {
             // Gives a full disk its last bytes back.
             let _ = fs::remove_file(&temporary);

@@ -70,8 +70,12 @@ impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         let message = error.to_string();
         match error {
-            Error::Corrupt { .. } => files::not_valid("backup_corrupt", message)
-                .hint("use another copy of the backup, or back up into a new directory"),
+            Error::Corrupt { .. } => files::not_valid("backup_corrupt", message).hint(
+                "use another copy. If only the newest increment is affected, move its directory away: the rest is a \
+                 valid, older backup",
+            ),
+            Error::Untrusted(_) => files::not_valid("backup_untrusted", message)
+                .hint("check that the keys file is this cluster's: a restore or --refound needs a new one"),
             Error::Diverged(_) => files::not_valid("backup_diverged", message).hint(
                 "keep this backup, compare the nodes with bankctl verify and bankctl diff, and back up into a new \
                  directory",

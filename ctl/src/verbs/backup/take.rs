@@ -101,7 +101,7 @@ async fn copy(node: &NodeClient, writer: &mut Writer, first: u64, last: u64) -> 
     }
     let next = writer.tip().map_or(0, |tip| tip.height + 1);
     if next > first {
-        bar.suspend(|| note(&format!("resuming an interrupted backup at block {next}")));
+        bar.suspend(|| note(&format!("resuming an interrupted backup after block {}", next - 1)));
     }
     if next > last {
         return Ok(());
