@@ -92,7 +92,7 @@ impl Problem {
     /// About this one of several linked transfers.
     #[must_use]
     pub fn in_leg(self, leg: usize) -> Self {
-        self.blaming(&Culprit { leg: Some(leg), account: None })
+        self.blaming(&Culprit { leg: Some(leg), account: None, step: None })
     }
 
     /// The bank's refusal of a write, as the chain has it.

@@ -336,7 +336,8 @@ mod tests {
     }
 
     fn reverse(operation: Operation, units: u64) -> Operation {
-        let original = Original { id: RequestId::parse("r1").unwrap(), date: None, operation };
+        let original =
+            Original { metadata: Default::default(), id: RequestId::parse("r1").unwrap(), date: None, operation };
         Operation::Reverse { original: Box::new(original), amount: Some(money(units)), memo: String::new() }
     }
 

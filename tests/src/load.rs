@@ -252,7 +252,7 @@ impl Teller {
             5 => match self.paid.take() {
                 Some(Request { id, date, operation, .. }) => {
                     let Operation::Transfer { amount, .. } = operation else { return Ok(request) };
-                    let original = Box::new(Original { id, date, operation });
+                    let original = Box::new(Original { metadata: Default::default(), id, date, operation });
                     Operation::Reverse { original, amount: Some(amount), memo }
                 }
                 None => return Ok(request),

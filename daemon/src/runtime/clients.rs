@@ -190,6 +190,7 @@ impl Clients {
             NodeRequest::Movements { .. }
             | NodeRequest::History { .. }
             | NodeRequest::Refunds { .. }
+            | NodeRequest::Search(_)
             | NodeRequest::AccountsAt { .. } => &self.queries,
             _ => {
                 let token = self.next_token;

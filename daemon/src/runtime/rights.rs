@@ -24,15 +24,21 @@ impl Rights {
     /// # Errors
     /// A sentence that says why this user may not ask so.
     pub fn check(&self, request: &mut NodeRequest, user: Option<&str>, by_owner: bool) -> Result<(), String> {
-        if let Some(what) = reserved(request).filter(|_| !by_owner) {
-            return Err(format!("only root or the user this node runs as may {what}"));
+        let is_gateway = user.is_some_and(|user| self.gateways.iter().any(|gateway| gateway == user));
+        match reserved(request).filter(|_| !by_owner) {
+            Some((Privilege::Gateway, _)) if is_gateway => {}
+            Some((Privilege::Gateway, what)) => {
+                return Err(format!("only root, the user this node runs as, or a gateway may {what}"));
+            }
+            Some((_, what)) => return Err(format!("only root or the user this node runs as may {what}")),
+            None => {}
         }
         let Some(by) = request.author_mut() else { return Ok(()) };
         let name = user.unwrap_or("unknown");
         // No client's request stays without an author: the ledger tells a level record from a user's `put` by that.
         if by.is_empty() {
             name.clone_into(by);
-        } else if !by_owner && by != name && !self.gateways.iter().any(|gateway| gateway == name) {
+        } else if !by_owner && by != name && !is_gateway {
             return Err(format!(
                 "user {name} may not act on behalf of {by}: only root, the user this node runs as, and the users \
                  listed in node.gateways may act for others"
@@ -42,16 +48,19 @@ impl Rights {
     }
 }
 
-/// What only those may do who may also stop the node. No wildcard: a new request must say who may send it.
-fn reserved(request: &NodeRequest) -> Option<String> {
+/// What an ordinary user may not do, and who may. No wildcard: a new request must say who may send it.
+fn reserved(request: &NodeRequest) -> Option<(Privilege, String)> {
+    let admin = |what: &str| Some((Privilege::Admin, what.to_owned()));
     match request {
-        NodeRequest::ChangeMembers { .. } | NodeRequest::Invite { .. } => Some("change the membership".to_owned()),
-        NodeRequest::Lead { .. } => Some("transfer leadership".to_owned()),
-        NodeRequest::Finalize { .. } => Some("finalize an upgrade".to_owned()),
+        NodeRequest::ChangeMembers { .. } | NodeRequest::Invite { .. } => admin("change the membership"),
+        NodeRequest::Lead { .. } => admin("transfer leadership"),
+        NodeRequest::Finalize { .. } => admin("finalize an upgrade"),
         // The node refuses an unknown verb.
-        NodeRequest::Write { request, .. } | NodeRequest::WriteWithBalances { request, .. } => {
+        NodeRequest::Write { request, .. }
+        | NodeRequest::WriteWithBalances { request, .. }
+        | NodeRequest::DryRun { request, .. } => {
             let verb = Verb::of(request).filter(|verb| verb.privilege() != Privilege::User)?;
-            Some(format!("send `{}` requests", verb.name()))
+            Some((verb.privilege(), format!("send `{}` requests", verb.name())))
         }
         // The node refuses a batch with a privileged verb, whoever sends it.
         NodeRequest::WriteMany { .. }
@@ -81,6 +90,8 @@ fn reserved(request: &NodeRequest) -> Option<String> {
         | NodeRequest::AccountPage { .. }
         | NodeRequest::History { .. }
         | NodeRequest::Refunds { .. }
+        | NodeRequest::Search(_)
+        | NodeRequest::RefundTotals { .. }
         | NodeRequest::Storage
         | NodeRequest::RecordBackup { .. }
         | NodeRequest::Returned { .. }
@@ -168,6 +179,14 @@ mod tests {
     fn exactly_the_admin_verbs_are_closed_to_users() {
         let is_closed = |verb: &&Verb| rights().check(&mut writes(&[verb.byte()], "")[0], ALICE, false).is_err();
         let closed: Vec<&str> = Verb::ALL.iter().filter(is_closed).map(|verb| verb.name()).collect();
-        assert_eq!(closed, ["member", "asset"]);
+        assert_eq!(closed, ["member", "asset", "reopen_period"]);
+        let is_closed = |verb: &&Verb| rights().check(&mut writes(&[verb.byte()], "")[0], GATEWAY, false).is_err();
+        assert!(Verb::ALL.iter().filter(is_closed).map(|verb| verb.name()).eq(["member", "asset"]));
+        // Neither metadata nor a dry run hides a verb.
+        let request = vec![Verb::ReopenPeriod.byte() | 0x80];
+        let dry_run = NodeRequest::DryRun { request: request.clone(), by: String::new(), height_min: 0 };
+        for mut request in [writes(&request, "")[0].clone(), dry_run] {
+            rights().check(&mut request, ALICE, false).expect_err("reserved");
+        }
     }
 }

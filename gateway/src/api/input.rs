@@ -7,14 +7,11 @@ use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, FromRequest, FromRequestParts, Path, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
+pub use raftbank_client::bodies::Amount;
 use raftbank_client::ledger::{Day, RequestId};
 use raftbank_client::{request_id, when};
-use serde::de::{DeserializeOwned, Error, Visitor};
-use serde::{Deserialize, Deserializer};
+use serde::de::DeserializeOwned;
 use tokio::time::timeout;
-use utoipa::openapi::schema::{ObjectBuilder, OneOfBuilder, SchemaType};
-use utoipa::openapi::{RefOr, Schema, Type};
-use utoipa::{PartialSchema, ToSchema};
 
 use crate::problem::Problem;
 
@@ -131,53 +128,6 @@ fn unquoted(value: &str) -> Result<RequestId, Problem> {
 /// It is none.
 pub fn day(text: Option<&str>) -> Result<Option<Day>, Problem> {
     text.map(when::day).transpose().map_err(|why| Problem::usage("bad_date", why))
-}
-
-/// An amount as it was written: a text, or a whole number. A number with a point is refused: it would be rounded.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Amount(pub String);
-
-impl<'de> Deserialize<'de> for Amount {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Written;
-        impl Visitor<'_> for Written {
-            type Value = Amount;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("an amount as a string, such as \"12.50\"")
-            }
-
-            fn visit_str<E: Error>(self, text: &str) -> Result<Amount, E> {
-                Ok(Amount(text.to_owned()))
-            }
-
-            fn visit_u64<E: Error>(self, number: u64) -> Result<Amount, E> {
-                Ok(Amount(number.to_string()))
-            }
-
-            fn visit_i64<E: Error>(self, number: i64) -> Result<Amount, E> {
-                Ok(Amount(number.to_string()))
-            }
-        }
-        deserializer.deserialize_any(Written)
-    }
-}
-
-impl ToSchema for Amount {}
-
-impl PartialSchema for Amount {
-    fn schema() -> RefOr<Schema> {
-        let text =
-            ObjectBuilder::new().schema_type(SchemaType::Type(Type::String)).pattern(Some(r"^[0-9]+(\.[0-9]+)?$"));
-        let number = ObjectBuilder::new().schema_type(SchemaType::Type(Type::Integer)).minimum(Some(1));
-        let either = OneOfBuilder::new().item(text).item(number);
-        either
-            .description(Some(
-                "A decimal string in the asset's precision, such as \"12.50\"; extra trailing zeros \
-                 are accepted. Whole amounts may also be JSON integers.",
-            ))
-            .into()
-    }
 }
 
 #[cfg(test)]

@@ -46,7 +46,8 @@ pub struct MovementRow {
     /// The canonically encoded request and its outcome.
     #[serde(with = "serde_bytes")]
     pub entry: Vec<u8>,
-    /// The hold that it posts or voids, canonically encoded as it was created, and the hold's memo.
+    /// The hold that it posts or voids, canonically encoded as it was created, and the hold's memo. Of a
+    /// transaction, the first such hold.
     pub hold: Option<(Vec<u8>, String)>,
 }
 

@@ -17,6 +17,7 @@ mod relay;
 pub mod relay_problem;
 mod reply;
 mod request;
+mod search;
 pub mod software;
 mod state;
 mod status;
@@ -47,6 +48,7 @@ pub use relay::{
 };
 pub use reply::NodeReply;
 pub use request::{ASSETS_ASKED_MAX, NodeRequest};
+pub use search::{ACCOUNT_METADATA_KEY, SEARCH_ROWS_MAX, SearchEnd, SearchQuery};
 pub use state::{AccountsReply, BalanceReply, KEYS_ROWS_MAX, KeysReply, ValueReply};
 pub use status::{MemberPart, MemberStatus, NodeRole, StatusReply};
 pub use storage::{LastBackup, Scrub, StorageReply};

@@ -134,6 +134,23 @@ pub enum NodeReply {
     History(crate::HistoryReply),
     /// What the data directory holds.
     Storage(crate::StorageReply),
+    /// What a write would do.
+    DryRun {
+        /// Its outcome. The position is that of the next block, unless it is a duplicate.
+        written: Written,
+        /// The canonically encoded entry that would be recorded; empty for a duplicate.
+        #[serde(with = "serde_bytes")]
+        entry: Vec<u8>,
+        /// As in `WrittenWithBalances`.
+        balances: Vec<BalanceAfter>,
+    },
+    /// The end of a page of a search.
+    Searched(crate::SearchEnd),
+    /// The refunded totals of payments.
+    RefundTotals {
+        /// One row per id, in order, canonically encoded. `None` if nothing was refunded.
+        rows: Vec<Option<Vec<u8>>>,
+    },
 }
 
 impl NodeReply {

@@ -265,6 +265,23 @@ pub enum NodeRequest {
         /// The height of the backup's last block.
         height: u64,
     },
+    /// Execute a write on this node's state without recording it. Response: `DryRun`.
+    DryRun {
+        /// The canonically encoded request, including its id. Its author field is ignored.
+        #[serde(with = "serde_bytes")]
+        request: Vec<u8>,
+        /// The author, if the caller may act on behalf of others. Empty means the caller.
+        by: String,
+        /// The request fails with `lagging` if the node has not applied this block.
+        height_min: u64,
+    },
+    /// One page of a search, newest first. A stream of `Progress` and `Movements`, then `Searched`.
+    Search(Box<crate::SearchQuery>),
+    /// As `Returned`, with the totals of each step or leg. Response: `RefundTotals`.
+    RefundTotals {
+        /// The ids of the payments, at most [`crate::HELD_ROWS_MAX`].
+        ids: Vec<String>,
+    },
 }
 
 impl Question for NodeRequest {
@@ -325,7 +342,10 @@ impl Question for NodeRequest {
             | Self::History { .. }
             | Self::Refunds { .. }
             | Self::Storage
-            | Self::RecordBackup { .. } => 2,
+            | Self::RecordBackup { .. }
+            | Self::DryRun { .. }
+            | Self::Search(_)
+            | Self::RefundTotals { .. } => 2,
         }
     }
 
@@ -360,6 +380,7 @@ impl NodeRequest {
             Self::Write { by, .. }
             | Self::WriteWithBalances { by, .. }
             | Self::WriteMany { by, .. }
+            | Self::DryRun { by, .. }
             | Self::ChangeMembers { by, .. } => Some(by),
             _ => None,
         }

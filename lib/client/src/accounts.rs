@@ -211,10 +211,8 @@ impl<P: FnMut(u64, u64)> Movements<P> {
     /// As [`Stream::next`]; corruption if the node sends something else.
     pub async fn next(&mut self) -> Result<Result<Moved, Around>, ApiError> {
         loop {
-            if let Some(MovementRow { height, index, time_ms, entry, hold }) = self.rows.next() {
-                let hold = hold.map(|(pending, memo)| Pending::decode(&pending).map(|pending| (pending, memo)));
-                let (entry, hold) = (Entry::decode(&entry).map_err(damaged)?, hold.transpose().map_err(damaged)?);
-                return Ok(Ok(Moved { height, index, time_ms, entry, hold }));
+            if let Some(row) = self.rows.next() {
+                return moved(row).map(Ok);
             }
             match self.stream.next().await? {
                 NodeReply::Progress { done, total } => (self.progress)(done, total),
@@ -228,6 +226,12 @@ impl<P: FnMut(u64, u64)> Movements<P> {
             }
         }
     }
+}
+
+pub(crate) fn moved(MovementRow { height, index, time_ms, entry, hold }: MovementRow) -> Result<Moved, ApiError> {
+    let hold = hold.map(|(pending, memo)| Pending::decode(&pending).map(|pending| (pending, memo)));
+    let (entry, hold) = (Entry::decode(&entry).map_err(damaged)?, hold.transpose().map_err(damaged)?);
+    Ok(Moved { height, index, time_ms, entry, hold })
 }
 
 fn around(MovedReply { from, to, before, after, state }: MovedReply) -> Result<Around, ApiError> {
@@ -276,7 +280,7 @@ fn misnamed(error: NameError) -> ApiError {
     ApiError::new(FailKind::Corruption, "bad_name", format!("the node sent an invalid name: {error}"))
 }
 
-fn damaged(error: DecodeError) -> ApiError {
+pub(crate) fn damaged(error: DecodeError) -> ApiError {
     let message = format!("the node sent malformed data: {error}");
     newer(&error).unwrap_or_else(|| ApiError::new(FailKind::Corruption, "bad_bytes", message))
 }

@@ -20,24 +20,36 @@ macro_rules! bodies {
 mod accounts;
 mod chain;
 mod cluster;
+mod input;
 mod payments;
 mod proofs;
 mod storage;
 
-pub use accounts::{AccountBody, AccountsBody, AssetBody, AssetsBody, BalanceBody, BalanceThenBody};
-pub use chain::{BlockBody, EntryBody, HeldBody, LegBody, OperationBody, RequestBody, ReversalBody, WrittenBody};
+pub use accounts::{AccountBody, AccountsBody, AssetBody, AssetsBody, BalanceBody, BalanceThenBody, PeriodBody};
+pub use chain::{
+    BlockBody, EffectBody, EntryBody, FailureBody, HeldBody, LegBody, OperationBody, OriginalBody, RefundableBody,
+    RequestBody, ReversalBody, StepBody, WrittenBody,
+};
 pub use cluster::{FindingBody, MemberBody, MembersBody, ReachBody, RelayBody, StatusBody};
+pub use input::{Amount, NewMetadata, NewStep, NewTransaction};
 pub use payments::{HistoryBody, HoldBody, HoldsBody, PaymentBody, PaymentsBody, PostingBody, StatementBody};
 pub use proofs::{BalanceProofBody, CheckpointBody, KeyBody, KeysBody, ReceiptBody};
 pub use storage::{BackupBody, ScrubBody, StorageBody};
 
 pub use crate::text::cell;
 
-use raftbank_ledger::Asset;
+use std::collections::BTreeMap;
+
+use raftbank_ledger::{Asset, Metadata};
 
 /// The code of an asset, if there is one.
 fn code(asset: Asset) -> Option<String> {
     (!asset.is_none()).then(|| asset.to_string())
+}
+
+/// The pairs, if there are any.
+pub fn pairs(metadata: &Metadata) -> Option<BTreeMap<String, String>> {
+    (!metadata.is_empty()).then(|| metadata.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect())
 }
 
 #[cfg(test)]

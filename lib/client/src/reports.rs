@@ -194,10 +194,12 @@ impl NodeClient {
         let ids = |posting: &Posting| posting.pending.clone().unwrap_or_else(|| posting.id.clone());
         let mut payments: Vec<&mut Posting> = postings.iter_mut().filter(is_payment).collect();
         let wanted: Vec<RequestId> = payments.iter().map(|posting| ids(posting)).collect();
-        for (posting, returned) in payments.iter_mut().zip(self.returned(&wanted).await?) {
-            // Linked transfers are counted, and go back as a whole.
-            let whole = posting.leg.map(|_| posting.change.abs());
-            posting.returned = returned.map(|(amount, by)| (asset.show(whole.unwrap_or(amount.into())), by));
+        for (posting, total) in payments.iter_mut().zip(self.refund_totals(&wanted).await?) {
+            // A post is counted under its hold, which has no steps.
+            let place = posting.leg.filter(|_| posting.pending.is_none());
+            let whole = u64::try_from(posting.change.unsigned_abs()).unwrap_or(u64::MAX);
+            let refunded = total.map(|total| (total.of(place, whole), total.by)).filter(|(units, _)| *units > 0);
+            posting.returned = refunded.map(|(units, by)| (asset.show(units.into()), by.to_string()));
         }
         Ok(())
     }

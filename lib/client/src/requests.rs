@@ -8,6 +8,7 @@ use raftbank_ledger::{
 };
 use tokio::time::{Instant, sleep};
 
+use crate::bodies::{self, NewMetadata, NewStep};
 use crate::{NodeClient, money};
 
 /// Between two looks at a node that is behind.
@@ -38,6 +39,14 @@ pub fn request(id: RequestId, date: Option<Day>, operation: Operation) -> Result
     request.dated(date).map_err(|error| misused("bad_date", error))
 }
 
+/// Adds metadata to a request.
+///
+/// # Errors
+/// `bad_metadata`.
+pub fn with_metadata(request: Request, metadata: NewMetadata) -> Result<Request, ApiError> {
+    request.with_metadata(metadata.check()?).map_err(|error| misused("bad_metadata", error))
+}
+
 /// What was asked for cannot be.
 pub(crate) fn misused(code: &str, message: impl ToString) -> ApiError {
     ApiError::new(FailKind::Usage, code, message.to_string())
@@ -63,12 +72,12 @@ impl Found {
 
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
-    /// Looks a request up at this node, which may be behind.
+    /// Looks a request up at this node, which may be behind. The id of a transaction's hold leads to the transaction.
     pub async fn look_up(&self, id: &RequestId) -> Result<Found, ApiError> {
         let (height, index) = self.find(id.as_str()).await?;
         let block = self.block(height).await?;
         let entry = usize::try_from(index).ok().and_then(|index| block.entries.get(index));
-        match entry.filter(|entry| entry.request.id == *id).cloned() {
+        match entry.filter(|entry| entry.ids().any(|own| own == id)).cloned() {
             Some(entry) => Ok(Found { block, index, entry }),
             None => {
                 let message =
@@ -76,6 +85,18 @@ impl NodeClient {
                 Err(ApiError::new(FailKind::Corruption, "bad_block", message))
             }
         }
+    }
+
+    /// Reads something that may be new. This node may be behind, so only after catching up may it say that there is none.
+    pub(crate) async fn current<T, F: Future<Output = Result<T, ApiError>>>(
+        &self,
+        read: impl Fn() -> F,
+    ) -> Result<T, ApiError> {
+        match read().await {
+            Err(error) if error.kind == FailKind::Refused || error.code == "unknown_block" => self.catch_up().await?,
+            found => return found,
+        }
+        read().await
     }
 
     /// The height of the bank, as a majority knows it now.
@@ -110,7 +131,8 @@ impl NodeClient {
     }
 
     /// What gives money back along a payment: so much of it, or all that has not gone back yet. For a pending transfer that was
-    /// posted, either of its two ids will do. `under` is the id that it will have: asked again, it is the same as before. Send
+    /// posted, either of its two ids will do. The refund of a transaction, or of a
+    /// linked transfer that was refunded in part, is a transaction. `under` is the id that it will have: asked again, it is the same as before. Send
     /// a refund without an amount with [`NodeClient::submit_remainder`].
     ///
     /// # Errors
@@ -123,22 +145,35 @@ impl NodeClient {
         memo: String,
     ) -> Result<Operation, ApiError> {
         amount.map_or(Ok(()), money::check)?;
-        let mut looked_up = self.reversible(id).await;
-        if looked_up.as_ref().is_err_and(|error| error.kind == FailKind::Refused) {
-            // This node may be behind. Only who is not may say no.
-            self.catch_up().await?;
-            looked_up = self.reversible(id).await;
-        }
-        let (original, whole) = looked_up?;
+        let Some((original, whole)) = self.current(|| self.reversible(id)).await? else {
+            return self.reversal_of_step(id, None, amount, memo).await;
+        };
         let amount = match (whole, amount) {
             (Some(whole), Some(text)) => Some(money::read(text, whole.asset)?),
             (Some(whole), None) => Some(self.rest(under, &original.id, whole).await?),
             (None, None) => None,
             (None, Some(_)) => {
-                return Err(misused("bad_amount", "linked transfers can only be refunded in full; omit the amount"));
+                return Err(misused(
+                    "bad_amount",
+                    "to refund part of a linked transfer, name the leg; otherwise omit the amount",
+                ));
             }
         };
         Ok(Operation::Reverse { original: Box::new(original), amount, memo })
+    }
+
+    /// A refund as a transaction of one step: of one step or leg of a payment, or of whatever only a transaction can refund.
+    /// Needs feature level 2.
+    pub async fn reversal_of_step(
+        &self,
+        id: &RequestId,
+        step: Option<u8>,
+        amount: Option<&str>,
+        memo: String,
+    ) -> Result<Operation, ApiError> {
+        let amount = amount.map(|text| bodies::Amount(text.to_owned()));
+        let step = NewStep::Reverse { request: id.to_string(), step, amount, asset: None, memo };
+        Ok(self.transaction(&[step]).await.map_err(|failed| failed.error)?.operation())
     }
 
     /// What is left to give back of a payment that moved so much.
@@ -171,8 +206,9 @@ impl NodeClient {
         Ok(Money { amount: rest, ..whole })
     }
 
-    /// The payment as the chain has it, and how much it moved, unless it is several transfers.
-    async fn reversible(&self, id: &RequestId) -> Result<(Original, Option<Money>), ApiError> {
+    /// The payment as the chain has it, and how much it moved, unless it is several transfers. `None` if the single
+    /// verb cannot refund it.
+    async fn reversible(&self, id: &RequestId) -> Result<Option<(Original, Option<Money>)>, ApiError> {
         let not = |why: &str| ApiError::new(FailKind::Refused, "not_reversible", format!("{id}: {why}"));
         let mut entry = self.look_up(id).await?.entry;
         // Whoever posts a pending transfer names the one who reserved the money.
@@ -182,12 +218,17 @@ impl NodeClient {
         if entry.outcome != Outcome::Committed {
             return Err(not("it was refused, so there is nothing to refund"));
         }
-        let Request { id: payment, date, operation, .. } = entry.request;
+        let Request { id: payment, date, metadata, operation, .. } = entry.request;
         let whole = match &operation {
             Operation::Transfer { amount, .. } | Operation::Credit { amount, .. } | Operation::Debit { amount, .. } => {
                 Some(*amount)
             }
-            Operation::Linked { .. } => None,
+            Operation::Transaction(_) => return Ok(None),
+            Operation::Linked { .. } => match self.refund_totals(std::slice::from_ref(&payment)).await?.pop().flatten()
+            {
+                Some(total) if !total.parts.is_empty() => return Ok(None),
+                _ => None,
+            },
             Operation::Pending { .. } => {
                 let held = self.held_by_id(vec![payment.to_string()]).await?.rows.pop();
                 let posted = held.filter(|(_, pending)| pending.status == PendingStatus::Posted);
@@ -199,6 +240,6 @@ impl NodeClient {
             Operation::Reverse { .. } => return Err(not("a refund cannot be refunded")),
             _ => return Err(not("it moved no money")),
         };
-        Ok((Original { id: payment, date, operation }, whole))
+        Ok(Some((Original { id: payment, date, metadata, operation }, whole)))
     }
 }

@@ -1,20 +1,29 @@
-//! All that the bank knows of one request: what became of a pending transfer, and what was given back of a payment.
+//! All that the ledger knows of one request: what became of its hold, and what was refunded.
 
-use raftbank_api::{ApiError, When};
-use raftbank_ledger::{Asset, Operation, Outcome, Pending, Request, RequestId, accounts_named};
+use std::collections::BTreeMap;
 
-use crate::NodeClient;
+use raftbank_api::{ApiError, HELD_ROWS_MAX, NodeReply, NodeRequest, UNSUPPORTED, When};
+use raftbank_ledger::{
+    Account, Amount, Asset, Balance, Money, Operation, Original, Outcome, Pending, Refundable, RequestId, Step,
+    Transaction, accounts_named,
+};
+
+use crate::accounts::damaged;
+use crate::client::answer;
 use crate::requests::Found;
+use crate::{Moved, NodeClient};
 
 /// A request with what came of it later.
 #[derive(Clone, Debug)]
 pub struct Shown {
-    /// The request.
+    /// The request. For the id of a hold that a transaction has created, that transaction.
     pub found: Found,
-    /// The pending transfer that it made, posted or voided.
+    /// The hold that it made, posted or voided. Of a transaction, only the hold that was asked for by its id.
     pub hold: Option<Hold>,
-    /// What was given back of it.
+    /// What was refunded of it.
     pub returned: Option<Returned>,
+    /// Each movement that can be refunded, in order.
+    pub refundable: Vec<RefundablePart>,
 }
 
 /// A pending transfer, and what became of it.
@@ -30,15 +39,32 @@ pub struct Hold {
     pub ended: Option<(u64, u64)>,
 }
 
-/// What was given back of a payment.
+/// What was refunded of a payment.
 #[derive(Clone, Debug)]
 pub struct Returned {
-    /// In all.
+    /// In all: a number, `all` for a linked transfer that was refunded in full, or `all` or `part` if assets differ.
     pub amount: String,
     /// The last request that did so.
     pub by: String,
-    /// Ids and amounts of all of them.
+    /// Ids and amounts of all of them, in chain order. Amounts are as above.
     pub parts: Vec<(String, String)>,
+}
+
+/// One movement of a payment, and how much of it was refunded.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RefundablePart {
+    /// Its step or leg; 0 in a payment that has none.
+    pub step: u8,
+    /// The payer.
+    pub from: Account,
+    /// The payee.
+    pub to: Account,
+    /// What was moved.
+    pub amount: Money,
+    /// What was refunded, in minor units.
+    pub refunded: u64,
+    /// Where its refunds are counted: under a hold's id, or under the payment's at this step or leg.
+    counted: (RequestId, Option<usize>),
 }
 
 #[allow(clippy::missing_errors_doc)]
@@ -46,30 +72,60 @@ impl NodeClient {
     /// A request, and what came of it. `progress` is told how many blocks the node has looked through, and of how many.
     pub async fn show(&self, id: &RequestId, progress: impl FnMut(u64, u64)) -> Result<Shown, ApiError> {
         let found = self.look_up(id).await?;
-        let hold = self.hold(&found).await?;
-        // What was given back of a posted transfer is counted under the id that reserved it.
-        let payment = hold.as_ref().map_or(&found.entry.request.id, |hold| &hold.id);
-        let returned = match self.returned(std::slice::from_ref(payment)).await?.pop().flatten() {
-            Some((amount, by)) => {
-                let parts = self.reversals(&found, payment, progress).await?;
-                Some(Returned { amount: given_back(&found, hold.as_ref(), amount), by, parts })
-            }
-            None => None,
-        };
-        Ok(Shown { found, hold, returned })
+        let hold = self.hold(&found, id).await?;
+        let refundable = self.refundable_parts(&found, id, hold.as_ref()).await?;
+        let mut returned = None;
+        if refundable.iter().any(|part| part.refunded > 0) {
+            let is_all = refundable.iter().all(|part| part.refunded == part.amount.amount.get());
+            let sum = sum(refundable.iter().map(|part| (part.amount.asset, part.refunded)));
+            let is_linked = matches!(found.entry.request.operation, Operation::Linked { .. });
+            let amount = if is_all && (is_linked || sum.is_none()) {
+                "all".to_owned()
+            } else {
+                sum.unwrap_or("part".to_owned())
+            };
+            let parts = self.refunds(&found, &refundable, progress).await?;
+            returned = Some(Returned { amount, by: parts.last().map(|(id, _)| id.clone()).unwrap_or_default(), parts });
+        }
+        Ok(Shown { found, hold, returned, refundable })
     }
 
-    /// The pending transfer that a request made, posted or voided; a refused one may speak of none.
-    async fn hold(&self, found: &Found) -> Result<Option<Hold>, ApiError> {
-        let Request { id, operation, .. } = &found.entry.request;
-        let id = match operation {
-            Operation::Pending { .. } => id,
+    /// What was refunded of each of these payments or holds.
+    pub async fn refund_totals(&self, ids: &[RequestId]) -> Result<Vec<Option<raftbank_ledger::Returned>>, ApiError> {
+        let mut found = Vec::with_capacity(ids.len());
+        for part in ids.chunks(HELD_ROWS_MAX) {
+            let reply = match self
+                .ask(NodeRequest::RefundTotals { ids: part.iter().map(ToString::to_string).collect() })
+                .await
+            {
+                Ok(NodeReply::Failed(error)) | Err(error) if error.code == UNSUPPORTED => {
+                    // The chain of a 0.2.0 node has no refunds of single steps or legs.
+                    let total = |(amount, by): (u64, String)| {
+                        Some(raftbank_ledger::Returned { amount, by: RequestId::parse(&by).ok()?, parts: Vec::new() })
+                    };
+                    return Ok(self.returned(ids).await?.into_iter().map(|row| row.and_then(total)).collect());
+                }
+                reply => reply?,
+            };
+            for row in answer!(reply, NodeReply::RefundTotals { rows } if rows.len() == part.len() => rows)? {
+                found.push(row.map(|bytes| raftbank_ledger::Returned::decode(&bytes)).transpose().map_err(damaged)?);
+            }
+        }
+        Ok(found)
+    }
+
+    /// The hold that a request made, posted or voided; a refused one may speak of none.
+    async fn hold(&self, found: &Found, asked: &RequestId) -> Result<Option<Hold>, ApiError> {
+        let request = &found.entry.request;
+        let id = match &request.operation {
+            Operation::Pending { .. } => asked,
+            Operation::Transaction(_) if *asked != request.id => asked,
             Operation::Post { pending, .. } | Operation::Void { pending } => pending,
             _ => return Ok(None),
         };
         let Some((id, pending)) = self.held_by_id(vec![id.to_string()]).await?.rows.pop() else { return Ok(None) };
-        let memo = match self.look_up(&id).await?.entry.request.operation {
-            Operation::Pending { memo, .. } => memo,
+        let memo = match self.look_up(&id).await?.entry.request.placed_hold(&id) {
+            Some(Operation::Pending { memo, .. }) => memo,
             _ => String::new(),
         };
         let ended = match &pending.ended_by {
@@ -82,59 +138,118 @@ impl NodeClient {
         Ok(Some(Hold { id, pending, memo, ended }))
     }
 
-    /// All requests that gave something back of a payment.
-    async fn reversals(
+    async fn refundable_parts(
         &self,
         found: &Found,
-        payment: &RequestId,
-        progress: impl FnMut(u64, u64),
-    ) -> Result<Vec<(String, String)>, ApiError> {
-        let indexed = async {
-            let request = raftbank_api::NodeRequest::Refunds { payment: payment.to_string() };
-            refunds(self.rows(request, |_, _| {}).await?, payment).await
+        asked: &RequestId,
+        hold: Option<&Hold>,
+    ) -> Result<Vec<RefundablePart>, ApiError> {
+        let original = Original::of(&found.entry.request);
+        let parts = match hold {
+            // Whichever request names a hold shows the hold's refunds.
+            Some(hold) => vec![(0, Refundable::Hold(&hold.id))],
+            None if found.entry.outcome == Outcome::Committed && *asked == original.id => original.refundable(None),
+            None => Vec::new(),
         };
-        let indexed = indexed.await;
-        if !crate::reports::is_unsupported(&indexed) {
-            return indexed;
+        let holds = parts
+            .iter()
+            .filter_map(|(_, part)| if let Refundable::Hold(id) = part { Some(id.to_string()) } else { None });
+        let holds: BTreeMap<RequestId, Pending> = match (hold, holds.collect::<Vec<_>>()) {
+            (Some(hold), _) => [(hold.id.clone(), hold.pending.clone())].into(),
+            (None, ids) if ids.is_empty() => BTreeMap::new(),
+            (None, ids) => self.held_by_id(ids).await?.rows.into_iter().collect(),
+        };
+        let part = |(step, part): (u8, Refundable<'_>)| match part {
+            Refundable::Moved { from, to, amount, .. } => {
+                let counted = (original.id.clone(), original.has_parts().then_some(step.into()));
+                Some(RefundablePart { step, from, to, amount, refunded: 0, counted })
+            }
+            Refundable::Hold(id) => {
+                let Pending { from, to, amount, posted, .. } = holds.get(id)?.clone();
+                let amount = Money { amount: Amount::new(posted).ok()?, ..amount };
+                Some(RefundablePart { step, from, to, amount, refunded: 0, counted: (id.clone(), None) })
+            }
+        };
+        let mut parts: Vec<RefundablePart> = parts.into_iter().rev().filter_map(part).collect();
+        let ids: Vec<RequestId> = parts.iter().map(|part| part.counted.0.clone()).collect();
+        for (part, total) in parts.iter_mut().zip(self.refund_totals(&ids).await?) {
+            part.refunded = total.map_or(0, |total| total.of(part.counted.1, part.amount.amount.get()));
         }
-        // A 0.2.0 node has no index of refunds.
-        let mut accounts = Vec::new();
-        accounts_named(&found.entry.request.operation, None, |account| accounts.push(account.clone()));
-        // A `world` has more to look through. A post names no account itself.
-        let account = accounts.into_iter().find(|account| !account.is_world());
-        let span = (Some(When::Height(found.block.header.height)), None);
-        refunds(self.movements(account.as_ref(), span, progress).await?, payment).await
+        Ok(parts)
+    }
+
+    /// The ids and amounts of all requests that refunded one of these parts.
+    async fn refunds(
+        &self,
+        found: &Found,
+        parts: &[RefundablePart],
+        mut progress: impl FnMut(u64, u64),
+    ) -> Result<Vec<(String, String)>, ApiError> {
+        let ids: std::collections::BTreeSet<&RequestId> =
+            parts.iter().filter(|part| part.refunded > 0).map(|part| &part.counted.0).collect();
+        let mut refunds = BTreeMap::new();
+        let mut add = |moved: Moved| {
+            if let Some(amount) = refunded_by(&moved, &ids) {
+                refunds.insert((moved.height, moved.index), (moved.entry.request.id.to_string(), amount));
+            }
+        };
+        for id in &ids {
+            let indexed = async {
+                let mut rows = self.rows(NodeRequest::Refunds { payment: id.to_string() }, |_, _| {}).await?;
+                while let Ok(moved) = rows.next().await? {
+                    add(moved);
+                }
+                Ok(())
+            };
+            let indexed = indexed.await;
+            if !crate::reports::is_unsupported(&indexed) {
+                indexed?;
+                continue;
+            }
+            // A 0.2.0 node has no index of refunds.
+            let mut accounts = Vec::new();
+            accounts_named(&found.entry.request.operation, None, |account| accounts.push(account.clone()));
+            // A `world` has more to look through. A post names no account itself.
+            let account = accounts.into_iter().find(|account| !account.is_world());
+            let span = (Some(When::Height(found.block.header.height)), None);
+            let mut rows = self.movements(account.as_ref(), span, &mut progress).await?;
+            while let Ok(moved) = rows.next().await? {
+                add(moved);
+            }
+        }
+        Ok(refunds.into_values().collect())
     }
 }
 
-/// The ids and amounts of a payment's refunds among some rows.
-async fn refunds(
-    mut stream: crate::Movements<impl FnMut(u64, u64)>,
-    payment: &RequestId,
-) -> Result<Vec<(String, String)>, ApiError> {
-    let mut parts = Vec::new();
-    while let Ok(moved) = stream.next().await? {
-        let request = moved.entry.request;
-        if let (Operation::Reverse { original, amount, .. }, Outcome::Committed) =
-            (request.operation, moved.entry.outcome)
-            && original.id == *payment
-        {
-            parts.push((request.id.to_string(), amount.map_or("all".to_owned(), |amount| amount.number())));
-        }
-    }
-    Ok(parts)
-}
-
-/// How much was given back, in words.
-fn given_back(found: &Found, hold: Option<&Hold>, amount: u64) -> String {
-    let asset = match (&found.entry.request.operation, hold) {
-        (Operation::Linked { .. }, _) => return "all".to_owned(),
-        (_, Some(hold)) => hold.pending.amount.asset,
-        (
-            Operation::Transfer { amount, .. } | Operation::Credit { amount, .. } | Operation::Debit { amount, .. },
-            _,
-        ) => amount.asset,
-        _ => Asset::NONE,
+/// What a request has refunded of the payments and holds with these ids.
+fn refunded_by(moved: &Moved, ids: &std::collections::BTreeSet<&RequestId>) -> Option<String> {
+    let counts = |transaction: &Transaction, request: &RequestId, part: usize| {
+        transaction.refunded(request, u8::try_from(part).ok()).iter().any(|(_, part)| match part {
+            Refundable::Moved { .. } => ids.contains(request),
+            Refundable::Hold(hold) => ids.contains(hold),
+        })
     };
-    asset.show(amount.into())
+    match &moved.entry.request.operation {
+        _ if moved.entry.outcome != Outcome::Committed => None,
+        Operation::Reverse { original, amount, .. } if ids.contains(&original.id) => {
+            Some(amount.map_or("all".to_owned(), |amount| amount.number()))
+        }
+        Operation::Transaction(transaction) => {
+            let mut lines = transaction.lines();
+            lines.retain(
+                |line| matches!(line.step, Step::Refund { request, .. } if counts(transaction, request, line.part)),
+            );
+            let amounts = lines.iter().map(|line| (line.amount.asset, line.amount.amount.get()));
+            (!lines.is_empty()).then(|| sum(amounts).unwrap_or("part".to_owned()))
+        }
+        _ => None,
+    }
+}
+
+/// The sum of amounts, unless their assets differ.
+fn sum(amounts: impl Iterator<Item = (Asset, u64)>) -> Option<String> {
+    let amounts: Vec<_> = amounts.filter(|(_, units)| *units > 0).collect();
+    let asset = amounts.first()?.0;
+    let units = amounts.iter().map(|(other, units)| (*other == asset).then_some(Balance::from(*units)));
+    Some(asset.show(units.sum::<Option<Balance>>()?))
 }

@@ -54,8 +54,11 @@ impl View {
                 return Ok(false);
             }
             let part = part_of(height);
-            for (index, entry) in (0..).zip(&self.decoded_block(height)?.entries) {
-                let hash = self.hash(&entry.request.id);
+            let block = self.decoded_block(height)?;
+            for (index, id) in
+                (0..).zip(&block.entries).flat_map(|(index, entry)| entry.ids().map(move |id| (index, id)))
+            {
+                let hash = self.hash(id);
                 if self.segments.get(part).is_some_and(|segment| !segment.filter.contains_hash(hash)) {
                     return Err(self.corrupt(height, "has a filter that lacks a request id"));
                 }
@@ -96,12 +99,17 @@ impl View {
 
     fn check_distinct(&self, same_hash: &[(u64, u64)]) -> Result<(), Error> {
         let mut seen = Vec::new();
-        for position in same_hash.iter().map(|(_, position)| Position(*position)) {
-            let id = self.entry(position)?.1.request.id;
-            if seen.contains(&id) {
-                return Err(Error::Chain { height: position.height(), violation: Violation::IdTwice(id.to_string()) });
+        for same_entry in same_hash.chunk_by(|one, other| one == other) {
+            let (hash, position) = (same_entry[0].0, Position(same_entry[0].1));
+            for id in self.entry(position)?.1.ids().filter(|id| self.hash(id) == hash) {
+                if seen.contains(id) {
+                    return Err(Error::Chain {
+                        height: position.height(),
+                        violation: Violation::IdTwice(id.to_string()),
+                    });
+                }
+                seen.push(id.clone());
             }
-            seen.push(id);
         }
         Ok(())
     }

@@ -38,7 +38,7 @@ impl View {
             for (id, _) in ids.iter().zip(hits).filter(|(_, is_hit)| *is_hit) {
                 let request = self.find_between(id, segment.span.first, segment.span.last.min(as_of))?;
                 if let Some((position, _, entry)) = request {
-                    found.insert(id.clone(), self.archived_row(position, &entry, as_of)?);
+                    found.insert(id.clone(), self.archived_row(id, position, &entry, as_of)?);
                 }
             }
         }
@@ -47,19 +47,23 @@ impl View {
 
     fn archived_row(
         &self,
+        id: &RequestId,
         position: Position,
         Entry { request, outcome }: &Entry,
         as_of: u64,
     ) -> Result<Archived, Error> {
-        let latest = |kind| self.last_row(&keys::named(kind, request.id.as_str()), as_of, as_of);
-        let hold = if let Operation::Pending { .. } = request.operation { latest(keys::HOLD)? } else { None };
+        let latest = |kind| self.last_row(&keys::named(kind, id.as_str()), as_of, as_of);
+        let (height, index, is_hold_step) = (position.height(), position.index(), request.id != *id);
+        let hold = if is_hold_step || matches!(request.operation, Operation::Pending { .. }) {
+            latest(keys::HOLD)?
+        } else {
+            None
+        };
         let refund = latest(keys::REFUNDED)?.map(|(_, row)| Returned::decode(&row));
         Ok(Archived {
-            record: IdRecord {
-                height: position.height(),
-                index: position.index(),
-                digest: request.digest(),
-                outcome: *outcome,
+            record: match is_hold_step {
+                true => IdRecord::of_hold_step(height, index),
+                false => IdRecord { height, index, digest: request.digest(), outcome: *outcome },
             },
             hold: hold.map(|(_, row)| Pending::decode(&row)).transpose().map_err(|_| Error::malformed("hold"))?,
             refund: refund.transpose().map_err(|_| Error::malformed("refund"))?,
@@ -88,7 +92,7 @@ impl View {
                 // The hash only narrows the search: the entry decides.
                 if position.height() <= last
                     && let (time_ms, entry) = self.entry(position)?
-                    && entry.request.id == *id
+                    && entry.ids().any(|own| own == id)
                 {
                     found = Some((position, time_ms, entry));
                 }

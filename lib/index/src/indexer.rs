@@ -99,7 +99,9 @@ impl Indexer {
             }
         }
         self.requests += block.entries.len() as u64;
-        self.bytes += bytes.len() as u64;
+        // A metadata pair of a few bytes becomes two rows.
+        let pairs: usize = block.entries.iter().map(|entry| entry.request.metadata.iter().count()).sum();
+        self.bytes += (bytes.len() + 256 * pairs) as u64;
         self.work += work_of(&block);
         let mut current = self.index.lock();
         current.view.blocks += 1;

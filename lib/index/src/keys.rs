@@ -8,6 +8,7 @@
 //! | `e` expiry, id | nothing: the hold expired |
 //! | `h` id, height | the hold, which finished at that height |
 //! | `i` bucket, position | (hash of an id, its position) each |
+//! | `m` hash, position | nothing: the request may have this metadata pair, or this value under any key |
 //! | `n` level, index | a node of the log tree, from level 4 up |
 //! | `p` account, position | the account's postings from that position on; see [`crate::postings`] |
 //! | `r` id, height | the payment's refund total as of that height |
@@ -25,6 +26,7 @@ pub const DATED: u8 = b'd';
 pub const EXPIRED: u8 = b'e';
 pub const HOLD: u8 = b'h';
 pub const IDS: u8 = b'i';
+pub const METADATA: u8 = b'm';
 pub const NODE: u8 = b'n';
 pub const POSTINGS: u8 = b'p';
 pub const REFUNDED: u8 = b'r';
@@ -40,6 +42,12 @@ pub fn named(kind: u8, name: &str) -> Vec<u8> {
     [&[kind], name.as_bytes(), &[0]].concat()
 }
 
+/// The prefix of the rows of a metadata pair, or with an empty key of a value. The value's letter case is ignored.
+pub fn metadata(salt: u64, key: &str, value: &str) -> Vec<u8> {
+    let pair = format!("{key}={}", value.to_lowercase());
+    named(METADATA, &format!("{:016x}", hash(salt, pair.as_bytes())))
+}
+
 pub fn with(prefix: &[u8], number: u64) -> Vec<u8> {
     [prefix, &number.to_be_bytes()].concat()
 }
@@ -51,7 +59,7 @@ pub fn suffix(key: &[u8]) -> u64 {
 
 /// The part of a key that [`named`] made, for the kinds that a segment's filter knows.
 pub fn subject(key: &[u8]) -> Option<&[u8]> {
-    let is_filtered = matches!(*key.first()?, CORRECTIONS | DATED | HOLD | POSTINGS | REFUNDED | REFUND);
+    let is_filtered = matches!(*key.first()?, CORRECTIONS | DATED | HOLD | METADATA | POSTINGS | REFUNDED | REFUND);
     let end = key.iter().position(|byte| *byte == 0).filter(|_| is_filtered)?;
     Some(&key[..=end])
 }

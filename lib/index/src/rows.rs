@@ -1,13 +1,13 @@
 //! Turns a replayed block into rows of the memtable.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use foldhash::fast::FixedState;
 use raftbank_ledger::{
-    Account, Balance, Block, Day, Entry, Fetched, MemberChange, Movement, Operation, Outcome, Pending, PendingStatus,
-    Replay, RequestId, Touched, accounts_named, movements,
+    Account, Balance, Block, Day, Entry, Fetched, Line, MemberChange, Movement, Operation, Outcome, Pending,
+    PendingStatus, Replay, RequestId, Touched, accounts_named, movements,
 };
-use raftbank_query::Position;
+use raftbank_query::{Position, indexed_pairs};
 
 use crate::keys;
 use crate::memtable::{Handle, Memtable};
@@ -48,14 +48,20 @@ impl OpenRows {
             self.accounts.entry(account.clone()).or_insert_with(|| postings::Writer::new(*before));
         }
         // A post that precedes its hold in the block refers to nothing.
-        let is_hold = |(_, entry): &(u32, &Entry)| matches!(entry.request.operation, Operation::Pending { .. });
+        let may_hold = |(_, entry): &(u32, &Entry)| {
+            matches!(entry.request.operation, Operation::Pending { .. } | Operation::Transaction(_))
+        };
+        let placing = (0..).zip(&block.entries).filter(may_hold);
         let placed: HashMap<&RequestId, u32> =
-            (0..).zip(&block.entries).filter(is_hold).map(|(index, entry)| (&entry.request.id, index)).collect();
+            placing.flat_map(|(index, entry)| entry.ids().map(move |id| (id, index))).collect();
         let mut named = Vec::new();
         for (index, entry) in (0..).zip(&block.entries) {
             let (position, request) = (Position::new(height, index), &entry.request);
             let is_committed = entry.outcome == Outcome::Committed;
             self.write_id(memtable, &request.id, position);
+            if !request.metadata.is_empty() {
+                self.write_metadata(memtable, entry, position);
+            }
             let mut hold = None;
             match &request.operation {
                 Operation::Post { pending, .. } | Operation::Void { pending } => {
@@ -65,6 +71,12 @@ impl OpenRows {
                 Operation::Reverse { original, .. } if is_committed => {
                     memtable
                         .insert(keys::with(&keys::named(keys::REFUND, original.id.as_str()), position.0), Vec::new());
+                }
+                Operation::Transaction(transaction) if is_committed => {
+                    transaction.hold_ids().for_each(|id| self.write_id(memtable, id, position));
+                    for id in BTreeSet::from_iter(transaction.refunded_ids()) {
+                        memtable.insert(keys::with(&keys::named(keys::REFUND, id.as_str()), position.0), Vec::new());
+                    }
                 }
                 Operation::Member(MemberChange::Signed { .. }) if is_committed => {
                     memtable.insert(keys::with(&[keys::SIGNED], height), Vec::new());
@@ -108,6 +120,13 @@ impl OpenRows {
         memtable.value_mut(row).extend_from_slice([hash.to_be_bytes(), position.0.to_be_bytes()].as_flattened());
     }
 
+    fn write_metadata(&self, memtable: &mut Memtable, entry: &Entry, position: Position) {
+        let prefixes = indexed_pairs(entry).map(|(key, value)| keys::metadata(self.salt, key, value));
+        for prefix in BTreeSet::from_iter(prefixes) {
+            memtable.insert(keys::with(&prefix, position.0), Vec::new());
+        }
+    }
+
     fn write_dated(&mut self, memtable: &mut Memtable, account: &str, date: Day, position: Position) {
         let prefix = keys::with(&keys::named(keys::DATED, account), date.number().into());
         self.date_row(memtable, prefix, position, ROW_BYTES).extend_from_slice(&position.0.to_be_bytes());
@@ -136,6 +155,14 @@ fn changes(Entry { request, outcome }: &Entry, hold: Option<&Pending>, named: &m
         Some(known) => (known.1, known.2) = (known.1 + change, known.2 + lines),
         None => named.push((account.clone(), change, 1)),
     };
+    if let Some(transaction) = request.transaction() {
+        for Line { step, from, to, amount, .. } in transaction.lines() {
+            let amount = if *outcome == Outcome::Committed && step.moves_money() { amount.into() } else { 0 };
+            add(from, -amount, 1);
+            add(to, amount, u32::from(from != to));
+        }
+        return;
+    }
     if !request.operation.moves_money() {
         return accounts_named(&request.operation, hold, |account| add(account, 0, 0));
     }

@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use raftbank_ledger::{Account, Balance, Day, Entry, Hash, Header, Pending, RequestId, State};
 use raftbank_query::{Error as QueryError, Mention, Position, Source};
 
+use crate::view::Scan;
 use crate::{Error, View, keys};
 
 impl From<Error> for QueryError {
@@ -82,6 +83,19 @@ impl Source for View {
     fn refunds(&self, payment: &RequestId) -> Result<Vec<Position>, QueryError> {
         let all = self.suffixes(&keys::named(keys::REFUND, payment.as_str()))?.into_iter().map(Position);
         Ok(all.filter(|position| position.height() <= self.height()).collect())
+    }
+
+    fn with_metadata(
+        &self,
+        key: &str,
+        value: &str,
+        span: RangeInclusive<Position>,
+        each: &mut dyn FnMut(Position) -> Result<bool, QueryError>,
+    ) -> Result<(), QueryError> {
+        let (prefix, (first, last)) = (keys::metadata(self.salt, key, value), span.into_inner());
+        let (start, end) = (keys::with(&prefix, first.0), keys::with(&prefix, last.0));
+        let scan = Scan { keys: &start[..]..=&end[..], heights: first.height()..=last.height(), is_reverse: true };
+        self.scan(&scan, |(key, _)| each(Position(keys::suffix(&key))))
     }
 
     fn signed_blocks(&self) -> Result<Vec<u64>, QueryError> {

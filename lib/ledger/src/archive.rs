@@ -59,20 +59,33 @@ impl Evictable {
 }
 
 impl Ledger {
-    /// The earlier request that this one refers to, unless memory alone can decide it.
-    pub fn reference<'a>(&self, request: &'a Request) -> Option<&'a RequestId> {
-        match &request.operation {
+    /// The earlier requests that this one refers to, unless memory alone can decide them.
+    pub fn references<'a>(&self, request: &'a Request) -> impl Iterator<Item = &'a RequestId> + use<'a> {
+        let is_absent = |hold: &&RequestId| self.registry.pendings.get(hold).is_none();
+        let (one, many) = match &request.operation {
             Operation::Post { pending, .. } | Operation::Void { pending } => {
-                Some(pending).filter(|id| self.registry.pendings.get(id).is_none())
+                (Some(pending).filter(is_absent), Vec::new())
             }
-            Operation::Reverse { original, .. } => Some(&original.id),
-            _ => None,
-        }
+            Operation::Reverse { original, .. } => (Some(&original.id), Vec::new()),
+            Operation::Transaction(transaction) => {
+                (None, transaction.ended_holds().filter(is_absent).chain(transaction.refunded_ids()).collect())
+            }
+            _ => (None, Vec::new()),
+        };
+        one.into_iter().chain(many)
     }
 
-    /// Every id that executing these requests reads.
-    pub fn needed<'a>(&self, requests: impl Iterator<Item = &'a Request>) -> impl Iterator<Item = &'a RequestId> {
-        requests.flat_map(|request| std::iter::once(&request.id).chain(self.reference(request)))
+    /// Calls `each` with every id that executing these requests reads.
+    pub fn needed<'a>(&self, requests: impl Iterator<Item = &'a Request>, mut each: impl FnMut(&'a RequestId)) {
+        for request in requests {
+            each(&request.id);
+            match &request.operation {
+                // The common case, kept short.
+                Operation::Transfer { .. } => {}
+                Operation::Transaction(all) => all.hold_ids().chain(self.references(request)).for_each(&mut each),
+                _ => self.references(request).for_each(&mut each),
+            }
+        }
     }
 
     /// True if memory and `fetched` together hold everything that these requests read.
@@ -80,9 +93,9 @@ impl Ledger {
         let Some(archived) = self.archived else { return true };
         // Requests may have been dropped from the batch since the lookup, but not reordered.
         let mut asked = fetched.asked.iter();
-        let mut needed = self.needed(requests).peekable();
-        let is_current = fetched.as_of >= archived || planted!(StaleLookup);
-        needed.peek().is_none() || is_current && needed.all(|id| asked.any(|other| other == id))
+        let (is_current, mut is_covered) = (fetched.as_of >= archived || planted!(StaleLookup), true);
+        self.needed(requests, |id| is_covered = is_covered && is_current && asked.any(|other| other == id));
+        is_covered
     }
 
     /// The archive now holds the blocks up to `height`.

@@ -3,9 +3,9 @@
 use crate::bytes::{DecodeError, Reader, put_prefixed32, put_text8};
 use crate::hash::Hash;
 use crate::merkle;
-use crate::names::NodeName;
+use crate::names::{NodeName, RequestId};
 use crate::outcome::Outcome;
-use crate::request::{MEMO_BYTES_MAX, Request, VALUE_BYTES_MAX};
+use crate::request::{Request, TRANSACTION_BYTES_MAX};
 
 /// Longest block, in bytes.
 pub const BLOCK_BYTES_MAX: usize = 4 << 20;
@@ -15,8 +15,8 @@ pub const BLOCK_REQUESTS_MAX: usize = 16_384;
 pub const HEADER_VERSION: u32 = 1;
 /// The highest header or schema version that is taken for a newer one rather than for damage.
 pub const VERSION_PLAUSIBLE_MAX: u32 = 255;
-/// Longest entry, in bytes: a value, a key, an id and their prefixes, with room.
-const ENTRY_BYTES_MAX: usize = VALUE_BYTES_MAX + MEMO_BYTES_MAX + 1_024;
+/// Longest entry, in bytes: a transaction, with room for the prefixes. The fields of other requests bound them lower.
+const ENTRY_BYTES_MAX: usize = TRANSACTION_BYTES_MAX + 64;
 
 /// Shortest entry with its lengths, in bytes: an `open` with the shortest id and name.
 const ENTRY_BYTES_LEAST: usize = 4 + 4 + 1 + 2 + 2 + 1;
@@ -151,6 +151,17 @@ pub struct Entry {
 }
 
 impl Entry {
+    /// The ids that it takes beside its own: those of the holds that a committed transaction creates.
+    pub fn hold_ids(&self) -> impl Iterator<Item = &RequestId> {
+        let transaction = self.request.transaction().filter(|_| self.outcome == Outcome::Committed);
+        transaction.into_iter().flat_map(|transaction| transaction.hold_ids())
+    }
+
+    /// All ids that lead to this entry.
+    pub fn ids(&self) -> impl Iterator<Item = &RequestId> {
+        std::iter::once(&self.request.id).chain(self.hold_ids())
+    }
+
     /// Canonical bytes: the request after its length, then the outcome. These are a leaf of the transaction tree.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();

@@ -2,10 +2,12 @@
 //! effects are adopted once the block is committed.
 
 mod accounts;
+mod controls;
 mod executed;
 mod moves;
 mod prefetch;
 mod run;
+mod transaction;
 
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
@@ -14,7 +16,7 @@ use std::ops::Range;
 use arrayvec::ArrayVec;
 
 pub use self::executed::{Decision, Executed, IdRecord, Touched};
-pub(crate) use self::executed::{Effects, Place, Slot};
+pub(crate) use self::executed::{Effects, Place, Slot, TransactionResult};
 use self::run::{Mode, Run};
 use crate::accounts::AccountState;
 use crate::amount::Balance;
@@ -29,7 +31,7 @@ use crate::names::{Account, RequestId};
 use crate::outcome::Outcome;
 use crate::pending;
 use crate::registry::{Registry, account_key};
-use crate::request::Request;
+use crate::request::{Operation, Request, Transaction};
 use crate::returned;
 use crate::smt::{Smt, StateProof, TreeUpdate};
 use crate::violation::Violation;
@@ -107,7 +109,7 @@ impl Ledger {
         let mut run = Run::new(self, fetched, under, place, capacity, Mode::Execute);
         let mut decisions = Vec::with_capacity(capacity);
         let mut places = Vec::new();
-        let mut body = Vec::new();
+        let (mut body, mut results) = (Vec::new(), Vec::new());
         for (request, digest) in batch.iter().zip(digests) {
             let request = request.borrow();
             if let Some(record) = run.record(&request.id) {
@@ -119,8 +121,16 @@ impl Ledger {
                 Err(refusal) => Outcome::Refused(refusal),
             };
             let index = u32::try_from(run.ids.rows().len()).expect("batches are bounded");
+            if request.transaction().is_some() {
+                results.push((index, std::mem::take(&mut run.result)));
+            }
             if root.is_none() {
-                let begin = put_entry(&mut body, request, outcome);
+                let begin = match (request.transaction(), results.last()) {
+                    (Some(transaction), Some((_, result))) => {
+                        put_entry(&mut body, &with_result(request, transaction, result), outcome)
+                    }
+                    _ => put_entry(&mut body, request, outcome),
+                };
                 places.push(begin..body.len());
             }
             run.ids.push(request.id.clone(), IdRecord { height, index, digest, outcome });
@@ -148,6 +158,7 @@ impl Ledger {
             effects,
             ids,
             tree,
+            results,
         }
     }
 
@@ -156,8 +167,11 @@ impl Ledger {
     /// # Errors
     /// Money came from nowhere: a balance is not the one on which the batch was executed; or an account holds what it
     /// does not have. Nothing is changed then.
-    pub fn adopt(&mut self, executed: Executed) -> Result<(), Violation> {
+    pub fn adopt(&mut self, mut executed: Executed) -> Result<(), Violation> {
         self.check_sums(&executed.effects)?;
+        for (id, record) in std::mem::take(&mut executed.effects.hold_ids) {
+            assert!(self.ids.insert(&id, record), "an id stands for one hold");
+        }
         self.apply(executed.height, executed.effects);
         self.tree.apply(executed.tree);
         for (id, record) in executed.ids.into_rows() {
@@ -202,6 +216,7 @@ impl Ledger {
         registry.members = effects.members.unwrap_or(std::mem::take(&mut registry.members));
         registry.assets = effects.assets.unwrap_or(std::mem::take(&mut registry.assets));
         registry.level = effects.level.or(registry.level);
+        registry.controls.adopt(effects.controls);
         registry.returned.extend(effects.returned);
         registry.pendings.adopt(effects.pendings);
         self.values.extend(effects.values);
@@ -234,6 +249,14 @@ impl Ledger {
             None => Ok(()),
         }
     }
+}
+
+/// A transaction as its block records it.
+#[cold]
+fn with_result(request: &Request, transaction: &Transaction, result: &TransactionResult) -> Request {
+    let (effects, failure) = result.clone();
+    let operation = Operation::Transaction(Box::new(Transaction { effects, failure, ..transaction.clone() }));
+    Request { operation, ..request.clone() }
 }
 
 /// The transaction root of the entries that are at these places.

@@ -9,7 +9,7 @@ use crate::block::{Block, Entry, first_entry};
 use crate::bytes::DecodeError;
 use crate::names::RequestId;
 use crate::outcome::Outcome;
-use crate::request::{Operation, Request};
+use crate::request::{Metadata, Operation, Request};
 use crate::verb::Verb;
 use crate::violation::Violation;
 
@@ -39,9 +39,11 @@ pub(crate) fn supported(level: u32) -> Result<u32, DecodeError> {
 /// Checks that a block uses only verbs of `level`, and raises it no further than this build can follow.
 pub(crate) fn check(block: &Block, level: u32) -> Result<(), Violation> {
     block.entries.first().and_then(Entry::raised_level).map(supported).transpose()?;
-    let mut verbs = block.entries.iter().map(|entry| entry.request.operation.kind());
-    match verbs.find(|verb| verb.level() > level) {
-        Some(verb) => Err(Violation::Level { verb: verb.name(), level }),
+    if level >= LEVEL_MAX {
+        return Ok(());
+    }
+    match block.entries.iter().find(|entry| entry.request.level() > level) {
+        Some(entry) => Err(Violation::Level { verb: entry.request.verb(), level }),
         None => Ok(()),
     }
 }
@@ -49,7 +51,7 @@ pub(crate) fn check(block: &Block, level: u32) -> Result<(), Violation> {
 impl Request {
     /// The request that raises a chain to `level`.
     pub fn raise_level(id: RequestId, level: u32) -> Self {
-        Self { id, by: None, date: None, operation: record(level) }
+        Self { id, by: None, date: None, metadata: Metadata::default(), operation: record(level) }
     }
 
     /// The level that this request would raise the chain to, if it is such a request.

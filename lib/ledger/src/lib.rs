@@ -16,6 +16,7 @@ mod asset;
 mod block;
 mod books;
 mod bytes;
+mod controls;
 pub mod counts;
 mod day;
 mod genesis;
@@ -56,6 +57,7 @@ pub use block::{
 };
 pub use books::Books;
 pub use bytes::DecodeError;
+pub use controls::{FROZEN, FROZEN_PREFIX, PERIOD_KEY, closed_through, frozen_key};
 pub use day::Day;
 pub use genesis::{Engine, GENESIS_KEY, Genesis, GenesisAccount, GenesisError, GenesisInfo, GenesisTransfer, Number};
 pub use hash::{Hash, HashError};
@@ -75,8 +77,9 @@ pub use pending::{EXPIRED_PER_BLOCK, Pending, PendingStatus, Pendings, pending_k
 pub use private::{Private, without_private};
 pub use registry::account_key;
 pub use request::{
-    KEY_BYTES_MAX, LEGS_MAX, LEGS_MIN, Leg, MEMO_BYTES_MAX, Operation, Original, Request, TIMEOUT_MS_MAX,
-    VALUE_BYTES_MAX,
+    Effect, Failure, KEY_BYTES_MAX, LEGS_MAX, LEGS_MIN, Leg, Line, MEMO_BYTES_MAX, METADATA_KEY_BYTES_MAX,
+    METADATA_PAIRS_MAX, METADATA_VALUE_BYTES_MAX, Metadata, Operation, Original, Refundable, Request, STEPS_MAX, Step,
+    TIMEOUT_MS_MAX, TRANSACTION_BYTES_MAX, Transaction, VALUE_BYTES_MAX,
 };
 pub use returned::{Returned, returned_key};
 pub use smt::{PlaceInTree, Smt, StateProof, StateProofError, TreeUpdate};

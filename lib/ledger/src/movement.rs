@@ -4,7 +4,7 @@ use crate::amount::Balance;
 use crate::asset::Money;
 use crate::names::Account;
 use crate::pending::Pending;
-use crate::request::{Leg, Operation};
+use crate::request::{Leg, Line, Operation};
 
 /// Money that a request moves, or would have moved had it not been refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,7 +20,8 @@ pub struct Movement<'a> {
 }
 
 /// Calls `each` with every movement of a request if it commits, in order. A post does not name its accounts, so the
-/// caller supplies the hold as `pending`; without it, a post yields nothing.
+/// caller supplies the hold as `pending`; without it, a post yields nothing. The posts and refunds of a transaction
+/// yield something only once it has committed.
 pub fn movements(operation: &Operation, pending: Option<&Pending>, mut each: impl FnMut(Movement<'_>)) {
     match operation {
         Operation::Transfer { from, to, amount, memo } => each(Movement { from, to, amount: *amount, memo }),
@@ -53,7 +54,18 @@ pub fn movements(operation: &Operation, pending: Option<&Pending>, mut each: imp
                 (_, None) => {}
             }
         }
+        Operation::Transaction(transaction) => {
+            for Line { from, to, amount, memo, .. } in
+                transaction.lines().into_iter().filter(|line| line.step.moves_money())
+            {
+                each(Movement { from, to, amount, memo });
+            }
+        }
         Operation::Open { .. }
+        | Operation::Freeze { .. }
+        | Operation::Unfreeze { .. }
+        | Operation::ClosePeriod { .. }
+        | Operation::ReopenPeriod { .. }
         | Operation::Put { .. }
         | Operation::Pending { .. }
         | Operation::Void { .. }
@@ -76,11 +88,19 @@ pub fn postings(operation: &Operation, pending: Option<&Pending>, mut each: impl
 /// voids, see [`movements`].
 pub fn accounts_named(operation: &Operation, pending: Option<&Pending>, mut each: impl FnMut(&Account)) {
     match (operation, pending) {
-        (Operation::Open { account, .. } | Operation::Overdraft { account, .. } | Operation::Close { account }, _) => {
-            each(account)
-        }
+        (
+            Operation::Open { account, .. }
+            | Operation::Overdraft { account, .. }
+            | Operation::Close { account }
+            | Operation::Freeze { account }
+            | Operation::Unfreeze { account },
+            _,
+        ) => each(account),
         (Operation::Pending { from, to, .. }, _) | (Operation::Void { .. }, Some(Pending { from, to, .. })) => {
             [from, to].into_iter().for_each(each);
+        }
+        (Operation::Transaction(transaction), _) => {
+            transaction.lines().iter().flat_map(|line| [line.from, line.to]).for_each(each);
         }
         _ => movements(operation, pending, |movement| [movement.from, movement.to].into_iter().for_each(&mut each)),
     }

@@ -14,8 +14,8 @@ pub enum Outcome {
 }
 
 /// Why the bank refused. A transfer is checked for `SameAccount`, `UnknownAccount`, `AccountClosed`,
-/// `AssetMismatch`, `InsufficientFunds`, `BalanceOverflow`, in this order; a post for `UnknownPending`, `AlreadyPosted`,
-/// `AlreadyVoided`, `PendingExpired`, `SameAuthor`, `AssetMismatch`, `ExceedsPending`, `AccountClosed`, `BalanceOverflow`; a
+/// `AssetMismatch`, `AccountFrozen`, `InsufficientFunds`, `BalanceOverflow`, in this order; a post for `UnknownPending`, `AlreadyPosted`,
+/// `AlreadyVoided`, `PendingExpired`, `SameAuthor`, `AssetMismatch`, `ExceedsPending`, `AccountClosed`, `AccountFrozen`, `BalanceOverflow`; a
 /// reversal for `UnknownRequest`, `ExceedsOriginal`, and then as a transfer; a change of members for `KeyInUse`, `UnknownMember`, `VotesAlready`,
 /// `ChangeUnderWay`, `LastVoter`, `TooManyMembers`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,10 +78,18 @@ pub enum Refusal {
     SameAuthor,
     /// The value date is more than a year after the block.
     DateAhead,
+    /// The payer is frozen.
+    AccountFrozen,
+    /// The value date is in the closed period.
+    PeriodClosed,
+    /// Only days before that of the block can be closed or reopened.
+    PeriodNotPast,
+    /// A transaction's hold has the id of another request or hold.
+    HoldIdTaken,
 }
 
 /// All refusals, in the order of their canonical bytes.
-const REFUSALS: [Refusal; 29] = [
+const REFUSALS: [Refusal; 33] = [
     Refusal::InsufficientFunds,
     Refusal::UnknownAccount,
     Refusal::AccountExists,
@@ -111,6 +119,10 @@ const REFUSALS: [Refusal; 29] = [
     Refusal::ExceedsOriginal,
     Refusal::SameAuthor,
     Refusal::DateAhead,
+    Refusal::AccountFrozen,
+    Refusal::PeriodClosed,
+    Refusal::PeriodNotPast,
+    Refusal::HoldIdTaken,
 ];
 
 impl Refusal {
@@ -150,6 +162,10 @@ impl Refusal {
             Self::ExceedsOriginal => 27,
             Self::SameAuthor => 28,
             Self::DateAhead => 29,
+            Self::AccountFrozen => 30,
+            Self::PeriodClosed => 31,
+            Self::PeriodNotPast => 32,
+            Self::HoldIdTaken => 33,
         }
     }
 
@@ -185,6 +201,10 @@ impl Refusal {
             Self::ExceedsOriginal => "exceeds_original",
             Self::SameAuthor => "same_author",
             Self::DateAhead => "date_ahead",
+            Self::AccountFrozen => "account_frozen",
+            Self::PeriodClosed => "period_closed",
+            Self::PeriodNotPast => "period_not_past",
+            Self::HoldIdTaken => "hold_id_taken",
         }
     }
 }
@@ -225,6 +245,10 @@ impl fmt::Display for Refusal {
                 "four-eyes approval requires two named users: one creates the hold and another posts it"
             }
             Self::DateAhead => "the value date is more than a year ahead",
+            Self::AccountFrozen => "the payer's account is frozen",
+            Self::PeriodClosed => "the value date is in a closed period",
+            Self::PeriodNotPast => "only past days (UTC) can be closed or reopened",
+            Self::HoldIdTaken => "the hold's id is already in use",
         })
     }
 }

@@ -14,7 +14,7 @@ use crate::bytes::{DecodeError, Reader, put_text8};
 use crate::hash::Hash;
 use crate::names::{Account, Author, NameError, RequestId};
 use crate::violation::Violation;
-pub(crate) use run::{PendingChanges, PendingRun};
+pub(crate) use run::{PendingChanges, PendingRun, PendingUndo};
 
 /// Most pending transfers that expire at the start of one block; the rest follow in the next.
 pub const EXPIRED_PER_BLOCK: usize = 4_096;

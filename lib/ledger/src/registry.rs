@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::accounts::{AccountState, Accounts};
 use crate::asset::Assets;
+use crate::controls::Controls;
 use crate::hash::Hash;
 use crate::members::Members;
 use crate::names::{Account, RequestId};
@@ -27,6 +28,8 @@ pub(crate) struct Registry {
     pub members: Members,
     /// The recorded feature level, also a value of the state; `None` at level 1.
     pub level: Option<u32>,
+    /// As the assets.
+    pub controls: Controls,
     pub pendings: Pendings,
     pub returned: BTreeMap<RequestId, Returned>,
 }

@@ -2,16 +2,23 @@
 
 mod encoding;
 mod limits;
+mod metadata;
 mod operation;
+mod transaction;
+mod transaction_encoding;
+mod transaction_limits;
 
 pub use self::limits::{KEY_BYTES_MAX, LEGS_MAX, LEGS_MIN, MEMO_BYTES_MAX, TIMEOUT_MS_MAX, VALUE_BYTES_MAX};
+pub use self::metadata::{METADATA_KEY_BYTES_MAX, METADATA_PAIRS_MAX, METADATA_VALUE_BYTES_MAX, Metadata};
 pub use self::operation::{Leg, Operation, Original};
+pub use self::transaction::{Effect, Failure, Line, Refundable, STEPS_MAX, Step, TRANSACTION_BYTES_MAX, Transaction};
 
-use self::encoding::{request_id, verb};
+use self::encoding::{metadata, request_id, verb};
 use crate::bytes::{DecodeError, Reader, put_text8};
 use crate::day::Day;
 use crate::hash::Hash;
 use crate::names::{Author, RequestId};
+use crate::verb::METADATA_LEVEL;
 
 const DIGEST_DOMAIN: &[u8] = b"raftbank/request/1\n";
 
@@ -24,6 +31,8 @@ pub struct Request {
     pub by: Option<Author>,
     /// The value date; defaults to the date of its block.
     pub date: Option<Day>,
+    /// Pairs of text for the application. Needs feature level 2 unless it is empty.
+    pub metadata: Metadata,
     /// The operation to execute.
     pub operation: Operation,
 }
@@ -35,7 +44,9 @@ impl Request {
     /// A memo, key or value of the wrong length.
     pub fn new(id: RequestId, operation: Operation) -> Result<Self, DecodeError> {
         operation.check()?;
-        Ok(Self { id, by: None, date: None, operation })
+        let request = Self { id, by: None, date: None, metadata: Metadata::default(), operation };
+        request.check_transaction()?;
+        Ok(request)
     }
 
     /// Sets the author.
@@ -53,12 +64,49 @@ impl Request {
         Ok(Self { date, ..self })
     }
 
+    /// Sets the metadata.
+    ///
+    /// # Errors
+    /// The operation takes none, or a transaction becomes too large.
+    pub fn with_metadata(self, metadata: Metadata) -> Result<Self, DecodeError> {
+        self.operation.check_metadata(&metadata)?;
+        let request = Self { metadata, ..self };
+        request.check_transaction()?;
+        Ok(request)
+    }
+
+    /// The lowest feature level at which a chain may contain it.
+    pub fn level(&self) -> u32 {
+        let refunds_metadata =
+            matches!(&self.operation, Operation::Reverse { original, .. } if !original.metadata.is_empty());
+        let level = self.operation.kind().level();
+        if self.metadata.is_empty() && !refunds_metadata { level } else { level.max(METADATA_LEVEL) }
+    }
+
+    /// The transaction, if it is one.
+    pub fn transaction(&self) -> Option<&Transaction> {
+        if let Operation::Transaction(transaction) = &self.operation { Some(transaction) } else { None }
+    }
+
+    /// The hold with this id that it places, as the single request that would place it.
+    pub fn placed_hold(&self, id: &RequestId) -> Option<Operation> {
+        match &self.operation {
+            Operation::Pending { .. } if self.id == *id => Some(self.operation.clone()),
+            Operation::Transaction(transaction) => transaction
+                .steps
+                .iter()
+                .find(|step| matches!(step, Step::Hold { id: own, .. } if own == id))?
+                .operation(),
+            _ => None,
+        }
+    }
+
     /// The verb, as `bankctl` spells it.
     pub fn verb(&self) -> &'static str {
         self.operation.verb()
     }
 
-    /// Canonical bytes: verb, id, author, value date, arguments.
+    /// Canonical bytes: verb, id, author, value date, metadata, arguments.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();
         self.encode_into(&mut out);
@@ -66,11 +114,15 @@ impl Request {
     }
 
     pub(crate) fn encode_into(&self, out: &mut Vec<u8>) {
-        out.push(self.operation.kind().byte());
+        out.push(self.operation.first_byte(&self.metadata));
         put_text8(out, self.id.as_str());
         put_text8(out, self.by.as_ref().map_or("", Author::as_str));
         Day::put(self.date, out);
+        self.metadata.encode_into(out);
         self.operation.put_arguments(out);
+        if let Operation::Transaction(transaction) = &self.operation {
+            transaction.put_trailer(out);
+        }
     }
 
     /// Decodes canonical bytes.
@@ -84,16 +136,16 @@ impl Request {
         Ok(request)
     }
 
-    /// The digest that an id is bound to: verb, value date and arguments, without id and author.
+    /// The digest that an id is bound to: verb, value date, metadata and arguments, without id and author.
     pub fn digest(&self) -> Hash {
-        self.operation.digest(self.date)
+        self.operation.digest(self.date, &self.metadata)
     }
 
     /// The digests of these requests, in their order.
     pub(crate) fn digests<'a>(requests: impl Iterator<Item = &'a Self>) -> Vec<Hash> {
         let (mut asked, mut ends) = (Vec::new(), Vec::with_capacity(requests.size_hint().0));
         for request in requests {
-            request.operation.put_asked(request.date, &mut asked);
+            request.operation.put_asked(request.date, &request.metadata, &mut asked);
             ends.push(asked.len());
         }
         let mut digests = Vec::with_capacity(ends.len());
@@ -104,7 +156,7 @@ impl Request {
     }
 
     fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let verb = verb(reader, "verb")?;
+        let (verb, has_metadata) = verb(reader, "verb")?;
         let id = request_id(reader, "id")?;
         let by = match reader.text8("author")? {
             "" => None,
@@ -112,8 +164,14 @@ impl Request {
         };
         let date = Day::read(reader)?;
         // Built in place: moving the operation costs as much as decoding it.
-        let request = Self { id, by, date, operation: Operation::read(verb, reader)? };
+        let mut request =
+            Self { id, by, date, metadata: metadata(reader, has_metadata)?, operation: Operation::read(verb, reader)? };
+        if let Operation::Transaction(transaction) = &mut request.operation {
+            transaction.read_trailer(reader)?;
+        }
         request.operation.check()?;
+        request.operation.check_metadata(&request.metadata)?;
+        request.check_transaction()?;
         request.operation.check_date(date)?;
         Ok(request)
     }

@@ -185,6 +185,16 @@ impl State {
         &self.ledger.registry.assets
     }
 
+    /// Whether money may not leave an account.
+    pub fn is_frozen(&self, account: &Account) -> bool {
+        self.ledger.registry.controls.frozen.contains(account)
+    }
+
+    /// The last day of the closed period.
+    pub fn closed_through(&self) -> Option<crate::Day> {
+        self.ledger.registry.controls.closed_through
+    }
+
     /// What was given back of a payment.
     pub fn returned(&self, id: &RequestId) -> Option<&Returned> {
         self.ledger.registry.returned.get(id)
@@ -482,6 +492,12 @@ fn compare(block: &Block, executed: &Executed) -> Result<(), Violation> {
                 return Err(Violation::Outcome { index, id: id(), expected, found });
             }
             Decision::Duplicate { .. } | Decision::IdReused => return Err(Violation::IdTwice(id())),
+        }
+    }
+    for (index, result) in &executed.results {
+        let (index, request) = (*index as usize, &block.entries[*index as usize].request);
+        if request.transaction().is_none_or(|found| (&found.effects, &found.failure) != (&result.0, &result.1)) {
+            return Err(Violation::Effects { index, id: request.id.to_string() });
         }
     }
     if executed.is_empty() {

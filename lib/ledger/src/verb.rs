@@ -3,11 +3,18 @@
 //! Decoders and permission checks match on [`Verb`] without a wildcard, so a new row does not compile until each of them
 //! handles it. Released rows never change.
 
+/// Set in the verb byte of a request that has metadata. To a program of level 1, such a request has an unknown verb.
+pub(crate) const HAS_METADATA: u8 = 0x80;
+/// The feature level that brings metadata.
+pub(crate) const METADATA_LEVEL: u32 = 2;
+
 /// Who may send a verb on a node's Unix socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Privilege {
     /// Anyone who can open the socket.
     User,
+    /// As [`Privilege::Admin`], and also gateways, which check the role of their own caller. Never part of a batch.
+    Gateway,
     /// Only root and the user that the node runs as. Never part of a batch.
     Admin,
 }
@@ -86,6 +93,16 @@ verbs! {
     Asset = 13, "asset", Admin, level 1;
     /// Refunds a payment.
     Reverse = 14, "reverse", User, level 1;
+    /// Several steps, all or none.
+    Transaction = 15, "transaction", User, level 2;
+    /// Stops money from leaving an account.
+    Freeze = 16, "freeze", User, level 2;
+    /// Lifts a freeze.
+    Unfreeze = 17, "unfreeze", User, level 2;
+    /// Closes the days up to a past one.
+    ClosePeriod = 18, "close_period", User, level 2;
+    /// Reopens the days from a past one on.
+    ReopenPeriod = 19, "reopen_period", Gateway, level 2;
 }
 
 impl Verb {
@@ -101,6 +118,12 @@ impl Verb {
 
     /// The verb of an encoded request, without decoding the rest.
     pub fn of(request: &[u8]) -> Option<Self> {
-        Self::from_byte(*request.first()?)
+        Self::from_byte(*request.first()? & !HAS_METADATA)
+    }
+
+    /// The feature level that an encoded request needs, as far as its first byte tells.
+    pub fn level_of(request: &[u8]) -> Option<u32> {
+        let level = Self::of(request)?.level();
+        Some(if request[0] & HAS_METADATA == 0 { level } else { level.max(METADATA_LEVEL) })
     }
 }

@@ -11,7 +11,7 @@ pub enum Violation {
     #[error("{}{}", if .0.is_newer() { "" } else { "malformed block: " }, .0)]
     Decode(#[from] DecodeError),
     /// It uses a verb that the chain's feature level does not allow yet.
-    #[error("the verb {verb} is not allowed at feature level {level}")]
+    #[error("this {verb} request is not allowed at feature level {level}")]
     Level {
         /// The verb's name.
         verb: &'static str,
@@ -101,7 +101,15 @@ pub enum Violation {
     /// The same id twice.
     #[error("request id {} is already in the chain", Private(.0))]
     IdTwice(String),
-    /// Executing the request gives another outcome.
+    /// A transaction's recorded effects or failure differ from those of the execution.
+    #[error("request {index} ({}): the recorded result of the transaction differs from that of its execution", Private(.id))]
+    Effects {
+        /// Position in the block.
+        index: usize,
+        /// The request's id.
+        id: String,
+    },
+    /// A recorded outcome differs from that of the execution.
     #[error("request {index} ({}): recorded outcome is {found}, but execution gives {expected}", Private(.id))]
     Outcome {
         /// Position in the block.

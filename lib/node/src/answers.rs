@@ -7,7 +7,7 @@ use raftbank_api::{
     Written,
 };
 use raftbank_ledger::{
-    Account, AccountState, Decision, Fetched, Operation, Outcome, Request, RequestId, State, accounts_named,
+    Account, AccountState, Decision, Fetched, Outcome, Refundable, Request, RequestId, State, Step, accounts_named,
 };
 
 use super::calls::{Call, Place};
@@ -56,10 +56,21 @@ pub(super) fn balances(kind: &Kind, state: &State, fetched: &Fetched) -> Option<
         return Some(Vec::new());
     };
     let mut accounts = BTreeSet::new();
-    let pending = match &request.operation {
-        Operation::Post { pending, .. } | Operation::Void { pending } => state.hold_with(fetched, pending),
-        _ => None,
-    };
+    let pending = request.operation.ended_hold().and_then(|id| state.hold_with(fetched, id));
+    // Unlike its entry, a transaction as it was sent does not name the accounts of its posts, voids and refunds.
+    if let Some(transaction) = request.transaction() {
+        let holds =
+            transaction.ended_holds().chain(transaction.refunded_ids()).filter_map(|id| state.hold_with(fetched, id));
+        accounts.extend(holds.flat_map(|hold| [hold.from.clone(), hold.to.clone()]));
+        for step in &transaction.steps {
+            let Step::Refund { request, step, .. } = step else { continue };
+            for (_, part) in transaction.refunded(request, *step) {
+                if let Refundable::Moved { from, to, .. } = part {
+                    accounts.extend([from, to]);
+                }
+            }
+        }
+    }
     accounts_named(&request.operation, pending, |account| _ = accounts.insert(account.clone()));
     let row = |account: Account| {
         let (now, held) = (state.account(&account)?, state.pendings().held(&account));

@@ -6,7 +6,7 @@ use std::slice;
 use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED, UPGRADE_REQUIRED};
 use raftbank_ledger::{
     Account, Author, Decision, DecodeError, Fetched, LEVEL_MIN, MemberChange, NodeName, Operation, Request, RequestId,
-    State,
+    State, Transaction,
 };
 use raftbank_proofs::is_key;
 
@@ -66,7 +66,9 @@ impl Asked {
                 if let Some(why) = not_a_plain_write(&request) {
                     return Err(usage("bad_request", &why));
                 }
-                (Kind::Write { request, force: false }, bytes.len(), false, timeout_ms)
+                // A block must have room for what execution adds.
+                let bytes = bytes.len() + request.transaction().map_or(0, Transaction::result_bytes_max);
+                (Kind::Write { request, force: false }, bytes, false, timeout_ms)
             }
             NodeRequest::ChangeMembers { request: bytes, by, force, timeout_ms } => {
                 let request = Request::decode(&bytes).map_err(undecodable)?.by(author(&by)?);
@@ -207,7 +209,7 @@ impl Kind {
     /// The feature level that a leader must support to serve it.
     pub fn level(&self) -> u32 {
         match self {
-            Self::Write { request, .. } => request.raises_level().unwrap_or(request.operation.kind().level()),
+            Self::Write { request, .. } => request.raises_level().unwrap_or(request.level()),
             Self::Many(many) => many.level(),
             Self::Read(_) => LEVEL_MIN,
         }

@@ -49,6 +49,7 @@ mod context;
 mod disk;
 mod doubts;
 pub mod driver;
+mod dry_run;
 mod findings;
 mod frames;
 #[cfg(any(test, feature = "fuzzing"))]

@@ -7,10 +7,11 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use raftbank_api::{FailKind, NodeReply, STOPPING};
-use raftbank_ledger::{Fetched, RequestId};
+use raftbank_ledger::{Fetched, RequestId, Returned};
 
 use super::answers::failed;
 use super::calls::CallId;
+use super::kind::Kind;
 use super::requests::IS_STOPPING;
 use super::{Action, Event, Lookup, Node};
 
@@ -18,11 +19,13 @@ use super::{Action, Event, Lookup, Node};
 pub(super) const LOOKUPS_MAX: usize = 4_096;
 
 /// A client's read by id.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub(super) enum Query {
     Position,
     Holds,
     Refunds,
+    RefundTotals,
+    DryRun(Box<Kind>),
 }
 
 /// What a lookup is for.
@@ -140,6 +143,12 @@ impl Node {
                     self.look_up_call(id);
                 }
             }
+            // Which ids it needs depends on the state, which may have changed meanwhile.
+            Some(Purpose::Query { token, query: Query::DryRun(kind) })
+                if !self.chain.state().is_covered(&fetched, kind.requests().iter()) =>
+            {
+                self.dry_run(token, kind);
+            }
             Some(Purpose::Query { token, query }) if Some(fetched.as_of) < self.chain.state().archived() => {
                 self.look_up(Purpose::Query { token, query }, fetched.asked);
             }
@@ -173,6 +182,11 @@ impl Node {
             Query::Position => self.position(&ids[0], fetched),
             Query::Holds => self.holds(ids, fetched),
             Query::Refunds => self.refunds(ids, fetched),
+            Query::RefundTotals => {
+                let totals = |id| self.chain.state().returned_with(fetched, id).map(Returned::encode);
+                NodeReply::RefundTotals { rows: ids.iter().map(totals).collect() }
+            }
+            Query::DryRun(kind) => self.answer_dry_run(&kind, fetched),
         }
     }
 }

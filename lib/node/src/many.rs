@@ -35,8 +35,12 @@ impl Many {
         let all = unpack(&packed).map_err(|error| ApiError::new(FailKind::Usage, "bad_batch", error.to_string()))?;
         let (count, mut level) = (all.len(), LEVEL_MIN);
         for bytes in all {
-            match Verb::of(bytes) {
-                Some(verb) => level = level.max(verb.level()),
+            match Verb::level_of(bytes) {
+                // Only the original tells whether a refund quotes metadata.
+                Some(_) if Verb::of(bytes) == Some(Verb::Reverse) => {
+                    level = Request::decode(bytes).map_or(level, |request| level.max(request.level()));
+                }
+                Some(needed) => level = level.max(needed),
                 // The leader reports what is merely malformed, with its place in the batch.
                 None => Request::decode(bytes)
                     .err()
@@ -83,8 +87,9 @@ impl Many {
             if let Some(why) = not_a_plain_write(&request) {
                 return Err(wrong(&why));
             }
-            // The daemon checks rights without reading a batch.
-            if request.operation.kind().privilege() != Privilege::User {
+            // The daemon checks rights without reading a batch, and a block is sized by a batch's bytes, which a
+            // transaction outgrows.
+            if request.operation.kind().privilege() != Privilege::User || request.transaction().is_some() {
                 return Err(wrong(&format!("`{}` requests cannot be batched", request.verb())));
             }
             requests.push(request);

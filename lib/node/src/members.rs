@@ -11,7 +11,7 @@
 
 use raftbank_api::{ApiError, FailKind};
 use raftbank_consensus::{self as consensus, NodeId};
-use raftbank_ledger::{Author, MemberChange, MemberRole, Members, Operation, Request, RequestId};
+use raftbank_ledger::{Author, MemberChange, MemberRole, Members, Metadata, Operation, Request, RequestId};
 
 use super::Node;
 use super::calls::{CallId, Origin};
@@ -75,7 +75,8 @@ impl Node {
         let id = format!("members-{:016x}-{}", self.cx.config().seed, self.chain.height());
         let id = RequestId::parse(&id).expect("letters, digits and hyphens");
         let by = Author::parse(self.cx.config().name.as_str()).ok();
-        let request = Request { id, by, date: None, operation: Operation::Member(change) };
+        let request =
+            Request { id, by, date: None, metadata: Metadata::default(), operation: Operation::Member(change) };
         let kind = Kind::Write { request, force: false };
         let asked = Asked { kind, bytes: 0, local: false, balances: false, timeout_ms: TIMEOUT_MS };
         let call = self.calls.add(asked, Origin::Own, self.chain.height(), &self.cx);

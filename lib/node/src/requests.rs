@@ -32,6 +32,10 @@ impl Node {
             NodeRequest::HeldById { ids } => return self.query_ids(token, Query::Holds, &ids),
             NodeRequest::Expired { after, until_ms } => self.expired(after, until_ms),
             NodeRequest::Returned { ids } => return self.query_ids(token, Query::Refunds, &ids),
+            NodeRequest::RefundTotals { ids } => return self.query_ids(token, Query::RefundTotals, &ids),
+            NodeRequest::DryRun { request, by, height_min } => {
+                return self.begin_dry_run(token, request, by, height_min);
+            }
             NodeRequest::Assets { accounts } => self.assets(&accounts),
             NodeRequest::Status => self.status(),
             NodeRequest::Diagnose => self.diagnosis(),

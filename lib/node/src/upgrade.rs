@@ -27,6 +27,13 @@ pub(super) enum Gate {
     Refused(ApiError),
 }
 
+pub(super) fn too_low(needed: u32, level: u32) -> String {
+    format!(
+        "this request needs feature level {needed}, and the cluster is at level {level}: upgrade every member, then run \
+         `bankctl upgrade finalize`"
+    )
+}
+
 impl Node {
     /// The leader decides, because a follower's own level may lag. A follower refuses only what its leader is too old to
     /// understand.
@@ -49,10 +56,7 @@ impl Node {
         match kind.raises_level() {
             _ if !self.office.serves() => Gate::Wait,
             Some(_) => Gate::Open,
-            None => refused(format!(
-                "this request needs feature level {needed}, and the cluster is at level {level}: upgrade every member, then \
-                 run `bankctl upgrade finalize`"
-            )),
+            None => refused(too_low(needed, level)),
         }
     }
 

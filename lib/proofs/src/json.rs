@@ -1,10 +1,13 @@
 //! Requests and blocks as JSON lines that contain all that is hashed.
 
+mod transaction;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use raftbank_ledger::{
     Account, Asset, Author, Block, Day, Entry, HEADER_VERSION, Hash, Header, Leg, MemberChange, MemberKey,
-    MemberNumber, Money, NodeName, Operation, Original, Outcome, Request, RequestId, VERSION_PLAUSIBLE_MAX, Verb,
+    MemberNumber, Metadata, Money, NodeName, Operation, Original, Outcome, Request, RequestId, VERSION_PLAUSIBLE_MAX,
+    Verb,
 };
 use serde_json::{Map, Value, json};
 
@@ -20,7 +23,7 @@ pub fn entry_json(entry: &Entry) -> Value {
 
 /// A request.
 pub fn request_json(request: &Request) -> Value {
-    let mut object = operation_json(request.date, &request.operation);
+    let mut object = operation_json(request.date, &request.metadata, &request.operation);
     object["id"] = json!(request.id.as_str());
     object["by"] = json!(request.by.as_ref().map_or("", Author::as_str));
     object
@@ -38,18 +41,22 @@ fn put_asset(object: &mut Value, asset: Asset) {
     }
 }
 
+fn transfer(object: &mut Value, from: &Account, to: &Account, amount: Money, memo: &str) {
+    object["from"] = json!(from.as_str());
+    object["to"] = json!(to.as_str());
+    put_money(object, amount);
+    object["memo"] = json!(memo);
+}
+
 /// What a request asks for. Its value date is there only if it was given one.
-fn operation_json(date: Option<Day>, operation: &Operation) -> Value {
+fn operation_json(date: Option<Day>, metadata: &Metadata, operation: &Operation) -> Value {
     let mut object = json!({ "verb": operation.verb() });
     if let Some(date) = date {
         object["date"] = json!(date.to_string());
     }
-    let transfer = |object: &mut Value, from: &Account, to: &Account, amount: Money, memo: &str| {
-        object["from"] = json!(from.as_str());
-        object["to"] = json!(to.as_str());
-        put_money(object, amount);
-        object["memo"] = json!(memo);
-    };
+    if !metadata.is_empty() {
+        object["metadata"] = metadata.iter().collect();
+    }
     match operation {
         Operation::Open { account, asset, overdraft } | Operation::Overdraft { account, asset, overdraft } => {
             object["account"] = json!(account.as_str());
@@ -59,14 +66,20 @@ fn operation_json(date: Option<Day>, operation: &Operation) -> Value {
                 object["decimals"] = json!(asset.decimals());
             }
         }
-        Operation::Close { account } => object["account"] = json!(account.as_str()),
+        Operation::Close { account } | Operation::Freeze { account } | Operation::Unfreeze { account } => {
+            object["account"] = json!(account.as_str());
+        }
+        Operation::ClosePeriod { through: day } | Operation::ReopenPeriod { from: day } => {
+            object["day"] = json!(day.to_string())
+        }
+        Operation::Transaction(all) => transaction::put(&mut object, all),
         Operation::Asset(asset) => {
             object["asset"] = json!(asset.code());
             object["decimals"] = json!(asset.decimals());
         }
         Operation::Reverse { original, amount, memo } => {
             object["reverses"] = json!(original.id.as_str());
-            object["original"] = operation_json(original.date, &original.operation);
+            object["original"] = operation_json(original.date, &original.metadata, &original.operation);
             if let Some(amount) = amount {
                 put_money(&mut object, *amount);
             }
@@ -313,8 +326,20 @@ impl Fields {
     fn date(&self) -> Result<Option<Day>, ProofError> {
         match self.object.get("date") {
             None => Ok(None),
-            Some(_) => Day::parse(self.text("date")?).map(Some).ok_or_else(|| self.wrong("date")),
+            Some(_) => self.day("date").map(Some),
         }
+    }
+
+    fn day(&self, field: &str) -> Result<Day, ProofError> {
+        Day::parse(self.text(field)?).ok_or_else(|| self.wrong(field))
+    }
+
+    fn metadata(&self) -> Result<Metadata, ProofError> {
+        let Some(pairs) = self.object.get("metadata") else { return Ok(Metadata::default()) };
+        let pairs: Option<Vec<_>> =
+            pairs.as_object().and_then(|pairs| pairs.iter().map(|(key, value)| Some((key, value.as_str()?))).collect());
+        Metadata::new(pairs.ok_or_else(|| self.wrong("metadata"))?)
+            .map_err(|error| ProofError::malformed(self.what, error))
     }
 
     fn id(&self, field: &str) -> Result<RequestId, ProofError> {
@@ -351,10 +376,15 @@ impl Fields {
         let Some(Value::Object(object)) = self.object.get("original") else { return Err(self.wrong("original")) };
         let fields = Self { what: self.what, object: object.clone() };
         // So nothing is read within itself without end.
-        if fields.text("verb")? == "reverse" {
+        if ["reverse", "transaction"].contains(&fields.text("verb")?) {
             return Err(self.wrong("original"));
         }
-        Ok(Original { id: self.id("reverses")?, date: fields.date()?, operation: fields.operation()? })
+        Ok(Original {
+            id: self.id("reverses")?,
+            date: fields.date()?,
+            metadata: fields.metadata()?,
+            operation: fields.operation()?,
+        })
     }
 
     fn entry(&self) -> Result<Entry, ProofError> {
@@ -365,6 +395,7 @@ impl Fields {
         };
         let request = Request::new(self.id("id")?, self.operation()?).map_err(malformed)?;
         let request = request.by(by).dated(self.date()?).map_err(malformed)?;
+        let request = request.with_metadata(self.metadata()?).map_err(malformed)?;
         let code = self.text("outcome")?;
         let outcomes = || (0..=u8::MAX).map_while(|byte| Outcome::from_byte(byte).ok());
         let outcome = outcomes().find(|outcome| outcome.code() == code);
@@ -412,6 +443,11 @@ impl Fields {
                 }
                 Verb::Void => Operation::Void { pending: self.id("pending")? },
                 Verb::Member => Operation::Member(self.member_change()?),
+                Verb::Transaction => Operation::Transaction(Box::new(self.transaction()?)),
+                Verb::Freeze => Operation::Freeze { account: self.account("account")? },
+                Verb::Unfreeze => Operation::Unfreeze { account: self.account("account")? },
+                Verb::ClosePeriod => Operation::ClosePeriod { through: self.day("day")? },
+                Verb::ReopenPeriod => Operation::ReopenPeriod { from: self.day("day")? },
             },
         )
     }

@@ -14,6 +14,7 @@ mod payment;
 mod posting;
 mod proofs;
 mod row;
+mod search;
 mod source;
 mod span;
 
@@ -27,6 +28,7 @@ pub use self::payment::{Part, Payment, Search};
 pub use self::posting::{Posting, Report, add_up, post};
 pub use self::proofs::balance_now;
 pub use self::row::{Around, Moved};
+pub use self::search::indexed_pairs;
 pub use self::source::{Mention, Position, Sink, Source};
 
 use self::span::Span;
@@ -58,6 +60,7 @@ pub fn answer(request: &NodeRequest, source: &impl Source, sink: &impl Sink) -> 
                 .map_err(|error| Error::failed(FailKind::Usage, "bad_id", error.to_string()))?;
             movements::refunds(source, &payment, sink)
         }
+        NodeRequest::Search(query) => search::search(source, query, sink),
         NodeRequest::AccountsAt { account: Some(account), at } => {
             balances::account_at(source, &Account::parse(account)?, *at)
         }

@@ -13,7 +13,7 @@ use crate::{Error, Mention, Position, Sink, Source};
 const REPLY_BYTES: usize = 256 << 10;
 
 /// Sends rows in replies of bounded size.
-struct Rows<'a, S, K> {
+pub struct Rows<'a, S, K> {
     source: &'a S,
     sink: &'a K,
     rows: Vec<MovementRow>,
@@ -21,7 +21,7 @@ struct Rows<'a, S, K> {
 }
 
 impl<'a, S: Source, K: Sink> Rows<'a, S, K> {
-    fn new(source: &'a S, sink: &'a K) -> Self {
+    pub fn new(source: &'a S, sink: &'a K) -> Self {
         Self { source, sink, rows: Vec::new(), bytes: 0 }
     }
 
@@ -30,38 +30,35 @@ impl<'a, S: Source, K: Sink> Rows<'a, S, K> {
         self.push(position, time_ms, &entry)
     }
 
-    fn push(&mut self, position: Position, time_ms: u64, entry: &Entry) -> Result<(), Error> {
-        let hold = match &entry.request.operation {
-            Operation::Post { pending, .. } | Operation::Void { pending } => self.hold(pending, position)?,
-            _ => None,
-        };
+    pub fn push(&mut self, position: Position, time_ms: u64, entry: &Entry) -> Result<(), Error> {
+        let hold = ended_hold(self.source, entry, position)?.map(|(hold, memo)| (hold.encode(), memo));
         let entry = entry.encode();
         self.bytes += 32 + entry.len() + hold.as_ref().map_or(0, |(hold, memo)| hold.len() + memo.len());
         self.rows.push(MovementRow { height: position.height(), index: position.index(), time_ms, entry, hold });
         if self.bytes >= REPLY_BYTES { self.flush() } else { Ok(()) }
     }
 
-    /// A hold as it was placed, with its memo: a post or a void does not say whose money it is about.
-    fn hold(&self, id: &RequestId, before: Position) -> Result<Option<(Vec<u8>, String)>, Error> {
-        let found = self
-            .source
-            .find(id)?
-            .filter(|(position, _, entry)| *position < before && entry.outcome == Outcome::Committed);
-        let Some((_, time_ms, Entry { request, .. })) = found else { return Ok(None) };
-        let Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes } = request.operation else {
-            return Ok(None);
-        };
-        let hold = Pending::new(from, to, amount, time_ms.saturating_add(timeout_ms));
-        Ok(Some((Pending { not_by: request.by.filter(|_| four_eyes), ..hold }.encode(), memo)))
-    }
-
-    fn flush(&mut self) -> Result<(), Error> {
+    pub fn flush(&mut self) -> Result<(), Error> {
         self.bytes = 0;
         match std::mem::take(&mut self.rows) {
             rows if rows.is_empty() => Ok(()),
             rows => deliver(self.sink, &NodeReply::Movements { rows }),
         }
     }
+}
+
+/// The hold that an entry posts or voids, as it was placed, with its memo: a post or a void does not say whose money it
+/// is about. For a transaction, see [`Operation::ended_hold`].
+pub fn ended_hold(source: &impl Source, entry: &Entry, at: Position) -> Result<Option<(Pending, String)>, Error> {
+    let Some(id) = entry.request.operation.ended_hold() else { return Ok(None) };
+    // A transaction can end its own hold.
+    let found = source.find(id)?.filter(|(position, _, entry)| *position <= at && entry.outcome == Outcome::Committed);
+    let Some((_, time_ms, Entry { request, .. })) = found else { return Ok(None) };
+    let Some(Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes }) = request.placed_hold(id) else {
+        return Ok(None);
+    };
+    let hold = Pending::new(from, to, amount, time_ms.saturating_add(timeout_ms));
+    Ok(Some((Pending { not_by: request.by.filter(|_| four_eyes), ..hold }, memo)))
 }
 
 fn following(after: Option<(u64, u32)>) -> Position {

@@ -1,6 +1,6 @@
 //! Payments as searches and exports show them.
 
-use raftbank_ledger::{Account, Day, Money, Movement, Operation, Outcome, RequestId, movements};
+use raftbank_ledger::{Account, Day, Metadata, Money, Movement, Operation, Outcome, RequestId, Step, movements};
 
 use crate::Moved;
 
@@ -19,13 +19,15 @@ pub struct Payment {
     pub verb: &'static str,
     /// The author; empty if none was recorded.
     pub by: String,
-    /// The hold that it posts.
+    /// The hold that it posts; of a transaction, the first.
     pub pending: Option<RequestId>,
     /// The hold's author if it required four-eyes approval, otherwise empty.
     pub held_by: String,
-    /// The payment that this refunds.
+    /// The payment that this refunds; of a transaction, the first.
     pub reverses: Option<RequestId>,
-    /// The legs: one, or several for a linked transfer.
+    /// The request's metadata.
+    pub metadata: Metadata,
+    /// The legs: one, or several for a linked transfer or a transaction.
     pub parts: Vec<Part>,
 }
 
@@ -36,7 +38,18 @@ impl Payment {
         let request = &entry.request;
         let (pending, kept) = hold.as_ref().map(|(pending, memo)| (pending, memo.as_str())).unzip();
         let mut parts = Vec::new();
-        if entry.outcome == Outcome::Committed {
+        if let Some(transaction) = request.transaction() {
+            let lines = transaction
+                .lines()
+                .into_iter()
+                .filter(|line| entry.outcome == Outcome::Committed && line.step.moves_money());
+            parts.extend(lines.map(|line| Part {
+                from: line.from.clone(),
+                to: line.to.clone(),
+                amount: line.amount,
+                memo: moved.memo_of(&line).to_owned(),
+            }));
+        } else if entry.outcome == Outcome::Committed {
             movements(&request.operation, pending, |Movement { from, to, amount, memo }| {
                 // A post without a memo inherits the hold's.
                 let memo = if memo.is_empty() { kept.unwrap_or_default() } else { memo }.to_owned();
@@ -46,6 +59,13 @@ impl Payment {
         let (reverses, posts) = match &request.operation {
             Operation::Reverse { original, .. } => (Some(original.id.clone()), None),
             Operation::Post { pending, .. } => (None, Some(pending.clone())),
+            Operation::Transaction(transaction) => {
+                let posted = transaction
+                    .steps
+                    .iter()
+                    .find_map(|step| if let Step::Post { hold, .. } = step { Some(hold) } else { None });
+                (transaction.refunded_ids().first().copied().cloned(), posted.cloned())
+            }
             _ => (None, None),
         };
         (!parts.is_empty()).then(|| Self {
@@ -55,9 +75,14 @@ impl Payment {
             id: request.id.clone(),
             verb: request.verb(),
             by: request.by.as_ref().map(ToString::to_string).unwrap_or_default(),
-            pending: posts,
-            held_by: pending.and_then(|pending| pending.not_by.as_ref()).map(ToString::to_string).unwrap_or_default(),
+            pending: posts.clone(),
+            held_by: pending
+                .filter(|_| posts.as_ref() == request.operation.ended_hold())
+                .and_then(|pending| pending.not_by.as_ref())
+                .map(ToString::to_string)
+                .unwrap_or_default(),
             reverses,
+            metadata: request.metadata.clone(),
             parts,
         })
     }

@@ -1,7 +1,8 @@
 //! The lines of an account's history or statement.
 
 use raftbank_ledger::{
-    Account, Asset, Balance, Day, Money, Movement, Operation, Outcome, Pending, Request, RequestId, movements,
+    Account, Asset, Balance, Day, Line, Metadata, Money, Movement, Operation, Outcome, Pending, Request, RequestId,
+    Step, movements,
 };
 
 use crate::Moved;
@@ -14,7 +15,7 @@ pub struct Posting {
     pub height: u64,
     /// The request's index in the block.
     pub index: u32,
-    /// Zero-based leg index within a linked transfer.
+    /// Zero-based leg index within a linked transfer, or step within a transaction.
     pub leg: Option<usize>,
     /// The block's time.
     pub time_ms: u64,
@@ -28,7 +29,7 @@ pub struct Posting {
     pub verb: &'static str,
     /// The request's outcome.
     pub outcome: Outcome,
-    /// The hold that it posts or voids.
+    /// The hold that it posts or voids, or that a step of a transaction creates.
     pub pending: Option<RequestId>,
     /// The amount reserved, if it creates a hold.
     pub holds: Option<Money>,
@@ -40,6 +41,8 @@ pub struct Posting {
     pub counterpart: Option<Account>,
     /// The memo. A post or void without one inherits the hold's.
     pub memo: String,
+    /// The request's metadata.
+    pub metadata: Metadata,
     /// The change of the account's balance.
     pub change: Balance,
     /// The running balance.
@@ -116,7 +119,7 @@ pub fn post(account: &Account, moved: &Moved, mut each: impl FnMut(Posting)) {
         _ => None,
     };
     let Moved { height, index, time_ms, entry, hold } = moved;
-    let Request { id, by, date, operation } = &entry.request;
+    let Request { id, by, date, metadata, operation } = &entry.request;
     let committed = entry.outcome == Outcome::Committed;
     let blank = Posting {
         height: *height,
@@ -134,12 +137,35 @@ pub fn post(account: &Account, moved: &Moved, mut each: impl FnMut(Posting)) {
         returned: None,
         counterpart: None,
         memo: String::new(),
+        metadata: metadata.clone(),
         change: 0,
         balance: 0,
     };
     let hold = hold.as_ref();
     match operation {
-        Operation::Open { .. } | Operation::Overdraft { .. } | Operation::Close { .. } => each(blank),
+        Operation::Open { .. }
+        | Operation::Overdraft { .. }
+        | Operation::Close { .. }
+        | Operation::Freeze { .. }
+        | Operation::Unfreeze { .. } => each(blank),
+        Operation::Transaction(transaction) => {
+            for line @ Line { number, step, from, to, amount, .. } in transaction.lines() {
+                let Some(counterpart) = other(from, to) else { continue };
+                let change = match committed && step.moves_money() {
+                    true if account == from => -Balance::from(amount),
+                    true => amount.into(),
+                    false => 0,
+                };
+                let (pending, holds, reverses) = match step {
+                    Step::Transfer(_) => (None, None, None),
+                    Step::Hold { id, .. } => (Some(id.clone()), Some(amount).filter(|_| committed), None),
+                    Step::Post { hold, .. } | Step::Void { hold } => (Some(hold.clone()), None, None),
+                    Step::Refund { request, .. } => (None, None, Some(request.clone())),
+                };
+                let (leg, counterpart, memo) = (Some(number), Some(counterpart), moved.memo_of(&line).to_owned());
+                each(Posting { leg, counterpart, change, memo, pending, holds, reverses, ..blank.clone() });
+            }
+        }
         Operation::Pending { from, to, amount, memo, .. } => {
             let (counterpart, memo) = (other(from, to), memo.clone());
             each(Posting { counterpart, memo, holds: Some(*amount).filter(|_| committed), ..blank });

@@ -1,6 +1,6 @@
 //! The decoded rows of a history.
 
-use raftbank_ledger::{AccountState, Balance, Entry, Pending};
+use raftbank_ledger::{AccountState, Balance, Entry, Line, Pending, Step};
 
 /// A request that involves an account or moves money.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,8 +13,23 @@ pub struct Moved {
     pub time_ms: u64,
     /// The request with its outcome.
     pub entry: Entry,
-    /// The hold that it posts or voids, as it was created, and the hold's memo.
+    /// The hold that it posts or voids, as it was created, and the hold's memo. Of a transaction, the first such hold.
     pub hold: Option<(Pending, String)>,
+}
+
+impl Moved {
+    /// The memo of a line of its transaction. A post or void of [`Moved::hold`] without one inherits the hold's.
+    pub fn memo_of<'a>(&'a self, line: &Line<'a>) -> &'a str {
+        let first = self.entry.request.operation.ended_hold();
+        match (line.step, &self.hold) {
+            (Step::Post { hold, .. } | Step::Void { hold }, Some((_, memo)))
+                if line.memo.is_empty() && first == Some(hold) =>
+            {
+                memo
+            }
+            _ => line.memo,
+        }
+    }
 }
 
 /// The totals before and after a range of movements.

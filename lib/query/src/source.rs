@@ -69,7 +69,7 @@ pub trait Source {
     /// An entry, with its block's time.
     fn entry(&self, position: Position) -> Result<(u64, Entry), Error>;
 
-    /// The entry with this request id, with its position and its block's time.
+    /// The entry with this request id or hold id, with its position and its block's time.
     fn find(&self, id: &RequestId) -> Result<Option<(Position, u64, Entry)>, Error>;
 
     /// Visits the requests in a span that name an account, until `each` returns false.
@@ -93,6 +93,16 @@ pub trait Source {
 
     /// The committed refunds of a payment, in chain order.
     fn refunds(&self, payment: &RequestId) -> Result<Vec<Position>, Error>;
+
+    /// Visits the requests in a span that may have a metadata pair, newest first, until `each` returns false. An empty key
+    /// stands for any, and the value's letter case is ignored.
+    fn with_metadata(
+        &self,
+        key: &str,
+        value: &str,
+        span: RangeInclusive<Position>,
+        each: &mut dyn FnMut(Position) -> Result<bool, Error>,
+    ) -> Result<(), Error>;
 
     /// The blocks that hold the signature of a voter change.
     fn signed_blocks(&self) -> Result<Vec<u64>, Error>;

@@ -129,7 +129,10 @@ impl Chain {
     pub fn corrected(&mut self) -> Vec<Request> {
         let payment = self.transfer("dinner").by(Author::parse("ann").ok()).dated(Day::new(1970, 1, 1)).unwrap();
         let Request { id, date, operation, .. } = payment.clone();
-        let (original, amount) = (Box::new(Original { id, date, operation }), Some(Amount::new(1).unwrap().into()));
+        let (original, amount) = (
+            Box::new(Original { metadata: Default::default(), id, date, operation }),
+            Some(Amount::new(1).unwrap().into()),
+        );
         let back = self.request(Operation::Reverse { original, amount, memo: String::new() });
         let (account, asset, overdraft) = (Account::parse("bob").unwrap(), Asset::NONE, self.next_id);
         vec![payment, back, self.request(Operation::Overdraft { account, asset, overdraft })]

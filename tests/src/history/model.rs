@@ -342,7 +342,7 @@ impl Model {
 
     /// Gives money back to whom it came from.
     fn reverse(&mut self, original: &Original, amount: Option<Money>) -> Result<(), Refusal> {
-        let Original { id, date, operation } = original;
+        let Original { metadata: Default::default(), id, date, operation } = original;
         let known = self.payments.get(id.as_str());
         let Some(payment) = known.filter(|known| (&known.operation, known.date) == (operation, *date)) else {
             return Err("unknown_request");

@@ -190,7 +190,8 @@ fn reversal(dice: &mut Dice, old: &Request) -> Option<Operation> {
     };
     // Now and then it is another payment than that in the chain.
     let date = if old.operation.moves_money() && dice.chance(50) { any_day(dice) } else { old.date };
-    let original = Original { id: old.id.clone(), date, operation: old.operation.clone() };
+    let original =
+        Original { metadata: Default::default(), id: old.id.clone(), date, operation: old.operation.clone() };
     Some(Operation::Reverse { original: Box::new(original), amount, memo: String::new() })
 }
 

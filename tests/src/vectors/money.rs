@@ -60,7 +60,12 @@ fn post(id: &str, amount: Option<&str>) -> Result<Operation> {
 }
 
 fn reverse(of: &Request, amount: Option<&str>) -> Result<Operation> {
-    let original = Box::new(Original { id: of.id.clone(), date: of.date, operation: of.operation.clone() });
+    let original = Box::new(Original {
+        metadata: Default::default(),
+        id: of.id.clone(),
+        date: of.date,
+        operation: of.operation.clone(),
+    });
     Ok(Operation::Reverse { original, amount: amount.map(money).transpose()?, memo: "back".to_owned() })
 }
 

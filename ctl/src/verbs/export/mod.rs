@@ -95,6 +95,7 @@ async fn opening(node: &NodeClient, before: When, first: Option<&Payment>) -> Re
         _ => first.map(|payment| payment.date),
     };
     Ok((!parts.is_empty()).then(|| Payment {
+        metadata: Default::default(),
         date: date.unwrap_or_else(when::today),
         height: 0,
         index: 0,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use raftbank_ledger::{Account, AccountState, Asset, Assets};
 
 use super::code;
-use crate::{AccountNow, TrialBalance};
+use crate::{AccountNow, ApiError, NodeClient, TrialBalance};
 
 bodies! {
     /// An account.
@@ -38,6 +38,17 @@ bodies! {
         height: u64,
         /// True if a single node responded without consulting a quorum, so the balance may be stale.
         local: bool,
+        ;
+        /// True if no money may leave the account; absent otherwise.
+        frozen: bool,
+        /// The metadata that the account was opened with.
+        metadata: BTreeMap<String, String>,
+    }
+
+    /// The closed accounting period.
+    struct PeriodBody {
+        /// The last closed day, or `null`. No payment can have a value date on or before it.
+        closed_through: Option<String>,
     }
 
     /// An account's past balance.
@@ -100,7 +111,21 @@ impl From<&AccountNow> for BalanceBody {
             pending: show(now.pending),
             height: now.height,
             local: now.local,
+            frozen: None,
+            metadata: None,
         }
+    }
+}
+
+impl NodeClient {
+    /// A balance with the account's freeze and metadata, which take two more reads at this node.
+    ///
+    /// # Errors
+    /// As [`Client::ask`](crate::Client::ask).
+    pub async fn balance_body(&self, now: &AccountNow) -> Result<BalanceBody, ApiError> {
+        let (is_frozen, metadata) =
+            tokio::try_join!(self.is_frozen(&now.name, true), self.account_metadata(&now.name))?;
+        Ok(BalanceBody { frozen: is_frozen.then_some(true), metadata: super::pairs(&metadata), ..now.into() })
     }
 }
 

@@ -6,7 +6,7 @@ use raftbank_api::Written;
 use raftbank_ledger::{Balance, Block, Entry, Leg, Operation, RequestId};
 use raftbank_proofs::{block_json, entry_json};
 
-use crate::{AccountAfter, Hold, Returned, Shown};
+use crate::{AccountAfter, DryRun, Hold, RefundablePart, Returned, Shown};
 
 bodies! {
     /// A committed write.
@@ -24,6 +24,12 @@ bodies! {
         ;
         /// Current balances of the accounts involved.
         balances: BTreeMap<String, String>,
+        /// True if nothing was recorded: this is what the write would do. The position is then that of the next block.
+        dry_run: bool,
+        /// What the posts, voids and refunds of a transaction did.
+        effects: Vec<EffectBody>,
+        /// Things that are allowed, but are probably mistakes.
+        warnings: Vec<String>,
     }
 
     /// The operation of a request. Which fields are present depends on the verb.
@@ -80,6 +86,101 @@ bodies! {
         note: String,
         /// The cluster's new identity.
         identity: String,
+        /// The request's metadata.
+        metadata: BTreeMap<String, String>,
+        /// The last day that is closed, or the first that is reopened.
+        day: String,
+        /// The steps of a transaction.
+        steps: Vec<StepBody>,
+        /// The payments that a transaction refunds.
+        #[cfg_attr(feature = "openapi", schema(no_recursion))]
+        originals: Vec<OriginalBody>,
+        /// What the posts, voids and refunds of a committed transaction did.
+        effects: Vec<EffectBody>,
+        /// Where a transaction was refused.
+        failure: FailureBody,
+    }
+
+    /// One step of a transaction. Which fields are present depends on `op`.
+    struct StepBody {
+        /// `transfer`, `hold`, `post`, `void` or `reverse`.
+        op: String,
+        ;
+        /// Id of the hold that the step creates.
+        id: String,
+        /// The debited account.
+        from: String,
+        /// The credited account.
+        to: String,
+        /// The amount. Absent in a post or refund of everything: see `effects`.
+        amount: String,
+        /// Asset code; absent if the ledger has no assets.
+        asset: String,
+        /// Memo.
+        memo: String,
+        /// Lifetime of a hold in milliseconds.
+        timeout_ms: u64,
+        /// True if the hold must be posted by someone other than its creator.
+        four_eyes: bool,
+        /// Id of the hold that is posted or voided.
+        hold: String,
+        /// Id of the payment that is refunded.
+        request: String,
+        /// Its step or leg that is refunded, from 0.
+        step: u8,
+    }
+
+    /// A payment that a transaction refunds.
+    struct OriginalBody {
+        /// Request id.
+        id: String,
+        /// The operation.
+        #[serde(flatten)]
+        #[cfg_attr(feature = "openapi", schema(no_recursion))]
+        operation: OperationBody,
+    }
+
+    /// Money that a step posted or refunded, or that a void released.
+    struct EffectBody {
+        /// The step, from 0.
+        step: u8,
+        /// For a refund, the step or leg of the payment that it refunds; otherwise 0.
+        part: u8,
+        /// The debited account.
+        from: String,
+        /// The credited account.
+        to: String,
+        /// The amount.
+        amount: String,
+        ;
+        /// Asset code; absent if the ledger has no assets.
+        asset: String,
+    }
+
+    /// Where a transaction was refused.
+    struct FailureBody {
+        /// The step, from 0.
+        step: u8,
+        ;
+        /// The account that the refusal is about.
+        account: String,
+    }
+
+    /// One movement of a payment, and how much of it was refunded.
+    struct RefundableBody {
+        /// Its step or leg, from 0.
+        step: u8,
+        /// The debited account.
+        from: String,
+        /// The credited account.
+        to: String,
+        /// The amount moved.
+        amount: String,
+        /// The amount refunded.
+        refunded: String,
+        ;
+        /// Asset code; absent if the ledger has no assets.
+        asset: String,
     }
 
     /// A movement between two accounts, such as one leg of a linked transfer.
@@ -122,7 +223,7 @@ bodies! {
         /// Block time in Unix milliseconds.
         time_ms: u64,
         ;
-        /// Total refunded, or `all` for a linked transfer.
+        /// Total refunded; `all` for a linked transfer that was refunded in full; `all` or `part` if the assets differ.
         returned: String,
         /// The refunded amount, always numeric: for a linked transfer, the sum of its legs. Absent if the legs differ
         /// in asset.
@@ -133,6 +234,8 @@ bodies! {
         reversals: Vec<ReversalBody>,
         /// The hold that this request created, posted or voided.
         hold: HeldBody,
+        /// For a linked transfer or a transaction: each movement that can be refunded.
+        refundable: Vec<RefundableBody>,
     }
 
     /// A refund.
@@ -210,7 +313,35 @@ impl WrittenBody {
         let balance = |after: &AccountAfter| (after.name.to_string(), after.state.asset.show(after.state.balance));
         let Written { height, index, duplicate, .. } = *written;
         let balances = (!balances.is_empty()).then(|| balances.iter().map(balance).collect());
-        Self { id: id.to_owned(), outcome: "committed".to_owned(), height, index, duplicate, balances }
+        Self {
+            id: id.to_owned(),
+            outcome: "committed".to_owned(),
+            height,
+            index,
+            duplicate,
+            balances,
+            dry_run: None,
+            effects: None,
+            warnings: None,
+        }
+    }
+
+    /// Adds what the steps of a transaction did, from its entry.
+    #[must_use]
+    pub fn with_effects(self, entry: &Entry) -> Self {
+        Self { effects: entry.request.transaction().and_then(|_| EntryBody::from(entry).operation.effects), ..self }
+    }
+
+    /// Adds warnings, if there are any.
+    #[must_use]
+    pub fn with_warnings(self, warnings: Vec<String>) -> Self {
+        Self { warnings: (!warnings.is_empty()).then_some(warnings), ..self }
+    }
+
+    /// Of a dry run that would commit.
+    pub fn of_dry_run(run: &DryRun) -> Self {
+        let body = Self::new(run.entry.request.id.as_str(), &run.written, &run.balances).with_effects(&run.entry);
+        Self { dry_run: Some(true), ..body }
     }
 }
 
@@ -228,14 +359,16 @@ impl From<&Block> for BlockBody {
 }
 
 impl From<&Shown> for RequestBody {
-    fn from(Shown { found, hold, returned }: &Shown) -> Self {
+    fn from(Shown { found, hold, returned, refundable }: &Shown) -> Self {
         let header = &found.block.header;
         let mut entry = EntryBody::from(&found.entry);
         entry.operation.date = Some(found.date().to_string());
         let number = |amount: &String| match &found.entry.request.operation {
-            Operation::Linked { legs } => total(legs),
-            _ => Some(amount.clone()),
+            Operation::Linked { legs } if amount == "all" => total(legs),
+            _ => Some(amount.clone()).filter(|amount| amount != "all" && amount != "part"),
         };
+        let has_parts = hold.is_none()
+            && matches!(found.entry.request.operation, Operation::Linked { .. } | Operation::Transaction(_));
         let part = |(id, amount): &(String, String)| ReversalBody {
             id: id.clone(),
             amount: amount.clone(),
@@ -252,7 +385,15 @@ impl From<&Shown> for RequestBody {
             reversed_by: returned.map(|returned| returned.by.clone()),
             reversals: returned.map(|Returned { parts, .. }| parts.iter().map(part).collect()),
             hold: hold.as_ref().map(HeldBody::from),
+            refundable: has_parts.then(|| refundable.iter().map(RefundableBody::from).collect()),
         }
+    }
+}
+
+impl From<&RefundablePart> for RefundableBody {
+    fn from(RefundablePart { step, from, to, amount, refunded, .. }: &RefundablePart) -> Self {
+        let (from, to, refunded) = (from.to_string(), to.to_string(), amount.asset.show((*refunded).into()));
+        Self { step: *step, from, to, amount: amount.number(), refunded, asset: super::code(amount.asset) }
     }
 }
 

@@ -1,8 +1,10 @@
 //! Histories, statements, payments and holds.
 
+use std::collections::BTreeMap;
+
 use raftbank_ledger::{Account, Asset, Pending, RequestId};
 
-use super::code;
+use super::{code, pairs};
 use crate::{Held, Part, Payment, Posting, Report, when};
 
 bodies! {
@@ -35,7 +37,7 @@ bodies! {
         ;
         /// Asset code; absent if the ledger has no assets.
         asset: String,
-        /// Zero-based index of the leg in a linked transfer.
+        /// Zero-based index of the leg in a linked transfer, or of the step in a transaction.
         leg: usize,
         /// Id of the hold that is posted or voided.
         pending: String,
@@ -47,6 +49,8 @@ bodies! {
         returned: String,
         /// Id of the latest refund.
         reversed_by: String,
+        /// The request's metadata.
+        metadata: BTreeMap<String, String>,
     }
 
     /// An account's history over a period.
@@ -91,7 +95,7 @@ bodies! {
         later: String,
     }
 
-    /// A payment, or one leg of a linked transfer.
+    /// A payment, or one leg or step of it.
     struct PaymentBody {
         /// Value date.
         date: String,
@@ -122,6 +126,8 @@ bodies! {
         held_by: String,
         /// Id of the payment that this request refunds.
         reverses: String,
+        /// The request's metadata.
+        metadata: BTreeMap<String, String>,
     }
 
     /// A list of payments.
@@ -194,6 +200,7 @@ impl PostingBody {
             reverses: posting.reverses.as_ref().map(text),
             returned,
             reversed_by,
+            metadata: pairs(&posting.metadata),
         }
     }
 }
@@ -243,6 +250,7 @@ impl PaymentBody {
             pending: payment.pending.as_ref().map(text),
             held_by: Some(payment.held_by.clone()).filter(|name| !name.is_empty()),
             reverses: payment.reverses.as_ref().map(text),
+            metadata: pairs(&payment.metadata),
         }
     }
 }

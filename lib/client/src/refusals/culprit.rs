@@ -1,13 +1,13 @@
 //! Which leg and which account a refusal is about.
 //!
-//! The chain records only a code. The rest is derived from the request, from what never changes about an account, and where
+//! Except for a transaction, the chain records only a code. The rest is derived from the request, from what never changes about an account, and where
 //! that leaves several candidates, from the state at the refusal. What cannot be established is left out.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use raftbank_api::{WriteOutcome, Written};
-use raftbank_ledger::{Account, Asset, Balance, Money, Operation, Pending, movements};
+use raftbank_ledger::{Account, Asset, Balance, Entry, Money, Operation, Outcome, Pending, movements};
 use tokio::time::{Instant, timeout_at};
 
 use super::rewind::Standing;
@@ -25,12 +25,25 @@ pub struct Culprit {
     pub leg: Option<usize>,
     /// The account that lacks the money, is missing, is closed, and so on.
     pub account: Option<Account>,
+    /// The step of a transaction, from 0.
+    pub step: Option<usize>,
 }
 
 impl Culprit {
-    /// A refusal's message with the leg, counted from 1, and the account.
+    /// What the entry of a transaction records.
+    pub fn of_transaction(entry: &Entry) -> Self {
+        let failure = entry.request.transaction().and_then(|transaction| transaction.failure.clone());
+        failure.map_or_else(Self::default, |failure| Self {
+            leg: None,
+            account: failure.account,
+            step: Some(failure.step.into()),
+        })
+    }
+
+    /// A refusal's message with the leg, counted from 1, or the step, counted from 0 as in its input, and the account.
     pub fn describe(&self, message: &str) -> String {
-        let leg = self.leg.map(|leg| format!("leg {}: ", leg + 1)).unwrap_or_default();
+        let leg = self.leg.map(|leg| format!("leg {}: ", leg + 1));
+        let leg = leg.or(self.step.map(|step| format!("step {step}: "))).unwrap_or_default();
         let account = self.account.as_ref().map(|account| format!(": {account}")).unwrap_or_default();
         format!("{leg}{message}{account}")
     }
@@ -58,7 +71,7 @@ struct Step {
 
 impl Step {
     fn blames(&self, account: &Account) -> Culprit {
-        Culprit { leg: self.leg, account: Some(account.clone()) }
+        Culprit { leg: self.leg, account: Some(account.clone()), step: None }
     }
 }
 
@@ -82,7 +95,16 @@ impl NodeClient {
         let assets = timeout_at(deadline, self.assets_since(named, height)).await.ok().flatten().unwrap_or_default();
         let (mut culprits, mut rewinds) = (Vec::with_capacity(writes.len()), 0);
         for (write, steps) in writes.iter().zip(&steps) {
+            if matches!(write.operation, Operation::Transaction(_)) && !code(write).is_empty() {
+                let recorded = timeout_at(deadline, self.recorded(write.written)).await;
+                culprits
+                    .push(recorded.ok().and_then(Result::ok).as_ref().map(Culprit::of_transaction).unwrap_or_default());
+                continue;
+            }
             let mut culprit = evident(write, steps, &assets);
+            if code(write) == "account_frozen" && culprit.account.is_none() {
+                culprit = timeout_at(deadline, self.first_frozen(steps)).await.ok().flatten().unwrap_or(culprit);
+            }
             let is_complete = culprit.account.is_some() && (culprit.leg.is_some() || steps.len() == 1);
             let needs_state = matches!(code(write), "insufficient_funds" | "account_closed") && !steps.is_empty();
             if needs_state && !is_complete && rewinds < REWINDS_MAX {
@@ -95,6 +117,35 @@ impl NodeClient {
             culprits.push(culprit);
         }
         culprits
+    }
+
+    /// The same for a write that was not recorded.
+    pub(crate) async fn culprit_of_dry_run(&self, entry: &Entry, written: &Written) -> Culprit {
+        let operation = &entry.request.operation;
+        if entry.outcome == Outcome::Committed || entry.request.transaction().is_some() {
+            return Culprit::of_transaction(entry);
+        }
+        let hold = match operation.ended_hold() {
+            Some(id) => self.held_by_id(vec![id.to_string()]).await.ok().and_then(|mut held| held.rows.pop()),
+            None => None,
+        };
+        let hold = hold.as_ref().map(|(_, hold)| hold);
+        if written.duplicate {
+            return self.culprit(Decided { operation, hold, written }).await;
+        }
+        // Nothing has followed it, so the present state is the one that it met.
+        let present = Written { height: written.height.saturating_sub(1), index: u32::MAX, ..written.clone() };
+        self.culprit(Decided { operation, hold, written: &present }).await
+    }
+
+    /// A freeze is rare and lasts, so the payer that is frozen now is taken for the one that was.
+    async fn first_frozen(&self, steps: &[Step]) -> Option<Culprit> {
+        for step in steps {
+            if self.is_frozen(&step.from, true).await.ok()? {
+                return Some(step.blames(&step.from));
+            }
+        }
+        None
     }
 
     /// The assets of these accounts, from a node that has reached `height`. `None` for an account that does not exist.
@@ -140,9 +191,13 @@ fn evident(write: &Decided<'_>, steps: &[Step], assets: &BTreeMap<Account, Optio
     let found = match (write.operation, code(write)) {
         (_, "") => None,
         (
-            Operation::Open { account, .. } | Operation::Overdraft { account, .. } | Operation::Close { account },
+            Operation::Open { account, .. }
+            | Operation::Overdraft { account, .. }
+            | Operation::Close { account }
+            | Operation::Freeze { account }
+            | Operation::Unfreeze { account },
             code,
-        ) => (code != "unknown_asset").then(|| Culprit { leg: None, account: Some(account.clone()) }),
+        ) => (code != "unknown_asset").then(|| Culprit { leg: None, account: Some(account.clone()), step: None }),
         // The payer of a hold has money reserved, so it is open.
         (Operation::Post { .. }, "account_closed") => steps.first().map(|step| step.blames(&step.to)),
         (_, "same_account") => first(&|step, _| step.from == step.to),
@@ -150,7 +205,7 @@ fn evident(write: &Decided<'_>, steps: &[Step], assets: &BTreeMap<Account, Optio
         (_, "asset_mismatch") => {
             first(&|step, account| matches!(assets.get(account), Some(Some(asset)) if *asset != step.amount.asset))
         }
-        (_, "insufficient_funds") => {
+        (_, "insufficient_funds" | "account_frozen") => {
             agreed(steps.iter().filter(|step| !step.from.is_world()).map(|step| step.blames(&step.from)))
         }
         (_, "balance_overflow") => agreed(steps.iter().map(|step| step.blames(&step.to))),
@@ -164,6 +219,7 @@ fn agreed(candidates: impl Iterator<Item = Culprit>) -> Option<Culprit> {
     candidates.reduce(|one, other| Culprit {
         leg: one.leg.filter(|leg| other.leg == Some(*leg)),
         account: one.account.filter(|account| other.account.as_ref() == Some(account)),
+        step: None,
     })
 }
 

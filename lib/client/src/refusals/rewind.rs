@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::Written;
-use raftbank_ledger::{Account, Balance, Operation, Outcome, Pending, postings};
+use raftbank_ledger::{Account, Balance, Line, Operation, Outcome, Pending, Step, postings};
 use tokio::sync::Semaphore;
 
 use crate::NodeClient;
@@ -62,6 +62,20 @@ impl Accounts {
                     standing.is_closed = matches!(operation, Operation::Open { .. });
                 }
             }
+            Operation::Transaction(transaction) => {
+                for Line { step, from, amount, .. } in transaction.lines() {
+                    match step {
+                        Step::Hold { .. } => self.add(from, height, amount.into()),
+                        Step::Void { .. } => self.add(from, height, -Balance::from(amount)),
+                        // The entry does not say how much a partial post has released.
+                        Step::Post { amount: Some(_), .. } => {
+                            self.after(from, height).into_iter().for_each(|standing| standing.available = None)
+                        }
+                        Step::Post { .. } => self.add(from, height, -Balance::from(amount)),
+                        Step::Transfer(_) | Step::Refund { .. } => {}
+                    }
+                }
+            }
             _ => {}
         }
     }
@@ -99,7 +113,7 @@ impl NodeClient {
             // Of several blocks with one time, the first expires the holds.
             times.insert(block.header.time_ms, height);
             let first = if height == place.height { place.index as usize + 1 } else { 0 };
-            let later = block.entries.get(first..)?;
+            let later = block.entries.get(first..).unwrap_or_default();
             for entry in later.iter().rev().filter(|entry| entry.outcome == Outcome::Committed) {
                 let hold = match &entry.request.operation {
                     Operation::Post { pending, .. } | Operation::Void { pending } => {

@@ -24,7 +24,12 @@ const SINCE_2: Span = Span { from: Some(When::Height(2)), to: None };
 fn chain() -> Vec<Block> {
     let debit = |value| Operation::Debit { account: account("a"), amount: amount(value), memo: String::new() };
     let refund = |value| {
-        let original = Box::new(Original { id: RequestId::parse("p").unwrap(), date: None, operation: debit(9) });
+        let original = Box::new(Original {
+            metadata: Default::default(),
+            id: RequestId::parse("p").unwrap(),
+            date: None,
+            operation: debit(9),
+        });
         Operation::Reverse { original, amount: Some(amount(value)), memo: String::new() }
     };
     let mut chain = vec![blocks().remove(0)];

@@ -240,7 +240,12 @@ proptest! {
 fn a_reversal_names_what_it_gives_back() {
     let (mut state, _) = State::new(&blocks()[0]).expect("a state");
     let pay = Operation::Debit { account: account("a"), amount: amount(9), memo: "cup".to_owned() };
-    let original = Original { id: RequestId::parse("p").expect("an id"), date: None, operation: pay.clone() };
+    let original = Original {
+        metadata: Default::default(),
+        id: RequestId::parse("p").expect("an id"),
+        date: None,
+        operation: pay.clone(),
+    };
     let memo = String::new();
     let back = Operation::Reverse { original: Box::new(original), amount: Some(amount(4)), memo };
     let block = push(&mut state, 2, vec![("p".to_owned(), pay), ("r".to_owned(), back)]);

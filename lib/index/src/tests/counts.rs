@@ -35,6 +35,19 @@ impl Source for Counting {
         panic!("block {height} was read whole")
     }
 
+    fn with_metadata(
+        &self,
+        key: &str,
+        value: &str,
+        span: RangeInclusive<Position>,
+        each: &mut dyn FnMut(Position) -> Result<bool, Error>,
+    ) -> Result<(), Error> {
+        self.count().with_metadata(key, value, span, &mut |position| {
+            self.count();
+            each(position)
+        })
+    }
+
     fn log_node(&self, level: u8, index: u64) -> Result<Hash, Error> {
         self.count().log_node(level, index)
     }

@@ -118,7 +118,11 @@ impl Random {
             | Operation::Pending { amount, .. } => Some(self.money(amount.asset, 8)),
             _ => None,
         };
-        Some(Operation::Reverse { original: Box::new(Original { id, date, operation }), amount, memo: String::new() })
+        Some(Operation::Reverse {
+            original: Box::new(Original { metadata: Default::default(), id, date, operation }),
+            amount,
+            memo: String::new(),
+        })
     }
 
     fn operation(&mut self) -> Operation {

@@ -36,7 +36,12 @@ fn story() -> Chain {
     let leg =
         |from, to, amount| Leg { from: account(from), to: account(to), amount: money(amount), memo: String::new() };
     let rent = request("rent", transfer("alice", "bob", 10));
-    let original = Box::new(Original { id: rent.id.clone(), date: None, operation: rent.operation.clone() });
+    let original = Box::new(Original {
+        metadata: Default::default(),
+        id: rent.id.clone(),
+        date: None,
+        operation: rent.operation.clone(),
+    });
     let back = Operation::Reverse { original, amount: Some(money(4)), memo: String::new() };
     let blocks = [
         vec![request("open-b", open("bob")), request("in", credit("alice", 100))],

@@ -53,7 +53,7 @@ impl Run<'_> {
     }
 
     /// An open account that somebody has opened.
-    fn own(&mut self, account: &Account) -> Result<(usize, AccountState), Refusal> {
+    pub(super) fn own(&mut self, account: &Account) -> Result<(usize, AccountState), Refusal> {
         let slot = self.slot(account);
         match self.at(slot) {
             Some(state) if state.is_closed() => Err(Refusal::AccountClosed),

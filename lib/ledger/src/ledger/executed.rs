@@ -6,11 +6,13 @@ use crate::accounts::AccountState;
 use crate::amount::Balance;
 use crate::asset::Assets;
 use crate::block::{Entry, Header, entries_of};
+use crate::controls::ControlChanges;
 use crate::hash::Hash;
 use crate::members::Members;
 use crate::names::{Account, RequestId};
 use crate::outcome::Outcome;
 use crate::pending::PendingChanges;
+use crate::request::{Effect, Failure};
 use crate::returned::Returned;
 use crate::smt::TreeUpdate;
 use crate::table::Table;
@@ -68,6 +70,8 @@ pub struct Executed {
     pub(super) body: Vec<u8>,
     pub(super) ids: Table<RequestId, IdRecord>,
     pub(super) tree: TreeUpdate,
+    /// The result of each transaction, by its position in the block.
+    pub(crate) results: Vec<(u32, TransactionResult)>,
 }
 
 /// Everything that a block changes in the ledger, apart from its request ids.
@@ -80,7 +84,13 @@ pub(crate) struct Effects {
     pub level: Option<u32>,
     pub pendings: PendingChanges,
     pub returned: BTreeMap<RequestId, Returned>,
+    pub controls: ControlChanges,
+    /// The ids that the holds of transactions take.
+    pub hold_ids: BTreeMap<RequestId, IdRecord>,
 }
+
+/// See [`Transaction::effects`](crate::Transaction::effects) and [`Transaction::failure`](crate::Transaction::failure).
+pub(crate) type TransactionResult = (Vec<Effect>, Option<Failure>);
 
 /// What a replayed block changed.
 #[derive(Clone, Debug, Default)]
@@ -145,6 +155,11 @@ impl Executed {
     /// The accounts that change, with the balance before and the account after. In no particular order.
     pub fn accounts_changed(&self) -> impl Iterator<Item = (&Account, Option<Balance>, AccountState)> {
         self.effects.changed().map(|(account, slot, after)| (account, slot.before, after))
+    }
+
+    /// What an account holds after the block, if the block changes that.
+    pub fn held(&self, account: &Account) -> Option<Balance> {
+        self.effects.pendings.held.get(account).copied()
     }
 
     /// How many requests are in the block: repeats and reused ids are left out.

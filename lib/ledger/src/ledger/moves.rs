@@ -37,9 +37,19 @@ impl Run<'_> {
     }
 
     /// Reserves what a transfer would move, if that could be made now.
-    pub(super) fn pending(&mut self, id: &RequestId, pending: Pending) -> Result<(), Refusal> {
+    pub(super) fn pending(
+        &mut self,
+        by: &Request,
+        id: &RequestId,
+        pending: Pending,
+        four_eyes: bool,
+    ) -> Result<(), Refusal> {
+        let not_by = by.by.clone().filter(|author| four_eyes && author.is_known());
+        if four_eyes && not_by.is_none() {
+            return Err(Refusal::SameAuthor);
+        }
         self.check_transfer(&pending.from, &pending.to, pending.amount)?;
-        self.pendings.open(id, pending);
+        self.pendings.open(id, Pending { not_by, ..pending });
         Ok(())
     }
 
@@ -65,6 +75,9 @@ impl Run<'_> {
         if payee.is_closed() {
             return Err(Refusal::AccountClosed);
         }
+        if self.is_frozen(&pending.from) {
+            return Err(Refusal::AccountFrozen);
+        }
         if payee.balance + Balance::from(amount) > BALANCE_MAX {
             return Err(Refusal::BalanceOverflow);
         }
@@ -84,6 +97,19 @@ impl Run<'_> {
         Ok(())
     }
 
+    /// Whether the payment was committed exactly as the refund quotes it.
+    pub(super) fn is_genuine(&self, original: &Original) -> bool {
+        let known = self.record(&original.id).filter(|known| known.outcome == Outcome::Committed);
+        self.mode == Mode::Replay || known.is_some_and(|known| known.digest == original.digest())
+    }
+
+    /// What was refunded of a payment so far.
+    pub(super) fn refunded(&self, id: &RequestId) -> Option<&Returned> {
+        let below = || self.under.iter().rev().find_map(|below| below.effects.returned.get(id));
+        let before = self.returned.get(id).or_else(below).or_else(|| self.ledger.registry.returned.get(id));
+        before.or_else(|| self.fetched.found.get(id)?.refund.as_ref()).filter(|_| !planted!(ReversalNotCounted))
+    }
+
     /// Moves money back along a payment, linked transfers in the opposite order.
     pub(super) fn reverse(
         &mut self,
@@ -91,9 +117,8 @@ impl Run<'_> {
         original: &Original,
         amount: Option<Money>,
     ) -> Result<(), Refusal> {
-        let Original { id, date, operation } = original;
-        let known = self.record(id).filter(|known| known.outcome == Outcome::Committed);
-        if self.mode == Mode::Execute && known.is_none_or(|known| known.digest != operation.digest(*date)) {
+        let Original { id, operation, .. } = original;
+        if !self.is_genuine(original) {
             return Err(Refusal::UnknownRequest);
         }
         let payment = operation.payment();
@@ -103,12 +128,11 @@ impl Run<'_> {
             (_, Some((.., whole))) => whole.amount.get(),
             (_, None) => 0,
         };
-        let below = || self.under.iter().rev().find_map(|below| below.effects.returned.get(id));
-        let before = self.returned.get(id).or_else(below).or_else(|| self.ledger.registry.returned.get(id));
-        let before = before.or_else(|| self.fetched.found.get(id)?.refund.as_ref());
-        let before = before.filter(|_| !planted!(ReversalNotCounted)).map_or(0, |returned| returned.amount);
+        // Once a transaction has refunded some of a linked transfer, all of it would be too much.
+        let (before, has_parts) =
+            self.refunded(id).map_or((0, false), |before| (before.amount, !before.parts.is_empty()));
         let part = returned::part(operation, amount);
-        if part > went - before {
+        if part > went - before || has_parts {
             return Err(Refusal::ExceedsOriginal);
         }
         match (operation, payment, amount) {
@@ -118,7 +142,7 @@ impl Run<'_> {
             (_, Some((from, to, _)), Some(amount)) => self.transfer(&to, &from, amount)?,
             _ => return Err(Refusal::UnknownRequest),
         }
-        self.returned.insert(id.clone(), Returned { amount: before + part, by: by.clone() });
+        self.returned.insert(id.clone(), Returned { amount: before + part, by: by.clone(), parts: Vec::new() });
         Ok(())
     }
 }

@@ -3,11 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use super::{Effects, Executed, IdRecord, Ledger, Place, Slot};
+use super::{Effects, Executed, IdRecord, Ledger, Place, Slot, TransactionResult};
 use crate::accounts::AccountState;
 use crate::amount::{BALANCE_MAX, Balance};
 use crate::archive::Fetched;
 use crate::asset::{ASSETS_KEY, Assets, Money};
+use crate::controls::ControlChanges;
 use crate::day::Day;
 use crate::members::{MEMBERS_KEY, MemberChange, Members};
 use crate::names::{Account, RequestId};
@@ -36,8 +37,8 @@ pub(super) struct Run<'a> {
     pub fetched: &'a Fetched,
     pub under: &'a [&'a Executed],
     pub mode: Mode,
-    height: u64,
-    time_ms: u64,
+    pub height: u64,
+    pub time_ms: u64,
     pub accounts: Table<Account, Slot>,
     pub values: BTreeMap<Vec<u8>, Vec<u8>>,
     members: Option<Members>,
@@ -45,7 +46,13 @@ pub(super) struct Run<'a> {
     level: Option<u32>,
     pub returned: BTreeMap<RequestId, Returned>,
     pub ids: Table<RequestId, IdRecord>,
+    pub hold_ids: BTreeMap<RequestId, IdRecord>,
     pub pendings: PendingRun<'a>,
+    pub controls: ControlChanges,
+    /// False while no account is frozen, which spares payments the lookup.
+    pub may_be_frozen: bool,
+    /// Of the last transaction, until the caller takes it.
+    pub result: TransactionResult,
 }
 
 impl<'a> Run<'a> {
@@ -74,13 +81,31 @@ impl<'a> Run<'a> {
             returned: BTreeMap::new(),
             ids: Table::new(seed, if mode == Mode::Execute { requests } else { 0 }),
             pendings: PendingRun::new(&ledger.registry.pendings, fetched, under, time_ms),
+            hold_ids: BTreeMap::new(),
+            controls: ControlChanges::default(),
+            may_be_frozen: !ledger.registry.controls.frozen.is_empty()
+                || under.iter().any(|below| !below.effects.controls.frozen.is_empty()),
+            result: TransactionResult::default(),
         }
     }
 
     /// What the block changes, and the ids that it uses.
     pub fn finish(self) -> (Effects, Table<RequestId, IdRecord>) {
-        let Self { accounts, values, members, assets, level, returned, ids, pendings, .. } = self;
-        (Effects { accounts, values, members, assets, level, pendings: pendings.changes, returned }, ids)
+        let Self { accounts, values, members, assets, level, returned, ids, pendings, controls, hold_ids, .. } = self;
+        (
+            Effects {
+                accounts,
+                values,
+                members,
+                assets,
+                level,
+                pendings: pendings.changes,
+                returned,
+                controls,
+                hold_ids,
+            },
+            ids,
+        )
     }
 }
 
@@ -88,8 +113,9 @@ impl Run<'_> {
     /// What is known of a request, of this block as well.
     pub(super) fn record(&self, id: &RequestId) -> Option<&IdRecord> {
         let earlier = self.ids.get(id).filter(|_| !planted!(RepeatInBlockTwice));
-        let below = || self.under.iter().rev().find_map(|below| below.ids.get(id));
-        earlier.or_else(below).or_else(|| self.ledger.record(self.fetched, id))
+        let below =
+            || self.under.iter().rev().find_map(|below| below.ids.get(id).or_else(|| below.effects.hold_ids.get(id)));
+        earlier.or_else(|| self.hold_ids.get(id)).or_else(below).or_else(|| self.ledger.record(self.fetched, id))
     }
 
     /// Where the account stands in this run; it is looked up in the bank once.
@@ -133,9 +159,14 @@ impl Run<'_> {
     }
 
     pub(super) fn apply(&mut self, request: &Request) -> Result<(), Refusal> {
-        // A slip of the finger would hide a payment from all reports until then.
-        if request.date.is_some_and(|date| date > Day::of(self.time_ms.saturating_add(DATE_AHEAD_MS_MAX))) {
-            return Err(Refusal::DateAhead);
+        if let Some(date) = request.date {
+            // A slip of the finger would hide a payment from all reports until then.
+            if date > Day::of(self.time_ms.saturating_add(DATE_AHEAD_MS_MAX)) {
+                return Err(Refusal::DateAhead);
+            }
+            if Some(date) <= self.closed_through() {
+                return Err(Refusal::PeriodClosed);
+            }
         }
         match &request.operation {
             Operation::Open { account, asset, overdraft } => self.open(account, *asset, *overdraft),
@@ -147,18 +178,21 @@ impl Run<'_> {
             Operation::Debit { account, amount, .. } => self.cash(account, *amount, false),
             Operation::Put { key, value } => self.put(request, key, value),
             Operation::Linked { legs } => self.linked(legs),
-            Operation::Pending { from, to, amount, timeout_ms, four_eyes, .. } => {
-                let not_by = request.by.clone().filter(|author| *four_eyes && author.is_known());
-                if *four_eyes && not_by.is_none() {
-                    return Err(Refusal::SameAuthor);
-                }
-                let pending = Pending::new(from.clone(), to.clone(), *amount, *timeout_ms);
-                self.pending(&request.id, Pending { not_by, ..pending })
-            }
+            Operation::Pending { from, to, amount, timeout_ms, four_eyes, .. } => self.pending(
+                request,
+                &request.id,
+                Pending::new(from.clone(), to.clone(), *amount, *timeout_ms),
+                *four_eyes,
+            ),
             Operation::Post { pending, amount, .. } => self.post(request, pending, *amount),
             Operation::Void { pending } => self.void(&request.id, pending),
             Operation::Member(change) => self.member(change),
             Operation::Reverse { original, amount, .. } => self.reverse(&request.id, original, *amount),
+            Operation::Transaction(transaction) => self.transaction(request, transaction),
+            Operation::Freeze { account } => self.freeze(account, true),
+            Operation::Unfreeze { account } => self.freeze(account, false),
+            Operation::ClosePeriod { through } => self.close_period(*through),
+            Operation::ReopenPeriod { from } => self.reopen_period(*from),
         }
     }
 
@@ -233,6 +267,9 @@ impl Run<'_> {
         }
         if payer.asset != amount.asset || payee.asset != amount.asset {
             return Err(Refusal::AssetMismatch);
+        }
+        if self.is_frozen(from) {
+            return Err(Refusal::AccountFrozen);
         }
         // `bankctl diff` replays blocks that a node with a corrupt balance accepted.
         if self.mode == Mode::Replay {

@@ -17,6 +17,13 @@ pub(crate) struct PendingChanges {
     pub held: BTreeMap<Account, Balance>,
 }
 
+/// What a block had changed in one hold and its payer, before a step that may have to be undone.
+#[derive(Debug)]
+pub(crate) struct PendingUndo {
+    row: (RequestId, Option<Pending>),
+    held: (Account, Option<Balance>),
+}
+
 /// The pending transfers while a block is executed: over those of the bank and of the blocks below (the oldest first).
 /// Costs nothing but a look at empty maps while nobody holds anything.
 #[derive(Debug)]
@@ -55,10 +62,27 @@ impl<'a> PendingRun<'a> {
         due
     }
 
-    fn get(&self, id: &RequestId) -> Option<&Pending> {
+    /// A hold in any status.
+    pub fn get(&self, id: &RequestId) -> Option<&Pending> {
         let below = || self.under.iter().rev().find_map(|below| below.effects.pendings.rows.get(id));
         let archived = || self.fetched.found.get(id)?.hold.as_ref();
         self.changes.rows.get(id).or_else(below).or_else(|| self.base.rows.get(id)).or_else(archived)
+    }
+
+    pub fn save(&self, id: &RequestId, payer: &Account) -> PendingUndo {
+        let PendingChanges { rows, held } = &self.changes;
+        PendingUndo { row: (id.clone(), rows.get(id).cloned()), held: (payer.clone(), held.get(payer).copied()) }
+    }
+
+    pub fn restore(&mut self, PendingUndo { row, held }: PendingUndo) {
+        fn reset<K: Ord, V>(map: &mut BTreeMap<K, V>, (key, value): (K, Option<V>)) {
+            match value {
+                Some(value) => map.insert(key, value),
+                None => map.remove(&key),
+            };
+        }
+        reset(&mut self.changes.rows, row);
+        reset(&mut self.changes.held, held);
     }
 
     /// What was moved of a transfer, in the smallest unit.

@@ -1,13 +1,15 @@
 //! Canonical bytes of an operation's arguments (`docs/reference/formats.md`).
 
-use super::{KEY_BYTES_MAX, LEGS_MAX, LEGS_MIN, Leg, MEMO_BYTES_MAX, Operation, Original, VALUE_BYTES_MAX};
+use super::{
+    KEY_BYTES_MAX, LEGS_MAX, LEGS_MIN, Leg, MEMO_BYTES_MAX, Metadata, Operation, Original, Transaction, VALUE_BYTES_MAX,
+};
 use crate::amount::Amount;
 use crate::asset::{Asset, Money};
 use crate::bytes::{DecodeError, Reader, put_bytes16, put_bytes32, put_text8};
 use crate::day::Day;
 use crate::members::MemberChange;
 use crate::names::{Account, RequestId};
-use crate::verb::Verb;
+use crate::verb::{HAS_METADATA, Verb};
 
 impl Operation {
     pub(super) fn put_arguments(&self, out: &mut Vec<u8>) {
@@ -17,11 +19,14 @@ impl Operation {
                 asset.encode_into(out);
                 out.extend_from_slice(&overdraft.to_be_bytes());
             }
-            Self::Close { account } => put_text8(out, account.as_str()),
+            Self::Close { account } | Self::Freeze { account } | Self::Unfreeze { account } => {
+                put_text8(out, account.as_str())
+            }
+            Self::ClosePeriod { through: day } | Self::ReopenPeriod { from: day } => Day::put(Some(*day), out),
+            Self::Transaction(transaction) => transaction.put_steps(out),
             Self::Asset(asset) => asset.encode_into(out),
             Self::Reverse { original, amount, memo } => {
-                put_text8(out, original.id.as_str());
-                original.operation.put_asked(original.date, out);
+                original.encode_into(out);
                 out.extend_from_slice(&amount.map_or(0, |money| money.amount.get()).to_be_bytes());
                 put_bytes16(out, memo.as_bytes());
             }
@@ -49,11 +54,7 @@ impl Operation {
             }
             Self::Post { pending, amount, memo } => {
                 put_text8(out, pending.as_str());
-                match amount {
-                    Some(amount) => amount.encode_into(out),
-                    // The whole hold is encoded as no asset and amount 0.
-                    None => out.extend_from_slice(&[0; 10]),
-                }
+                put_money_or_all(out, *amount);
                 put_bytes16(out, memo.as_bytes());
             }
             Self::Void { pending } => put_text8(out, pending.as_str()),
@@ -93,21 +94,12 @@ impl Operation {
             Verb::Pending => {
                 let Leg { from, to, amount, memo } = leg(reader)?;
                 let timeout_ms = reader.u64("timeout")?;
-                let four_eyes = match reader.u8("four eyes")? {
-                    flag @ 0..=1 => flag == 1,
-                    other => return Err(DecodeError::field("four eyes", format!("{other}; 0 or 1 is expected"))),
-                };
+                let four_eyes = four_eyes(reader)?;
                 Self::Pending { from, to, amount, timeout_ms, memo, four_eyes }
             }
             Verb::Post => {
                 let pending = request_id(reader, "pending")?;
-                let mut behind = *reader;
-                let amount = if behind.take(10, "amount")? == [0; 10] {
-                    *reader = behind;
-                    None
-                } else {
-                    Some(Money::read(reader)?)
-                };
+                let amount = money_or_all(reader)?;
                 Self::Post { pending, amount, memo: memo(reader)? }
             }
             Verb::Void => Self::Void { pending: request_id(reader, "pending")? },
@@ -119,43 +111,97 @@ impl Operation {
             Verb::Close => Self::Close { account: account(reader, "account")? },
             Verb::Asset => Self::Asset(Asset::read(reader)?),
             Verb::Reverse => {
-                let id = request_id(reader, "original")?;
-                // Restricting the verb bounds the recursion.
-                let verb = verb(reader, "verb of the original")?;
-                if !matches!(verb, Verb::Transfer | Verb::Credit | Verb::Debit | Verb::Linked | Verb::Pending) {
-                    return Err(DecodeError::field("original", "it is not a refundable payment"));
-                }
-                let date = Day::read(reader)?;
-                let operation = Self::read(verb, reader)?;
+                let original = Original::read(reader, false)?;
                 let amount = match reader.u64("amount")? {
                     0 => None,
                     units => {
-                        let asset = operation.payment().map_or(Asset::NONE, |(.., whole)| whole.asset);
+                        let asset = original.operation.payment().map_or(Asset::NONE, |(.., whole)| whole.asset);
                         let amount = Amount::new(units).map_err(|error| DecodeError::field("amount", error))?;
                         Some(Money { amount, asset })
                     }
                 };
-                Self::Reverse { original: Box::new(Original { id, date, operation }), amount, memo: memo(reader)? }
+                Self::Reverse { original: Box::new(original), amount, memo: memo(reader)? }
             }
+            Verb::Transaction => Self::Transaction(Box::new(Transaction::read_steps(reader)?)),
+            Verb::Freeze => Self::Freeze { account: account(reader, "account")? },
+            Verb::Unfreeze => Self::Unfreeze { account: account(reader, "account")? },
+            Verb::ClosePeriod => Self::ClosePeriod { through: day(reader)? },
+            Verb::ReopenPeriod => Self::ReopenPeriod { from: day(reader)? },
         })
     }
 }
 
-pub(super) fn verb(reader: &mut Reader<'_>, field: &'static str) -> Result<Verb, DecodeError> {
-    match reader.u8(field)? {
-        0 => Err(DecodeError::field(field, "must not be 0")),
-        byte => Verb::from_byte(byte).ok_or_else(|| DecodeError::newer("verb", byte)),
+impl Original {
+    pub(super) fn encode_into(&self, out: &mut Vec<u8>) {
+        put_text8(out, self.id.as_str());
+        self.operation.put_asked(self.date, &self.metadata, out);
+    }
+
+    /// Restricting the verb bounds the recursion.
+    pub(super) fn read(reader: &mut Reader<'_>, in_transaction: bool) -> Result<Self, DecodeError> {
+        let id = request_id(reader, "original")?;
+        let (verb, has_metadata) = verb(reader, "verb of the original")?;
+        let is_payment = matches!(verb, Verb::Transfer | Verb::Credit | Verb::Debit | Verb::Linked | Verb::Pending);
+        if !(is_payment || in_transaction && matches!(verb, Verb::Post | Verb::Transaction)) {
+            return Err(DecodeError::field("original", "it is not a refundable payment"));
+        }
+        let (date, metadata) = (Day::read(reader)?, metadata(reader, has_metadata)?);
+        Ok(Self { id, date, metadata, operation: Operation::read(verb, reader)? })
     }
 }
 
-fn put_transfer(out: &mut Vec<u8>, from: &Account, to: &Account, amount: Money, memo: &str) {
+/// The verb, and whether metadata follows the date.
+pub(super) fn verb(reader: &mut Reader<'_>, field: &'static str) -> Result<(Verb, bool), DecodeError> {
+    match reader.u8(field)? {
+        0 => Err(DecodeError::field(field, "must not be 0")),
+        byte => {
+            let verb = Verb::from_byte(byte & !HAS_METADATA).ok_or_else(|| DecodeError::newer("verb", byte))?;
+            Ok((verb, byte & HAS_METADATA != 0))
+        }
+    }
+}
+
+#[inline]
+pub(super) fn metadata(reader: &mut Reader<'_>, is_present: bool) -> Result<Metadata, DecodeError> {
+    if is_present { Metadata::read(reader) } else { Ok(Metadata::default()) }
+}
+
+/// "All of it" is encoded as no asset and amount 0.
+pub(super) fn put_money_or_all(out: &mut Vec<u8>, amount: Option<Money>) {
+    match amount {
+        Some(amount) => amount.encode_into(out),
+        None => out.extend_from_slice(&[0; 10]),
+    }
+}
+
+pub(super) fn money_or_all(reader: &mut Reader<'_>) -> Result<Option<Money>, DecodeError> {
+    let mut behind = *reader;
+    if behind.take(10, "amount")? != [0; 10] {
+        return Money::read(reader).map(Some);
+    }
+    *reader = behind;
+    Ok(None)
+}
+
+pub(super) fn four_eyes(reader: &mut Reader<'_>) -> Result<bool, DecodeError> {
+    match reader.u8("four eyes")? {
+        flag @ 0..=1 => Ok(flag == 1),
+        other => Err(DecodeError::field("four eyes", format!("{other}; 0 or 1 is expected"))),
+    }
+}
+
+fn day(reader: &mut Reader<'_>) -> Result<Day, DecodeError> {
+    Day::read(reader)?.ok_or_else(|| DecodeError::field("day", "must not be 0"))
+}
+
+pub(super) fn put_transfer(out: &mut Vec<u8>, from: &Account, to: &Account, amount: Money, memo: &str) {
     put_text8(out, from.as_str());
     put_text8(out, to.as_str());
     amount.encode_into(out);
     put_bytes16(out, memo.as_bytes());
 }
 
-fn leg(reader: &mut Reader<'_>) -> Result<Leg, DecodeError> {
+pub(super) fn leg(reader: &mut Reader<'_>) -> Result<Leg, DecodeError> {
     let (from, to) = (account(reader, "from")?, account(reader, "to")?);
     Ok(Leg { from, to, amount: Money::read(reader)?, memo: memo(reader)? })
 }
@@ -164,7 +210,7 @@ fn terms(reader: &mut Reader<'_>) -> Result<(Account, Asset, u64), DecodeError> 
     Ok((account(reader, "account")?, Asset::read(reader)?, reader.u64("overdraft")?))
 }
 
-fn memo(reader: &mut Reader<'_>) -> Result<String, DecodeError> {
+pub(super) fn memo(reader: &mut Reader<'_>) -> Result<String, DecodeError> {
     crate::bytes::utf8(reader.bytes16(MEMO_BYTES_MAX, "memo")?, "memo").map(str::to_owned)
 }
 
@@ -172,6 +218,6 @@ pub(super) fn request_id(reader: &mut Reader<'_>, field: &'static str) -> Result
     RequestId::parse(reader.text8(field)?).map_err(|error| DecodeError::field(field, error))
 }
 
-fn account(reader: &mut Reader<'_>, field: &'static str) -> Result<Account, DecodeError> {
+pub(super) fn account(reader: &mut Reader<'_>, field: &'static str) -> Result<Account, DecodeError> {
     Account::parse(reader.text8(field)?).map_err(|error| DecodeError::field(field, error))
 }

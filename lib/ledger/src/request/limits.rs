@@ -1,6 +1,6 @@
 //! The limits on a request that its types do not enforce.
 
-use super::{Operation, Original};
+use super::{Metadata, Operation, Original};
 use crate::accounts::OVERDRAFT_UNLIMITED;
 use crate::asset::{Asset, Money};
 use crate::bytes::DecodeError;
@@ -22,12 +22,31 @@ pub const LEGS_MAX: usize = 128;
 /// Maximum hold timeout in milliseconds: 366 days. The minimum is 1.
 pub const TIMEOUT_MS_MAX: u64 = 366 * 24 * 60 * 60 * 1_000;
 
+#[inline]
+pub(super) fn bounded(
+    field: &'static str,
+    found: usize,
+    min: usize,
+    max: usize,
+    unit: &str,
+) -> Result<(), DecodeError> {
+    match found {
+        _ if (min..=max).contains(&found) => Ok(()),
+        _ if min == 0 => Err(DecodeError::field(field, format!("{found} {unit}; at most {max} are allowed"))),
+        _ => Err(DecodeError::field(field, format!("{found} {unit}; {min} to {max} are allowed"))),
+    }
+}
+
 impl Original {
+    /// The original is subject to the same limits as any request.
+    pub(super) fn check_limits(&self) -> Result<(), DecodeError> {
+        self.operation.check()?;
+        self.operation.check_date(self.date)
+    }
+
     /// Checks that the payment is refundable and that `amount` has the right form and asset for it.
     fn check(&self, amount: Option<Money>) -> Result<(), DecodeError> {
-        // The original is subject to the same limits as any request.
-        self.operation.check()?;
-        self.operation.check_date(self.date)?;
+        self.check_limits()?;
         let fits = match (&self.operation, amount) {
             (Operation::Linked { .. }, None) => true,
             (operation, Some(amount)) => operation.payment().is_some_and(|(.., whole)| whole.asset == amount.asset),
@@ -44,11 +63,6 @@ impl Original {
 impl Operation {
     /// Checks the limits that its types do not enforce.
     pub(super) fn check(&self) -> Result<(), DecodeError> {
-        let bounded = |field, found: usize, min: usize, max: usize, unit: &str| match found {
-            _ if (min..=max).contains(&found) => Ok(()),
-            _ if min == 0 => Err(DecodeError::field(field, format!("{found} {unit}; at most {max} are allowed"))),
-            _ => Err(DecodeError::field(field, format!("{found} {unit}; {min} to {max} are allowed"))),
-        };
         let memo_fits = |memo: &str| bounded("memo", memo.len(), 0, MEMO_BYTES_MAX, "bytes");
         match self {
             Self::Transfer { memo, .. }
@@ -87,7 +101,12 @@ impl Operation {
             Self::Member(MemberChange::Refound { identity: Hash::ZERO, .. }) => {
                 return Err(DecodeError::field("identity", "must not be all zeros"));
             }
+            Self::Transaction(transaction) => transaction.check()?,
             Self::Open { .. }
+            | Self::Freeze { .. }
+            | Self::Unfreeze { .. }
+            | Self::ClosePeriod { .. }
+            | Self::ReopenPeriod { .. }
             | Self::Void { .. }
             | Self::Member(_)
             | Self::Overdraft { .. }
@@ -97,10 +116,26 @@ impl Operation {
         Ok(())
     }
 
+    /// Checks that requests which nodes read or make themselves have no metadata.
+    pub(super) fn check_metadata(&self, metadata: &Metadata) -> Result<(), DecodeError> {
+        if !metadata.is_empty() && matches!(self, Self::Member(_) | Self::Asset(_) | Self::Put { .. }) {
+            return Err(DecodeError::field("metadata", format!("{} requests cannot have metadata", self.verb())));
+        }
+        Ok(())
+    }
+
     /// Checks that only operations that move money have a value date.
     pub(super) fn check_date(&self, date: Option<Day>) -> Result<(), DecodeError> {
         if date.is_some() && !self.moves_money() {
-            return Err(DecodeError::field("date", format!("{} requests cannot have a value date", self.verb())));
+            return Err(DecodeError::field(
+                "date",
+                match self {
+                    Self::Transaction(_) => {
+                        "a transaction that only places or voids holds cannot have a value date".to_owned()
+                    }
+                    _ => format!("{} requests cannot have a value date", self.verb()),
+                },
+            ));
         }
         Ok(())
     }

@@ -1,12 +1,12 @@
 //! The operations that a request can carry.
 
-use super::DIGEST_DOMAIN;
+use super::{DIGEST_DOMAIN, Metadata, Request, Transaction};
 use crate::asset::{Asset, Money};
 use crate::day::Day;
 use crate::hash::Hash;
 use crate::members::MemberChange;
 use crate::names::{Account, RequestId};
-use crate::verb::Verb;
+use crate::verb::{HAS_METADATA, Verb};
 
 /// One leg of a linked transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -130,6 +130,28 @@ pub enum Operation {
         /// Free text of at most [`MEMO_BYTES_MAX`](crate::MEMO_BYTES_MAX) bytes.
         memo: String,
     },
+    /// Executes steps in order, all or none.
+    Transaction(Box<Transaction>),
+    /// Stops money from leaving an account: by transfer, hold, post or refund. Money can still come in.
+    Freeze {
+        /// The account.
+        account: Account,
+    },
+    /// Lifts a freeze.
+    Unfreeze {
+        /// The account.
+        account: Account,
+    },
+    /// Refuses every later payment with a value date on or before a past day.
+    ClosePeriod {
+        /// The last closed day.
+        through: Day,
+    },
+    /// Accepts value dates from a past day on again.
+    ReopenPeriod {
+        /// The first open day.
+        from: Day,
+    },
 }
 
 /// The payment being refunded. The ledger checks it against the digest stored for its id, so no block has to be read.
@@ -139,8 +161,27 @@ pub struct Original {
     pub id: RequestId,
     /// Its value date, if it was given one.
     pub date: Option<Day>,
-    /// A transfer, credit, debit, hold or linked transfer.
+    /// Its metadata.
+    pub metadata: Metadata,
+    /// A transfer, credit, debit, hold or linked transfer. A transaction can also refund a post or a transaction.
     pub operation: Operation,
+}
+
+impl Original {
+    /// A recorded request as the original of a refund.
+    pub fn of(request: &Request) -> Self {
+        let operation = match request.transaction() {
+            Some(transaction) => {
+                Operation::Transaction(Box::new(Transaction::new(transaction.steps.clone(), Vec::new())))
+            }
+            None => request.operation.clone(),
+        };
+        Self { id: request.id.clone(), date: request.date, metadata: request.metadata.clone(), operation }
+    }
+
+    pub(crate) fn digest(&self) -> Hash {
+        self.operation.digest(self.date, &self.metadata)
+    }
 }
 
 impl Operation {
@@ -167,10 +208,22 @@ impl Operation {
         }
     }
 
+    /// The hold that a post or a void ends; of a transaction, that of its first such step.
+    pub fn ended_hold(&self) -> Option<&RequestId> {
+        match self {
+            Self::Post { pending, .. } | Self::Void { pending } => Some(pending),
+            Self::Transaction(transaction) => transaction.ended_holds().next(),
+            _ => None,
+        }
+    }
+
     /// Whether it moves money immediately, and therefore has a value date.
     pub fn moves_money(&self) -> bool {
         match self.kind() {
             Verb::Transfer | Verb::Credit | Verb::Debit | Verb::Linked | Verb::Post | Verb::Reverse => true,
+            Verb::Transaction => {
+                matches!(self, Self::Transaction(all) if all.steps.iter().any(super::Step::moves_money))
+            }
             Verb::Open
             | Verb::Put
             | Verb::Pending
@@ -178,7 +231,11 @@ impl Operation {
             | Verb::Member
             | Verb::Overdraft
             | Verb::Close
-            | Verb::Asset => false,
+            | Verb::Asset
+            | Verb::Freeze
+            | Verb::Unfreeze
+            | Verb::ClosePeriod
+            | Verb::ReopenPeriod => false,
         }
     }
 
@@ -204,20 +261,30 @@ impl Operation {
             Self::Close { .. } => Verb::Close,
             Self::Asset(_) => Verb::Asset,
             Self::Reverse { .. } => Verb::Reverse,
+            Self::Transaction(_) => Verb::Transaction,
+            Self::Freeze { .. } => Verb::Freeze,
+            Self::Unfreeze { .. } => Verb::Unfreeze,
+            Self::ClosePeriod { .. } => Verb::ClosePeriod,
+            Self::ReopenPeriod { .. } => Verb::ReopenPeriod,
         }
     }
 
-    /// Encodes what an id is bound to: verb, value date and arguments.
-    pub(super) fn put_asked(&self, date: Option<Day>, out: &mut Vec<u8>) {
-        out.push(self.kind().byte());
+    pub(super) fn first_byte(&self, metadata: &Metadata) -> u8 {
+        self.kind().byte() | if metadata.is_empty() { 0 } else { HAS_METADATA }
+    }
+
+    /// Encodes what an id is bound to: verb, value date, metadata and arguments.
+    pub(super) fn put_asked(&self, date: Option<Day>, metadata: &Metadata, out: &mut Vec<u8>) {
+        out.push(self.first_byte(metadata));
         Day::put(date, out);
+        metadata.encode_into(out);
         self.put_arguments(out);
     }
 
     /// The digest of that encoding.
-    pub(crate) fn digest(&self, date: Option<Day>) -> Hash {
+    pub(crate) fn digest(&self, date: Option<Day>, metadata: &Metadata) -> Hash {
         let mut asked = Vec::new();
-        self.put_asked(date, &mut asked);
+        self.put_asked(date, metadata, &mut asked);
         Hash::of(&[DIGEST_DOMAIN, &asked])
     }
 }

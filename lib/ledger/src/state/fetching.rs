@@ -29,12 +29,14 @@ impl State {
 
     /// The ids to fetch before these requests are executed.
     pub fn lookup<'a>(&self, requests: impl Iterator<Item = &'a Request>) -> Vec<RequestId> {
-        self.ledger.needed(requests).cloned().collect()
+        let mut ids = Vec::with_capacity(requests.size_hint().0);
+        self.ledger.needed(requests, |id| ids.push(id.clone()));
+        ids
     }
 
     /// Of those, the holds and payments that the requests refer to.
     pub fn references<'a>(&self, requests: impl Iterator<Item = &'a Request>) -> Vec<RequestId> {
-        requests.filter_map(|request| self.ledger.reference(request)).cloned().collect()
+        requests.flat_map(|request| self.ledger.references(request)).cloned().collect()
     }
 
     /// True if these requests can be executed with `fetched`. A lookup stops covering them when more is evicted.

@@ -63,6 +63,10 @@ impl Replay {
             if !self.0.ledger.ids.insert(&entry.request.id, record) {
                 return Err(Violation::IdTwice(entry.request.id.to_string()));
             }
+            let record = IdRecord::of_hold_step(block.header.height, index);
+            if let Some(id) = entry.hold_ids().find(|id| !self.0.ledger.ids.insert(id, record.clone())) {
+                return Err(Violation::IdTwice(id.to_string()));
+            }
         }
         Ok(())
     }

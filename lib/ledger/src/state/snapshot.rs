@@ -1,7 +1,7 @@
 //! State snapshots: everything that a state keeps in memory once its past is evicted.
 //!
 //! Big-endian, each list after a `u64` count: the log tree's peaks · accounts (name, state) · values (key, value) ·
-//! open holds (id, hold) · earlier voters. Members, assets and the feature level are among the values.
+//! open holds (id, hold) · earlier voters. Members, assets, the feature level and the controls are among the values.
 
 use std::collections::BTreeMap;
 
@@ -10,6 +10,7 @@ use crate::accounts::AccountState;
 use crate::asset::{ASSETS_KEY, Assets};
 use crate::block::{Block, Header};
 use crate::bytes::{DecodeError, Reader, put_bytes16, put_bytes32, put_text8};
+use crate::controls::Controls;
 use crate::ledger::Ledger;
 use crate::level::{self, LEVEL_KEY};
 use crate::log_tree::LogTree;
@@ -98,5 +99,6 @@ fn read_ledger(ledger: &mut Ledger, mut reader: Reader<'_>) -> Result<(), Decode
     registry.members.read_past(&mut reader)?;
     registry.assets = values.get(ASSETS_KEY).map(|bytes| Assets::decode(bytes)).transpose()?.unwrap_or_default();
     registry.level = values.get(LEVEL_KEY).and_then(|bytes| level::parse(bytes));
+    registry.controls = Controls::of(values);
     reader.end()
 }

@@ -16,7 +16,8 @@ fn fetch(archive: &State, asked: Vec<RequestId>) -> Fetched {
 }
 
 fn refund(id: &str, operation: Operation, value: u64) -> Operation {
-    let original = Box::new(Original { id: RequestId::parse(id).unwrap(), date: None, operation });
+    let original =
+        Box::new(Original { metadata: Default::default(), id: RequestId::parse(id).unwrap(), date: None, operation });
     Operation::Reverse { original, amount: Some(amount(value)), memo: String::new() }
 }
 

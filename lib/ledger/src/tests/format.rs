@@ -128,7 +128,12 @@ fn golden_bytes_with_assets() {
     let by_kim = |request: Request| request.by(Some(Author::parse("kim").unwrap()));
     let paid = Operation::Transfer { from: account("alice"), to: shop.clone(), amount: of(1_250), memo: "rent".into() };
     let date = Day::new(2026, 11, 30);
-    let original = Box::new(Original { id: RequestId::parse("t").unwrap(), date, operation: paid.clone() });
+    let original = Box::new(Original {
+        metadata: Default::default(),
+        id: RequestId::parse("t").unwrap(),
+        date,
+        operation: paid.clone(),
+    });
     let Operation::Pending { from, to, amount, timeout_ms, memo, .. } = pending("a", "b", 1, 300) else {
         unreachable!()
     };

@@ -61,7 +61,12 @@ fn operation() -> impl Strategy<Value = Operation> {
     let reversal = original.prop_filter_map("nothing to give back", |(id, date, operation, units, memo)| {
         let amount =
             operation.payment().map(|(.., whole)| Money { amount: Amount::new(units).unwrap(), asset: whole.asset });
-        let original = Box::new(Original { id, date: date.filter(|_| operation.moves_money()), operation });
+        let original = Box::new(Original {
+            metadata: Default::default(),
+            id,
+            date: date.filter(|_| operation.moves_money()),
+            operation,
+        });
         Request::new(original.id.clone(), Operation::Reverse { original, amount, memo })
             .ok()
             .map(|request| request.operation)

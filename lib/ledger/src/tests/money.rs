@@ -47,7 +47,8 @@ fn pay(from: &str, to: &str, amount: Money) -> Operation {
 }
 
 fn reversal(of: &Request, amount: Option<Money>) -> Operation {
-    let original = Original { id: of.id.clone(), date: of.date, operation: of.operation.clone() };
+    let original =
+        Original { metadata: Default::default(), id: of.id.clone(), date: of.date, operation: of.operation.clone() };
     Operation::Reverse { original: Box::new(original), amount, memo: "back".into() }
 }
 

@@ -255,11 +255,19 @@ fn requests_out_of_bounds_are_none() {
     let linked = |count: usize| Operation::Linked { legs: vec![leg("a", "b", 1); count] };
     for (count, fine) in [(0, false), (1, false), (2, true), (128, true), (129, false)] {
         assert_eq!(Request::new(id(), linked(count)).is_ok(), fine, "{count} legs");
-        let raw = Request { id: id(), by: None, date: None, operation: linked(count) }.encode();
+        let raw =
+            Request { metadata: Default::default(), id: id(), by: None, date: None, operation: linked(count) }.encode();
         assert_eq!(Request::decode(&raw).is_ok(), fine, "{count} legs as bytes");
     }
     for (timeout_ms, fine) in [(0, false), (1, true), (TIMEOUT_MS_MAX, true), (TIMEOUT_MS_MAX + 1, false)] {
-        let raw = Request { id: id(), by: None, date: None, operation: pending("a", "b", 1, timeout_ms) }.encode();
+        let raw = Request {
+            metadata: Default::default(),
+            id: id(),
+            by: None,
+            date: None,
+            operation: pending("a", "b", 1, timeout_ms),
+        }
+        .encode();
         assert_eq!(Request::decode(&raw).is_ok(), fine, "{timeout_ms} ms");
     }
     let mut long = leg("a", "b", 1);
@@ -382,7 +390,12 @@ impl Model {
             Operation::Overdraft { .. } | Operation::Close { .. } | Operation::Asset(_) | Operation::Reverse { .. } => {
                 unreachable!("not made here")
             }
-            Operation::Member(_) => unreachable!("none is made here"),
+            Operation::Member(_)
+            | Operation::Transaction(_)
+            | Operation::Freeze { .. }
+            | Operation::Unfreeze { .. }
+            | Operation::ClosePeriod { .. }
+            | Operation::ReopenPeriod { .. } => unreachable!("none is made here"),
             Operation::Linked { legs } => {
                 let before = self.balances.clone();
                 let told = legs

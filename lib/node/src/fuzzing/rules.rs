@@ -93,7 +93,7 @@ pub(super) fn write(program: &mut Program<'_>) -> Request {
         11 => {
             let id = self::id(program);
             let operation = if program.byte().is_multiple_of(2) { credit(program) } else { transfer(program) };
-            let original = Box::new(Original { id, date: None, operation });
+            let original = Box::new(Original { metadata: Default::default(), id, date: None, operation });
             Operation::Reverse { original, amount: Some(money(program)), memo: String::new() }
         }
         _ => Operation::Put { key: vec![program.byte() % 4], value: program.chunk().to_vec() },

@@ -113,7 +113,12 @@ fn evicted_holds_and_refunds_still_count() {
     let hold = Operation::Pending { from, to, amount: money(30), timeout_ms: 600_000, memo: memo(), four_eyes: false };
     let post = || Operation::Post { pending: id("hold"), amount: None, memo: memo() };
     let refund = |amount| {
-        let original = Box::new(Original { id: id("pay"), date: None, operation: credit("alice", 100) });
+        let original = Box::new(Original {
+            metadata: Default::default(),
+            id: id("pay"),
+            date: None,
+            operation: credit("alice", 100),
+        });
         Operation::Reverse { original, amount: Some(money(amount)), memo: memo() }
     };
     for (id, operation) in [("bob", open("bob")), ("hold", hold), ("post", post()), ("refund", refund(60))] {

@@ -1,0 +1,47 @@
+//! Searching the chain.
+
+use serde::{Deserialize, Serialize};
+
+use crate::When;
+
+/// The most requests in one page of a search.
+pub const SEARCH_ROWS_MAX: u32 = 1_000;
+
+/// As the key of a pair in a search, with an account's name as the value: the requests that opened that account with
+/// metadata. No real key contains a colon.
+pub const ACCOUNT_METADATA_KEY: &str = ":account";
+
+/// What to search for. Every criterion that is set must match.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SearchQuery {
+    /// Part of an id, account name, memo or metadata value, in any letter case; or an amount.
+    pub text: String,
+    /// An account that the request names. Served by an index.
+    pub account: Option<String>,
+    /// An amount that it moves or holds, as in `12.50`.
+    pub amount: Option<String>,
+    /// Its author.
+    pub author: Option<String>,
+    /// Pairs that its metadata has. With an empty key, a value under any key and in any letter case. The first pair is
+    /// served by an index.
+    pub metadata: Vec<(String, String)>,
+    /// The start of the span.
+    pub from: Option<When>,
+    /// Its end.
+    pub to: Option<When>,
+    /// Cursor: [`SearchEnd::next`] of the previous page.
+    pub before: Option<(u64, u32)>,
+    /// The most requests to return, up to [`SEARCH_ROWS_MAX`].
+    pub limit: u32,
+}
+
+/// How far a search has looked. It stops after a bounded amount of work, so a page can be empty and not be the last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SearchEnd {
+    /// Height and index of the oldest request examined, unless the search is complete.
+    pub next: Option<(u64, u32)>,
+    /// The time of that request's block in Unix milliseconds; 0 if the search is complete.
+    pub time_ms: u64,
+    /// How many requests were examined.
+    pub examined: u64,
+}

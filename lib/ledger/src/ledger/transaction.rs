@@ -1,0 +1,203 @@
+//! Executes a transaction: each step by the rule of its single verb, and all of them undone if one is refused.
+
+use super::{IdRecord, Mode, Run, Slot};
+use crate::amount::Amount;
+use crate::asset::Money;
+use crate::hash::Hash;
+use crate::names::{Account, RequestId};
+use crate::outcome::{Outcome, Refusal};
+use crate::pending::{Pending, PendingUndo};
+use crate::request::{Effect, Failure, Leg, Original, Refundable, Request, Step, Transaction};
+use crate::returned::Returned;
+
+/// A transaction in progress.
+#[derive(Default)]
+struct Progress {
+    step: u8,
+    /// Payer, payee and amount of what was attempted last, to name the account in a refusal.
+    attempt: Option<(Account, Account, Money)>,
+    effects: Vec<Effect>,
+    /// What the block had before each change, oldest first.
+    undo: Vec<Undo>,
+}
+
+enum Undo {
+    Account(usize, Slot),
+    Hold(Box<PendingUndo>),
+    HoldId(RequestId),
+    Refund(RequestId, Option<Returned>),
+}
+
+impl Progress {
+    fn record(&mut self, part: u8, from: Account, to: Account, amount: Money) {
+        self.effects.push(Effect { step: self.step, part, from, to, amount });
+    }
+}
+
+impl Run<'_> {
+    /// Leaves the result in [`Run::result`].
+    pub(super) fn transaction(&mut self, request: &Request, transaction: &Transaction) -> Result<(), Refusal> {
+        let mut progress = Progress::default();
+        for (number, step) in (0..).zip(&transaction.steps) {
+            (progress.step, progress.attempt) = (number, None);
+            let Err(refusal) = self.step(request, transaction, step, &mut progress) else { continue };
+            let account = progress.attempt.and_then(|(from, to, amount)| self.culprit(refusal, from, to, amount));
+            self.result = (Vec::new(), Some(Failure { step: number, account }));
+            progress.undo.into_iter().rev().for_each(|undo| self.undo(undo));
+            return Err(refusal);
+        }
+        self.result = (progress.effects, None);
+        Ok(())
+    }
+
+    fn step(
+        &mut self,
+        request: &Request,
+        transaction: &Transaction,
+        step: &Step,
+        progress: &mut Progress,
+    ) -> Result<(), Refusal> {
+        match step {
+            Step::Transfer(Leg { from, to, amount, .. }) => {
+                self.attempt(from, to, *amount, progress);
+                self.transfer(from, to, *amount)
+            }
+            Step::Hold { id, leg: Leg { from, to, amount, .. }, timeout_ms, four_eyes } => {
+                self.take_hold_id(id, progress)?;
+                self.attempt(from, to, *amount, progress);
+                progress.undo.push(Undo::Hold(Box::new(self.pendings.save(id, from))));
+                self.pending(request, id, Pending::new(from.clone(), to.clone(), *amount, *timeout_ms), *four_eyes)
+            }
+            Step::Post { hold, amount, .. } => {
+                let Pending { from, to, amount: whole, .. } = self.open_hold(hold, *amount, progress)?;
+                self.post(request, hold, *amount)?;
+                progress.record(0, from, to, amount.unwrap_or(whole));
+                Ok(())
+            }
+            Step::Void { hold } => {
+                let Pending { from, to, amount, .. } = self.open_hold(hold, None, progress)?;
+                self.void(&request.id, hold)?;
+                progress.record(0, from, to, amount);
+                Ok(())
+            }
+            Step::Refund { request: payment, step, amount, .. } => {
+                let (original, parts) = (transaction.original(payment), transaction.refunded(payment, *step));
+                if parts.is_empty() || original.is_some_and(|original| !self.is_genuine(original)) {
+                    return Err(Refusal::UnknownRequest);
+                }
+                let effects = progress.effects.len();
+                for part in parts {
+                    self.refund_part(&request.id, original, part, *amount, progress)?;
+                }
+                // Nothing was left.
+                if progress.effects.len() == effects { Err(Refusal::ExceedsOriginal) } else { Ok(()) }
+            }
+        }
+    }
+
+    /// A hold's id leads to its transaction. No request has its digest, so every request with that id is a reuse.
+    fn take_hold_id(&mut self, id: &RequestId, progress: &mut Progress) -> Result<(), Refusal> {
+        if self.mode == Mode::Replay {
+            return Ok(());
+        }
+        if self.record(id).is_some() {
+            return Err(Refusal::HoldIdTaken);
+        }
+        let index = u32::try_from(self.ids.rows().len()).expect("batches are bounded");
+        self.hold_ids.insert(id.clone(), IdRecord::of_hold_step(self.height, index));
+        progress.undo.push(Undo::HoldId(id.clone()));
+        Ok(())
+    }
+
+    fn open_hold(
+        &mut self,
+        id: &RequestId,
+        amount: Option<Money>,
+        progress: &mut Progress,
+    ) -> Result<Pending, Refusal> {
+        let hold = self.pendings.find(id)?;
+        self.attempt(&hold.from, &hold.to, amount.unwrap_or(hold.amount), progress);
+        progress.undo.push(Undo::Hold(Box::new(self.pendings.save(id, &hold.from))));
+        Ok(hold)
+    }
+
+    /// Refunds `amount` of one part, or else whatever is left of it, which may be nothing.
+    fn refund_part(
+        &mut self,
+        by: &RequestId,
+        original: Option<&Original>,
+        (number, part): (u8, Refundable<'_>),
+        amount: Option<Money>,
+        progress: &mut Progress,
+    ) -> Result<(), Refusal> {
+        // The total is kept under `id`: as one sum, or at `place` among those of its steps or legs.
+        let (id, place, from, to, asset, whole) = match part {
+            Refundable::Hold(id) => {
+                let hold = self.pendings.get(id).ok_or(Refusal::UnknownRequest)?;
+                (id, None, hold.from.clone(), hold.to.clone(), hold.amount.asset, hold.posted)
+            }
+            Refundable::Moved { from, to, amount, .. } => {
+                let original = original.expect("only an original has such a part");
+                let place = original.has_parts().then_some(usize::from(number));
+                (&original.id, place, from, to, amount.asset, amount.amount.get())
+            }
+        };
+        let before = self.refunded(id).cloned();
+        let left = whole.saturating_sub(before.as_ref().map_or(0, |before| before.of(place, whole)));
+        let Some(amount) = amount.or(Amount::new(left).ok().map(|amount| Money { amount, asset })) else {
+            return Ok(());
+        };
+        self.attempt(&to, &from, amount, progress);
+        if amount.asset != asset {
+            return Err(Refusal::AssetMismatch);
+        }
+        if amount.amount.get() > left {
+            return Err(Refusal::ExceedsOriginal);
+        }
+        self.transfer(&to, &from, amount)?;
+        let after = Returned::after(before, place, amount.amount.get(), by);
+        progress.undo.push(Undo::Refund(id.clone(), self.returned.insert(id.clone(), after)));
+        progress.record(number, to, from, amount);
+        Ok(())
+    }
+
+    fn attempt(&mut self, from: &Account, to: &Account, amount: Money, progress: &mut Progress) {
+        for account in [from, to] {
+            let slot = self.slot(account);
+            progress.undo.push(Undo::Account(slot, *self.accounts.at(slot)));
+        }
+        progress.attempt = Some((from.clone(), to.clone(), amount));
+    }
+
+    /// The account that a refusal is about: the payer, if it is about both.
+    fn culprit(&mut self, refusal: Refusal, from: Account, to: Account, amount: Money) -> Option<Account> {
+        let slot = self.slot(&from);
+        let payer = self.at(slot);
+        let is_payer = match refusal {
+            Refusal::InsufficientFunds | Refusal::AccountFrozen | Refusal::SameAccount => true,
+            Refusal::BalanceOverflow => false,
+            Refusal::UnknownAccount => payer.is_none(),
+            Refusal::AccountClosed => payer.is_some_and(|payer| payer.is_closed()),
+            Refusal::AssetMismatch => payer.is_some_and(|payer| payer.asset != amount.asset),
+            _ => return None,
+        };
+        Some(if is_payer { from } else { to })
+    }
+
+    fn undo(&mut self, undo: Undo) {
+        match undo {
+            Undo::Account(slot, before) => *self.accounts.at_mut(slot) = before,
+            Undo::Hold(before) => self.pendings.restore(*before),
+            Undo::HoldId(id) => _ = self.hold_ids.remove(&id),
+            Undo::Refund(id, Some(before)) => _ = self.returned.insert(id, before),
+            Undo::Refund(id, None) => _ = self.returned.remove(&id),
+        }
+    }
+}
+
+impl IdRecord {
+    /// What is kept under the id of a hold that the transaction at this position has created.
+    pub fn of_hold_step(height: u64, index: u32) -> Self {
+        Self { height, index, digest: Hash::ZERO, outcome: Outcome::Committed }
+    }
+}

@@ -1,0 +1,90 @@
+//! Metadata: pairs of text that an application attaches to a request. They are hashed with it and decide nothing.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::bytes::{DecodeError, Reader, put_bytes16, put_text8, utf8};
+
+/// Maximum number of pairs.
+pub const METADATA_PAIRS_MAX: usize = 16;
+/// Maximum key length in UTF-8 bytes. The minimum is 1.
+pub const METADATA_KEY_BYTES_MAX: usize = 64;
+/// Maximum value length in UTF-8 bytes.
+pub const METADATA_VALUE_BYTES_MAX: usize = 512;
+
+/// Pairs of text, sorted by key. One word in size, so that requests without any stay small.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Metadata(Option<Arc<BTreeMap<String, String>>>);
+
+impl Metadata {
+    /// Checks and sorts the pairs. A key has no control character, and no `=` or `:`, which end it in a search.
+    ///
+    /// # Errors
+    /// Too many pairs, a key that is invalid or repeated, or a value that is too long.
+    pub fn new<K: Into<String>, V: Into<String>>(pairs: impl IntoIterator<Item = (K, V)>) -> Result<Self, DecodeError> {
+        let wrong = |why: String| Err(DecodeError::field("metadata", why));
+        let mut all = BTreeMap::new();
+        for (key, value) in pairs {
+            let (key, value): (String, String) = (key.into(), value.into());
+            if all.len() == METADATA_PAIRS_MAX {
+                return wrong(format!("at most {METADATA_PAIRS_MAX} pairs are allowed"));
+            }
+            if !(1..=METADATA_KEY_BYTES_MAX).contains(&key.len()) {
+                return wrong(format!("a key has {} bytes; 1 to {METADATA_KEY_BYTES_MAX} are allowed", key.len()));
+            }
+            if key.contains(|c: char| c.is_control() || c == '=' || c == ':') {
+                return wrong(format!("the key {key:?} contains '=', ':' or a control character"));
+            }
+            if value.len() > METADATA_VALUE_BYTES_MAX {
+                let found = value.len();
+                return wrong(format!(
+                    "the value of {key:?} has {found} bytes; at most {METADATA_VALUE_BYTES_MAX} are allowed"
+                ));
+            }
+            if all.contains_key(&key) {
+                return wrong(format!("the key {key:?} is given twice"));
+            }
+            all.insert(key, value);
+        }
+        Ok(Self((!all.is_empty()).then(|| Arc::new(all))))
+    }
+
+    /// True if there is no pair.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_none()
+    }
+
+    /// The pairs, sorted by the bytes of their keys.
+    pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().flat_map(|all| all.iter()).map(|(key, value)| (key.as_str(), value.as_str()))
+    }
+
+    /// The value of a key.
+    pub fn get(&self, key: &str) -> Option<&str> {
+        self.0.as_ref()?.get(key).map(String::as_str)
+    }
+
+    /// Canonical bytes: nothing at all if there is no pair.
+    #[inline]
+    pub(super) fn encode_into(&self, out: &mut Vec<u8>) {
+        let Some(all) = &self.0 else { return };
+        out.push(u8::try_from(all.len()).expect("bounded when it was made"));
+        for (key, value) in all.iter() {
+            put_text8(out, key);
+            put_bytes16(out, value.as_bytes());
+        }
+    }
+
+    /// Reads at least one pair.
+    pub(super) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let mut pairs = Vec::new();
+        for _ in 0..reader.u8("metadata")? {
+            let key = reader.text8("metadata key")?;
+            pairs.push((key, utf8(reader.bytes16(METADATA_VALUE_BYTES_MAX, "metadata value")?, "metadata value")?));
+        }
+        if pairs.is_empty() || !pairs.is_sorted_by_key(|(key, _)| *key) {
+            return Err(DecodeError::field("metadata", "the pairs are missing or not sorted by key"));
+        }
+        Self::new(pairs)
+    }
+}

@@ -1,0 +1,125 @@
+//! Canonical bytes of a transaction (`docs/reference/formats.md`).
+
+use super::encoding::{account, four_eyes, leg, memo, money_or_all, put_money_or_all, put_transfer, request_id};
+use super::{Effect, Failure, Leg, Original, STEPS_MAX, Step, Transaction};
+use crate::asset::Money;
+use crate::bytes::{DecodeError, Reader, put_bytes16, put_text8};
+use crate::names::Account;
+use crate::verb::Verb;
+
+/// In place of a step's number: none.
+const NO_STEP: u8 = 0xff;
+
+impl Step {
+    /// A step begins with the byte of the verb that does the same.
+    fn encode_into(&self, out: &mut Vec<u8>) {
+        match self {
+            Self::Transfer(Leg { from, to, amount, memo }) => {
+                out.push(Verb::Transfer.byte());
+                put_transfer(out, from, to, *amount, memo);
+            }
+            Self::Hold { id, leg: Leg { from, to, amount, memo }, timeout_ms, four_eyes } => {
+                out.push(Verb::Pending.byte());
+                put_text8(out, id.as_str());
+                put_transfer(out, from, to, *amount, memo);
+                out.extend_from_slice(&timeout_ms.to_be_bytes());
+                out.push(u8::from(*four_eyes));
+            }
+            Self::Post { hold, amount, memo } => {
+                out.push(Verb::Post.byte());
+                put_text8(out, hold.as_str());
+                put_money_or_all(out, *amount);
+                put_bytes16(out, memo.as_bytes());
+            }
+            Self::Void { hold } => {
+                out.push(Verb::Void.byte());
+                put_text8(out, hold.as_str());
+            }
+            Self::Refund { request, step, amount, memo } => {
+                out.push(Verb::Reverse.byte());
+                put_text8(out, request.as_str());
+                out.push(step.unwrap_or(NO_STEP));
+                put_money_or_all(out, *amount);
+                put_bytes16(out, memo.as_bytes());
+            }
+        }
+    }
+
+    fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let byte = reader.u8("step")?;
+        Ok(match Verb::from_byte(byte) {
+            Some(Verb::Transfer) => Self::Transfer(leg(reader)?),
+            Some(Verb::Pending) => Self::Hold {
+                id: request_id(reader, "hold")?,
+                leg: leg(reader)?,
+                timeout_ms: reader.u64("timeout")?,
+                four_eyes: four_eyes(reader)?,
+            },
+            Some(Verb::Post) => {
+                Self::Post { hold: request_id(reader, "hold")?, amount: money_or_all(reader)?, memo: memo(reader)? }
+            }
+            Some(Verb::Void) => Self::Void { hold: request_id(reader, "hold")? },
+            Some(Verb::Reverse) => Self::Refund {
+                request: request_id(reader, "original")?,
+                step: Some(reader.u8("step")?).filter(|step| *step != NO_STEP),
+                amount: money_or_all(reader)?,
+                memo: memo(reader)?,
+            },
+            _ => return Err(DecodeError::field("step", format!("{byte} is not a kind of step"))),
+        })
+    }
+}
+
+impl Transaction {
+    /// The part that the id is bound to.
+    pub(super) fn put_steps(&self, out: &mut Vec<u8>) {
+        out.push(u8::try_from(self.steps.len()).expect("bounded when it was made"));
+        self.steps.iter().for_each(|step| step.encode_into(out));
+    }
+
+    pub(super) fn read_steps(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let steps = (0..reader.u8("steps")?).map(|_| Step::read(reader)).collect::<Result<_, _>>()?;
+        Ok(Self::new(steps, Vec::new()))
+    }
+
+    /// The originals and the result, which follow the steps in a request. An original has neither, which bounds the
+    /// recursion.
+    pub(super) fn put_trailer(&self, out: &mut Vec<u8>) {
+        out.push(u8::try_from(self.originals.len()).expect("at most one for each step"));
+        self.originals.iter().for_each(|original| original.encode_into(out));
+        out.extend_from_slice(&u16::try_from(self.effects.len()).expect("bounded by its size").to_be_bytes());
+        for Effect { step, part, from, to, amount } in &self.effects {
+            out.extend_from_slice(&[*step, *part]);
+            put_text8(out, from.as_str());
+            put_text8(out, to.as_str());
+            amount.encode_into(out);
+        }
+        match &self.failure {
+            None => out.push(NO_STEP),
+            Some(Failure { step, account }) => {
+                out.push(*step);
+                put_text8(out, account.as_ref().map_or("", Account::as_str));
+            }
+        }
+    }
+
+    pub(super) fn read_trailer(&mut self, reader: &mut Reader<'_>) -> Result<(), DecodeError> {
+        let count = usize::from(reader.u8("originals")?);
+        if count > STEPS_MAX {
+            return Err(DecodeError::field("originals", format!("{count}; at most {STEPS_MAX} are allowed")));
+        }
+        self.originals = (0..count).map(|_| Original::read(reader, true)).collect::<Result<_, _>>()?;
+        for _ in 0..reader.u16("effects")? {
+            let [step, part] = reader.array("effect")?;
+            let (from, to) = (account(reader, "from")?, account(reader, "to")?);
+            self.effects.push(Effect { step, part, from, to, amount: Money::read(reader)? });
+        }
+        let step = reader.u8("refused step")?;
+        if step != NO_STEP {
+            let name = Some(reader.text8("account")?).filter(|name| !name.is_empty());
+            let account = name.map(Account::parse).transpose().map_err(|error| DecodeError::field("account", error))?;
+            self.failure = Some(Failure { step, account });
+        }
+        Ok(())
+    }
+}

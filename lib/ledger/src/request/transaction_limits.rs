@@ -1,0 +1,90 @@
+//! The limits on a transaction that its types do not enforce.
+
+use super::limits::bounded;
+use super::transaction::EFFECT_BYTES_MAX;
+use super::{MEMO_BYTES_MAX, Operation, Request, STEPS_MAX, Step, TRANSACTION_BYTES_MAX, Transaction};
+use crate::bytes::DecodeError;
+use crate::names::RequestId;
+
+/// Room for the longest author, whom the node fills in, and for a value date.
+const ENVELOPE_BYTES_MAX: usize = 256;
+
+impl Step {
+    /// Checks the limits that it has on its own.
+    ///
+    /// # Errors
+    /// Its memo or timeout is out of range.
+    pub fn check(&self) -> Result<(), DecodeError> {
+        match self.operation() {
+            Some(operation) => operation.check(),
+            None => bounded("memo", self.memo().len(), 0, MEMO_BYTES_MAX, "bytes"),
+        }
+    }
+}
+
+impl Transaction {
+    pub(super) fn check(&self) -> Result<(), DecodeError> {
+        bounded("steps", self.steps.len(), 1, STEPS_MAX, "steps")?;
+        let is_refunded = |id: &RequestId| {
+            self.steps.iter().any(|step| matches!(step, Step::Refund { request, .. } if request == id))
+        };
+        let is_sorted = self.originals.is_sorted_by(|one, other| one.id < other.id);
+        if !is_sorted || !self.originals.iter().all(|original| is_refunded(&original.id)) {
+            return Err(DecodeError::field("originals", "they must be sorted by id, and each be refunded by a step"));
+        }
+        for original in &self.originals {
+            original.check_limits()?;
+            let is_bare =
+                |inner: &Self| inner.originals.is_empty() && inner.effects.is_empty() && inner.failure.is_none();
+            if matches!(&original.operation, Operation::Transaction(inner) if !is_bare(inner)) {
+                return Err(DecodeError::field("originals", "an original carries only its steps"));
+            }
+        }
+        for (number, step) in self.steps.iter().enumerate() {
+            self.check_step(step).map_err(|error| DecodeError::field("steps", format!("step {number}: {error}")))?;
+        }
+        let is_step = |step: u8| usize::from(step) < self.steps.len();
+        let is_plausible = self.effects.len() * EFFECT_BYTES_MAX <= self.result_bytes_max()
+            && self.effects.is_sorted_by_key(|effect| effect.step)
+            && self.effects.iter().all(|effect| is_step(effect.step))
+            && self.failure.as_ref().is_none_or(|failure| is_step(failure.step) && self.effects.is_empty());
+        if is_plausible { Ok(()) } else { Err(DecodeError::field("effects", "they do not fit the steps")) }
+    }
+
+    fn check_step(&self, step: &Step) -> Result<(), DecodeError> {
+        step.check()?;
+        let Step::Refund { request, step: only, amount, .. } = step else { return Ok(()) };
+        let why = match (only, self.original(request).map(|original| original.refundable(*only).len())) {
+            (Some(only), _) if usize::from(*only) >= STEPS_MAX => format!("no payment has a step {only}"),
+            (Some(only), Some(0)) => format!("{request} has no step or leg {only} that can be refunded"),
+            (None, Some(0)) => format!("{request} moved no money that can be refunded"),
+            (None, Some(2..)) if amount.is_some() => {
+                format!("{request} moved money several times, so a partial refund must name its step or leg")
+            }
+            _ => return Ok(()),
+        };
+        Err(DecodeError::field("refund", why))
+    }
+}
+
+impl Request {
+    /// The limits that concern a transaction together with its request. Requires [`Transaction::check`].
+    pub(super) fn check_transaction(&self) -> Result<(), DecodeError> {
+        let Operation::Transaction(transaction) = &self.operation else { return Ok(()) };
+        if transaction.hold_ids().any(|id| *id == self.id) {
+            return Err(DecodeError::field("steps", "a hold needs an id of its own, other than the transaction's"));
+        }
+        // Without author and result, so that what a client may send stays valid when the node has added them.
+        let mut bytes = Vec::new();
+        self.operation.put_asked(None, &self.metadata, &mut bytes);
+        transaction.originals.iter().for_each(|original| original.encode_into(&mut bytes));
+        let size = ENVELOPE_BYTES_MAX + bytes.len() + transaction.result_bytes_max();
+        if size > TRANSACTION_BYTES_MAX {
+            let why = format!(
+                "with the payments that it refunds, it takes {size} bytes; at most {TRANSACTION_BYTES_MAX} are allowed"
+            );
+            return Err(DecodeError::field("transaction", why));
+        }
+        Ok(())
+    }
+}

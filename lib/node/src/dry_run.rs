@@ -1,0 +1,70 @@
+//! Dry runs: a write is executed on this node's applied state as if it were the next block, and the result is dropped.
+
+use std::collections::BTreeMap;
+
+use raftbank_api::{ApiError, BalanceAfter, FailKind, NodeReply, NodeRequest, UPGRADE_REQUIRED};
+use raftbank_ledger::{Fetched, Outcome, accounts_named};
+
+use super::Node;
+use super::answers::{balances, decided};
+use super::kind::{Asked, Kind};
+use super::lookups::Query;
+
+impl Node {
+    /// The request is checked exactly as a write is.
+    pub(super) fn begin_dry_run(&mut self, token: u64, request: Vec<u8>, by: String, height_min: u64) {
+        let checked =
+            Asked::read(NodeRequest::Write { request, by, timeout_ms: 0 }).and_then(|Asked { kind, .. }| {
+                ApiError::unless_reached(self.chain.height(), height_min)?;
+                let (needed, level) = (kind.level(), self.chain.state().level());
+                if needed > level {
+                    return Err(ApiError::new(
+                        FailKind::Refused,
+                        UPGRADE_REQUIRED,
+                        super::upgrade::too_low(needed, level),
+                    ));
+                }
+                Ok(kind)
+            });
+        match checked {
+            Ok(kind) => self.dry_run(token, Box::new(kind)),
+            Err(error) => self.cx.reply(token, error.into()),
+        }
+    }
+
+    pub(super) fn dry_run(&mut self, token: u64, kind: Box<Kind>) {
+        let ids = self.chain.state().lookup(kind.requests().iter());
+        self.query(token, Query::DryRun(kind), ids);
+    }
+
+    /// `fetched` must cover the request.
+    pub(super) fn answer_dry_run(&self, kind: &Kind, fetched: &Fetched) -> NodeReply {
+        let state = self.chain.state();
+        let executed = state.execute_with(fetched, kind.requests(), self.cx.wall_ms());
+        let written = match decided(kind, state.tip().height + 1, &executed.decisions) {
+            NodeReply::Written(written) => written,
+            refusal => return refusal,
+        };
+        let Some(entry) = executed.entries().pop() else {
+            return NodeReply::DryRun {
+                written,
+                entry: Vec::new(),
+                balances: balances(kind, state, fetched).unwrap_or_default(),
+            };
+        };
+        let changed: BTreeMap<_, _> = executed.accounts_changed().map(|(account, _, after)| (account, after)).collect();
+        let mut rows = BTreeMap::new();
+        if entry.outcome == Outcome::Committed {
+            let hold = entry.request.operation.ended_hold().and_then(|id| state.hold_with(fetched, id));
+            accounts_named(&entry.request.operation, hold, |account| {
+                let Some(after) = changed.get(account).copied().or_else(|| state.account(account)) else { return };
+                let held = executed.held(account).unwrap_or_else(|| state.pendings().held(account));
+                rows.insert(
+                    account.clone(),
+                    BalanceAfter { account: account.to_string(), state: after.encode(), held },
+                );
+            });
+        }
+        NodeReply::DryRun { written, entry: entry.encode(), balances: rows.into_values().collect() }
+    }
+}

@@ -1,0 +1,126 @@
+//! The canonical JSON of a transaction. `originals`, `effects` and `failure` are there only if it has any.
+
+use raftbank_ledger::{Effect, Failure, Leg, Original, Step, Transaction};
+use serde_json::{Value, json};
+
+use super::{Fields, operation_json, put_money, transfer};
+use crate::error::ProofError;
+
+pub(super) fn put(object: &mut Value, Transaction { steps, originals, effects, failure }: &Transaction) {
+    object["steps"] = steps.iter().map(step_json).collect();
+    if !originals.is_empty() {
+        object["originals"] = originals.iter().map(original_json).collect();
+    }
+    if !effects.is_empty() {
+        object["effects"] = effects.iter().map(effect_json).collect();
+    }
+    if let Some(Failure { step, account }) = failure {
+        object["failure"] = json!({ "step": step });
+        if let Some(account) = account {
+            object["failure"]["account"] = json!(account.as_str());
+        }
+    }
+}
+
+fn step_json(step: &Step) -> Value {
+    let mut object = json!({ "op": step.op() });
+    if let Step::Transfer(leg) | Step::Hold { leg, .. } = step {
+        let Leg { from, to, amount, memo } = leg;
+        transfer(&mut object, from, to, *amount, memo);
+    }
+    if let Step::Post { amount, memo, .. } | Step::Refund { amount, memo, .. } = step {
+        amount.iter().for_each(|amount| put_money(&mut object, *amount));
+        object["memo"] = json!(memo);
+    }
+    match step {
+        Step::Transfer(_) => {}
+        Step::Hold { id, timeout_ms, four_eyes, .. } => {
+            object["id"] = json!(id.as_str());
+            object["timeout_ms"] = json!(timeout_ms);
+            object["four_eyes"] = json!(four_eyes);
+        }
+        Step::Post { hold, .. } | Step::Void { hold } => object["hold"] = json!(hold.as_str()),
+        Step::Refund { request, step, .. } => {
+            object["request"] = json!(request.as_str());
+            step.iter().for_each(|step| object["step"] = json!(step));
+        }
+    }
+    object
+}
+
+fn original_json(Original { id, date, metadata, operation }: &Original) -> Value {
+    let mut object = operation_json(*date, metadata, operation);
+    object["id"] = json!(id.as_str());
+    object
+}
+
+fn effect_json(Effect { step, part, from, to, amount }: &Effect) -> Value {
+    let mut object = json!({ "step": step, "part": part, "from": from.as_str(), "to": to.as_str() });
+    put_money(&mut object, *amount);
+    object
+}
+
+impl Fields {
+    pub(super) fn transaction(&self) -> Result<Transaction, ProofError> {
+        let failure = self.object.get("failure").map(|failure| self.nested("failure", failure)?.failure());
+        Ok(Transaction {
+            steps: self.list("steps", Self::step)?,
+            originals: self.list("originals", Self::quoted)?,
+            effects: self.list("effects", Self::effect)?,
+            failure: failure.transpose()?,
+        })
+    }
+
+    fn nested(&self, field: &str, value: &Value) -> Result<Self, ProofError> {
+        Ok(Self { what: self.what, object: value.as_object().ok_or_else(|| self.wrong(field))?.clone() })
+    }
+
+    fn list<T>(&self, field: &str, read: fn(&Self) -> Result<T, ProofError>) -> Result<Vec<T>, ProofError> {
+        let Some(items) = self.object.get(field) else { return Ok(Vec::new()) };
+        items.as_array().ok_or_else(|| self.wrong(field))?.iter().map(|item| read(&self.nested(field, item)?)).collect()
+    }
+
+    fn byte(&self, field: &str) -> Result<u8, ProofError> {
+        u8::try_from(self.number(field)?).map_err(|_| self.wrong(field))
+    }
+
+    fn step(&self) -> Result<Step, ProofError> {
+        Ok(match self.text("op")? {
+            "transfer" => Step::Transfer(self.leg()?),
+            "hold" => {
+                let (timeout_ms, four_eyes) = (self.number("timeout_ms")?, self.flag("four_eyes")?);
+                Step::Hold { id: self.id("id")?, leg: self.leg()?, timeout_ms, four_eyes }
+            }
+            "post" => Step::Post { hold: self.id("hold")?, amount: self.money_or_all()?, memo: self.memo()? },
+            "void" => Step::Void { hold: self.id("hold")? },
+            "reverse" => {
+                let step = self.object.contains_key("step").then(|| self.byte("step")).transpose()?;
+                Step::Refund { request: self.id("request")?, step, amount: self.money_or_all()?, memo: self.memo()? }
+            }
+            _ => return Err(self.wrong("op")),
+        })
+    }
+
+    fn quoted(&self) -> Result<Original, ProofError> {
+        // Neither can be an original, and both would nest further.
+        if self.text("verb")? == "reverse" || self.object.contains_key("originals") {
+            return Err(self.wrong("originals"));
+        }
+        Ok(Original {
+            id: self.id("id")?,
+            date: self.date()?,
+            metadata: self.metadata()?,
+            operation: self.operation()?,
+        })
+    }
+
+    fn effect(&self) -> Result<Effect, ProofError> {
+        let (from, to) = (self.account("from")?, self.account("to")?);
+        Ok(Effect { step: self.byte("step")?, part: self.byte("part")?, from, to, amount: self.money()? })
+    }
+
+    fn failure(&self) -> Result<Failure, ProofError> {
+        let account = self.object.contains_key("account").then(|| self.account("account")).transpose()?;
+        Ok(Failure { step: self.byte("step")?, account })
+    }
+}
