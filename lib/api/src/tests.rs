@@ -577,3 +577,26 @@ fn storage() {
     );
     check(NodeRequest::RecordBackup { height: 3 }, Golden::variant(37).long(3));
 }
+
+#[test]
+fn dry_runs_searches_and_refund_totals() {
+    let variant = Golden::variant;
+    let dry_run = NodeRequest::DryRun { request: b"r".to_vec(), by: "a".into(), height_min: 2 };
+    check(dry_run, variant(38).text("r").text("a").long(2));
+    let written = Written { outcome: WriteOutcome::Committed, height: 3, index: 0, duplicate: false };
+    let reply = NodeReply::DryRun { written, entry: b"e".to_vec(), balances: Vec::new() };
+    check(reply, variant(32).short(0).long(3).short(0).byte(0).text("e").long(0));
+
+    let metadata = vec![("k".to_owned(), "v".to_owned())];
+    let query = SearchQuery { text: "t".into(), amount: Some("1".into()), metadata, limit: 9, ..Default::default() };
+    let start = variant(39).text("t").byte(0).byte(1).text("1").byte(0).long(1).text("k").text("v");
+    check(NodeRequest::Search(Box::new(query)), start.byte(0).byte(0).byte(0).short(9));
+    let end = SearchEnd { next: Some((4, 5)), time_ms: 6, examined: 7 };
+    check(NodeReply::Searched(end), variant(33).byte(1).long(4).short(5).long(6).long(7));
+
+    check(NodeRequest::RefundTotals { ids: vec!["p".into()] }, variant(40).long(1).text("p"));
+    check(
+        NodeReply::RefundTotals { rows: vec![None, Some(b"x".to_vec())] },
+        variant(34).long(2).byte(0).byte(1).text("x"),
+    );
+}

@@ -6,6 +6,7 @@ mod balances;
 mod bank;
 mod clocks;
 mod diagnosis;
+mod dry_runs;
 mod evictions;
 mod findings;
 mod heads;

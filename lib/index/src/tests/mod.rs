@@ -12,6 +12,7 @@ mod proofs;
 mod random;
 mod replayed;
 mod reports;
+mod search;
 mod worker;
 
 use raftbank_ledger::{Account, Amount, Asset, Money, Operation, Request, RequestId};

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_api::{HistoryReply, HistoryWindow, MovedReply, MovementRow, When};
+use raftbank_api::{HistoryReply, HistoryWindow, MovedReply, MovementRow, SearchQuery, When};
 use raftbank_ledger::{
-    Account, Archived, Balance, Block, Day, Entry, Operation, Outcome, Pending, RequestId, State, accounts_named,
+    Account, Archived, Balance, Block, Day, Entry, Operation, Outcome, Pending, RequestId, State, Step, accounts_named,
     postings,
 };
 use raftbank_query::{Moved, post};
@@ -59,18 +59,31 @@ impl<'a> Model<'a> {
             let (height, time_ms) = (block.header.height, block.header.time_ms);
             for (index, entry) in (0..).zip(&block.entries) {
                 let (request, is_committed) = (&entry.request, entry.outcome == Outcome::Committed);
-                let mut hold: Option<(Pending, String)> = None;
-                match request.operation.clone() {
-                    Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes } if is_committed => {
-                        let not_by = request.by.clone().filter(|_| four_eyes);
-                        let placed = Pending { not_by, ..Pending::new(from, to, amount, time_ms + timeout_ms) };
-                        holds.insert(request.id.clone(), (placed, memo));
+                let steps = request
+                    .transaction()
+                    .iter()
+                    .flat_map(|all| &all.steps)
+                    .map(|step| match step {
+                        Step::Hold { id, .. } => (id.clone(), step.operation()),
+                        _ => (request.id.clone(), step.operation()),
+                    })
+                    .collect::<Vec<_>>();
+                let mut ended = None;
+                for (id, operation) in [(request.id.clone(), Some(request.operation.clone()))].into_iter().chain(steps)
+                {
+                    match operation {
+                        Some(Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes }) if is_committed => {
+                            let not_by = request.by.clone().filter(|_| four_eyes);
+                            let placed = Pending { not_by, ..Pending::new(from, to, amount, time_ms + timeout_ms) };
+                            holds.insert(id, (placed, memo));
+                        }
+                        Some(Operation::Post { pending, .. } | Operation::Void { pending }) => {
+                            ended = ended.or(Some(pending))
+                        }
+                        _ => {}
                     }
-                    Operation::Post { pending, .. } | Operation::Void { pending } => {
-                        hold = holds.get(&pending).cloned()
-                    }
-                    _ => {}
                 }
+                let hold: Option<(Pending, String)> = ended.and_then(|id| holds.get(&id).cloned());
                 let (pending, mut named, mut changes) =
                     (hold.as_ref().map(|hold| &hold.0), Vec::new(), BTreeMap::new());
                 accounts_named(&request.operation, pending, |account| named.push(account.clone()));
@@ -176,13 +189,28 @@ impl<'a> Model<'a> {
         let is_refund = |booked: &&Booked| {
             let Entry { request, outcome } = &booked.moved.entry;
             *outcome == Outcome::Committed
-                && matches!(&request.operation, Operation::Reverse { original, .. } if original.id == *payment)
+                && (matches!(&request.operation, Operation::Reverse { original, .. } if original.id == *payment)
+                    || request.transaction().is_some_and(|all| all.refunded_ids().contains(&payment)))
         };
         self.requests.iter().filter(is_refund).map(Booked::row).collect()
     }
 
     pub fn ids(&self) -> Vec<RequestId> {
-        self.requests.iter().map(|booked| booked.moved.entry.request.id.clone()).collect()
+        self.requests.iter().flat_map(|booked| booked.moved.entry.ids()).cloned().collect()
+    }
+
+    /// By account, metadata and span. Without an account, a refused request that is dated elsewhere may go unseen.
+    pub fn search(&self, query: &SearchQuery) -> Vec<MovementRow> {
+        let (first, last) = self.heights((query.from, query.to));
+        let is_match = |booked: &&Booked| {
+            let (request, day) = (&booked.moved.entry.request, booked.day.number());
+            (first..=last).contains(&booked.moved.height)
+                && !matches!(query.from, Some(When::Day(first)) if day < first)
+                && !matches!(query.to, Some(When::Day(last)) if day > last)
+                && query.account.as_ref().is_none_or(|name| booked.named.iter().any(|named| named.as_str() == name))
+                && query.metadata.iter().all(|(key, value)| request.metadata.get(key) == Some(value))
+        };
+        self.requests.iter().rev().filter(is_match).map(Booked::row).collect()
     }
 
     pub fn archived(&self, as_of: u64) -> BTreeMap<RequestId, Archived> {

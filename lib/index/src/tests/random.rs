@@ -1,8 +1,8 @@
 //! Seeded random batches that use every verb, and refer to requests of any age.
 
 use raftbank_ledger::{
-    Account, Amount, Asset, Author, Day, Genesis, GenesisAccount, Leg, MemberChange, MemberKey, Money, Operation,
-    Original, Request, RequestId,
+    Account, Amount, Asset, Author, Day, Genesis, GenesisAccount, Leg, MemberChange, MemberKey, Metadata, Money,
+    Operation, Original, Request, RequestId, Step, Transaction,
 };
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -20,16 +20,23 @@ pub struct Random {
     /// The first is that of most accounts. The last of three is added by a block.
     assets: Vec<Asset>,
     sent: Vec<Request>,
+    level: u32,
 }
 
 impl Random {
-    /// Odd seeds have several assets.
+    /// Odd seeds have several assets. Seeds from 2 on use feature level 2.
     pub fn new(seed: u64) -> Self {
         let assets = match seed % 2 {
             0 => vec![Asset::NONE],
             _ => ["EUR", "USD", "CHF"].map(|code| Asset::new(code, 0).unwrap()).to_vec(),
         };
-        Self { rng: ChaCha8Rng::seed_from_u64(seed), time_ms: NOON, assets, sent: Vec::new() }
+        Self {
+            rng: ChaCha8Rng::seed_from_u64(seed),
+            time_ms: NOON,
+            assets,
+            sent: Vec::new(),
+            level: if seed < 2 { 1 } else { 2 },
+        }
     }
 
     pub fn chain(seed: u64, blocks: u64, limits: Limits) -> (Chain, Self) {
@@ -52,7 +59,7 @@ impl Random {
             }
         };
         let assets = counted.map(|asset| (asset.code().to_owned(), 0)).collect();
-        Genesis { time_ms: NOON, assets, accounts: vec![funded("a"), funded("b")], ..genesis() }
+        Genesis { time_ms: NOON, level: self.level, assets, accounts: vec![funded("a"), funded("b")], ..genesis() }
     }
 
     pub fn below(&mut self, end: u64) -> u64 {
@@ -102,6 +109,9 @@ impl Random {
 
     /// Now and then the id of the next request, which may turn out to be a hold.
     fn hold(&mut self) -> RequestId {
+        if self.level > 1 && self.one_in(3) {
+            return self.step_hold();
+        }
         let earlier = self.earlier(|operation| matches!(operation, Operation::Pending { .. }));
         earlier.filter(|_| !self.one_in(6)).map_or(id(&format!("r{}", self.sent.len() + 1)), |hold| hold.id)
     }
@@ -111,21 +121,67 @@ impl Random {
             use Operation::{Credit, Linked, Pending, Transfer};
             matches!(operation, Transfer { .. } | Credit { .. } | Pending { .. } | Linked { .. })
         };
-        let Request { id, date, operation, .. } = self.earlier(is_payment)?;
-        let amount = match &operation {
+        let original = Original::of(&self.earlier(is_payment)?);
+        let amount = match &original.operation {
             Operation::Transfer { amount, .. }
             | Operation::Credit { amount, .. }
             | Operation::Pending { amount, .. } => Some(self.money(amount.asset, 8)),
             _ => None,
         };
-        Some(Operation::Reverse {
-            original: Box::new(Original { metadata: Default::default(), id, date, operation }),
-            amount,
-            memo: String::new(),
-        })
+        Some(Operation::Reverse { original: Box::new(original), amount, memo: String::new() })
+    }
+
+    /// Few enough that steps meet holds of any age, and ids that are taken.
+    fn step_hold(&mut self) -> RequestId {
+        id(&format!("h{}", self.below(1 + self.sent.len() as u64 / 8)))
+    }
+
+    fn transaction(&mut self) -> Operation {
+        let (mut steps, mut originals) = (Vec::new(), Vec::new());
+        for _ in 0..self.pick(&[1, 1, 2, 3]) {
+            let memo = String::new();
+            let step = match self.below(8) {
+                0..=1 => Step::Hold {
+                    id: self.step_hold(),
+                    leg: self.leg(),
+                    timeout_ms: self.pick(&[1, 3 * DAY, 90 * DAY]),
+                    four_eyes: false,
+                },
+                2 => Step::Post { hold: self.hold(), amount: None, memo },
+                3 if self.one_in(2) => Step::Void { hold: self.hold() },
+                4..=5 => {
+                    let step = self.one_in(2).then(|| self.below(2) as u8);
+                    let payment = self.earlier(|operation| {
+                        operation.moves_money() && !matches!(operation, Operation::Reverse { .. })
+                    });
+                    let original = payment
+                        .map(|payment| Original::of(&payment))
+                        .filter(|original| !original.refundable(step).is_empty());
+                    let request = original.as_ref().map_or_else(|| self.hold(), |original| original.id.clone());
+                    // A hold that is named without its original must not be a request that another step quotes.
+                    let request = if original.is_none() && request.as_str().starts_with('r') {
+                        self.step_hold()
+                    } else {
+                        request
+                    };
+                    originals.extend(original);
+                    Step::Refund { request, step, amount: step.map(|_| self.money(self.assets[0], 8)), memo }
+                }
+                _ => Step::Transfer(self.leg()),
+            };
+            steps.push(step);
+        }
+        Operation::Transaction(Box::new(Transaction::new(steps, originals)))
     }
 
     fn operation(&mut self) -> Operation {
+        match if self.level > 1 { self.below(40) } else { u64::MAX } {
+            0..=9 => return self.transaction(),
+            10 if self.one_in(3) => return Operation::Freeze { account: self.account() },
+            11 => return Operation::Unfreeze { account: self.account() },
+            12 if self.one_in(3) => return Operation::ClosePeriod { through: Day::of(self.time_ms - 4 * DAY) },
+            _ => {}
+        }
         let Leg { from, to, amount, memo } = self.leg();
         let asset = amount.asset;
         match self.below(26) {
@@ -166,6 +222,10 @@ impl Random {
         }
     }
 
+    pub fn pair(&mut self) -> (String, String) {
+        (self.pick(&["order", "shop"]).to_owned(), self.pick(&["a", "A", "b"]).to_owned())
+    }
+
     fn request(&mut self) -> Request {
         if self.one_in(8)
             && let Some(earlier) = self.earlier(|_| true)
@@ -177,7 +237,11 @@ impl Random {
         let date =
             (operation.moves_money() && self.one_in(3)).then(|| Day::of(self.time_ms + self.below(9) * DAY - 5 * DAY));
         let author = Author::parse(self.pick(&["ann", "ben"])).unwrap();
-        let request = Request::new(id(&format!("r{}", self.sent.len())), operation).unwrap();
+        let mut request = Request::new(id(&format!("r{}", self.sent.len())), operation).unwrap();
+        if self.level > 1 && self.one_in(3) {
+            let metadata = Metadata::new([self.pair()]).unwrap();
+            request = request.clone().with_metadata(metadata).unwrap_or(request);
+        }
         self.sent.push(request.by(Some(author)).dated(date).unwrap());
         self.sent[self.sent.len() - 1].clone()
     }

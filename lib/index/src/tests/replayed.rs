@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use raftbank_api::{AccountsReply, HeldReply, HeldRow, HistoryWindow, MovementRow, NodeReply, NodeRequest, When};
+use raftbank_api::{
+    AccountsReply, HeldReply, HeldRow, HistoryWindow, MovementRow, NodeReply, NodeRequest, SearchQuery, When,
+};
 use raftbank_ledger::{Block, Day, Decision, Fetched, Operation, Outcome, Pending, RequestId, State, merkle};
 use raftbank_query::{Error as QueryError, Position, Source};
 
@@ -106,6 +108,24 @@ impl<'a> Comparison<'a> {
             assert_eq!(self.ask(&request)?, (rows, NodeReply::History(reply)), "{request:?}");
         }
 
+        let only = random.one_in(2).then(|| account.to_string());
+        let (from, to) = self.span(random, if only.is_some() { 3 } else { 2 });
+        let (metadata, limit) = (Vec::from_iter(random.one_in(2).then(|| random.pair())), random.pick(&[3, 50]));
+        let mut query = SearchQuery { account: only, metadata, from, to, limit, ..SearchQuery::default() };
+        let (expected, mut found) = (self.model.search(&query), Vec::new());
+        loop {
+            let (rows, NodeReply::Searched(end)) = self.ask(&NodeRequest::Search(Box::new(query.clone())))? else {
+                panic!()
+            };
+            assert!(rows.len() <= limit as usize);
+            found.extend(rows);
+            query.before = end.next;
+            if end.next.is_none() || found.len() > 20 {
+                break;
+            }
+        }
+        assert!(expected.starts_with(&found) && (query.before.is_some() || found.len() == expected.len()), "{query:?}");
+
         let at = self.span(random, 3).1.unwrap_or(When::Height(self.model.head()));
         let (height, all) = self.model.accounts_at(at);
         let one = all.iter().filter(|(name, _)| name == account.as_str()).cloned().collect();
@@ -191,7 +211,7 @@ fn step(chain: &mut Chain, evicting: &mut State, random: &mut Random, seen: &mut
 #[test]
 fn every_answer_equals_a_replay_of_the_chain() {
     let mut seen = BTreeSet::new();
-    for seed in 0..cases(4, 40) {
+    for seed in 0..cases(6, 40) {
         println!("seed {seed}");
         let mut random = Random::new(seed);
         let limits = Limits { flush_requests: random.pick(&[12, 24, 48]), merge_segments: random.pick(&[2, 3]) };

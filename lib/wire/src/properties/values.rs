@@ -8,8 +8,8 @@ use raftbank_api::{
     AccountsReply, ApiError, BalanceAfter, BalanceReply, FailKind, HeldReply, HeldRow, HistoryReply, HistoryWindow,
     Interest, KeysReply, LastBackup, LinkCommand, LinkCut, LinkReply, MemberPart, MemberStatus, MovedReply,
     MovementRow, NodeReply, NodeRequest, NodeRole, PartitionCommand, PartitionReply, QueuePlace, QueueReply, QueueRow,
-    RelayCounters, RelayDiagnosis, RelayMember, RelayReply, RelayRequest, RelayStatusReply, Scrub, StatusReply,
-    StorageReply, ValueReply, VerifiedReply, WatchEvent, When, WriteOutcome, Written,
+    RelayCounters, RelayDiagnosis, RelayMember, RelayReply, RelayRequest, RelayStatusReply, Scrub, SearchEnd,
+    SearchQuery, StatusReply, StorageReply, ValueReply, VerifiedReply, WatchEvent, When, WriteOutcome, Written,
 };
 
 mod health;
@@ -133,6 +133,23 @@ pub fn request() -> impl Strategy<Value = NodeRequest> {
             .prop_map(|(account, from, to, window)| NodeRequest::History { account, from, to, window }),
         text().prop_map(|payment| NodeRequest::Refunds { payment }),
         Just(NodeRequest::Storage),
+        (vec(any::<u8>(), 0..64), text(), any::<u64>()).prop_map(|(request, by, height_min)| NodeRequest::DryRun {
+            request,
+            by,
+            height_min
+        }),
+        (text(), option::of(text()), vec((text(), text()), 0..3), option::of(when()), any::<Option<(u64, u32)>>())
+            .prop_map(|(text, account, metadata, from, before)| {
+                NodeRequest::Search(Box::new(SearchQuery {
+                    text,
+                    account,
+                    metadata,
+                    from,
+                    before,
+                    ..SearchQuery::default()
+                }))
+            }),
+        vec(text(), 0..4).prop_map(|ids| NodeRequest::RefundTotals { ids }),
         any::<u64>().prop_map(|height| NodeRequest::RecordBackup { height }),
     ]
 }
@@ -229,14 +246,18 @@ pub fn reply() -> impl Strategy<Value = NodeReply> {
         place,
         waited_ms,
     });
-    let of_nodes = prop_oneof![
-        storage().prop_map(NodeReply::Storage),
-        (text(), any::<u64>()).prop_map(|(node, term)| NodeReply::Leads { node, term }),
-        (text(), option::of(text()), any::<u64>(), vec(waiting, 0..4))
-            .prop_map(|(node, leader, total, rows)| NodeReply::Queue(QueueReply { node, leader, total, rows })),
-        (any::<u64>(), vec((bytes(), any::<u64>()), 0..4), option::of(bytes()))
-            .prop_map(|(height, keys, next)| NodeReply::Keys(KeysReply { height, keys, next })),
-    ];
+    let of_nodes =
+        prop_oneof![
+            storage().prop_map(NodeReply::Storage),
+            any::<(Option<(u64, u32)>, u64, u64)>()
+                .prop_map(|(next, time_ms, examined)| NodeReply::Searched(SearchEnd { next, time_ms, examined })),
+            vec(option::of(vec(any::<u8>(), 0..32)), 0..4).prop_map(|rows| NodeReply::RefundTotals { rows }),
+            (text(), any::<u64>()).prop_map(|(node, term)| NodeReply::Leads { node, term }),
+            (text(), option::of(text()), any::<u64>(), vec(waiting, 0..4))
+                .prop_map(|(node, leader, total, rows)| NodeReply::Queue(QueueReply { node, leader, total, rows })),
+            (any::<u64>(), vec((bytes(), any::<u64>()), 0..4), option::of(bytes()))
+                .prop_map(|(height, keys, next)| NodeReply::Keys(KeysReply { height, keys, next })),
+        ];
     let movement = (any::<(u64, u32, u64)>(), bytes(), option::of((bytes(), text())))
         .prop_map(|((height, index, time_ms), entry, hold)| MovementRow { height, index, time_ms, entry, hold });
     let of_reports = prop_oneof![
