@@ -29,6 +29,40 @@ pub struct IdArg {
     pub id: Option<String>,
 }
 
+/// The metadata of a write.
+#[derive(Clone, Debug, Default, Args)]
+pub struct MetaArg {
+    /// Attach a pair of text, such as order=17. Repeat the flag for up to 16 pairs.
+    #[arg(long, value_name = "KEY=VALUE", allow_hyphen_values = true, value_parser = pair)]
+    pub meta: Vec<(String, String)>,
+}
+
+/// Whether a write is only tried.
+#[derive(Clone, Copy, Debug, Default, Args)]
+pub struct DryRunArg {
+    /// Show the outcome and the resulting balances, but record nothing. The id stays free.
+    #[arg(long)]
+    pub dry_run: bool,
+}
+
+/// The flags of a write, whatever its operation.
+#[derive(Clone, Debug, Default, Args)]
+pub struct WriteArgs {
+    #[command(flatten)]
+    pub id: IdArg,
+    #[command(flatten)]
+    pub meta: MetaArg,
+    #[command(flatten)]
+    pub dry_run: DryRunArg,
+}
+
+impl WriteArgs {
+    /// For a command that declares these flags separately.
+    pub fn new(id: IdArg, meta: MetaArg, dry_run: bool) -> Self {
+        Self { id, meta, dry_run: DryRunArg { dry_run } }
+    }
+}
+
 /// The memo of a write that moves money.
 #[derive(Clone, Debug, Default, Args)]
 pub struct MemoArg {
@@ -83,6 +117,13 @@ pub fn duration(text: &str) -> Result<Duration, String> {
         return Err("the duration cannot exceed one day".to_owned());
     }
     Ok(duration)
+}
+
+/// Reads a pair of metadata. The value may contain `=`.
+pub fn pair(text: &str) -> Result<(String, String), String> {
+    let pair = text.split_once('=').filter(|(key, _)| !key.is_empty());
+    pair.map(|(key, value)| (key.to_owned(), value.to_owned()))
+        .ok_or_else(|| "expected KEY=VALUE, such as order=17".to_owned())
 }
 
 /// Reads the height of a block.

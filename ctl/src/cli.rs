@@ -7,9 +7,9 @@ use clap::{Command, CommandFactory, FromArgMatches, Parser, Subcommand};
 use crate::context::{Context, Options};
 use crate::failure::Failure;
 use crate::verbs::{
-    accounts, asset, backup, balance, blocks, checkpoint, consistency, debug, diff, doctor, export, faults, find, get,
-    history, import, keys, lead, linked, member, pending, queue, receipt, restore, reverse, show, statement, status,
-    transfer, upgrade, verify, verify_consistency, verify_receipt, watch, witness, writes,
+    accounts, asset, backup, balance, blocks, checkpoint, consistency, controls, debug, diff, doctor, export, faults,
+    find, get, history, import, keys, lead, linked, member, pending, queue, receipt, restore, reverse, show, statement,
+    status, transaction, transfer, upgrade, verify, verify_consistency, verify_receipt, watch, witness, writes,
 };
 use crate::{bench, demo, dev};
 
@@ -69,6 +69,8 @@ pub enum Verb {
     Transfer(transfer::TransferArgs),
     /// Execute several transfers atomically
     Linked(linked::LinkedArgs),
+    /// Execute transfers, holds, posts and refunds atomically
+    Transaction(transaction::TransactionArgs),
     /// Refund a payment in full or in part
     #[command(visible_alias = "refund")]
     Reverse(reverse::ReverseArgs),
@@ -80,6 +82,16 @@ pub enum Verb {
     Overdraft(writes::OverdraftArgs),
     /// Close an account, keeping its history
     Close(writes::CloseArgs),
+    /// Stop money from leaving an account
+    #[command(
+        after_help = "The account can still receive money, and its holds can be voided.\n\nExample:\n  bankctl freeze seller --meta case=4711"
+    )]
+    Freeze(controls::FreezeArgs),
+    /// Lift an account's freeze
+    #[command(after_help = "Example:\n  bankctl unfreeze seller")]
+    Unfreeze(controls::FreezeArgs),
+    /// Show, close or reopen the accounting period
+    Period(controls::PeriodArgs),
     /// Set a key in the key-value store
     Put(writes::PutArgs),
     /// Read a key, or list keys
@@ -104,7 +116,7 @@ pub enum Verb {
     History(history::HistoryArgs),
     /// Print an account statement
     Statement(statement::StatementArgs),
-    /// Search payments by memo, account, amount or date
+    /// Search payments by memo, account, amount or metadata
     Find(find::FindArgs),
     /// Export the chain, or payments for accounting software
     Export(export::ExportArgs),
@@ -222,6 +234,10 @@ async fn run(context: &mut Context, verb: Verb) -> Result<(), Failure> {
         Verb::Reverse(args) => reverse::run(context, args).await,
         Verb::Overdraft(args) => writes::overdraft(context, args).await,
         Verb::Close(args) => writes::close(context, args).await,
+        Verb::Transaction(args) => transaction::run(context, args).await,
+        Verb::Freeze(args) => controls::freeze(context, args).await,
+        Verb::Unfreeze(args) => controls::unfreeze(context, args).await,
+        Verb::Period(args) => controls::period(context, args).await,
         Verb::Asset(args) => asset::run(context, args).await,
         Verb::Find(args) => find::run(context, args).await,
         Verb::Balance(args) => balance::run(context, args).await,

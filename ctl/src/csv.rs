@@ -1,12 +1,12 @@
 //! Results as rows for a spreadsheet: what is a list in JSON becomes a row each, anything else one row.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-use raftbank_client::text::{BOM, cell, text_cell, write_row};
-use raftbank_client::when;
-use serde_json::{Map, Value};
+use raftbank_client::journal::Audience;
+use raftbank_client::journal::csv::{Cells, cells, table, write_rows};
+use raftbank_client::text::{BOM, write_row};
+use serde_json::Value;
 
 use crate::output::bytes;
 
@@ -37,27 +37,8 @@ const FIRST: [&str; 24] = [
     "reversed_by",
     "returned",
 ];
-/// Columns with names, ids and memos: text, even if it looks like a number.
-const TEXTS: [&str; 13] = [
-    "id",
-    "account",
-    "from",
-    "to",
-    "counterpart",
-    "memo",
-    "by",
-    "held_by",
-    "not_by",
-    "pending",
-    "reverses",
-    "reversed_by",
-    "key",
-];
-/// Times before this one are lengths of time: it is in the year 2001.
-const MOMENT_MS: u64 = 1_000_000_000_000;
-
-/// The cells of a row, by their columns.
-type Cells = BTreeMap<String, String>;
+/// Lists that describe a result and are never its rows.
+const DETAILS: [&str; 4] = ["effects", "originals", "other_requests", "refundable"];
 
 /// The columns of the last row. Rows that follow with the same ones need no header.
 static COLUMNS: Mutex<Vec<String>> = Mutex::new(Vec::new());
@@ -72,62 +53,50 @@ pub fn for_excel() {
     FOR_EXCEL.store(true, Ordering::Relaxed);
 }
 
+/// Whom the CSV is for.
+pub fn audience() -> Audience {
+    if FOR_EXCEL.load(Ordering::Relaxed) { Audience::Spreadsheet } else { Audience::Program }
+}
+
+/// Prints finished CSV.
+pub fn emit(text: &str) {
+    if audience() == Audience::Spreadsheet && !HAS_BEGUN.swap(true, Ordering::Relaxed) {
+        bytes(BOM.as_bytes());
+    }
+    bytes(text.as_bytes());
+}
+
 /// Prints an object, with these columns or with all that it has.
 pub fn print(columns: &[&str], object: &Value) {
     let rows = rows(object);
-    let mut columns: Vec<String> = columns.iter().map(|name| (*name).to_owned()).collect();
     if !columns.is_empty() {
-        return write(&columns, &rows, true);
+        return emit(&table(columns, &rows));
     }
+    let mut columns: Vec<String> = Vec::new();
     for row in &rows {
         columns.extend(row.keys().filter(|name| !columns.contains(name)).cloned().collect::<Vec<_>>());
     }
     columns.sort_by_key(|name| (FIRST.iter().position(|first| first == name).unwrap_or(FIRST.len()), name.clone()));
     let mut last = COLUMNS.lock().unwrap_or_else(PoisonError::into_inner);
-    write(&columns, &rows, *last != columns && !columns.is_empty());
-    *last = columns;
-}
-
-fn write(columns: &[String], rows: &[Cells], has_header: bool) {
     let mut text = String::new();
-    if FOR_EXCEL.load(Ordering::Relaxed) && !HAS_BEGUN.swap(true, Ordering::Relaxed) {
-        text += BOM;
+    if *last != columns && !columns.is_empty() {
+        write_row(&mut text, &columns);
     }
-    if has_header {
-        write_row(&mut text, columns);
-    }
-    for row in rows {
-        let cells: Vec<&str> = columns.iter().map(|name| row.get(name).map_or("", String::as_str)).collect();
-        write_row(&mut text, &cells);
-    }
-    bytes(text.as_bytes());
+    write_rows(&mut text, &columns, &rows);
+    emit(&text);
+    *last = columns;
 }
 
 /// Columns and cells of each row.
 fn rows(object: &Value) -> Vec<Cells> {
     let Value::Object(fields) = object else { return Vec::new() };
-    let lists = fields.values().filter_map(Value::as_array);
+    let lists =
+        fields.iter().filter(|(name, _)| !DETAILS.contains(&name.as_str())).filter_map(|(_, list)| list.as_array());
     let lists = lists.filter(|list| list.iter().all(Value::is_object));
     match lists.max_by_key(|list| list.len()) {
-        Some(list) => list.iter().filter_map(Value::as_object).map(cells).collect(),
-        None => vec![cells(fields)],
+        Some(list) => list.iter().filter_map(Value::as_object).map(|row| cells(row, audience())).collect(),
+        None => vec![cells(fields, audience())],
     }
-}
-
-fn cells(row: &Map<String, Value>) -> Cells {
-    let column = |(name, value): (&String, &Value)| match (name.strip_suffix("_ms"), value) {
-        _ if name == "schema" => None,
-        (Some(name), Value::Number(ms)) if ms.as_u64().is_some_and(|ms| ms >= MOMENT_MS) => {
-            Some((name.to_owned(), when::local(ms.as_u64()?)))
-        }
-        (_, Value::String(text)) if FOR_EXCEL.load(Ordering::Relaxed) && TEXTS.contains(&name.as_str()) => {
-            Some((name.clone(), text_cell(text)))
-        }
-        (_, Value::String(text)) => Some((name.clone(), cell(text))),
-        (_, Value::Null) => Some((name.clone(), String::new())),
-        (_, other) => Some((name.clone(), cell(&other.to_string()))),
-    };
-    row.iter().filter_map(column).collect()
 }
 
 #[cfg(test)]

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use raftbank_ledger::{Entry, Leg, MemberChange, Movement, Operation, movements};
+use raftbank_client::text::visible;
+use raftbank_ledger::{
+    Effect, Entry, Leg, Line, MemberChange, Metadata, Movement, Operation, Request, Step, Transaction, movements,
+};
 
 /// A time span, in words.
 pub fn duration(ms: u64) -> String {
@@ -24,7 +27,12 @@ pub fn about(operation: &Operation) -> Vec<String> {
             let asset = if asset.is_none() { String::new() } else { format!("  {asset}") };
             format!("{account}{asset}{terms}")
         }
-        Operation::Close { account } => account.to_string(),
+        Operation::Close { account } | Operation::Freeze { account } | Operation::Unfreeze { account } => {
+            account.to_string()
+        }
+        Operation::ClosePeriod { through } => format!("through {through}"),
+        Operation::ReopenPeriod { from } => format!("from {from}"),
+        Operation::Transaction(transaction) => return steps(transaction),
         Operation::Asset(asset) => format!("{asset}, {} decimals", asset.decimals()),
         Operation::Reverse { original, memo, .. } => {
             let mut lines = Vec::new();
@@ -54,6 +62,54 @@ pub fn about(operation: &Operation) -> Vec<String> {
     }]
 }
 
+/// A line for each step, and one more for each movement that it caused.
+fn steps(transaction: &Transaction) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (number, step) in transaction.steps.iter().enumerate() {
+        let what = match step {
+            Step::Refund { request, step, amount, memo } => {
+                let amount = amount.map_or("the rest".to_owned(), |amount| amount.to_string());
+                let step = step.map(|step| format!(", step {step}")).unwrap_or_default();
+                let memo = if memo.is_empty() { String::new() } else { format!("  {memo:?}") };
+                format!("{amount} of {request}{step}{memo}")
+            }
+            other => other.operation().iter().flat_map(about).collect(),
+        };
+        let id = if let Step::Hold { id, .. } = step { format!(" {id}") } else { String::new() };
+        lines.push(format!("{number}: {}{id}  {what}", step.op()));
+        let released = if step.moves_money() { "" } else { "  released" };
+        let effects = transaction.effects.iter().filter(|effect| usize::from(effect.step) == number);
+        lines.extend(effects.map(|Effect { from, to, amount, .. }| format!("   {from} -> {to}  {amount}{released}")));
+    }
+    lines
+}
+
+/// What the posts, voids and refunds of an executed transaction did, a line each.
+pub fn effects(transaction: &Transaction) -> Vec<String> {
+    let line = |Line { number, step, from, to, amount, .. }: Line<'_>| {
+        let done = match step {
+            Step::Post { .. } => "posted",
+            Step::Void { .. } => "released",
+            Step::Refund { .. } => "refunded",
+            Step::Transfer(_) | Step::Hold { .. } => return None,
+        };
+        Some(format!("step {number} {done} {amount}: {from} -> {to}"))
+    };
+    transaction.lines().into_iter().filter_map(line).collect()
+}
+
+/// Each pair of metadata, safe for a terminal.
+pub fn pairs(metadata: &Metadata) -> Vec<String> {
+    metadata.iter().map(|(key, value)| format!("{}={value:?}", visible(key))).collect()
+}
+
+/// [`about`] a request's operation, and a last line with its metadata if it has any.
+pub fn request(request: &Request) -> Vec<String> {
+    let mut lines = about(&request.operation);
+    lines.extend((!request.metadata.is_empty()).then(|| pairs(&request.metadata).join(" ")));
+    lines
+}
+
 fn member(change: &MemberChange) -> String {
     match change {
         MemberChange::Add { name, votes: true, .. } => format!("add {name}"),
@@ -72,5 +128,5 @@ pub fn entry(Entry { request, outcome }: &Entry) -> String {
         "committed" => "committed".to_owned(),
         code => format!("refused ({code})"),
     };
-    format!("request {}: {} {}: {outcome}", request.id, request.verb(), about(&request.operation).join("; "))
+    format!("request {}: {} {}: {outcome}", request.id, request.verb(), self::request(request).join("; "))
 }

@@ -19,8 +19,10 @@ pub struct Failure {
     pub id: Option<String>,
     /// Where the refusal was recorded: height, index, duplicate.
     pub recorded: Option<(u64, u32, bool)>,
-    /// The leg and the account that a refusal is about.
+    /// The leg or step and the account that a refusal is about.
     pub culprit: Culprit,
+    /// The refusal is what a write would get. Nothing was recorded.
+    pub is_dry_run: bool,
 }
 
 impl Failure {
@@ -34,6 +36,7 @@ impl Failure {
             id: None,
             recorded: None,
             culprit: Culprit::default(),
+            is_dry_run: false,
         }
     }
 

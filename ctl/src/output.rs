@@ -119,6 +119,9 @@ impl Out {
             let again = if duplicate { ", by an earlier attempt" } else { "" };
             note(&format!("       recorded at height {height}, index {index}{again}"));
         }
+        if failure.is_dry_run {
+            note("       dry run: nothing was recorded");
+        }
         for next in &failure.next {
             note(&format!("  next: {}", bounded(next)));
         }
@@ -172,6 +175,12 @@ pub fn failure_json(failure: &Failure) -> Value {
     }
     if let Some(leg) = failure.culprit.leg {
         object["leg"] = json!(leg);
+    }
+    if let Some(step) = failure.culprit.step {
+        object["step"] = json!(step);
+    }
+    if failure.is_dry_run {
+        object["dry_run"] = json!(true);
     }
     if let Some(account) = &failure.culprit.account {
         object["account"] = json!(account.as_str());

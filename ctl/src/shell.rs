@@ -29,7 +29,7 @@ credit N          deposit; add a description with --memo TEXT
 debit N           withdraw
 exit              quit (or Ctrl-D)
 bankctl's own commands also work: open, balance, accounts, transfer, post, void, pending, linked, put, get, show, history,
-statement, receipt, status, block, blocks, verify, partition, link
+statement, find, transaction, refund, freeze, unfreeze, period, receipt, status, block, blocks, verify, partition, link
 
 Commands are pipelined: you can enter the next before the previous one completes. Results are printed in order.
 - payments (transfer, credit, debit) run concurrently, unless one pays into an account that another draws on
@@ -263,7 +263,9 @@ impl Teller {
                 return Ok(Said::Nothing);
             }
             // An account and an amount, or the amount alone, before any flag.
-            ["query"] | ["credit" | "debit", _] | ["credit" | "debit", _, "--memo" | "--id" | "--date", ..] => {
+            ["query"]
+            | ["credit" | "debit", _]
+            | ["credit" | "debit", _, "--memo" | "--id" | "--date" | "--meta" | "--dry-run", ..] => {
                 let Some(account) = &self.account else {
                     return usage("no account selected; select one with: use ACCOUNT".to_owned());
                 };

@@ -9,7 +9,7 @@ use crate::args::number;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 #[command(next_help_heading = "Options for payment files")]
 pub struct FileArgs {
-    /// Check the file, print the parsed rows and totals, and execute nothing.
+    /// Execute nothing. Check a file and print its parsed rows and totals, or show the outcome of a single transfer.
     #[arg(long)]
     pub dry_run: bool,
     /// The columns in the order of the file, such as from,to,amount,currency,id.

@@ -15,6 +15,7 @@ use crate::output::{progress, table};
 #[command(after_help = "\
 Examples:
   bankctl accounts
+  bankctl accounts --prefix seller:    # only these, with their total
   bankctl accounts --at 2026-11-30     # by value date, up to and including that day")]
 pub struct AccountsArgs {
     /// Read this node's possibly stale state without contacting a quorum.
@@ -24,6 +25,9 @@ pub struct AccountsArgs {
     /// or after a block height.
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = when::when)]
     at: Option<When>,
+    /// Only accounts whose names start with this.
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    prefix: Option<String>,
 }
 
 pub async fn run(context: &mut Context, args: AccountsArgs) -> Result<(), Failure> {
@@ -35,7 +39,10 @@ pub async fn run(context: &mut Context, args: AccountsArgs) -> Result<(), Failur
     if args.local {
         context.say_who().await;
     }
-    let balance = context.node.trial_balance(accounts).await?;
+    let mut balance = context.node.trial_balance(accounts).await?;
+    if let Some(prefix) = &args.prefix {
+        balance.rows.retain(|(name, _)| name.as_str().starts_with(prefix));
+    }
     let columns = ["account", "balance", "asset", "overdraft", "closed"];
     context.out.rows(&columns, AccountsBody::from(&balance), || text(&balance));
     Ok(())
@@ -50,15 +57,21 @@ pub fn terms(state: &AccountState) -> String {
     }
 }
 
-/// By asset, each with its sum.
+/// By asset, each with the sum of its rows.
 fn text(TrialBalance { rows, sums, .. }: &TrialBalance) -> String {
     let line = |(name, state): &(Account, AccountState)| {
         [name.to_string(), state.asset.show(state.balance), state.asset.to_string(), terms(state)]
     };
     let mut lines = Vec::new();
-    for (asset, sum) in sums {
-        lines.extend(rows.iter().filter(|(_, state)| state.asset == *asset).map(line));
-        lines.push(["sum".to_owned(), asset.show(*sum), asset.to_string(), String::new()]);
+    for asset in sums.keys() {
+        let rows = || rows.iter().filter(|(_, state)| state.asset == *asset);
+        lines.extend(rows().map(line));
+        lines.push([
+            "sum".to_owned(),
+            asset.show(rows().map(|(_, state)| state.balance).sum()),
+            asset.to_string(),
+            String::new(),
+        ]);
     }
     table(["ACCOUNT", ">BALANCE", "", ""], lines)
 }

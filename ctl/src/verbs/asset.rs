@@ -4,8 +4,8 @@ use clap::{Args, Subcommand};
 use raftbank_client::bodies::AssetsBody;
 use raftbank_ledger::{Asset, Operation};
 
-use super::writes;
-use crate::args::{DateArg, IdArg, number};
+use super::submit;
+use crate::args::{DateArg, DryRunArg, IdArg, MetaArg, WriteArgs, number};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::table;
@@ -38,13 +38,16 @@ pub enum AssetAction {
         decimals: u8,
         #[command(flatten)]
         id: IdArg,
+        #[command(flatten)]
+        dry_run: DryRunArg,
     },
 }
 
 pub async fn run(context: &mut Context, args: AssetArgs) -> Result<(), Failure> {
-    if let Some(AssetAction::Add { code, decimals, id }) = args.action {
+    if let Some(AssetAction::Add { code, decimals, id, dry_run }) = args.action {
         let asset = Asset::new(&code, decimals).map_err(|error| Failure::usage("bad_asset", error.to_string()))?;
-        return writes::send(context, id, DateArg::default(), Operation::Asset(asset)).await;
+        let write = WriteArgs { id, meta: MetaArg::default(), dry_run };
+        return submit::send(context, write, DateArg::default(), Operation::Asset(asset)).await;
     }
     let (assets, _) = context.node.assets(&[]).await?;
     context.out.result(AssetsBody::from(&assets), || match assets.iter().next() {

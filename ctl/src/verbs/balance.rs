@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use raftbank_api::When;
-use raftbank_client::bodies::{AccountBody, BalanceBody, BalanceProofBody, BalanceThenBody};
+use raftbank_client::bodies::{AccountBody, BalanceProofBody, BalanceThenBody};
+use raftbank_client::text::visible;
 use raftbank_client::{AccountNow, Span, account, when};
 use raftbank_ledger::Account;
 
@@ -70,7 +71,8 @@ async fn now(context: &mut Context, account: &Account, local: bool) -> Result<()
     if local {
         context.say_who().await;
     }
-    context.out.result(BalanceBody::from(&found), || {
+    let body = context.node.balance_body(&found).await?;
+    context.out.result(&body, || {
         let AccountNow { name, state, held, pending, height, local } = &found;
         let show = |units| state.asset.show(units);
         let sign = if *pending > 0 { "+" } else { "" };
@@ -79,9 +81,11 @@ async fn now(context: &mut Context, account: &Account, local: bool) -> Result<()
             (*held > 0 || state.overdraft() > 0).then(|| format!("available {}", show(found.available()))),
             (*pending != 0).then(|| format!("pending {sign}{}", show(*pending))),
             Some(terms(state)).filter(|text| !text.is_empty()),
+            body.frozen.map(|_| "frozen".to_owned()),
             local.then(|| format!("(this node, at height {height})")),
         ];
-        let notes: String = notes.into_iter().flatten().map(|note| format!("  {note}")).collect();
+        let pairs = body.metadata.iter().flatten().map(|(key, value)| format!("{}={value:?}", visible(key)));
+        let notes: String = notes.into_iter().flatten().chain(pairs).map(|note| format!("  {note}")).collect();
         format!("{name}  {}{notes}", state.asset.tell(state.balance))
     });
     Ok(())

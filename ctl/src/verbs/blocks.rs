@@ -136,7 +136,7 @@ fn block_text(block: &Block) -> String {
     let rows = block.entries.iter().flat_map(|Entry { request, outcome }| {
         // What belongs to the same request stands below its first line.
         let mut first = Some([request.id.as_str(), request.verb(), outcome.code()]);
-        describe::about(&request.operation).into_iter().map(move |what| {
+        describe::request(request).into_iter().map(move |what| {
             let [id, verb, outcome] = first.take().unwrap_or_default().map(str::to_owned);
             [id, verb, outcome, what]
         })

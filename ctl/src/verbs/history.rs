@@ -3,6 +3,7 @@
 use clap::Args;
 use raftbank_client::account;
 use raftbank_client::bodies::{HistoryBody, PostingBody};
+use raftbank_client::journal::csv::POSTING_COLUMNS;
 
 use super::postings;
 use crate::args::{Format, SpanArg, number};
@@ -47,6 +48,6 @@ pub async fn run(context: &mut Context, args: HistoryArgs) -> Result<(), Failure
         return Ok(());
     }
     let table = || postings::table(report.asset, &report.postings);
-    context.out.rows(&postings::COLUMNS, HistoryBody::from(&report), table);
+    context.out.rows(&POSTING_COLUMNS, HistoryBody::from(&report), table);
     Ok(())
 }

@@ -3,10 +3,11 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use raftbank_api::WriteOutcome;
 use raftbank_ledger::{Day, LEGS_MAX, LEGS_MIN, Leg, Money, Operation};
 
-use super::writes;
-use crate::args::{DateArg, IdArg, MemoArg};
+use super::submit;
+use crate::args::{DateArg, IdArg, MemoArg, MetaArg, WriteArgs};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::files;
@@ -38,6 +39,8 @@ pub struct LinkedArgs {
     #[command(flatten)]
     id: IdArg,
     #[command(flatten)]
+    meta: MetaArg,
+    #[command(flatten)]
     reading: FileArgs,
 }
 
@@ -62,19 +65,27 @@ pub async fn run(context: &mut Context, args: LinkedArgs) -> Result<(), Failure>
             row.memo.clone_from(&args.memo.memo);
         }
     }
-    if args.reading.dry_run {
-        rows.iter().for_each(|(row, amount)| payment_file::print_row(context.out, row, *amount, false));
-        payment_file::print_totals(context.out, &priced);
-        return Ok(());
-    }
     let leg = |(row, amount): &(Row, Money)| Leg {
         from: row.from.clone(),
         to: row.to.clone(),
         amount: *amount,
         memo: row.memo.clone(),
     };
-    let legs = rows.iter().map(leg).collect();
-    writes::send(context, args.id, DateArg { date }, Operation::Linked { legs }).await.map_err(|mut failure| {
+    let operation = Operation::Linked { legs: rows.iter().map(leg).collect() };
+    let write = WriteArgs::new(args.id, args.meta, false);
+    if args.reading.dry_run {
+        let request = submit::build(&write, DateArg { date }, operation)?;
+        rows.iter().for_each(|(row, amount)| payment_file::print_row(context.out, row, *amount, false));
+        payment_file::print_totals(context.out, &priced);
+        // The preview is about the file, so it also works where the node cannot try the request.
+        if let Ok(run) = context.node.dry_run(&request).await
+            && let WriteOutcome::Refused { code, message } = run.written.outcome
+        {
+            note(&format!("warning: this would be refused now ({code}): {}", run.culprit.describe(&message)));
+        }
+        return Ok(());
+    }
+    submit::send(context, write, DateArg { date }, operation).await.map_err(|mut failure| {
         if let Some((row, _)) = failure.culprit.leg.and_then(|leg| rows.get(leg)) {
             failure.message = format!("line {}: {}", row.line, failure.message);
         }

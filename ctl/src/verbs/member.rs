@@ -12,7 +12,7 @@ use raftbank_ledger::{MemberChange, MemberKey, MemberKeyError, NodeName, Operati
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::writes::random_id;
+use super::submit::random_id;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::{note, table};

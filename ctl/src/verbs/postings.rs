@@ -3,7 +3,7 @@
 use raftbank_client::Posting;
 use raftbank_ledger::{Asset, Outcome};
 
-use crate::output;
+use crate::{describe, output};
 
 fn row(posting: &Posting, asset: Asset) -> [String; 8] {
     let notes = [
@@ -13,6 +13,7 @@ fn row(posting: &Posting, asset: Asset) -> [String; 8] {
         posting.returned.as_ref().map(|(amount, by)| format!("{amount} given back, last by {by}")),
         (!posting.memo.is_empty()).then(|| format!("{:?}", posting.memo)),
         (!posting.by.is_empty()).then(|| format!("by {}", posting.by)),
+        (!posting.metadata.is_empty()).then(|| describe::pairs(&posting.metadata).join(" ")),
     ];
     [
         posting.date.to_string(),
@@ -25,27 +26,6 @@ fn row(posting: &Posting, asset: Asset) -> [String; 8] {
         notes.into_iter().flatten().collect::<Vec<_>>().join("  "),
     ]
 }
-
-/// The columns of postings in a spreadsheet.
-pub const COLUMNS: [&str; 17] = [
-    "date",
-    "height",
-    "id",
-    "verb",
-    "counterpart",
-    "change",
-    "balance",
-    "asset",
-    "memo",
-    "by",
-    "outcome",
-    "pending",
-    "holds",
-    "reverses",
-    "returned",
-    "reversed_by",
-    "time",
-];
 
 /// For people.
 pub fn table<'a>(asset: Asset, postings: impl IntoIterator<Item = &'a Posting>) -> String {

@@ -67,7 +67,7 @@ fn row_json(QueueRow { request, asked_at, place, waited_ms }: &QueueRow) -> Valu
 /// A line for each transfer of a linked request, else one.
 fn cells(QueueRow { request, asked_at, place, waited_ms }: &QueueRow) -> Vec<[String; 6]> {
     let (id, verb, whats) = match written(request) {
-        Some(request) => (request.id.to_string(), request.verb().to_owned(), describe::about(&request.operation)),
+        Some(request) => (request.id.to_string(), request.verb().to_owned(), describe::request(&request)),
         None => {
             let (verb, what) = read(request);
             (String::new(), verb.to_owned(), vec![what.map(|(_, value)| value).unwrap_or_default()])

@@ -1,29 +1,35 @@
 //! `reverse`: money goes back along a payment.
 
 use clap::Args;
-use raftbank_client::{money, request_id};
+use raftbank_client::bodies::{Amount, NewStep};
+use raftbank_client::{ApiError, money, request_id};
 use raftbank_ledger::Operation;
 
-use super::writes;
-use crate::args::{AssetArg, DateArg, IdArg, MemoArg};
+use super::submit;
+use crate::args::{AssetArg, DateArg, MemoArg, WriteArgs, number};
 use crate::context::Context;
 use crate::failure::Failure;
 
 /// `reverse`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
-Refunds cannot total more than the original amount. Linked transfers can only be refunded in full.
+Refunds cannot total more than the original amount. To refund part of a transaction or of a linked transfer,
+name its step.
 
 Examples:
   bankctl reverse order-17 --id refund-17             # full refund
-  bankctl refund order-17 5.00 --memo \"broken cup\"    # partial; refund is an alias of reverse")]
+  bankctl refund order-17 5.00 --memo \"broken cup\"    # partial; refund is an alias of reverse
+  bankctl refund capture-17 4.00 --step 1             # part of the second step")]
 pub struct ReverseArgs {
-    /// The id of the original payment: a transfer, credit, debit, linked request or posted hold.
+    /// The id of the original payment: a transfer, credit, debit, linked request, transaction or posted hold.
     #[arg(value_name = "ID", allow_hyphen_values = true)]
     payment: String,
     /// The amount to refund. Default: everything not yet refunded.
     #[arg(allow_hyphen_values = true)]
     amount: Option<String>,
+    /// Refund only this step of a transaction, or this leg of a linked transfer. The first is 0.
+    #[arg(long, value_name = "N", allow_hyphen_values = true, value_parser = number::<u8, 0, 127>)]
+    step: Option<u8>,
     #[command(flatten)]
     asset: AssetArg,
     #[command(flatten)]
@@ -31,13 +37,32 @@ pub struct ReverseArgs {
     #[command(flatten)]
     date: DateArg,
     #[command(flatten)]
-    id: IdArg,
+    write: WriteArgs,
 }
 
 pub async fn run(context: &mut Context, args: ReverseArgs) -> Result<(), Failure> {
     let payment = request_id(&args.payment)?;
-    let id = args.id.id.as_deref().map(request_id).transpose()?;
-    let reversal = context.node.reversal(id.as_ref(), &payment, args.amount.as_deref(), args.memo.memo).await;
+    let id = args.write.id.id.as_deref().map(request_id).transpose()?;
+    let as_step = || async {
+        let step = NewStep::Reverse {
+            request: payment.to_string(),
+            step: args.step,
+            amount: args.amount.clone().map(Amount),
+            asset: args.asset.asset.clone(),
+            memo: args.memo.memo.clone(),
+        };
+        Ok::<_, ApiError>(context.node.transaction(&[step]).await.map_err(|failed| failed.error)?.operation())
+    };
+    let reversal = match args.step {
+        Some(_) => as_step().await,
+        None => {
+            match context.node.reversal(id.as_ref(), &payment, args.amount.as_deref(), args.memo.memo.clone()).await {
+                // Its amounts are known only after execution, so the asset is checked while the step is built.
+                Ok(Operation::Transaction(_)) if args.asset.asset.is_some() => as_step().await,
+                other => other,
+            }
+        }
+    };
     if let Err(error) = &reversal
         && error.code == "not_reversible"
         && let Ok(found) = context.node.look_up(&payment).await
@@ -47,7 +72,10 @@ pub async fn run(context: &mut Context, args: ReverseArgs) -> Result<(), Failure
             format!("to pay it again, use bankctl transfer; to see the original payment: bankctl show {}", original.id);
         return Err(Failure::from(error.clone()).hint(hint));
     }
-    let operation = reversal?;
+    let operation = reversal.map_err(|error| match error.message.contains(" leg") {
+        true => Failure::from(error).hint(format!("bankctl show {payment} lists its steps; select one with --step N")),
+        false => error.into(),
+    })?;
     money::check_assets(args.asset.asset.as_deref(), &operation, None)?;
-    writes::submit(context, args.id, args.date, operation, args.amount.is_none()).await
+    submit::submit(context, args.write, args.date, operation, args.amount.is_none()).await
 }

@@ -2,8 +2,8 @@
 
 use clap::Args;
 use raftbank_client::bodies::RequestBody;
-use raftbank_client::{Hold, Returned, Shown, request_id, when};
-use raftbank_ledger::{Pending, PendingStatus};
+use raftbank_client::{Culprit, Hold, RefundablePart, Returned, Shown, request_id, when};
+use raftbank_ledger::{Operation, Pending, PendingStatus};
 
 use crate::context::Context;
 use crate::describe;
@@ -28,7 +28,7 @@ pub async fn run(context: &mut Context, args: ShowArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-fn text_of(Shown { found, hold, returned }: &Shown) -> String {
+fn text_of(Shown { found, hold, returned, refundable }: &Shown) -> String {
     let header = &found.block.header;
     let request = &found.entry.request;
     let verb = request.verb();
@@ -37,7 +37,7 @@ fn text_of(Shown { found, hold, returned }: &Shown) -> String {
     let mut lines = vec![
         format!("id       {}", request.id),
         format!("request  {verb}  {about}"),
-        format!("outcome  {}", found.entry.outcome.code()),
+        format!("outcome  {}", Culprit::of_transaction(&found.entry).describe(found.entry.outcome.code())),
         format!("place    block {}, request {}", header.height, found.index),
         format!("time     {}", when::local(header.time_ms)),
     ];
@@ -47,9 +47,16 @@ fn text_of(Shown { found, hold, returned }: &Shown) -> String {
     if let Some(by) = &request.by {
         lines.push(format!("by       {by}"));
     }
+    lines.extend(describe::pairs(&request.metadata).iter().map(|pair| format!("meta     {pair}")));
     if let Some(Returned { amount, parts, .. }) = returned {
         lines.push(format!("returned {amount}"));
         lines.extend(parts.iter().map(|(id, amount)| format!("         {amount} by {id}")));
+        // A linked transfer that went back as a whole needs no details.
+        if amount != "all" && matches!(request.operation, Operation::Linked { .. } | Operation::Transaction(_)) {
+            lines.extend(refundable.iter().map(|RefundablePart { step, from, to, amount, refunded, .. }| {
+                format!("step {step:<3} {from} -> {to}  {} of {amount} refunded", amount.asset.show((*refunded).into()))
+            }));
+        }
     }
     if let Some(hold) = hold {
         let Hold { id, pending: Pending { from, to, amount, .. }, memo, .. } = hold;

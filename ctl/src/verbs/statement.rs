@@ -1,17 +1,17 @@
 //! `statement`: what an account had, what came and went, and what is left.
 
 use clap::Args;
-use raftbank_api::When;
 use raftbank_client::bodies::StatementBody;
+use raftbank_client::journal::statement_csv;
 use raftbank_client::{Report, Span, account};
-use raftbank_ledger::{Balance, Day};
-use serde_json::{Value, json};
+use raftbank_ledger::Balance;
 
 use super::postings;
 use crate::args::{Format, SpanArg};
 use crate::context::Context;
+use crate::csv;
 use crate::failure::Failure;
-use crate::output::{progress, to_object};
+use crate::output::progress;
 
 /// `statement`.
 #[derive(Clone, Debug, Args)]
@@ -35,26 +35,12 @@ pub async fn run(context: &mut Context, args: StatementArgs) -> Result<(), Failu
     let account = account(&args.account)?;
     let context = context.caught_up(span.to).await?;
     let report = context.node.report(account, span, progress("blocks")).await?;
-    let mut object = to_object(StatementBody::from(&report));
     if context.out.format == Format::Csv {
-        object["postings"] = with_ends(&object, span).into();
+        csv::emit(&statement_csv(&report, span, csv::audience()));
+    } else {
+        context.out.result(StatementBody::from(&report), || text_of(&report, span));
     }
-    context.out.rows(&postings::COLUMNS, object, || text_of(&report, span));
     Ok(())
-}
-
-/// In a spreadsheet, opening and closing balance are rows.
-fn with_ends(object: &Value, span: Span) -> Vec<Value> {
-    let end = |verb: &str, when: Option<When>| {
-        let date = match when {
-            Some(When::Day(number)) => Day::of_number(number).map(|day| day.to_string()),
-            _ => None,
-        };
-        json!({ "verb": verb, "date": date, "balance": object[verb], "asset": object["asset"] })
-    };
-    let (from, to) = span.bounds();
-    let postings = object["postings"].as_array().cloned().unwrap_or_default();
-    [vec![end("opening", from)], postings, vec![end("closing", to)]].concat()
 }
 
 fn text_of(report: &Report, span: Span) -> String {

@@ -3,11 +3,12 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use raftbank_client::bodies::NewMetadata;
 use raftbank_client::{account, money};
 use raftbank_ledger::{Operation, TIMEOUT_MS_MAX};
 
-use super::{batch, writes};
-use crate::args::{AssetArg, DateArg, IdArg, MemoArg};
+use super::{batch, submit};
+use crate::args::{AssetArg, DateArg, IdArg, MemoArg, MetaArg, WriteArgs};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::payment_file::FileArgs;
@@ -18,6 +19,7 @@ use crate::payment_file::FileArgs;
 Examples:
   bankctl transfer alice bob 40 --memo rent
   bankctl transfer alice bob 40 --id inv-17     # idempotent: safe to retry
+  bankctl transfer alice bob 40 --meta order=17 --dry-run   # show the outcome, record nothing
   bankctl transfer alice bob 12.50 --date 2026-11-30        # with a value date
   bankctl transfer alice bob 40 --pending 24h --id hold-7   # a hold, to post or void later
   bankctl transfer --batch payments.csv         # rows: from,to,amount,id,memo
@@ -48,6 +50,8 @@ pub struct TransferArgs {
     four_eyes: bool,
     #[command(flatten)]
     id: IdArg,
+    #[command(flatten)]
+    meta: MetaArg,
     /// A CSV file of `from,to,amount[,id[,memo[,date]]]` (`-`: standard input); at most 1,000,000 rows. A header may
     /// name the columns, in any order.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["from", "to", "amount", "id", "memo", "date", "asset"])]
@@ -69,10 +73,12 @@ impl TransferArgs {
 
 pub async fn run(context: &mut Context, args: TransferArgs) -> Result<(), Failure> {
     if let Some(file) = args.batch {
-        return batch::run(context, &file, &args.reading, args.id_prefix.as_deref()).await;
+        let metadata = NewMetadata(args.meta.meta).check()?;
+        return batch::run(context, &file, &args.reading, args.id_prefix.as_deref(), &metadata).await;
     }
-    if args.reading != FileArgs::default() {
-        let message = "--dry-run and the other payment file options require --batch FILE (nothing was executed)";
+    let dry_run = args.reading.dry_run;
+    if args.reading != (FileArgs { dry_run, ..FileArgs::default() }) {
+        let message = "the payment file options require --batch FILE (nothing was executed)";
         return Err(Failure::usage("usage", message));
     }
     if args.pending.is_some() && args.date.date.is_some() {
@@ -89,7 +95,7 @@ pub async fn run(context: &mut Context, args: TransferArgs) -> Result<(), Failur
         Some(timeout_ms) => Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes: args.four_eyes },
         None => Operation::Transfer { from, to, amount, memo },
     };
-    writes::send(context, args.id, args.date, operation).await
+    submit::send(context, WriteArgs::new(args.id, args.meta, dry_run), args.date, operation).await
 }
 
 /// Reads how long a pending transfer holds its money.

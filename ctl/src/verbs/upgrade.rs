@@ -4,7 +4,7 @@ use clap::{Args, Subcommand};
 use raftbank_api::{MemberPart, MemberVersion, RelayVersion, UpgradeReply};
 use serde_json::{Value, json};
 
-use super::writes::random_id;
+use super::submit::random_id;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::table;

@@ -36,8 +36,8 @@ pub struct VerifyReceiptArgs {
     request: Option<PathBuf>,
 }
 
-/// Longest file with a request: a value of 64 KiB in base64, and more than enough around it.
-const REQUEST_BYTES_MAX: usize = 256 << 10;
+/// Longest file with a request: a transaction of 192 KiB, each byte of which may take six in JSON.
+const REQUEST_BYTES_MAX: usize = 2 << 20;
 
 pub fn run(context: &Context, args: VerifyReceiptArgs) -> Result<(), Failure> {
     let keys_file = keys_needed(args.keys.as_deref())?;

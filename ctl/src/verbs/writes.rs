@@ -1,24 +1,17 @@
-//! The writes that say everything on the command line: open, credit, debit, put, post, void. And what every write does:
-//! it is sent under an id, and its outcome is printed.
+//! The writes that say everything on the command line: open, overdraft, close, credit, debit, put, post and void.
 
 use std::io::Read;
 use std::path::Path;
 
 use clap::Args;
-use raftbank_api::{ApiError, FailKind, WriteOutcome, Written};
-use raftbank_client::bodies::WrittenBody;
-use raftbank_client::{AccountAfter, Decided, account, money, request, request_id};
-use raftbank_ledger::{Account, Money, Operation, RequestId, VALUE_BYTES_MAX};
+use raftbank_client::{account, money, request_id};
+use raftbank_ledger::{Account, Money, Operation, VALUE_BYTES_MAX};
 
-use super::accounts::terms;
-use crate::args::{AssetArg, DateArg, Format, IdArg, MemoArg};
+use super::submit::send;
+use crate::args::{AssetArg, DateArg, DryRunArg, IdArg, MemoArg, MetaArg, WriteArgs};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::files;
-use crate::output::{self, lines, shown};
-
-/// Most accounts of a linked transfer whose balances a person is told.
-const BALANCES_SHOWN: usize = 10;
 
 /// `open`.
 #[derive(Clone, Debug, Args)]
@@ -39,14 +32,14 @@ pub struct OpenArgs {
     #[arg(long, value_name = "AMOUNT", allow_hyphen_values = true)]
     overdraft: Option<String>,
     #[command(flatten)]
-    id: IdArg,
+    write: WriteArgs,
 }
 
 pub async fn open(context: &mut Context, args: OpenArgs) -> Result<(), Failure> {
     let account = account(&args.account)?;
     let asset = context.node.asset_to_open(&account, args.asset.as_deref()).await?;
     let overdraft = money::overdraft(args.overdraft.as_deref().unwrap_or("0"), asset)?;
-    send(context, args.id, DateArg::default(), Operation::Open { account, asset, overdraft }).await
+    send(context, args.write, DateArg::default(), Operation::Open { account, asset, overdraft }).await
 }
 
 /// `overdraft`.
@@ -65,14 +58,14 @@ pub struct OverdraftArgs {
     #[arg(allow_hyphen_values = true)]
     amount: String,
     #[command(flatten)]
-    id: IdArg,
+    write: WriteArgs,
 }
 
 pub async fn overdraft(context: &mut Context, args: OverdraftArgs) -> Result<(), Failure> {
     let account = account(&args.account)?;
     let asset = context.node.asset_of(&account, None).await?;
     let overdraft = money::overdraft(&args.amount, asset)?;
-    send(context, args.id, DateArg::default(), Operation::Overdraft { account, asset, overdraft }).await
+    send(context, args.write, DateArg::default(), Operation::Overdraft { account, asset, overdraft }).await
 }
 
 /// `close`.
@@ -87,12 +80,12 @@ pub struct CloseArgs {
     #[arg(allow_hyphen_values = true)]
     account: String,
     #[command(flatten)]
-    id: IdArg,
+    write: WriteArgs,
 }
 
 pub async fn close(context: &mut Context, args: CloseArgs) -> Result<(), Failure> {
     let operation = Operation::Close { account: account(&args.account)? };
-    send(context, args.id, DateArg::default(), operation).await
+    send(context, args.write, DateArg::default(), operation).await
 }
 
 /// `credit` and `debit`.
@@ -111,19 +104,19 @@ pub struct CashArgs {
     #[command(flatten)]
     date: DateArg,
     #[command(flatten)]
-    id: IdArg,
+    write: WriteArgs,
 }
 
 pub async fn credit(context: &mut Context, args: CashArgs) -> Result<(), Failure> {
     let (account, amount) = cash(context, &args, "to withdraw, use: debit").await?;
     let memo = args.memo.memo;
-    send(context, args.id, args.date, Operation::Credit { account, amount, memo }).await
+    send(context, args.write, args.date, Operation::Credit { account, amount, memo }).await
 }
 
 pub async fn debit(context: &mut Context, args: CashArgs) -> Result<(), Failure> {
     let (account, amount) = cash(context, &args, "to deposit, use: credit").await?;
     let memo = args.memo.memo;
-    send(context, args.id, args.date, Operation::Debit { account, amount, memo }).await
+    send(context, args.write, args.date, Operation::Debit { account, amount, memo }).await
 }
 
 /// Reads account and amount. Whoever gives a negative amount means the opposite verb.
@@ -150,6 +143,8 @@ pub struct PutArgs {
     value: String,
     #[command(flatten)]
     id: IdArg,
+    #[command(flatten)]
+    dry_run: DryRunArg,
 }
 
 pub async fn put(context: &mut Context, args: PutArgs) -> Result<(), Failure> {
@@ -161,7 +156,8 @@ pub async fn put(context: &mut Context, args: PutArgs) -> Result<(), Failure> {
         let read = input.take(VALUE_BYTES_MAX as u64 + 1).read_to_end(&mut value);
         read.map_err(|error| Failure::internal(format!("cannot read standard input: {error}")))?;
     }
-    send(context, args.id, DateArg::default(), Operation::Put { key: args.key.into_bytes(), value }).await
+    let write = WriteArgs { id: args.id, meta: MetaArg::default(), dry_run: args.dry_run };
+    send(context, write, DateArg::default(), Operation::Put { key: args.key.into_bytes(), value }).await
 }
 
 /// `post`.
@@ -181,7 +177,7 @@ pub struct PostArgs {
     #[command(flatten)]
     date: DateArg,
     #[command(flatten)]
-    id: IdArg,
+    write: WriteArgs,
 }
 
 pub async fn post(context: &mut Context, args: PostArgs) -> Result<(), Failure> {
@@ -193,7 +189,7 @@ pub async fn post(context: &mut Context, args: PostArgs) -> Result<(), Failure> 
     if let Some(stated) = &args.asset.asset {
         money::check_asset(Some(stated), context.node.asset_held(&pending).await?)?;
     }
-    send(context, args.id, args.date, Operation::Post { pending, amount, memo: args.memo.memo }).await
+    send(context, args.write, args.date, Operation::Post { pending, amount, memo: args.memo.memo }).await
 }
 
 /// `void`.
@@ -204,162 +200,10 @@ pub struct VoidArgs {
     #[arg(value_name = "PENDING-ID", allow_hyphen_values = true)]
     pending: String,
     #[command(flatten)]
-    id: IdArg,
+    write: WriteArgs,
 }
 
 pub async fn void(context: &mut Context, args: VoidArgs) -> Result<(), Failure> {
     let operation = Operation::Void { pending: request_id(&args.pending)? };
-    send(context, args.id, DateArg::default(), operation).await
-}
-
-/// Sends a write and prints what became of it.
-pub async fn send(context: &mut Context, id: IdArg, date: DateArg, operation: Operation) -> Result<(), Failure> {
-    submit(context, id, date, operation, false).await
-}
-
-/// As [`send`]. `is_remainder`: the operation is a refund for which the user gave no amount.
-pub async fn submit(
-    context: &mut Context,
-    id: IdArg,
-    date: DateArg,
-    operation: Operation,
-    is_remainder: bool,
-) -> Result<(), Failure> {
-    let given = id.id.as_deref().map(request_id).transpose()?;
-    let random = given.is_none();
-    let request = request(given.unwrap_or_else(random_id), date.date, operation)?;
-    let id = request.id.as_str().to_owned();
-    if random {
-        output::new_id(&id);
-    }
-    let node = &context.node;
-    let asked = context.answer(async {
-        if is_remainder { node.submit_remainder(&request).await } else { node.write_with_balances(&request).await }
-    });
-    let mut reply = asked.await.map_err(|error| failed(&id, error));
-    if let Err(failure) = &mut reply
-        && failure.kind == FailKind::NotExecuted
-        && !random
-    {
-        let next = "if an earlier attempt with this id exited with code 5, retry until the exit code is 0 or 3";
-        failure.next.push(next.to_owned());
-    }
-    let (reply, balances) = reply?;
-    let (body, text) = match written(&id, reply.clone(), &balances) {
-        Ok(done) => done,
-        Err(failure) => return Err(explained(context, &request.operation, &reply, failure).await),
-    };
-    context.out.result(body, || [vec![text], balances_text(balances)].concat().join("\n"));
-    Ok(())
-}
-
-/// A refusal with the leg and the account that it is about. People also hear how much money there is.
-async fn explained(context: &Context, operation: &Operation, written: &Written, failure: Failure) -> Failure {
-    let node = &context.node;
-    let hold = match operation {
-        Operation::Post { pending, .. } => {
-            node.held_by_id(vec![pending.to_string()]).await.ok().and_then(|mut held| held.rows.pop())
-        }
-        _ => None,
-    };
-    let culprit = node.culprit(Decided { operation, hold: hold.as_ref().map(|(_, hold)| hold), written }).await;
-    let detail = match context.out.format {
-        Format::Table if culprit.leg.is_none() => node.refusal_detail(operation, &failure.code).await,
-        _ => None,
-    };
-    let message =
-        detail.map_or_else(|| culprit.describe(&failure.message), |detail| format!("{}: {detail}", failure.message));
-    Failure { message, culprit, ..failure }
-}
-
-/// What the accounts have now, a line each. `world` is nobody's account.
-fn balances_text(mut balances: Vec<AccountAfter>) -> Vec<String> {
-    balances.retain(|after| !after.name.is_world());
-    let more = balances.len() - shown(balances.len(), BALANCES_SHOWN);
-    balances.truncate(BALANCES_SHOWN + usize::from(more == 0));
-    let row = |after: AccountAfter| {
-        let AccountAfter { name, state, held } = &after;
-        let show = |units| state.asset.show(units);
-        let notes = [
-            (*held > 0).then(|| format!("held {}, available {}", show(*held), show(after.available()))),
-            Some(terms(state)).filter(|text| !text.is_empty()),
-        ];
-        let notes = notes.into_iter().flatten().collect::<Vec<_>>().join("  ");
-        [name.to_string(), show(state.balance), state.asset.to_string(), notes]
-    };
-    let mut lines: Vec<String> = lines(["", ">", "", ""], balances.into_iter().map(row));
-    if more > 0 {
-        lines.push(format!("and {more} more: bankctl accounts"));
-    }
-    lines
-}
-
-/// An id that nobody else makes: 128 random bits.
-pub fn random_id() -> RequestId {
-    let id = format!("{:032x}", rand::random::<u128>());
-    RequestId::parse(&id).expect("hexadecimal digits are allowed in an id")
-}
-
-/// A write without an outcome.
-pub fn failed(id: &str, error: ApiError) -> Failure {
-    let mut failure = Failure { id: Some(id.to_owned()), ..error.into() };
-    if failure.kind == FailKind::Unknown {
-        failure.next = vec![format!("retry with the same id, which executes at most once: --id {id}")];
-    }
-    failure
-}
-
-/// The answer to a write, as JSON and as text; a refusal is a failure.
-pub fn written(id: &str, written: Written, balances: &[AccountAfter]) -> Result<(WrittenBody, String), Failure> {
-    let body = WrittenBody::new(id, &written, balances);
-    let Written { outcome, height, index, duplicate } = written;
-    let (code, message) = match outcome {
-        WriteOutcome::Committed => {
-            let again = if duplicate { " (it was there before)" } else { "" };
-            let text = format!("committed at height {height}, index {index}{again}");
-            return Ok((body, text));
-        }
-        WriteOutcome::Refused { code, message } => (code, message),
-    };
-    let hint = match code.as_str() {
-        "unknown_account" => Some("bankctl open NAME opens an account; bankctl accounts lists them"),
-        "unknown_pending" => Some("bankctl pending lists the open holds"),
-        "already_posted" | "already_voided" | "pending_expired" | "exceeds_pending" => {
-            Some("bankctl show ID shows the hold; bankctl pending lists the open holds")
-        }
-        "exceeds_original" => Some("bankctl show ID shows how much has already been refunded"),
-        "same_author" => Some("a different user must post it: bankctl post ID"),
-        "account_closed" => Some("bankctl open NAME reopens a closed account"),
-        "not_empty" => Some("bankctl balance NAME shows the remaining balance and the amount on hold"),
-        "asset_mismatch" => Some("to exchange one asset for another, see bankctl linked --help"),
-        _ => None,
-    };
-    let failure = Failure::new(FailKind::Refused, &code, message);
-    // The answer to this id never changes.
-    let again =
-        if duplicate { "this id was already refused; use a new id to try again" } else { "use a new id to try again" };
-    let next = hint.into_iter().chain([again]).map(str::to_owned).collect();
-    Err(Failure { id: Some(id.to_owned()), recorded: Some((height, index, duplicate)), next, ..failure })
-}
-
-#[cfg(test)]
-mod tests {
-    use raftbank_ledger::{Account, AccountState, Asset, Balance};
-
-    use super::{AccountAfter, balances_text};
-
-    fn after(account: &str, balance: Balance, held: Balance) -> AccountAfter {
-        let state = AccountState::new(Asset::NONE, 0).with_balance(balance);
-        AccountAfter { name: Account::parse(account).expect("a name"), state, held }
-    }
-
-    #[test]
-    fn balances_stand_in_columns_without_the_world() {
-        let text = balances_text(vec![after("alice", 1_060, 30), after("bob", 40, 0), after("world", -1_100, 0)]);
-        assert_eq!(text, ["alice  1060    held 30, available 1030", "bob      40"]);
-        assert!(balances_text(Vec::new()).is_empty());
-        let many = |count| balances_text((0..count).map(|at| after(&format!("a{at}"), 0, 0)).collect());
-        assert_eq!((many(11).len(), many(256).len()), (11, 11));
-        assert_eq!(many(256)[10], "and 246 more: bankctl accounts");
-    }
+    send(context, args.write, DateArg::default(), operation).await
 }

@@ -30,6 +30,7 @@ pub mod bodies;
 mod client;
 mod controls;
 mod dry_run;
+pub mod journal;
 mod listing;
 pub mod money;
 mod node;
@@ -53,8 +54,10 @@ pub use accounts::{AccountAfter, AccountNow, AccountProven, Accounts, Held, Move
 pub use balances::TrialBalance;
 pub use client::{Client, Stream};
 pub use dry_run::DryRun;
+pub use journal::JournalFormat;
 pub use listing::AccountPage;
 pub use node::{Blocks, Events};
+pub use payments::payments_of;
 pub use pin::OTHER_CLUSTER;
 pub use proving::{keys_of, signer, voter_keys};
 pub use raftbank_api as api;

@@ -10,11 +10,11 @@ use std::path::Path;
 
 use raftbank_api::Many;
 use raftbank_client::request;
-use raftbank_ledger::{Money, Operation, Request};
+use raftbank_ledger::{Metadata, Money, Operation, Request};
 
 use self::tally::Tally;
 use super::faults::{self, Fault};
-use super::writes;
+use super::submit;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::files;
@@ -33,14 +33,22 @@ const ROWS_EACH: usize = 1_000;
 const WINDOW: usize = 16;
 
 /// Reads, checks, sends, prints. If any outcome is unknown that is the exit code, else the worst of the others.
-pub async fn run(context: &mut Context, path: &Path, args: &FileArgs, prefix: Option<&str>) -> Result<(), Failure> {
+pub async fn run(
+    context: &mut Context,
+    path: &Path,
+    args: &FileArgs,
+    prefix: Option<&str>,
+    metadata: &Metadata,
+) -> Result<(), Failure> {
     let file = PaymentFile::read(files::open(path)?, &SCHEMA, args, prefix)?;
     file.warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
     // Nobody there is said once, not for each row.
     context.node.connect().await?;
     let mut priced = Priced::new(file, &context.node).await?;
     let recorded = match prefix {
-        Some(prefix) if priced.transfers > 0 => rerun::recorded_lines(&context.node, &mut priced, prefix).await?,
+        Some(prefix) if priced.transfers > 0 => {
+            rerun::recorded_lines(&context.node, &mut priced, prefix, metadata).await?
+        }
         _ => Vec::new(),
     };
     if args.dry_run {
@@ -55,18 +63,19 @@ pub async fn run(context: &mut Context, path: &Path, args: &FileArgs, prefix: Op
     if !context.out.is_json() && !recorded.is_empty() {
         note(&format!("{} of them were recorded by an earlier run and will not be executed again", recorded.len()));
     }
-    if args.dry_run { Ok(()) } else { send(context, &mut priced).await }
+    if args.dry_run { Ok(()) } else { send(context, &mut priced, metadata).await }
 }
 
-async fn send(context: &Context, priced: &mut Priced) -> Result<(), Failure> {
+async fn send(context: &Context, priced: &mut Priced, metadata: &Metadata) -> Result<(), Failure> {
     let bar = progress_bar("transfers");
     bar.set_length(u64::try_from(priced.file.row_count()).unwrap_or(0));
     let mut tally = Tally::default();
     let mut flying = VecDeque::new();
     // If the copy of the file fails now, the frames in flight are still reported.
     let mut unread = None;
-    let ready =
-        |row: Result<(Row, Money), Failure>| row.and_then(|(row, amount)| Ok((row.line, transfer(row, amount)?)));
+    let ready = |row: Result<(Row, Money), Failure>| {
+        row.and_then(|(row, amount)| Ok((row.line, transfer(row, amount, metadata)?)))
+    };
     let mut rows =
         priced.rows()?.map(ready).map_while(|row| row.map_err(|why| unread = Some(why)).ok()).fuse().peekable();
     loop {
@@ -84,8 +93,8 @@ async fn send(context: &Context, priced: &mut Priced) -> Result<(), Failure> {
         let count = sent.len();
         bar.suspend(|| {
             for ((number, id), result) in sent.iter().zip(results) {
-                let result = result.map_err(|error| writes::failed(id, error));
-                tally.row(context, *number, id, result.and_then(|written| writes::written(id, written, &[])));
+                let result = result.map_err(|error| submit::failed(id, error));
+                tally.row(context, *number, id, result.and_then(|written| submit::written(id, written, &[])));
             }
         });
         bar.inc(u64::try_from(count).unwrap_or(0));
@@ -107,9 +116,9 @@ async fn send(context: &Context, priced: &mut Priced) -> Result<(), Failure> {
 }
 
 /// The request of a row.
-fn transfer(Row { id, from, to, memo, date, .. }: Row, amount: Money) -> Result<Request, Failure> {
+fn transfer(Row { id, from, to, memo, date, .. }: Row, amount: Money, metadata: &Metadata) -> Result<Request, Failure> {
     let id = id.expect("the schema has ids");
-    Ok(request(id, date, Operation::Transfer { from, to, amount, memo })?)
+    Ok(Request { metadata: metadata.clone(), ..request(id, date, Operation::Transfer { from, to, amount, memo })? })
 }
 
 /// Lines and ids of the rows in one frame.

@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 
 use raftbank_api::FailKind;
 use raftbank_client::NodeClient;
-use raftbank_ledger::{Entry, Operation, Outcome, Request, RequestId};
+use raftbank_ledger::{Entry, Metadata, Operation, Outcome, Request, RequestId};
 use tokio::task::JoinSet;
 
 use super::transfer;
@@ -41,8 +41,13 @@ struct Claims<'a> {
 }
 
 /// The lines that the ledger already has, in order. Fails if it has an id of the prefix that the file contradicts.
-pub async fn recorded_lines(node: &NodeClient, priced: &mut Priced, prefix: &str) -> Result<Vec<u64>, Failure> {
-    let claims = Claims::of(priced, prefix)?;
+pub async fn recorded_lines(
+    node: &NodeClient,
+    priced: &mut Priced,
+    prefix: &str,
+    metadata: &Metadata,
+) -> Result<Vec<u64>, Failure> {
+    let claims = Claims::of(priced, prefix, metadata)?;
     for _ in 0..TRIES_MAX {
         // A lookup is answered from one node's state: only a node that has caught up can say that an id is unused.
         let socket = node.socket().await;
@@ -57,12 +62,12 @@ pub async fn recorded_lines(node: &NodeClient, priced: &mut Priced, prefix: &str
 }
 
 impl<'a> Claims<'a> {
-    fn of(priced: &mut Priced, prefix: &'a str) -> Result<Self, Failure> {
+    fn of(priced: &mut Priced, prefix: &'a str, metadata: &Metadata) -> Result<Self, Failure> {
         let (mut all, mut has_own_ids) = (Vec::with_capacity(priced.file.row_count()), false);
         for row in priced.rows()? {
             let (row, amount) = row?;
             has_own_ids |= row.has_own_id;
-            let (line, request) = (row.line, transfer(row, amount)?);
+            let (line, request) = (row.line, transfer(row, amount, metadata)?);
             // An id cell may spell out PREFIX:LINE, which lets a recorded row move.
             let digits = request.id.as_str().strip_prefix(prefix).and_then(|rest| rest.strip_prefix(':'));
             if let Some(number) =

@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
-use raftbank_client::Payment;
-use raftbank_client::text::visible;
 use raftbank_ledger::{Account, Asset, Balance};
+
+use super::tag_name;
+use crate::Payment;
+use crate::text::visible;
 
 /// The payments as a journal. Of linked transfers each is a transaction with a memo of its own; the code is the id of all.
 pub fn journal(payments: &[Payment]) -> String {
@@ -23,7 +25,7 @@ pub fn journal(payments: &[Payment]) -> String {
         let kind = if account.is_world() { "E" } else { "A" };
         _ = writeln!(text, "account {account}  ; type: {kind}");
     }
-    for Payment { date, id, by, held_by, reverses, parts, .. } in payments {
+    for Payment { date, id, by, held_by, reverses, metadata, parts, .. } in payments {
         for part in parts {
             _ = writeln!(text, "\n{}", format!("{date} ({id}) {}", plain(&part.memo)).trim_end());
             if !by.is_empty() {
@@ -34,6 +36,11 @@ pub fn journal(payments: &[Payment]) -> String {
             }
             if let Some(id) = reverses {
                 _ = writeln!(text, "    ; reverses: {id}");
+            }
+            for (key, value) in metadata.iter() {
+                // A comma would end the value, and what follows could pose as another tag.
+                let tag = format!("    ; {}: {}", tag_name(key), visible(value).replace(',', ";"));
+                _ = writeln!(text, "{}", tag.trim_end());
             }
             let (amount, asset) = (Balance::from(part.amount), part.amount.asset);
             for (account, change) in [(&part.from, -amount), (&part.to, amount)] {

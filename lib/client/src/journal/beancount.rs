@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use raftbank_client::Payment;
-use raftbank_client::text::visible;
 use raftbank_ledger::{Account, Asset, Balance, Day};
+
+use super::tag_name;
+use crate::Payment;
+use crate::text::visible;
 
 /// Beancount has no amounts without a currency.
 const WHOLE_UNITS: &str = "UNITS";
@@ -25,7 +27,7 @@ pub fn ledger(payments: &[Payment]) -> String {
     for (account, (day, asset)) in opened {
         _ = writeln!(text, "{day} open {} {}\n  account: {}", name(account), code(asset), quoted(account.as_str()));
     }
-    for Payment { date, id, by, held_by, reverses, parts, .. } in payments {
+    for Payment { date, id, by, held_by, reverses, metadata, parts, .. } in payments {
         for part in parts {
             _ = write!(text, "\n{date} * {}\n  id: {}\n", quoted(&part.memo), quoted(id.as_str()));
             if !by.is_empty() {
@@ -36,6 +38,9 @@ pub fn ledger(payments: &[Payment]) -> String {
             }
             if let Some(id) = reverses {
                 _ = writeln!(text, "  reverses: {}", quoted(id.as_str()));
+            }
+            for (key, value) in metadata.iter() {
+                _ = writeln!(text, "  {}: {}", tag_name(key), quoted(value));
             }
             let (amount, asset) = (Balance::from(part.amount), part.amount.asset);
             for (account, change) in [(&part.from, -amount), (&part.to, amount)] {

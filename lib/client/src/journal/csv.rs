@@ -1,0 +1,138 @@
+//! Payments and statements as CSV. Each row is made from the JSON body of the same thing.
+
+use std::collections::BTreeMap;
+
+use raftbank_api::When;
+use raftbank_ledger::Day;
+use serde::Serialize;
+use serde_json::{Map, Value, json};
+
+use crate::bodies::{PaymentBody, StatementBody};
+use crate::text::{cell, text_cell, visible_json, write_row};
+use crate::{Payment, Report, Span, when};
+
+/// The columns of payments in a spreadsheet.
+pub const PAYMENT_COLUMNS: [&str; 13] =
+    ["date", "height", "id", "verb", "from", "to", "amount", "asset", "memo", "by", "reverses", "pending", "held_by"];
+
+/// The columns of postings in a spreadsheet.
+pub const POSTING_COLUMNS: [&str; 17] = [
+    "date",
+    "height",
+    "id",
+    "verb",
+    "counterpart",
+    "change",
+    "balance",
+    "asset",
+    "memo",
+    "by",
+    "outcome",
+    "pending",
+    "holds",
+    "reverses",
+    "returned",
+    "reversed_by",
+    "time",
+];
+
+/// Columns with names, ids and memos: text, even if it looks like a number.
+const TEXTS: [&str; 13] = [
+    "id",
+    "account",
+    "from",
+    "to",
+    "counterpart",
+    "memo",
+    "by",
+    "held_by",
+    "not_by",
+    "pending",
+    "reverses",
+    "reversed_by",
+    "key",
+];
+/// Times before this one are lengths of time: it is in the year 2001.
+const MOMENT_MS: u64 = 1_000_000_000_000;
+
+/// The cells of a row, by their columns.
+pub type Cells = BTreeMap<String, String>;
+
+/// Who will read a CSV file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Audience {
+    /// A program, which gets ids and names as they are.
+    Program,
+    /// A spreadsheet, from which ids such as `0017` must be protected. The caller adds [`BOM`](crate::text::BOM).
+    Spreadsheet,
+}
+
+/// One row for each movement of these payments.
+pub fn payments_csv(payments: &[Payment], audience: Audience) -> String {
+    let bodies = payments.iter().flat_map(|payment| payment.parts.iter().map(|part| PaymentBody::new(payment, part)));
+    table(&PAYMENT_COLUMNS, &bodies.map(|body| cells_of(body, audience)).collect::<Vec<_>>())
+}
+
+/// A statement over `span`, whose first and last rows are the opening and the closing balance.
+pub fn statement_csv(report: &Report, span: Span, audience: Audience) -> String {
+    let body = StatementBody::from(report);
+    let end = |verb: &str, when: Option<When>, balance: &str| {
+        let date = match when {
+            Some(When::Day(number)) => Day::of_number(number).map(|day| day.to_string()),
+            _ => None,
+        };
+        cells_of(json!({ "verb": verb, "date": date, "balance": balance, "asset": body.asset }), audience)
+    };
+    let (from, to) = span.bounds();
+    let mut rows = vec![end("opening", from, &body.opening)];
+    rows.extend(body.postings.iter().map(|posting| cells_of(posting, audience)));
+    rows.push(end("closing", to, &body.closing));
+    table(&POSTING_COLUMNS, &rows)
+}
+
+/// A header and the rows. A last column `metadata`, in JSON, is added only if a row has any, so that the importers of a
+/// ledger without metadata see no change.
+pub fn table(columns: &[&str], rows: &[Cells]) -> String {
+    let mut columns = columns.to_vec();
+    columns.extend(rows.iter().any(|row| row.contains_key("metadata")).then_some("metadata"));
+    let mut text = String::new();
+    write_row(&mut text, &columns);
+    write_rows(&mut text, &columns, rows);
+    text
+}
+
+/// Appends rows without a header.
+pub fn write_rows(text: &mut String, columns: &[impl AsRef<str>], rows: &[Cells]) {
+    for row in rows {
+        let cells: Vec<&str> = columns.iter().map(|name| row.get(name.as_ref()).map_or("", String::as_str)).collect();
+        write_row(text, &cells);
+    }
+}
+
+fn cells_of(body: impl Serialize, audience: Audience) -> Cells {
+    match serde_json::to_value(body) {
+        Ok(Value::Object(fields)) => cells(&fields, audience),
+        _ => unreachable!("a body is a JSON object"),
+    }
+}
+
+/// The cells of a JSON object, escaped so that no spreadsheet executes them.
+pub fn cells(row: &Map<String, Value>, audience: Audience) -> Cells {
+    let column = |(name, value): (&String, &Value)| match (name.strip_suffix("_ms"), value) {
+        _ if name == "schema" => None,
+        (Some(name), Value::Number(ms)) if ms.as_u64().is_some_and(|ms| ms >= MOMENT_MS) => {
+            Some((name.to_owned(), when::local(ms.as_u64()?)))
+        }
+        (_, Value::String(text)) if audience == Audience::Spreadsheet && TEXTS.contains(&name.as_str()) => {
+            Some((name.clone(), text_cell(text)))
+        }
+        (_, Value::String(text)) => Some((name.clone(), cell(text))),
+        (_, Value::Null) => Some((name.clone(), String::new())),
+        // Metadata. An apostrophe after a semicolon would alter it, so JSON's own escape hides the semicolon.
+        (_, Value::Object(_)) if name == "metadata" => {
+            Some((name.clone(), visible_json(&value.to_string()).replace(';', "\\u003b")))
+        }
+        (_, other) => Some((name.clone(), cell(&other.to_string()))),
+    };
+    row.iter().filter_map(column).collect()
+}
