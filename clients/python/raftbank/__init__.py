@@ -1,9 +1,28 @@
 """Client for the raftbank HTTP API, with idempotent retries. Start with `Bank`."""
-from .answers import Account, Balance, Committed, Event, Hold, Movement, Posting, Request, Statement, Status
-from .bank import Amount, Bank, Transfer
+from .answers import (
+    Account,
+    Balance,
+    Committed,
+    Effect,
+    Event,
+    Hold,
+    Match,
+    Movement,
+    Page,
+    Posting,
+    RecordedStep,
+    Refundable,
+    Request,
+    Statement,
+    Status,
+    TrialBalance,
+)
+from .bank import Bank
 from .errors import BankError, IdReused, NotExecuted, Refused, Unknown, WrongUsage
+from .inputs import Amount, NewHold, Post, Refund, Step, Transfer, Void
 
 __all__ = [
-    "Account", "Amount", "Balance", "Bank", "BankError", "Committed", "Event", "Hold", "IdReused", "Movement",
-    "NotExecuted", "Posting", "Refused", "Request", "Statement", "Status", "Transfer", "Unknown", "WrongUsage",
+    "Account", "Amount", "Balance", "Bank", "BankError", "Committed", "Effect", "Event", "Hold", "IdReused", "Match",
+    "Movement", "NewHold", "NotExecuted", "Page", "Post", "Posting", "RecordedStep", "Refund", "Refundable", "Refused",
+    "Request", "Statement", "Status", "Step", "Transfer", "TrialBalance", "Unknown", "Void", "WrongUsage",
 ]

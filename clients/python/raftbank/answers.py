@@ -5,21 +5,35 @@ import typing
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from decimal import Decimal
-from typing import Any, Optional, TypeVar
+from typing import Any, Generic, Optional, TypeVar
 
 T = TypeVar("T")
 _hints: Callable[[Any], dict[str, Any]] = functools.cache(typing.get_type_hints)  # slow, and needed for each event
 
 
 @dataclass(frozen=True)
+class Effect:
+    """Money that a step of a transaction posted or refunded, or that a void released."""
+
+    step: int
+    from_: str
+    to: str
+    amount: Decimal
+    asset: Optional[str] = None
+
+
+@dataclass(frozen=True)
 class Committed:
-    """A durably committed request."""
+    """A durably committed request or, if `dry_run` is true, what a request would do."""
 
     id: str
     height: int  # of its block
     index: int  # its position in the block
     duplicate: bool  # an earlier call with the same id had already committed it
     balances: Mapping[str, Decimal] = field(default_factory=dict)  # current balances of the affected accounts
+    dry_run: bool = False  # nothing was recorded
+    effects: list[Effect] = field(default_factory=list)  # of a transaction's posts, voids and refunds
+    warnings: list[str] = field(default_factory=list)  # allowed, but probably mistakes
 
 
 @dataclass(frozen=True)
@@ -39,6 +53,17 @@ class Balance(Account):
 
     held: Decimal = Decimal(0)  # reserved by open holds
     available: Decimal = Decimal(0)  # the amount that can be spent
+    frozen: bool = False
+    metadata: Mapping[str, str] = field(default_factory=dict, hash=False)
+
+
+@dataclass(frozen=True)
+class TrialBalance:
+    """All accounts at one point."""
+
+    height: int
+    accounts: list[Account]
+    sums: Mapping[Optional[str], Decimal]  # by asset; 0 unless the token sees only some accounts
 
 
 @dataclass(frozen=True)
@@ -59,6 +84,36 @@ class Hold(Movement):
     id: str = ""
     status: str = ""  # "pending", "posted", "voided" or "expired"
     expires_ms: int = 0
+    posted: Optional[Decimal] = None  # how much was captured; set by `Bank.request`
+    not_by: Optional[str] = None  # of a four-eyes hold: its author, who may not post it
+
+
+@dataclass(frozen=True)
+class RecordedStep:
+    """A step of a recorded transaction. Its `op` determines which optional fields are set."""
+
+    op: str  # "transfer", "hold", "post", "void" or "reverse"
+    id: Optional[str] = None  # of the hold that it creates
+    from_: Optional[str] = None
+    to: Optional[str] = None
+    amount: Optional[Decimal] = None  # None for "everything": see `Request.effects`
+    asset: Optional[str] = None
+    memo: str = ""
+    hold: Optional[str] = None  # the hold that it posts or voids
+    request: Optional[str] = None  # the payment that it refunds
+    step: Optional[int] = None  # the step or leg of that payment
+
+
+@dataclass(frozen=True)
+class Refundable:
+    """One step or leg of a payment, and how much of it was refunded."""
+
+    step: int
+    from_: str
+    to: str
+    amount: Decimal
+    refunded: Decimal
+    asset: Optional[str] = None
 
 
 @dataclass(frozen=True)
@@ -79,14 +134,20 @@ class Request:
     memo: str = ""
     transfers: list[Movement] = field(default_factory=list)  # the legs of a linked request
     reverses: Optional[str] = None  # the id of the payment that it refunds
-    returned: Optional[str] = None  # how much of it was refunded; "all" for linked transfers
+    returned: Optional[str] = None  # how much of it was refunded; or "all" or "part" if it has several legs
     hold: Optional[Hold] = None  # the hold that was created, posted, voided or expired
+    date: Optional[str] = None  # the value date
+    day: Optional[str] = None  # the day that it closes or reopens
+    metadata: Mapping[str, str] = field(default_factory=dict, hash=False)
+    steps: list[RecordedStep] = field(default_factory=list)  # of a transaction
+    effects: list[Effect] = field(default_factory=list)  # of its posts, voids and refunds
+    refundable: list[Refundable] = field(default_factory=list)  # set by `Bank.request`
 
     @property
     def returned_amount(self) -> Optional[Decimal]:
         """`returned` as a number. For linked transfers, the sum of their legs; None if those differ in asset."""
         if self.returned != "all":
-            return None if self.returned is None else Decimal(self.returned)
+            return None if self.returned is None or self.returned == "part" else Decimal(self.returned)
         if len({leg.asset for leg in self.transfers}) != 1:
             return None
         return sum((leg.amount for leg in self.transfers), Decimal(0))
@@ -94,10 +155,27 @@ class Request:
 
 @dataclass(frozen=True)
 class Event(Request):
-    """A ledger event: a request, or the expiry of a hold (`verb` is "expire")."""
+    """A ledger event: a request, a step of a transaction, or the expiry of a hold (`verb` is "expire")."""
 
     cursor: str = ""  # opaque: `events(after=…)` resumes after it
     movements: list[Movement] = field(default_factory=list)  # all money that it moved
+    transaction: Optional[str] = None  # the id of the transaction that it is a step of
+    step: Optional[int] = None
+
+
+@dataclass(frozen=True)
+class Match(Request):
+    """A request that a search has found."""
+
+    movements: list[Movement] = field(default_factory=list)  # all money that it moved
+
+
+@dataclass(frozen=True)
+class Page(Generic[T]):
+    """One page of a list."""
+
+    items: list[T]
+    next: Optional[str]  # pass it as `after`; None on the last page
 
 
 @dataclass(frozen=True)
@@ -120,6 +198,8 @@ class Posting:
     pending: Optional[str] = None  # the hold that it posts or voids
     reverses: Optional[str] = None
     returned: Optional[Decimal] = None
+    leg: Optional[int] = None  # its leg of linked transfers, or its step of a transaction
+    metadata: Mapping[str, str] = field(default_factory=dict, hash=False)
 
 
 @dataclass(frozen=True)

@@ -6,7 +6,8 @@ from collections.abc import Iterator, Sequence
 from typing import Any, Optional, Union, cast
 
 from .errors import BankError, IdReused, NotExecuted, Refused, Unknown, WrongUsage
-from .link import Answer, Link, NoAnswer, NotSent, Untrusted
+from .gateways import Gateways
+from .link import Answer, NoAnswer, NotSent, Untrusted
 
 # An attempt without an answer ends after this time, so that there is another one.
 ATTEMPT_S = 10.0
@@ -15,17 +16,18 @@ PAUSE_S, PAUSE_MAX_S = 0.05, 2.0
 Json = dict[str, Any]
 
 
-def ask(link: Link, timeout: float, method: str, path: str, body: Optional[Json] = None,
-        id: Optional[str] = None) -> Json:
+def ask(gateways: Gateways, timeout: float, method: str, path: str, body: Optional[Json] = None,
+        id: Optional[str] = None, *, dry_run: bool = False, is_file: bool = False) -> Json:
     """What the gateway answers, within `timeout` seconds. A payment has an `id`, a question has none."""
     # HTTP strips blanks and the gateway strips quotes: it would pay under another id than the caller keeps.
     if id is not None and not re.fullmatch(r"[A-Za-z0-9._:-]{1,64}", id):
         raise WrongUsage(f"invalid id {id[:80]!r}: use 1 to 64 characters from a-z A-Z 0-9 . _ : -", "bad_id", id)
-    asked = _Asked(id)
+    asked = _Asked(id, dry_run)
     headers = {} if id is None else {"Idempotency-Key": id}
-    for left in _attempts(timeout, [asked]):
+    # A file takes as long as it is large, and a second attempt would be no quicker.
+    for left in _attempts(timeout, [asked], timeout if is_file else _share(gateways, timeout)):
         try:
-            answer = link.ask(method, path, body, headers, left)
+            answer = gateways.ask(method, path, body, headers, left, is_file=is_file)
         except (NotSent, NoAnswer) as error:
             asked.lost(error)
         else:
@@ -36,13 +38,14 @@ def ask(link: Link, timeout: float, method: str, path: str, body: Optional[Json]
     return asked.outcome
 
 
-def ask_many(link: Link, timeout: float, path: str, rows: Sequence[Json]) -> list[Union[Json, Refused]]:
+def ask_many(gateways: Gateways, timeout: float, path: str, rows: Sequence[Json], *,
+             dry_run: bool = False) -> list[Union[Json, Refused]]:
     """The same for payments that travel together: what the bank decided for each of them, in their order."""
-    all = [_Asked(row["id"]) for row in rows]
-    for left in _attempts(timeout, all):
+    all = [_Asked(row["id"], dry_run) for row in rows]
+    for left in _attempts(timeout, all, _share(gateways, timeout)):
         waiting = [(asked, row) for asked, row in zip(all, rows) if not asked.is_settled]
         try:
-            answer = link.ask("POST", path, {"transfers": [row for _, row in waiting]}, {}, left)
+            answer = gateways.ask("POST", path, {"transfers": [row for _, row in waiting]}, {}, left)
         except (NotSent, NoAnswer) as error:
             for asked, _ in waiting:
                 asked.lost(error)
@@ -63,8 +66,9 @@ def ask_many(link: Link, timeout: float, path: str, rows: Sequence[Json]) -> lis
 class _Asked:
     """A payment or a question, and what is known of it."""
 
-    def __init__(self, id: Optional[str]) -> None:
+    def __init__(self, id: Optional[str], dry_run: bool) -> None:
         self.id = id
+        self._is_write = id is not None and not dry_run
         self.is_settled = False
         self.outcome: Union[Json, BankError] = NotExecuted("timed out before the request was sent", "timeout", id)
         self.wait = 0.0
@@ -101,6 +105,7 @@ class _Asked:
             self._wrong(code or f"http_{status}", message)
         if code and isinstance(self.outcome, BankError):
             self.outcome.leg, self.outcome.account = body.get("leg"), body.get("account")
+            self.outcome.step = body.get("step")
 
     def _wrong(self, code: str, message: str) -> None:
         """Nothing that another attempt would mend. It speaks of this one alone."""
@@ -114,21 +119,26 @@ class _Asked:
 
     def _again(self, kind: type[BankError], code: str, message: str) -> None:
         # A question changes nothing, whatever became of it.
-        self._is_unsure |= kind is Unknown and self.id is not None
+        self._is_unsure |= kind is Unknown and self._is_write
         if self._is_unsure:
             self.outcome = Unknown(f"the outcome is unknown: {message}", code, self.id)
         else:
             self.outcome = NotExecuted(message, code, self.id)
 
 
-def _attempts(timeout: float, all: Sequence[_Asked]) -> Iterator[float]:
+def _share(gateways: Gateways, timeout: float) -> float:
+    """The longest attempt. A gateway that hangs must leave time for the others."""
+    return min(ATTEMPT_S, timeout / len(gateways))
+
+
+def _attempts(timeout: float, all: Sequence[_Asked], attempt_s: float) -> Iterator[float]:
     """The seconds that each attempt may take, as long as something is open and there is time. Pauses between them."""
     until = time.monotonic() + timeout
     # One that begins shortly before the end would only make unknown what was not executed.
     last = until - min(timeout / 4, 1.0)
     pause = PAUSE_S
     while True:
-        yield min(until - time.monotonic(), ATTEMPT_S)
+        yield min(until - time.monotonic(), attempt_s)
         waits = [asked.wait for asked in all if not asked.is_settled]
         wait = max([pause * random.uniform(0.5, 1), *waits])
         if not waits or time.monotonic() + wait >= last:

@@ -5,10 +5,12 @@ from typing import Optional
 class BankError(Exception):
     """Base class of all errors. `code` is stable and machine-readable; `id` is the request's idempotency key.
 
-    `account` and, for linked transfers, the zero-based `leg` locate the error. They are None if unknown.
+    `account`, the `leg` of linked transfers and the `step` of a transaction locate the error. They count from 0, and
+    are None if unknown.
     """
 
     leg: Optional[int] = None
+    step: Optional[int] = None
     account: Optional[str] = None
 
     def __init__(self, message: str, code: str, id: Optional[str] = None) -> None:

@@ -11,22 +11,24 @@ from typing import Any, Optional
 
 from .asking import PAUSE_MAX_S, PAUSE_S
 from .errors import WrongUsage
-from .link import CHUNK_BYTES, Link, NoAnswer, NotSent, Untrusted, read_object
+from .gateways import Gateways
+from .link import CHUNK_BYTES, NoAnswer, NotSent, Untrusted, read_object
 
 EVENT_BYTES_MAX = 16 << 20
 log = logging.getLogger("raftbank")
 
 
-def follow(link: Link, path: str, after: Optional[str], silence: float) -> Iterator[tuple[str, dict[str, Any]]]:
+def follow(gateways: Gateways, path: str, after: Optional[str],
+           silence: float) -> Iterator[tuple[str, dict[str, Any]]]:
     """Events with their ids, for ever. A connection that says nothing for `silence` seconds is given up."""
-    pause, without_hash = PAUSE_S, None
+    pause, without_hash, attempt = PAUSE_S, None, 0
     while True:
         cursor, without_hash = without_hash or after, None
         try:
             headers = {"Accept": "text/event-stream", "Event-Stream-Version": "2"}
             if cursor:
                 headers["Last-Event-ID"] = cursor
-            with closing(link.stream(path, headers, silence)) as response:
+            with closing(gateways.stream(attempt, path, headers, silence)) as response:
                 _check(response)
                 why = "the gateway closed the stream"
                 for name, id, data in _events(response):
@@ -48,6 +50,7 @@ def follow(link: Link, path: str, after: Optional[str], silence: float) -> Itera
             raise WrongUsage(str(error), "untrusted_certificate") from error
         except (NotSent, NoAnswer, OSError, http.client.HTTPException) as error:
             why = str(error) or type(error).__name__
+        attempt += 1
         log.info("reconnecting the event stream: %s", why)
         time.sleep(pause * random.uniform(0.5, 1))
         pause = min(2 * pause, PAUSE_MAX_S)

@@ -16,6 +16,7 @@ from urllib.parse import urlsplit
 
 CHUNK_BYTES = 1 << 16
 ANSWER_BYTES_MAX = 64 << 20
+FILE_BYTES_MAX = 1 << 30
 LOOPBACK = ("localhost", "127.0.0.1", "::1")
 
 
@@ -37,7 +38,7 @@ class Answer:
 
     status: int
     headers: http.client.HTTPMessage
-    body: dict[str, Any]
+    body: dict[str, Any]  # of a file: {"text": …}
 
 
 class Link:
@@ -62,14 +63,16 @@ class Link:
         self._idle: list[tuple[int, http.client.HTTPConnection]] = []
 
     def ask(self, method: str, path: str, body: Optional[Mapping[str, Any]], headers: Mapping[str, str],
-            timeout: float) -> Answer:
+            timeout: float, *, is_file: bool = False) -> Answer:
         """Sends a request and reads its answer, both within `timeout` seconds."""
         until = time.monotonic() + timeout
         data = None if body is None else json.dumps(body, ensure_ascii=False).encode()
         connection = self._kept() or self._connect(timeout)
         try:
             response = self._send(connection, method, path, data, headers, until)
-            answer = Answer(response.status, response.headers, read_object(response))
+            kind = response.headers.get("Content-Type", "").partition(";")[0]
+            is_text = is_file and response.status == 200 and kind in ("text/plain", "text/csv")
+            answer = Answer(response.status, response.headers, (_read_file if is_text else read_object)(response))
             if 300 <= answer.status < 400:
                 answer.body["detail"] = f"redirected to {response.headers.get('Location')}: check the gateway URL"
             if response.will_close:
@@ -178,13 +181,26 @@ def _has_news(sock: socket.socket) -> bool:
 
 def read_object(response: http.client.HTTPResponse) -> dict[str, Any]:
     """Reads a JSON object; an empty one if somebody else has answered, such as a proxy."""
-    data = bytearray()
-    while chunk := response.read(CHUNK_BYTES):
-        data += chunk
-        if len(data) > ANSWER_BYTES_MAX:
-            raise http.client.HTTPException("the response is too long")
+    data = _read(response, ANSWER_BYTES_MAX)
     try:
         value = json.loads(data)
     except (ValueError, RecursionError):
         return {}
     return value if isinstance(value, dict) else {}
+
+
+def _read_file(response: http.client.HTTPResponse) -> dict[str, Any]:
+    data = _read(response, FILE_BYTES_MAX)
+    # Unlike JSON, a journal that is cut off still looks valid.
+    if response.length:
+        raise http.client.IncompleteRead(b"", response.length)
+    return {"text": data.decode(errors="replace")}
+
+
+def _read(response: http.client.HTTPResponse, bytes_max: int) -> bytearray:
+    data = bytearray()
+    while chunk := response.read(CHUNK_BYTES):
+        data += chunk
+        if len(data) > bytes_max:
+            raise http.client.HTTPException("the response is too long")
+    return data

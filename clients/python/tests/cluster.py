@@ -63,6 +63,11 @@ class Cluster:
     def token(self):
         return self.file["http"]["token"]
 
+    def add_token(self, name, *flags):
+        """Creates a token, and returns its secret."""
+        command = [PROGRAMS / "raftbank-httpd", "--config", self.dir / "http.toml", "token", "add", name, *flags]
+        return subprocess.run(command, check=True, capture_output=True, text=True, timeout=60).stdout.strip()
+
     def bankctl(self, *args):
         """Runs a command at whichever node answers, and returns what it prints."""
         environment = {**os.environ, "BANKCTL_SOCKET": ":".join(node["socket"] for node in self.file["nodes"])}

@@ -1,0 +1,77 @@
+"""Several gateways, gateways of an older version, and answers that are cut off."""
+import itertools
+import json
+import threading
+import unittest
+
+from raftbank import Bank, NotExecuted, Transfer, WrongUsage
+from server import Server, answer, done, lose, problem
+from test_events import event, stream
+
+
+class Failover(unittest.TestCase):
+    def test_the_next_gateway_gets_the_same_id_and_is_kept(self):
+        ended = threading.Event()
+        self.addCleanup(ended.set)
+        for failure in (lose, problem(503, "no_leader"), answer(502, b"<html>"), lambda _: ended.wait(60)):
+            with Server(failure) as first, Server(done("a"), done("b")) as second:
+                with Bank([first.url, second.url], "secret", timeout=4) as bank:
+                    self.assertEqual([bank.credit("alice", 1, id=id).id for id in "ab"], ["a", "b"])
+                self.assertEqual((first.keys(), second.keys()), (["a"], ["a", "b"]))
+
+    def test_a_gateway_that_is_down_is_skipped(self):
+        with Server(done("a")) as live:
+            with Server(lose) as stopped:
+                pass
+            with Bank([stopped.url, live.url], "secret") as bank:
+                self.assertEqual(bank.credit("alice", 1, id="a").id, "a")
+        self.assertRaises(ValueError, Bank, [], "secret")
+
+    def test_a_batch_leaves_a_gateway_without_a_quorum(self):
+        failed = answer(200, {"results": [{"id": "a", "status": 503, "code": "no_leader"}]})
+        paid = answer(200, {"results": [{"id": "a", "height": 7, "index": 0, "duplicate": False}]})
+        with Server(failed) as first, Server(paid) as second, Bank([first.url, second.url], "secret") as bank:
+            self.assertEqual(bank.transfers([Transfer("alice", "shop", 1, id="a")])[0].height, 7)
+
+    def test_events_resume_at_the_next_gateway(self):
+        with Server(stream(event(1))) as first, Server(stream(event(2))) as second:
+            with Bank([first.url, second.url], "secret") as bank:
+                heard = list(itertools.islice(bank.events(account="shop"), 2))
+            _, path, headers, _ = second.seen[0]
+            self.assertEqual((path, headers["Last-Event-ID"]), ("/v1/events?from=0&account=shop", heard[0].cursor))
+
+
+class Safety(unittest.TestCase):
+    def test_a_dry_run_has_a_field_that_an_old_gateway_rejects(self):
+        with Server(problem(400, "bad_json")) as server, Bank(server.url, "secret") as bank:
+            for dry_run in (True, False):
+                self.assertRaises(WrongUsage, bank.void, "hold", dry_run=dry_run)
+                self.assertRaises(WrongUsage, bank.transfers, [Transfer("a", "b", 1, id="x")], dry_run=dry_run)
+            self.assertEqual([b'"metadata"' in body for *_, body in server.seen], [True, True, False, False])
+
+    def test_a_lost_dry_run_is_not_unknown(self):
+        with Server(lose) as server, Bank(server.url, "secret", timeout=0.3) as bank:
+            self.assertRaises(NotExecuted, bank.credit, "alice", 1, dry_run=True)
+
+    def test_the_current_balance_is_not_taken_for_a_past_one(self):
+        with Server(answer(200, {"account": "a", "balance": "5", "available": "5"})) as server:
+            with Bank(server.url, "secret") as bank:
+                self.assertRaises(WrongUsage, bank.balance, "a", at="2025-11-30")
+
+    def test_an_export_that_is_cut_off_or_is_a_web_page_is_fetched_again(self):
+        def cut_off(handler):
+            handler.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Type: text/csv\r\nContent-Length: 9\r\n\r\na,b\n")
+            handler.close_connection = True
+        page, whole = answer(200, b"<html>", Content_Type="text/html"), answer(200, b"a\nb\n", Content_Type="text/csv")
+        with Server(cut_off, page, whole) as server, Bank(server.url, "secret") as bank:
+            self.assertEqual(bank.export("csv"), "a\nb\n")
+
+    def test_a_batch_with_much_metadata_is_split_by_size(self):
+        def each(handler):
+            rows = json.loads(server.seen[-1][3])["transfers"]
+            answer(200, {"results": [{"id": row["id"]} for row in rows]})(handler)
+        metadata = {str(key): "x" * 512 for key in range(16)}
+        with Server(each) as server, Bank(server.url, "secret") as bank:
+            paid = bank.transfers(Transfer("a", "b", 1, id=str(id), metadata=metadata) for id in range(1_000))
+            self.assertEqual(len(paid), 1_000)
+            self.assertLess(max(len(body) for *_, body in server.seen), 8 << 20)

@@ -1,0 +1,86 @@
+"""Transactions, controls and reports against a real cluster."""
+import datetime
+import itertools
+import unittest
+from decimal import Decimal
+
+from cluster import Cluster, needs_programs
+from raftbank import Bank, NewHold, Post, Refused, Transfer, Void, WrongUsage
+
+
+@needs_programs
+class Reports(unittest.TestCase):
+    def setUp(self):
+        self.cluster = Cluster("-n", "1", "--asset", "EUR", "--accounts", "alice:100,shop:0,fees:0")
+        self.addCleanup(self.cluster.close)
+        self.bank = Bank(self.cluster.url, self.cluster.token)
+        self.addCleanup(self.bank.close)
+
+    def test_transactions_dry_runs_and_controls(self):
+        bank = self.bank
+        holds = [NewHold(id, "alice", "shop", 30, 3600) for id in ("one", "two")]
+        self.assertTrue(bank.transaction(holds, id="holds", dry_run=True).dry_run)
+        self.assertEqual(list(bank.holds()), [])
+        self.assertFalse(bank.transaction(holds, id="holds").duplicate)
+        self.assertEqual([hold.id for hold in bank.holds("shop")], ["one", "two"])
+
+        with self.assertRaises(Refused) as caught:
+            bank.transaction([Post("one", 20), Transfer("shop", "fees", 21)], id="sale", dry_run=True)
+        self.assertEqual((caught.exception.step, caught.exception.account), (1, "shop"))
+        sale = bank.transaction([Post("one", 20), Transfer("shop", "fees", 2), Void("two")], id="sale",
+                                date=datetime.date(2025, 11, 5), metadata={"order": "a:b&c"})
+        self.assertEqual([(effect.step, effect.amount) for effect in sale.effects], [(0, 20), (2, 30)])
+        self.assertEqual(len(bank.refund("sale", "0.50", step=1, date="2025-11-04").warnings), 1)
+        shown = bank.request("sale")
+        self.assertEqual((shown.date, shown.metadata, shown.steps[1].to), ("2025-11-05", {"order": "a:b&c"}, "fees"))
+        self.assertEqual([part.refunded for part in shown.refundable], [0, Decimal("0.50")])
+        self.assertEqual(bank.request("one").hold.posted, 20)
+        self.assertEqual([found.id for found in bank.search(metadata={"order": "a:b&c"})], ["sale"])
+        event = next(each for each in bank.events(account="fees") if each.transaction == "sale")
+        self.assertEqual((event.step, event.date, event.metadata), (1, "2025-11-05", shown.metadata))
+
+        tried = bank.transfers([Transfer("alice", "shop", 50, id=id) for id in "ab"], dry_run=True)
+        self.assertEqual((tried[0].dry_run, tried[1].code), (True, "insufficient_funds"))
+        self.assertEqual(bank.balance("alice").balance, 80)
+
+        bank.open("seller:kim", metadata={"tier": "gold"})
+        bank.set_overdraft("seller:kim", 5)
+        bank.freeze("seller:kim")
+        kim = bank.balance("seller:kim")
+        self.assertEqual((kim.overdraft, kim.frozen, kim.metadata), ("5.00", True, {"tier": "gold"}))
+        bank.unfreeze("seller:kim")
+        bank.close_account("seller:kim")
+        self.assertEqual([(row.account, row.closed) for row in bank.accounts(prefix="seller:")], [("seller:kim", True)])
+
+        self.assertIsNone(bank.period())
+        bank.close_period(datetime.date(2025, 11, 30))
+        bank.reopen_period("2025-11-01")
+        self.assertEqual(bank.period(), "2025-10-31")
+        self.assertRaises(TypeError, bank.credit, "alice", 1, metadata={"order": 17})
+        self.assertRaises(WrongUsage, bank.credit, "alice", 1, metadata={"a=b": ""})
+
+    def test_reports_span_pages_and_match_bankctl(self):
+        bank, ids = self.bank, [f"sale-{number}" for number in range(1_100)]
+        bank.transfers(Transfer("alice", "shop", "0.01", "Käse", id=id, date="2025-11-05") for id in ids)
+        bank.transfer("shop", "fees", 1, id="today")
+        newest = ["today", *reversed(ids)]
+
+        self.assertEqual([each.id for each in bank.history("shop", newest_first=True)][:len(newest)], newest)
+        first = bank.history_page("shop", limit=2, newest_first=True)
+        second = bank.history_page("shop", limit=2, newest_first=True, after=first.next)
+        self.assertEqual([each.id for each in first.items + second.items], newest[:4])
+        self.assertEqual([each.id for each in bank.search("KÄSE", amount="0.01", to="2025-11-30")], newest[1:])
+
+        self.assertEqual(bank.balance("shop", at="2025-11-30").balance, 11)
+        self.assertEqual(bank.balance("shop", at=datetime.datetime.now()).balance, 10)
+        for at, shop in [(None, 10), ("2025-11-30", 11)]:
+            trial = bank.trial_balance(at)
+            self.assertEqual(trial.sums, {"EUR": 0})
+            self.assertIn(("shop", shop), [(row.account, row.balance) for row in trial.accounts])
+        for format, start in itertools.product(("hledger", "beancount", "csv"), ("2025-11-01", "2025-12-01")):
+            expected = self.cluster.bankctl("export", "--format", format, "--from", start)
+            self.assertEqual(bank.export(format, start), expected)
+        self.assertEqual(bank.assets(), {"EUR": 2})
+        self.assertTrue(bank.proof("shop").startswith("raftbank balance"))
+        today = next(each for each in bank.events(account="fees") if each.id == "today")
+        self.assertEqual(today.date, bank.request("today").date)
