@@ -194,7 +194,7 @@ fn frames_between_nodes() {
 fn requests_and_blocks_of_the_ledger() {
     let Request { id, operation, .. } = request();
     let Operation::Transfer { from, to, amount, .. } = operation.clone() else { panic!("{operation:?}") };
-    let original = Box::new(Original { id: id.clone(), date: None, operation });
+    let original = Box::new(Original { metadata: Default::default(), id: id.clone(), date: None, operation });
     let reverse = Operation::Reverse { original, amount: Some(amount), memo: "again".repeat(9) };
     for request in [request(), Request::new(id, reverse).unwrap()] {
         assert_bounded("ledger request", &request.encode(), |bytes| drop(Request::decode(bytes)));

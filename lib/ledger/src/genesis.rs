@@ -424,7 +424,8 @@ impl Genesis {
                 return Err(wrong(&format!("request {index} was refused")));
             }
             let no_assets = matches!(&entry.request.operation, Operation::Put { key, value } if key == ASSETS_KEY && value.is_empty());
-            if entry.request.by.is_some() || entry.request.date.is_some() || no_assets {
+            let is_of_later_level = entry.request.level() > LEVEL_MIN;
+            if entry.request.by.is_some() || entry.request.date.is_some() || no_assets || is_of_later_level {
                 return Err(wrong(&format!("request {index} cannot be expressed in a genesis file")));
             }
         }

@@ -424,9 +424,11 @@ impl State {
             term: header.term,
             state_root: executed.state_root,
         };
-        let requests = executed.requests();
+        // Eviction must keep up with the rows that blocks add, and one transaction can add hundreds.
+        let rows = executed.effects.pendings.rows.len() + executed.effects.returned.len();
+        let evictions = fetching::EVICTIONS_PER_STEP + 2 * executed.requests().max(rows);
         self.ledger.adopt(executed)?;
-        self.ledger.evict_rows(fetching::EVICTIONS_PER_STEP + 2 * requests);
+        self.ledger.evict_rows(evictions);
         let log = self.log.push(tip.hash);
         self.tip = tip.clone();
         Ok(Delta { log, tip })

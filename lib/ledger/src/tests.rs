@@ -3,13 +3,17 @@
 
 mod archive;
 mod chain;
+mod controls;
 mod format;
 mod history;
 mod hostile;
 mod levels;
 mod members;
+mod model;
 mod money;
 mod rules;
+mod transaction_format;
+mod transactions;
 mod two_phase;
 
 use std::collections::BTreeMap;

@@ -199,6 +199,20 @@ bugs! {
     DurableBeforeSync "durable-before-sync"
         "The driver reports a group as durable before its sync has ended (found in an audit of Raft libraries)."
 
+    // Transactions and controls.
+    TransactionKeepsStep "transaction-keeps-step"
+        "A refused transaction keeps what its first step did."
+    TransactionKeepsHoldId "transaction-keeps-hold-id"
+        "A refused transaction keeps the ids of its holds, so a corrected one is refused too."
+    StepRefundNotCounted "step-refund-not-counted"
+        "The refund of a step or leg is not counted, so it can be refunded again."
+    FrozenHoldPosted "frozen-hold-posted"
+        "A hold is posted although its payer has been frozen since."
+    ClosedPeriodIgnored "closed-period-ignored"
+        "A payment is booked on the last day of the closed period."
+    ControlsLostInSnapshot "controls-lost-in-snapshot"
+        "A node that starts from a snapshot forgets frozen accounts and the closed period."
+
     // Index.
     ForgottenId "forgotten-id"
         "A flush leaves request ids out of the index, so a late retry pays twice."

@@ -58,6 +58,12 @@ pub fn hunters(bug: Bug) -> &'static [Hunter] {
         | Bug::ReversalNotCounted
         | Bug::OverdraftOfAnotherAsset
         | Bug::OwnFourEyes
+        | Bug::TransactionKeepsStep
+        | Bug::TransactionKeepsHoldId
+        | Bug::StepRefundNotCounted
+        | Bug::FrozenHoldPosted
+        | Bug::ClosedPeriodIgnored
+        | Bug::ControlsLostInSnapshot
         | Bug::TimeGoesBack => &[LEDGER, Bank],
         Bug::IdsLostAtRestart
         | Bug::StateNotChecked
@@ -86,7 +92,7 @@ pub fn hunters(bug: Bug) -> &'static [Hunter] {
         Bug::DamageTakenForTornTail | Bug::ReplaySkipped => &[STORE],
         Bug::DurableBeforeSync | Bug::CutTailVerifies => &[DAEMON],
         Bug::StaleTimeoutNow | Bug::TwoVotersInABlock => &[CONSENSUS],
-        Bug::FinalizeTooEarly | Bug::LevelNotAnnounced => &[Bank],
+        Bug::FinalizeTooEarly | Bug::LevelNotAnnounced => &[NODE, Bank],
         Bug::FrameTakenTwice => &[CHANNEL],
         Bug::TypoHeals | Bug::PartitionLeaks => &[RELAY],
     }

@@ -75,7 +75,7 @@ impl Run<'_> {
         if payee.is_closed() {
             return Err(Refusal::AccountClosed);
         }
-        if self.is_frozen(&pending.from) {
+        if self.is_frozen(&pending.from) && !planted!(FrozenHoldPosted) {
             return Err(Refusal::AccountFrozen);
         }
         if payee.balance + Balance::from(amount) > BALANCE_MAX {

@@ -164,7 +164,8 @@ impl Run<'_> {
             if date > Day::of(self.time_ms.saturating_add(DATE_AHEAD_MS_MAX)) {
                 return Err(Refusal::DateAhead);
             }
-            if Some(date) <= self.closed_through() {
+            let closed = self.closed_through();
+            if Some(date) <= closed && !(planted!(ClosedPeriodIgnored) && Some(date) == closed) {
                 return Err(Refusal::PeriodClosed);
             }
         }

@@ -43,7 +43,8 @@ impl Run<'_> {
             let Err(refusal) = self.step(request, transaction, step, &mut progress) else { continue };
             let account = progress.attempt.and_then(|(from, to, amount)| self.culprit(refusal, from, to, amount));
             self.result = (Vec::new(), Some(Failure { step: number, account }));
-            progress.undo.into_iter().rev().for_each(|undo| self.undo(undo));
+            let kept = if planted!(TransactionKeepsStep) && number > 0 { 2 } else { 0 };
+            progress.undo.into_iter().skip(kept).rev().for_each(|undo| self.undo(undo));
             return Err(refusal);
         }
         self.result = (progress.effects, None);
@@ -142,7 +143,7 @@ impl Run<'_> {
                 (&original.id, place, from, to, amount.asset, amount.amount.get())
             }
         };
-        let before = self.refunded(id).cloned();
+        let before = self.refunded(id).cloned().filter(|_| !(planted!(StepRefundNotCounted) && place.is_some()));
         let left = whole.saturating_sub(before.as_ref().map_or(0, |before| before.of(place, whole)));
         let Some(amount) = amount.or(Amount::new(left).ok().map(|amount| Money { amount, asset })) else {
             return Ok(());
@@ -188,6 +189,7 @@ impl Run<'_> {
         match undo {
             Undo::Account(slot, before) => *self.accounts.at_mut(slot) = before,
             Undo::Hold(before) => self.pendings.restore(*before),
+            Undo::HoldId(_) if planted!(TransactionKeepsHoldId) => {}
             Undo::HoldId(id) => _ = self.hold_ids.remove(&id),
             Undo::Refund(id, Some(before)) => _ = self.returned.insert(id, before),
             Undo::Refund(id, None) => _ = self.returned.remove(&id),

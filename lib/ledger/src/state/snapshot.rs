@@ -99,6 +99,6 @@ fn read_ledger(ledger: &mut Ledger, mut reader: Reader<'_>) -> Result<(), Decode
     registry.members.read_past(&mut reader)?;
     registry.assets = values.get(ASSETS_KEY).map(|bytes| Assets::decode(bytes)).transpose()?.unwrap_or_default();
     registry.level = values.get(LEVEL_KEY).and_then(|bytes| level::parse(bytes));
-    registry.controls = Controls::of(values);
+    registry.controls = if planted!(ControlsLostInSnapshot) { Controls::default() } else { Controls::of(values) };
     reader.end()
 }

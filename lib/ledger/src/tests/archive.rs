@@ -4,7 +4,7 @@
 use super::*;
 
 /// What an archive of the blocks up to this state's tip answers.
-fn fetch(archive: &State, asked: Vec<RequestId>) -> Fetched {
+pub(super) fn fetch(archive: &State, asked: Vec<RequestId>) -> Fetched {
     let row = |id: &RequestId| {
         let hold = archive.pendings().get(id).filter(|hold| !hold.is_open()).cloned();
         Some((
@@ -13,6 +13,28 @@ fn fetch(archive: &State, asked: Vec<RequestId>) -> Fetched {
         ))
     };
     Fetched { as_of: archive.tip().height, found: asked.iter().filter_map(row).collect(), asked }
+}
+
+/// The state after these blocks as a start builds it: from a snapshot after the first `archived` of them, and a replay of
+/// the others.
+pub(super) fn restored(blocks: &[Block], archived: usize) -> State {
+    let (genesis, archive) = (genesis().block().unwrap(), replayed(&blocks[..archived]).unwrap());
+    let (mut replay, _) = Replay::new(&genesis, 7).unwrap();
+    blocks[..archived].iter().for_each(|block| drop(replay.push(block).unwrap()));
+    replay.evict();
+    let mut bytes = Vec::new();
+    replay.write_snapshot(|piece| std::io::Write::write_all(&mut bytes, piece)).unwrap();
+    let mut replay = Replay::from_snapshot(&genesis, &blocks[archived - 1].header, &bytes, 9).unwrap();
+    for block in &blocks[archived..] {
+        let asked = replay.state().references(block.entries.iter().map(|entry| &entry.request));
+        replay.apply(block, &fetch(&archive, asked)).unwrap();
+    }
+    let mut leaves = Vec::new();
+    for (id, row) in fetch(&archive, archive.ids().sorted().into_iter().map(|(id, _)| id).collect()).found {
+        leaves.extend(row.hold.map(|hold| (pending_key(&id), Hash::of(&[&hold.encode()]))));
+        leaves.extend(row.refund.map(|refund| (returned_key(&id), Hash::of(&[&refund.encode()]))));
+    }
+    replay.finish_with(leaves).unwrap()
 }
 
 fn refund(id: &str, operation: Operation, value: u64) -> Operation {

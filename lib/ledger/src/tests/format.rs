@@ -181,7 +181,7 @@ fn bytes_that_are_no_request_say_why() {
         Request::decode(&changed).unwrap_err().to_string()
     };
     assert_eq!(Request::decode(&[]).unwrap_err().to_string(), "unexpected end of data while reading verb");
-    assert!(change(0, 0).contains("verb") && change(0, 15).contains("verb"));
+    assert!(change(0, 0).contains("verb") && change(0, 127).contains("verb"));
     assert!(change(1, 0).contains("id"));
     assert!(change(2, b' ').contains("id: a request id must not contain ' '"), "{}", change(2, b' '));
     assert!(change(4, 1).contains("author: an author name must not contain"), "{}", change(4, 1));

@@ -240,11 +240,11 @@ fn canonical_bytes_of_linked_and_pending_transfers() {
         assert_eq!(hex(&request("x", operation).encode()), bytes);
     }
     let bytes: Vec<u8> = Refusal::all().map(|refusal| Outcome::Refused(refusal).byte()).collect();
-    assert_eq!(bytes, (1..=29).collect::<Vec<u8>>());
+    assert_eq!(bytes, (1..=33).collect::<Vec<u8>>());
     for refusal in Refusal::all().map(Outcome::Refused) {
         assert_eq!(Outcome::from_byte(refusal.byte()), Ok(refusal));
     }
-    assert!(Outcome::from_byte(30).is_err());
+    assert!(Outcome::from_byte(34).is_err());
     let key = pending_key(&RequestId::parse("p").unwrap());
     assert_eq!(key, Hash::of(&[b"raftbank/pending/1\n", b"p"]));
 }
