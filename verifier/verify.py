@@ -17,6 +17,7 @@ from bisect import insort
 from collections import namedtuple
 from collections.abc import Collection
 from contextlib import suppress
+from copy import copy
 from datetime import date
 from hashlib import sha256, sha512
 
@@ -381,7 +382,7 @@ OUTCOMES = ["committed", "insufficient_funds", "unknown_account", "account_exist
             "unknown_member", "key_in_use", "votes_already", "change_under_way", "last_voter", "too_many_members",
             "nothing_to_sign", "reserved_key", "asset_mismatch", "unknown_asset", "asset_exists", "no_assets",
             "too_many_assets", "account_closed", "not_empty", "unknown_request", "exceeds_original", "same_author",
-            "date_ahead"]
+            "date_ahead", "account_frozen", "period_closed", "period_not_past", "hold_id_taken"]
 DATED = ["transfer", "credit", "debit", "linked", "post", "reverse"]  # only these can have a value date
 REVERSIBLE = ["transfer", "credit", "debit", "linked", "pending"]
 # The arguments of each kind of change of the members. The kinds are numbered from 1, in this order.
@@ -393,7 +394,8 @@ class Operation(namedtuple("Operation", "verb arguments encoded json")):
     from what it means. arguments: of open, overdraft account, asset, overdraft; of transfer, credit, debit from, to,
     amount; of put key, value; of linked the number of transfers and these; of pending from, to, amount, timeout, and
     whether it takes four eyes; of post id, amount or None; of void id; of member the kind of change and its arguments;
-    of close account; of asset the asset; of reverse the payment's id, the payment, amount or None."""
+    of close account; of asset the asset; of reverse the payment's id, the payment, amount or None; of transaction the
+    number of steps and a Transaction; of freeze, unfreeze account; of close_period, reopen_period the day."""
 
     def digest(self):
         return H(b"raftbank/request/1\n" + self.encoded)
@@ -415,6 +417,7 @@ class Entry(namedtuple("Entry", "id by operation outcome encoded json")):
         words |= dict.fromkeys(["transfer", "credit", "debit", "pending"], "from {} to {} {}")
         words["overdraft"] = f"of {{}} to {self.operation.json.get('overdraft')}"
         words["reverse"] = "of {0} by {2}" if self.arguments[-1] else "of {}"
+        words |= {"transaction": "of {} steps", "close_period": "through {}", "reopen_period": "from {}"}
         words = words.get(self.verb, "of {}")
         arguments = [show(a.decode("utf-8", "replace")) if isinstance(a, bytes) else a for a in self.arguments]
         by = f" by {self.by}" if self.by else ""
@@ -574,18 +577,148 @@ def reverse_of(source):
             sized("B", id_) + payment.encoded + struct.pack(">Q", amount.units if amount else 0) + sized("H", memo),
             {"reverses": id_, "original": payment.json, "memo": memo} | (amount.json() if amount else {}))
 
+def period_of(source: dict) -> tuple:
+    day = item(source, "day")
+    return (day,), struct.pack(">I", day_of({"date": day})[0]), {"day": day}
+
+def metadata_of(source: dict) -> tuple[bytes, dict]:
+    """The metadata's canonical bytes, and its key in the object; neither if there is none."""
+    if "metadata" not in source:
+        return b"", {}
+    pairs = item(source, "metadata", dict)
+    need(1 <= len(pairs) <= 16, f"{len(pairs)} pairs of metadata, not 1 to 16")
+    need(source["verb"] not in ("member", "asset", "put"), f"a {source['verb']} request cannot have metadata")
+    body = bytes([len(pairs)])
+    for key in sorted(pairs):
+        need(re.fullmatch("[^=:\x00-\x1f\x7f-\x9f]+", key), f"{show(key)} is not a valid metadata key")
+        both = {"metadata key": key, "metadata value": pairs[key]}
+        body += sized("B", text_of(both, "metadata key", 64)) + sized("H", text_of(both, "metadata value", 512))
+    return body, {"metadata": pairs}
+
+MAX_STEPS, MAX_TRANSACTION, NO_STEP = 128, 192 << 10, 255
+
+# steps: Operations named after the single verbs; a hold's arguments start with its id, and a refund's are the
+# payment's id, the step or None, and the amount or None. originals: Operations by id. result: the effects and the
+# failure as JSON. trailer: the canonical bytes of originals and result. reserved: the bytes that count for the two.
+Transaction = namedtuple("Transaction", "steps originals result trailer reserved")
+
+def id_of(source: dict, key: str) -> str:
+    return name(ACCOUNT, item(source, key), "request id")
+
+def step_number(source: dict, key: str = "step", steps: int = MAX_STEPS) -> int:
+    need(item(source, key, int) < steps, f"there is no {key} {source[key]}")
+    return source[key]
+
+def step_of(source: dict) -> Operation:
+    verb = op = item(source, "op")
+    if op == "transfer":
+        arguments, body, spelled = transfer_of(source)
+    elif op == "hold":
+        verb, id_, (arguments, body, spelled) = "pending", id_of(source, "id"), pending_of(source)
+        arguments, body, spelled = (id_, *arguments), sized("B", id_) + body, spelled | {"id": id_}
+    elif op in ("post", "void"):
+        arguments, body, spelled = READ[op](source | {"pending": item(source, "hold")})
+        spelled["hold"] = spelled.pop("pending")
+    else:
+        need(op == "reverse", f"{show(op)} is not a kind of step")
+        id_, memo = id_of(source, "request"), memo_of(source)
+        step = step_number(source) if "step" in source else None
+        amount = amount_of(source) if "amount" in source else None
+        arguments, spelled = (id_, step, amount), {"request": id_, "memo": memo} | (amount.json() if amount else {})
+        spelled |= {} if step is None else {"step": step}
+        body = (sized("B", id_) + bytes([NO_STEP if step is None else step])
+                + (amount.encode() if amount else bytes(10)) + sized("H", memo))
+    return Operation(verb, arguments, bytes([1 + list(READ).index(verb)]) + body, spelled | {"op": op})
+
+def parts_refunded(id_: str, payment: Operation | None, only: int | None) -> list[tuple[int, str | tuple]]:
+    """What a refund step covers, the last one first: numbers with from, to and amount, or with the id of a hold."""
+    if payment is None or payment.verb == "pending":
+        parts = [id_]
+    elif payment.verb == "linked":
+        parts = payment.arguments[1]
+    elif payment.verb == "transaction":
+        holds = ["post"] if only is None else ["post", "pending"]
+        parts = [step.arguments if step.verb == "transfer" else step.arguments[0] if step.verb in holds else None
+                 for step in payment.arguments[1].steps]
+    else:
+        parts = [payment.arguments[0] if payment.verb == "post" else payment.arguments]
+    return [(number, part) for number, part in enumerate(parts) if part and only in (None, number)][::-1]
+
+def originals_of(source: dict, steps: list[Operation]) -> dict[str, Operation]:
+    originals, refunded = {}, {step.arguments[0] for step in steps if step.verb == "reverse"}
+    for original in item(source, "originals", list) if "originals" in source else []:
+        id_, verb = id_of(original, "id"), item(original, "verb")
+        need(id_ in refunded and max(originals, default="") < id_, "the originals are not sorted, or not all refunded")
+        need_known(READ, verb, "verb")
+        need(verb in [*REVERSIBLE, "post", "transaction"], f"a {show(verb)} request cannot be refunded")
+        need(original.keys().isdisjoint(["originals", "effects", "failure"]), "an original has more than its steps")
+        originals[id_] = operation_of(original)
+    return originals
+
+def result_of(source: dict, steps: int, most: int) -> tuple[bytes, dict]:
+    """The canonical bytes of a transaction's effects and failure, and their keys in the object."""
+    effects = item(source, "effects", list) if "effects" in source else []
+    need(len(effects) <= most, "a transaction has more effects than its steps can have")
+    body, spelled = struct.pack(">H", len(effects)), {}
+    for effect in effects:
+        place = {"step": step_number(effect, steps=steps), "part": step_number(effect, "part", 256)}
+        accounts, amount = {key: account_of(effect, key) for key in ("from", "to")}, amount_of(effect)
+        body += bytes(place.values()) + b"".join(sized("B", account) for account in accounts.values()) + amount.encode()
+        spelled.setdefault("effects", []).append(place | accounts | amount.json())
+    need(effects == sorted(effects, key=lambda effect: effect["step"]), "the effects are not in the order of the steps")
+    if "failure" not in source:
+        return body + bytes([NO_STEP]), spelled
+    need(not effects, "a refused transaction has effects")
+    failure = item(source, "failure", dict)
+    step, account = step_number(failure, steps=steps), account_of(failure) if "account" in failure else ""
+    spelled = {"step": step} | ({"account": account} if account else {})
+    return body + bytes([step]) + sized("B", account), {"failure": spelled}
+
+def transaction_of(source: dict) -> tuple:
+    need(1 <= len(item(source, "steps", list)) <= MAX_STEPS, f"a transaction must have 1 to {MAX_STEPS} steps")
+    steps = [step_of(step) for step in source["steps"]]
+    originals, most = originals_of(source, steps), sum(step.verb in ("post", "void") for step in steps)
+    for id_, only, amount in (step.arguments for step in steps if step.verb == "reverse"):
+        count = len(parts_refunded(id_, originals.get(id_), only))
+        need(count or id_ not in originals, f"{id_} has no such part that can be refunded")
+        need(count <= 1 or not amount, f"a partial refund of {id_} must name its step or leg")
+        most += count
+    quoted = b"".join(sized("B", id_) + original.encoded for id_, original in originals.items())
+    recorded, result = result_of(source, len(steps), max(most, 1))
+    spelled = {"steps": [step.json for step in steps]} | result
+    if originals:
+        spelled["originals"] = [original.json | {"id": id_} for id_, original in originals.items()]
+    trailer, reserved = bytes([len(originals)]) + quoted + recorded, len(quoted) + 164 * max(most, 1)
+    return ((len(steps), Transaction(steps, originals, result, trailer, reserved)),
+            bytes([len(steps)]) + b"".join(step.encoded for step in steps), spelled)
+
+def trailer_of(id_: str, operation: Operation) -> bytes:
+    """What follows the arguments in a request, and is not in its digest."""
+    if operation.verb != "transaction":
+        return b""
+    transaction = operation.arguments[1]
+    need(256 + len(operation.encoded) + transaction.reserved <= MAX_TRANSACTION, "the transaction is too large")
+    holds = [step.arguments[0] for step in transaction.steps if step.verb == "pending"]
+    need(id_ not in holds, "a hold has the id of its own transaction")
+    return transaction.trailer
+
 # Each returns the arguments; their canonical bytes; and their keys in the object, made anew.
 READ = {"open": terms_of, "transfer": transfer_of, "credit": cash_of, "debit": cash_of, "put": put_of,
         "linked": linked_of, "pending": pending_of, "post": post_of, "void": void_of, "member": change_of,
-        "overdraft": terms_of, "close": close_of, "asset": new_asset_of, "reverse": reverse_of}
+        "overdraft": terms_of, "close": close_of, "asset": new_asset_of, "reverse": reverse_of,
+        "transaction": transaction_of, "freeze": close_of, "unfreeze": close_of, "close_period": period_of,
+        "reopen_period": period_of}
 
 def operation_of(source):
     verb = item(source, "verb")
     need_known(READ, verb, "verb")
     (day, dated), (arguments, body, spelled) = day_of(source), READ[verb](source)
-    need(not day or verb in DATED, f"a {verb} request cannot have a value date")
-    return Operation(verb, arguments, struct.pack(">BI", 1 + list(READ).index(verb), day) + body,
-                     {"verb": verb} | dated | spelled)
+    verbs = [step.verb for step in arguments[1].steps] if verb == "transaction" else [verb]
+    need(not day or any(each in DATED for each in verbs), f"a {verb} request cannot have a value date")
+    metadata, tagged = metadata_of(source)
+    first = 1 + list(READ).index(verb) + (0x80 if metadata else 0)
+    return Operation(verb, arguments, struct.pack(">BI", first, day) + metadata + body,
+                     {"verb": verb} | dated | tagged | spelled)
 
 def entry_of(source):
     """An entry from its JSON object. Members that are none of ours are not seen here: the spelling shows them."""
@@ -594,7 +727,7 @@ def entry_of(source):
     need(not by or ACCOUNT.fullmatch(by), f"{show(by)} is not a valid author")
     operation = operation_of(source)
     verb, asked = operation.encoded[:1], operation.encoded[1:]
-    request = verb + sized("B", id_) + sized("B", by) + asked
+    request = verb + sized("B", id_) + sized("B", by) + asked + trailer_of(id_, operation)
     return Entry(id_, by, operation, outcome, sized("I", request) + bytes([OUTCOMES.index(outcome)]),
                  operation.json | {"id": id_, "outcome": outcome, "by": by})
 
@@ -816,6 +949,11 @@ def need_level(entry: Entry) -> None:
     if entry.outcome == "committed" and level_of(entry) > MAX_LEVEL:
         raise Newer(f"feature level {level_of(entry)}")
 
+def level_needed(entry: Entry) -> int:
+    """The lowest level at which a chain may contain the request."""
+    has_metadata = "metadata" in entry.json or "metadata" in entry.json.get("original", {})
+    return 2 if has_metadata or entry.operation.encoded[0] > 14 else 1
+
 # ---- What a request does
 
 CLOSED = U64  # in the place of the overdraft
@@ -870,6 +1008,8 @@ class Bank:
         # (end, id) of those pending transfers whose money is held, in order; and how much that is, by account.
         self.due, self.held = [], {}
         self.level = 1
+        self.frozen, self.closed_through = set(), ""
+        self.saved = []  # in a transaction: (table, key, value before or None) of what it may have changed
         self.touched = set()  # in this block: accounts, and ids of pending transfers and of payments that went back
 
     def account(self, account):
@@ -894,6 +1034,8 @@ class Bank:
             return "account_closed"
         if not payer.asset == payee.asset == amount.asset:
             return "asset_mismatch"
+        if source in self.frozen:
+            return "account_frozen"
         if not self.is_world(source) and payer.balance + payer.overdraft - self.held.get(source, 0) < amount.units:
             return "insufficient_funds"
         return "balance_overflow" if payee.balance + amount.units > I63 else None
@@ -1014,6 +1156,8 @@ class Bank:
             return "exceeds_pending"
         if payee.overdraft == CLOSED:
             return "account_closed"
+        if held.source in self.frozen:
+            return "account_frozen"
         if payee.balance + amount.units > I63:
             return "balance_overflow"
         self.end(id_, "posted", entry.id)
@@ -1030,19 +1174,136 @@ class Bank:
             source, target, whole = payment.arguments[:3]
             went = self.pendings[id_].posted if payment.verb == "pending" else whole.units
             part, legs = amount.units, [(target, source, amount)]
-        part += self.returned.get(id_, (0, ""))[0]
-        refusal = "exceeds_original" if part > went else self.transfers(legs)
+        before, _, *by_leg = self.returned.get(id_, (0, ""))
+        part += before
+        refusal = "exceeds_original" if part > went or by_leg else self.transfers(legs)
         if refusal:
             return refusal
         self.returned[id_] = part, by
         self.touched.add(("returned", id_))
 
+    def freeze(self, account: str, is_frozen: bool) -> str | None:
+        if refusal := self.own(account):
+            return refusal
+        (self.frozen.add if is_frozen else self.frozen.discard)(account)
+        return self.put(b"raftbank/frozen/" + account.encode(), b"1" if is_frozen else b"")
+
+    def period(self, day: str, closes: bool, time: int) -> str | None:
+        number, first = date.fromisoformat(day).toordinal(), date(1970, 1, 1).toordinal()
+        if number >= min(first + time // 86_400_000, date.max.toordinal()):
+            return "period_not_past"
+        before = str(date.fromordinal(number - 1)) if number > first else ""
+        self.closed_through = max(self.closed_through, day) if closes else min(self.closed_through, before)
+        return self.put(b"raftbank/period", self.closed_through.encode())
+
+    def save(self, table: dict, *keys: str) -> None:
+        self.saved += [(table, key, copy(table.get(key))) for key in keys]
+
+    def undo(self) -> None:
+        for table, key, before in reversed(self.saved):
+            now = table.pop(key, None)
+            if before is not None:
+                table[key] = before
+            if table is self.pendings and now and now.status == "pending":
+                self.due.remove((now.expires, key))
+            if table is self.pendings and before and before.status == "pending":
+                insort(self.due, (before.expires, key))
+
+    def blame(self, refusal: str | None, source: str, target: str, amount: Money) -> dict | None:
+        """The refusal of a step, if there is one, with the account that it is about."""
+        if not refusal:
+            return None
+        payer = self.account(source)
+        is_payer = {"insufficient_funds": True, "account_frozen": True, "same_account": True, "balance_overflow": False,
+                    "unknown_account": payer is None, "account_closed": payer and payer.overdraft == CLOSED,
+                    "asset_mismatch": payer and payer.asset != amount.asset}
+        account = {"account": source if is_payer[refusal] else target} if refusal in is_payer else {}
+        return {"refusal": refusal} | account
+
+    def step(self, entry: Entry, step: Operation, time: int, effects: list[tuple]) -> dict | None:
+        """Executes a step. Appends part, from, to and amount of its effects; returns its refusal, as blame does."""
+        if step.verb == "reverse":
+            return self.refund(entry, *step.arguments, effects)
+        if step.verb == "transfer":
+            self.save(self.accounts, *step.arguments[:2])
+            return self.blame(self.transfers([step.arguments]), *step.arguments)
+        id_, *arguments = step.arguments
+        self.save(self.pendings, id_)
+        if step.verb == "pending":
+            if id_ in self.requests or id_ in self.pendings:
+                return {"refusal": "hold_id_taken"}
+            self.save(self.held, arguments[0])
+            single = entry._replace(id=id_, operation=step._replace(arguments=arguments))
+            return self.blame(self.hold(single, time), *arguments[:3])
+        if not (held := self.pendings.get(id_)):
+            return {"refusal": "unknown_pending"}
+        self.save(self.held, held.source)
+        self.save(self.accounts, held.source, held.target)
+        leg = held.source, held.target, (arguments[0] if step.verb == "post" else None) or held.amount
+        effects.append((0, *leg))
+        return self.blame(self.settle(entry._replace(operation=step), time), *leg)
+
+    def refund(self, entry: Entry, id_: str, only: int | None, asked: Money | None, effects: list) -> dict | None:
+        payment = entry.arguments[1].originals.get(id_)
+        parts = parts_refunded(id_, payment, only)
+        if not (self.requests.get(id_) == payment.digest() if payment else parts and id_ in self.pendings):
+            return {"refusal": "unknown_request"}
+        for number, part in parts:
+            if isinstance(part, str):
+                key, held, is_by_part = part, self.pendings[part], False
+                source, target, whole = held.source, held.target, Money(held.posted, held.amount.asset)
+            else:
+                key, (source, target, whole), is_by_part = id_, part, payment.verb in ("linked", "transaction")
+            total, _, *by_part = self.returned.get(key, (0, ""))
+            by_part += [0] * (number + 1 - len(by_part)) if is_by_part else []
+            left = whole.units - total if not is_by_part else 0 if total else whole.units - by_part[number]
+            amount = asked or whole._replace(units=left)
+            if not amount.units:
+                continue
+            self.save(self.accounts, source, target)
+            self.save(self.returned, key)
+            refusal = ("asset_mismatch" if amount.asset != whole.asset else "exceeds_original" if amount.units > left
+                       else self.transfers([(target, source, amount)]))
+            if refusal:
+                return self.blame(refusal, target, source, amount)
+            if is_by_part:
+                by_part[number] += amount.units
+            self.returned[key] = (0 if is_by_part else total + amount.units, entry.id, *by_part)
+            self.touched.add(("returned", key))
+            effects.append((number, target, source, amount))
+        return None if effects else {"refusal": "exceeds_original"}
+
+    def transaction(self, entry: Entry, time: int) -> tuple[str | None, dict]:
+        """All steps or none. Returns the refusal, and the result as it must be recorded."""
+        touched, self.touched, self.saved, result = self.touched, set(), [], {}
+        for number, step in enumerate(entry.arguments[1].steps):
+            effects = []
+            if failure := self.step(entry, step, time, effects):
+                self.undo()
+                self.touched = touched
+                return failure.pop("refusal"), {"failure": failure | {"step": number}}
+            for part, source, target, amount in effects:
+                effect = {"step": number, "part": part, "from": source, "to": target}
+                result.setdefault("effects", []).append(effect | amount.json())
+        touched |= self.touched
+        self.touched = touched
+        return None, result
+
     def execute(self, entry, height, time, index=0):
         """Executes the request at this index in a block of this height and time. Returns its outcome."""
         verb, arguments = entry.verb, entry.arguments
-        if entry.json.get("date", "") > last_date(time):
-            return "date_ahead"
-        if level_of(entry) > self.level and (index == 0 or height == 0):
+        day, refusal, result = entry.json.get("date", ""), None, {}
+        if day > last_date(time):
+            refusal = "date_ahead"
+        elif day and day <= self.closed_through:
+            refusal = "period_closed"
+        elif verb == "transaction":
+            refusal, result = self.transaction(entry, time)
+        elif verb in ("freeze", "unfreeze"):
+            refusal = self.freeze(*arguments, verb == "freeze")
+        elif verb in ("close_period", "reopen_period"):
+            refusal = self.period(*arguments, verb == "close_period", time)
+        elif level_of(entry) > self.level and (index == 0 or height == 0):
             need_level(entry)
             self.level, refusal = level_of(entry), self.put(*arguments)
         elif verb == "put":
@@ -1063,6 +1324,8 @@ class Bank:
         else:
             does = {"open": self.open, "overdraft": self.overdraft, "close": self.close, "asset": self.add_asset}
             refusal = does[verb](*arguments)
+        if verb == "transaction" and (refusal or "committed") == entry.outcome:
+            need(result == arguments[1].result, f"request {index} ({entry.id}) does not record what its steps did")
         return refusal or "committed"
 
     def leaf(self, kind, of):
@@ -1070,15 +1333,19 @@ class Bank:
             return state_leaf(account_key(of), self.accounts[of].encode())
         if kind == "pending":
             return state_leaf(pending_key(of), self.pendings[of].encode())
-        part, by = self.returned[of]
-        return state_leaf(returned_key(of), struct.pack(">Q", part) + sized("B", by))
+        part, by, *parts = self.returned[of]
+        value = struct.pack(">Q", part) + sized("B", by) + struct.pack(f">{len(parts)}Q", *parts)
+        return state_leaf(returned_key(of), value)
 
     def root_after(self, entries, height, time):
         """The state root after a block with these, each of which must have its outcome."""
         self.expire(time)
         need(entries or self.touched, "the block has no requests, and nothing expires in it")
+        level = self.level  # a level record applies from the next block on
         for index, entry in enumerate(entries):
-            need(entry.id not in self.requests, f"the id {entry.id} is in the chain twice")
+            need(level_needed(entry) <= level, f"request {index} ({entry.id}) needs a feature level above {level}")
+            is_new = entry.id not in self.requests and entry.id not in self.pendings
+            need(is_new, f"the id {entry.id} is in the chain twice")
             outcome = self.execute(entry, height, time, index)
             need(outcome == entry.outcome, f"request {index} ({entry.id}) is {outcome}, not {entry.outcome} as it says")
             self.requests[entry.id] = entry.operation.digest() if outcome == "committed" else None

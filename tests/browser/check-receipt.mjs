@@ -1,4 +1,4 @@
-// Runs the web UI's receipt verifier outside a browser: node check-receipt.mjs RECEIPT KEYS
+// Runs the web UI's receipt verifier outside a browser: node check-receipt.mjs RECEIPT KEYS [REQUEST]
 // Exit codes as in verify.py: 0 proven, 6 not valid, 2 written by a newer version.
 import { readFileSync } from "node:fs";
 import process from "node:process";
@@ -9,9 +9,9 @@ const { receipt, Invalid, Newer } = runInThisContext(
   `${asset("receipt.js")}\n${asset("request.js")}\n({ receipt, Invalid, Newer })`,
 );
 
-const [text, keys] = process.argv.slice(2).map(path => readFileSync(path, "utf8"));
+const [text, keys, apart = ""] = process.argv.slice(2).map(path => readFileSync(path, "utf8"));
 try {
-  const { request } = await receipt(text, keys, "");
+  const { request } = await receipt(text, keys, apart);
   console.log(JSON.stringify(request));
 } catch (error) {
   if (!(error instanceof Invalid || error instanceof Newer)) throw error;

@@ -6,9 +6,9 @@ use std::process::Command;
 
 use anyhow::{Result, ensure};
 use raftbank_ledger::{Outcome, Verb, Verifier};
-use raftbank_proofs::{Export, Receipt, block_json};
-use raftbank_tests::binaries::workspace;
-use raftbank_tests::vectors::Bank;
+use raftbank_proofs::{Export, Receipt, block_json, entry_json};
+use raftbank_tests::binaries::{program, workspace};
+use raftbank_tests::vectors::{self, Bank};
 
 /// The exit code and output of a script; `None`, with a printed reason, where its interpreter is missing.
 fn run(interpreter: &str, script: &str, folder: &Path, arguments: &[&str]) -> Option<(Option<i32>, String)> {
@@ -20,10 +20,16 @@ fn run(interpreter: &str, script: &str, folder: &Path, arguments: &[&str]) -> Op
 
 /// Python and JavaScript judge a receipt with this exit code, and say `words`.
 fn others_judge(folder: &Path, file: &str, code: i32, words: &str) -> Result<()> {
-    let python = run("python3", "verifier/verify.py", folder, &["receipt", file, "--keys", "keys.txt"]);
-    let javascript = run("node", "tests/browser/check-receipt.mjs", folder, &[file, "keys.txt"]);
+    others_run(folder, &["receipt", file, "--keys", "keys.txt"], code, words)
+}
+
+/// The same for the arguments of `verify.py`.
+fn others_run(folder: &Path, arguments: &[&str], code: i32, words: &str) -> Result<()> {
+    let files = Vec::from_iter(arguments.iter().copied().skip(1).step_by(2));
+    let python = run("python3", "verifier/verify.py", folder, arguments);
+    let javascript = run("node", "tests/browser/check-receipt.mjs", folder, &files);
     for (exit, said) in python.into_iter().chain(javascript) {
-        ensure!(exit == Some(code) && said.contains(words), "{file}: exit {exit:?}: {said}");
+        ensure!(exit == Some(code) && said.contains(words), "{files:?}: exit {exit:?}: {said}");
     }
     Ok(())
 }
@@ -65,4 +71,33 @@ fn all_three_verifiers_tell_a_newer_receipt_from_a_forged_one() -> Result<()> {
         others_judge(&folder, &file, 2, "written by a newer version")?;
     }
     others_judge(&folder, "bad-receipt-forged.txt", 6, "not valid")
+}
+
+#[test]
+fn python_and_javascript_judge_the_receipts_of_level_2_as_the_manifest_says() -> Result<()> {
+    let mut cases = vectors::cases()?;
+    cases.retain(|case| case.args[1].contains("market-receipt"));
+    ensure!(cases.len() > 15);
+    for case in cases {
+        let arguments = Vec::from_iter(case.args.iter().map(String::as_str));
+        let words = if case.exit == 0 { "" } else { "not valid" };
+        others_run(&workspace().join("tests/vectors"), &arguments, case.exit.into(), words)?;
+    }
+    Ok(())
+}
+
+#[test]
+fn all_three_verifiers_accept_the_receipt_of_a_long_transaction() -> Result<()> {
+    let (bank, folder) = (Bank::with_long_transaction()?, tempfile::tempdir()?);
+    let request = format!("{}\n", entry_json(&bank.blocks[2].entries[0]));
+    ensure!(request.len() > 800_000, "{} bytes", request.len());
+    fs::write(folder.path().join("request.json"), request)?;
+    fs::write(folder.path().join("keys.txt"), bank.keys()?.to_string())?;
+    fs::write(folder.path().join("receipt.txt"), bank.receipt(2, 0, 3).to_string())?;
+    let arguments = ["receipt", "receipt.txt", "--keys", "keys.txt", "--request", "request.json"];
+    others_run(folder.path(), &arguments, 0, "committed")?;
+    let output =
+        Command::new(program("bankctl")?).arg("verify-receipt").args(&arguments[1..]).current_dir(&folder).output()?;
+    ensure!(output.status.success(), "{output:?}");
+    Ok(())
 }

@@ -4,6 +4,7 @@
 
 mod files;
 mod levels;
+mod market;
 mod members;
 mod money;
 mod two_phase;

@@ -4,8 +4,8 @@
 use anyhow::{Context, Result};
 use raftbank_ledger::{
     Account, Asset, Author, Block, Day, Genesis, GenesisAccount, GenesisTransfer, Hash, Header, LEVEL_MAX, Leg,
-    MemberChange, Money, NodeName, Number, OVERDRAFT_UNLIMITED, Operation, Original, Request, RequestId, Verb, merkle,
-    pow,
+    MemberChange, Money, NodeName, Number, OVERDRAFT_UNLIMITED, Operation, Original, Request, RequestId, Step,
+    Transaction, Verb, merkle, pow,
 };
 use raftbank_proofs::{Keys, block_json};
 
@@ -15,29 +15,29 @@ use super::files::Made;
 /// Blocks in the newest head of this chain.
 const SIZE: usize = 5;
 
-fn eur() -> Result<Asset> {
+pub(super) fn eur() -> Result<Asset> {
     Ok(Asset::new("EUR", 2)?)
 }
 
-fn account(name: &str) -> Result<Account> {
+pub(super) fn account(name: &str) -> Result<Account> {
     Ok(Account::parse(name)?)
 }
 
 /// Reads `12.50 EUR`.
-fn money(text: &str) -> Result<Money> {
+pub(super) fn money(text: &str) -> Result<Money> {
     let (number, code) = text.split_once(' ').unwrap_or((text, ""));
     Money::parse(number, code).map_err(anyhow::Error::msg)
 }
 
-fn pay(from: &str, to: &str, amount: &str, memo: &str) -> Result<Operation> {
+pub(super) fn pay(from: &str, to: &str, amount: &str, memo: &str) -> Result<Operation> {
     Ok(Operation::Transfer { from: account(from)?, to: account(to)?, amount: money(amount)?, memo: memo.to_owned() })
 }
 
-fn leg(from: &str, to: &str, amount: &str) -> Result<Leg> {
+pub(super) fn leg(from: &str, to: &str, amount: &str) -> Result<Leg> {
     Ok(Leg { from: account(from)?, to: account(to)?, amount: money(amount)?, memo: String::new() })
 }
 
-fn open(name: &str, asset: Asset, overdraft: u64) -> Result<Operation> {
+pub(super) fn open(name: &str, asset: Asset, overdraft: u64) -> Result<Operation> {
     Ok(Operation::Open { account: account(name)?, asset, overdraft })
 }
 
@@ -45,7 +45,7 @@ fn overdraft(name: &str, overdraft: u64) -> Result<Operation> {
     Ok(Operation::Overdraft { account: account(name)?, asset: eur()?, overdraft })
 }
 
-fn close(name: &str) -> Result<Operation> {
+pub(super) fn close(name: &str) -> Result<Operation> {
     Ok(Operation::Close { account: account(name)? })
 }
 
@@ -54,28 +54,23 @@ fn hold(to: &str, amount: &str, four_eyes: bool) -> Result<Operation> {
     Ok(Operation::Pending { from, to, amount, timeout_ms: 900_000, memo: "order".to_owned(), four_eyes })
 }
 
-fn post(id: &str, amount: Option<&str>) -> Result<Operation> {
+pub(super) fn post(id: &str, amount: Option<&str>) -> Result<Operation> {
     let amount = amount.map(money).transpose()?;
     Ok(Operation::Post { pending: RequestId::parse(id)?, amount, memo: String::new() })
 }
 
-fn reverse(of: &Request, amount: Option<&str>) -> Result<Operation> {
-    let original = Box::new(Original {
-        metadata: Default::default(),
-        id: of.id.clone(),
-        date: of.date,
-        operation: of.operation.clone(),
-    });
+pub(super) fn reverse(of: &Request, amount: Option<&str>) -> Result<Operation> {
+    let original = Box::new(Original::of(of));
     Ok(Operation::Reverse { original, amount: amount.map(money).transpose()?, memo: "back".to_owned() })
 }
 
 /// Asked by this author, if there is one.
-fn request(id: &str, by: &str, operation: Result<Operation>) -> Result<Request> {
+pub(super) fn request(id: &str, by: &str, operation: Result<Operation>) -> Result<Request> {
     let by = if by.is_empty() { None } else { Some(Author::parse(by)?) };
     Ok(Request::new(RequestId::parse(id)?, operation?)?.by(by))
 }
 
-fn genesis() -> Result<Genesis> {
+pub(super) fn genesis() -> Result<Genesis> {
     let holder = |name: &str, asset: &str, balance: &str, overdraft: &str| {
         Ok::<_, anyhow::Error>(GenesisAccount {
             name: account(name)?,
@@ -141,6 +136,15 @@ fn example(verb: Verb, rent: &Request) -> Result<Operation> {
         Verb::Close => close("new"),
         Verb::Asset => Ok(Operation::Asset(Asset::new("GBP", 2)?)),
         Verb::Reverse => reverse(rent, Some("2.50 EUR")),
+        Verb::Transaction => {
+            let refund = Step::Refund { request: rent.id.clone(), step: None, amount: None, memo };
+            let steps = vec![Step::Transfer(leg("alice", "shop", "1.00 EUR")?), refund];
+            Ok(Operation::Transaction(Box::new(Transaction::new(steps, vec![Original::of(rent)]))))
+        }
+        Verb::Freeze => Ok(Operation::Freeze { account: alice }),
+        Verb::Unfreeze => Ok(Operation::Unfreeze { account: alice }),
+        Verb::ClosePeriod => Ok(Operation::ClosePeriod { through: Day::of(0) }),
+        Verb::ReopenPeriod => Ok(Operation::ReopenPeriod { from: Day::of(0) }),
     }
 }
 
@@ -152,9 +156,11 @@ impl Bank {
     pub fn with_every_verb() -> Result<Self> {
         let mut bank = Self::begin(&Genesis { level: LEVEL_MAX, ..genesis()? })?;
         let rent = request("rent", "kim", pay("alice", "shop", "12.50 EUR", "rent"))?;
-        bank.push(vec![rent.clone(), request("order", "kim", hold("shop", "1.00 EUR", false))?], 0)?;
+        // On the second day, so that there is one to close.
+        let time_ms = 86_400_000;
+        bank.push_at(vec![rent.clone(), request("order", "kim", hold("shop", "1.00 EUR", false))?], 0, time_ms)?;
         let requests = Verb::ALL.iter().map(|verb| request(verb.name(), "kim", example(*verb, &rent)));
-        bank.push(requests.collect::<Result<_>>()?, 1)?;
+        bank.push_at(requests.collect::<Result<_>>()?, 1, time_ms)?;
         Ok(bank)
     }
 
@@ -212,7 +218,7 @@ impl Bank {
     }
 
     /// The last block with one thing altered in the request with this id, so that all its hashes fit again.
-    fn altered(&self, id: &str, alter: impl Fn(&mut Request)) -> Result<Block> {
+    pub(super) fn altered(&self, id: &str, alter: impl Fn(&mut Request)) -> Result<Block> {
         let mut block = self.blocks.last().context("a block")?.clone();
         let entry = block.entries.iter_mut().find(|entry| entry.request.id.as_str() == id).context("a request")?;
         alter(&mut entry.request);

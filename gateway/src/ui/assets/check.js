@@ -29,6 +29,10 @@ function row(name, value) {
   return [dt, dd];
 }
 
+/** A row for each step, leg or effect, numbered from 0 as refunds number them. */
+const itemized = ([name, value]) =>
+  Array.isArray(value) ? value.map((item, index) => [`${name}[${index}]`, item]) : [[name, value]];
+
 /** What is said has one of these classes: good or bad. */
 function say(how, title, rows) {
   at("result").className = `says ${how}`;
@@ -45,7 +49,7 @@ async function check() {
     const proven = await receipt(textIn("receipt"), textIn("keys"), textIn("request"));
     const { request: { outcome, ...asked }, height, index, time, signers } = proven, done = outcome === "committed";
     say("good", `The receipt is valid. The request was ${done ? "committed" : `refused (${outcome})`}:`, [
-      ...Object.entries(asked).filter(([, value]) => value !== ""),
+      ...Object.entries(asked).filter(([, value]) => value !== "").flatMap(itemized),
       ["block", `${height}, request ${index}`],
       ["time", new Date(time).toLocaleString()],
       ["signed by", signers.join(", ")],

@@ -6,9 +6,11 @@ const OUTCOMES = ["committed", "insufficient_funds", "unknown_account", "account
   "balance_overflow", "unknown_pending", "already_posted", "already_voided", "pending_expired", "exceeds_pending",
   "unknown_member", "key_in_use", "votes_already", "change_under_way", "last_voter", "too_many_members",
   "nothing_to_sign", "reserved_key", "asset_mismatch", "unknown_asset", "asset_exists", "no_assets", "too_many_assets",
-  "account_closed", "not_empty", "unknown_request", "exceeds_original", "same_author", "date_ahead"];
+  "account_closed", "not_empty", "unknown_request", "exceeds_original", "same_author", "date_ahead",
+  "account_frozen", "period_closed", "period_not_past", "hold_id_taken"];
 const DATED = ["transfer", "credit", "debit", "linked", "post", "reverse"];
 const REVERSIBLE = ["transfer", "credit", "debit", "linked", "pending"];
+const STEPS_MAX = 128, NO_STEP = 255, HAS_METADATA = 0x80;
 
 /** An object whose members are taken one after the other. None may be left. */
 class Members {
@@ -75,6 +77,22 @@ class Members {
     this.counts = this.asset(decimals);
     return joined([this.counts, number(8, units)]);
   }
+  /** Ten zero bytes stand for the whole amount. */
+  amountOrAll() {
+    return this.has("amount") ? this.amount() : new Uint8Array(10);
+  }
+  day(key) {
+    const text = this.matching(/^(19[7-9]|[2-9]\d\d)\d-\d\d-\d\d$/, key), day = new Date(`${text}T00:00:00Z`);
+    need(!isNaN(day) && day.toISOString().startsWith(text), `${text} is not a valid date`);
+    return number(4, Number(text.replaceAll("-", "")));
+  }
+  /** A count and the bytes of that many objects. An empty list is left out of the JSON. */
+  list(key, size, most, read) {
+    if (!this.has(key)) return number(size, 0);
+    const items = this.take(key, "object");
+    need(Array.isArray(items) && items.length >= 1 && items.length <= most, `"${key}" must have 1 to ${most} items`);
+    return joined([number(size, items.length), ...items.flatMap(item => allOf(new Members(item), read))]);
+  }
   /** The asset of an account and its overdraft. */
   terms() {
     const asset = this.asset(this.has("asset") ? this.integer("decimals", 1, 18)[0] : 0);
@@ -94,6 +112,8 @@ class Members {
 const transfer = of => [of.name("from"), of.name("to"), of.amount(), of.memo()];
 const cash = of => [of.name("account"), of.amount(), of.memo()];
 const terms = of => [of.name("account"), of.terms()];
+const hold = of => [...transfer(of), of.integer("timeout_ms", 8, 31_622_400_000), of.flag("four_eyes")];
+const stepNumber = of => of.integer("step", 1, STEPS_MAX - 1);
 const member = of => sized(1, of.matching(NODE, "member"));
 const CHANGES = {
   add: of => [member(of), of.hash("key"), of.flag("votes")],
@@ -103,6 +123,21 @@ const CHANGES = {
   signed: of => [of.text("note", 4_096)],
   refound: of => [of.integer("number", 2, 65_535), of.hash("identity")],
 };
+
+/** A step starts with the number of the verb that does the same. */
+const STEPS = {
+  transfer: of => [[2], ...transfer(of)],
+  hold: of => [[7], of.name("id"), ...hold(of)],
+  post: of => [[8], of.name("hold"), of.amountOrAll(), of.memo()],
+  void: of => [[9], of.name("hold")],
+  reverse: of => [[14], of.name("request"), of.has("step") ? stepNumber(of) : [NO_STEP], of.amountOrAll(), of.memo()],
+};
+
+function step(of) {
+  const op = of.take("op");
+  need(Object.hasOwn(STEPS, op), `${shown(op)} is not a kind of step`);
+  return STEPS[op](of);
+}
 
 /** The arguments of each verb as bytes. The verbs are numbered from 1, in this order. */
 const VERBS = {
@@ -123,8 +158,8 @@ const VERBS = {
     need(Array.isArray(legs) && legs.length >= 2 && legs.length <= 128, "a linked transfer must have 2 to 128 legs");
     return [number(2, legs.length), ...legs.flatMap(leg => allOf(new Members(leg), transfer))];
   },
-  pending: of => [...transfer(of), of.integer("timeout_ms", 8, 31_622_400_000), of.flag("four_eyes")],
-  post: of => [of.name("pending"), of.has("amount") ? of.amount() : new Uint8Array(10), of.memo()],
+  pending: hold,
+  post: of => [of.name("pending"), of.amountOrAll(), of.memo()],
   void: of => [of.name("pending")],
   member(of) {
     const change = of.take("change"), kind = positionIn(Object.keys(CHANGES), change, "change");
@@ -141,7 +176,53 @@ const VERBS = {
     need(whole || same(of.counts, original.counts), "the refund and its payment have different assets");
     return [of.name("reverses"), ...payment, amount.subarray(-8), of.memo()];
   },
+  transaction(of) {
+    need(of.has("steps"), "a transaction has no steps");
+    return [of.list("steps", 1, STEPS_MAX, step)];
+  },
+  freeze: of => [of.name("account")],
+  unfreeze: of => [of.name("account")],
+  close_period: of => [of.day("day")],
+  reopen_period: of => [of.day("day")],
 };
+
+/** What follows a transaction's steps: the payments that it refunds, its effects, and its failure. */
+function trailer(of) {
+  const original = payment => {
+    const bytes = [payment.name("id"), ...operation(payment)];
+    need([...REVERSIBLE, "post", "transaction"].includes(payment.source.verb), "an original is not a payment");
+    return bytes;
+  };
+  const effect = it => [stepNumber(it), it.integer("part", 1, 255), it.name("from"), it.name("to"), it.amount()];
+  const failure = it => [stepNumber(it), it.has("account") ? it.name("account") : [0]];
+  return [
+    of.list("originals", 1, STEPS_MAX, original),
+    of.list("effects", 2, 65_535, effect),
+    ...of.has("failure") ? allOf(new Members(of.take("failure", "object")), failure) : [[NO_STEP]],
+  ];
+}
+
+/** The keys of an object in the order of their UTF-8 bytes, which is not JavaScript's order of strings. */
+const sortedKeys = object =>
+  Object.keys(object).map(key => [hex(utf8(key)), key]).sort(([a], [b]) => a < b ? -1 : 1).map(([, key]) => key);
+
+function metadata(of) {
+  const pairs = new Members(of.take("metadata", "object")), keys = sortedKeys(pairs.source);
+  need(keys.length >= 1 && keys.length <= 16, "metadata must have 1 to 16 pairs");
+  need(!["member", "asset", "put"].includes(of.source.verb), "this kind of request cannot have metadata");
+  return [[keys.length], ...keys.flatMap(key => {
+    const isValid = /^[^=:\p{Cc}]+$/u.test(key) && key.isWellFormed() && utf8(key).length <= 64;
+    need(isValid, `invalid metadata key: ${shown(key)}`);
+    return [sized(1, key), pairs.text(key, 512)];
+  })];
+}
+
+/** Canonical JSON. JSON.stringify would put keys that look like integers first. */
+function spelling(value) {
+  if (Array.isArray(value)) return `[${value.map(spelling).join(",")}]`;
+  if (value === null || typeof value !== "object") return JSON.stringify(value);
+  return `{${sortedKeys(value).map(key => `${JSON.stringify(key)}:${spelling(value[key])}`).join(",")}}`;
+}
 
 function allOf(members, read) {
   const bytes = read(members);
@@ -149,27 +230,21 @@ function allOf(members, read) {
   return bytes;
 }
 
-/** Verb, value date and arguments. */
+/** Verb, value date, metadata and arguments. */
 function operation(of) {
   const verb = of.take("verb"), code = positionIn(Object.keys(VERBS), verb, "verb") + 1;
-  let date = 0;
-  if (of.has("date")) {
-    const text = of.matching(/^(19[7-9]|[2-9]\d\d)\d-\d\d-\d\d$/, "date"), day = new Date(`${text}T00:00:00Z`);
-    const isDay = !isNaN(day) && day.toISOString().startsWith(text);
-    need(isDay && DATED.includes(verb), `${text} is not a valid date, or this verb takes none`);
-    date = Number(text.replaceAll("-", ""));
-  }
-  return [[code], number(4, date), ...VERBS[verb](of)];
+  const date = of.has("date") ? of.day("date") : number(4, 0), body = VERBS[verb](of);
+  const verbs = verb === "transaction" ? of.source.steps.map(each => each.op) : [verb];
+  need(!of.has("date") || verbs.some(each => DATED.includes(each)), "this request cannot have a value date");
+  return of.has("metadata") ? [[code | HAS_METADATA], date, ...metadata(of), ...body] : [[code], date, ...body];
 }
 
 /** The entry that a JSON object says. Each entry has one spelling. */
 function requestOf(text) {
-  const sorted = (_, value) => value && typeof value === "object" && !Array.isArray(value)
-    ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => a < b ? -1 : 1)) : value;
   let source, spelled;
   try {
     source = JSON.parse(text);
-    spelled = JSON.stringify(source, sorted);
+    spelled = spelling(source);
   } catch {
     throw new Invalid("the request is not JSON");
   }
@@ -180,6 +255,7 @@ function requestOf(text) {
   }
   const by = of.take("by") ? of.name("by") : [0];
   const outcome = positionIn(OUTCOMES, of.take("outcome"), "outcome"), [verb, ...rest] = operation(of);
+  if (source.verb === "transaction") rest.push(...trailer(of));
   of.end();
   return { source, entry: joined([sized(4, joined([verb, id, by, ...rest])), [outcome]]) };
 }
