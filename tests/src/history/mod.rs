@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::ops::AddAssign;
 
 use raftbank_api::{AccountsReply, BalanceReply};
-use raftbank_ledger::{AccountState, Block, DecodeError, Operation, Verifier};
+use raftbank_ledger::{AccountState, Block, DecodeError, Operation, Transaction, Verifier};
 
 pub use self::cluster::{blocks, check};
 pub use self::model::Model;
@@ -226,9 +226,11 @@ fn replay(chain: &[Vec<u8>]) -> Result<Replay, Violation> {
         model.begin(height as u64, last_time_ms);
         for (entry, index) in block.entries.iter().zip(0..) {
             let id = entry.request.id.as_str();
-            let told = (height as u64, index, entry.outcome.code().to_owned());
-            if let Some(first) = places.insert(id.to_owned(), told) {
-                violated!("{id} stands in the chain twice, first at {first:?}, then in block {height}");
+            for id in entry.ids() {
+                let told = (height as u64, index, entry.outcome.code().to_owned());
+                if let Some(first) = places.insert(id.to_string(), told) {
+                    violated!("{id} stands in the chain twice, first at {first:?}, then in block {height}");
+                }
             }
             if matches!(entry.request.operation, Operation::Member(_)) {
                 continue; // no matter of money
@@ -236,6 +238,13 @@ fn replay(chain: &[Vec<u8>]) -> Result<Replay, Violation> {
             let expected = model.execute(&entry.request);
             if expected != entry.outcome.code() {
                 violated!("block {height}: {id} is {}, and should be {expected}", entry.outcome.code());
+            }
+            if let Some(Transaction { effects, failure, .. }) = entry.request.transaction() {
+                let (recorded, expected) =
+                    ((&effects[..], failure.as_ref().map(|failure| failure.step)), model.result());
+                if recorded != expected {
+                    violated!("block {height}: {id} records {recorded:?}, and should record {expected:?}");
+                }
             }
         }
         if let Some((asset, sum)) = model.unbalanced() {

@@ -1,10 +1,13 @@
 //! A bank that is not the shipping one: what each request must do, written from docs/reference/formats.md, with every account at
 //! every height. It shares the request's types with the ledger, and nothing of its execution.
 
-use std::collections::BTreeMap;
+mod transactions;
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_ledger::{
-    ASSETS_KEY, ASSETS_MAX, Account, AccountState, Asset, Assets, Author, Day, Leg, Money, Operation, Original, Request,
+    ASSETS_KEY, ASSETS_MAX, Account, AccountState, Asset, Assets, Author, Day, Effect, Leg, Money, Operation, Original,
+    Request,
 };
 
 /// The most that an account may have.
@@ -17,7 +20,7 @@ type Times<T> = Vec<(u64, T)>;
 type Refusal = &'static str;
 
 /// All accounts and values at all heights.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Model {
     /// By their codes; empty for a bank that counts whole units.
     assets: BTreeMap<String, Asset>,
@@ -25,14 +28,24 @@ pub struct Model {
     values: BTreeMap<Vec<u8>, Times<Vec<u8>>>,
     holds: BTreeMap<String, Hold>,
     held: BTreeMap<String, Times<i128>>,
-    payments: BTreeMap<String, Payment>,
+    /// Committed requests that a refund may quote.
+    payments: BTreeMap<String, Original>,
+    /// Units refunded, by the id of a payment or hold and the number of its step or leg.
+    refunded: BTreeMap<(String, u8), u64>,
+    /// The ids of all requests and holds.
+    ids: BTreeSet<String>,
+    frozen: BTreeSet<String>,
+    /// Value dates whose YYYYMMDD is below this number are closed.
+    first_open_day: u32,
+    effects: Vec<Effect>,
+    refused_step: Option<u8>,
     height: u64,
     time_ms: u64,
     sums: BTreeMap<Asset, i128>,
 }
 
 /// A pending transfer.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Hold {
     from: String,
     to: String,
@@ -42,17 +55,7 @@ struct Hold {
     not_by: Option<Author>,
     /// `None` while its money is held; then what is told to whoever comes too late.
     ended: Option<Refusal>,
-}
-
-/// What can be given back.
-#[derive(Debug)]
-struct Payment {
-    operation: Operation,
-    date: Option<Day>,
-    /// In the smallest unit; of linked transfers, how many.
-    went: u64,
-    /// Of that, what was given back.
-    back: u64,
+    posted: u64,
 }
 
 /// Most pending transfers that expire in one block.
@@ -105,20 +108,16 @@ impl Model {
 
     /// Executes a request of the block that was begun; returns `committed`, or the code of the refusal.
     pub fn execute(&mut self, request: &Request) -> &'static str {
+        self.ids.insert(request.id.to_string());
+        (self.effects, self.refused_step) = (Vec::new(), None);
         if let Err(refusal) = self.try_to(request) {
             return refusal;
         }
-        let went = match &request.operation {
-            Operation::Transfer { amount, .. } | Operation::Credit { amount, .. } | Operation::Debit { amount, .. } => {
-                amount.amount.get()
-            }
-            Operation::Linked { legs } => legs.len() as u64,
-            // Nothing until it is posted.
-            Operation::Pending { .. } => 0,
-            _ => return COMMITTED,
-        };
-        let payment = Payment { operation: request.operation.clone(), date: request.date, went, back: 0 };
-        self.payments.insert(request.id.as_str().to_owned(), payment);
+        if request.operation.moves_money()
+            || matches!(request.operation, Operation::Pending { .. } | Operation::Transaction(_))
+        {
+            self.payments.insert(request.id.to_string(), Original::of(request));
+        }
         COMMITTED
     }
 
@@ -126,6 +125,10 @@ impl Model {
         if request.date > Some(Day::of(self.time_ms.saturating_add(AHEAD_MS))) {
             return Err("date_ahead");
         }
+        if request.date.is_some_and(|date| date.number() < self.first_open_day) {
+            return Err("period_closed");
+        }
+        let by = known(request.by.as_ref());
         match &request.operation {
             Operation::Open { account, asset, overdraft } => self.open(account.as_str(), *asset, *overdraft),
             Operation::Overdraft { account, asset, overdraft } => {
@@ -179,30 +182,61 @@ impl Model {
             }
             Operation::Linked { legs } => self.pay(&ways(legs)),
             Operation::Pending { from, to, amount, timeout_ms, four_eyes, .. } => {
-                let (from, to) = (from.as_str(), to.as_str());
-                let not_by =
-                    if *four_eyes { Some(known(request.by.as_ref()).ok_or("same_author")?.clone()) } else { None };
-                self.may(&BTreeMap::new(), from, to, *amount)?;
-                let hold = Hold {
-                    from: from.to_owned(),
-                    to: to.to_owned(),
-                    amount: *amount,
-                    expires_ms: self.time_ms.saturating_add(*timeout_ms),
-                    not_by,
-                    ended: None,
-                };
-                self.holds.insert(request.id.as_str().to_owned(), hold);
-                self.hold(from, units(*amount));
-                Ok(())
+                let way = (from.as_str(), to.as_str(), *amount);
+                self.place_hold(by, request.id.as_str(), way, *timeout_ms, *four_eyes)
             }
-            Operation::Post { pending, amount, .. } => self.post(known(request.by.as_ref()), pending.as_str(), *amount),
-            Operation::Void { pending } => {
-                self.open_hold(pending.as_str())?;
-                self.end(pending.as_str(), "already_voided");
-                Ok(())
-            }
+            Operation::Post { pending, amount, .. } => self.post(by, pending.as_str(), *amount),
+            Operation::Void { pending } => self.void(pending.as_str()),
             Operation::Reverse { original, amount, .. } => self.reverse(original, *amount),
+            Operation::Transaction(transaction) => self.transaction(by, transaction),
+            Operation::Freeze { account } => {
+                self.own(account.as_str())?;
+                self.frozen.insert(account.to_string());
+                Ok(())
+            }
+            Operation::Unfreeze { account } => {
+                self.own(account.as_str())?;
+                self.frozen.remove(account.as_str());
+                Ok(())
+            }
+            Operation::ClosePeriod { through: day } | Operation::ReopenPeriod { from: day }
+                if *day >= Day::of(self.time_ms) =>
+            {
+                Err("period_not_past")
+            }
+            Operation::ClosePeriod { through } => {
+                self.first_open_day = self.first_open_day.max(through.number() + 1);
+                Ok(())
+            }
+            Operation::ReopenPeriod { from } => {
+                self.first_open_day = self.first_open_day.min(from.number());
+                Ok(())
+            }
         }
+    }
+
+    fn place_hold(
+        &mut self,
+        by: Option<&Author>,
+        id: &str,
+        (from, to, amount): (&str, &str, Money),
+        timeout_ms: u64,
+        four_eyes: bool,
+    ) -> Result<(), Refusal> {
+        let not_by = if four_eyes { Some(by.ok_or("same_author")?.clone()) } else { None };
+        self.may(&BTreeMap::new(), from, to, amount)?;
+        let expires_ms = self.time_ms.saturating_add(timeout_ms);
+        let hold =
+            Hold { from: from.to_owned(), to: to.to_owned(), amount, expires_ms, not_by, ended: None, posted: 0 };
+        self.holds.insert(id.to_owned(), hold);
+        self.hold(from, units(amount));
+        Ok(())
+    }
+
+    fn void(&mut self, id: &str) -> Result<(), Refusal> {
+        self.open_hold(id)?;
+        self.end(id, "already_voided");
+        Ok(())
     }
 
     fn open(&mut self, name: &str, asset: Asset, overdraft: u64) -> Result<(), Refusal> {
@@ -272,6 +306,9 @@ impl Model {
         if [payer.asset, payee.asset] != [amount.asset; 2] {
             return Err("asset_mismatch");
         }
+        if self.frozen.contains(from) {
+            return Err("account_frozen");
+        }
         let can_pay = payer.balance + i128::from(payer.overdraft()) - self.holds_now(from);
         if !is_world(from) && can_pay < units(amount) {
             return Err("insufficient_funds");
@@ -328,48 +365,17 @@ impl Model {
         if payee.is_closed() {
             return Err("account_closed");
         }
+        if self.frozen.contains(&from) {
+            return Err("account_frozen");
+        }
         if payee.balance + units(amount) > MOST {
             return Err("balance_overflow");
         }
         self.set(&from, payer.with_balance(payer.balance - units(amount)));
         self.set(&to, payee.with_balance(payee.balance + units(amount)));
         self.end(id, "already_posted");
-        if let Some(payment) = self.payments.get_mut(id) {
-            payment.went = amount.amount.get();
-        }
-        Ok(())
-    }
-
-    /// Gives money back to whom it came from.
-    fn reverse(&mut self, original: &Original, amount: Option<Money>) -> Result<(), Refusal> {
-        let Original { metadata: Default::default(), id, date, operation } = original;
-        let known = self.payments.get(id.as_str());
-        let Some(payment) = known.filter(|known| (&known.operation, known.date) == (operation, *date)) else {
-            return Err("unknown_request");
-        };
-        // Linked transfers go back as a whole.
-        let part = amount.map_or(payment.went, |amount| amount.amount.get());
-        if payment.back + part > payment.went {
-            return Err("exceeds_original");
-        }
-        match (operation, amount) {
-            (Operation::Linked { legs }, _) => {
-                let back = ways(legs).into_iter().rev().map(|(from, to, amount)| (to, from, amount));
-                self.pay(&back.collect::<Vec<_>>())?;
-            }
-            (Operation::Transfer { from, to, .. } | Operation::Pending { from, to, .. }, Some(amount)) => {
-                self.pay(&[(to.as_str(), from.as_str(), amount)])?;
-            }
-            (Operation::Credit { account, .. }, Some(amount)) => {
-                self.pay(&[(account.as_str(), &world(amount.asset), amount)])?;
-            }
-            (Operation::Debit { account, .. }, Some(amount)) => {
-                self.pay(&[(&world(amount.asset), account.as_str(), amount)])?;
-            }
-            other => unreachable!("{other:?} cannot be reversed"),
-        }
-        if let Some(payment) = self.payments.get_mut(id.as_str()) {
-            payment.back += part;
+        if let Some(hold) = self.holds.get_mut(id) {
+            hold.posted = amount.amount.get();
         }
         Ok(())
     }

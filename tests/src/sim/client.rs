@@ -3,12 +3,16 @@
 //! again ([`raftbank_client::retry`]) decides. Now and then a client asks for an old request once more, or uses an old id
 //! for something else.
 
-use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, ValueReply, WatchEvent, WriteOutcome, Written};
+use raftbank_api::{
+    ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED, UPGRADE_REQUIRED, ValueReply, WatchEvent, WriteOutcome,
+    Written,
+};
 use raftbank_client::retry::{Heard, Next, Retry};
 use raftbank_consensus::NodeId;
-use raftbank_ledger::{AccountState, Request};
+use raftbank_ledger::{AccountState, LEVEL_MIN, Request};
 
 use super::event::Event;
+use super::level2;
 use super::many;
 use super::operator::OPERATOR;
 use super::queries::Answered;
@@ -158,6 +162,7 @@ impl World {
             let local = self.kernel.dice.chance(300);
             return Task::Read { request: requests::read(&mut self.kernel.dice, local, 1_000), linearizable: !local };
         }
+        let uses_level_2 = self.uses_level_2(at);
         let client = &mut self.clients[at];
         if let Some(open) = &client.open {
             return Task::Write(open.request.clone());
@@ -171,6 +176,10 @@ impl World {
             }
             let (prefix, old) = request.id.as_str().split_at(format!("c{at}-").len());
             let other = requests::write(&mut self.kernel.dice, prefix, old.parse().unwrap_or(0), None);
+            let is_committed = matches!(&fate, Fate::Acknowledged { outcome, .. } if outcome == "committed");
+            if let Some(id) = request.transaction().filter(|_| is_committed).and_then(|all| all.hold_ids().next()) {
+                return Task::Reuse(Request { id: id.clone(), ..other });
+            }
             if other.digest() != request.digest() {
                 return Task::Reuse(other);
             }
@@ -179,10 +188,33 @@ impl World {
         client.next_id += 1;
         let old = self.kernel.dice.below(client.old.len().max(1) as u64) as usize;
         let old = client.old.get(old).map(|(old, _)| old);
-        let request = requests::write(&mut self.kernel.dice, &format!("c{at}-"), number, old);
+        let (dice, prefix) = (&mut self.kernel.dice, format!("c{at}-"));
+        let request = if uses_level_2 {
+            level2::write(dice, &prefix, number, &Vec::from_iter(client.old.iter().map(|(old, _)| old)))
+        } else {
+            requests::write(dice, &prefix, number, old)
+        };
         self.clients[at].open =
             Some(Open { request: request.clone(), sent_us: self.kernel.now_us, tries: 0, exposed: false });
         Task::Write(request)
+    }
+
+    /// Half of the writes once the client's node is at level 2, and a few before. Seeds without an archive draw nothing
+    /// for this, which keeps their schedule.
+    fn uses_level_2(&mut self, at: usize) -> bool {
+        let process = self.machine(self.clients[at].home).process.as_ref();
+        let is_finalized = process.is_some_and(|process| process.node.state().level() > LEVEL_MIN);
+        self.archiving.is_some() && self.kernel.dice.chance(if is_finalized { 500 } else { 20 })
+    }
+
+    /// A node below level 2 has turned the command down. The client gives up, since the level may never rise.
+    fn too_early(&mut self, at: usize, command: &Command) {
+        self.counts.too_early += 1;
+        let Task::Write(_) = command.task else { return };
+        let Some(Open { request, sent_us: sent, tries, exposed }) = self.clients[at].open.take() else { return };
+        let fate = if exposed || command.retry.is_unknown() { Fate::Unknown } else { Fate::NotExecuted };
+        let (id, known) = (request.id.to_string(), self.kernel.now_us);
+        self.history.attempts.push(Attempt { id, sent, known, tries: tries + 1, fate });
     }
 
     /// Connects and sends, or tries again a little later. A first connection that is refused ends the command.
@@ -386,6 +418,12 @@ impl World {
                     WriteOutcome::Refused { code, .. } => code,
                 };
                 Fate::Acknowledged { height, index, outcome, duplicate }
+            }
+            Some(NodeReply::Failed(error))
+                if self.archiving.is_some() && [UPGRADE_REQUIRED, UNSUPPORTED].contains(&error.code.as_str()) =>
+            {
+                self.too_early(at, &command);
+                return Ok(());
             }
             Some(NodeReply::Failed(ApiError { kind: FailKind::NotExecuted, .. })) => Fate::NotExecuted,
             Some(NodeReply::Failed(ApiError { kind: FailKind::Unknown, .. })) => Fate::Unknown,

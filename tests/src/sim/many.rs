@@ -2,7 +2,7 @@
 //! and then. The first counts as if it had been sent alone; the others must be told as repeats.
 
 use raftbank_api::{Many, NodeReply, NodeRequest, WriteResult, Written};
-use raftbank_ledger::{Operation, Request};
+use raftbank_ledger::{Privilege, Request};
 
 use crate::rules::{Violation, violated};
 
@@ -15,9 +15,9 @@ pub(super) fn pack(request: &Request, old: Option<&Request>, timeout_ms: u32) ->
     NodeRequest::WriteMany { requests: many.into_bytes(), by: by(request), timeout_ms }
 }
 
-/// Assets are added one by one.
+/// Transactions and privileged requests are sent one by one.
 pub(super) fn may_have(request: &Request) -> bool {
-    !matches!(request.operation, Operation::Asset(_))
+    request.operation.kind().privilege() == Privilege::User && request.transaction().is_none()
 }
 
 /// Who asks for it.

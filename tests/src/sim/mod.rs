@@ -23,6 +23,7 @@ mod counts;
 mod event;
 mod faults;
 mod heads;
+mod level2;
 mod liar;
 pub(crate) mod machine;
 mod many;

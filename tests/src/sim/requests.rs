@@ -68,12 +68,12 @@ fn nearly(dice: &mut Dice, usual: Asset) -> Asset {
     }
 }
 
-fn any_account(dice: &mut Dice) -> Account {
+pub(super) fn any_account(dice: &mut Dice) -> Account {
     account(dice.below(ACCOUNTS))
 }
 
 /// Two accounts, most often of one asset, and an amount of that.
-fn payment(dice: &mut Dice) -> (Account, Account, Money) {
+pub(super) fn payment(dice: &mut Dice) -> (Account, Account, Money) {
     let from = dice.below(ACCOUNTS);
     let further = if dice.chance(900) { 2 * dice.range(1, ACCOUNTS / 2 - 1) } else { dice.below(ACCOUNTS) };
     (account(from), account((from + further) % ACCOUNTS), money(dice, from))
@@ -101,7 +101,7 @@ pub fn author(dice: &mut Dice) -> Option<Author> {
 }
 
 /// Up to two weeks away from the simulated day, or a year later: some of those are too far ahead.
-fn any_day(dice: &mut Dice) -> Option<Day> {
+pub(super) fn any_day(dice: &mut Dice) -> Option<Day> {
     Day::new(dice.pick(&[2023, 2023, 2024]), 11, dice.range(1, 30) as u32)
 }
 
@@ -190,12 +190,11 @@ fn reversal(dice: &mut Dice, old: &Request) -> Option<Operation> {
     };
     // Now and then it is another payment than that in the chain.
     let date = if old.operation.moves_money() && dice.chance(50) { any_day(dice) } else { old.date };
-    let original =
-        Original { metadata: Default::default(), id: old.id.clone(), date, operation: old.operation.clone() };
+    let original = Original { date, ..Original::of(old) };
     Some(Operation::Reverse { original: Box::new(original), amount, memo: String::new() })
 }
 
-fn id(prefix: &str, number: u64) -> RequestId {
+pub(super) fn id(prefix: &str, number: u64) -> RequestId {
     RequestId::parse(&format!("{prefix}{number}")).expect("a valid id")
 }
 

@@ -1,6 +1,6 @@
 //! One seed, from the first fault to agreement and judgement.
 
-use raftbank_ledger::{AccountState, Block, Engine, Operation, Outcome, Refusal};
+use raftbank_ledger::{AccountState, Block, Engine, Operation, Outcome, Refusal, Step};
 use raftbank_store::Reader;
 use raftbankd::verify;
 
@@ -172,7 +172,11 @@ impl World {
     pub(super) fn only_what_was_asked(&self, block: &Block) -> Result<(), Violation> {
         let of_clients = block.entries.iter().filter(|entry| entry.request.id.as_str().starts_with('c'));
         for entry in of_clients {
-            if !self.asked.contains(&entry.request.encode()) {
+            let mut request = entry.request.clone();
+            if let Operation::Transaction(transaction) = &mut request.operation {
+                (transaction.effects, transaction.failure) = (Vec::new(), None);
+            }
+            if !self.asked.contains(&request.encode()) {
                 violated!("block {} has a request that nobody made: {:?}", block.header.height, entry.request);
             }
         }
@@ -181,9 +185,20 @@ impl World {
 
     fn count_outcomes(&mut self, block: &Block) {
         for entry in &block.entries {
+            self.counts.with_metadata += u64::from(!entry.request.metadata.is_empty());
+            if let Some(transaction) = entry.request.transaction() {
+                let lines = transaction.lines();
+                self.counts.refund_steps +=
+                    lines.iter().filter(|line| matches!(line.step, Step::Refund { .. })).count() as u64;
+                self.counts.undone += u64::from(transaction.failure.as_ref().is_some_and(|failure| failure.step > 0));
+            }
             let count = match (&entry.request.operation, entry.outcome) {
                 (Operation::Reverse { .. }, Outcome::Committed) => &mut self.counts.reversed,
                 (Operation::Close { .. }, Outcome::Committed) => &mut self.counts.closed,
+                (Operation::Transaction(_), Outcome::Committed) => &mut self.counts.transactions,
+                (_, Outcome::Refused(Refusal::AccountFrozen)) => &mut self.counts.frozen,
+                (_, Outcome::Refused(Refusal::PeriodClosed)) => &mut self.counts.period_closed,
+                (_, Outcome::Refused(Refusal::HoldIdTaken)) => &mut self.counts.hold_id_taken,
                 (_, Outcome::Refused(Refusal::SameAuthor)) => &mut self.counts.same_author,
                 _ if block.header.height > 0 && entry.raised_level().is_some() => &mut self.counts.finalized,
                 _ => continue,

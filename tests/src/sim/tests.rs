@@ -1,10 +1,16 @@
 //! The simulator of banks in the normal test run. Many more seeds: `cargo run --release -p raftbank-tests -- sim`.
 
-use raftbank_ledger::Engine;
+use std::process::Command;
 
-use super::World;
+use raftbank_ledger::{Block, Engine, Genesis, LEVEL_MAX, NodeName, Request, State};
+use raftbank_proofs::block_json;
+
 use super::archive::SEEDS_WITHOUT_ARCHIVE;
-use crate::kernel::{assert_repeats, assert_seeds_hold, run_seed};
+use super::machine::BIRTH_MS;
+use super::{World, level2, requests};
+use crate::binaries::workspace;
+use crate::history::{History, judge};
+use crate::kernel::{Dice, assert_repeats, assert_seeds_hold, run_seed};
 
 /// What a few hundred seeds may miss by chance.
 const RARE: [&str; 3] =
@@ -33,4 +39,35 @@ fn those_that_once_found_something_hold() {
     for seed in SEEDS_WITHOUT_ARCHIVE {
         run_seed::<World>(Engine::Raft, seed, false).unwrap_or_else(|failure| panic!("{failure}"));
     }
+}
+
+/// The ledger, the history model and `verify.py` share no execution code.
+#[test]
+fn three_implementations_agree_on_random_requests_of_level_2() -> anyhow::Result<()> {
+    for seed in 0..if crate::long() { 20 } else { 3 } {
+        let (mut dice, mut sent) = (Dice::new(seed), Vec::<Request>::new());
+        let mut blocks = vec![Genesis { level: LEVEL_MAX, ..requests::genesis(1, 0) }.block()?];
+        let (mut state, _) = State::new(&blocks[0])?;
+        for round in 0..100 {
+            let first = sent.len();
+            for _ in 0..dice.range(1, 8) {
+                let recent = Vec::from_iter(sent.iter().rev().take(8));
+                sent.push(level2::write(&mut dice, "c", sent.len() as u64, &recent));
+            }
+            let executed = state.execute(&sent[first..], BIRTH_MS + 300 * round);
+            let block = Block { header: executed.seal(&state, 1, NodeName::parse("n1")?), entries: executed.entries() };
+            state.commit(executed, &block.header)?;
+            blocks.push(block);
+        }
+        judge(&Vec::from_iter(blocks.iter().map(Block::encode)), &History::default())?;
+
+        let export = tempfile::NamedTempFile::new()?;
+        std::fs::write(&export, String::from_iter(blocks.iter().map(|block| format!("{}\n", block_json(block)))))?;
+        let mut python = Command::new("python3");
+        match python.arg(workspace().join("verifier/verify.py")).arg("export").arg(export.path()).output() {
+            Ok(output) => assert!(output.status.success(), "seed {seed}: {}", String::from_utf8_lossy(&output.stderr)),
+            Err(error) => println!("skipped: python3 ({error})"),
+        }
+    }
+    Ok(())
 }

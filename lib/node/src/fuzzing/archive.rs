@@ -107,8 +107,11 @@ impl Archive {
         for (index, entry) in (0..).zip(&block.entries) {
             let (id, digest) = (&entry.request.id, entry.request.digest());
             let record = IdRecord { height: block.header.height, index, digest, outcome: entry.outcome };
-            if self.rows.insert(id.clone(), Archived { record, hold: None, refund: None }).is_some() {
-                return Err(Violation::IdTwice(id.to_string()));
+            let holds = entry.hold_ids().map(|id| (id, IdRecord::of_hold_step(block.header.height, index)));
+            for (id, record) in holds.chain([(id, record)]) {
+                if self.rows.insert(id.clone(), Archived { record, hold: None, refund: None }).is_some() {
+                    return Err(Violation::IdTwice(id.to_string()));
+                }
             }
         }
         Ok(())
