@@ -91,11 +91,26 @@ impl App {
                 "timed out waiting to list the accounts; retry",
             ));
         };
-        let scopes = rights.accounts.iter().filter(|_| !rights.sees_all());
-        let patterns = scopes.cloned().map(String::from).collect();
+        let patterns = visible_patterns(&query.patterns, rights);
         let mut page = self.bank.account_page(AccountQuery { patterns, ..query }).await?;
         // The node has filtered already, but access is this gateway's decision.
         page.rows.retain(|(name, _)| rights.sees(name));
         Ok(page)
     }
+}
+
+/// The patterns that match what both `wanted` and the token's scopes match. Each is a name, or a prefix and a star.
+fn visible_patterns(wanted: &[String], rights: &Rights) -> Vec<String> {
+    let scopes: Vec<String> =
+        rights.accounts.iter().filter(|_| !rights.sees_all()).cloned().map(String::from).collect();
+    if wanted.is_empty() || scopes.is_empty() {
+        return [wanted, &scopes].concat();
+    }
+    let includes =
+        |wide: &str, narrow: &str| wide.strip_suffix('*').map_or(wide == narrow, |prefix| narrow.starts_with(prefix));
+    let within = |some: &[String], others: &[String]| -> Vec<String> {
+        some.iter().filter(|one| others.iter().any(|other| includes(other, one))).cloned().collect()
+    };
+    // No pattern at all would mean every account. No account has the empty name.
+    [within(wanted, &scopes), within(&scopes, wanted), vec![String::new()]].concat()
 }

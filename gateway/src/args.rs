@@ -30,11 +30,11 @@ A token can have several roles. Every role except `metrics` can also read the to
   cash     deposit and withdraw money, through the `world` account
   approve  post or void four-eyes holds created by another token, including payouts and top-ups
   audit    read everything, regardless of --account
-  operate  open accounts with an overdraft; use the fault controls of a development cluster
+  operate  set overdrafts, freeze and close accounts, close and reopen periods; use a development cluster's fault controls
 
 Examples:
   raftbank-httpd token add shop --role pay --account shop --account 'shop:*' --up-to 500 --ids shop:
-  raftbank-httpd token add till-2 --role cash --up-to 1000
+  raftbank-httpd token add till-2 --role cash --up-to 1000 --expires 90d
   raftbank-httpd token add prometheus --role metrics";
 
 /// HTTP gateway for a raftbank cluster: JSON API, Prometheus metrics and web UI.
@@ -76,6 +76,9 @@ pub enum TokenCommand {
         /// Revoke the old secret to finish a rotation. Does not create a new one.
         #[arg(long)]
         end_old: bool,
+        /// When the new secret expires, as in `token add`. Default: when the old one does.
+        #[arg(long, value_name = "WHEN", conflicts_with = "end_old")]
+        expires: Option<String>,
     },
     /// List the tokens, without their secrets.
     List,
@@ -98,13 +101,17 @@ pub struct AddArgs {
     /// all accounts.
     #[arg(long = "account", value_name = "NAME")]
     pub accounts: Vec<String>,
-    /// Maximum amount per request, in any asset; the legs of a linked transfer are summed. A larger single payment can
-    /// still be submitted as a four-eyes hold.
+    /// Maximum amount per request, in any asset; the legs of a linked transfer and the steps of a
+    /// transaction are summed. A larger single payment can still be submitted as a four-eyes hold.
     #[arg(long, value_name = "AMOUNT")]
     pub up_to: Option<String>,
     /// Reserve request ids with this prefix: the token must use it, and no other token can.
     #[arg(long, value_name = "PREFIX")]
     pub ids: Option<String>,
+    /// Let the token expire: after a duration (90d, 12h), at a time (2027-03-31T18:00Z), or at the end of a UTC day
+    /// (2027-03-31). Gateways of version 0.2.0 do not accept such a token. Default: never.
+    #[arg(long, value_name = "WHEN")]
+    pub expires: Option<String>,
 }
 
 #[cfg(test)]

@@ -7,13 +7,13 @@ use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
-use raftbank_client::NodeClient;
-use raftbank_client::ledger::{Account, Author, Operation, Pending, RequestId};
+use raftbank_client::ledger::{Account, Author, Operation, Pending, RequestId, Step};
+use raftbank_client::{NodeClient, Prepared};
 
 use crate::app::App;
 use crate::limits::Place;
 use crate::problem::Problem;
-use crate::rights::{Denied, Role};
+use crate::rights::{Denied, Refunded, Role};
 use crate::tokens::Token;
 
 /// The address at the other end of the connection, as an extension of each request.
@@ -65,6 +65,14 @@ impl Caller {
             let why = "invalid token: it was revoked, or the secret is wrong or truncated";
             return Err(Problem::new(StatusCode::UNAUTHORIZED, "unauthorized", why));
         };
+        if let Some(expires) = token.expires.filter(|expires| expires.has_passed()) {
+            tracing::warn!(token = %token.name, "request rejected: expired token");
+            return Err(Problem::new(
+                StatusCode::UNAUTHORIZED,
+                "unauthorized",
+                format!("this token expired at {expires}"),
+            ));
+        }
         let place = app.limits.begin(&token.name);
         let place =
             place.ok_or_else(|| too_many("this token exceeded its rate limit or has too many requests in flight"))?;
@@ -142,6 +150,32 @@ impl Caller {
             Err(Denied::Account(_)) if by_id => Err(Denied::Foreign),
             allowed => allowed,
         })
+    }
+
+    /// It may submit this transaction under this id.
+    ///
+    /// # Errors
+    /// It may not; the problem names the step. Or nobody says how much is left to refund.
+    pub async fn may_transact(&self, id: &RequestId, prepared: &Prepared) -> Result<(), Problem> {
+        let (Token { name, rights, .. }, transaction) = (&*self.token, &prepared.transaction);
+        let mut allowed = rights.check_transaction(name, prepared, &Refunded::new());
+        let payments: Vec<RequestId> = transaction.refunded_ids().into_iter().cloned().collect();
+        if matches!(allowed, Err((_, Denied::Limit(_) | Denied::StepsLimit(_)))) && !payments.is_empty() {
+            // What is left of the payments may be within the limit although they are not.
+            let bank = self.bank();
+            bank.catch_up().await?;
+            let totals = bank.refund_totals(&payments).await?;
+            let refunded = payments.into_iter().zip(totals).filter_map(|(id, total)| Some((id, total?))).collect();
+            allowed = rights.check_transaction(name, prepared, &refunded);
+        }
+        let check_id = |id| self.told(self.app.tokens.borrow().check_id(&self.token, id));
+        check_id(id)?;
+        for (number, step) in transaction.steps.iter().enumerate() {
+            if let Step::Hold { id, .. } = step {
+                check_id(id).map_err(|problem| problem.in_step(number))?;
+            }
+        }
+        allowed.or_else(|(step, denied)| self.told(Err(denied)).map_err(|problem| problem.in_step(step)))
     }
 
     /// What is not allowed stands in the journal.

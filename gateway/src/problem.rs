@@ -37,6 +37,12 @@ pub struct Problem {
     /// Zero-based index of the leg at fault in a linked transfer. `detail` counts legs from 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leg: Option<usize>,
+    /// Zero-based index of the step at fault in a transaction.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub step: Option<usize>,
+    /// True if a dry run got this answer: nothing was recorded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub dry_run: Option<bool>,
     /// The account at fault.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub account: Option<String>,
@@ -65,6 +71,8 @@ impl Problem {
             index: None,
             duplicate: None,
             leg: None,
+            step: None,
+            dry_run: None,
             account: None,
         }
     }
@@ -85,14 +93,35 @@ impl Problem {
     pub fn blaming(self, culprit: &Culprit) -> Self {
         let account = culprit.account.as_ref().map(ToString::to_string).or(self.account);
         // Programs print the detail of a single payment as it is, so there only the field names the account.
-        let detail = if culprit.leg.is_some() { culprit.describe(&self.detail) } else { self.detail };
-        Self { detail, leg: culprit.leg, account, ..self }
+        let detail = if culprit.leg.or(culprit.step).is_some() { culprit.describe(&self.detail) } else { self.detail };
+        Self { detail, leg: culprit.leg, step: culprit.step, account, ..self }
     }
 
     /// About this one of several linked transfers.
     #[must_use]
     pub fn in_leg(self, leg: usize) -> Self {
         self.blaming(&Culprit { leg: Some(leg), account: None, step: None })
+    }
+
+    /// About this step of a transaction.
+    #[must_use]
+    pub fn in_step(self, step: usize) -> Self {
+        self.blaming(&Culprit { leg: None, account: None, step: Some(step) })
+    }
+
+    /// Undoes [`Problem::in_step`].
+    #[must_use]
+    pub fn without_step(self) -> Self {
+        let plain = self.step.and_then(|step| self.detail.strip_prefix(&format!("step {step}: ")).map(str::to_owned));
+        Self { detail: plain.unwrap_or(self.detail), step: None, ..self }
+    }
+
+    /// The answer to a dry run. It has a position, which marks an outcome as final, only if the id is recorded already.
+    #[must_use]
+    pub fn of_dry_run(self) -> Self {
+        let is_recorded = self.duplicate == Some(true);
+        let (height, index) = (self.height.filter(|_| is_recorded), self.index.filter(|_| is_recorded));
+        Self { height, index, dry_run: Some(true), ..self }
     }
 
     /// The bank's refusal of a write, as the chain has it.

@@ -73,13 +73,15 @@ fn token(path: &Path, command: &TokenCommand) -> Result<u8, Failure> {
             eprintln!("Created token {}. The secret is shown only once; store it like a password.", args.name);
             println!("{secret}");
         }
-        TokenCommand::Renew { name, end_old } => match tokens::renew(path, name, *end_old)? {
-            Some(secret) => {
-                eprintln!("Renewed token {name}. The old secret stays valid until: token renew {name} --end-old");
-                println!("{secret}");
+        TokenCommand::Renew { name, end_old, expires } => {
+            match tokens::renew(path, name, *end_old, expires.as_deref())? {
+                Some(secret) => {
+                    eprintln!("Renewed token {name}. The old secret stays valid until: token renew {name} --end-old");
+                    println!("{secret}");
+                }
+                None => eprintln!("Revoked the old secret of token {name}."),
             }
-            None => eprintln!("Revoked the old secret of token {name}."),
-        },
+        }
         TokenCommand::List => print!("{}", tokens::list(path)?),
         TokenCommand::Revoke { name } => {
             tokens::revoke(path, name)?;

@@ -3,6 +3,8 @@
 //! What counts is whose money a request moves in the end. So a post, a void and a reversal are judged by the payment that
 //! they are about, and linked transfers by all of them together.
 
+mod transaction;
+
 use std::fmt::{self, Display};
 
 use clap::ValueEnum;
@@ -11,6 +13,8 @@ use raftbank_client::ledger::{
 };
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
+
+pub use transaction::Refunded;
 
 /// What a token is for. It can have several roles.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, ValueEnum)]
@@ -26,7 +30,7 @@ pub enum Role {
     Approve,
     /// Read everything, regardless of the token's account restrictions.
     Audit,
-    /// Grant overdrafts, and inject faults in a development cluster.
+    /// Grant overdrafts, freeze and close accounts, close and reopen periods, and inject faults in a development cluster.
     Operate,
     /// Read `/metrics` and nothing else. Every other role includes it.
     Metrics,
@@ -147,11 +151,17 @@ pub enum Denied {
     /// Too much for the legs of a linked transfer together.
     #[error("the legs total {0}, which exceeds your token's limit per request: use a token with a higher limit")]
     LinkedLimit(Money),
+    /// Too much for the steps of a transaction together.
+    #[error("the steps total {0}, which exceeds your token's limit per request: use a token with a higher limit")]
+    StepsLimit(Money),
+    /// It affects every account, and the token is restricted to some.
+    #[error("this request affects all accounts, but your token is restricted to some")]
+    Restricted,
     /// An id that is meant for somebody else.
     #[error("{0}")]
     Id(String),
     /// The token was taken back while the request was under way.
-    #[error("your token was revoked or changed while the request was in flight; nothing was executed")]
+    #[error("your token expired, or was revoked or changed, while the request was in flight; nothing was executed")]
     Revoked,
     /// Nobody may do that here.
     #[error("`{0}` is not available over HTTP")]
@@ -163,8 +173,8 @@ impl Denied {
     pub fn code(&self) -> &'static str {
         match self {
             Self::Role(_) | Self::Never(_) => "not_permitted",
-            Self::Account(_) | Self::Foreign => "account_not_permitted",
-            Self::Limit(_) | Self::LinkedLimit(_) => "above_limit",
+            Self::Account(_) | Self::Foreign | Self::Restricted => "account_not_permitted",
+            Self::Limit(_) | Self::LinkedLimit(_) | Self::StepsLimit(_) => "above_limit",
             Self::Id(_) => "id_not_permitted",
             Self::Revoked => "unauthorized",
         }
@@ -199,6 +209,49 @@ impl Rights {
     /// It may read all accounts, and so whatever is in the chain.
     pub fn sees_all(&self) -> bool {
         self.roles.contains(&Role::Audit) || self.accounts.is_empty()
+    }
+
+    /// The account that it is restricted to, if it may read exactly one.
+    pub fn only_account(&self) -> Option<&str> {
+        match &self.accounts[..] {
+            [Scope(name)] if !self.sees_all() && !name.ends_with('*') => Some(name),
+            _ => None,
+        }
+    }
+
+    /// It may freeze, unfreeze and close this account, and change its overdraft.
+    pub fn may_operate(&self, account: &Account) -> bool {
+        self.roles.contains(&Role::Operate) && self.covers(account)
+    }
+
+    /// It may close and reopen the accounting period.
+    pub fn may_change_period(&self) -> bool {
+        self.roles.contains(&Role::Operate) && self.covers_all()
+    }
+
+    /// It may export the journal, which covers every account.
+    pub fn may_export(&self) -> bool {
+        self.sees_all()
+    }
+
+    /// It may refund money that went from `from` to `to`, up to its limit.
+    pub fn may_refund(&self, from: &Account, to: &Account) -> bool {
+        self.check_leg(to, from, Role::Pay).is_ok()
+    }
+
+    /// The token called `name` may post this hold, up to its limit. For a four-eyes hold, that is the approval.
+    pub fn may_post(&self, name: &Author, hold: &Pending) -> bool {
+        hold.not_by.as_ref() != Some(name) && self.check_leg(&hold.from, &hold.to, role_to_end(Some(hold))).is_ok()
+    }
+
+    /// The token called `name` may void this hold.
+    pub fn may_void(&self, name: &Author, hold: &Pending) -> bool {
+        let may_as = |role| self.check_leg(&hold.from, &hold.to, role).is_ok();
+        may_as(role_to_end(Some(hold))) || hold.not_by.as_ref() == Some(name) && may_as(Role::Pay)
+    }
+
+    fn covers_all(&self) -> bool {
+        self.accounts.is_empty() || self.accounts.iter().any(|scope| scope.0 == "*")
     }
 
     fn covers(&self, account: &Account) -> bool {
@@ -238,6 +291,16 @@ impl Rights {
                 self.check_leg(from, to, Role::Pay)?;
                 if *four_eyes { Ok(()) } else { self.check_sum(*amount) }
             }
+            Operation::Freeze { account } | Operation::Unfreeze { account } => {
+                self.need(Role::Operate)?;
+                self.cover(account)
+            }
+            Operation::ClosePeriod { .. } | Operation::ReopenPeriod { .. } => {
+                self.need(Role::Operate)?;
+                if self.covers_all() { Ok(()) } else { Err(Denied::Restricted) }
+            }
+            // Its steps cannot be judged without their holds: see `check_transaction`.
+            Operation::Transaction(_) => Err(Denied::Never(operation.verb())),
             Operation::Put { .. } | Operation::Member(_) | Operation::Asset(_) => Err(Denied::Never(operation.verb())),
         }
     }

@@ -1,4 +1,10 @@
 //! The tokens and their file. Of each secret only the SHA-256 is kept: whoever reads the file can't ask for anything.
+//!
+//! A 0.2.0 gateway ignores `expires`, so it must not recognise a secret that has one. Such a secret is hashed behind a byte
+//! that no text contains. The rest of its entry is as usual, so 0.2.0 still reads the file, keeps the token's id prefix
+//! reserved, and can revoke it.
+
+mod expiry;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
@@ -6,6 +12,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use atomic_write_file::AtomicWriteFile;
 use atomic_write_file::unix::OpenOptionsExt as _;
@@ -17,6 +24,7 @@ use rand::TryRng;
 use rand::rngs::SysRng;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+pub use self::expiry::Expiry;
 use crate::args::AddArgs;
 use crate::rights::{Denied, Limit, Rights, Role, Scope};
 
@@ -31,6 +39,9 @@ const FILE_BYTES_MAX: u64 = 4 << 20;
 /// revocations and fail to start. To it, a metrics token has no roles and is limited to an account that cannot be opened.
 const METRICS_SCOPE: &str = "world:METRICSONLY";
 
+/// Hashed before a secret that expires. It is not valid UTF-8.
+const EXPIRING: &[u8] = b"\xff";
+
 const HEAD: &str = "# API tokens, managed by `raftbank-httpd token`. This file holds only hashes, no secrets.\n\n";
 
 /// A token, without its secret.
@@ -44,12 +55,34 @@ pub struct Token {
     /// That of the secret that it had before, as long as that one works, too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     old_sha256: Option<String>,
+    /// When the secret stops working.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires: Option<Expiry>,
+    /// The same for the secret before, which a renewal does not extend.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    old_expires: Option<Expiry>,
     /// Begins the ids of its requests, and nobody else's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ids: Option<RequestId>,
     /// What it allows.
     #[serde(flatten, serialize_with = "write_rights", deserialize_with = "read_rights")]
     pub rights: Rights,
+}
+
+impl Token {
+    /// Whether its time is up.
+    pub fn has_expired(&self) -> bool {
+        self.expires.is_some_and(Expiry::has_passed)
+    }
+
+    /// Returns once its time is up.
+    pub async fn expiry(&self) {
+        let Some(expires) = self.expires else { return std::future::pending().await };
+        while let Some(remaining) = expires.remaining() {
+            // In stages, because the clock may be set meanwhile.
+            tokio::time::sleep(remaining.min(Duration::from_secs(1))).await;
+        }
+    }
 }
 
 #[derive(Default, Deserialize, Serialize)]
@@ -79,24 +112,27 @@ impl Tokens {
         let prefixes = tokens.iter().filter_map(|token| token.ids.clone()).chain(reserved).collect();
         let mut by_sha256 = BTreeMap::new();
         for mut token in tokens {
+            let expires = token.old_expires.take();
             if let Some(old) = token.old_sha256.take() {
                 let sha256 =
                     old.parse().map_err(|_| Failure::Usage(format!("{}: invalid hash {old:?}", path.display())))?;
-                by_sha256.insert(sha256, Arc::new(Token { sha256, ..token.clone() }));
+                by_sha256.insert(sha256, Arc::new(Token { sha256, expires, ..token.clone() }));
             }
             by_sha256.insert(token.sha256, Arc::new(token));
         }
         Ok(Self { by_sha256, prefixes })
     }
 
-    /// The token with this secret.
+    /// The token with this secret, even if it has expired.
     pub fn find(&self, secret: &str) -> Option<Arc<Token>> {
-        self.by_sha256.get(&sha256(secret)).cloned()
+        // A 0.2.0 program that rewrites the file drops `expires`. That must end the token, and not make it permanent.
+        let expiring = || self.by_sha256.get(&sha256(secret, true)).filter(|token| token.expires.is_some());
+        self.by_sha256.get(&sha256(secret, false)).or_else(expiring).cloned()
     }
 
     /// This token still stands, with the same rights.
     pub fn have(&self, token: &Token) -> bool {
-        self.by_sha256.get(&token.sha256).is_some_and(|now| **now == *token)
+        !token.has_expired() && self.by_sha256.get(&token.sha256).is_some_and(|now| **now == *token)
     }
 
     /// The token may use this id now.
@@ -139,6 +175,7 @@ pub fn add(path: &Path, args: AddArgs) -> Result<String, Failure> {
     let accounts = accounts.map_err(|why| wrong("--account", why))?;
     let up_to = args.up_to.map(Limit::try_from).transpose().map_err(|why| wrong("--up-to", why))?;
     let ids = args.ids.as_deref().map(RequestId::parse).transpose().map_err(|why| wrong("--ids", why.to_string()))?;
+    let expires = expiry(args.expires.as_deref())?;
 
     let rights = Rights { roles: args.roles, accounts, up_to };
     if rights.is_metrics_only() && (!rights.accounts.is_empty() || rights.up_to.is_some() || ids.is_some()) {
@@ -167,9 +204,14 @@ pub fn add(path: &Path, args: AddArgs) -> Result<String, Failure> {
         return Err(wrong("--ids", format!("prefix {ids} overlaps {other} of token {name}; choose another prefix")));
     }
     let secret = secret()?;
-    tokens.push(Token { name, sha256: sha256(&secret), old_sha256: None, ids, rights });
+    let sha256 = sha256(&secret, expires.is_some());
+    tokens.push(Token { name, sha256, old_sha256: None, expires, old_expires: None, ids, rights });
     write(path, &stored)?;
     Ok(secret)
+}
+
+fn expiry(argument: Option<&str>) -> Result<Option<Expiry>, Failure> {
+    argument.map(Expiry::from_argument).transpose().map_err(|why| Failure::Usage(format!("--expires: {why}")))
 }
 
 fn secret() -> Result<String, Failure> {
@@ -180,18 +222,25 @@ fn secret() -> Result<String, Failure> {
     Ok(format!("{BEGINS}{}", URL_SAFE_NO_PAD.encode(random)))
 }
 
-/// Gives a token a new secret and returns it. The one before works until `end_old`, which only does that.
+/// Gives a token a new secret and returns it. The one before works until `end_old`, which only does that. Without
+/// `expires`, the new secret expires when the old one does.
 ///
 /// # Errors
 /// There is none of this name, or the file cannot be written.
-pub fn renew(path: &Path, name: &str, end_old: bool) -> Result<Option<String>, Failure> {
+pub fn renew(path: &Path, name: &str, end_old: bool, expires: Option<&str>) -> Result<Option<String>, Failure> {
+    let expires = expiry(expires)?;
     let _lock = lock(path)?;
     let mut stored = read(path)?;
     let token = stored.tokens.iter_mut().find(|token| token.name.as_str() == name).ok_or_else(|| unknown(name))?;
+    if token.has_expired() && expires.is_none() && !end_old {
+        return Err(Failure::Usage(format!("token {name} has expired; renew it with --expires")));
+    }
     let made = if end_old { None } else { Some(secret()?) };
     token.old_sha256 = made.as_ref().map(|_| token.sha256.to_string());
+    token.old_expires = made.as_ref().and(token.expires);
     if let Some(secret) = &made {
-        token.sha256 = sha256(secret);
+        token.expires = expires.or(token.expires);
+        token.sha256 = sha256(secret, token.expires.is_some());
     }
     write(path, &stored)?;
     Ok(made)
@@ -220,8 +269,8 @@ pub fn revoke(path: &Path, name: &str) -> Result<(), Failure> {
 /// The file cannot be read.
 pub fn list(path: &Path) -> Result<String, Failure> {
     let joined = |items: Vec<String>, none: &str| if items.is_empty() { none.to_owned() } else { items.join(",") };
-    let head = ["NAME", "ROLES", "ACCOUNTS", "UP TO", "IDS"].map(str::to_owned);
-    let row = |Token { name, ids, rights, .. }: Token| {
+    let head = ["NAME", "ROLES", "ACCOUNTS", "UP TO", "IDS", "EXPIRES"].map(str::to_owned);
+    let row = |Token { name, ids, rights, expires, .. }: Token| {
         let unlimited = if rights.is_metrics_only() { "-" } else { "all" };
         let Rights { roles, accounts, up_to } = rights;
         [
@@ -230,20 +279,25 @@ pub fn list(path: &Path) -> Result<String, Failure> {
             joined(accounts.into_iter().map(String::from).collect(), unlimited),
             up_to.map_or_else(|| "-".to_owned(), String::from),
             ids.map_or_else(|| "-".to_owned(), |ids| format!("{ids}...")),
+            match expires {
+                None => "-".to_owned(),
+                Some(expires) if expires.has_passed() => format!("{expires} (expired)"),
+                Some(expires) => expires.to_string(),
+            },
         ]
     };
-    let rows: Vec<[String; 5]> = std::iter::once(head).chain(read(path)?.tokens.into_iter().map(row)).collect();
+    let rows: Vec<[String; 6]> = std::iter::once(head).chain(read(path)?.tokens.into_iter().map(row)).collect();
     let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or(0);
-    let widths = [0, 1, 2, 3, 4].map(width);
-    let line = |row: &[String; 5]| {
+    let widths = [0, 1, 2, 3, 4, 5].map(width);
+    let line = |row: &[String; 6]| {
         let cells = row.iter().zip(widths).map(|(cell, width)| format!("{cell:<width$}"));
         cells.collect::<Vec<_>>().join("  ").trim_end().to_owned() + "\n"
     };
     Ok(rows.iter().map(line).collect())
 }
 
-fn sha256(secret: &str) -> Hash {
-    Hash::of(&[secret.as_bytes()])
+fn sha256(secret: &str, expires: bool) -> Hash {
+    Hash::of(&[if expires { EXPIRING } else { b"" }, secret.as_bytes()])
 }
 
 fn write_hash<S: Serializer>(hash: &Hash, serializer: S) -> Result<S::Ok, S::Error> {
@@ -347,7 +401,14 @@ mod tests {
 
     fn args(name: &str, ids: Option<&str>) -> AddArgs {
         let (roles, accounts) = (vec![Role::Pay, Role::Read], vec!["shop:*".to_owned()]);
-        AddArgs { name: name.to_owned(), roles, accounts, up_to: Some("10.5".to_owned()), ids: ids.map(str::to_owned) }
+        AddArgs {
+            name: name.to_owned(),
+            roles,
+            accounts,
+            up_to: Some("10.5".to_owned()),
+            ids: ids.map(str::to_owned),
+            expires: None,
+        }
     }
 
     #[test]
@@ -366,12 +427,12 @@ mod tests {
         assert!(tokens.find(&secret[1..]).is_none() && tokens.find("").is_none());
         assert!(add(&path, args("shop", None)).is_err(), "one token has the name");
         assert!(list(&path).unwrap().contains("shop  pay,read  shop:*    10.5   -"), "{}", list(&path).unwrap());
-        let newer = renew(&path, "shop", false).unwrap().unwrap();
+        let newer = renew(&path, "shop", false, None).unwrap().unwrap();
         let both = Tokens::load(&path).unwrap();
         assert!(both.have(&token) && both.find(&newer).is_some(), "the old one works still");
-        assert_eq!(renew(&path, "shop", true).unwrap(), None);
+        assert_eq!(renew(&path, "shop", true, None).unwrap(), None);
         let one = Tokens::load(&path).unwrap();
-        assert!(!one.have(&token) && one.find(&newer).is_some() && renew(&path, "x", true).is_err());
+        assert!(!one.have(&token) && one.find(&newer).is_some() && renew(&path, "x", true, None).is_err());
         let token = one.find(&newer).unwrap();
         revoke(&path, "shop").unwrap();
         assert!(!Tokens::load(&path).unwrap().have(&token) && revoke(&path, "shop").is_err());
@@ -427,6 +488,30 @@ mod tests {
         assert!(tokens.find(&only).unwrap().rights.is_metrics_only());
         assert_eq!(tokens.find(&both).unwrap().rights.roles, [Role::Pay]);
         assert!(list(&path).unwrap().contains("scraper  metrics  -"));
+    }
+
+    #[test]
+    fn an_expiring_token_is_unknown_to_older_gateways_and_never_becomes_permanent() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("tokens.toml");
+        let secret = add(&path, AddArgs { expires: Some("2999-01-01".to_owned()), ..args("temp", None) }).unwrap();
+        let text = fs::read_to_string(&path).unwrap();
+        assert!(!text.contains(&Hash::of(&[secret.as_bytes()]).to_string()), "what 0.2.0 looks up");
+        assert!(list(&path).unwrap().ends_with("2999-01-02T00:00:00Z\n"));
+        let works = |secret: &str| {
+            let tokens = Tokens::load(&path).unwrap();
+            tokens.find(secret).is_some_and(|token| tokens.have(&token))
+        };
+        assert!(works(&secret));
+
+        fs::write(&path, text.replace("expires = ", "dropped = ")).unwrap();
+        assert!(!works(&secret), "as 0.2.0 would rewrite the file");
+
+        fs::write(&path, text.replace("2999-01-02", "2020-01-02")).unwrap();
+        assert!(!works(&secret) && list(&path).unwrap().ends_with("(expired)\n"));
+        assert!(renew(&path, "temp", false, None).unwrap_err().to_string().contains("--expires"));
+        let renewed = renew(&path, "temp", false, Some("1h")).unwrap().unwrap();
+        assert!(works(&renewed) && !works(&secret));
     }
 
     #[test]

@@ -45,6 +45,16 @@ fn endpoints() -> Vec<(&'static str, Option<Value>, &'static str)> {
     };
     let nothing = || Some(json!({}));
     let cash = || Some(json!({ "account": "a0", "amount": "1" }));
+    let step = |op: &str, mut fields: Value| {
+        fields["op"] = json!(op);
+        Some(json!({ "steps": [fields] }))
+    };
+    let hold_step = |from: &str| {
+        let mut fields = hold(from, false);
+        fields["id"] = json!(format!("step-{from}-ROLE"));
+        step("hold", fields)
+    };
+    let day = || Some(json!({ "day": "2020-01-31" }));
     vec![
         ("POST /v1/accounts", Some(json!({ "account": "new-ROLE" })), "pay cash operate"),
         ("POST /v1/accounts", Some(json!({ "account": "rich-ROLE", "overdraft": "unlimited" })), "operate"),
@@ -65,6 +75,27 @@ fn endpoints() -> Vec<(&'static str, Option<Value>, &'static str)> {
         ("POST /v1/holds/eyes/void", nothing(), "approve"),
         ("POST /v1/requests/paid/reverse", nothing(), "pay"),
         ("POST /v1/requests/cashed/reverse", nothing(), "cash"),
+        ("POST /v1/requests/paid/reverse", Some(json!({ "step": 0 })), "pay"),
+        ("POST /v1/transactions", step("transfer", transfer("a0", "a1", 1)), "pay"),
+        ("POST /v1/transactions", step("transfer", transfer("world", "a1", 1)), "cash"),
+        ("POST /v1/transactions", hold_step("a0"), "pay"),
+        ("POST /v1/transactions", hold_step("world"), "cash"),
+        ("POST /v1/transactions", step("post", json!({ "hold": "plain" })), "pay"),
+        ("POST /v1/transactions", step("void", json!({ "hold": "plain" })), "pay"),
+        ("POST /v1/transactions", step("post", json!({ "hold": "eyes" })), "approve"),
+        ("POST /v1/transactions", step("void", json!({ "hold": "eyes" })), "approve"),
+        ("POST /v1/transactions", step("reverse", json!({ "request": "paid" })), "pay"),
+        ("POST /v1/transactions", step("reverse", json!({ "request": "cashed" })), "cash"),
+        ("POST /v1/transfers?dry_run=true", Some(transfer("a0", "a1", 1)), "pay"),
+        ("POST /v1/accounts/a3/freeze", nothing(), "operate"),
+        ("POST /v1/accounts/a3/unfreeze", nothing(), "operate"),
+        ("POST /v1/accounts/a3/close", nothing(), "operate"),
+        ("POST /v1/accounts/a3/overdraft", Some(json!({ "overdraft": "5" })), "operate"),
+        ("POST /v1/period/close", day(), "operate"),
+        ("POST /v1/period/reopen", day(), "operate"),
+        ("GET /v1/period", None, ALL),
+        ("GET /v1/search?q=paid", None, ALL),
+        ("GET /v1/export?format=csv", None, ALL),
         ("GET /v1/accounts", None, ALL),
         ("GET /v1/accounts/a0", None, ALL),
         ("GET /v1/accounts/a0/history", None, ALL),
@@ -109,7 +140,7 @@ fn tokens(gateway: &Gateway, names: &[(&str, &[&str])]) -> Vec<String> {
 
 #[tokio::test]
 async fn every_role_can_do_what_it_is_for_and_nothing_else() {
-    let (_cluster, gateway) = bank().await;
+    let (_cluster, gateway) = bank_of(Plan { level: 2, ..Plan::new(1) }).await;
     prepare(&gateway);
     let arguments: Vec<[&str; 2]> = ROLES.iter().map(|role| ["--role", *role]).collect();
     let names: Vec<(&str, &[&str])> = ROLES.iter().zip(&arguments).map(|(role, args)| (*role, &args[..])).collect();
@@ -149,6 +180,7 @@ async fn the_table_of_roles_has_all_that_is_described() {
         }
     }
     let is_it = |endpoint: &str, asked: &str| {
+        let asked = asked.split('?').next().unwrap();
         let (endpoint, asked): (Vec<&str>, Vec<&str>) = (endpoint.split('/').collect(), asked.split('/').collect());
         endpoint.len() == asked.len()
             && endpoint.iter().zip(asked).all(|(part, asked)| part.starts_with('{') || *part == asked)

@@ -6,22 +6,24 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Query, State};
 use axum::response::Response;
-use raftbank_client::api::AccountQuery;
-use raftbank_client::bodies::{AccountsBody, BalanceBody, BalanceProofBody, PostingBody, StatementBody};
+use raftbank_client::api::{AccountQuery, When};
+use raftbank_client::bodies::{
+    AccountBody, AccountsBody, BalanceBody, BalanceProofBody, BalanceThenBody, NewMetadata, PostingBody, StatementBody,
+};
 use raftbank_client::ledger::{Account, Author, Operation};
-use raftbank_client::{AccountPage, Report, Span, TrialBalance, account, money, when};
+use raftbank_client::{AccountPage, ApiError, NodeClient, Posting, Report, Span, TrialBalance, account, money, when};
 use serde::{Deserialize, Serialize};
 use tokio::task::block_in_place;
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::input::{Body, Checked, Key, Segment};
+use super::input::{Body, Checked, Key, Segment, moment, span};
 use super::json::json;
 use super::paging::limit;
-use super::query::NoQuery;
-use super::responses::{IdHeader, Lookups, Problems, Writes};
-use super::write::{self, Done};
+use super::query::{At, Mode, NoQuery};
+use super::responses::{Lookups, Problems, WriteParams, Writes};
+use super::write::{Done, Write};
 use crate::app::App;
 use crate::caller::Caller;
 use crate::limits;
@@ -53,6 +55,9 @@ pub struct NewAccount {
     pub asset: Option<String>,
     /// How far the balance may go below 0: an amount, or `unlimited`.
     pub overdraft: Option<String>,
+    /// Up to 16 pairs of text, returned with the account.
+    #[serde(default)]
+    pub metadata: NewMetadata,
 }
 
 /// A page of accounts.
@@ -75,9 +80,13 @@ struct Accounts {
     /// Page size. Default: 100.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<usize>,
+    /// Return only accounts whose names start with this.
+    prefix: Option<String>,
+    /// Return the balances as they were then: a value date such as `2026-11-30`, a time, or a block height.
+    at: Option<String>,
 }
 
-/// A page of an account's history, oldest first.
+/// A page of an account's history.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub struct HistoryPage {
     /// Account name.
@@ -98,6 +107,16 @@ struct Postings {
     /// Page size. Default: 100. A page with linked transfers can exceed it.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<usize>,
+    /// `asc` for the oldest first, which is the default, or `desc` for the newest first.
+    #[param(inline)]
+    order: Option<Order>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+enum Order {
+    Asc,
+    Desc,
 }
 
 /// A period.
@@ -112,16 +131,19 @@ struct Between {
 }
 
 /// Open an account.
-#[utoipa::path(post, path = "/v1/accounts", tag = "accounts", request_body = NewAccount, params(IdHeader),
+#[utoipa::path(post, path = "/v1/accounts", tag = "accounts", request_body = NewAccount, params(WriteParams),
     responses(Writes))]
-async fn open(caller: Caller, _: NoQuery, Key(id): Key, Body(body): Body<NewAccount>) -> Result<Done, Problem> {
+async fn open(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<NewAccount>) -> Result<Done, Problem> {
     let account = account(&body.account)?;
     let asset = caller.bank().asset_to_open(&account, body.asset.as_deref()).await?;
     let overdraft = body.overdraft.as_deref().map_or(Ok(0), |text| money::overdraft(text, asset))?;
-    write::send(&caller, id, None, Operation::Open { account, asset, overdraft }, None).await
+    let operation = Operation::Open { account, asset, overdraft };
+    Write::new(&caller, id, None, operation, None)?.with_metadata(body.metadata)?.run(mode).await
 }
 
 /// List accounts with their balances.
+///
+/// With `at`, this is the trial balance at that point.
 #[utoipa::path(get, path = "/v1/accounts", tag = "accounts", params(Accounts),
     responses((status = 200, description = "Accounts, sorted by name.", body = AccountsPage), Problems))]
 async fn list(
@@ -132,30 +154,62 @@ async fn list(
     let limit = limit(query.limit, ROWS, ROWS_MAX)?;
     let after = query.after.as_deref().map(account).transpose()?.map(|name| name.to_string()).unwrap_or_default();
     let (limit, rights) = (u32::try_from(limit).unwrap_or(u32::MAX), &caller.token.rights);
-    let query = AccountQuery { after, limit, ..AccountQuery::default() };
-    let AccountPage { height, rows, more, sums } = app.accounts(query, rights).await?;
+    let (at, prefix) = (moment(query.at.as_deref())?, query.prefix.filter(|prefix| !prefix.is_empty()));
+    let prefix = prefix.as_deref().map(account).transpose()?;
+    let query = AccountQuery {
+        after,
+        limit,
+        patterns: Vec::from_iter(prefix.map(|prefix| format!("{prefix}*"))),
+        ..AccountQuery::default()
+    };
+    let AccountPage { height, rows, more, sums } = match at {
+        None => app.accounts(query, rights).await?,
+        Some(at) => accounts_at(&caller, query, at).await?,
+    };
     let next = rows.last().filter(|_| more > 0).map(|(name, _)| name.to_string());
     let sums = if rights.sees_all() { sums } else { BTreeMap::new() };
     Ok(Json(AccountsPage { page: AccountsBody::from(&TrialBalance { height, rows, sums }), next }))
 }
 
+/// One page of the trial balance at a point in the past.
+async fn accounts_at(caller: &Caller, query: AccountQuery, at: When) -> Result<AccountPage, Problem> {
+    let (bank, _place) = (caller.bank(), caller.report()?);
+    bank.catch_up().await?;
+    let all = bank.accounts_at(None, when::until_now(at), |_, _| {}).await?;
+    let TrialBalance { height, rows, sums } = bank.trial_balance(all).await?;
+    let visible = rows.iter().filter(|(name, _)| caller.token.rights.sees(name));
+    let (page, more) = query.select(visible.map(|row| (row.0.as_str(), row)));
+    Ok(AccountPage { height, rows: page.into_iter().map(|(_, row)| row.clone()).collect(), more, sums })
+}
+
 /// Get a balance.
 ///
 /// The read is linearizable: it reflects every write acknowledged before the request.
+///
+/// With `?at=` and a value date such as `2026-11-30`, a time or a block height, the response is a `BalanceThenBody`:
+/// the balance as it was then. Generated clients get the same from `GET /v1/accounts` with `prefix` and `at`.
+// `at` is not declared, because OpenAPI cannot make the schema depend on it, and a union would break released clients.
 #[utoipa::path(get, path = "/v1/accounts/{account}", tag = "accounts",
     params(("account" = String, Path, description = "Account name. Write `.` as `~.` and `..` as `~..`.")),
     responses((status = 200, description = "The current balance.", body = BalanceBody), Lookups))]
-async fn balance(caller: Caller, _: NoQuery, Segment(name): Segment) -> Result<Json<BalanceBody>, Problem> {
+async fn balance(caller: Caller, At(at): At, Segment(name): Segment) -> Result<Response, Problem> {
     let account = account(&name)?;
     caller.see(&account)?;
-    let now = caller.bank().balance(account.as_str(), false).await;
-    Ok(Json(BalanceBody::from(&now.map_err(|error| Problem::from(error).of_lookup())?)))
+    let (bank, lookup) = (caller.bank(), |error| Problem::from(error).of_lookup());
+    let Some(at) = moment(at.as_deref())? else {
+        let now = bank.balance(account.as_str(), false).await.map_err(lookup)?;
+        return Ok(json(&bank.balance_body(&now).await?, None));
+    };
+    let _place = caller.report()?;
+    bank.catch_up().await?;
+    let (state, height) = bank.balance_then(&account, at, |_, _| {}).await.map_err(lookup)?;
+    Ok(json(&BalanceThenBody { account: AccountBody::new(&account, &state), height }, None))
 }
 
 /// List an account's history.
 #[utoipa::path(get, path = "/v1/accounts/{account}/history", tag = "accounts",
     params(("account" = String, Path, description = "Account name. Write `.` as `~.` and `..` as `~..`."), Postings),
-    responses((status = 200, description = "Postings, oldest first.", body = HistoryPage), Lookups))]
+    responses((status = 200, description = "Postings, oldest first unless `order=desc`.", body = HistoryPage), Lookups))]
 async fn history(
     caller: Caller,
     Segment(name): Segment,
@@ -170,11 +224,41 @@ async fn history(
     let bank = caller.bank();
     bank.catch_up().await?;
     let asset = bank.balance(account.as_str(), true).await.map_err(lookup)?.state.asset;
-    let page = bank.history(&account, asset, after.map(|place| (place.height, place.index)), limit).await;
+    let after = after.map(|place| (place.height, place.index));
+    let page = match query.order {
+        Some(Order::Desc) => newest_first(&bank, &account, after, limit).await,
+        _ => bank.history(&account, asset, after, limit).await,
+    };
     let (postings, next) = page.map_err(lookup)?;
     let postings = postings.iter().map(|posting| PostingBody::new(posting, asset)).collect();
     let next = next.map(|(height, index)| Position { height, index }.to_string());
     Ok(Json(HistoryPage { account: name, postings, next }))
+}
+
+/// At least `rows` postings before a position, newest first and in whole requests; and the next cursor.
+async fn newest_first(
+    bank: &NodeClient,
+    account: &Account,
+    before: Option<(u64, u32)>,
+    rows: usize,
+) -> Result<(Vec<Posting>, Option<(u64, u32)>), ApiError> {
+    let place = |posting: &Posting| (posting.height, posting.index);
+    let span = Span { from: None, to: before.map(|(height, _)| When::Height(height)) };
+    // A window ends with a whole block, whose newer postings are on earlier pages. The size of a block bounds this loop.
+    let mut window = 2 * rows + 16;
+    loop {
+        let Report { mut postings, left_out, .. } =
+            bank.newest_postings(account.clone(), span, window, |_, _| {}).await?;
+        postings.retain(|posting| before.is_none_or(|before| place(posting) < before));
+        postings.reverse();
+        let last = postings.get(rows - 1).map(place);
+        let end = last.and_then(|last| postings.iter().position(|posting| place(posting) < last));
+        if end.is_some() || left_out == 0 {
+            postings.truncate(end.unwrap_or(postings.len()));
+            return Ok((postings, end.and(last)));
+        }
+        window *= 4;
+    }
 }
 
 /// Get an account statement.
@@ -187,11 +271,7 @@ async fn statement(
     Checked(Query(query)): Checked<Query<Between>>,
 ) -> Result<Response, Problem> {
     let account = account(&name)?;
-    let moment = |text: Option<&str>| {
-        let wrong = |why| Problem::usage("bad_range", why);
-        text.map(when::when).transpose().map_err(wrong)
-    };
-    let span = Span { from: moment(query.from.as_deref())?, to: moment(query.to.as_deref())? };
+    let span = span(query.from.as_deref(), query.to.as_deref())?;
     let (report, place) = report(&caller, account, span).await?;
     // It can be long: others are served meanwhile.
     Ok(block_in_place(|| json(&StatementBody::from(&report), Some(place))))

@@ -141,7 +141,7 @@ async fn receipt(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Jso
 ///
 /// # Errors
 /// There is none, or it is somebody else's business.
-async fn found(caller: &Caller, id: &RequestId) -> Result<Found, Problem> {
+pub async fn found(caller: &Caller, id: &RequestId) -> Result<Found, Problem> {
     let bank = caller.bank();
     let found = match bank.look_up(id).await {
         Err(error) if error.code == "unknown_request" => {

@@ -1,5 +1,6 @@
 //! What `/openapi.json` says beyond what utoipa derives from the handlers and their types.
 
+use raftbank_client::bodies::{BalanceThenBody, OriginalBody, WrittenBody};
 use raftbank_client::ledger::{MEMO_BYTES_MAX, Refusal, Verb};
 use serde_json::{Value, json};
 use utoipa::Modify;
@@ -11,8 +12,8 @@ use crate::problem::Problem;
 /// The codes of problems that are not the ledger's refusals.
 const CODES: &str = "\
     above_limit account_not_permitted asset_missing bad_amount bad_argument bad_batch bad_block bad_body bad_bytes bad_checkpoint \
-    bad_cursor bad_date bad_id bad_json bad_limit bad_name bad_range bad_request balance_differs behind connection_lost corruption \
-    disk disk_slow id_not_permitted id_reused internal lagging malformed missing_id newer_version no_checkpoint no_leader \
+    bad_cursor bad_date bad_id bad_json bad_limit bad_metadata bad_name bad_range bad_request balance_differs behind connection_lost \
+    corruption disk disk_slow id_not_permitted id_reused internal lagging malformed missing_id newer_version no_checkpoint no_leader \
     no_quorum not_found not_permitted not_proven not_reversible not_sent not_signed outcome_unknown overloaded reply_too_long \
     slow_body stopping timeout too_many too_many_requests turned_away unauthorized unknown_block unknown_cursor unreachable \
     other_cluster unsupported upgrade_required user_lookup_timeout wrong_asset wrong_keys wrong_method wrong_socket";
@@ -27,13 +28,14 @@ const HOLD_STATUSES: &str = "pending posted voided expired";
              write carries an idempotency key that you choose and store. A key executes at most once and \
              never expires. Amounts are decimal strings, such as \"12.50\"."
     ),
-    components(schemas(Problem, raftbank_client::bodies::WrittenBody)),
+    components(schemas(Problem, WrittenBody, OriginalBody, BalanceThenBody)),
     modifiers(&Security),
     security(("token" = [])),
     tags(
-        (name = "payments", description = "Transfers, deposits, withdrawals and refunds."),
+        (name = "payments", description = "Transfers, transactions, deposits, withdrawals and refunds."),
         (name = "holds", description = "Holds (pending transfers): reserve funds, then post or void them."),
         (name = "accounts", description = "Accounts, balances and statements."),
+        (name = "reports", description = "Search, exports and the closed period."),
         (name = "chain", description = "Blocks, requests, events and cluster status."),
         (name = "proofs", description = "Receipts and proofs that can be verified offline.")
     )
@@ -60,7 +62,9 @@ pub fn document(description: &OpenApi) -> String {
     // accounts, and `request` by the base class of generated TypeScript clients.
     paths["/v1/holds"]["get"]["operationId"] = json!("list_holds");
     paths["/v1/requests/{id}"]["get"]["operationId"] = json!("get_request");
-    for path in ["/v1/holds/{id}/post", "/v1/holds/{id}/void", "/v1/requests/{id}/reverse"] {
+    let controls = ["freeze", "unfreeze", "close"].map(|verb| format!("/v1/accounts/{{account}}/{verb}"));
+    let payments = ["/v1/holds/{id}/post", "/v1/holds/{id}/void", "/v1/requests/{id}/reverse"].map(str::to_owned);
+    for path in controls.into_iter().chain(payments) {
         paths[path]["post"]["requestBody"]["required"] = json!(false);
     }
 
@@ -77,6 +81,7 @@ pub fn document(description: &OpenApi) -> String {
         ("ReceiptBody", "outcome", &outcomes),
         ("OperationBody", "verb", &verbs),
         ("PostingBody", "verb", &verbs),
+        ("StepBody", "op", "transfer hold post void reverse"),
         ("HeldBody", "status", HOLD_STATUSES),
         ("HoldBody", "status", HOLD_STATUSES),
         ("StatusBody", "role", "leader follower candidate learner"),
@@ -84,6 +89,11 @@ pub fn document(description: &OpenApi) -> String {
     ] {
         let property = property(&mut schemas[schema], field).expect("the schema has this field");
         property["enum"] = values.split(' ').collect();
+    }
+    // Generators name a variant after its title, or else by its number.
+    for variant in schemas["NewStep"]["oneOf"].as_array_mut().into_iter().flatten() {
+        let (first, rest) = variant["properties"]["op"]["enum"][0].as_str().expect("a step has an op").split_at(1);
+        variant["title"] = json!(format!("{}{rest}Step", first.to_uppercase()));
     }
     // openapi-generator omits the import for a `$ref` in a `oneOf` if it has a description.
     for variant in schemas["RowResult"]["oneOf"].as_array_mut().into_iter().flatten() {

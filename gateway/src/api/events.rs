@@ -1,4 +1,4 @@
-//! `/v1/events`: one server-sent event per request and per expired hold, in chain order.
+//! `/v1/events`: one server-sent event per request, transaction step and expired hold, in chain order.
 //!
 //! An event's id is its position in the chain, so a client can resume at any gateway and receives each event exactly
 //! once. No per-client state is kept: missed events are read from the blocks again.
@@ -16,7 +16,8 @@ use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use axum::http::{HeaderMap, HeaderName, StatusCode};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream::unfold;
-use raftbank_client::ledger::Hash;
+use raftbank_client::account;
+use raftbank_client::ledger::{Account, Hash};
 use serde::Deserialize;
 use serde_json::json;
 use tokio::sync::watch;
@@ -55,6 +56,8 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
 struct From {
     /// Height of the first block to stream, at most the ledger's height plus 1. Default: new events only.
     from: Option<u64>,
+    /// Stream only the events that concern this account.
+    account: Option<String>,
 }
 
 /// Stream ledger events.
@@ -67,7 +70,7 @@ struct From {
         ("event-stream-version" = Option<u8>, Header, minimum = 1, maximum = 2,
             description = "With 2, ids include the block hash, the stream starts with a `ready` event, and an \
                  `unavailable` event explains why it ends. Default: 1.")),
-    responses((status = 200, description = "One event per request, and one per expired hold.",
+    responses((status = 200, description = "One event per request, per step of a committed transaction, and per expired hold.",
         content_type = "text/event-stream", body = EventBody), Problems))]
 async fn events(
     State(app): State<Arc<App>>,
@@ -82,7 +85,9 @@ async fn events(
         }
         caller => caller?,
     };
-    let (version, Checked(Query(From { from }))) = (version?, query?);
+    let (version, Checked(Query(From { from, account: name }))) = (version?, query?);
+    let account = name.as_deref().map(account).transpose()?;
+    account.iter().try_for_each(|account| caller.see(account))?;
     let last = headers.get("last-event-id").map(|id| id.to_str().unwrap_or("?").parse::<Cursor>()).transpose()?;
     let is_from_now = last.is_none() && from.is_none();
     let outage = app.events.outages();
@@ -104,6 +109,7 @@ async fn events(
         failing_since: None,
         outage,
         caller,
+        account,
         version,
     };
     let greeting = futures_util::stream::once(async { Ok::<_, Infallible>(greeting) });
@@ -178,6 +184,8 @@ impl Version {
 struct Subscriber {
     feed: Arc<Feed>,
     caller: Caller,
+    /// The only account whose events are wanted.
+    account: Option<Account>,
     version: Version,
     /// The next event to send.
     next: Position,
@@ -192,9 +200,10 @@ struct Subscriber {
 }
 
 impl Subscriber {
-    /// What is sent next, or why the stream ends. `None`: the token was revoked, or the gateway is stopping.
+    /// What is sent next, or why the stream ends. `None`: the token was revoked or has expired, or the gateway is stopping.
     async fn next_chunk(&mut self) -> Option<Result<Bytes, Problem>> {
-        let Self { feed, caller, version, next, last_block, failing_since, head, outage, tokens, stopping } = self;
+        let Self { feed, caller, account, version, next, last_block, failing_since, head, outage, tokens, stopping } =
+            self;
         let part = async {
             let heartbeat = Instant::now() + HEARTBEAT;
             // Heartbeats are also due while it scans blocks that hold nothing for this token.
@@ -213,7 +222,8 @@ impl Subscriber {
                             return Err(Problem::usage("unknown_cursor", why));
                         }
                         let part;
-                        (part, *next) = events.part(&caller.token.rights, next.index, *version == Version::Two);
+                        (part, *next) =
+                            events.part(&caller.token.rights, account.as_ref(), next.index, *version == Version::Two);
                         if !part.is_empty() {
                             return Ok(part.into());
                         }
@@ -238,6 +248,7 @@ impl Subscriber {
             biased;
             () = async { _ = stopping.wait_for(|stopping| *stopping).await } => None,
             () = async { _ = tokens.wait_for(|tokens| !tokens.have(&caller.token)).await } => None,
+            () = caller.token.expiry() => None,
             problem = outage => Some(Err(problem)),
             part = part => Some(part),
         }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Query, State};
-use raftbank_client::bodies::HoldsBody;
+use raftbank_client::bodies::{HoldsBody, NewMetadata};
 use raftbank_client::ledger::{Account, Operation, Pending, RequestId};
 use raftbank_client::{Held, account, money, request_id};
 use serde::{Deserialize, Serialize};
@@ -12,11 +12,11 @@ use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::input::{Amount, Body, Checked, Key, Segment, day};
+use super::input::{Amount, Body, Checked, Key, MetadataOnly, Segment, day};
 use super::payments::money_between;
-use super::query::NoQuery;
-use super::responses::{IdHeader, Lookups, Writes};
-use super::write::{self, Done};
+use super::query::Mode;
+use super::responses::{Lookups, WriteParams, Writes};
+use super::write::{self, Done, Write};
 use crate::app::App;
 use crate::caller::Caller;
 use crate::problem::Problem;
@@ -50,6 +50,9 @@ pub struct NewHold {
     /// If true, the hold must be posted by someone other than its creator.
     #[serde(default)]
     pub four_eyes: bool,
+    /// Up to 16 pairs of text.
+    #[serde(default)]
+    pub metadata: NewMetadata,
 }
 
 /// Options for posting a hold.
@@ -67,12 +70,10 @@ pub struct Posting {
     /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.
     #[schema(format = Date)]
     pub date: Option<String>,
+    /// Up to 16 pairs of text.
+    #[serde(default)]
+    pub metadata: NewMetadata,
 }
-
-/// An empty object.
-#[derive(Clone, Copy, Debug, Default, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct Nothing {}
 
 /// Which holds.
 #[derive(Clone, Debug, Deserialize, IntoParams)]
@@ -98,20 +99,20 @@ pub struct HoldsPage {
 /// Create a hold.
 ///
 /// Reserves funds until the hold is posted, is voided or expires. The idempotency key becomes the hold's id.
-#[utoipa::path(post, path = "/v1/holds", tag = "holds", request_body = NewHold, params(IdHeader), responses(Writes))]
+#[utoipa::path(post, path = "/v1/holds", tag = "holds", request_body = NewHold, params(WriteParams), responses(Writes))]
 async fn hold(
     State(app): State<Arc<App>>,
     caller: Caller,
-    _: NoQuery,
+    mode: Mode,
     Key(id): Key,
     Body(body): Body<NewHold>,
 ) -> Result<Done, Problem> {
     let (from, to, amount) = money_between(&app, &body.from, &body.to, &body.amount).await?;
     let timeout_ms = body.expires_in_s.saturating_mul(1_000);
-    let NewHold { asset, memo, four_eyes, .. } = body;
+    let NewHold { asset, memo, four_eyes, metadata, .. } = body;
     let operation = Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes };
     write::check_asset(&caller, &id, asset.as_deref(), &operation, None)?;
-    write::send(&caller, id, None, operation, None).await
+    Write::new(&caller, id, None, operation, None)?.with_metadata(metadata)?.run(mode).await
 }
 
 /// List open holds.
@@ -165,10 +166,10 @@ pub async fn open_holds(
 ///
 /// Transfers all or part of the reserved funds, and releases the rest.
 #[utoipa::path(post, path = "/v1/holds/{id}/post", tag = "holds", request_body = Posting,
-    params(("id" = String, Path, description = "The hold's id. Write `.` as `~.` and `..` as `~..`."), IdHeader), responses(Writes))]
+    params(("id" = String, Path, description = "The hold's id. Write `.` as `~.` and `..` as `~..`."), WriteParams), responses(Writes))]
 async fn post(
     caller: Caller,
-    _: NoQuery,
+    mode: Mode,
     Segment(hold): Segment,
     Key(id): Key,
     Body(body): Body<Posting>,
@@ -178,24 +179,27 @@ async fn post(
     let amount = body.amount.map(|amount| money::read(&amount.0, hold.amount.asset)).transpose()?;
     let operation = Operation::Post { pending, amount, memo: body.memo };
     write::check_asset(&caller, &id, body.asset.as_deref(), &operation, Some(&hold))?;
-    write::send(&caller, id, date, operation, Some(&hold)).await
+    Write::new(&caller, id, date, operation, Some(&hold))?.with_metadata(body.metadata)?.run(mode).await
 }
 
 /// Void a hold.
 ///
 /// Releases the reserved funds.
-#[utoipa::path(post, path = "/v1/holds/{id}/void", tag = "holds", request_body = Nothing,
-    params(("id" = String, Path, description = "The hold's id. Write `.` as `~.` and `..` as `~..`."), IdHeader), responses(Writes))]
+#[utoipa::path(post, path = "/v1/holds/{id}/void", tag = "holds", request_body = MetadataOnly,
+    params(("id" = String, Path, description = "The hold's id. Write `.` as `~.` and `..` as `~..`."), WriteParams), responses(Writes))]
 async fn void(
     caller: Caller,
-    _: NoQuery,
+    mode: Mode,
     Segment(hold): Segment,
     Key(id): Key,
-    Body(Nothing {}): Body<Nothing>,
+    Body(body): Body<MetadataOnly>,
 ) -> Result<Done, Problem> {
     let pending = request_id(&hold)?;
     let hold = held(&caller, &pending).await.map_err(|problem| problem.of(id.as_str()))?;
-    write::send(&caller, id, None, Operation::Void { pending }, Some(&hold)).await
+    Write::new(&caller, id, None, Operation::Void { pending }, Some(&hold))?
+        .with_metadata(body.metadata)?
+        .run(mode)
+        .await
 }
 
 /// The pending transfer with this id, whatever became of it: it says whose money a post or a void is about.

@@ -7,11 +7,15 @@ use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, FromRequest, FromRequestParts, Path, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
+use raftbank_client::api::When;
 pub use raftbank_client::bodies::Amount;
+use raftbank_client::bodies::NewMetadata;
 use raftbank_client::ledger::{Day, RequestId};
-use raftbank_client::{request_id, when};
+use raftbank_client::{Span, request_id, when};
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
+use utoipa::ToSchema;
 
 use crate::problem::Problem;
 
@@ -67,6 +71,17 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
             Problem::usage("bad_json", format!("{what}: {error}"))
         })
     }
+}
+
+/// The body of a write that has no other fields. It may be omitted.
+#[derive(Clone, Debug, Default, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+// Generated clients know it by the name that it had while it was empty.
+#[schema(as = Nothing)]
+pub struct MetadataOnly {
+    /// Up to 16 pairs of text.
+    #[serde(default)]
+    pub metadata: NewMetadata,
 }
 
 /// An extractor of axum whose complaints become problems.
@@ -128,6 +143,22 @@ fn unquoted(value: &str) -> Result<RequestId, Problem> {
 /// It is none.
 pub fn day(text: Option<&str>) -> Result<Option<Day>, Problem> {
     text.map(when::day).transpose().map_err(|why| Problem::usage("bad_date", why))
+}
+
+/// Reads a date, a time, a relative time or a block height.
+///
+/// # Errors
+/// `bad_range`.
+pub fn moment(text: Option<&str>) -> Result<Option<When>, Problem> {
+    text.map(when::when).transpose().map_err(|why| Problem::usage("bad_range", why))
+}
+
+/// Reads the parameters `from` and `to`.
+///
+/// # Errors
+/// `bad_range`.
+pub fn span(from: Option<&str>, to: Option<&str>) -> Result<Span, Problem> {
+    Ok(Span { from: moment(from)?, to: moment(to)? })
 }
 
 #[cfg(test)]

@@ -1,20 +1,25 @@
 //! The JSON API below `/v1`, and its OpenAPI document.
 //!
 //! Each handler validates its input, calls the cluster through `raftbank-client`, and responds with the same body that
-//! `bankctl -o json` prints. Authorization is decided in [`rights`](crate::rights). Every write except those of a batch
-//! goes through [`write::send`].
+//! `bankctl -o json` prints. Authorization is decided in [`rights`](crate::rights). Every write is authorized as a
+//! [`write::Write`].
 
 pub mod accounts;
+mod batch;
 pub mod chain;
+mod controls;
 mod description;
 mod events;
+pub mod export;
 pub mod holds;
 pub(crate) mod input;
 mod json;
 pub mod paging;
 pub mod payments;
-mod query;
+pub mod query;
 mod responses;
+pub mod search;
+mod transactions;
 pub mod write;
 
 use std::sync::Arc;
@@ -30,7 +35,12 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
     OpenApiRouter::with_openapi(description::Description::openapi())
         .merge(accounts::routes())
         .merge(payments::routes())
+        .merge(batch::routes())
+        .merge(transactions::routes())
         .merge(holds::routes())
+        .merge(controls::routes())
+        .merge(search::routes())
+        .merge(export::routes())
         .merge(chain::routes())
         .merge(events::routes().layer(proxy::unbuffered()))
 }

@@ -1,4 +1,4 @@
-//! Query strings on routes that take none.
+//! Query strings on routes that take no parameter, or only one.
 //!
 //! Ignoring `?amount=1` on a refund would refund everything. So a parameter that names a field or an option is refused. Others,
 //! such as cache busters and tracking tags, have always been ignored here and still are.
@@ -9,11 +9,12 @@ use axum::http::request::Parts;
 use crate::problem::Problem;
 
 /// Every field and parameter of a request, `bankctl`'s options, and their usual synonyms. In lower case, without separators.
+/// `order` and `q` are left out: they are common tags, and ignoring them cannot change what a request does.
 const MEANINGFUL: &str = "\
-    account accounts after amount amounts asof asset assets at batch before by check checkpoint currency cursor date decimals \
-    dry dryrun expires expiresin expiresins force format foureyes from height hold id idempotencykey idprefix lasteventid leg \
-    limit local memo minheight offset output overdraft page pending preview proof reverses simulate since stale test timeout \
-    timeoutms to transfers until validate validateonly valuedate";
+    account accounts after amount amounts asof asset assets at batch before by check checkpoint currency cursor date day \
+    decimals dry dryrun expires expiresin expiresins force format foureyes from height hold id idempotencykey idprefix \
+    lasteventid leg limit local memo meta metadata minheight offset output overdraft page pending prefix preview proof reverses \
+    simulate since stale step steps test timeout timeoutms to transfers until validate validateonly valuedate";
 
 /// The query string says nothing that the route would have to honour.
 pub struct NoQuery;
@@ -22,26 +23,77 @@ impl<S: Send + Sync> FromRequestParts<S> for NoQuery {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
-        let Some(name) = parts.uri.query().and_then(meaningful) else { return Ok(Self) };
-        let advice = match (parts.method.as_str(), name.as_str()) {
-            ("POST", _) => "Nothing was executed. The fields of a write go into its JSON body",
-            (_, "at") => "For a past balance, read `closing` of /v1/accounts/ACCOUNT/statement?to=WHEN",
-            _ => "See /openapi.json",
-        };
-        Err(Problem::usage("bad_request", format!("this route does not take the query parameter {name:?}. {advice}")))
+        only(parts, None).map(|_| Self)
     }
 }
 
-/// The first parameter that the caller expects to have an effect.
-fn meaningful(query: &str) -> Option<String> {
+/// Whether a write is to be recorded: `?dry_run=true` says no.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mode {
+    /// Execute and record it.
+    Commit,
+    /// Only say what it would do.
+    DryRun,
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for Mode {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
+        match only(parts, Some("dry_run"))?.as_deref() {
+            None | Some("false") => Ok(Self::Commit),
+            Some("true") => Ok(Self::DryRun),
+            Some(other) => Err(Problem::usage(
+                "bad_request",
+                format!("dry_run must be true or false, but is {other:?}. Nothing was executed"),
+            )),
+        }
+    }
+}
+
+/// The parameter `at`, on a route that takes no other.
+pub struct At(pub Option<String>);
+
+impl<S: Send + Sync> FromRequestParts<S> for At {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
+        only(parts, Some("at")).map(Self)
+    }
+}
+
+/// The value of the one parameter that a route takes, if any.
+fn only(parts: &Parts, taken: Option<&str>) -> Result<Option<String>, Problem> {
+    let mut found = None;
+    for (name, value) in parts.uri.query().map(meaningful).unwrap_or_default() {
+        let why = match (Some(name.as_str()) == taken, parts.method.as_str()) {
+            (true, _) if found.is_none() => {
+                found = Some(value);
+                continue;
+            }
+            (true, _) => format!("the query parameter {name:?} is repeated"),
+            (false, "POST") => format!(
+                "this route does not take the query parameter {name:?}. Nothing was executed. The fields of a write go \
+                 into its JSON body, and its only parameter is dry_run=true"
+            ),
+            (false, _) => format!("this route does not take the query parameter {name:?}. See /openapi.json"),
+        };
+        return Err(Problem::usage("bad_request", why));
+    }
+    Ok(found)
+}
+
+/// The parameters that the caller expects to have an effect.
+fn meaningful(query: &str) -> Vec<(String, String)> {
     // Some clients separate parameters with semicolons.
-    let pairs: Vec<(String, String)> = serde_urlencoded::from_str(&query.replace(';', "&")).unwrap_or_default();
-    pairs.into_iter().map(|(name, _)| name).find(|name| {
+    let mut pairs: Vec<(String, String)> = serde_urlencoded::from_str(&query.replace(';', "&")).unwrap_or_default();
+    pairs.retain(|(name, _)| {
         // `dryRun`, `dry-run`, `amount[]` and `transfers[0].amount` count too.
         let word = name.split(['[', '.']).next().unwrap_or_default();
         let word = word.replace(|c: char| !c.is_alphanumeric(), "").to_lowercase();
         MEANINGFUL.split(' ').any(|known| known == word)
-    })
+    });
+    pairs
 }
 
 #[cfg(test)]
@@ -53,10 +105,10 @@ mod tests {
         for query in
             ["amount=1", "x=1&Amount", "dry-run", "dryRun=0", "%61mount=1", "amount[]=1", "x=%ff;at=1", "?to=b"]
         {
-            assert!(meaningful(query).is_some(), "{query}");
+            assert!(!meaningful(query).is_empty(), "{query}");
         }
         for query in ["", "&&", "_=1712", "utm_source=mail&nonce=7", "note=amount", "v=2&t=1", "%ff"] {
-            assert_eq!(meaningful(query), None, "{query}");
+            assert_eq!(meaningful(query), [], "{query}");
         }
     }
 }

@@ -9,10 +9,20 @@ use utoipa::{IntoParams, IntoResponses, ToSchema};
 use super::input::KEY;
 use crate::problem::{PROBLEM_JSON, Problem};
 
-/// The `Idempotency-Key` header.
-pub struct IdHeader;
+/// The parameter `dry_run`.
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+#[expect(dead_code, reason = "it only describes the parameter")]
+pub struct DryRunParam {
+    /// If true, nothing is recorded and the key stays unused: the response is the one that the write would get now,
+    /// with `"dry_run": true`, and 200 in place of 201.
+    dry_run: Option<bool>,
+}
 
-impl IntoParams for IdHeader {
+/// The `Idempotency-Key` header, and `dry_run`.
+pub struct WriteParams;
+
+impl IntoParams for WriteParams {
     fn into_params(
         _: impl Fn() -> Option<utoipa::openapi::path::ParameterIn>,
     ) -> Vec<utoipa::openapi::path::Parameter> {
@@ -23,7 +33,8 @@ impl IntoParams for IdHeader {
         let about = "Idempotency key, which becomes the request id. Choose and store it before sending. A key \
              executes at most once and never expires. Surrounding double quotes are ignored.";
         let header = ParameterBuilder::new().name(KEY).parameter_in(ParameterIn::Header).required(Required::True);
-        vec![header.description(Some(about)).schema(Some(id)).build()]
+        let header = header.description(Some(about)).schema(Some(id)).build();
+        [header].into_iter().chain(DryRunParam::into_params(|| None)).collect()
     }
 }
 
@@ -42,7 +53,7 @@ impl IntoResponses for Problems {
     fn responses() -> BTreeMap<String, RefOr<Response>> {
         problems(&[
             (400, "The request is invalid."),
-            (401, "The token is missing, unknown or revoked."),
+            (401, "The token is missing, unknown, expired or revoked."),
             (403, "The token lacks permission."),
             (408, "Timed out reading the request body."),
             (413, "The request body is too large."),
@@ -77,7 +88,7 @@ impl IntoResponses for Writes {
             (503, "This attempt was not executed. Retry with the same key."),
             (504, "The outcome is unknown. Retry with the same key until the status is 200, 201, 409 or 422."),
         ]));
-        for (status, about) in [("201", "Committed."), ("200", "Duplicate: already committed under this key.")] {
+        for (status, about) in [("201", "Committed."), ("200", "Already committed under this key, or a dry run.")] {
             let content = ContentBuilder::new().schema(Some(Ref::from_schema_name(WrittenBody::name()))).build();
             let response = ResponseBuilder::new().description(about).content("application/json", content).build();
             all.insert(status.to_owned(), response.into());

@@ -1,44 +1,219 @@
-//! The one way on which a write goes to the bank: judged by what it does, sent under its id, answered with its outcome.
+//! The one path of a write to the ledger: authorized by what it does, sent or dry-run under its id, and answered with its
+//! outcome.
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use raftbank_client::bodies::WrittenBody;
-use raftbank_client::ledger::{Day, Operation, Pending, Request, RequestId};
-use raftbank_client::{Culprit, Decided, money};
+use raftbank_client::bodies::{Amount, NewMetadata, NewStep, WrittenBody};
+use raftbank_client::ledger::{Day, Operation, Pending, Request, RequestId, Step};
+use raftbank_client::{Culprit, Decided, DryRun, Prepared, money};
 
 use super::json::json;
+use super::query::Mode;
+use super::transactions;
 use crate::caller::Caller;
 use crate::problem::Problem;
 
-/// A write that was done: 201, or 200 if it had been done before.
+/// A write that committed: 201, or 200 for a duplicate or a dry run.
 pub struct Done(pub WrittenBody);
 
 impl IntoResponse for Done {
     fn into_response(self) -> Response {
-        let status = if self.0.duplicate { StatusCode::OK } else { StatusCode::CREATED };
-        (status, json(&self.0, None)).into_response()
+        let is_new = !self.0.duplicate && self.0.dry_run.is_none();
+        (if is_new { StatusCode::CREATED } else { StatusCode::OK }, json(&self.0, None)).into_response()
     }
 }
 
-/// Makes a request, if the caller may ask for it. `hold` is the pending transfer that a post or a void is about.
-///
-/// # Errors
-/// It may not, or an argument is too long.
-pub fn request(
-    caller: &Caller,
-    id: RequestId,
-    date: Option<Day>,
-    operation: Operation,
-    hold: Option<&Pending>,
-) -> Result<Request, Problem> {
-    caller.may(&id, &operation, hold)?;
-    Ok(raftbank_client::request(id, date, operation)?)
+/// A write that the caller may make, ready for [`Write::send`] or [`Write::dry_run`].
+#[derive(Debug)]
+pub struct Write<'a> {
+    caller: &'a Caller,
+    /// The request.
+    pub request: Request,
+    /// The hold that a single post or void ends.
+    hold: Option<&'a Pending>,
+    /// It is a single refund for which the caller gave no amount.
+    is_remainder: bool,
+    /// It is a transaction that the caller did not write as one, so its step number would only confuse.
+    hides_step: bool,
 }
 
-/// Sends a write, and waits for its outcome.
+/// A refund as a caller asks for it.
+#[derive(Clone, Debug)]
+pub struct Refund {
+    /// The id of the payment, or of a hold that was posted.
+    pub payment: RequestId,
+    /// One step or leg of it, from 0.
+    pub step: Option<u8>,
+    /// `None`: whatever has not been refunded yet.
+    pub amount: Option<Amount>,
+    /// The expected asset.
+    pub asset: Option<String>,
+    /// Free text.
+    pub memo: String,
+}
+
+impl<'a> Write<'a> {
+    /// Any operation but a transaction. `hold` is the hold that a post or a void ends.
+    ///
+    /// # Errors
+    /// The caller may not make it, or an argument is too long.
+    pub fn new(
+        caller: &'a Caller,
+        id: RequestId,
+        date: Option<Day>,
+        operation: Operation,
+        hold: Option<&'a Pending>,
+    ) -> Result<Self, Problem> {
+        caller.may(&id, &operation, hold).map_err(|problem| problem.of(id.as_str()))?;
+        Ok(Self { hold, ..Self::authorized(caller, id, date, operation)? })
+    }
+
+    /// A transaction from its steps.
+    ///
+    /// # Errors
+    /// A step is malformed, refers to nothing, or is not allowed. The problem names it.
+    pub async fn transaction(
+        caller: &'a Caller,
+        id: RequestId,
+        date: Option<Day>,
+        steps: &[NewStep],
+    ) -> Result<Self, Problem> {
+        let prepared = transactions::prepare(caller, &id, steps).await.map_err(|problem| problem.of(id.as_str()))?;
+        Self::prepared(caller, id, date, prepared).await
+    }
+
+    /// A transaction that [`NodeClient::transaction`](raftbank_client::NodeClient::transaction) has built.
+    ///
+    /// # Errors
+    /// A step is not allowed.
+    pub async fn prepared(
+        caller: &'a Caller,
+        id: RequestId,
+        date: Option<Day>,
+        prepared: Prepared,
+    ) -> Result<Self, Problem> {
+        caller.may_transact(&id, &prepared).await.map_err(|problem| problem.of(id.as_str()))?;
+        Self::authorized(caller, id, date, Operation::Transaction(Box::new(prepared.transaction)))
+    }
+
+    /// A refund: the single verb where that can do it, so that it works at feature level 1, and else a transaction.
+    ///
+    /// # Errors
+    /// There is no such payment, it cannot be refunded, or not by this caller.
+    pub async fn refund(caller: &'a Caller, id: RequestId, date: Option<Day>, refund: Refund) -> Result<Self, Problem> {
+        let Refund { payment, step, amount, asset, memo } = refund;
+        if step.is_none() {
+            let text = amount.as_ref().map(|amount| amount.0.as_str());
+            let operation = caller.bank().reversal(Some(&id), &payment, text, memo.clone()).await;
+            let operation = operation.map_err(|error| Problem::from(error).of_lookup().of(id.as_str()))?;
+            if !matches!(operation, Operation::Transaction(_)) {
+                check_asset(caller, &id, asset.as_deref(), &operation, None)?;
+                return Ok(Self { is_remainder: amount.is_none(), ..Self::new(caller, id, date, operation, None)? });
+            }
+        }
+        let steps = [NewStep::Reverse { request: payment.to_string(), step, amount, asset, memo }];
+        let write = Self::transaction(caller, id, date, &steps).await.map_err(Problem::without_step)?;
+        Ok(Self { hides_step: true, ..write })
+    }
+
+    fn authorized(caller: &'a Caller, id: RequestId, date: Option<Day>, operation: Operation) -> Result<Self, Problem> {
+        let request = raftbank_client::request(id.clone(), date, operation);
+        let request = request.map_err(|error| Problem::from(error).of(id.as_str()))?;
+        Ok(Self { caller, request, hold: None, is_remainder: false, hides_step: false })
+    }
+
+    /// Adds metadata.
+    ///
+    /// # Errors
+    /// `bad_metadata`.
+    pub fn with_metadata(self, metadata: NewMetadata) -> Result<Self, Problem> {
+        if metadata.0.is_empty() {
+            return Ok(self);
+        }
+        let id = self.request.id.clone();
+        let request = raftbank_client::with_metadata(self.request, metadata);
+        Ok(Self { request: request.map_err(|error| Problem::from(error).of(id.as_str()))?, ..self })
+    }
+
+    /// Sends it or dry-runs it, as the query string says.
+    ///
+    /// # Errors
+    /// As [`Write::send`].
+    pub async fn run(&self, mode: Mode) -> Result<Done, Problem> {
+        match mode {
+            Mode::Commit => self.send().await,
+            Mode::DryRun => Ok(Done(Box::pin(self.dry_run()).await?.0)),
+        }
+    }
+
+    /// Sends it, and waits for its outcome.
+    ///
+    /// # Errors
+    /// The ledger refuses it, or there is no outcome.
+    pub async fn send(&self) -> Result<Done, Problem> {
+        let Self { caller, request, hold, .. } = self;
+        let sent = async {
+            let (bank, operation) = (caller.bank(), &request.operation);
+            // Boxed, so that the rare cases do not enlarge the future of every payment.
+            let (written, mut balances) = match self.is_remainder {
+                true => Box::pin(bank.submit_remainder(request)).await?,
+                false => bank.submit(request).await?,
+            };
+            if let Err(problem) = Problem::unless_committed(&written) {
+                let culprit = Box::pin(bank.culprit(Decided { operation, hold: *hold, written: &written })).await;
+                return Err(problem.blaming(&self.visible(culprit)));
+            }
+            // A payer does not learn the payee's balance.
+            balances.retain(|after| caller.token.rights.sees(&after.name));
+            let mut body = WrittenBody::new(request.id.as_str(), &written, &balances);
+            // The write has committed, so a failure to read it back must not turn into an error.
+            if request.transaction().is_some_and(|transaction| transaction.steps.iter().any(is_by_id))
+                && let Ok(entry) = Box::pin(bank.recorded(&written)).await
+            {
+                body = body.with_effects(&entry);
+            }
+            if matches!(operation, Operation::Close { .. } | Operation::Reverse { .. } | Operation::Transaction(_)) {
+                body = body.with_warnings(Box::pin(bank.warnings(request)).await);
+            }
+            Ok(Done(body))
+        };
+        sent.await.map_err(|problem: Problem| problem.of(request.id.as_str()))
+    }
+
+    /// What [`Write::send`] would answer, and the run itself with only the balances that the caller may see.
+    ///
+    /// # Errors
+    /// The refusal that it would get, or nobody answers.
+    pub async fn dry_run(&self) -> Result<(WrittenBody, DryRun), Problem> {
+        let Self { caller, request, .. } = self;
+        let (bank, id) = (caller.bank(), request.id.as_str());
+        let mut run = bank.dry_run(request).await.map_err(|error| Problem::from(error).of(id).of_dry_run())?;
+        if let Err(problem) = Problem::unless_committed(&run.written) {
+            return Err(problem.blaming(&self.visible(run.culprit)).of(id).of_dry_run());
+        }
+        run.balances.retain(|after| caller.token.rights.sees(&after.name));
+        Ok((WrittenBody::of_dry_run(&run).with_warnings(bank.warnings(request).await), run))
+    }
+
+    /// A write that refers to another one by id does not reveal that one's accounts to a token without access to them.
+    fn visible(&self, culprit: Culprit) -> Culprit {
+        let is_by_id = match &self.request.operation {
+            Operation::Transaction(all) => culprit.step.and_then(|step| all.steps.get(step)).is_none_or(is_by_id),
+            single => matches!(single, Operation::Post { .. } | Operation::Void { .. } | Operation::Reverse { .. }),
+        };
+        let account = culprit.account.filter(|account| !is_by_id || self.caller.token.rights.sees(account));
+        Culprit { account, step: culprit.step.filter(|_| !self.hides_step), ..culprit }
+    }
+}
+
+fn is_by_id(step: &Step) -> bool {
+    !matches!(step, Step::Transfer(_) | Step::Hold { .. })
+}
+
+/// [`Write::new`] and [`Write::send`] in one.
 ///
 /// # Errors
-/// The caller may not ask for it, the bank refuses, or there is no outcome.
+/// As those.
 pub async fn send(
     caller: &Caller,
     id: RequestId,
@@ -46,40 +221,7 @@ pub async fn send(
     operation: Operation,
     hold: Option<&Pending>,
 ) -> Result<Done, Problem> {
-    submit(caller, id, date, operation, hold, false).await
-}
-
-/// As [`send`]. `is_remainder`: the operation is a refund for which the caller gave no amount.
-///
-/// # Errors
-/// As [`send`].
-pub async fn submit(
-    caller: &Caller,
-    id: RequestId,
-    date: Option<Day>,
-    operation: Operation,
-    hold: Option<&Pending>,
-    is_remainder: bool,
-) -> Result<Done, Problem> {
-    let name = id.as_str().to_owned();
-    let sent = async {
-        let request = request(caller, id, date, operation, hold)?;
-        let bank = caller.bank();
-        // Boxed, so that the rare cases do not enlarge the future of every payment.
-        let (written, mut balances) = match is_remainder {
-            true => Box::pin(bank.submit_remainder(&request)).await?,
-            false => bank.submit(&request).await?,
-        };
-        if let Err(problem) = Problem::unless_committed(&written) {
-            let operation = &request.operation;
-            let culprit = Box::pin(bank.culprit(Decided { operation, hold, written: &written })).await;
-            return Err(problem.blaming(&visible(caller, operation, culprit)));
-        }
-        // Whoever pays somebody does not learn what that one has.
-        balances.retain(|after| caller.token.rights.sees(&after.name));
-        Ok(Done(WrittenBody::new(&name, &written, &balances)))
-    };
-    sent.await.map_err(|problem: Problem| problem.of(&name))
+    Write::new(caller, id, date, operation, hold)?.send().await
 }
 
 /// Checks the asset that the caller has stated, if any.
@@ -95,10 +237,4 @@ pub fn check_asset(
 ) -> Result<(), Problem> {
     let Err(wrong) = money::check_assets(stated, operation, hold) else { return Ok(()) };
     Err(caller.may(id, operation, hold).err().unwrap_or_else(|| wrong.into()).of(id.as_str()))
-}
-
-/// A write that refers to another one by id does not reveal that one's accounts to a token that is not for them.
-fn visible(caller: &Caller, operation: &Operation, culprit: Culprit) -> Culprit {
-    let is_by_id = matches!(operation, Operation::Post { .. } | Operation::Void { .. } | Operation::Reverse { .. });
-    Culprit { account: culprit.account.filter(|account| !is_by_id || caller.token.rights.sees(account)), ..culprit }
 }

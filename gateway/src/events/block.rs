@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::fmt::Write as _;
+use std::sync::Arc;
 
 use raftbank_client::api::{FailKind, HELD_ROWS_MAX, When};
-use raftbank_client::bodies::{EntryBody, HoldBody, LegBody};
+use raftbank_client::bodies::{EntryBody, HoldBody, LegBody, pairs};
 use raftbank_client::ledger::{
-    Account, Block, Entry, Hash, Movement, Operation, Outcome, Pending, PendingStatus, RequestId, accounts_named,
-    movements,
+    Account, Block, Entry, Hash, Operation, Outcome, Pending, PendingStatus, RequestId, Step, accounts_named, movements,
 };
 use raftbank_client::{ApiError, NodeClient};
 use serde::Serialize;
@@ -15,6 +15,8 @@ use serde_json::json;
 use utoipa::ToSchema;
 
 use super::cursor::Cursor;
+use super::steps;
+use crate::api::search::leg_body;
 use crate::position::Position;
 use crate::rights::Rights;
 
@@ -27,7 +29,8 @@ pub const READ_AHEAD: usize = 256;
 /// A ledger event.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub struct EventBody {
-    /// The request. For an expired hold: the hold's id and the verb `expire`.
+    /// The request. For an expired hold: the hold's id and the verb `expire`. For a step of a committed transaction:
+    /// the step as its single verb, with the id `TRANSACTION/STEP`, or a hold's own id.
     #[serde(flatten)]
     pub entry: EntryBody,
     /// Height of the block.
@@ -39,6 +42,12 @@ pub struct EventBody {
     /// The hold that was created, posted or voided, or that expired.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hold: Option<HoldBody>,
+    /// Id of the transaction that this is a step of.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub transaction: Option<String>,
+    /// Zero-based index of the step in that transaction.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub step: Option<usize>,
 }
 
 /// What happened in a block.
@@ -59,11 +68,13 @@ pub struct Events {
 struct Event {
     /// Its JSON.
     data: String,
+    /// The JSON of a transaction's metadata, which belongs into `data`. Its steps share one copy.
+    metadata: Option<Arc<str>>,
     accounts: Vec<Account>,
 }
 
 /// By their ids, each with its memo if a post needs that.
-type Holds = HashMap<RequestId, (Pending, String)>;
+pub(super) type Holds = HashMap<RequestId, (Pending, String)>;
 
 impl Events {
     /// Asks one node for a block, and for the holds that it is about. `before_ms` is the time of the block before, if known.
@@ -114,17 +125,21 @@ impl Events {
     }
 
     /// The next ones that somebody may hear, from this index on, and the place behind them. `with_hash`: their ids carry
-    /// the block's hash.
-    pub fn part(&self, rights: &Rights, first: u32, with_hash: bool) -> (String, Position) {
+    /// the block's hash. `only`: just the events of this account.
+    pub fn part(&self, rights: &Rights, only: Option<&Account>, first: u32, with_hash: bool) -> (String, Position) {
         let mut part = String::new();
         for (index, event) in (0..).zip(&self.all).skip(first as usize) {
             if part.len() >= PART_BYTES {
                 return (part, Position { height: self.height, index });
             }
-            if rights.sees_all() || event.accounts.iter().any(|account| rights.sees(account)) {
+            let sees = rights.sees_all() || event.accounts.iter().any(|account| rights.sees(account));
+            if sees && only.is_none_or(|only| event.accounts.contains(only)) {
                 let cursor =
                     Cursor { place: Position { height: self.height, index }, hash: with_hash.then_some(self.hash) };
-                let _ = write!(part, "id: {cursor}\ndata: {}\n\n", event.data);
+                let _ = match event.metadata.as_ref().zip(event.data.strip_suffix('}')) {
+                    Some((metadata, open)) => write!(part, "id: {cursor}\ndata: {open},\"metadata\":{metadata}}}\n\n"),
+                    None => write!(part, "id: {cursor}\ndata: {}\n\n", event.data),
+                };
             }
         }
         (part, Position { height: self.height + 1, index: 0 })
@@ -132,7 +147,10 @@ impl Events {
 
     /// About how much memory they take.
     pub fn bytes(&self) -> usize {
-        let each = |event: &Event| size_of::<Event>() + event.data.capacity() + size_of_val(&*event.accounts);
+        let each = |event: &Event| {
+            let shared = event.metadata.as_ref().map_or(0, |metadata| metadata.len() / Arc::strong_count(metadata));
+            size_of::<Event>() + event.data.capacity() + shared + size_of_val(&*event.accounts)
+        };
         size_of::<Self>() + self.all.iter().map(each).sum::<usize>()
     }
 
@@ -140,7 +158,13 @@ impl Events {
     #[cfg(test)]
     pub fn of_bytes(height: u64, bytes: usize) -> Self {
         let (hash, previous) = (Hash([1; 32]), Hash([0; 32]));
-        Self { height, time_ms: 0, hash, previous, all: vec![Event { data: "x".repeat(bytes), accounts: Vec::new() }] }
+        Self {
+            height,
+            time_ms: 0,
+            hash,
+            previous,
+            all: vec![Event { data: "x".repeat(bytes), metadata: None, accounts: Vec::new() }],
+        }
     }
 }
 
@@ -170,7 +194,26 @@ fn hold_of(entry: &Entry) -> Option<&RequestId> {
 
 /// The holds that a block has made, posted or voided.
 async fn holds(node: &NodeClient, block: &Block) -> Result<Holds, ApiError> {
-    let ids = Vec::from_iter(block.entries.iter().filter_map(hold_of).collect::<BTreeSet<_>>());
+    let committed = || block.entries.iter().filter(|entry| entry.outcome == Outcome::Committed);
+    let all_steps =
+        || committed().filter_map(|entry| entry.request.transaction()).flat_map(|transaction| &transaction.steps);
+    let of_steps = all_steps().filter_map(steps::hold_of).map(|(id, _)| id);
+    let ids = Vec::from_iter(block.entries.iter().filter_map(hold_of).chain(of_steps).collect::<BTreeSet<_>>());
+    let mut posted_without_memo = Vec::new();
+    for entry in committed() {
+        if let Operation::Post { pending, memo, .. } = &entry.request.operation
+            && memo.is_empty()
+        {
+            posted_without_memo.push(pending);
+        }
+    }
+    for step in all_steps() {
+        if let Step::Post { hold, memo, .. } = step
+            && memo.is_empty()
+        {
+            posted_without_memo.push(hold);
+        }
+    }
     let mut holds = Holds::new();
     for part in ids.chunks(HELD_ROWS_MAX) {
         let found = node.held_by_id(part.iter().map(ToString::to_string).collect()).await?;
@@ -180,11 +223,9 @@ async fn holds(node: &NodeClient, block: &Block) -> Result<Holds, ApiError> {
         }
         holds.extend(found.rows.into_iter().map(|(id, pending)| (id, (pending, String::new()))));
     }
-    for entry in &block.entries {
-        if let Operation::Post { pending, memo, .. } = &entry.request.operation
-            && memo.is_empty()
-            && let Some((_, kept)) = holds.get_mut(pending)
-            && let Operation::Pending { memo, .. } = node.look_up(pending).await?.entry.request.operation
+    for id in posted_without_memo {
+        if let Some((_, kept)) = holds.get_mut(id)
+            && let Some(Operation::Pending { memo, .. }) = node.look_up(id).await?.entry.request.placed_hold(id)
         {
             *kept = memo;
         }
@@ -200,16 +241,31 @@ fn behind() -> ApiError {
 fn events(block: &Block, expired: &[(RequestId, Pending)], holds: &Holds) -> Events {
     let (height, time_ms) = (block.header.height, block.header.time_ms);
     let mut events = Vec::with_capacity(expired.len() + block.entries.len());
-    let mut push = |body: EventBody, accounts| {
-        events.push(Event { data: serde_json::to_string(&body).unwrap_or_default(), accounts });
+    let mut push = |body: EventBody, metadata, accounts| {
+        events.push(Event { data: serde_json::to_string(&body).unwrap_or_default(), metadata, accounts });
     };
     for (id, hold) in expired {
         let entry = json!({ "id": id.as_str(), "by": "", "outcome": "committed", "verb": "expire" });
         let entry = serde_json::from_value(entry).expect("it has these fields");
-        let body = EventBody { entry, height, time_ms, movements: Vec::new(), hold: Some(HoldBody::new(id, hold)) };
-        push(body, vec![hold.from.clone(), hold.to.clone()]);
+        let body = EventBody {
+            entry,
+            height,
+            time_ms,
+            movements: Vec::new(),
+            hold: Some(HoldBody::new(id, hold)),
+            transaction: None,
+            step: None,
+        };
+        push(body, None, vec![hold.from.clone(), hold.to.clone()]);
     }
     for entry in &block.entries {
+        if let Some(transaction) = entry.request.transaction().filter(|_| entry.outcome == Outcome::Committed) {
+            let metadata = pairs(&entry.request.metadata).map(|pairs| Arc::from(json!(pairs).to_string()));
+            for (body, accounts) in steps::events(entry, transaction, (height, time_ms), holds) {
+                push(body, metadata.clone(), accounts);
+            }
+            continue;
+        }
         let (id, hold) = hold_of(entry).and_then(|id| holds.get_key_value(id)).unzip();
         let mut accounts = Vec::new();
         accounts_named(&entry.request.operation, hold.map(|(pending, _)| pending), |account| {
@@ -223,7 +279,8 @@ fn events(block: &Block, expired: &[(RequestId, Pending)], holds: &Holds) -> Eve
             _ => PendingStatus::Pending,
         };
         let hold = id.zip(hold).map(|(id, (pending, _))| HoldBody::new(id, &Pending { status, ..pending.clone() }));
-        push(EventBody { entry: EntryBody::from(entry), height, time_ms, movements, hold }, accounts);
+        let entry = EntryBody::from(entry);
+        push(EventBody { entry, height, time_ms, movements, hold, transaction: None, step: None }, None, accounts);
     }
     Events { height, time_ms, hash: block.hash(), previous: block.header.previous, all: events }
 }
@@ -231,16 +288,8 @@ fn events(block: &Block, expired: &[(RequestId, Pending)], holds: &Holds) -> Eve
 fn moved(entry: &Entry, hold: Option<&(Pending, String)>) -> Vec<LegBody> {
     let mut legs = Vec::new();
     if entry.outcome == Outcome::Committed {
-        movements(&entry.request.operation, hold.map(|(pending, _)| pending), |Movement { from, to, amount, memo }| {
-            // A post that says nothing has the memo of what it posts.
-            let kept = hold.map_or("", |(_, memo)| memo);
-            legs.push(LegBody {
-                from: from.to_string(),
-                to: to.to_string(),
-                amount: amount.number(),
-                memo: if memo.is_empty() { kept } else { memo }.to_owned(),
-                asset: (!amount.asset.is_none()).then(|| amount.asset.to_string()),
-            });
+        movements(&entry.request.operation, hold.map(|(pending, _)| pending), |movement| {
+            legs.push(leg_body(movement, hold.map_or("", |(_, memo)| memo)));
         });
     }
     legs

@@ -4,6 +4,7 @@
 mod block;
 pub(crate) mod cursor;
 mod feed;
+mod steps;
 
 pub use block::EventBody;
 pub use feed::Feed;

@@ -26,7 +26,16 @@ pub fn render(document: &Value) -> String {
     for (name, schema) in entries(&document["components"]["schemas"]) {
         blocks.push(format!("### {name}"));
         blocks.extend(paragraphs(text(&schema["description"])));
-        if schema["oneOf"].is_array() {
+        if schema["oneOf"][0]["title"].is_string() {
+            for variant in items(&schema["oneOf"]) {
+                blocks.extend(paragraphs(&format!(
+                    "**{}**: {}",
+                    text(&variant["title"]),
+                    text(&variant["description"])
+                )));
+                blocks.extend(table(&["field", "type", "required", "description"], fields(document, variant)));
+            }
+        } else if schema["oneOf"].is_array() {
             blocks.extend(paragraphs(&format!("Type: {}.", type_of(schema))));
         }
         blocks.extend(table(&["field", "type", "required", "description"], fields(document, schema)));

@@ -49,7 +49,8 @@ impl NodeClient {
         while let Ok(moved) = stream.next().await? {
             payments.extend(payments_of(&moved));
             if payments.len() > most {
-                let why = format!("the period has more than {most} payments; choose a shorter one, or use bankctl export");
+                let why =
+                    format!("the period has more than {most} payments; choose a shorter one, or use bankctl export");
                 return Err(crate::requests::misused("too_many", why));
             }
         }

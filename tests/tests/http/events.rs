@@ -10,7 +10,7 @@ use raftbank_tests::ask::{heal, partition};
 use raftbank_tests::cluster::{PATIENCE, Plan};
 use serde_json::{Value, json};
 
-use super::{Api, transfer};
+use super::{Api, hold, op, steps, transfer, with};
 
 const V2: &str = "event-stream-version: 2\r\n";
 
@@ -176,4 +176,59 @@ async fn streams_end_without_a_quorum_and_resume_with_one() {
     let mut resumed = resume(&api, &cursor);
     assert_eq!(resumed.event().unwrap().0, "ready");
     assert_eq!(resumed.event().unwrap().2["id"], "later");
+}
+
+#[tokio::test]
+async fn a_transaction_yields_the_events_of_its_single_verbs_under_unique_ids() {
+    let api = Api::upgraded(Plan::new(1)).await;
+    let first = api.height() + 1;
+    let (order, fee) = (with(hold("a0", "a1", "100"), "memo", "shoes"), transfer("a1", "a2", "10"));
+    let singles = [
+        ("holds", "h1", order.clone()),
+        ("holds", "h2", order.clone()),
+        ("holds/h1/post", "post", json!({ "amount": "90" })),
+        ("holds/h2/void", "void", json!({})),
+        ("transfers", "fee", fee.clone()),
+        ("requests/fee/reverse", "refund", json!({ "amount": "4" })),
+    ];
+    singles.iter().for_each(|(route, id, body)| _ = api.commit(&format!("/v1/{route}"), id, body));
+    let mut transaction = steps([
+        op("hold", with(order.clone(), "id", "h3")),
+        op("hold", with(order, "id", "h4")),
+        json!({ "op": "post", "hold": "h3", "amount": "90" }),
+        json!({ "op": "void", "hold": "h4" }),
+        op("transfer", fee),
+        json!({ "op": "reverse", "request": "fee", "amount": "4" }),
+    ]);
+    transaction["metadata"] = json!({ "order": "17" });
+    api.commit("/v1/transactions", "all", &transaction);
+    assert_eq!(api.post("/v1/transactions", "again", &transaction).code(), "hold_id_taken");
+    api.commit("/v1/accounts/a2/freeze", "freeze", &json!({ "metadata": { "case": "9" } }));
+
+    let read = |api: &Api, query: &str, count: usize| {
+        let mut stream = Stream::open(api, &format!("?from={first}{query}"), "").accepted();
+        Vec::from_iter((0..count).map(|_| stream.event().unwrap()))
+    };
+    let events = read(&api, "", 14);
+    let ids = |events: &[(String, String, Value)]| Vec::from_iter(events.iter().map(|event| event.2["id"].clone()));
+    assert_eq!(ids(&events[6..]), ["h3", "h4", "all/2", "all/3", "all/4", "all/5", "again", "freeze"]);
+    for (number, ((.., single), (.., step))) in events.iter().zip(&events[6..12]).enumerate() {
+        for field in ["verb", "by", "outcome", "from", "to", "amount", "memo", "reverses", "movements"] {
+            assert_eq!(step[field], single[field], "{field} of {step}");
+        }
+        assert_eq!(step["hold"]["status"], single["hold"]["status"]);
+        assert_eq!(
+            json!([step["transaction"], step["step"], step["metadata"]]),
+            json!(["all", number, { "order": "17" }])
+        );
+    }
+    assert_eq!([&events[13].2["verb"], &events[13].2["metadata"]["case"]], ["freeze", "9"]);
+
+    let mut resumed = resume(&api, &events[8].1);
+    assert_eq!([resumed.event().unwrap().0, resumed.event().unwrap().2["id"].to_string()], ["ready", "\"all/3\""]);
+    let of_fees = ["fee", "refund", "all/4", "all/5", "again", "freeze"];
+    assert_eq!(ids(&read(&api, "&account=a2", 6)), of_fees);
+    let api = Api { token: api.add_token("fees --role read --account a2"), ..api };
+    assert_eq!(ids(&read(&api, "", 6)), of_fees);
+    assert_eq!(refusal(&api, "?account=a0", None), (403, "account_not_permitted".to_owned()));
 }

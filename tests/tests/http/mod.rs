@@ -1,11 +1,14 @@
 //! The HTTP API drops nothing that a caller says, explains refusals, is safe to retry, and streams events without gaps.
 #![allow(clippy::unwrap_used)]
 
+mod controls;
 mod description;
 mod events;
 mod input;
 mod refusals;
+mod reports;
 mod retries;
+mod transactions;
 
 use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::gateway::{Answer, Gateway};
@@ -26,13 +29,27 @@ impl Api {
         Self { cluster, gateway, token }
     }
 
+    /// A cluster at feature level 2.
+    async fn upgraded(plan: Plan) -> Self {
+        Self::start(Plan { level: 2, ..plan }).await
+    }
+
     /// `a0` and `a2` hold EUR, `a1` and `a3` USD.
     async fn with_assets() -> Self {
         Self::start(Plan { assets: &["EUR", "USD"], ..Plan::new(1) }).await
     }
 
     fn get(&self, path: &str) -> Answer {
-        self.gateway.ask(&self.token, &format!("GET {path}"), &[], None).unwrap()
+        self.get_as(&self.token, path)
+    }
+
+    fn get_as(&self, token: &str, path: &str) -> Answer {
+        self.gateway.ask(token, &format!("GET {path}"), &[], None).unwrap()
+    }
+
+    /// `arguments` are those of `token add`, separated by spaces.
+    fn add_token(&self, arguments: &str) -> String {
+        self.gateway.token(&Vec::from_iter(["add"].into_iter().chain(arguments.split(' ')))).unwrap()
     }
 
     fn post(&self, path: &str, id: &str, body: &Value) -> Answer {
@@ -66,4 +83,12 @@ fn linked(legs: &[(&str, &str, &str)]) -> Value {
 fn with(mut body: Value, field: &str, value: &str) -> Value {
     body[field] = json!(value);
     body
+}
+
+fn op(name: &str, fields: Value) -> Value {
+    with(fields, "op", name)
+}
+
+fn steps(steps: impl Into<Vec<Value>>) -> Value {
+    json!({ "steps": steps.into() })
 }

@@ -1,0 +1,260 @@
+//! Batches: independent transfers, each with its own id and outcome.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::extract::{self, FromRequest, State};
+use axum::response::Response;
+use raftbank_client::api::{FailKind, Many, WriteOutcome, WriteResult, Written};
+use raftbank_client::bodies::{NewMetadata, WrittenBody};
+use raftbank_client::ledger::{Leg, Operation, Request, STEPS_MAX, Step, Transaction};
+use raftbank_client::{ApiError, Culprit, Decided, request_id};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use super::input::{Amount, Body, BodyLimit, day};
+use super::json::json;
+use super::query::Mode;
+use super::responses::{DryRunParam, Problems};
+use super::write::{self, Write};
+use crate::app::App;
+use crate::assets::AssetsOf;
+use crate::caller::Caller;
+use crate::problem::Problem;
+
+/// Most transfers of a batch.
+const BATCH_MAX: usize = 8_192;
+/// Longest body of a batch, in bytes.
+const BATCH_BYTES_MAX: usize = 8 << 20;
+
+/// The route of batches.
+pub fn routes() -> OpenApiRouter<Arc<App>> {
+    OpenApiRouter::new().routes(routes!(batch))
+}
+
+/// One transfer of a batch.
+#[derive(Clone, Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Row {
+    /// The transfer's idempotency key.
+    #[schema(pattern = "^[A-Za-z0-9._:-]{1,64}$")]
+    pub id: String,
+    /// The account to debit.
+    #[schema(pattern = "^[A-Za-z0-9._:-]{1,64}$")]
+    pub from: String,
+    /// The account to credit.
+    #[schema(pattern = "^[A-Za-z0-9._:-]{1,64}$")]
+    pub to: String,
+    /// The amount.
+    pub amount: Amount,
+    /// The expected asset, such as `EUR`. If the amount would be in a different asset, nothing is executed.
+    pub asset: Option<String>,
+    /// Free text, up to 256 bytes of UTF-8.
+    #[serde(default)]
+    #[schema(max_length = 256)]
+    pub memo: String,
+    /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.
+    #[schema(format = Date)]
+    pub date: Option<String>,
+    /// Up to 16 pairs of text.
+    #[serde(default)]
+    pub metadata: NewMetadata,
+}
+
+/// Independent transfers, each with its own outcome.
+#[derive(Clone, Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Batch {
+    /// The transfers, in execution order.
+    #[schema(min_items = 1, max_items = 8192)]
+    pub transfers: Vec<Row>,
+}
+
+/// The outcomes of a batch.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+pub struct Results {
+    /// One result per transfer, in request order.
+    pub results: Vec<RowResult>,
+}
+
+/// The outcome of one transfer of a batch: committed, or a problem with the `status` it would have had on its own.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+#[serde(untagged)]
+pub enum RowResult {
+    /// Committed.
+    Done(WrittenBody),
+    /// Refused, not executed or unknown, as its `status` says.
+    Problem(Problem),
+}
+
+/// Submit a batch of transfers.
+///
+/// Each transfer has its own idempotency key and outcome. A 503 or 504 applies to the whole batch: resend it unchanged.
+/// A dry run takes up to 128 transfers, and needs feature level 2.
+#[utoipa::path(post, path = "/v1/transfers/batch", tag = "payments", request_body = Batch, params(DryRunParam),
+    responses((status = 200, description = "The outcome of each transfer.", body = Results), Problems))]
+async fn batch(
+    State(app): State<Arc<App>>,
+    caller: Caller,
+    mode: Mode,
+    mut body: extract::Request,
+) -> Result<Response, Problem> {
+    // The place first, then the memory.
+    let place = caller.large()?;
+    body.extensions_mut().insert(BodyLimit(BATCH_BYTES_MAX));
+    let Body(Batch { transfers: rows }) = Body::from_request(body, &app).await?;
+    if !(1..=BATCH_MAX).contains(&rows.len()) {
+        let why = format!("a batch must have 1 to {BATCH_MAX} transfers, but this one has {}", rows.len());
+        return Err(Problem::usage("bad_batch", why));
+    }
+    caller.send_many(rows.len())?;
+    let assets = app.assets.of(rows.iter().map(|row| [&*row.from, &*row.to])).await?;
+    let requests: Vec<_> = rows.iter().map(|row| row.request(&assets, &caller)).collect();
+    if mode == Mode::DryRun {
+        let results = Box::pin(dry_run(&caller, &rows, requests)).await?;
+        return Ok(json(&Results { results }, Some(place)));
+    }
+    let mut parts = vec![Many::default()];
+    for request in requests.iter().flatten().map(Request::encode) {
+        if !parts.last_mut().is_some_and(|part| part.push(&request)) {
+            // A node takes fewer bytes at a time than we do.
+            let mut part = Many::default();
+            part.push(&request);
+            parts.push(part);
+        }
+    }
+    // One answer for each that was sent.
+    let sent = send(&caller, parts).await?;
+    let mut refused = Vec::new();
+    for (request, result) in requests.iter().flatten().zip(&sent) {
+        if let Ok(written @ Written { outcome: WriteOutcome::Refused { .. }, .. }) = result {
+            refused.push(Decided { operation: &request.operation, hold: None, written });
+        }
+    }
+    let mut culprits = caller.bank().culprits(&refused).await.into_iter();
+    let mut sent = sent.into_iter();
+    let mut results = Vec::with_capacity(rows.len());
+    for (row, request) in rows.iter().zip(requests) {
+        let outcome = request.and_then(|_| {
+            let written = sent.next().unwrap_or_else(|| Err(missing()))?;
+            Problem::unless_committed(&written)
+                .map_err(|problem| problem.blaming(&culprits.next().unwrap_or_default()))?;
+            Ok(WrittenBody::new(&row.id, &written, &[]))
+        });
+        results.push(outcome.map_or_else(|problem| RowResult::Problem(problem.of(&row.id)), RowResult::Done));
+    }
+    app.metrics.batch(results.iter().map(RowResult::status));
+    Ok(json(&Results { results }, Some(place)))
+}
+
+/// Sends the parts of a batch, one after the other. Behind one that fails no other is sent.
+///
+/// # Errors
+/// The first one fails: nothing else was sent.
+async fn send(caller: &Caller, parts: Vec<Many>) -> Result<Vec<WriteResult>, ApiError> {
+    let (mut results, mut failed) = (Vec::new(), false);
+    for part in parts.into_iter().filter(|part| !part.is_empty()) {
+        let count = part.len();
+        let sent = match failed {
+            false => caller.bank().submit_many(part).await,
+            true => Err(ApiError::new(
+                FailKind::NotExecuted,
+                "not_sent",
+                "not sent because an earlier part of the batch failed",
+            )),
+        };
+        match sent {
+            Ok(sent) => results.extend(sent),
+            Err(error) if results.is_empty() => return Err(error),
+            Err(error) => {
+                failed = true;
+                results.resize(results.len() + count, Err(error));
+            }
+        }
+    }
+    Ok(results)
+}
+
+/// What each transfer would do after those before it.
+///
+/// A node dry-runs one request at a time. So each transfer is tried alone for everything but the balances. The rest are
+/// then tried as the steps of a transaction, leaving out the refused step until none is refused.
+async fn dry_run(
+    caller: &Caller,
+    rows: &[Row],
+    requests: Vec<Result<Request, Problem>>,
+) -> Result<Vec<RowResult>, Problem> {
+    if rows.len() > STEPS_MAX || BTreeSet::from_iter(rows.iter().map(|row| &row.id)).len() < rows.len() {
+        let why = format!("a dry run takes up to {STEPS_MAX} transfers, and their ids must differ");
+        return Err(Problem::usage("bad_batch", why));
+    }
+    let bank = caller.bank();
+    let (mut results, mut steps, mut free_id) = (Vec::new(), Vec::new(), None);
+    for (row, request) in rows.iter().zip(requests) {
+        results.push(match request {
+            Err(problem) => Err(problem),
+            Ok(request) => match bank.dry_run(&request).await {
+                Err(error) if error.kind == FailKind::Refused => Err(error.into()),
+                Err(error) => return Err(error.into()),
+                Ok(run) => match (Problem::unless_committed(&run.written), request.operation) {
+                    (Err(problem), _) if run.written.duplicate || !depends_on_balances(&problem) => {
+                        Err(problem.blaming(&run.culprit))
+                    }
+                    (_, operation) => {
+                        if let (Operation::Transfer { from, to, amount, memo }, false) =
+                            (operation, run.written.duplicate)
+                        {
+                            steps.push((results.len(), Step::Transfer(Leg { from, to, amount, memo })));
+                            free_id = Some(request.id);
+                        }
+                        Ok(WrittenBody { dry_run: Some(true), ..WrittenBody::new(&row.id, &run.written, &[]) })
+                    }
+                },
+            },
+        });
+    }
+    while let Some(id) = free_id.clone().filter(|_| !steps.is_empty()) {
+        let together = Transaction::new(steps.iter().map(|(_, step)| step.clone()).collect(), Vec::new());
+        let run =
+            bank.dry_run(&raftbank_client::request(id, None, Operation::Transaction(Box::new(together)))?).await?;
+        let Err(problem) = Problem::unless_committed(&run.written) else { break };
+        let Some(step) = run.culprit.step.filter(|step| *step < steps.len()) else { return Err(problem.of_dry_run()) };
+        results[steps.remove(step).0] = Err(problem.blaming(&Culprit { step: None, ..run.culprit }));
+    }
+    let result = |(row, result): (&Row, Result<WrittenBody, Problem>)| {
+        result.map_or_else(|problem| RowResult::Problem(problem.of(&row.id).of_dry_run()), RowResult::Done)
+    };
+    Ok(rows.iter().zip(results).map(result).collect())
+}
+
+fn depends_on_balances(problem: &Problem) -> bool {
+    matches!(problem.code.as_str(), "insufficient_funds" | "balance_overflow")
+}
+
+impl RowResult {
+    /// The HTTP status that it would have had alone.
+    fn status(&self) -> u16 {
+        match self {
+            Self::Done(written) if written.duplicate => 200,
+            Self::Done(_) => 201,
+            Self::Problem(problem) => problem.status,
+        }
+    }
+}
+
+/// The node has answered for fewer than it was asked.
+fn missing() -> ApiError {
+    ApiError::new(FailKind::Unknown, "outcome_unknown", "the node returned no result for this transfer")
+}
+
+impl Row {
+    fn request(&self, assets: &AssetsOf, caller: &Caller) -> Result<Request, Problem> {
+        let (id, date) = (request_id(&self.id)?, day(self.date.as_deref())?);
+        let (from, to, amount) = assets.money_between(&self.from, &self.to, &self.amount.0)?;
+        let operation = Operation::Transfer { from, to, amount, memo: self.memo.clone() };
+        write::check_asset(caller, &id, self.asset.as_deref(), &operation, None)?;
+        Ok(Write::new(caller, id, date, operation, None)?.with_metadata(self.metadata.clone())?.request)
+    }
+}

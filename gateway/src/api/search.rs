@@ -1,0 +1,210 @@
+//! `/v1/search`: requests by text, account, amount, author, period and metadata, newest first.
+
+use std::sync::Arc;
+
+use axum::extract::Query;
+use axum::response::Response;
+use raftbank_client::api::{SEARCH_ROWS_MAX, SearchQuery};
+use raftbank_client::bodies::{EntryBody, LegBody};
+use raftbank_client::ledger::{Day, Movement, Outcome, accounts_named, movements};
+use raftbank_client::{Moved, SearchPage, account};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use super::input::{Checked, span};
+use super::json::json;
+use super::paging::limit;
+use super::responses::Problems;
+use crate::app::App;
+use crate::caller::Caller;
+use crate::position::Position;
+use crate::problem::Problem;
+use crate::rights::Rights;
+
+const ROWS: usize = 50;
+
+/// The route of the search.
+pub fn routes() -> OpenApiRouter<Arc<App>> {
+    OpenApiRouter::new().routes(routes!(search))
+}
+
+#[derive(Clone, Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct Criteria {
+    /// Part of an id, account name, memo or metadata value, in any letter case; or an amount.
+    q: Option<String>,
+    /// An account that the request names. Served by an index.
+    account: Option<String>,
+    /// An amount that the request moves or holds, such as `12.50`.
+    amount: Option<String>,
+    /// The request's author: the name of a token.
+    by: Option<String>,
+    /// Start of the period: a date such as `2026-11-01`, a time, a relative time such as `-7d`, or a block height.
+    from: Option<String>,
+    /// End of the period, in the same formats.
+    to: Option<String>,
+    /// `KEY:VALUE`, a pair of the request's metadata. Repeatable; the first is served by an index.
+    meta: Option<Vec<String>>,
+    /// Page size. Default: 50.
+    #[param(minimum = 1, maximum = 1000)]
+    limit: Option<usize>,
+    /// Cursor: `next` from the previous page.
+    after: Option<String>,
+}
+
+/// A page of search results, newest first.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+pub struct SearchResults {
+    /// The matching requests, refused ones included.
+    pub requests: Vec<SearchHit>,
+    /// Cursor to pass as `after`; `null` once the search is complete. A page can be empty and still have one.
+    pub next: Option<String>,
+    /// How many requests were examined. For a token that is restricted to accounts, only those returned.
+    pub examined: u64,
+    /// Block time of the oldest request examined, in Unix milliseconds; `null` once the search is complete.
+    pub searched_to_ms: Option<u64>,
+}
+
+/// A request that a search has found.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+pub struct SearchHit {
+    /// The request, with its value date. Its steps or legs are left out if some concern only other tokens' accounts.
+    #[serde(flatten)]
+    pub entry: EntryBody,
+    /// Height of its block.
+    pub height: u64,
+    /// Zero-based index in that block.
+    pub index: u32,
+    /// Block time in Unix milliseconds.
+    pub time_ms: u64,
+    /// The money that it moved from or to the token's accounts; empty if it was refused.
+    pub movements: Vec<LegBody>,
+}
+
+/// Search requests.
+///
+/// Every criterion must match. One call does a bounded amount of work, so go on until `next` is `null`. A token that
+/// is restricted to accounts finds only their requests.
+#[utoipa::path(get, path = "/v1/search", tag = "reports", params(Criteria),
+    responses((status = 200, description = "Matching requests, newest first.", body = SearchResults), Problems))]
+async fn search(
+    caller: Caller,
+    Checked(Query(pairs)): Checked<Query<Vec<(String, String)>>>,
+) -> Result<Response, Problem> {
+    let query = Criteria::of(pairs)?.query()?;
+    let place = caller.large()?;
+    let SearchPage { rows, end } = find(&caller, query).await?;
+    let results = SearchResults {
+        requests: rows.iter().map(|row| SearchHit::new(row, &caller.token.rights)).collect(),
+        next: end.next.map(|(height, index)| Position { height, index }.to_string()),
+        examined: end.examined,
+        searched_to_ms: end.next.map(|_| end.time_ms),
+    };
+    Ok(json(&results, Some(place)))
+}
+
+/// One page of the matches that the caller may see, with every write acknowledged before the call.
+///
+/// # Errors
+/// The caller may not see the account, has too many reports in flight, or nobody answers.
+pub async fn find(caller: &Caller, mut query: SearchQuery) -> Result<SearchPage, Problem> {
+    let (bank, rights) = (caller.bank(), &caller.token.rights);
+    if let Some(name) = &query.account {
+        caller.see(&account(name)?)?;
+    }
+    let _place = caller.report()?;
+    bank.catch_up().await?;
+    query.account = query.account.or_else(|| rights.only_account().map(str::to_owned));
+    if rights.sees_all() {
+        return Ok(bank.search(query).await?);
+    }
+    // With the caller's own limit, the cursor would point at a foreign match, and so confirm a guess about its text.
+    let wanted = query.limit.max(1) as usize;
+    let limit = if query.account.is_some() { query.limit } else { SEARCH_ROWS_MAX };
+    let SearchPage { mut rows, mut end } = bank.search(SearchQuery { limit, ..query }).await?;
+    rows.retain(|row| {
+        let mut sees = false;
+        let hold = row.hold.as_ref().map(|(hold, _)| hold);
+        accounts_named(&row.entry.request.operation, hold, |account| sees |= rights.sees(account));
+        sees
+    });
+    if rows.len() > wanted {
+        rows.truncate(wanted);
+        let last = &rows[wanted - 1];
+        (end.next, end.time_ms) = (Some((last.height, last.index)), last.time_ms);
+    }
+    end.examined = rows.len() as u64;
+    Ok(SearchPage { rows, end })
+}
+
+impl Criteria {
+    /// The form decoder cannot collect a repeated parameter, so `meta` is taken out first.
+    fn of(pairs: Vec<(String, String)>) -> Result<Self, Problem> {
+        let (meta, mut rest): (Vec<_>, Vec<_>) = pairs.into_iter().partition(|(name, _)| name == "meta");
+        // A form sends its blank fields too.
+        rest.retain(|(_, value)| !value.is_empty());
+        let criteria = serde_urlencoded::from_str(&serde_urlencoded::to_string(rest).unwrap_or_default());
+        let criteria = criteria.map_err(|error| Problem::usage("bad_request", format!("invalid query: {error}")))?;
+        let meta = meta.into_iter().map(|(_, pair)| pair).filter(|pair| !pair.is_empty());
+        Ok(Self { meta: Some(meta.collect()), ..criteria })
+    }
+
+    fn query(self) -> Result<SearchQuery, Problem> {
+        let pair = |text: String| match text.split_once(':') {
+            Some((key, value)) if !key.is_empty() => Ok((key.to_owned(), value.to_owned())),
+            _ => Err(Problem::usage("bad_metadata", format!("meta must be KEY:VALUE, but is {text:?}"))),
+        };
+        let span = span(self.from.as_deref(), self.to.as_deref())?;
+        let after = self.after.as_deref().map(str::parse::<Position>).transpose()?;
+        Ok(SearchQuery {
+            text: self.q.unwrap_or_default(),
+            account: self.account,
+            amount: self.amount,
+            author: self.by,
+            metadata: self.meta.into_iter().flatten().map(pair).collect::<Result<_, _>>()?,
+            from: span.from,
+            to: span.to,
+            before: after.map(|place| (place.height, place.index)),
+            limit: u32::try_from(limit(self.limit, ROWS, SEARCH_ROWS_MAX as usize)?).unwrap_or(SEARCH_ROWS_MAX),
+        })
+    }
+}
+
+impl SearchHit {
+    fn new(Moved { height, index, time_ms, entry, hold }: &Moved, rights: &Rights) -> Self {
+        let (request, mut body) = (&entry.request, EntryBody::from(entry));
+        body.operation.date = Some(request.date.unwrap_or_else(|| Day::of(*time_ms)).to_string());
+        let (hold, hold_memo) = hold.as_ref().map(|(hold, memo)| (hold, memo.as_str())).unzip();
+        let (mut legs, mut hides) = (Vec::new(), false);
+        movements(&request.operation, hold, |movement| {
+            let sees = rights.sees(movement.from) || rights.sees(movement.to);
+            hides |= !sees;
+            if sees && entry.outcome == Outcome::Committed {
+                legs.push(leg_body(movement, hold_memo.unwrap_or_default()));
+            }
+        });
+        let lines = request.transaction().map(|transaction| transaction.lines()).unwrap_or_default();
+        if hides || lines.iter().any(|line| !rights.sees(line.from) && !rights.sees(line.to)) {
+            let parts = &mut body.operation;
+            (parts.steps, parts.transfers, parts.effects, parts.failure) = (None, None, None, None);
+        }
+        if !rights.sees_all() {
+            body.operation.originals = None;
+        }
+        Self { entry: body, height: *height, index: *index, time_ms: *time_ms, movements: legs }
+    }
+}
+
+/// A movement. A post without a memo has that of its hold.
+pub(crate) fn leg_body(Movement { from, to, amount, memo }: Movement<'_>, hold_memo: &str) -> LegBody {
+    LegBody {
+        from: from.to_string(),
+        to: to.to_string(),
+        amount: amount.number(),
+        memo: if memo.is_empty() { hold_memo } else { memo }.to_owned(),
+        asset: (!amount.asset.is_none()).then(|| amount.asset.to_string()),
+    }
+}

@@ -1,0 +1,66 @@
+//! Transactions: transfers, holds, posts, voids and refunds that commit together or not at all.
+
+use std::sync::Arc;
+
+use raftbank_client::bodies::{NewStep, NewTransaction};
+use raftbank_client::ledger::RequestId;
+use raftbank_client::{Prepared, StepError};
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use super::input::{Body, Key, day};
+use super::query::Mode;
+use super::responses::{WriteParams, Writes};
+use super::write::{Done, Write};
+use crate::app::App;
+use crate::caller::Caller;
+use crate::problem::Problem;
+
+/// The route of transactions.
+pub fn routes() -> OpenApiRouter<Arc<App>> {
+    OpenApiRouter::new().routes(routes!(transaction))
+}
+
+/// Submit a transaction.
+///
+/// The steps run in order, and either all commit or none does. Each step needs the rights of its own route, and the
+/// token's limit applies to their sum. A problem names the `step` at fault, counted from 0. Needs feature level 2.
+#[utoipa::path(post, path = "/v1/transactions", tag = "payments", request_body = NewTransaction, params(WriteParams),
+    responses(Writes))]
+async fn transaction(
+    caller: Caller,
+    mode: Mode,
+    Key(id): Key,
+    Body(body): Body<NewTransaction>,
+) -> Result<Done, Problem> {
+    let date = day(body.date.as_deref())?;
+    Write::transaction(&caller, id, date, &body.steps).await?.with_metadata(body.metadata)?.run(mode).await
+}
+
+/// Builds a transaction, without authorizing it.
+pub(super) async fn prepare(caller: &Caller, id: &RequestId, steps: &[NewStep]) -> Result<Prepared, Problem> {
+    let bank = caller.bank();
+    let StepError { step, error } = match bank.transaction(steps).await {
+        Ok(prepared) => return Ok(prepared),
+        Err(failed) => failed,
+    };
+    let Some(step) = step else { return Err(error.into()) };
+    if error.code == "wrong_asset" {
+        // Rights first, so that nobody learns the asset of a foreign account.
+        let mut steps = steps[..=step].to_vec();
+        forget_asset(&mut steps[step]);
+        let prepared = bank.transaction(&steps).await.map_err(|failed| Problem::from(failed.error).in_step(step))?;
+        caller.may_transact(id, &prepared).await?;
+    }
+    Err(Problem::from(error).of_lookup().in_step(step))
+}
+
+fn forget_asset(step: &mut NewStep) {
+    match step {
+        NewStep::Transfer { asset, .. }
+        | NewStep::Hold { asset, .. }
+        | NewStep::Post { asset, .. }
+        | NewStep::Reverse { asset, .. } => *asset = None,
+        NewStep::Void { .. } => {}
+    }
+}

@@ -1,0 +1,96 @@
+//! When a token expires.
+
+use std::fmt;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use raftbank_client::api::When;
+use raftbank_client::when;
+use serde::{Deserialize, Serialize};
+
+/// The first moment at which a secret no longer works. Stored as RFC 3339 in UTC.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Expiry(SystemTime);
+
+/// The year 10000, which RFC 3339 cannot express.
+const END: Duration = Duration::from_secs(253_402_300_800);
+
+impl Expiry {
+    /// Reads `--expires`: a duration from now, a time, or the last valid day in UTC.
+    ///
+    /// # Errors
+    /// It is none of these, or it is not in the future.
+    pub fn from_argument(text: &str) -> Result<Self, String> {
+        let expected = || {
+            format!(
+                "{text:?} is not a duration (90d, 12h), a date (2027-03-31) or a time (2027-03-31T18:00Z) before the year 10000"
+            )
+        };
+        let since_epoch = match (humantime::parse_duration(text), when::when(text)) {
+            (Ok(duration), _) => UNIX_EPOCH.elapsed().unwrap_or_default().saturating_add(duration),
+            (_, Ok(When::Time(ms))) => Duration::from_millis(ms),
+            (_, Ok(day @ When::Day(_))) => match when::in_blocks(day, false) {
+                Ok(When::Time(last_ms)) => Duration::from_millis(last_ms + 1),
+                _ => return Err(expected()),
+            },
+            _ => return Err(expected()),
+        };
+        // Rounded up to the whole seconds that the file keeps.
+        let seconds = since_epoch.as_secs().saturating_add(u64::from(since_epoch.subsec_nanos() > 0));
+        if seconds >= END.as_secs() {
+            return Err(expected());
+        }
+        if since_epoch <= UNIX_EPOCH.elapsed().unwrap_or_default() {
+            return Err(format!("{text:?} is not in the future"));
+        }
+        Ok(Self(UNIX_EPOCH + Duration::from_secs(seconds)))
+    }
+
+    /// The time until then; `None` once it has passed.
+    pub fn remaining(self) -> Option<Duration> {
+        self.0.duration_since(SystemTime::now()).ok()
+    }
+
+    /// Whether it has passed.
+    pub fn has_passed(self) -> bool {
+        self.remaining().is_none()
+    }
+}
+
+impl fmt::Display for Expiry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        humantime::format_rfc3339_seconds(self.0).fmt(f)
+    }
+}
+
+impl TryFrom<String> for Expiry {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        let time = humantime::parse_rfc3339(&text);
+        time.map(Self).map_err(|_| format!("invalid expiry {text:?}; write it in UTC, as in \"2027-03-31T18:00:00Z\""))
+    }
+}
+
+impl From<Expiry> for String {
+    fn from(expiry: Expiry) -> Self {
+        expiry.to_string()
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::Expiry;
+
+    #[test]
+    fn an_expiry_is_a_duration_a_time_or_the_last_valid_day() {
+        let read = |text| Expiry::from_argument(text).map(|expiry| expiry.to_string());
+        assert_eq!(read("2999-03-31").unwrap(), "2999-04-01T00:00:00Z");
+        assert_eq!(read("2999-03-31T18:00+02:00").unwrap(), "2999-03-31T16:00:00Z");
+        assert_eq!(Expiry::from_argument("90d").unwrap().remaining().unwrap().as_secs().div_ceil(7_200) / 12, 90);
+        for text in ["", "90", "0s", "-1d", "soon", "2020-01-01", "9999-12-31", "99999999999y", "2999-02-30"] {
+            assert!(read(text).is_err(), "{text}");
+        }
+    }
+}
