@@ -3,6 +3,8 @@
 //! Each has one request under way. An unknown outcome is asked for again with the same id until it is known. Between
 //! its transfers a client reads, linearizably or what one node has.
 
+mod transactions;
+
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -44,6 +46,8 @@ pub struct LoadPlan {
     pub timeout: Duration,
     /// Linked and pending transfers, posts, voids and reversals among the transfers.
     pub mixed: bool,
+    /// Half of the writes are transactions, which need feature level 2.
+    pub transactions: bool,
     /// How likely a client reads before a transfer, from 0 to 1.
     pub reads: f64,
     /// How long a client rests after each transfer.
@@ -62,6 +66,7 @@ impl LoadPlan {
             prefix: prefix.into(),
             timeout: Duration::from_secs(3),
             mixed: true,
+            transactions: false,
             reads: 0.3,
             rest: Duration::ZERO,
         }
@@ -97,6 +102,7 @@ impl Load {
                     client: None,
                     held: Vec::new(),
                     paid: None,
+                    committed: Vec::new(),
                     ending: Arc::clone(&ending),
                     acknowledged: Arc::clone(&acknowledged),
                 };
@@ -149,6 +155,8 @@ struct Teller {
     held: Vec<RequestId>,
     /// Its last transfer that was committed, until it takes it back.
     paid: Option<Request>,
+    /// Its first committed transactions.
+    committed: Vec<Request>,
     ending: Arc<AtomicBool>,
     acknowledged: Arc<AtomicU64>,
 }
@@ -225,6 +233,9 @@ impl Teller {
         let to = (from + self.rng.random_range(1..accounts)) % accounts;
         let amount = self.rng.random_range(1..=self.plan.amount_max);
         let (from, to) = (format!("a{from}"), format!("a{to}"));
+        if self.plan.transactions && self.rng.random_bool(0.5) {
+            return self.transaction(id, &from, &to);
+        }
         let kind = if self.plan.mixed { self.rng.random_range(0..10) } else { 9 };
         let mut request = transfer(id, &from, &to, amount)?;
         let (from, to, amount) = (Account::parse(&from)?, Account::parse(&to)?, money(amount)?);
@@ -276,6 +287,9 @@ impl Teller {
                 Fate::Unknown => {}
                 fate => {
                     if matches!(&fate, Fate::Acknowledged { outcome, .. } if outcome == "committed") {
+                        if request.transaction().is_some() && self.committed.len() < transactions::REMEMBERED_MAX {
+                            self.committed.push(request.clone());
+                        }
                         self.paid = Some(request);
                     }
                     attempt.fate = fate;

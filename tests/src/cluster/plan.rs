@@ -16,6 +16,8 @@ pub struct Plan {
     pub relays: usize,
     /// What the nodes agree by.
     pub engine: Engine,
+    /// The feature level that the chain starts at.
+    pub level: u32,
     /// Leading zero bits of a block's hash.
     pub difficulty: u8,
     /// Accounts `a0`, `a1`, … of the genesis file, each with [`Plan::balance`].
@@ -43,6 +45,7 @@ impl Plan {
             nodes,
             relays: 1,
             engine: Engine::Raft,
+            level: 1,
             difficulty: 8,
             accounts: 4,
             assets: &[],
@@ -71,8 +74,10 @@ impl Plan {
     /// The genesis file.
     pub fn genesis(&self) -> String {
         let Self { salt, engine, difficulty, .. } = self;
+        // Left out at level 1, because the released programs do not know the key.
+        let level = if self.level > 1 { format!("level = {}\n", self.level) } else { String::new() };
         let mut text = format!(
-            "name = \"test\"\nsalt = \"{salt}\"\nengine = \"{engine}\"\ndifficulty = {difficulty}\ntime_ms = 1\n{}",
+            "name = \"test\"\nsalt = \"{salt}\"\nengine = \"{engine}\"\ndifficulty = {difficulty}\ntime_ms = 1\n{level}{}",
             members::table(self.nodes)
         );
         if !self.assets.is_empty() {

@@ -20,7 +20,7 @@ type Times<T> = Vec<(u64, T)>;
 type Refusal = &'static str;
 
 /// All accounts and values at all heights.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub struct Model {
     /// By their codes; empty for a bank that counts whole units.
     assets: BTreeMap<String, Asset>,

@@ -176,8 +176,9 @@ impl World {
             }
             let (prefix, old) = request.id.as_str().split_at(format!("c{at}-").len());
             let other = requests::write(&mut self.kernel.dice, prefix, old.parse().unwrap_or(0), None);
-            let is_committed = matches!(&fate, Fate::Acknowledged { outcome, .. } if outcome == "committed");
-            if let Some(id) = request.transaction().filter(|_| is_committed).and_then(|all| all.hold_ids().next()) {
+            if let Some(id) =
+                request.transaction().filter(|_| is_committed(&fate)).and_then(|all| all.hold_ids().next())
+            {
                 return Task::Reuse(Request { id: id.clone(), ..other });
             }
             if other.digest() != request.digest() {
@@ -190,7 +191,9 @@ impl World {
         let old = client.old.get(old).map(|(old, _)| old);
         let (dice, prefix) = (&mut self.kernel.dice, format!("c{at}-"));
         let request = if uses_level_2 {
-            level2::write(dice, &prefix, number, &Vec::from_iter(client.old.iter().map(|(old, _)| old)))
+            let with_refused = dice.chance(100);
+            let old = client.old.iter().filter(|(_, fate)| with_refused || is_committed(fate)).map(|(old, _)| old);
+            level2::write(dice, &prefix, number, &Vec::from_iter(old))
         } else {
             requests::write(dice, &prefix, number, old)
         };
@@ -538,6 +541,10 @@ impl World {
         let (node, known) = (node.place(), self.kernel.now_us);
         self.history.views.push(View { node, sent: sent_us, known, linearizable, height, sight });
     }
+}
+
+fn is_committed(fate: &Fate) -> bool {
+    matches!(fate, Fate::Acknowledged { outcome, .. } if outcome == "committed")
 }
 
 /// The same request gets the same answer for ever. If it stands in the chain up to the known height, it is told as a repeat.

@@ -4,10 +4,10 @@ use raftbank_ledger::{
     Amount, Leg, Metadata, Money, Operation, Original, Refundable, Request, RequestId, Step, Transaction,
 };
 
-use super::requests::{self, any_account, any_day, author, id, payment};
+use super::requests::{self, affordable, any_account, any_day, author, id, payment};
 use crate::kernel::Dice;
 
-/// A write under the id of a client's request of that number. It may refer to the client's `old` requests.
+/// A write under the id of a client's request of that number. It may refer to `old` requests that are recorded.
 pub(super) fn write(dice: &mut Dice, prefix: &str, number: u64, old: &[&Request]) -> Request {
     let id = id(prefix, number);
     let operation = match dice.below(40) {
@@ -37,13 +37,13 @@ fn pick<T: Copy>(dice: &mut Dice, from: &[T]) -> Option<T> {
 }
 
 fn leg(dice: &mut Dice) -> Leg {
-    let (from, to, amount) = payment(dice);
+    let (from, to, amount) = if dice.chance(850) { affordable(dice) } else { payment(dice) };
     Leg { from, to, amount, memo: String::new() }
 }
 
 /// A small amount of the same asset.
 fn little(dice: &mut Dice, of: Money) -> Money {
-    Money { amount: Amount::new(dice.range(1, 60)).expect("above zero"), ..of }
+    Money { amount: Amount::new(dice.range(1, 40)).expect("above zero"), ..of }
 }
 
 fn transaction(dice: &mut Dice, own: &RequestId, old: &[&Request]) -> Transaction {

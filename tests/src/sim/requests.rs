@@ -79,6 +79,13 @@ pub(super) fn payment(dice: &mut Dice) -> (Account, Account, Money) {
     (account(from), account((from + further) % ACCOUNTS), money(dice, from))
 }
 
+/// A small payment between two funded accounts of one asset, which is seldom refused.
+pub(super) fn affordable(dice: &mut Dice) -> (Account, Account, Money) {
+    let from = dice.below(FUNDED);
+    let amount = Amount::new(dice.range(20, 100)).expect("above zero");
+    (account(from), account((from + 2) % FUNDED), Money { amount, asset: asset_of(from) })
+}
+
 /// An amount for the account with this number.
 fn money(dice: &mut Dice, number: u64) -> Money {
     let amount = match dice.below(20) {

@@ -12,7 +12,7 @@ use std::fmt;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use raftbank_ledger::Engine;
+use raftbank_ledger::{Engine, LEVEL_MAX};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -103,7 +103,7 @@ pub async fn run(options: Options) -> Result<Report> {
 async fn round(engine: Engine, seed: u64, time: Duration, disks: bool, report: &mut Report) -> Result<String> {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let nodes = if rng.random_bool(0.3) { 5 } else { 3 };
-    let mut plan = Plan { engine, ..Plan::new(nodes).aging() };
+    let mut plan = Plan { engine, level: LEVEL_MAX, ..Plan::new(nodes).aging() };
     // Most transfers succeed and some are refused: both are outcomes.
     plan.balance = 20_000;
     let mut hands = Hands::new(plan, disks).await?;
@@ -112,6 +112,7 @@ async fn round(engine: Engine, seed: u64, time: Duration, disks: bool, report: &
         clients: 8,
         seed,
         amount_max: 8_000,
+        transactions: true,
         reads: 0.5,
         rest: Duration::from_millis(4),
         ..LoadPlan::new(&hands.cluster, format!("t{seed}"))

@@ -20,8 +20,8 @@ fn day(text: &str) -> Day {
 fn nothing_leaves_a_frozen_account() {
     let (mut state, _) = finalized();
     let income = request("income", transfer("bob", "alice", 10));
-    let holds = ["a", "b"].map(|id| request(id, pending("alice", "bob", 5, 99)));
-    push(&mut state, [&[income.clone()], &holds[..], &[request("freeze", freeze("alice"))]].concat());
+    let [a, b] = ["a", "b"].map(|id| request(id, pending("alice", "bob", 5, 99)));
+    push(&mut state, vec![income.clone(), a, b, request("freeze", freeze("alice"))]);
     let original = Box::new(Original::of(&income));
     let out = [
         transfer("alice", "bob", 1),

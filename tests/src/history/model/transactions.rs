@@ -1,4 +1,4 @@
-//! The model's transactions and refunds. A transaction runs on a copy of the whole model, so there is nothing to undo.
+//! The model's transactions and refunds. A transaction is tried on a copy first, so there is nothing to undo.
 
 use raftbank_ledger::{Account, Amount, Author, Effect, Leg, Money, Operation, Original, Step, Transaction};
 
@@ -23,12 +23,35 @@ impl Model {
     }
 
     pub(super) fn transaction(&mut self, by: Option<&Author>, transaction: &Transaction) -> Result<(), Refusal> {
-        let mut copy = self.clone();
+        let mut copy = self.excerpt(transaction);
         for (number, step) in (0..).zip(&transaction.steps) {
             copy.step(by, transaction, number, step).inspect_err(|_| self.refused_step = Some(number))?;
         }
-        *self = copy;
-        Ok(())
+        (0..).zip(&transaction.steps).try_for_each(|(number, step)| self.step(by, transaction, number, step))
+    }
+
+    /// A copy of all that a transaction can read. Copying the past as well would make long histories quadratic.
+    fn excerpt(&self, transaction: &Transaction) -> Self {
+        let named = transaction.hold_ids().chain(transaction.ended_holds()).chain(transaction.refunded_ids());
+        let now = self.accounts_at(u64::MAX).into_iter().map(|(name, state)| (name, vec![(0, state)]));
+        let open = self.holds.iter().filter(|(_, hold)| hold.ended.is_none());
+        let mut copy = Self {
+            assets: self.assets.clone(),
+            accounts: now.collect(),
+            holds: open.map(|(id, hold)| (id.clone(), hold.clone())).collect(),
+            frozen: self.frozen.clone(),
+            height: self.height,
+            time_ms: self.time_ms,
+            ..Self::default()
+        };
+        for id in named.map(ToString::to_string) {
+            let totals = self.refunded.range((id.clone(), 0)..=(id.clone(), u8::MAX));
+            copy.refunded.extend(totals.map(|(key, units)| (key.clone(), *units)));
+            copy.ids.extend(self.ids.get(&id).cloned());
+            copy.holds.extend(self.holds.get(&id).map(|hold| (id.clone(), hold.clone())));
+            copy.payments.extend(self.payments.get(&id).map(|payment| (id.clone(), payment.clone())));
+        }
+        copy
     }
 
     fn step(&mut self, by: Option<&Author>, transaction: &Transaction, number: u8, step: &Step) -> Result<(), Refusal> {
@@ -131,6 +154,7 @@ impl Model {
             Operation::Transaction(transaction) => {
                 for (number, step) in (0..).zip(&transaction.steps) {
                     match step {
+                        _ if only.is_some_and(|only| only != number) => {}
                         Step::Transfer(each) => parts.push(leg(number, each)),
                         Step::Post { hold, .. } => parts.push(self.hold_part(number, hold.as_str())?),
                         Step::Hold { id, .. } if only.is_some() => parts.push(self.hold_part(number, id.as_str())?),

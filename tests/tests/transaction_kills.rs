@@ -1,0 +1,37 @@
+//! Transactions on real nodes that are killed while they flush and evict.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use raftbank_ledger::{Block, Step};
+use raftbank_tests::cluster::{Cluster, Plan};
+use raftbank_tests::history;
+use raftbank_tests::load::{Load, LoadPlan};
+
+const PATIENCE: Duration = Duration::from_secs(120);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn holds_and_refund_totals_of_transactions_survive_evictions_and_kills() -> Result<()> {
+    let mut cluster = Cluster::start(Plan { level: 2, difficulty: 0, ..Plan::stable(3).aging() }).await?;
+    cluster.leader().await?;
+    let load = Load::start(&LoadPlan { transactions: true, reads: 0.1, ..LoadPlan::new(&cluster, "shop") });
+    for _ in 0..2 {
+        ensure!(load.progress(300, PATIENCE).await, "no progress\n{}", cluster.logs());
+        let leader = cluster.leader().await?;
+        cluster.kill_node(leader)?;
+        cluster.start_node(leader)?;
+    }
+    ensure!(load.progress(300, PATIENCE).await, "no progress\n{}", cluster.logs());
+    history::check(&mut cluster, &load.finish().await?).await?;
+
+    let (mut refunds, mut excessive) = (0, 0);
+    for bytes in history::blocks(&cluster.node(0)).await? {
+        for entry in Block::decode(&bytes)?.entries {
+            let Some(transaction) = entry.request.transaction() else { continue };
+            refunds += transaction.lines().iter().filter(|line| matches!(line.step, Step::Refund { .. })).count();
+            excessive += usize::from(entry.outcome.code() == "exceeds_original");
+        }
+    }
+    ensure!(refunds > 50 && excessive > 5, "{refunds} refunds, {excessive} refused as excessive");
+    Ok(())
+}
