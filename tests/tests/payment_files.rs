@@ -84,7 +84,7 @@ fn a_dry_run_shows_rows_and_totals_and_doubt_pays_nothing() -> Result<()> {
     ensure!(objects.len() == 3 && objects[0] == first && objects[2] == totals, "{said}");
     ensure!(said.contains("warning: ignored columns: \"Dept\""), "{said}");
     ensure!(ledger.run("linked - --dry-run", file, 0)?.contains("2 transfers of 1250.50 EUR and 2.00 USD"));
-    ledger.run("transfer alice bob 1 --dry-run", "", 2)?;
+    ledger.run("transfer alice bob 1 --no-quotes", "", 2)?;
     for command in ["transfer --batch - --id-prefix e", "linked -"] {
         for (file, cause) in [
             ("alice,bob,5\nalice,bob,1,250.00\n", "line 2: \"1,250.00\" looks like one amount"),

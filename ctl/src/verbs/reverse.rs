@@ -77,5 +77,11 @@ pub async fn run(context: &mut Context, args: ReverseArgs) -> Result<(), Failure
         false => error.into(),
     })?;
     money::check_assets(args.asset.asset.as_deref(), &operation, None)?;
-    submit::submit(context, args.write, args.date, operation, args.amount.is_none()).await
+    submit::submit(context, args.write, args.date, operation, args.amount.is_none()).await.map_err(|mut failure| {
+        // The refund may be sent as a transaction of one step, whose number is not the one given with --step.
+        if let Some(step) = failure.culprit.step.take() {
+            failure.message = failure.message.replacen(&format!("step {step}: "), "", 1);
+        }
+        failure
+    })
 }
