@@ -101,6 +101,8 @@ def routes():
     for path, operations in document["paths"].items():
         for method, operation in operations.items():
             names = {parameter["name"] for parameter in operation.get("parameters", [])}
+            if "`?at=`" in operation.get("description", ""):  # only in prose, because it changes the response's schema
+                names.add("at")
             if "requestBody" in operation:
                 name = operation["requestBody"]["content"]["application/json"]["schema"]["$ref"].rpartition("/")[2]
                 names.update(document["components"]["schemas"][name].get("properties", {}))

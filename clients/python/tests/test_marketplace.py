@@ -1,0 +1,53 @@
+"""The marketplace example on a real cluster that loses its leader, and the guide that describes it."""
+import csv
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import unittest
+from decimal import Decimal
+
+from cluster import ROOT, Cluster, needs_programs
+from examples import marketplace
+from raftbank import Bank
+
+GUIDE = (ROOT / "docs/guide/marketplace.md").read_text()
+PRINTED = re.search(r"```text\n(.*?)```", GUIDE, re.DOTALL)[1].splitlines()
+
+
+class Marketplace(unittest.TestCase):
+    def test_the_guide_quotes_the_program(self):
+        program = (ROOT / "clients/python/examples/marketplace.py").read_text()
+        quoted = "".join(re.findall(r"```python\n(.*?)```", GUIDE, re.DOTALL)).splitlines()
+        self.assertTrue(quoted)
+        self.assertEqual([line for line in quoted if f"\n    {line}\n" not in program], [])
+
+    @needs_programs
+    def test_the_books_survive_a_killed_leader_and_agree_with_hledger(self):
+        with Cluster("--asset", "EUR") as cluster:
+            token, printed = cluster.add_token("finance", "--role", "approve"), []
+            with Bank(cluster.url, cluster.token, timeout=60) as bank, Bank(cluster.url, token, timeout=60) as approver:
+                for line in marketplace.month(bank, approver):
+                    printed.append(line)
+                    if line.startswith("hold"):
+                        killed = json.loads(cluster.bankctl("-o", "json", "status"))["leader"]
+                        cluster.bankctl("dev", "kill", killed, "--dir", cluster.dir)
+                self.assertEqual(printed, PRINTED)
+                self.assertNotEqual(bank.status().leader, killed)
+                books = {row.account: row.balance for row in bank.accounts()}
+
+            environment = {**os.environ, "PYTHONPATH": str(ROOT / "clients/python"), "APPROVER_TOKEN": token}
+            again = subprocess.check_output([sys.executable, marketplace.__file__], cwd=cluster.dir.parent,
+                                            env=environment, text=True, timeout=120)
+            self.assertEqual(again.splitlines(), PRINTED)
+
+            if not shutil.which("hledger"):
+                self.skipTest("hledger is not installed")
+            journal = cluster.dir.parent / "november.journal"
+            report = subprocess.check_output(["hledger", "--strict", "-f", journal, "balance", "-N", "-O", "csv"],
+                                             text=True, timeout=60)
+            counted = {row["account"]: Decimal(row["balance"].removesuffix(" EUR"))
+                       for row in csv.DictReader(report.splitlines())}
+            self.assertEqual(counted, books)
