@@ -10,11 +10,11 @@ PATIENCE = 120
 class Bank:
     """`bankctl dev up` on a folder, for a `with` statement."""
 
-    def __init__(self, programs, folder):
-        self.programs, self.folder = programs, folder
+    def __init__(self, programs, folder, options=("--accounts", "alice:1000,bob:0,shop:50")):
+        self.programs, self.folder, self.options = programs, folder, options
 
     def __enter__(self):
-        up = [self.programs / "bankctl", "dev", "up", "--dir", self.folder, "--accounts", "alice:1000,bob:0,shop:50"]
+        up = [self.programs / "bankctl", "dev", "up", "--dir", self.folder, *self.options]
         self.process = subprocess.Popen(up, stdout=subprocess.PIPE, text=True)
         begun = time.monotonic()
         for line in self.process.stdout:

@@ -2,13 +2,12 @@
 
 import json
 import time
-import unittest
 from pathlib import Path
 
+from case import PHONE, Case
 from driver import INSECURE_HOST
 
 VECTORS = Path(__file__).resolve().parents[1] / "vectors"
-PHONE, DESKTOP = 390, 1280
 HOSTILE = "<script>document.title='owned'</script>\u202e & \"co\""
 # All pages, each with something that it says.
 PAGES = {
@@ -16,10 +15,11 @@ PAGES = {
     "accounts": ("/accounts", "alice"),
     "account": ("/account?name=alice", "Balance"),
     "empty": ("/account?name=alice&month=2020-01", "No activity"),
-    "payments": ("/payments", "Block"),
+    "payments": ("/payments", "Author"),
     "block": ("/block?height=0", "State root"),
     "pay": ("/pay", "Memo"),
     "holds": ("/holds", "Amount"),
+    "month-end": ("/month-end", "Trial balance"),
     "wrong": ("/account?name=nobody", "Back to the overview"),
     "check": ("/check", "entirely in your browser"),
 }
@@ -31,36 +31,15 @@ CHECK = """return receipt(...arguments).then(({request}) => request.id, error =>
 })"""
 
 
-class Page(unittest.TestCase):
-    bank = browser = pictures = None
-
-    def setUp(self):
-        self.browser.size(DESKTOP)
-        self.log_in(self.bank.token)
-
-    def tearDown(self):
-        # What the bank refuses has a status that the browser notes, too.
-        refused = ("status of 400", "status of 401", "status of 403", "status of 404", "status of 409", "status of 422")
-        complaints = [text for text in self.browser.complaints() if not any(status in text for status in refused)]
-        self.assertEqual(complaints, [], "the browser has something to complain about")
-
-    def go(self, path):
-        self.browser.go(self.bank.url + path)
-
-    def log_in(self, token, says="Log out"):
-        self.go("/login")
-        self.browser.fill(token=token)
-        self.browser.click("main button")
-        self.browser.says(says)
-
+class Page(Case):
     def pay(self, **fields):
         """Returns the payment's id."""
         self.go("/pay")
         how = fields.pop("how", "now")
         self.browser.fill(**fields)
         self.browser.click(f"[value={how}]")
-        self.browser.click("button.main")
-        self.browser.says("Hold created in block" if how != "now" else "Committed in block")
+        self.confirm()
+        self.browser.says({"now": "Completed", "hold": "Pending", "eyes": "Awaiting approval"}[how], "#state")
         return self.browser.text("code")
 
     def balance(self, account):
@@ -69,7 +48,7 @@ class Page(unittest.TestCase):
     def test_only_who_has_a_token_sees_anything(self):
         browser = self.browser
         browser.says("is the leader of")
-        browser.click("header button")  # log out
+        browser.click(".session button")  # log out
         browser.says("API token")
         for path in ["/", "/accounts", "/live"]:
             self.go(path)
@@ -103,9 +82,12 @@ class Page(unittest.TestCase):
         browser, before = self.browser, self.balance("bob")
         self.go("/pay")
         browser.fill(**{"from": "alice"}, to="bob", amount="7", memo=HOSTILE)
+        browser.click("button.main")
+        browser.says("Nothing has been recorded yet")
+        self.assertEqual(self.balance("bob"), before)
         fields = browser.run("return new URLSearchParams(new FormData(document.querySelector('main form'))).toString()")
         browser.click("button.main")
-        browser.says("Committed in block")
+        browser.says("Completed", "#state")
         self.assertIn("<script>", browser.text(), "a memo is a text")
         self.assertIn("</script>\\u{202e} &", browser.text(), "and cannot reverse what follows")
         self.assertNotIn("owned", browser.run("return document.title"))
@@ -132,20 +114,20 @@ class Page(unittest.TestCase):
         self.shoot("sent")
         browser.fill(**{"from": "alice"}, to="bob", amount="8")
         browser.click("button.main")
-        browser.says("already submitted with different details")
-        self.back()
-        browser.fill(**{"from": "alice"}, to="bob", amount="7")
-        browser.click("button.main")
-        browser.says(payment, "code")
+        browser.until(lambda: "amount=8" in browser.url())
+        browser.says(f"already been submitted as {payment}")
+        guard = browser.run("return document.querySelector('[name=guard]').value")
+        self.assertEqual(browser.run(SEND, "/pay", f"guard={guard}&id={payment}&from=alice&to=bob&amount=8")[0], 409)
+        self.go(f"/request?id={payment}")
         self.assertEqual(self.balance("bob"), before + 7)
         for refunded in (2, 4):
-            browser.click("summary" if refunded == 2 else "a[href*='&refund=']")
+            browser.click("a[href^='/refund']")
             browser.fill(amount="2")
-            browser.click("details button")
-            browser.says("refund of")
+            self.confirm()
+            browser.says("Completed", "#state")
             self.back()
-            browser.says("already submitted the refund")
-            self.assertEqual(browser.text("details"), "")
+            browser.says("already been submitted")
+            self.assertEqual(browser.text("main form"), "")
             self.assertEqual(self.balance("bob"), before + 7 - refunded)
         self.shoot("refunded")
 
@@ -153,12 +135,17 @@ class Page(unittest.TestCase):
         browser = self.browser
         self.go("/pay")
         form = browser.url()
-        browser.fill(**{"from": "alice"}, to="bob", amount="999999")
+        self.bank.ctl("credit", "bob", "1")
+        browser.fill(**{"from": "bob"}, to="alice", amount=str(self.balance("bob")))
+        browser.click("button.main")
+        # The money is gone between the review and the confirmation.
+        browser.says("Confirm transfer")
+        self.bank.ctl("debit", "bob", "1")
         browser.click("button.main")
         browser.find("[role=alert]")
-        browser.fill(amount="1")
-        browser.click("button.main")
-        browser.says("Committed in block")
+        browser.fill(**{"from": "alice"}, to="bob", amount="1")
+        self.confirm()
+        browser.says("Completed", "#state")
         payment = browser.text("code")
         browser.go(form)
         browser.says(f"already been submitted as {payment}")
@@ -171,16 +158,16 @@ class Page(unittest.TestCase):
             ("payer", ["--role", "pay", "--account", "alice"], []),
             ("payee", ["--role", "pay", "--account", "shop"], ["Refund", "New transfer"]),
             ("reader", ["--role", "read"], []),
-            ("approver", ["--role", "approve"], ["Post hold"]),
+            ("approver", ["--role", "approve"], ["Approve"]),
         ]:
             self.log_in(self.bank.httpd("token", "add", name, *rights).strip())
             pages = {"Refund": f"/request?id={payment}", "New transfer": "/account?name=shop",
-                     "Post hold": f"/request?id={top_up}"}
+                     "Approve": f"/request?id={top_up}"}
             for button, path in pages.items():
                 self.go(path)
-                self.assertEqual(button in browser.text(), button in offered, f"{name}: {button}")
+                self.assertEqual(button in browser.text("main"), button in offered, f"{name}: {button}")
         browser.click("[name=how][value=post] ~ button")
-        browser.says("1 of 1 posted")
+        browser.says("1 was captured")
 
     def test_names_and_dates_stay_whole_on_a_phone(self):
         for name in ("customer:north-17", "merchant:south-42"):
@@ -228,7 +215,7 @@ class Page(unittest.TestCase):
         browser = self.browser
         fields = "id=a&how=post&hold=a&payment=a&what=heal&account=a"
         for guard in ["", "guard=", "guard=0123"]:
-            for path in ["/pay", "/links", "/end", "/back", "/open", "/logout"]:
+            for path in ["/pay", "/links", "/end", "/back", "/open", "/freeze", "/period", "/logout"]:
                 self.assertEqual(browser.run(SEND, path, f"{guard}&{fields}")[0], 403, path)
         status = browser.run("return fetch('/v1/status').then(answer => answer.status)")
         self.assertEqual(status, 401, "a cookie is no token")
@@ -244,12 +231,12 @@ class Page(unittest.TestCase):
         self.go("/holds")
         browser.click(f"td a[href='/request?id={hold}']")
         browser.click("[name=how][value=post] ~ button")
-        browser.says("20 of 20 posted")
+        browser.says("20 was captured")
         self.assertEqual(self.balance("shop"), before + 20)
-        browser.click("summary")
+        browser.click("a[href^='/refund']")
         browser.fill(amount="5")
-        browser.click("details button")
-        browser.says("refund of")
+        self.confirm()
+        browser.says("Completed", "#state")
         self.assertEqual(self.balance("shop"), before + 15)
         # What takes four eyes is not approved by who has asked for it.
         self.pay(**{"from": "alice"}, to="shop", amount="1", how="eyes")
@@ -345,8 +332,8 @@ class Page(unittest.TestCase):
             self.go("/pay")
             for name, text in {"from": "alice", "to": "bob", "amount": "2"}.items():
                 browser.ask("POST", f"{browser.find(f'[name={name}]')}/value", text=text)
-            browser.click("button.main")
-            browser.find(".says.good")
+            self.confirm()
+            browser.find(".state.good")
             self.go("/")
             browser.find("svg.bank circle.leader")
         finally:
@@ -358,28 +345,10 @@ class Page(unittest.TestCase):
         browser = self.browser
         browser.fill(account=longest)
         browser.click("form[action='/open'] button")
-        browser.says("No activity")
+        browser.says("Account opened")
         huge = str(2**63 - 1 - 10**6)
         self.pay(**{"from": "world"}, to=longest, amount=huge, memo="m" * 200)
         self.pay(**{"from": "alice"}, to="shop", amount="2", how="hold")
         request = browser.url().removeprefix(self.bank.url)
-        pages = PAGES | {"long": (f"/account?name={longest}", huge), "request": (request, "Receipt")}
-        for width in (PHONE, DESKTOP):
-            for dark in (False, True):
-                browser.size(width, dark=dark)
-                for name, (path, says) in pages.items():
-                    self.go(path)
-                    browser.says(says)
-                    self.fits(f"{name} at {width}")
-                    self.shoot(f"{name}-{width}-{'dark' if dark else 'light'}")
-
-    def fits(self, name):
-        too_wide = self.browser.run("return document.documentElement.scrollWidth - innerWidth")
-        self.assertLessEqual(too_wide, 0, f"{name} has to be moved sideways")
-        clipped = self.browser.run("""return [...document.querySelectorAll('nav a')]
-          .filter(link => link.getBoundingClientRect().right > innerWidth).map(link => link.textContent)""")
-        self.assertEqual(clipped, [], f"{name}: these navigation links are clipped")
-
-    def shoot(self, name):
-        if self.pictures:
-            self.browser.picture(self.pictures / f"{name}.png")
+        pages = PAGES | {"long": (f"/account?name={longest}", f"{int(huge):,}"), "request": (request, "Receipt")}
+        self.visit_all(pages)

@@ -1,4 +1,4 @@
-//! Line charts as inline SVG.
+//! The live line charts of the Cluster page, as inline SVG.
 
 use std::fmt::Write;
 
@@ -17,8 +17,6 @@ pub struct Chart<'a> {
     pub now: &'a str,
     /// Times and values, in time order. `None` leaves a gap.
     pub points: &'a [(f64, Option<f64>)],
-    /// Draw steps instead of slopes.
-    pub steps: bool,
     /// Labels for both ends of the time axis.
     pub ends: [&'a str; 2],
     /// Label for the maximum, if it is to be shown.
@@ -64,7 +62,6 @@ impl Chart<'_> {
             // Writing to a `String` cannot fail.
             let _ = match before {
                 None => write!(line, "M{x:.1} {y:.1}h.1"),
-                Some(_) if self.steps => write!(line, "H{x:.1}V{y:.1}"),
                 Some(_) => write!(line, "L{x:.1} {y:.1}"),
             };
             before = Some(y);
@@ -81,22 +78,21 @@ fn place(value: f64, low: f64, high: f64, size: f64) -> f64 {
 mod tests {
     use super::Chart;
 
-    fn chart<'a>(points: &'a [(f64, Option<f64>)], steps: bool) -> Chart<'a> {
-        Chart { title: "t", now: "5", points, steps, ends: ["a", "b"], top: None }
+    fn chart<'a>(points: &'a [(f64, Option<f64>)]) -> Chart<'a> {
+        Chart { title: "t", now: "5", points, ends: ["a", "b"], top: None }
     }
 
     #[test]
     fn what_is_not_known_is_a_gap() {
         let points = [(0.0, Some(0.0)), (1.0, Some(10.0)), (2.0, None), (3.0, Some(5.0)), (4.0, Some(10.0))];
-        assert_eq!(chart(&points, false).line(0.0, 10.0), "M0.0 100.0h.1L150.0 0.0M450.0 50.0h.1L600.0 0.0");
-        assert_eq!(chart(&points[..2], true).line(0.0, 10.0), "M0.0 100.0h.1H600.0V0.0");
+        assert_eq!(chart(&points).line(0.0, 10.0), "M0.0 100.0h.1L150.0 0.0M450.0 50.0h.1L600.0 0.0");
     }
 
     #[test]
     fn any_number_of_points_can_be_drawn() {
         for count in [0_u32, 1, 100_000] {
             let points: Vec<_> = (0..count).map(|at| (f64::from(at), Some(-1.0))).collect();
-            let drawn = chart(&points, true).draw().into_string();
+            let drawn = chart(&points).draw().into_string();
             assert!(drawn.len() < 30_000 && !drawn.contains("NaN") && !drawn.contains("inf"), "{count}");
         }
     }

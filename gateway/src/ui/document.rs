@@ -3,7 +3,8 @@
 use std::sync::{Arc, LazyLock};
 
 use axum::Router;
-use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
+use axum::http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
+use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use maud::{DOCTYPE, Markup, html};
 use raftbank_client::ledger::Hash;
@@ -30,13 +31,19 @@ pub fn assets() -> Router<Arc<App>> {
         .route("/assets/{version}/icon.svg", asset("image/svg+xml", ICON))
 }
 
-/// A page without navigation, which needs no login.
-pub fn bare(title: &str, body: &Markup) -> Markup {
-    document(title, &html! {}, body)
+/// A text file for the browser to save. `name` has only the characters of accounts, ids and dates.
+pub fn download(name: &str, body: impl IntoResponse) -> Response {
+    let kind = if name.ends_with(".csv") { "text/csv; charset=utf-8" } else { "text/plain; charset=utf-8" };
+    ([(CONTENT_TYPE, kind), (CONTENT_DISPOSITION, &format!("attachment; filename=\"{name}\""))], body).into_response()
 }
 
-/// A complete page. `top` goes into the header bar.
-pub fn document(title: &str, top: &Markup, body: &Markup) -> Markup {
+/// A page without navigation, which needs no login.
+pub fn bare(title: &str, body: &Markup) -> Markup {
+    document(title, "/", &html! {}, body)
+}
+
+/// A complete page. `top` goes into the header bar, whose name leads to `home`.
+pub fn document(title: &str, home: &str, top: &Markup, body: &Markup) -> Markup {
     let asset = |name: &str| format!("/assets/{}/{name}", *VERSION);
     html! {
         (DOCTYPE)
@@ -50,7 +57,7 @@ pub fn document(title: &str, top: &Markup, body: &Markup) -> Markup {
                 script src=(asset("page.js")) defer {}
             }
             body {
-                header.top { strong { a href="/" { "raftbank" } } (top) }
+                header.top { strong { a href=(home) { "raftbank" } } (top) }
                 main { h1 { (title) } (body) }
             }
         }

@@ -26,7 +26,7 @@ pub fn problem_alert(problem: &Problem) -> Markup {
             p.faint { "For the operator: " (visible(&problem.detail)) }
         },
         _ => match &problem.account {
-            Some(account) if problem.height.is_some() && problem.leg.is_none() => {
+            Some(account) if problem.status == 422 && problem.leg.or(problem.step).is_none() => {
                 alert(&format!("{}: {account}", problem.detail))
             }
             _ => alert(&problem.detail),

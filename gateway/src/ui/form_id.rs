@@ -8,6 +8,7 @@ use raftbank_client::ledger::{Hash, Outcome, RequestId};
 use rand::distr::{Alphanumeric, SampleString};
 
 use super::session::Visitor;
+use crate::problem::Problem;
 
 /// Characters of a key after its prefix.
 const SUFFIX_CHARS: usize = 16;
@@ -43,8 +44,13 @@ pub fn fresh_id(visitor: &Visitor) -> String {
     with_prefix(visitor, &Alphanumeric.sample_string(&mut rand::rng(), SUFFIX_CHARS))
 }
 
+/// The key of a form after a failed attempt. One in the chain is spent. Any other stays: its request may be under way.
+pub fn id_after(visitor: &Visitor, id: &str, problem: &Problem) -> String {
+    if problem.height.is_some() || problem.code == "id_reused" { derived_id(visitor, id) } else { id.to_owned() }
+}
+
 /// A key that is always the same for this token and `seed`. Nobody else can predict it and use it first.
-pub fn derived_id(visitor: &Visitor, seed: &str) -> String {
+fn derived_id(visitor: &Visitor, seed: &str) -> String {
     let hash = Hash::of(&[b"raftbank/form/1\n", visitor.guard.as_bytes(), seed.as_bytes()]);
     with_prefix(visitor, &hash.to_string()[..SUFFIX_CHARS])
 }

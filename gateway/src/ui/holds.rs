@@ -1,4 +1,4 @@
-//! Money that is held: who waits for it, and who may pay or free it.
+//! Open holds, the queue of those that await approval, and the buttons that end them.
 
 use std::sync::Arc;
 
@@ -7,25 +7,33 @@ use axum::extract::Query;
 use axum::response::Redirect;
 use axum::routing::{get, post};
 use maud::{Markup, html};
-use raftbank_client::ledger::{Operation, Pending, PendingStatus, RequestId};
+use raftbank_client::ledger::{Account, Block, Operation, Pending, RequestId};
 use raftbank_client::{account as name, request_id};
 use serde::Deserialize;
 
+use super::activity::{hold_memo, parties};
+use super::amounts::money;
 use super::error_page::ErrorPage;
 use super::form_id::fresh_id;
-use super::layout::{account, guard, note, page, time};
+use super::layout::{account, badge, guard, hidden, note, page, time, url};
 use super::session::{Sent, Visitor};
 use crate::api::holds::{held, open_holds};
 use crate::api::write;
 use crate::app::App;
+use crate::problem::Problem;
 use crate::tokens::Token;
+
+/// Holds of a page. The memo of each is in the block that placed it.
+const ROWS_MAX: usize = 50;
+/// Replies of a node, of up to 1,000 holds each, that are searched for one page of approvals.
+const REPLIES_MAX: usize = 50;
 
 #[derive(Deserialize)]
 struct Which {
     /// Only those from or to this account.
     #[serde(default)]
     account: String,
-    /// `next` of the page before.
+    /// Expiry and id of the last hold on the page before.
     ms: Option<u64>,
     #[serde(default)]
     id: String,
@@ -39,8 +47,14 @@ struct End {
     how: String,
 }
 
+/// One page of holds with their memos.
+struct Listing {
+    rows: Vec<(RequestId, Pending, String)>,
+    next: Option<(u64, String)>,
+}
+
 pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/holds", get(all)).route("/end", post(end))
+    Router::new().route("/holds", get(all)).route("/approvals", get(approvals)).route("/end", post(end))
 }
 
 async fn all(visitor: Visitor, Query(Which { account: of, ms, id }): Query<Which>) -> Result<Markup, ErrorPage> {
@@ -48,33 +62,101 @@ async fn all(visitor: Visitor, Query(Which { account: of, ms, id }): Query<Which
     if let Some(of) = &of {
         visitor.caller.see(of)?;
     }
-    let held = open_holds(&visitor.caller, of.as_ref(), ms.map(|ms| (ms, id))).await?;
+    let Listing { rows, next } = listing(&visitor, of.as_ref(), ms.map(|ms| (ms, id)), |_| true).await?;
     let body = html! {
         section.card {
-            @if let Some(of) = &of { p { "Showing holds of " (account(of.as_str())) ". " a href="/holds" { "Show all" } } }
-            @if held.rows.is_empty() { p.faint { "No open holds." } } @else {
+            @if let Some(of) = &of {
+                p { "Showing holds of " (account(&visitor, of)) ". " a href="/holds" { "Show all" } }
+            }
+            @if rows.is_empty() { p.faint { "No open holds." } } @else {
                 div.table { table.holds {
                     thead { tr { th { "Details" } th.number { "Amount" } th { "Expires" } } }
-                    tbody { @for (id, pending) in &held.rows { tr {
+                    tbody { @for (id, hold, memo) in &rows { tr {
                         td.name {
-                            (account(pending.from.as_str())) " → " (account(pending.to.as_str()))
-                            (note(id.as_str(), ""))
+                            (parties(&visitor, &hold.from, &hold.to))
+                            @if hold.not_by.is_some() { " " (badge("open", "Awaiting approval")) }
+                            (note(id.as_str(), memo))
                         }
-                        td.number { (pending.amount) }
-                        td data-label="Expires" {
-                            (time(pending.expires_ms))
-                            @if let Some(by) = &pending.not_by { span.faint { "requested by " (by) } }
-                        }
+                        td.number { (money(hold.amount)) }
+                        td data-label="Expires" { (time(hold.expires_ms)) }
                     } } }
                 } }
             }
-            @if let Some((ms, id)) = &held.next {
-                @let of = of.as_ref().map_or("", |of| of.as_str());
-                p { a href={ "/holds?account=" (of) "&ms=" (ms) "&id=" (id) } { "Next" } }
-            }
+            (next_link("/holds", of.as_ref().map_or("", Account::as_str), next))
         }
     };
     Ok(page(&visitor, "/holds", "Holds", &body))
+}
+
+async fn approvals(visitor: Visitor, Query(Which { ms, id, .. }): Query<Which>) -> Result<Markup, ErrorPage> {
+    let Listing { rows, next } = listing(&visitor, None, ms.map(|ms| (ms, id)), |hold| hold.not_by.is_some()).await?;
+    let body = html! {
+        @if !rows.is_empty() {
+            p.faint { "Four-eyes holds that need a second person. The first to expire is at the top." }
+        } @else if next.is_some() {
+            p.says { "None of the holds searched so far awaits approval. There are more to search." }
+        } @else {
+            p.says { "Nothing awaits approval." }
+        }
+        @for (id, hold, memo) in &rows {
+            article.card.approval {
+                div.name {
+                    h2 { (money(hold.amount)) }
+                    p { (parties(&visitor, &hold.from, &hold.to)) }
+                    (note(id.as_str(), memo))
+                    p.faint {
+                        @if let Some(by) = &hold.not_by { "Requested by " (by) " · " }
+                        "expires " (time(hold.expires_ms))
+                    }
+                }
+                (actions(&visitor, id, hold, true))
+            }
+        }
+        (next_link("/approvals", "", next))
+    };
+    Ok(page(&visitor, "/approvals", "Approvals", &body))
+}
+
+fn next_link(path: &str, account: &str, next: Option<(u64, String)>) -> Markup {
+    html! { @if let Some((ms, id)) = next {
+        p { a href=(url(path, &[("account", account), ("ms", &ms.to_string()), ("id", &id)])) { "Next" } }
+    } }
+}
+
+async fn listing(
+    visitor: &Visitor,
+    of: Option<&Account>,
+    mut next: Option<(u64, String)>,
+    is_wanted: impl Fn(&Pending) -> bool,
+) -> Result<Listing, Problem> {
+    let mut holds = Vec::new();
+    for _ in 0..REPLIES_MAX {
+        let reply = open_holds(&visitor.caller, of, next).await?;
+        holds.extend(reply.rows.into_iter().filter(|(_, hold)| is_wanted(hold)));
+        next = reply.next;
+        if next.is_none() || holds.len() > ROWS_MAX {
+            break;
+        }
+    }
+    if holds.len() > ROWS_MAX {
+        holds.truncate(ROWS_MAX);
+        next = holds.last().map(|(id, hold)| (hold.expires_ms, id.to_string()));
+    }
+    let (bank, mut rows, mut block) = (visitor.caller.bank(), Vec::new(), None::<Block>);
+    for (id, hold) in holds {
+        // Neighbours in the list were often placed in the same block.
+        let known = block.iter().flat_map(|block| &block.entries).find(|entry| entry.ids().any(|own| *own == id));
+        let memo = match known {
+            Some(entry) => hold_memo(entry, &id),
+            None => {
+                let found = bank.look_up(&id).await?;
+                block = Some(found.block);
+                hold_memo(&found.entry, &id)
+            }
+        };
+        rows.push((id, hold, memo));
+    }
+    Ok(Listing { rows, next })
 }
 
 async fn end(Sent(visitor, End { id, hold, how }): Sent<End>) -> Result<Redirect, ErrorPage> {
@@ -89,32 +171,32 @@ async fn end(Sent(visitor, End { id, hold, how }): Sent<End>) -> Result<Redirect
     Ok(Redirect::to(&to))
 }
 
-/// The buttons that end a hold, if it is open and the visitor may.
-pub fn actions(visitor: &Visitor, id: &RequestId, pending: &Pending) -> Markup {
+/// The buttons that end a hold, if it is open and the visitor may. In a list, their names include its id.
+pub fn actions(visitor: &Visitor, id: &RequestId, hold: &Pending, is_listed: bool) -> Markup {
     let Token { name, rights, .. } = &*visitor.caller.token;
-    let check = |operation| rights.check_as(name, &operation, Some(pending));
+    let check = |operation| rights.check_as(name, &operation, Some(hold));
     let post = check(Operation::Post { pending: id.clone(), amount: None, memo: String::new() });
-    let is_own = pending.not_by.as_ref() == Some(name);
+    let is_own = hold.not_by.as_ref() == Some(name);
+    let (accept, refuse) = match hold.not_by {
+        None => ("Capture", "Void"),
+        Some(_) => ("Approve", if is_own { "Withdraw" } else { "Reject" }),
+    };
     let ways = [
-        ("post", "Post hold", "main", !is_own && post.is_ok()),
-        ("void", "Void hold", "", check(Operation::Void { pending: id.clone() }).is_ok()),
+        ("post", accept, "main", !is_own && post.is_ok()),
+        ("void", refuse, "", check(Operation::Void { pending: id.clone() }).is_ok()),
     ];
-    html! { @if pending.status == PendingStatus::Pending {
-        section.card {
-            @if is_own {
-                p { "You created this four-eyes hold, so someone else must approve it." }
-            } @else if let Err(denied) = &post {
-                p { "You cannot post this hold: " (denied) "." }
+    html! { @if hold.is_open() { div.row {
+        @for (how, label, class, _) in ways.into_iter().filter(|way| way.3) {
+            form method="post" action="/end" {
+                (guard(visitor))
+                (hidden(&[("id", &fresh_id(visitor)), ("hold", id.as_str()), ("how", how)]))
+                button.(class) aria-label=[is_listed.then(|| format!("{label} {id}"))] { (label) }
             }
-            div.row { @for (how, label, class, _) in ways.into_iter().filter(|way| way.3) {
-                form method="post" action="/end" {
-                    (guard(visitor))
-                    input type="hidden" name="id" value=(fresh_id(visitor));
-                    input type="hidden" name="hold" value=(id);
-                    input type="hidden" name="how" value=(how);
-                    button.(class) { (label) }
-                }
-            } }
         }
-    } }
+        @if is_own {
+            p.faint { "You requested this, so someone else must approve it." }
+        } @else if let Err(denied) = &post && ways[1].3 {
+            p.faint.sentence { (denied) "." }
+        }
+    } } }
 }

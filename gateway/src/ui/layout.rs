@@ -1,37 +1,85 @@
 //! The layout of pages behind the login, and markup that they share.
 
 use maud::{Markup, html};
+use raftbank_client::ledger::{Account, Metadata};
 use raftbank_client::text::visible;
 use raftbank_client::when;
 
 use super::document::document;
 use super::session::Visitor;
+use crate::rights::{Rights, Role};
 
-const NAVIGATION: [(&str, &str); 6] = [
-    ("/", "Cluster"),
-    ("/accounts", "Accounts"),
-    ("/payments", "Payments"),
-    ("/pay", "Transfer"),
-    ("/holds", "Holds"),
-    ("/check", "Receipts"),
-];
+/// The page that a token starts on: where its role has work to do.
+pub fn home(rights: &Rights) -> &'static str {
+    let has = |role| rights.need(role).is_ok();
+    if has(Role::Approve) && !has(Role::Operate) {
+        "/approvals"
+    } else if !rights.sees_all() {
+        "/accounts"
+    } else if has(Role::Operate) {
+        "/"
+    } else if has(Role::Audit) {
+        "/month-end"
+    } else {
+        "/payments"
+    }
+}
+
+/// Whether a token may move money.
+pub fn may_pay(rights: &Rights) -> bool {
+    [Role::Pay, Role::Cash].iter().any(|role| rights.need(*role).is_ok())
+}
 
 /// A page with navigation. `place` is the path of the entry to highlight.
 pub fn page(visitor: &Visitor, place: &str, title: &str, body: &Markup) -> Markup {
+    page_with_query(visitor, place, title, "", body)
+}
+
+/// The same with `query` in the search box.
+pub fn page_with_query(visitor: &Visitor, place: &str, title: &str, query: &str, body: &Markup) -> Markup {
+    let rights = &visitor.caller.token.rights;
+    let entries = [
+        ("/payments", "Payments", rights.sees_all()),
+        ("/accounts", "Accounts", true),
+        ("/pay", "Transfer", may_pay(rights)),
+        ("/holds", "Holds", true),
+        ("/approvals", "Approvals", may_pay(rights) || rights.need(Role::Approve).is_ok()),
+        ("/month-end", "Month-end", rights.sees_all()),
+        ("/check", "Receipts", true),
+        ("/", "Cluster", true),
+    ];
     let top = html! {
-        nav { @for (to, name) in NAVIGATION { a href=(to) aria-current=[(to == place).then_some("page")] { (name) } } }
-        form method="post" action="/logout" {
+        form.search action="/search" role="search" {
+            input type="search" name="q" value=(query) required maxlength="256" aria-label="Search"
+                placeholder="Id, account, memo, amount or metadata";
+            button.small { "Search" }
+        }
+        form.session method="post" action="/logout" {
             (guard(visitor))
             span.faint { (visitor.caller.token.name) }
             button.small { "Log out" }
         }
+        nav aria-label="Main" { @for (to, name, _) in entries.into_iter().filter(|entry| entry.2) {
+            a href=(to) aria-current=[(to == place).then_some("page")] { (name) }
+        } }
     };
-    document(title, &top, body)
+    document(title, home(rights), &top, body)
+}
+
+/// A path with a query. Empty values are left out.
+pub fn url(path: &str, pairs: &[(&str, &str)]) -> String {
+    let pairs = Vec::from_iter(pairs.iter().filter(|(_, value)| !value.is_empty()));
+    format!("{path}?{}", serde_urlencoded::to_string(pairs).unwrap_or_default())
 }
 
 /// The hidden CSRF token that every form must carry.
 pub fn guard(visitor: &Visitor) -> Markup {
-    html! { input type="hidden" name="guard" value=(visitor.guard); }
+    hidden(&[("guard", &visitor.guard)])
+}
+
+/// Hidden fields of a form.
+pub fn hidden(fields: &[(&str, &str)]) -> Markup {
+    html! { @for (name, value) in fields { input type="hidden" name=(name) value=(value); } }
 }
 
 /// Text that a user wrote. It can neither hide characters nor change the direction of the text around it.
@@ -39,9 +87,13 @@ pub fn text(text: &str) -> Markup {
     html! { bdi { (visible(text)) } }
 }
 
-/// An account, as a link.
-pub fn account(name: &str) -> Markup {
-    html! { a.name href={ "/account?name=" (name) } { (name) } }
+/// An account: a link, if the visitor may open it.
+pub fn account(visitor: &Visitor, name: &Account) -> Markup {
+    html! { @if visitor.caller.token.rights.sees(name) {
+        a.name href={ "/account?name=" (name) } { (name) }
+    } @else {
+        span.name { (name) }
+    } }
 }
 
 /// A request, as a link.
@@ -52,6 +104,25 @@ pub fn request(id: &str) -> Markup {
 /// A request's memo, or else its id, as a link to the request.
 pub fn note(id: &str, memo: &str) -> Markup {
     html! { a.note href={ "/request?id=" (id) } { @if memo.is_empty() { (id) } @else { (text(memo)) } } }
+}
+
+/// A state in a word or two. `tone` is `good`, `bad`, `open` or `plain`; the words never depend on the colour.
+pub fn badge(tone: &str, words: &str) -> Markup {
+    html! { span.badge.(tone) { (words) } }
+}
+
+/// Metadata as rows of a `dl`. Each value leads to everything else that has it.
+pub fn metadata(metadata: &Metadata) -> Markup {
+    html! { @for (key, value) in metadata.iter() {
+        dt.name { (text(key)) }
+        dd { @if !value.is_empty() { a href=(url("/search", &[("q", value)])) { (text(value)) } } }
+    } }
+}
+
+/// A count with its noun, such as `1,200 requests`.
+pub fn count(count: impl Into<u64>, noun: &str) -> String {
+    let count = count.into();
+    format!("{} {noun}{}", super::amounts::grouped(&count.to_string()), if count == 1 { "" } else { "s" })
 }
 
 /// A timestamp in UTC, to the second.

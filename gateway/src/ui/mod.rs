@@ -1,14 +1,21 @@
-//! The web UI: cluster status, accounts, payments and receipts.
+//! The web UI: a console for support and accounting, and the cluster's status.
 //!
 //! Pages are rendered on the server and work without JavaScript. Scripts only refresh the overview and verify receipts.
 //! Every read and write takes the same path as the API, with the same permissions.
 //!
-//! - `document`, `layout`, `error_page`, `chart`: shared markup. `session`: login and CSRF protection.
-//! - `overview`, `topology`, `status_poller`, `fault_controls`: the cluster's state, and fault injection.
-//! - `accounts`, `month`: accounts and their statements.
-//! - `chain`, `pay`, `holds`, `check`: payments, blocks and receipts. `form_id`: the idempotency keys of forms.
+//! - `document`, `layout`, `error_page`, `amounts`, `activity`: shared markup. `session`: login and CSRF protection.
+//! - `overview`, `chart`, `topology`, `status_poller`, `fault_controls`: the cluster's state, and fault injection.
+//! - `search`, `chain`: finding requests. `payment`, `payment_state`, `timeline`: the page of one.
+//! - `check`: the receipt verifier.
+//! - `accounts`, `account`, `statement`, `balance_chart`, `month`: accounts and their statements.
+//! - `pay`, `refund`, `review`, `holds`: moving money. `form_id`: the idempotency keys of forms.
+//! - `month_end`, `period`: trial balance, exports, and closing the books.
 
+mod account;
 mod accounts;
+mod activity;
+mod amounts;
+mod balance_chart;
 mod chain;
 mod chart;
 mod check;
@@ -19,10 +26,19 @@ mod form_id;
 mod holds;
 mod layout;
 mod month;
+mod month_end;
 mod overview;
 mod pay;
+mod payment;
+mod payment_state;
+mod period;
+mod refund;
+mod review;
+mod search;
 mod session;
+mod statement;
 mod status_poller;
+mod timeline;
 mod topology;
 
 use std::sync::Arc;
@@ -50,7 +66,14 @@ pub fn router() -> Router<Arc<App>> {
         .merge(overview::router())
         .merge(fault_controls::router())
         .merge(accounts::router())
+        .merge(account::router())
+        .merge(statement::router())
+        .merge(search::router())
         .merge(chain::router())
+        .merge(payment::router())
+        .merge(refund::router())
+        .merge(month_end::router())
+        .merge(period::router())
         .merge(pay::router())
         .merge(holds::router())
         .merge(check::router())

@@ -1,10 +1,11 @@
-//! A month of a statement.
+//! Calendar arithmetic for statements: months, and days by number.
 
 use std::fmt;
 
-use raftbank_client::api::When;
 use raftbank_client::ledger::Day;
-use raftbank_client::{Span, when};
+use raftbank_client::when;
+
+use crate::problem::Problem;
 
 /// A month of the calendar, from 1970 on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -16,14 +17,18 @@ pub struct Month {
 impl Month {
     /// Reads one such as `2026-11`.
     pub fn parse(text: &str) -> Option<Self> {
-        let (year, month, _) = Day::parse(&format!("{text}-01"))?.parts();
-        Some(Self { year, month })
+        Day::parse(&format!("{text}-01")).map(Self::of)
+    }
+
+    /// The one that has this day.
+    pub fn of(day: Day) -> Self {
+        let (year, month, _) = day.parts();
+        Self { year, month }
     }
 
     /// The present one, in UTC.
     pub fn now() -> Self {
-        let (year, month, _) = when::today().parts();
-        Self { year, month }
+        Self::of(when::today())
     }
 
     /// The one before.
@@ -43,11 +48,35 @@ impl Month {
         }
     }
 
-    /// From its first day to its last one.
-    pub fn span(self) -> Span {
-        let first = |month: Self| Day::parse(&format!("{month}-01")).map(|day| When::Day(day.number()));
-        Span { from: first(self), to: first(self.next()).and_then(when::before) }
+    /// Its first day and its last one.
+    pub fn days(self) -> (Day, Day) {
+        let day = |day| Day::new(self.year, self.month, day);
+        // Only the month after December 9999 has no days.
+        let end = Day::of(u64::MAX);
+        (day(1).unwrap_or(end), (28..=31).rev().find_map(day).unwrap_or(end))
     }
+}
+
+/// Days since 1970-01-01.
+pub fn ordinal(day: Day) -> u32 {
+    let (year, month, day) = day.parts();
+    // Years that begin in March end with their leap day.
+    let (year, month) = if month < 3 { (year - 1, month + 9) } else { (year, month - 3) };
+    365 * year + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 + day - 719_469
+}
+
+/// The day with this [`ordinal`].
+pub fn day_at(ordinal: u32) -> Day {
+    Day::of(u64::from(ordinal) * 86_400_000)
+}
+
+/// Reads a date field of a form, which may be empty.
+///
+/// # Errors
+/// `bad_range`.
+pub fn date_field(text: &str) -> Result<Option<Day>, Problem> {
+    let wrong = || Problem::usage("bad_range", format!("invalid date {text:?}; expected YYYY-MM-DD"));
+    Some(text.trim()).filter(|text| !text.is_empty()).map(|text| Day::parse(text).ok_or_else(wrong)).transpose()
 }
 
 impl fmt::Display for Month {
@@ -59,9 +88,14 @@ impl fmt::Display for Month {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use raftbank_client::api::When;
+    use super::{Month, day_at, ordinal};
 
-    use super::Month;
+    #[test]
+    fn days_and_their_ordinals_agree() {
+        for number in (0..2_932_896).step_by(97) {
+            assert_eq!(ordinal(day_at(number)), number);
+        }
+    }
 
     #[test]
     fn a_month_ends_where_the_next_one_begins() {
@@ -69,8 +103,8 @@ mod tests {
         assert_eq!((month("2026-12").next(), month("2026-01").before()), (month("2027-01"), Some(month("2025-12"))));
         assert_eq!(month("1970-01").before(), None);
         for (text, from, to) in [("2028-02", 20_280_201, 20_280_229), ("2026-12", 20_261_201, 20_261_231)] {
-            let span = month(text).span();
-            assert_eq!((span.from, span.to), (Some(When::Day(from)), Some(When::Day(to))));
+            let (first, last) = month(text).days();
+            assert_eq!((first.number(), last.number()), (from, to));
         }
         for text in ["", "2026", "2026-13", "1969-12", "2026-1", "2026-11-30"] {
             assert_eq!(Month::parse(text), None, "{text}");

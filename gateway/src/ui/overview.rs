@@ -108,5 +108,5 @@ fn sample_chart(
         snapshot.samples.iter().max_by(|one, other| value(one).unwrap_or(0.0).total_cmp(&value(other).unwrap_or(0.0)));
     let (now, top) = (snapshot.samples.back().and_then(&text), highest.and_then(&text));
     let now = now.as_deref().unwrap_or("unknown");
-    Chart { title, now, points: &points, steps: false, ends: ["2 minutes ago", "now"], top: top.as_deref() }.draw()
+    Chart { title, now, points: &points, ends: ["2 minutes ago", "now"], top: top.as_deref() }.draw()
 }

@@ -1,121 +1,139 @@
-//! Payments that people make: at once or held first, and given back.
+//! The form for transfers and holds: fill it in, review it, confirm it.
 
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::{Query, RawQuery, State};
+use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::{get, post};
+use axum::routing::get;
 use maud::{Markup, html};
-use raftbank_client::ledger::{Amount as Units, Leg, Money, Movement, Operation, RequestId, movements};
-use raftbank_client::{Shown, request_id};
+use raftbank_client::ledger::Operation;
+use raftbank_client::request_id;
 use serde::Deserialize;
 
+use super::amounts::ungrouped;
 use super::error_page::{ErrorPage, problem_alert};
-use super::form_id::{FormId, derived_id, fresh_id};
-use super::layout::{guard, page, request};
+use super::form_id::{FormId, fresh_id, id_after};
+use super::layout::{hidden, may_pay, page, request, url};
+use super::review::{Reviewed, already_submitted, review};
 use super::session::{Sent, Visitor};
-use crate::api::input::Amount;
+use crate::api::input::{Amount, day};
 use crate::api::payments::money_between;
-use crate::api::write;
+use crate::api::write::Write;
 use crate::app::App;
 use crate::problem::Problem;
-use crate::rights::Role;
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// The form as it was filled in.
 #[derive(Default, Deserialize)]
+#[serde(default)]
 struct Payment {
     /// The payment's id. It is in the form and in its URL, so a form that is sent twice pays once.
-    #[serde(default)]
     id: String,
-    #[serde(default)]
     from: String,
-    #[serde(default)]
     to: String,
-    #[serde(default)]
     amount: String,
-    #[serde(default)]
     memo: String,
+    date: String,
     /// `now`, `hold` or `eyes`.
-    #[serde(default)]
     how: String,
-    #[serde(default)]
     days: String,
 }
 
-#[derive(Deserialize)]
-struct Back {
-    id: String,
-    payment: String,
-    #[serde(default)]
-    amount: String,
-    #[serde(default)]
-    memo: String,
-}
-
 pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/pay", get(ask).post(pay)).route("/back", post(back))
+    Router::new().route("/pay", get(ask).post(pay)).route("/pay/review", get(check))
 }
 
-async fn ask(
-    visitor: Visitor,
-    RawQuery(query): RawQuery,
-    Query(payment): Query<Payment>,
-) -> Result<Response, ErrorPage> {
-    if !may(&visitor) {
+impl Payment {
+    fn fields(&self) -> [(&str, &str); 8] {
+        let Self { id, from, to, amount, memo, date, how, days } = self;
+        [
+            ("id", id),
+            ("from", from),
+            ("to", to),
+            ("amount", amount),
+            ("memo", memo),
+            ("date", date),
+            ("how", how),
+            ("days", days),
+        ]
+        .map(|(name, value)| (name, value.as_str()))
+    }
+
+    async fn write<'a>(&self, app: &App, visitor: &'a Visitor) -> Result<Write<'a>, Problem> {
+        let Self { id, from, to, amount, memo, date, how, days } = self;
+        let (id, date) = (request_id(id)?, day(Some(date.trim()).filter(|date| !date.is_empty()))?);
+        let amount = Amount(ungrouped(amount).into_owned());
+        let (from, to, amount) = money_between(app, from.trim(), to.trim(), &amount).await?;
+        let memo = memo.trim().to_owned();
+        let operation = if how == "hold" || how == "eyes" {
+            if date.is_some() {
+                let why = "a hold has no value date: its money counts from the day that it is captured";
+                return Err(Problem::usage("bad_date", why));
+            }
+            let wrong = |_| Problem::usage("bad_argument", "the expiry must be a number of days");
+            let timeout_ms = days.trim().parse::<u64>().map_err(wrong)?.saturating_mul(DAY_MS);
+            Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes: how == "eyes" }
+        } else {
+            Operation::Transfer { from, to, amount, memo }
+        };
+        Write::new(&visitor.caller, id, date, operation, None)
+    }
+}
+
+async fn ask(visitor: Visitor, Query(payment): Query<Payment>) -> Result<Response, ErrorPage> {
+    if !may_pay(&visitor.caller.token.rights) {
         return Ok(form(&visitor, &payment, &html! {}).into_response());
     }
     if payment.id.is_empty() {
-        let rest = query.as_deref().unwrap_or_default().split('&').filter(|pair| !["", "id", "id="].contains(pair));
-        let to = rest.fold(format!("/pay?id={}", fresh_id(&visitor)), |to, pair| format!("{to}&{pair}"));
-        return Ok(Redirect::to(&to).into_response());
+        return Ok(Redirect::to(&url("/pay", &Payment { id: fresh_id(&visitor), ..payment }.fields())).into_response());
     }
     let FormId { id, is_done } = FormId::resolve(&visitor, request_id(&payment.id)?.as_str()).await;
-    let notice = html! { @if is_done {
-        p.says role="status" {
-            "This form has already been submitted as " (request(&id)) ". Resubmitting it will not pay twice. "
-            a href="/pay" { "Start a new payment" }
-        }
-    } };
+    let notice = html! { @if is_done { (already_submitted(&id, "/pay", "Start a new payment")) } };
     Ok(form(&visitor, &Payment { id, ..payment }, &notice).into_response())
 }
 
+/// The review changes nothing, so it is a GET, which Back and reload can repeat.
+async fn check(
+    State(app): State<Arc<App>>,
+    visitor: Visitor,
+    Query(payment): Query<Payment>,
+) -> Result<Response, ErrorPage> {
+    if payment.id.is_empty() {
+        return ask(visitor, Query(payment)).await;
+    }
+    let FormId { id, is_done } = FormId::resolve(&visitor, request_id(&payment.id)?.as_str()).await;
+    let payment = Payment { id, ..payment };
+    if is_done {
+        return ask(visitor, Query(payment)).await;
+    }
+    let confirm = if ["hold", "eyes"].contains(&&*payment.how) { "Confirm hold" } else { "Confirm transfer" };
+    let reviewed = Reviewed { form: "/pay", action: "/pay", fields: &payment.fields(), confirm };
+    let body = async { review(&visitor, &payment.write(&app, &visitor).await?, reviewed).await };
+    Ok(match body.await {
+        Ok(body) => page(&visitor, "/pay", "Review transfer", &body).into_response(),
+        Err(problem) => (problem.code(), form(&visitor, &payment, &problem_alert(&problem))).into_response(),
+    })
+}
+
 async fn pay(State(app): State<Arc<App>>, Sent(visitor, payment): Sent<Payment>) -> Response {
-    match send(&app, &visitor, &payment).await {
-        Ok(id) => Redirect::to(&format!("/request?id={id}")).into_response(),
+    let sent = async { payment.write(&app, &visitor).await?.send().await };
+    match sent.await {
+        Ok(_) => Redirect::to(&url("/request", &[("id", &payment.id)])).into_response(),
         Err(problem) => {
-            // An id that stands in the chain is of no more use. Any other stays: the same payment may be under way.
-            let is_used = problem.height.is_some() || problem.code == "id_reused";
-            let id = if is_used { derived_id(&visitor, &payment.id) } else { payment.id.clone() };
+            let id = id_after(&visitor, &payment.id, &problem);
             (problem.code(), form(&visitor, &Payment { id, ..payment }, &refusal(&problem))).into_response()
         }
     }
 }
 
-async fn send(app: &App, visitor: &Visitor, payment: &Payment) -> Result<RequestId, Problem> {
-    let Payment { id, from, to, amount, memo, how, days } = payment;
-    let id = request_id(id)?;
-    let amount = Amount(amount.trim().to_owned());
-    let (from, to, amount) = money_between(app, from.trim(), to.trim(), &amount).await?;
-    let memo = memo.trim().to_owned();
-    let operation = if how == "hold" || how == "eyes" {
-        let days: u64 =
-            days.trim().parse().map_err(|_| Problem::usage("bad_argument", "the expiry must be a number of days"))?;
-        let four_eyes = how == "eyes";
-        Operation::Pending { from, to, amount, timeout_ms: days.saturating_mul(DAY_MS), memo, four_eyes }
-    } else {
-        Operation::Transfer { from, to, amount, memo }
-    };
-    write::send(&visitor.caller, id.clone(), None, operation, None).await?;
-    Ok(id)
-}
-
-fn refusal(problem: &Problem) -> Markup {
+/// Why a form that was confirmed moved no money.
+pub fn refusal(problem: &Problem) -> Markup {
     html! { @if problem.code == "id_reused" {
         p.says.bad role="alert" {
-            "This form was already submitted with different details: " (request(problem.id.as_deref().unwrap_or_default()))
+            "This form was already submitted with different details: "
+            (request(problem.id.as_deref().unwrap_or_default()))
             ". No further payment was made. Submit it again only if you want a second payment."
         }
     } @else {
@@ -124,21 +142,20 @@ fn refusal(problem: &Problem) -> Markup {
 }
 
 fn form(visitor: &Visitor, payment: &Payment, notice: &Markup) -> Markup {
-    let Payment { id, from, to, amount, memo, how, days } = payment;
+    let Payment { id, from, to, amount, memo, date, how, days } = payment;
     let ways = [
         ("now", "Immediate transfer"),
-        ("hold", "Hold: reserve now, post later"),
+        ("hold", "Hold: reserve now, capture later"),
         ("eyes", "Four-eyes hold: someone else must approve"),
     ];
     let [how, days] = [(how, "now"), (days, "7")].map(|(text, usual)| if text.is_empty() { usual } else { text });
     let body = html! {
         (notice)
-        @if !may(visitor) {
+        @if !may_pay(&visitor.caller.token.rights) {
             p.says { "Your token is not allowed to make transfers." }
         } @else {
-            form.card method="post" action={ "/pay?id=" (id) } { div.fields {
-                (guard(visitor))
-                input type="hidden" name="id" value=(id);
+            form.card.narrow action="/pay/review" { div.fields {
+                (hidden(&[("id", id)]))
                 @for (name, label, value) in [("from", "From", from), ("to", "To", to)] {
                     label { (label) input name=(name) value=(value) required maxlength="64" autocapitalize="off"; }
                 }
@@ -150,81 +167,19 @@ fn form(visitor: &Visitor, payment: &Payment, notice: &Markup) -> Markup {
                         label.tick { input type="radio" name="how" value=(value) checked[value == how]; (label) }
                     }
                 }
-                label { "Hold expiry (days)" input name="days" inputmode="numeric" value=(days); }
-                button.main { "Submit" }
+                (date_input(date))
+                label.for-holds { "Hold expiry (days)" input name="days" inputmode="numeric" value=(days); }
+                button.main { "Review" }
             } }
         }
     };
     page(visitor, "/pay", "New transfer", &body)
 }
 
-/// The visitor may move money.
-fn may(visitor: &Visitor) -> bool {
-    [Role::Pay, Role::Cash].iter().any(|role| visitor.caller.token.rights.need(*role).is_ok())
-}
-
-async fn back(Sent(visitor, Back { id, payment, amount, memo }): Sent<Back>) -> Result<Redirect, ErrorPage> {
-    let (id, payment) = (request_id(&id)?, request_id(&payment)?);
-    let amount = Some(amount.trim()).filter(|amount| !amount.is_empty());
-    let operation = visitor.caller.bank().reversal(Some(&id), &payment, amount, memo).await;
-    let operation = operation.map_err(ErrorPage::of_lookup)?;
-    let to = format!("/request?id={id}");
-    write::submit(&visitor.caller, id, None, operation, None, amount.is_none()).await?;
-    Ok(Redirect::to(&to))
-}
-
-/// The refund form of a payment, if it can be refunded and the visitor may. `key` is the form's id in the page's URL, if any.
-pub async fn refund_form(visitor: &Visitor, shown: &Shown, key: Option<&str>) -> Markup {
-    if !may_refund(visitor, shown) {
-        return html! {};
-    }
-    let payment = &shown.found.entry.request;
-    let first = key.map_or_else(|| derived_id(visitor, &format!("refund {}", payment.id)), str::to_owned);
-    let FormId { id, is_done } = FormId::resolve(visitor, &first).await;
-    let is_linked = matches!(payment.operation, Operation::Linked { .. });
-    html! { @if is_done {
-        p.says role="status" {
-            "You have already submitted the refund " (request(&id)) ". "
-            @if !is_linked { a href={ "/request?id=" (payment.id) "&refund=" (fresh_id(visitor)) } { "Refund more" } }
-        }
-    } @else {
-        details.card open[key.is_some()] {
-            summary { "Refund" }
-            form.fields method="post" action="/back" {
-                (guard(visitor))
-                input type="hidden" name="id" value=(id);
-                input type="hidden" name="payment" value=(payment.id);
-                @if !is_linked {
-                    label { "Amount (default: the remainder)" input name="amount" inputmode="decimal" autocomplete="off"; }
-                }
-                label { "Memo" input name="memo" maxlength="256"; }
-                button { "Submit refund" }
-            }
-        }
+/// The field for a value date.
+pub fn date_input(date: &str) -> Markup {
+    html! { label {
+        span { "Value date " span.faint { "(default: today)" } }
+        input type="date" name="date" value=(date);
     } }
-}
-
-/// Whether the request is a payment, and the visitor may send its smallest possible refund.
-fn may_refund(visitor: &Visitor, shown: &Shown) -> bool {
-    let operation = &shown.found.entry.request.operation;
-    let mut legs = Vec::new();
-    let mut back = |Movement { from, to, amount, .. }: Movement<'_>| {
-        legs.push(Leg { from: to.clone(), to: from.clone(), amount, memo: String::new() });
-    };
-    match operation {
-        Operation::Transfer { .. } | Operation::Credit { .. } | Operation::Debit { .. } | Operation::Linked { .. } => {
-            movements(operation, None, back);
-        }
-        Operation::Pending { from, to, amount, .. }
-            if shown.hold.as_ref().is_some_and(|hold| hold.pending.posted > 0) =>
-        {
-            back(Movement { from, to, amount: *amount, memo: "" });
-        }
-        _ => return false,
-    }
-    // A single payment can be refunded in part.
-    if let [Leg { amount, .. }] = legs.as_mut_slice() {
-        *amount = Money { amount: Units::new(1).expect("above zero"), ..*amount };
-    }
-    visitor.caller.token.rights.check(&Operation::Linked { legs }, None).is_ok()
 }

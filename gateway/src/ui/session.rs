@@ -18,6 +18,7 @@ use serde::de::DeserializeOwned;
 
 use super::document::bare;
 use super::error_page::{ErrorPage, alert};
+use super::layout::home;
 use crate::api::input::Whole;
 use crate::app::App;
 use crate::caller::{Caller, Peer};
@@ -170,9 +171,10 @@ async fn log_in(
         _ => Caller::with_secret(&app, token, self::peer(peer.as_deref())),
     };
     match caller {
-        Ok(_) => {
+        Ok(caller) => {
+            let to = Some(ours(&to)).filter(|to| *to != "/").unwrap_or(home(&caller.token.rights));
             let is_https = proxy::is_https(&app.config.http, version, &headers);
-            let headers = [(SET_COOKIE, cookie(is_https, token, "")), (LOCATION, ours(&to).to_owned())];
+            let headers = [(SET_COOKIE, cookie(is_https, token, "")), (LOCATION, to.to_owned())];
             (StatusCode::SEE_OTHER, headers).into_response()
         }
         Err(problem) => (problem.code(), page(&to, Some(&problem))).into_response(),

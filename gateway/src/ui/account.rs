@@ -1,0 +1,86 @@
+//! The page of one account: its balance and state, freezing it, and its statement.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::Query;
+use axum::response::Redirect;
+use axum::routing::{get, post};
+use maud::{Markup, html};
+use raftbank_client::ledger::{Account, Operation};
+use raftbank_client::{account as name, request_id};
+use serde::Deserialize;
+
+use super::amounts::{balance, grouped};
+use super::error_page::ErrorPage;
+use super::form_id::fresh_id;
+use super::layout::{badge, guard, hidden, metadata, page, url};
+use super::session::{Sent, Visitor};
+use super::statement::{self, Which};
+use crate::api::write;
+use crate::app::App;
+
+#[derive(Deserialize)]
+struct Freeze {
+    id: String,
+    account: String,
+    /// `true` to freeze it, `false` to lift the freeze.
+    frozen: bool,
+}
+
+pub fn router() -> Router<Arc<App>> {
+    Router::new().route("/account", get(show)).route("/freeze", post(freeze))
+}
+
+async fn show(visitor: Visitor, Query(which): Query<Which>) -> Result<Markup, ErrorPage> {
+    // First, because it checks that the visitor may see the account.
+    let statement = statement::sections(&visitor, &which).await?;
+    let (bank, account) = (visitor.caller.bank(), name(&which.name)?);
+    let now = bank.balance(account.as_str(), false).await.map_err(ErrorPage::of_lookup)?;
+    let (is_frozen, described) = (bank.is_frozen(&account, true).await?, bank.account_metadata(&account).await?);
+    let (asset, is_closed) = (now.state.asset, now.state.is_closed());
+    let body = html! {
+        @if is_frozen {
+            p.says.bad role="status" { "This account is frozen. Money can come in, but nothing can leave it." }
+        }
+        section.card {
+            div.row {
+                p.big { (balance(asset, now.state.balance)) @if is_closed { " " (badge("plain", "Closed")) } }
+                @if visitor.caller.token.rights.pays_from(&account) && !is_frozen && !is_closed {
+                    a.button href=(url("/pay", &[("from", account.as_str())])) { "New transfer" }
+                }
+                @if !is_closed && !account.is_world() { (freeze_button(&visitor, &account, is_frozen)) }
+            }
+            dl {
+                @if now.available() != now.state.balance { dt { "Available" } dd { (balance(asset, now.available())) } }
+                @if now.held != 0 {
+                    dt { "On hold" }
+                    dd { (balance(asset, now.held)) " · " a href={ "/holds?account=" (account) } { "View holds" } }
+                }
+                @if now.state.overdraft() != 0 && !is_closed {
+                    dt { "Overdraft limit" } dd { (grouped(&asset.show_overdraft(now.state.overdraft()))) }
+                }
+                (metadata(&described))
+            }
+        }
+        (statement)
+    };
+    Ok(page(&visitor, "/accounts", &which.name, &body))
+}
+
+fn freeze_button(visitor: &Visitor, account: &Account, is_frozen: bool) -> Markup {
+    html! { @if visitor.caller.token.rights.may_operate(account) {
+        form method="post" action="/freeze" {
+            (guard(visitor))
+            (hidden(&[("id", &fresh_id(visitor)), ("account", account.as_str())]))
+            button name="frozen" value=(!is_frozen) { @if is_frozen { "Unfreeze" } @else { "Freeze" } }
+        }
+    } }
+}
+
+async fn freeze(Sent(visitor, Freeze { id, account, frozen }): Sent<Freeze>) -> Result<Redirect, ErrorPage> {
+    let (to, account) = (url("/account", &[("name", &account)]), name(&account)?);
+    let operation = if frozen { Operation::Freeze { account } } else { Operation::Unfreeze { account } };
+    write::send(&visitor.caller, request_id(&id)?, None, operation, None).await?;
+    Ok(Redirect::to(&to))
+}

@@ -1,0 +1,142 @@
+//! Month-end: the trial balance at a date, and exports for accounting programs.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::Query;
+use axum::response::Response;
+use axum::routing::get;
+use maud::{Markup, html};
+use raftbank_client::api::When;
+use raftbank_client::ledger::{Asset, Author, Balance, Day};
+use raftbank_client::text::{BOM, text_cell, write_row};
+use raftbank_client::{Span, TrialBalance, when};
+use serde::Deserialize;
+use tokio::task::block_in_place;
+
+use super::amounts::{grouped, number};
+use super::document::download;
+use super::error_page::ErrorPage;
+use super::layout::{page, url};
+use super::month::{Month, date_field};
+use super::session::Visitor;
+use super::{accounts, period};
+use crate::api::export::{Format, journal};
+use crate::app::App;
+use crate::limits::Place;
+use crate::problem::Problem;
+
+/// Accounts of a page.
+const ROWS_MAX: usize = 200;
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct At {
+    /// By default, the end of last month.
+    at: String,
+    /// The page starts after this account.
+    after: String,
+}
+
+#[derive(Deserialize)]
+struct Export {
+    format: Format,
+    #[serde(default)]
+    from: String,
+    #[serde(default)]
+    to: String,
+}
+
+pub fn router() -> Router<Arc<App>> {
+    Router::new().route("/month-end", get(show)).route("/trial-balance.csv", get(csv)).route("/export", get(export))
+}
+
+async fn trial_balance(visitor: &Visitor, at: &str) -> Result<(Day, TrialBalance, Place<Author>), Problem> {
+    visitor.caller.see_all()?;
+    let last_month = Month::now().before().unwrap_or(Month::now());
+    let day = date_field(at)?.unwrap_or(last_month.days().1);
+    if when::until_now(When::Day(day.number())) != When::Day(day.number()) {
+        return Err(Problem::usage("bad_range", format!("{day} is in the future; choose today or an earlier day")));
+    }
+    let (bank, place) = (visitor.caller.bank(), visitor.caller.report()?);
+    bank.catch_up().await?;
+    let mut trial = bank.trial_balance(bank.accounts_at(None, When::Day(day.number()), |_, _| {}).await?).await?;
+    trial.rows.sort_by(|one, other| one.0.as_str().cmp(other.0.as_str()));
+    Ok((day, trial, place))
+}
+
+async fn show(visitor: Visitor, Query(At { at, after }): Query<At>) -> Result<Markup, ErrorPage> {
+    let (day, trial, _place) = trial_balance(&visitor, &at).await?;
+    let rest = &trial.rows[trial.rows.partition_point(|(name, _)| name.as_str() <= after.as_str())..];
+    let (rows, more) = rest.split_at(rest.len().min(ROWS_MAX));
+    let (period, at) = (period::section(&visitor, day).await?, day.to_string());
+    let body = html! {
+        div.two {
+            (period)
+            section.card {
+                h2 { "Export the journal" }
+                form.inline action="/export" {
+                    label { "From" input type="date" name="from" value=(Month::of(day).days().0); }
+                    label { "To" input type="date" name="to" value=(day); }
+                    label { "Format" select name="format" {
+                        option value="csv" { "CSV" }
+                        option value="hledger" { "hledger" }
+                        option value="beancount" { "Beancount" }
+                    } }
+                    button { "Download" }
+                }
+            }
+        }
+        section.card #trial-balance {
+            div.row {
+                h2 { "Trial balance at the end of " time { (day) } }
+                a href=(url("/trial-balance.csv", &[("at", &at)])) { "Download CSV" }
+            }
+            form.inline action="/month-end" {
+                label { "Date" input type="date" name="at" value=(day); }
+                button { "Show" }
+            }
+            (totals(&trial))
+            (accounts::table(&visitor, rows))
+            @if let Some((last, _)) = rows.last() && !more.is_empty() {
+                p {
+                    a href={ (url("/month-end", &[("at", &at), ("after", last.as_str())])) "#trial-balance" } { "Next" }
+                    " (" (grouped(&more.len().to_string())) " more)"
+                }
+            }
+        }
+    };
+    Ok(page(&visitor, "/month-end", "Month-end", &body))
+}
+
+/// For each asset, the positive and the negative balances, which cancel out.
+fn totals(trial: &TrialBalance) -> Markup {
+    let positive = |asset: Asset| -> Balance {
+        trial.rows.iter().filter(|(_, state)| state.asset == asset).map(|(_, state)| state.balance.max(0)).sum()
+    };
+    html! { div.table { table.totals {
+        thead { tr { th { "Asset" } th.number { "Positive" } th.number { "Negative" } th.number { "Total" } } }
+        tbody { @for (asset, sum) in &trial.sums { tr {
+            @let positive = positive(*asset);
+            th scope="row" { @if asset.is_none() { "Units" } @else { (asset.code()) } }
+            @for units in [positive, sum - positive, *sum] { td.number { (number(*asset, units)) } }
+        } } }
+    } } }
+}
+
+async fn csv(visitor: Visitor, Query(At { at, .. }): Query<At>) -> Result<Response, ErrorPage> {
+    let (day, trial, place) = trial_balance(&visitor, &at).await?;
+    let mut text = BOM.to_owned();
+    write_row(&mut text, &["account", "balance", "asset"]);
+    block_in_place(|| {
+        for (name, state) in &trial.rows {
+            write_row(&mut text, &[&*text_cell(name.as_str()), &state.asset.show(state.balance), state.asset.code()]);
+        }
+    });
+    Ok(download(&format!("trial-balance-{day}.csv"), place.until_sent(text.into_bytes())))
+}
+
+async fn export(visitor: Visitor, Query(Export { format, from, to }): Query<Export>) -> Result<Response, ErrorPage> {
+    let [from, to] = [date_field(&from)?, date_field(&to)?].map(|day| day.map(|day| When::Day(day.number())));
+    Ok(journal(&visitor.caller, format, Span { from, to }).await?)
+}

@@ -1,0 +1,111 @@
+//! The closed accounting period, and the forms that close and reopen it.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::Query;
+use axum::response::Redirect;
+use axum::routing::get;
+use maud::{Markup, html};
+use raftbank_client::ledger::{Day, Operation};
+use raftbank_client::{ApiError, request_id};
+use serde::Deserialize;
+
+use super::error_page::ErrorPage;
+use super::form_id::fresh_id;
+use super::layout::{guard, hidden, page};
+use super::month::{Month, date_field};
+use super::session::{Sent, Visitor};
+use crate::api::write::Write;
+use crate::app::App;
+use crate::problem::Problem;
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Change {
+    id: String,
+    /// `close` or `reopen`.
+    how: String,
+    day: String,
+}
+
+pub fn router() -> Router<Arc<App>> {
+    Router::new().route("/period", get(review).post(change))
+}
+
+/// The state of the period, with the forms if the visitor may use them. `day` is proposed for closing.
+///
+/// # Errors
+/// No node answers.
+pub async fn section(visitor: &Visitor, day: Day) -> Result<Markup, ApiError> {
+    let closed = visitor.caller.bank().closed_through(false).await?;
+    let form = |how: &str, label: &str, day: Option<Day>, button: &str| {
+        html! { form.inline action="/period" {
+            (hidden(&[("how", how)]))
+            label { (label) input type="date" name="day" value=[day] required; }
+            button { (button) }
+        } }
+    };
+    Ok(html! { section.card #period {
+        h2 { "Accounting period" }
+        p { @if let Some(closed) = closed {
+            "Closed through " strong { time { (closed) } }
+            ". Payments with that value date or an earlier one are declined."
+        } @else {
+            "No period is closed, so a back-dated payment can still change any report."
+        } }
+        @if visitor.caller.token.rights.may_change_period() {
+            (form("close", "Close through", Some(day).filter(|day| Some(*day) > closed), "Close…"))
+            @if let Some(closed) = closed {
+                (form("reopen", "Reopen from", Some(Month::of(closed).days().0), "Reopen…"))
+            }
+        }
+    } })
+}
+
+impl Change {
+    fn write<'a>(&self, visitor: &'a Visitor) -> Result<Write<'a>, Problem> {
+        let day = date_field(&self.day)?.ok_or_else(|| Problem::usage("bad_date", "choose a day"))?;
+        let operation = match self.how.as_str() {
+            "close" => Operation::ClosePeriod { through: day },
+            "reopen" => Operation::ReopenPeriod { from: day },
+            _ => return Err(Problem::usage("bad_argument", "a period can only be closed or reopened")),
+        };
+        Write::new(&visitor.caller, request_id(&self.id)?, None, operation, None)
+    }
+}
+
+async fn review(visitor: Visitor, Query(change): Query<Change>) -> Result<Markup, ErrorPage> {
+    let change = Change { id: fresh_id(&visitor), ..change };
+    change.write(&visitor)?.dry_run().await?;
+    let Change { id, how, day } = &change;
+    let (title, effect) = match how.as_str() {
+        "close" => (
+            "Close the period",
+            format!(
+                "Payments with a value date on or before {day} will be declined, so reports up to that day \
+                 stay as they are."
+            ),
+        ),
+        _ => (
+            "Reopen the period",
+            format!(
+                "Payments with a value date from {day} on will be accepted again, so reports that were \
+                 already handed out may change."
+            ),
+        ),
+    };
+    let body = html! { form.card.narrow method="post" action="/period" {
+        p { (effect) }
+        p.faint { "The ledger records this under your token's name." }
+        (guard(&visitor))
+        (hidden(&[("id", id), ("how", how), ("day", day)]))
+        div.row { button.main { (title) } a href="/month-end" { "Cancel" } }
+    } };
+    Ok(page(&visitor, "/month-end", title, &body))
+}
+
+async fn change(Sent(visitor, change): Sent<Change>) -> Result<Redirect, ErrorPage> {
+    change.write(&visitor)?.send().await?;
+    Ok(Redirect::to("/month-end"))
+}

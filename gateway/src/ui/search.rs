@@ -1,0 +1,181 @@
+//! The one search box. What an index can answer comes first: an exact id, accounts, and metadata values. Then a scan
+//! of the chain, which is bounded, says how far it got, and can go on.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{Query, State};
+use axum::routing::get;
+use maud::{Markup, html};
+use raftbank_client::api::{AccountQuery, SearchEnd, SearchQuery, UNSUPPORTED};
+use raftbank_client::ledger::{Account, RequestId};
+use raftbank_client::{AccountPage, Moved, SearchPage};
+use serde::Deserialize;
+
+use super::accounts;
+use super::activity::{self, with_hold};
+use super::amounts::{grouped, ungrouped};
+use super::error_page::ErrorPage;
+use super::layout::{count, page_with_query, request, text, time, url};
+use super::session::Visitor;
+use crate::api::chain::found;
+use crate::api::search::find;
+use crate::app::App;
+use crate::position::Position;
+use crate::problem::Problem;
+
+const ACCOUNTS_MAX: u32 = 10;
+/// Requests of each section.
+const ROWS_MAX: u32 = 25;
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Wanted {
+    q: String,
+    /// Continues the matches of metadata after this position.
+    tagged: Option<String>,
+    /// Continues the scan.
+    scanned: Option<String>,
+}
+
+pub fn router() -> Router<Arc<App>> {
+    Router::new().route("/search", get(search))
+}
+
+async fn search(
+    State(app): State<Arc<App>>,
+    visitor: Visitor,
+    Query(wanted): Query<Wanted>,
+) -> Result<Markup, ErrorPage> {
+    let q = wanted.q.trim();
+    let page = |body: Markup| page_with_query(&visitor, "/search", "Search", q, &body);
+    if q.is_empty() {
+        return Ok(page(
+            html! { p.says { "Enter an id, an account, part of a memo, an amount or a metadata value." } },
+        ));
+    }
+    let cursor = |text: &Option<String>| text.as_deref().map(str::parse::<Position>).transpose();
+    let (tagged_after, scanned_after) = (cursor(&wanted.tagged)?, cursor(&wanted.scanned)?);
+    let is_first = tagged_after.is_none() && scanned_after.is_none();
+    let exact = by_id(&visitor, q).await?;
+    let named = if is_first { by_name(&app, &visitor, q).await? } else { None };
+
+    let mut tagged = None;
+    if scanned_after.is_none() {
+        let query = SearchQuery { metadata: vec![(String::new(), q.to_owned())], ..SearchQuery::default() };
+        tagged = requests(&visitor, query, tagged_after).await?;
+    }
+    let mut scanned = None;
+    if tagged_after.is_none() {
+        let query = SearchQuery { text: ungrouped(q).into_owned(), ..SearchQuery::default() };
+        scanned = requests(&visitor, query, scanned_after).await?;
+    }
+    // Each request is in one section only, on whichever page.
+    let is_exact =
+        |row: &Moved| exact.as_ref().is_some_and(|(_, exact)| exact.entry.request.id == row.entry.request.id);
+    let is_tagged =
+        |row: &Moved| row.entry.request.metadata.iter().any(|(_, value)| value.to_lowercase() == q.to_lowercase());
+    tagged.iter_mut().for_each(|page| page.rows.retain(|row| !is_exact(row)));
+    scanned.iter_mut().for_each(|page| page.rows.retain(|row| !is_exact(row) && !is_tagged(row)));
+    let is_too_old = tagged.is_none() && scanned.is_none();
+    let tagged = tagged.filter(|page| !is_first || !page.rows.is_empty() || page.end.next.is_some());
+    let has_others = !is_first || exact.is_some() || named.is_some() || tagged.is_some();
+
+    Ok(page(html! {
+        @if is_first && let Some((id, moved)) = &exact {
+            section.card {
+                h2 { "Id " (request(id.as_str())) }
+                (activity::table(&visitor, std::slice::from_ref(moved)))
+            }
+        }
+        @if let Some(AccountPage { rows, more, .. }) = &named {
+            section.card {
+                h2 { "Accounts" }
+                (accounts::table(&visitor, rows))
+                @if *more > 0 {
+                    p { a href=(url("/accounts", &[("find", q)])) { (grouped(&more.to_string())) " more" } }
+                }
+            }
+        }
+        @if let Some(SearchPage { rows, end }) = &tagged {
+            section.card {
+                h2 { "Metadata “" (text(q)) "”" }
+                @if !rows.is_empty() { (activity::table(&visitor, rows)) }
+                @if end.next.is_some() { p { a href=(further(q, "tagged", end)) { "Older" } } }
+                @else if rows.is_empty() { p { "No further matches." } }
+            }
+        }
+        @if let Some(scanned) = &scanned { (scan(&visitor, q, scanned, has_others)) }
+        @if is_too_old { p.says { "Until the nodes are upgraded, only exact ids and account names can be found." } }
+    }))
+}
+
+fn scan(visitor: &Visitor, q: &str, SearchPage { rows, end }: &SearchPage, has_others: bool) -> Markup {
+    html! { section.card {
+        h2 { @if has_others { "Other matches" } @else { "Matches" } }
+        @if !rows.is_empty() { (activity::table(visitor, rows)) } @else {
+            p {
+                "No " @if has_others { "other " } "request matches “" (text(q)) "”"
+                @if end.next.is_some() { " so far" } "."
+            }
+        }
+        div.row role="status" {
+            span.faint.grow {
+                // A restricted token does not learn how busy the others are.
+                "Searched " @if visitor.caller.token.rights.sees_all() { (count(end.examined, "request")) ", " }
+                "back to " @if end.next.is_some() { (time(end.time_ms)) } @else { "the start of the ledger" } "."
+            }
+            @if end.next.is_some() { a.button href=(further(q, "scanned", end)) { "Search further back" } }
+        }
+    } }
+}
+
+fn further(q: &str, section: &str, end: &SearchEnd) -> String {
+    let after = end.next.map(|(height, index)| Position { height, index }.to_string()).unwrap_or_default();
+    url("/search", &[("q", q), (section, &after)])
+}
+
+/// The index of ids is case-sensitive, so the usual spellings are tried. The scan finds any other.
+async fn by_id(visitor: &Visitor, q: &str) -> Result<Option<(RequestId, Moved)>, Problem> {
+    let mut spellings = vec![q.to_owned()];
+    spellings.extend([q.to_lowercase(), q.to_uppercase()].into_iter().filter(|other| other != q));
+    for id in spellings.iter().filter_map(|text| RequestId::parse(text).ok()) {
+        match found(&visitor.caller, &id).await {
+            Ok(found) => return Ok(Some((id, with_hold(&visitor.caller.bank(), &found).await?))),
+            Err(problem) if [403, 404].contains(&problem.status) => {}
+            Err(problem) => return Err(problem),
+        }
+    }
+    Ok(None)
+}
+
+/// The accounts whose names contain the text. One with exactly that name is always first.
+async fn by_name(app: &App, visitor: &Visitor, q: &str) -> Result<Option<AccountPage>, Problem> {
+    if Account::parse(q).is_err() {
+        return Ok(None);
+    }
+    let (rights, any) = (&visitor.caller.token.rights, AccountQuery { limit: ACCOUNTS_MAX, ..AccountQuery::default() });
+    let mut page = app.accounts(AccountQuery { contains: q.to_owned(), ..any.clone() }, rights).await?;
+    let is_exact = |name: &Account| name.as_str().eq_ignore_ascii_case(q);
+    if page.more > 0 && !page.rows.iter().any(|(name, _)| is_exact(name)) {
+        let patterns = vec![q.to_owned(), q.to_lowercase(), q.to_uppercase()];
+        let exact = app.accounts(AccountQuery { patterns, ..any }, rights).await?.rows;
+        page.more = page.more.saturating_sub(exact.len() as u64);
+        page.rows.extend(exact);
+    }
+    page.rows.sort_by_key(|(name, _)| !is_exact(name));
+    Ok(Some(page).filter(|page| !page.rows.is_empty()))
+}
+
+/// `None` if the node is too old to search.
+async fn requests(
+    visitor: &Visitor,
+    query: SearchQuery,
+    after: Option<Position>,
+) -> Result<Option<SearchPage>, Problem> {
+    let before = after.map(|place| (place.height, place.index));
+    match find(&visitor.caller, SearchQuery { before, limit: ROWS_MAX, ..query }).await {
+        Err(problem) if problem.code == UNSUPPORTED => Ok(None),
+        page => page.map(Some),
+    }
+}

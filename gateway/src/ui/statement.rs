@@ -1,0 +1,283 @@
+//! An account's statement over a range of value dates: a page of its postings, and all of them as CSV.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::Query;
+use axum::response::Response;
+use axum::routing::get;
+use maud::{Markup, html};
+use raftbank_client::api::When;
+use raftbank_client::journal::{Audience, statement_csv};
+use raftbank_client::ledger::{Day, Money, Outcome, Pending, RequestId};
+use raftbank_client::text::BOM;
+use raftbank_client::{ApiError, Found, Posting, Report, Span, account as name, when};
+use serde::Deserialize;
+use tokio::task::block_in_place;
+
+use super::activity::{flows, with_hold};
+use super::amounts::{balance, change, grouped, number};
+use super::balance_chart;
+use super::document::download;
+use super::error_page::ErrorPage;
+use super::layout::{account, badge, count, hidden, note, url};
+use super::month::{Month, date_field, day_at, ordinal};
+use super::payment_state::PaymentState;
+use super::session::Visitor;
+use crate::api::accounts::report;
+use crate::app::App;
+use crate::problem::Problem;
+
+/// Postings of a page.
+const ROWS_MAX: usize = 50;
+
+/// Which statement, and which page of it.
+#[derive(Deserialize)]
+pub struct Which {
+    pub name: String,
+    /// Short for its first and last day.
+    #[serde(default)]
+    month: String,
+    #[serde(default)]
+    from: String,
+    #[serde(default)]
+    to: String,
+    /// The page ends with this posting. They count from the oldest, so that new ones do not shift the pages.
+    until: Option<usize>,
+}
+
+/// The days of a statement. Without a first one, it starts with the account.
+#[derive(Clone, Copy)]
+struct Range {
+    first: Option<Day>,
+    last: Day,
+}
+
+pub fn router() -> Router<Arc<App>> {
+    Router::new().route("/statement.csv", get(csv))
+}
+
+impl Range {
+    fn of(Which { month, from, to, .. }: &Which) -> Result<Self, Problem> {
+        let wrong = |why: String| Problem::usage("bad_range", why);
+        let month = match (month.as_str(), date_field(from)?, date_field(to)?) {
+            ("", None, None) => Month::now(),
+            ("", Some(first), Some(last)) if first > last => {
+                return Err(wrong(format!("the range starts on {first}, after its end on {last}")));
+            }
+            ("", first, last) => {
+                let today = when::today();
+                return Ok(Self { first, last: last.unwrap_or(first.map_or(today, |first| first.max(today))) });
+            }
+            _ => Month::parse(month).ok_or_else(|| wrong(format!("invalid month {month:?}; expected YYYY-MM")))?,
+        };
+        let (first, last) = month.days();
+        Ok(Self { first: Some(first), last })
+    }
+
+    fn span(self) -> Span {
+        Span { from: self.first.map(|first| When::Day(first.number())), to: Some(When::Day(self.last.number())) }
+    }
+
+    /// The last day in the statement: one that has begun ends today.
+    fn end(self) -> Day {
+        let Some(When::Day(number)) = self.span().bounds().1 else { return self.last };
+        Day::of_number(number).unwrap_or(self.last)
+    }
+
+    /// The month, if it is exactly one.
+    fn month(self) -> Option<Month> {
+        let month = Month::of(self.last);
+        (self.first.map(|first| (first, self.last)) == Some(month.days())).then_some(month)
+    }
+}
+
+/// The statement, after the future-dated payments if it reaches today.
+///
+/// # Errors
+/// The range is invalid, the visitor may not see the account, or no node answers.
+pub async fn sections(visitor: &Visitor, which: &Which) -> Result<Markup, Problem> {
+    let range = Range::of(which)?;
+    let (report, _place) = report(&visitor.caller, name(&which.name)?, range.span()).await?;
+    let future = if report.ends_today {
+        future_dated(visitor, &report, range.end()).await?
+    } else {
+        html! {}
+    };
+    let total = report.postings.len();
+    let end = which.until.map_or(total, |until| until.max(1).min(total));
+    let start = end.saturating_sub(ROWS_MAX);
+    let rows = rows(visitor, &report, &report.postings[start..end]).await?;
+    // A range can be long: others are served meanwhile.
+    let (chart, (came, went)) = block_in_place(|| {
+        let first = report.movements().next().map(|oldest| range.first.unwrap_or(oldest.date));
+        (first.map(|first| balance_chart::draw(&report, first, range.end())), report.sums())
+    });
+    let (from, to) = (range.first.map(|first| first.to_string()).unwrap_or_default(), range.last.to_string());
+    let link = |path, until: &str| url(path, &[("name", &which.name), ("from", &from), ("to", &to), ("until", until)]);
+    let in_month = |month: Month| url("/account", &[("name", &which.name), ("month", &month.to_string())]);
+    let figures = [
+        ("Opening balance", report.opening),
+        ("Money in", came),
+        ("Money out", went),
+        ("Closing balance", report.closing),
+    ];
+    Ok(html! {
+        (future)
+        section.card #statement {
+            div.row {
+                h2 { "Statement" }
+                @if let Some(month) = range.month() {
+                    @if let Some(before) = month.before() { a href=(in_month(before)) { "← " (before) } }
+                    @if month < Month::now() { a href=(in_month(month.next())) { (month.next()) " →" } }
+                } @else {
+                    a href=(in_month(Month::now())) { "This month" }
+                }
+                a href=(link("/statement.csv", "")) { "Download CSV" }
+            }
+            form.inline action="/account" {
+                (hidden(&[("name", &which.name)]))
+                label { "From" input type="date" name="from" value=(from); }
+                label { "To" input type="date" name="to" value=(to); }
+                button { "Show" }
+            }
+            dl.figures {
+                @for (label, units) in figures { div { dt { (label) } dd { (balance(report.asset, units)) } } }
+            }
+            @if let Some(chart) = chart { (chart) }
+            @if total == 0 { p.faint { "No activity in this range." } } @else {
+                (rows)
+                div.row {
+                    span.faint.grow {
+                        (grouped(&(total - end + 1).to_string())) "–" (grouped(&(total - start).to_string()))
+                        " of " (count(total as u64, "line"))
+                    }
+                    @if end < total {
+                        a href={ (link("/account", &(end + ROWS_MAX).to_string())) "#statement" } { "Newer" }
+                    }
+                    @if start > 0 { a href={ (link("/account", &start.to_string())) "#statement" } { "Older" } }
+                }
+            }
+        }
+    })
+}
+
+/// Payments that are in the balance, but in no statement up to `today`.
+async fn future_dated(visitor: &Visitor, current: &Report, today: Day) -> Result<Markup, ApiError> {
+    // The ledger accepts value dates up to 366 days ahead.
+    let range = Range { first: Some(day_at(ordinal(today) + 1)), last: day_at(ordinal(today) + 367) };
+    let report = visitor.caller.bank().report(current.account.clone(), range.span(), |_, _| {}).await?;
+    if report.postings.is_empty() {
+        return Ok(html! {});
+    }
+    let shown = &report.postings[..report.postings.len().min(ROWS_MAX)];
+    let rows = rows(visitor, &report, shown).await?;
+    let [from, to] = [range.first.unwrap_or(today), range.last].map(|day| day.to_string());
+    let all = url("/account", &[("name", current.account.as_str()), ("from", &from), ("to", &to)]);
+    Ok(html! { section.card {
+        h2 { "Future-dated" }
+        p.faint {
+            "The balance above includes " (balance(report.asset, current.later)) " with a value date after today."
+            @if shown.len() < report.postings.len() { " " a href=(all) { "Show all" } }
+        }
+        (rows)
+    } })
+}
+
+/// A table of postings, the last one first.
+async fn rows(visitor: &Visitor, report: &Report, postings: &[Posting]) -> Result<Markup, ApiError> {
+    let declined = declined_amounts(visitor, report, postings).await?;
+    let placed = postings.iter().filter(|posting| posting.holds.is_some());
+    let ids = Vec::from_iter(placed.map(|posting| hold_id(posting).to_string()));
+    let holds = if ids.is_empty() { Vec::new() } else { visitor.caller.bank().held_by_id(ids).await?.rows };
+    let (holds, asset) = (BTreeMap::from_iter(holds), report.asset);
+    Ok(html! { div.table { table.postings {
+        thead { tr { th { "Value date" } th { "Details" } th.number { "Amount" } th.number { "Balance" } } }
+        tbody { @for (at, posting) in postings.iter().enumerate().rev() { tr {
+            @let hold = posting.holds.and_then(|_| holds.get(hold_id(posting)));
+            td.when { time { (posting.date) } }
+            td.name {
+                @if let Some(other) = &posting.counterpart { (account(visitor, other)) " " }
+                (marks(posting, hold))
+                (note(posting.id.as_str(), &posting.memo))
+            }
+            td.number.change {
+                @if posting.change != 0 {
+                    span.good[posting.change > 0] { (change(asset, posting.change)) }
+                } @else if let Some(amount) = declined.get(&at) {
+                    s.faint { (number(amount.asset, (*amount).into())) }
+                } @else if let Some(hold) = hold {
+                    span.faint { (number(asset, hold.amount.into())) @if hold.is_open() { " held" } }
+                }
+            }
+            td.number.running { @if posting.change != 0 { (number(asset, posting.balance)) } }
+        } } }
+    } } })
+}
+
+/// The id of the hold that a posting places. That of a transaction's step is not the request's.
+fn hold_id(posting: &Posting) -> &RequestId {
+    posting.pending.as_ref().unwrap_or(&posting.id)
+}
+
+/// What a posting is, unless it is a plain payment. `hold` is the one that it placed, as it is now.
+fn marks(posting: &Posting, hold: Option<&Pending>) -> Markup {
+    if let Some(state) = hold.map(PaymentState::of_hold) {
+        let tone = if state.tone == "open" { "open" } else { "plain" };
+        return badge(tone, &format!("Hold, {}", state.name.to_lowercase()));
+    }
+    let kind = match (posting.verb, &posting.pending) {
+        _ if posting.reverses.is_some() => "Refund",
+        ("pending", _) => "Hold",
+        ("transaction", Some(_)) if posting.outcome != Outcome::Committed => "Hold",
+        ("void", _) => "Void",
+        ("transaction", Some(_)) if posting.change == 0 => "Void",
+        (_, Some(_)) => "Capture",
+        ("open", _) => "Account opened",
+        ("close", _) => "Account closed",
+        ("overdraft", _) => "Overdraft changed",
+        ("freeze", _) => "Frozen",
+        ("unfreeze", _) => "Unfrozen",
+        _ => "",
+    };
+    html! {
+        @if !kind.is_empty() { (badge("plain", kind)) " " }
+        @if let Outcome::Refused(why) = posting.outcome { (badge("bad", "Declined")) span.faint.sentence { (why) } }
+        @if let Some((amount, _)) = &posting.returned { (badge("open", &format!("{} refunded", grouped(amount)))) }
+    }
+}
+
+/// What declined postings asked for, by their place among `postings`. A posting has only the change, which is 0.
+async fn declined_amounts(
+    visitor: &Visitor,
+    report: &Report,
+    postings: &[Posting],
+) -> Result<BTreeMap<usize, Money>, ApiError> {
+    let (bank, mut amounts, mut last) = (visitor.caller.bank(), BTreeMap::new(), None::<Found>);
+    for (at, posting) in postings.iter().enumerate().filter(|(_, posting)| posting.outcome != Outcome::Committed) {
+        // A batch is declined in one block, which is then read once.
+        let block = match last.take() {
+            Some(found) if found.block.header.height == posting.height => found.block,
+            _ => bank.block(posting.height).await?,
+        };
+        let Some(entry) = block.entries.get(posting.index as usize).cloned() else { continue };
+        let flows = flows(&with_hold(&bank, last.insert(Found { block, index: posting.index, entry })).await?);
+        let mut own = flows.iter().filter(|flow| flow.from == report.account || flow.to == report.account);
+        amounts.extend(own.find(|flow| posting.leg.is_none_or(|leg| leg == flow.step)).map(|flow| (at, flow.amount)));
+    }
+    Ok(amounts)
+}
+
+/// The file that `bankctl -o csv --excel statement` writes.
+async fn csv(visitor: Visitor, Query(which): Query<Which>) -> Result<Response, ErrorPage> {
+    let range = Range::of(&which)?;
+    let (report, place) = report(&visitor.caller, name(&which.name)?, range.span()).await?;
+    let text = block_in_place(|| BOM.to_owned() + &statement_csv(&report, range.span(), Audience::Spreadsheet));
+    let days = match (range.month(), range.first) {
+        (Some(month), _) => month.to_string(),
+        (None, Some(first)) => format!("{first}-to-{}", range.last),
+        (None, None) => format!("to-{}", range.last),
+    };
+    Ok(download(&format!("{}-{days}.csv", which.name), place.until_sent(text.into_bytes())))
+}

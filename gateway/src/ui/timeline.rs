@@ -1,0 +1,90 @@
+//! The requests around a payment, in order: its holds, their captures and voids, and refunds.
+
+use std::collections::BTreeSet;
+
+use maud::{Markup, html};
+use raftbank_client::ledger::{Outcome, Pending, PendingStatus, RequestId};
+use raftbank_client::{ApiError, Moved, Shown};
+
+use super::activity::{kind, related, summary, visible_flows, with_hold};
+use super::amounts::money;
+use super::layout::{badge, count, request, time, url};
+use super::session::Visitor;
+
+/// Requests that are looked up for one page.
+const RELATED_MAX: usize = 50;
+
+/// The timeline, unless nothing else relates to the request. `holds` are those that it places or ends.
+///
+/// # Errors
+/// No node answers.
+pub async fn timeline(
+    visitor: &Visitor,
+    shown: &Shown,
+    this: &Moved,
+    holds: &[(RequestId, Pending)],
+) -> Result<Markup, ApiError> {
+    let own = &this.entry.request;
+    let mut ids = Vec::from_iter(related(&own.operation).map(RequestId::as_str));
+    ids.extend(own.transaction().into_iter().flat_map(|all| all.refunded_ids()).map(RequestId::as_str));
+    ids.extend(holds.iter().flat_map(|(id, hold)| [Some(id), hold.ended_by.as_ref()]).flatten().map(RequestId::as_str));
+    // The newest refunds first, in case there are too many.
+    ids.extend(shown.returned.iter().flat_map(|returned| returned.parts.iter().rev()).map(|(id, _)| id.as_str()));
+    let mut seen = BTreeSet::from_iter(this.entry.ids().map(RequestId::as_str));
+    ids.retain(|id| seen.insert(id));
+
+    let (bank, mut events) = (visitor.caller.bank(), Vec::new());
+    let mut positions = BTreeSet::from([(this.height, this.index)]);
+    for id in ids.iter().take(RELATED_MAX).filter_map(|id| RequestId::parse(id).ok()) {
+        let found = match bank.look_up(&id).await {
+            // A declined request may name anything.
+            Err(error) if error.code == "unknown_request" => continue,
+            found => found?,
+        };
+        let moved = with_hold(&bank, &found).await?;
+        let is_visible = visitor.caller.token.rights.sees_all() || !visible_flows(visitor, &moved).is_empty();
+        if is_visible && positions.insert((moved.height, moved.index)) {
+            events.push(((moved.time_ms, moved.height, moved.index), event(visitor, &moved, false)));
+        }
+    }
+    for (id, hold) in holds {
+        let what = match hold.status {
+            PendingStatus::Pending => "Hold expires",
+            PendingStatus::Expired => "Hold expired",
+            PendingStatus::Posted | PendingStatus::Voided => continue,
+        };
+        let item = html! { li.ahead[hold.is_open()] {
+            div { strong { (what) } " " (request(id.as_str())) }
+            div.faint { (time(hold.expires_ms)) " · " (money(hold.amount)) }
+        } };
+        events.push(((hold.expires_ms, u64::MAX, 0), item));
+    }
+    if events.is_empty() {
+        return Ok(html! {});
+    }
+    events.push(((this.time_ms, this.height, this.index), event(visitor, this, true)));
+    events.sort_by_key(|(order, _)| *order);
+    Ok(html! { section.card {
+        h2 { "Timeline" }
+        ol.timeline { @for (_, item) in &events { (item) } }
+        @if ids.len() > RELATED_MAX {
+            p.faint {
+                "Not shown: " (count((ids.len() - RELATED_MAX) as u64, "related request")) ". "
+                a href=(url("/search", &[("q", own.id.as_str())])) { "Search for this id" }
+            }
+        }
+    } })
+}
+
+fn event(visitor: &Visitor, moved: &Moved, is_this: bool) -> Markup {
+    let own = &moved.entry.request;
+    html! { li aria-current=[is_this.then_some("true")] {
+        div {
+            strong { (kind(&own.operation)) } " "
+            @if is_this { span.name { (own.id) } } @else { (request(own.id.as_str())) }
+            @if moved.entry.outcome != Outcome::Committed { " " (badge("bad", "Declined")) }
+        }
+        div.faint { (time(moved.time_ms)) @if let Some(by) = &own.by { " · by " (by) } }
+        (summary(visitor, moved))
+    } }
+}

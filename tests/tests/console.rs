@@ -1,0 +1,318 @@
+//! The web UI as a console for support and accounting, checked in the HTML that the gateway serves.
+#![allow(clippy::unwrap_used)]
+
+use std::io::{Read, Write};
+
+use raftbank_client::ledger::Day;
+use raftbank_client::when;
+use raftbank_tests::cluster::{Cluster, Plan};
+use raftbank_tests::gateway::Gateway;
+use serde_json::{Value, json};
+
+/// A marketplace in EUR: `buyer` has 5,000.00, and order 17 is captured with a fee.
+struct Market {
+    cluster: Cluster,
+    gateway: Gateway,
+    admin: String,
+}
+
+#[derive(Debug)]
+struct Page {
+    status: u16,
+    location: String,
+    html: String,
+}
+
+impl Market {
+    async fn start() -> Self {
+        let cluster = Cluster::start(Plan { assets: &["EUR"], level: 2, ..Plan::new(1) }).await.unwrap();
+        let gateway = Gateway::start(&cluster).await.unwrap();
+        let admin = gateway.token(&["add", "admin", "--role", "pay,cash,operate"]).unwrap();
+        let market = Self { cluster, gateway, admin };
+        for account in ["buyer", "seller", "fees"] {
+            market.write(
+                "accounts",
+                account,
+                json!({ "account": account, "metadata": { "crm": format!("C-{account}") } }),
+            );
+        }
+        market.write("credits", "top-up", json!({ "account": "buyer", "amount": "5000", "date": "2020-01-10" }));
+        market.hold("order-17", "1200", false);
+        let steps = json!([
+            { "op": "post", "hold": "order-17" },
+            { "op": "transfer", "from": "seller", "to": "fees", "amount": "120", "memo": "Commission" },
+        ]);
+        market.write("transactions", "capture-17", json!({ "steps": steps, "metadata": { "order": "SO-17" } }));
+        market
+    }
+
+    #[track_caller]
+    fn write(&self, route: &str, id: &str, body: Value) {
+        let answer = self.gateway.write(&self.admin, &format!("/v1/{route}"), id, &body).unwrap();
+        let is_as_meant = if id.starts_with("declined") { answer.status == 422 } else { answer.status < 300 };
+        assert!(is_as_meant, "{}", answer.text);
+    }
+
+    fn hold(&self, id: &str, amount: &str, four_eyes: bool) {
+        let mut hold = json!({ "from": "buyer", "to": "seller", "amount": amount, "expires_in_s": 3_600 });
+        (hold["memo"], hold["four_eyes"]) = (json!(format!("Walnut desk {id}")), json!(four_eyes));
+        self.write("holds", id, hold);
+    }
+
+    fn token(&self, name: &str, rights: &str) -> String {
+        self.gateway.token(&Vec::from_iter(["add", name].into_iter().chain(rights.split(' ')))).unwrap()
+    }
+
+    fn send(&self, token: &str, what: &str, form: &str) -> Page {
+        let (mut stream, mut response) = (self.gateway.connect().unwrap(), String::new());
+        let head = format!("{what} HTTP/1.0\r\ncookie: raftbank={token}\r\ncontent-length: {}", form.len());
+        write!(stream, "{head}\r\n\r\n{form}").unwrap();
+        stream.read_to_string(&mut response).unwrap();
+        let (head, html) = response.split_once("\r\n\r\n").unwrap();
+        let location = head.lines().find_map(|line| line.strip_prefix("location: ")).unwrap_or_default().to_owned();
+        Page { status: head[9..12].parse().unwrap(), location, html: html.to_owned() }
+    }
+
+    fn get_as(&self, token: &str, path: &str) -> Page {
+        let page = self.send(token, &format!("GET {path}"), "");
+        if page.status == 303 { self.get_as(token, &page.location) } else { page }
+    }
+
+    fn get(&self, path: &str) -> Page {
+        self.get_as(&self.admin, path)
+    }
+
+    /// Posts the hidden fields of the first form on a page that goes to `action`. Their values must need no escaping.
+    #[track_caller]
+    fn confirm(&self, token: &str, page: &Page, action: &str, more: &str) -> Page {
+        let form = between(&page.html, &format!("method=\"post\" action=\"{action}\""), "</form>");
+        let inputs = form.split("<input type=\"hidden\"").skip(1);
+        let fields =
+            inputs.map(|input| format!("{}={}&", between(input, "name=\"", "\""), between(input, "value=\"", "\"")));
+        let page = self.send(token, &format!("POST {action}"), &(String::from_iter(fields) + more));
+        if page.status == 303 { self.get_as(token, &page.location) } else { page }
+    }
+
+    fn balance(&self, account: &str) -> Value {
+        self.gateway.ask(&self.admin, &format!("GET /v1/accounts/{account}"), &[], None).unwrap().json["balance"]
+            .clone()
+    }
+}
+
+impl Page {
+    /// The words of its `main` element.
+    fn text(&self) -> String {
+        let parts = between(&self.html, "<main>", "</main>").split('<');
+        let words = parts.flat_map(|part| part.split_once('>').map_or(part, |(_, text)| text).split_whitespace());
+        Vec::from_iter(words).join(" ")
+    }
+
+    #[track_caller]
+    fn has(&self, texts: &[&str]) -> &Self {
+        let text = self.text();
+        for wanted in texts {
+            assert!(text.contains(wanted), "no {wanted:?} in: {text}");
+        }
+        self
+    }
+
+    #[track_caller]
+    fn lacks(&self, texts: &[&str]) -> &Self {
+        let text = self.text();
+        for unwanted in texts {
+            assert!(!text.contains(unwanted), "{unwanted:?} in: {text}");
+        }
+        self
+    }
+
+    #[track_caller]
+    fn state(&self) -> &str {
+        between(between(&self.html, "id=\"state\"", "/p>"), ">", "<")
+    }
+
+    /// Where the link with this text leads.
+    fn link(&self, text: &str) -> Option<String> {
+        let (before, _) = self.html.split_once(&format!("\">{text}</a>"))?;
+        Some(before.rsplit_once("href=\"")?.1.split('#').next()?.replace("&amp;", "&"))
+    }
+}
+
+#[track_caller]
+fn between<'a>(text: &'a str, start: &str, end: &str) -> &'a str {
+    let Some((_, rest)) = text.split_once(start) else { panic!("no {start} in {text}") };
+    rest.split_once(end).unwrap().0
+}
+
+#[tokio::test]
+async fn a_payment_leads_with_its_present_state_and_is_refunded_step_by_step() {
+    let market = Market::start().await;
+    let state = |id: &str| market.get(&format!("/request?id={id}")).state().to_owned();
+    market.hold("open", "1", false);
+    market.hold("large", "2", true);
+    market.hold("gone", "3", false);
+    market.write("holds/gone/void", "void", json!({}));
+    market.write("transfers", "declined", json!({ "from": "fees", "to": "buyer", "amount": "999" }));
+    let ids = ["open", "large", "gone", "declined", "order-17", "capture-17", "top-up"];
+    assert_eq!(
+        ids.map(state),
+        ["Pending", "Awaiting approval", "Voided", "Declined", "Captured", "Captured", "Completed"]
+    );
+    let capture = market.get("/request?id=capture-17");
+    capture.has(&["buyer → seller Walnut desk order-17 1,200.00 EUR", "seller → fees Commission 120.00 EUR", "SO-17"]);
+
+    let review = market.get("/refund/review?id=r1&payment=capture-17&scope=steps&step-0=400&step-1=40&date=2021-01-01");
+    review.has(&[
+        "40.00 EUR fees → seller",
+        "400.00 EUR seller → buyer",
+        "buyer 4,200.00 EUR",
+        "before that of the payment",
+    ]);
+    assert_eq!(market.balance("buyer"), "3800.00", "a review moves nothing");
+    for _ in 0..2 {
+        market.confirm(&market.admin, &review, "/back", "").has(&["Refund r1", "Refund of capture-17"]);
+    }
+    assert_eq!(market.balance("buyer"), "4200.00");
+    market.get("/refund?id=r1&payment=capture-17").has(&["already been submitted as r1"]);
+    let capture = market.get("/request?id=capture-17");
+    capture.has(&["400.00 EUR refunded", "40.00 EUR refunded", "Timeline Hold order-17", "Refund r1"]);
+    assert_eq!(["capture-17", "order-17"].map(state), ["Partly refunded"; 2]);
+    market.get("/account?name=fees").has(&["seller 40.00 refunded"]);
+
+    let refused = market.get("/refund/review?id=r2&payment=capture-17&scope=steps&step-0=801&step-1=1");
+    assert_eq!(refused.has(&["step 0:", "Up to 800.00 EUR of 1,200.00 EUR"]).status, 422);
+    market.get("/refund/review?id=r2&payment=capture-17&scope=steps").has(&["enter an amount"]);
+    market.confirm(&market.admin, &market.get("/refund/review?id=r2&payment=capture-17&scope=all"), "/back", "");
+    assert_eq!((market.balance("buyer"), state("capture-17")), (json!("5000.00"), "Refunded".to_owned()));
+    assert_eq!(market.get("/request?id=capture-17").link("Refund"), None);
+}
+
+#[tokio::test]
+async fn search_finds_anything_in_any_case_and_pages_without_gaps() {
+    let market = Market::start().await;
+    for (q, found) in [
+        ("CAPTURE-17", "Id capture-17"),
+        ("SELLER", "Accounts Account Balance seller 1,080.00 EUR"),
+        ("so-17", "Metadata “ so-17 ”"),
+        ("c-BUYER", "Open account buyer"),
+        ("walnut+DESK", "buyer → seller"),
+        ("5,000.00", "Deposit"),
+        ("nothing+%3Cb%3E", "No request matches “ nothing &lt;b&gt; ”"),
+    ] {
+        market.get(&format!("/search?q={q}")).has(&[found, "back to the start of the ledger"]);
+    }
+    let row = |at| json!({ "id": format!("t{at}"), "from": "buyer", "to": "fees", "amount": "1", "memo": format!("Tip {at}.") });
+    market.write("transfers/batch", "batch", json!({ "transfers": Vec::from_iter((0..60).map(row)) }));
+    for (first, next, pages) in [("/search?q=tip", "Search further back", 3), ("/account?name=fees", "Older", 2)] {
+        let all =
+            Vec::from_iter(std::iter::successors(Some(market.get(first)), |page| Some(market.get(&page.link(next)?))));
+        let text = String::from_iter(all.iter().map(Page::text));
+        assert_eq!(all.len(), pages, "{first}");
+        assert!((0..60).all(|at| text.matches(&format!("Tip {at}.")).count() == 1), "{text}");
+    }
+}
+
+#[tokio::test]
+async fn an_account_shows_declined_and_future_payments_and_can_be_frozen() {
+    let market = Market::start().await;
+    let (year, month, _) = when::today().parts();
+    let ahead = Day::new(year + (month + 2) / 12, (month + 2) % 12 + 1, 1).unwrap().to_string();
+    market.write("transfers", "rent", json!({ "from": "seller", "to": "fees", "amount": "30", "date": ahead }));
+    let page = market.confirm(&market.admin, &market.get("/account?name=seller"), "/freeze", "frozen=true");
+    page.has(&["This account is frozen", "C-seller", "includes -30.00 EUR", &ahead]).lacks(&["New transfer"]);
+    market.write("transfers", "declined", json!({ "from": "seller", "to": "buyer", "amount": "1001" }));
+    let page = market.get("/account?name=seller&from=2020-01-01");
+    page.has(&[
+        "Declined the payer's account is frozen declined 1,001.00",
+        "Closing balance 1,080.00 EUR",
+        "Hold, captured",
+    ]);
+    market.get("/pay/review?id=p&from=seller&to=buyer&amount=1").has(&["frozen"]).lacks(&["Confirm"]);
+    market.confirm(&market.admin, &page, "/freeze", "frozen=false").has(&["Unfrozen", "New transfer"]);
+
+    let cli =
+        market.cluster.ctl(0).text(&["-o", "csv", "--excel", "statement", "seller", "--from", "2020-01-01"]).unwrap();
+    assert_eq!(market.get(&page.link("Download CSV").unwrap()).html.trim_end(), cli.trim_end());
+    for range in ["from=2020-02-01&to=2020-01-01", "from=yesterday", "month=2020-13"] {
+        assert_eq!(market.get(&format!("/account?name=seller&{range}")).status, 400, "{range}");
+    }
+}
+
+#[tokio::test]
+async fn a_month_is_reported_closed_and_reopened() {
+    let market = Market::start().await;
+    market.get("/month-end?at=2020-01-31").has(&[
+        "buyer 5,000.00 EUR",
+        "Total EUR 4,005,000.00 -4,005,000.00 0.00",
+        "No period is closed",
+    ]);
+    assert!(market.get("/trial-balance.csv?at=2020-01-31").html.contains("buyer,5000.00,EUR"));
+    let journal = market.get("/export?format=hledger&from=2020-01-01&to=2020-01-31").html;
+    assert!(journal.contains("top-up") && !journal.contains("capture-17"), "{journal}");
+
+    let late = "/pay/review?id=late&from=buyer&to=seller&amount=1,000.00&date=2020-01-20";
+    let review = market.get(late);
+    review.has(&["back-dated", "buyer 2,800.00 EUR"]);
+    let change = |query: &str| market.confirm(&market.admin, &market.get(&format!("/period?{query}")), "/period", "");
+    change("how=close&day=2020-01-31").has(&["Closed through 2020-01-31"]);
+    market.confirm(&market.admin, &review, "/pay", "").has(&["closed period"]);
+    market.get("/period?how=close&day=9999-01-01").has(&["only past days"]);
+    change("how=reopen&day=2020-01-15").has(&["Closed through 2020-01-14"]);
+    market.confirm(&market.admin, &market.get(late), "/pay", "").has(&["Completed", "Value date 2020-01-20"]);
+}
+
+#[tokio::test]
+async fn each_role_lands_on_its_work_and_sees_only_its_buttons_and_accounts() {
+    let market = Market::start().await;
+    market.hold("large", "2000", true);
+    let buttons = [
+        ("/request?id=capture-17", ">Refund</a>"),
+        ("/account?name=seller", ">Freeze</button>"),
+        ("/approvals", ">Approve</button>"),
+        ("/month-end", ">Close…</button>"),
+        ("/holds", ">Transfer</a>"),
+    ];
+    for (name, rights, home, offered) in [
+        ("reader", "--role read", "/payments", [false; 5]),
+        ("auditor", "--role audit", "/month-end", [false; 5]),
+        ("support", "--role pay", "/payments", [true, false, false, false, true]),
+        ("operator", "--role operate", "/", [false, true, false, true, false]),
+        ("approver", "--role approve", "/approvals", [false, false, true, false, false]),
+        ("customer", "--role pay --account buyer", "/accounts", [false, false, false, false, true]),
+    ] {
+        let token = market.token(name, rights);
+        assert_eq!(market.send("", "POST /login", &format!("token={token}")).location, home, "{name}");
+        assert_eq!(buttons.map(|(path, button)| market.get_as(&token, path).html.contains(button)), offered, "{name}");
+    }
+
+    let buyer = market.token("buyer", "--role read --account buyer");
+    for path in ["/request?id=capture-17", "/request?id=order-17", "/search?q=so-17", "/search?q=e", "/accounts"] {
+        market.get_as(&buyer, path).has(&["buyer"]).lacks(&["fees", "Commission", "120.00"]);
+    }
+    for path in ["/account?name=seller", "/statement.csv?name=seller", "/trial-balance.csv", "/export?format=csv"] {
+        assert_eq!(market.get_as(&buyer, path).status, 403, "{path}");
+    }
+
+    let approver = market.token("second", "--role approve");
+    let queue = market.get_as(&approver, "/approvals");
+    queue.has(&["2,000.00 EUR buyer → seller Walnut desk large Requested by admin"]);
+    assert_eq!(market.confirm(&approver, &queue, "/end", "").state(), "Captured");
+    market.get_as(&approver, "/approvals").has(&["Nothing awaits approval"]);
+}
+
+#[tokio::test]
+async fn the_forms_of_the_first_release_work_at_level_1() {
+    let cluster = Cluster::start(Plan { level: 1, ..Plan::new(1) }).await.unwrap();
+    let gateway = Gateway::start(&cluster).await.unwrap();
+    let admin = gateway.token(&["add", "admin", "--role", "pay,operate"]).unwrap();
+    let bank = Market { cluster, gateway, admin };
+    let guard = between(&bank.get("/accounts").html, "name=\"guard\" value=\"", "\"").to_owned();
+    for (what, form) in [("POST /pay", "id=p&from=a0&to=a1&amount=9"), ("POST /back", "id=r&payment=p&amount=4")] {
+        assert_eq!(bank.send(&bank.admin, what, &format!("guard={guard}&{form}")).status, 303, "{what}");
+    }
+    bank.get("/request?id=p&refund=more").has(&["Up to 5 of 9"]);
+    bank.confirm(&bank.admin, &bank.get("/refund/review?id=more&payment=p"), "/back", "");
+    assert_eq!(bank.get("/request?id=p").state(), "Refunded");
+    bank.get("/search?q=A1").has(&["a1 1,000,000", "a0 → a1 9"]);
+    bank.get("/month-end").has(&["No period is closed", "Trial balance"]);
+    bank.confirm(&bank.admin, &bank.get("/account?name=a0"), "/freeze", "frozen=true").has(&["upgrade"]);
+}
