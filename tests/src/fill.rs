@@ -2,6 +2,7 @@
 //! `bankctl dev up` starts on the directory, and `bankctl bench` finds its accounts there.
 
 pub mod holds;
+pub mod orders;
 
 use std::collections::BTreeMap;
 use std::path::Path;

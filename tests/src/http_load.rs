@@ -1,6 +1,9 @@
 //! Load over HTTP: programs that keep their connections, each with one request under way.
 
 use std::fmt::Write;
+use std::num::NonZeroU32;
+use std::ops::Range;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
@@ -8,6 +11,7 @@ use rand::RngExt;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
+use tokio::sync::{Mutex, mpsc};
 
 /// Not counted: the first part of the time.
 const WARM_UP: Duration = Duration::from_secs(1);
@@ -27,6 +31,27 @@ pub struct Load {
     pub seconds: u64,
     /// Transfers of a request; 1: each is a request of its own.
     pub batch: usize,
+    /// Requests per second in an open loop; `None` for a closed loop.
+    pub rate: Option<NonZeroU32>,
+}
+
+/// The due times of an open loop, taken by whichever client is free.
+type Arrivals = Arc<Mutex<mpsc::Receiver<Instant>>>;
+
+/// Paced by a thread, because tokio's timer has millisecond granularity.
+fn arrivals(rate: NonZeroU32, until: Instant) -> Arrivals {
+    let (sender, receiver) = mpsc::channel(1_024);
+    std::thread::spawn(move || {
+        let mut due = Instant::now();
+        while due < until {
+            std::thread::sleep(due.saturating_duration_since(Instant::now()));
+            if sender.blocking_send(due).is_err() {
+                break;
+            }
+            due += Duration::from_secs(1) / rate.get();
+        }
+    });
+    Arc::new(Mutex::new(receiver))
 }
 
 /// Pays until the time is up. Returns the transfers a second and the latencies of requests, as `bankctl bench` names them.
@@ -44,10 +69,11 @@ pub async fn run(load: Load) -> Result<Value> {
     ensure!(names.len() > 1, "two accounts with money are needed");
     let (begun, run) = (Instant::now() + WARM_UP, format!("{:016x}", rand::random::<u64>()));
     let until = begun + Duration::from_secs(load.seconds);
-    let mut tasks = Vec::new();
+    let (mut tasks, arrivals) = (Vec::new(), load.rate.map(|rate| arrivals(rate, until)));
     for number in 0..load.clients {
         let (load, names, run) = (load.clone(), names.clone(), format!("{run}:{number}"));
-        tasks.push(tokio::spawn(async move { pay(&load, &names, &run, begun, until).await }));
+        let arrivals = arrivals.clone();
+        tasks.push(tokio::spawn(async move { pay(&load, &names, &run, arrivals, begun..until).await }));
     }
     let mut times = Vec::new();
     for task in tasks {
@@ -60,7 +86,13 @@ pub async fn run(load: Load) -> Result<Value> {
     Ok(json!({ "throughput": rate, "p50_us": at(50), "p99_us": at(99) }))
 }
 
-async fn pay(load: &Load, names: &[String], run: &str, begun: Instant, until: Instant) -> Result<Vec<Duration>> {
+async fn pay(
+    load: &Load,
+    names: &[String],
+    run: &str,
+    arrivals: Option<Arrivals>,
+    counted: Range<Instant>,
+) -> Result<Vec<Duration>> {
     let (mut client, mut times) = (Client::connect(load).await?, Vec::new());
     // The load shares the processors with the bank: it allocates nothing for a row.
     let mut body = String::new();
@@ -86,14 +118,19 @@ async fn pay(load: &Load, names: &[String], run: &str, begun: Instant, until: In
             body.push_str("]}");
             ("POST /v1/transfers/batch", String::new())
         };
-        let asked = Instant::now();
+        // In an open loop latency counts from the due time, so that a stall shows in every request that it delays.
+        let due = match &arrivals {
+            Some(arrivals) => arrivals.lock().await.recv().await,
+            None => Some(Instant::now()),
+        };
+        let Some(asked) = due else { break };
         let (status, answer) = client.ask(what, &header, &body).await?;
         // A row of a batch that was not paid has a status of its own.
         ensure!(matches!(status, 200 | 201) && !answer.contains("\"status\""), "{what}: {status} {answer:.300}");
-        if asked >= begun && asked < until {
+        if counted.contains(&asked) {
             times.push(asked.elapsed());
         }
-        if Instant::now() >= until {
+        if Instant::now() >= counted.end {
             break;
         }
     }

@@ -1,5 +1,6 @@
 //! The longer suites, each a command: `cargo run --release -p raftbank-tests -- sim --help`.
 
+use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -90,7 +91,18 @@ enum Suite {
         #[arg(long, default_value_t = 10_000)]
         accounts: u64,
     },
-    /// Pay over HTTP as fast as it goes, and print what `bankctl bench` prints
+    /// Write transfers with metadata in batches, between the accounts that `bankctl bench` has opened
+    Orders {
+        /// A node's socket
+        socket: PathBuf,
+        /// Number of transfers
+        #[arg(long)]
+        count: u64,
+        /// Number of accounts
+        #[arg(long, default_value_t = 10_000)]
+        accounts: u64,
+    },
+    /// Pay over HTTP, and print what `bankctl bench` prints
     #[command(after_help = "Example:\n  http 127.0.0.1:8645 TOKEN --clients 64")]
     Http {
         /// Host and port of a gateway
@@ -104,6 +116,9 @@ enum Suite {
         /// Transfers of a request
         #[arg(long, default_value_t = 1)]
         batch: usize,
+        /// Open loop: so many requests per second, regardless of latency
+        #[arg(long)]
+        rate: Option<NonZeroU32>,
     },
     /// Measure trees, proofs, signatures and verification
     Proofs,
@@ -195,8 +210,12 @@ async fn main() -> Result<ExitCode> {
             fill::holds::run(socket, count, accounts).await?;
             true
         }
-        Suite::Http { address, token, clients, seconds, batch } => {
-            println!("{}", http_load::run(Load { address, token, clients, seconds, batch }).await?);
+        Suite::Orders { socket, count, accounts } => {
+            fill::orders::run(socket, count, accounts).await?;
+            true
+        }
+        Suite::Http { address, token, clients, seconds, batch, rate } => {
+            println!("{}", http_load::run(Load { address, token, clients, seconds, batch, rate }).await?);
             true
         }
         Suite::Proofs => {

@@ -189,6 +189,24 @@ def holds(bench: Bench) -> None:
             done = count
 
 
+def metadata(bench: Bench) -> None:
+    bench.begin()
+    count, runs = bench.options.orders, bench.options.runs
+    with bench.cluster(fresh=True) as cluster:
+        open_accounts(cluster, bench.options.accounts)
+        begun = time.monotonic()
+        bench.tool("orders", cluster.directory / "n1.sock", "--count", count, "--accounts", bench.options.accounts)
+        figures = {"transfers": count, "rate": count / (time.monotonic() - begun), "disk_bytes": cluster.disk()}
+        cluster.restart()
+        for offset, (name, more) in enumerate((("unique_s", []), ("with_common_s", ["--meta", "channel=web"]))):
+            orders = [count * (run + 1) // (runs + 1) + offset * 10_000 for run in range(runs)]
+            found = [queries.timed(cluster, "find", *more, "--meta", f"order={n}", rows="payments") for n in orders]
+            if any(rows != 1 for _, rows in found):
+                raise RuntimeError(f"a search for one order did not find exactly one: {found}")
+            figures[name] = spread(seconds for seconds, _ in found)
+        bench.note("first", figures)
+
+
 def many_accounts(bench: Bench) -> None:
     bench.begin()
     with bench.cluster(fresh=True) as cluster:
@@ -271,6 +289,7 @@ ALL: dict[str, Callable[[Bench], None]] = {
     "backup": backup_and_restore,
     "singles": singles,
     "holds": holds,
+    "metadata": metadata,
     "accounts": many_accounts,
     "convert": convert,
 }

@@ -117,6 +117,14 @@ def holds(part: Json) -> Iterator[tuple[str, str]]:
     yield "Memory per further finished hold", f"{loaded:,.0f} B under load; {started:,.0f} B after a start"
 
 
+def metadata(part: Json) -> Iterator[tuple[str, str]]:
+    first = part["first"]
+    cost = f"{round(first['rate'], -3):,.0f} transfers/s; {first['disk_bytes'] / first['transfers']:.0f} B of disk each"
+    yield f"{amount(first['transfers'])} transfers with two pairs of metadata, one batch in flight", cost
+    yield "`find --meta` for one of them (slowest)", with_worst(first["unique_s"])
+    yield "The same, together with a pair that all of them have (slowest)", with_worst(first["with_common_s"])
+
+
 def accounts(part: Json) -> Iterator[tuple[str, str]]:
     for stage in stages({"accounts": part}, "accounts"):
         start = f"serving {duration(stage['start_s']['median'])} after `kill -9`"
@@ -162,7 +170,7 @@ def convert(part: Json) -> Iterator[tuple[str, str]]:
     yield f"Converting {amount(first['transfers'])} transfers from the older build", f"{cost}; {disk}"
 
 
-OTHERS = {part.__name__: part for part in (small, rate, holds, accounts, join, backup, convert)}
+OTHERS = {part.__name__: part for part in (small, rate, holds, metadata, accounts, join, backup, convert)}
 
 
 def cell(of: Callable[[Json], str], stage: Json) -> str:

@@ -13,9 +13,9 @@ use rand_chacha::ChaCha8Rng;
 use super::{account, pair, request};
 
 /// Holds per batch. The next batch posts them all.
-const BATCH: u64 = 4_000;
+pub(super) const BATCH: u64 = 4_000;
 const EXPIRY_MS: u64 = 3_600_000;
-const TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Places `count` holds and posts each in a later block.
 ///
@@ -38,13 +38,17 @@ pub async fn run(socket: PathBuf, count: u64, accounts: u64) -> Result<()> {
             let post = request(&format!("post-{run:016x}-{number:012}"), post)?;
             ensure!(holds.push(&hold.encode()) && posts.push(&post.encode()), "a batch is too large");
         }
-        for batch in [holds, posts] {
-            for result in client.write_many(batch).await? {
-                match result {
-                    Ok(Written { outcome: WriteOutcome::Committed, .. }) => {}
-                    other => bail!("a request did not commit: {other:?}"),
-                }
-            }
+        commit(&client, holds).await?;
+        commit(&client, posts).await?;
+    }
+    Ok(())
+}
+
+pub(super) async fn commit(client: &NodeClient, batch: Many) -> Result<()> {
+    for result in client.write_many(batch).await? {
+        match result {
+            Ok(Written { outcome: WriteOutcome::Committed, .. }) => {}
+            other => bail!("a request did not commit: {other:?}"),
         }
     }
     Ok(())
