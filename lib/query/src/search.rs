@@ -19,6 +19,8 @@ const BUDGET: u64 = 200_000;
 const READ_COST: u64 = 40;
 /// No text in a request is longer.
 const TEXT_BYTES_MAX: usize = 1_024;
+/// Pairs of metadata with more index rows than this count as equally common.
+const PROBE_ROWS_MAX: u64 = 2_000;
 
 struct Search<'a, S, K> {
     source: &'a S,
@@ -55,7 +57,7 @@ pub fn search(source: &impl Source, query: &SearchQuery, sink: &impl Sink) -> Re
         end: SearchEnd { next: None, time_ms: 0, examined: 0 },
     };
     if let Some(span) = search.positions()? {
-        match (query.metadata.first(), &account) {
+        match (rarest_pair(source, query, &span)?, &account) {
             (Some((key, value)), _) => {
                 source.with_metadata(key, value, span, &mut |position| search.visit_at(position))?
             }
@@ -71,6 +73,26 @@ pub fn search(source: &impl Source, query: &SearchQuery, sink: &impl Sink) -> Re
     } else {
         SearchEnd { next: None, time_ms: 0, ..search.end }
     }))
+}
+
+/// The pair whose index rows are the candidates. All pairs must match, so the one with the fewest rows does least work.
+fn rarest_pair<'a>(
+    source: &impl Source,
+    query: &'a SearchQuery,
+    span: &RangeInclusive<Position>,
+) -> Result<Option<&'a (String, String)>, Error> {
+    let (mut rarest, mut fewest) = (query.metadata.first(), PROBE_ROWS_MAX);
+    for pair in query.metadata.iter().filter(|_| query.metadata.len() > 1) {
+        let mut rows = 0;
+        source.with_metadata(&pair.0, &pair.1, span.clone(), &mut |_| {
+            rows += 1;
+            Ok(rows < fewest)
+        })?;
+        if rows < fewest {
+            (rarest, fewest) = (Some(pair), rows);
+        }
+    }
+    Ok(rarest)
 }
 
 impl<S: Source, K: Sink> Search<'_, S, K> {

@@ -70,3 +70,17 @@ fn a_scan_is_bounded_and_goes_on_while_metadata_takes_one_read() {
     let (found, end) = page(&chain, pair("order", "17"));
     assert_eq!((found, end.examined, end.next), (vec!["needle".to_owned()], 1, None));
 }
+
+#[test]
+fn of_several_pairs_the_rarest_supplies_the_candidates() {
+    let mut chain = chain(64);
+    let order = |number: u32| {
+        tagged(&format!("o{number}"), open("shop"), &[("channel", "web"), ("order", &number.to_string())])
+    };
+    chain.push(2, (0..300).map(order).collect());
+    let [common, rare] = [pair("channel", "web"), pair("order", "7")].map(|query| query.metadata);
+    for metadata in [[&common[..], &rare].concat(), [rare, common].concat()] {
+        let (found, end) = page(&chain, SearchQuery { metadata, ..all() });
+        assert_eq!((found, end.examined), (vec!["o7".to_owned()], 1));
+    }
+}
