@@ -637,9 +637,11 @@ def parts_refunded(id_: str, payment: Operation | None, only: int | None) -> lis
     elif payment.verb == "linked":
         parts = payment.arguments[1]
     elif payment.verb == "transaction":
-        holds = ["post"] if only is None else ["post", "pending"]
-        parts = [step.arguments if step.verb == "transfer" else step.arguments[0] if step.verb in holds else None
-                 for step in payment.arguments[1].steps]
+        steps = payment.arguments[1].steps
+        ended = {step.arguments[0] for step in steps if step.verb in ("post", "void") and only is None}
+        parts = [step.arguments if step.verb == "transfer" else step.arguments[0]
+                 if step.verb == "post" or (step.verb == "pending" and step.arguments[0] not in ended) else None
+                 for step in steps]
     else:
         parts = [payment.arguments[0] if payment.verb == "post" else payment.arguments]
     return [(number, part) for number, part in enumerate(parts) if part and only in (None, number)][::-1]

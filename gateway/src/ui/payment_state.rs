@@ -25,7 +25,8 @@ impl PaymentState {
             return state("Declined", "bad", format!("{}. Nothing was changed.", culprit.describe(&why.to_string())));
         }
         if parts.iter().any(|part| part.refunded > 0) {
-            let is_all = parts.iter().all(|part| part.refunded == part.amount.amount.get());
+            let is_all = parts.iter().all(|part| part.refunded == part.amount.amount.get())
+                && !holds.iter().any(|hold| hold.is_open());
             let detail = match parts {
                 [RefundablePart { amount, refunded, .. }] => {
                     format!("{} of {} was refunded.", balance(amount.asset, (*refunded).into()), money(*amount))

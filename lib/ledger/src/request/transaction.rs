@@ -273,7 +273,7 @@ impl Original {
         matches!(self.operation, Operation::Linked { .. } | Operation::Transaction(_))
     }
 
-    /// One step or leg of it, or all that moved money, the last one first; each with its number.
+    /// One step or leg of it, or all that can have moved money, the last one first; each with its number.
     pub fn refundable(&self, only: Option<u8>) -> Vec<(u8, Refundable<'_>)> {
         fn moved(Leg { from, to, amount, memo }: &Leg) -> Option<Refundable<'_>> {
             Some(Refundable::Moved { from: from.clone(), to: to.clone(), amount: *amount, memo })
@@ -286,8 +286,9 @@ impl Original {
                 let parts = transaction.steps.iter().map(|step| match step {
                     Step::Transfer(leg) => moved(leg),
                     Step::Post { hold, .. } => Some(Refundable::Hold(hold)),
-                    // Placing a hold moved nothing, so it is no part of the whole.
-                    Step::Hold { id, .. } => only.map(|_| Refundable::Hold(id)),
+                    // The step that posts it stands for it in the whole, and a voided hold moved nothing.
+                    Step::Hold { id, .. } if only.is_none() && transaction.ended_holds().any(|hold| hold == id) => None,
+                    Step::Hold { id, .. } => Some(Refundable::Hold(id)),
                     Step::Void { .. } | Step::Refund { .. } => None,
                 });
                 parts.collect()

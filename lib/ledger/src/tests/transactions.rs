@@ -140,6 +140,18 @@ fn every_way_to_refund_a_posted_hold_draws_on_one_total() {
 }
 
 #[test]
+fn a_full_refund_includes_holds_that_were_posted_later_and_each_only_once() {
+    let (mut state, _) = finalized();
+    let [later, own] = ["later", "own"].map(|id| hold(id, leg("alice", "bob", 20), 99));
+    let sale = request("sale", transaction(vec![pay("alice", "bob", 2), later, own, post_step("own", 5)], &[]));
+    push(&mut state, vec![sale.clone(), request("capture", transaction(vec![post_step("later", 15)], &[]))]);
+    assert_eq!(Vec::from_iter(Original::of(&sale).refundable(None).iter().map(|(step, _)| *step)), [3, 1, 0]);
+    let rest = || transaction(vec![refund("sale", None, 0)], &[&sale]);
+    expect(&mut state, [(rest(), "committed"), (rest(), "exceeds_original")]);
+    assert_eq!(balances(&state), [60, 40]);
+}
+
+#[test]
 fn a_linked_transfer_is_refunded_whole_or_by_leg_and_never_both() {
     let (mut state, _) = finalized();
     let legs = vec![leg("alice", "bob", 10), leg("bob", "world", 3)];

@@ -152,12 +152,15 @@ impl Model {
             Operation::Post { pending, .. } => parts.push(self.hold_part(0, pending.as_str())?),
             Operation::Linked { legs } => parts.extend((0..).zip(legs).map(|(number, each)| leg(number, each))),
             Operation::Transaction(transaction) => {
+                let ends = |id| transaction.ended_holds().any(|hold| hold == id);
                 for (number, step) in (0..).zip(&transaction.steps) {
                     match step {
                         _ if only.is_some_and(|only| only != number) => {}
                         Step::Transfer(each) => parts.push(leg(number, each)),
                         Step::Post { hold, .. } => parts.push(self.hold_part(number, hold.as_str())?),
-                        Step::Hold { id, .. } if only.is_some() => parts.push(self.hold_part(number, id.as_str())?),
+                        Step::Hold { id, .. } if only.is_some() || !ends(id) => {
+                            parts.push(self.hold_part(number, id.as_str())?);
+                        }
                         _ => {}
                     }
                 }
