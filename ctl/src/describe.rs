@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use raftbank_client::text::visible;
 use raftbank_ledger::{
-    Effect, Entry, Leg, Line, MemberChange, Metadata, Movement, Operation, Request, Step, Transaction, movements,
+    Effect, Entry, Leg, Line, MemberChange, Metadata, Movement, Operation, Original, Request, Step, Transaction,
+    movements,
 };
 
 /// A time span, in words.
@@ -86,14 +87,18 @@ fn steps(transaction: &Transaction) -> Vec<String> {
 
 /// What the posts, voids and refunds of an executed transaction did, a line each.
 pub fn effects(transaction: &Transaction) -> Vec<String> {
-    let line = |Line { number, step, from, to, amount, .. }: Line<'_>| {
+    let line = |Line { number, step, part, from, to, amount, .. }: Line<'_>| {
         let done = match step {
-            Step::Post { .. } => "posted",
-            Step::Void { .. } => "released",
-            Step::Refund { .. } => "refunded",
+            Step::Post { .. } => format!("posted {amount}"),
+            Step::Void { .. } => format!("released {amount}"),
+            Step::Refund { request, .. } if transaction.original(request).is_some_and(Original::has_parts) => {
+                format!("refunded {amount} of {request}, step {part}")
+            }
+            Step::Refund { request, .. } => format!("refunded {amount} of {request}"),
             Step::Transfer(_) | Step::Hold { .. } => return None,
         };
-        Some(format!("step {number} {done} {amount}: {from} -> {to}"))
+        let own = if transaction.steps.len() > 1 { format!("step {number} ") } else { String::new() };
+        Some(format!("{own}{done}: {from} -> {to}"))
     };
     transaction.lines().into_iter().filter_map(line).collect()
 }

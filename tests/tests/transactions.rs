@@ -58,7 +58,7 @@ fn a_capture_is_refunded_step_by_step_and_never_beyond_its_amount() -> Result<()
     assert!(ctl.object(&words("refund capture 4"))?.1["next"].to_string().contains("--step"));
     ctl.fails(2, &words("refund capture --asset USD"))?;
     let text = ctl.text(&words("refund capture 4 --step 1"))?;
-    assert!(text.contains("step 0 refunded 4.00 EUR: fees -> seller"), "{text}");
+    assert!(text.contains("\nrefunded 4.00 EUR of capture, step 1: fees -> seller"), "{text}");
     ctl.text(&words("refund order 40"))?;
     let refused = refusal(&ctl, "refund capture 60.01 --step 0")?;
     assert_eq!((&refused["error"]["code"], &refused["step"]), (&json!("exceeds_original"), &Value::Null));
@@ -144,6 +144,30 @@ fn freezes_and_the_closed_period_refuse_payments_until_they_are_lifted() -> Resu
 
     ctl.text(&words("transfer buyer fees 1 --pending 1h --id incoming"))?;
     assert!(String::from_utf8(ctl.run(&words("close fees"))?.stderr)?.contains("warning: fees has incoming holds"));
+    Ok(())
+}
+
+#[test]
+fn the_statement_of_a_closed_month_stays_as_it_is() -> Result<()> {
+    let (_up, ctl, _dir) = market()?;
+    ctl.text(&words("transfer buyer seller 5 --id sale --date 2024-01-16"))?;
+    assert_eq!(ctl.json(&words("period close 2024-01-31"))?["warnings"], Value::Null);
+    let january = "statement seller --from 2024-01-01 --to 2024-01-31";
+    let read = || {
+        Ok::<_, anyhow::Error>((
+            ctl.text(&words(&format!("-o csv {january}")))?,
+            ctl.json(&words(january))?["postings"].take(),
+        ))
+    };
+    let before = read()?;
+    assert!(before.0.contains("sale"), "{before:?}");
+    ctl.text(&words("refund sale 1"))?;
+    refusal(&ctl, "transfer buyer seller 1 --date 2024-01-20")?;
+    for line in ["period close 2023-12-31", "period reopen 2024-02-05"] {
+        assert!(ctl.json(&words(line))?["warnings"].to_string().contains("stays closed through 2024-01-31"), "{line}");
+    }
+    assert_eq!(read()?, before);
+    assert!(ctl.text(&words("statement seller"))?.contains("1.00 given back"));
     Ok(())
 }
 

@@ -184,7 +184,7 @@ pub fn written(id: &str, written: Written, balances: &[AccountAfter]) -> Result<
         "already_posted" | "already_voided" | "pending_expired" | "exceeds_pending" => {
             Some("bankctl show ID shows the hold; bankctl pending lists the open holds")
         }
-        "exceeds_original" => Some("bankctl show ID shows how much has already been refunded"),
+        "exceeds_original" => Some("bankctl show ID shows how much was paid, and how much has already been refunded"),
         "same_author" => Some("a different user must post it: bankctl post ID"),
         "account_closed" => Some("bankctl open NAME reopens a closed account"),
         "account_frozen" => Some("bankctl unfreeze NAME lets money leave the account again"),

@@ -172,7 +172,8 @@ impl<'a> Write<'a> {
             {
                 body = body.with_effects(&entry);
             }
-            if matches!(operation, Operation::Close { .. } | Operation::Reverse { .. } | Operation::Transaction(_)) {
+            // A plain transfer has no warnings, and should not pay for the box.
+            if !matches!(operation, Operation::Transfer { .. }) {
                 body = body.with_warnings(Box::pin(bank.warnings(request)).await);
             }
             Ok(Done(body))

@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use raftbank_client::bodies::EntryBody;
 use raftbank_client::ledger::{
-    Account, Day, Entry, Money, Movement, Operation, Outcome, Pending, RequestId, Step, movements,
+    Account, Day, Entry, Money, Movement, Operation, Original, Outcome, Pending, RequestId, Step, movements,
 };
 use raftbank_client::{ApiError, Found, Moved, NodeClient};
 
@@ -26,6 +26,8 @@ pub struct Flow {
     pub memo: String,
     /// The hold that it places or ends, or the payment that it refunds.
     pub related: Option<RequestId>,
+    /// The step or leg of that payment, if it has several.
+    pub refunded_step: Option<usize>,
 }
 
 /// Every flow of a request, in order.
@@ -36,7 +38,18 @@ pub fn flows(moved: &Moved) -> Vec<Flow> {
         let flows = lines.iter().map(|line| {
             let (kind, related) = step_kind(line.step);
             let (from, to, memo) = (line.from.clone(), line.to.clone(), moved.memo_of(line).to_owned());
-            Flow { step: line.number, kind, from, to, amount: line.amount, memo, related: related.cloned() }
+            let original = related.filter(|_| kind == "Refund").and_then(|id| transaction.original(id));
+            let refunded_step = original.is_some_and(Original::has_parts).then_some(line.part);
+            Flow {
+                step: line.number,
+                kind,
+                from,
+                to,
+                amount: line.amount,
+                memo,
+                related: related.cloned(),
+                refunded_step,
+            }
         });
         return flows.collect();
     }
@@ -46,7 +59,7 @@ pub fn flows(moved: &Moved) -> Vec<Flow> {
         let memo = if memo.is_empty() { hold_memo.unwrap_or_default() } else { memo }.to_owned();
         let kind = if matches!(operation, Operation::Linked { .. }) { "Transfer" } else { kind(operation) };
         let (from, to, related) = (from.clone(), to.clone(), related(operation).cloned());
-        flows.push(Flow { step: flows.len(), kind, from, to, amount, memo, related });
+        flows.push(Flow { step: flows.len(), kind, from, to, amount, memo, related, refunded_step: None });
     };
     match (operation, hold) {
         (Operation::Pending { from, to, amount, memo, .. }, _) => add(Movement { from, to, amount: *amount, memo }),

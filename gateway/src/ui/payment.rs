@@ -141,7 +141,10 @@ fn movements(
     parts: &[RefundablePart],
     holds: &[(RequestId, Pending)],
 ) -> Markup {
-    let has_steps = matches!(moved.entry.request.operation, Operation::Linked { .. } | Operation::Transaction(_));
+    let operation = &moved.entry.request.operation;
+    // The numbers of a refund's own steps would be taken for those of the payment.
+    let has_steps =
+        matches!(operation, Operation::Linked { .. } | Operation::Transaction(_)) && kind(operation) != "Refund";
     let refunded = |flow: &Flow| {
         let part = parts.iter().find(|part| flows.len() == 1 || usize::from(part.step) == flow.step)?;
         (part.refunded > 0).then(|| balance(part.amount.asset, part.refunded.into()))
@@ -159,6 +162,7 @@ fn movements(
                 @if let Some(id) = &flow.related {
                     @if flow.kind == "Hold" { " " } @else { " of " }
                     (request(id.as_str()))
+                    @if let Some(step) = flow.refunded_step { ", step " (step) }
                 }
                 @if let Some(state) = placed(flow) { " " (badge(state.tone, state.name)) }
             }

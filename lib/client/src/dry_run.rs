@@ -1,7 +1,7 @@
 //! What a write would do, and what is odd about it.
 
 use raftbank_api::{ApiError, NodeReply, NodeRequest, Written};
-use raftbank_ledger::{Entry, Operation, Request, RequestId};
+use raftbank_ledger::{Day, Entry, Operation, Request, RequestId};
 
 use crate::accounts::{after, damaged};
 use crate::client::{answer, unexpected};
@@ -48,6 +48,10 @@ impl NodeClient {
     pub async fn warnings(&self, request: &Request) -> Vec<String> {
         let refunded: Vec<&RequestId> = match &request.operation {
             Operation::Close { account } => return Vec::from_iter(self.incoming_holds(account).await),
+            Operation::ClosePeriod { .. } | Operation::ReopenPeriod { .. } => {
+                let closed = self.closed_through(false).await;
+                return Vec::from_iter(closed.ok().and_then(|closed| period_unchanged(&request.operation, closed)));
+            }
             Operation::Reverse { original, .. } => vec![&original.id],
             Operation::Transaction(transaction) => transaction.refunded_ids(),
             _ => return Vec::new(),
@@ -87,5 +91,19 @@ impl NodeClient {
                 ids.join(", ")
             )
         })
+    }
+}
+
+/// Why closing or reopening has no effect. `closed` may be from before or after the request.
+fn period_unchanged(operation: &Operation, closed: Option<Day>) -> Option<String> {
+    match (operation, closed) {
+        (Operation::ClosePeriod { through }, Some(closed)) if closed > *through => {
+            Some(format!("the period stays closed through {closed}; to accept later dates again, reopen it"))
+        }
+        (Operation::ReopenPeriod { from }, closed) if closed < from.previous() => Some(match closed {
+            Some(closed) => format!("{from} was not closed; the period stays closed through {closed}"),
+            None => "no period was closed".to_owned(),
+        }),
+        _ => None,
     }
 }

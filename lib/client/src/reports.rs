@@ -1,7 +1,7 @@
 //! Fetches histories and statements.
 
 use raftbank_api::{ApiError, FailKind, HistoryWindow, NodeRequest, UNSUPPORTED, When};
-use raftbank_ledger::{Account, Asset, Balance, RequestId};
+use raftbank_ledger::{Account, Asset, Balance, Outcome, Refusal, RequestId};
 use raftbank_query::{Around, Posting, Report, add_up, post};
 
 use crate::{Movements, NodeClient, Span};
@@ -111,7 +111,12 @@ impl NodeClient {
         if found != expected {
             return Err(differs(&account, asset, found, expected, to));
         }
-        self.fill_in_returned(asset, &mut postings).await?;
+        if self.is_closed(span).await? {
+            // What happens after the close, a refund or an attempt to backdate, must not change the statement.
+            postings.retain(|posting| posting.outcome != Outcome::Refused(Refusal::PeriodClosed));
+        } else {
+            self.fill_in_returned(asset, &mut postings).await?;
+        }
         let (opening, closing, later, ends_today) = (before, balance, after, span.ends_today());
         Ok(Report {
             account,
@@ -125,6 +130,12 @@ impl NodeClient {
             postings,
             left_out: usize::try_from(stream.window.0).unwrap_or(usize::MAX),
         })
+    }
+
+    /// Whether a span of days lies in the closed period.
+    async fn is_closed(&self, span: Span) -> Result<bool, ApiError> {
+        let Some(When::Day(last)) = span.to else { return Ok(false) };
+        Ok(self.closed_through(true).await?.is_some_and(|closed| last <= closed.number()))
     }
 
     /// A page of what happened to an account that counts this asset, the oldest first: behind this height and index, and at
