@@ -1,7 +1,7 @@
 //! `--migrate`: re-executes a ledger of format 3 (release 9810521) into a new chain. See `docs/guide/migration.md`.
 //!
-//! Block 0 now holds the members' keys, so no hash can stay the same. The old chain is read twice: the [`survey`]
-//! verifies its hashes and finds its head, which goes into the new genesis, and the [`replay`] executes it under
+//! Block 0 now holds the members' keys, so no hash can stay the same. The old chain is read twice: the `survey`
+//! verifies its hashes and finds its head, which goes into the new genesis, and the `replay` executes it under
 //! today's rules.
 
 mod directory;

@@ -292,12 +292,13 @@ async fn what_is_behind_a_page_of_history_does_not_block_the_connection() {
     tokio::spawn(async move {
         // Only a 0.2.0 node sends more than the page.
         let unsupported = ApiError::new(FailKind::Usage, raftbank_api::UNSUPPORTED, "too old");
-        requests.recv().await.unwrap().responder.finish(&unsupported.into());
+        requests.recv().await.unwrap().responder.finish(&unsupported.clone().into());
         let movements = requests.recv().await.unwrap().responder;
         for height in 1..1_000 {
             let rows = vec![MovementRow { height, index: 0, time_ms: 0, entry: entry.clone(), hold: None }];
             movements.send(&NodeReply::Movements { rows });
         }
+        requests.recv().await.unwrap().responder.finish(&unsupported.into());
         requests.recv().await.unwrap().responder.finish(&NodeReply::Returned { rows: vec![None] });
     });
     let (page, next) = NodeClient::new(path, PATIENCE).history(&alice, Asset::NONE, None, 1).await.unwrap();

@@ -8,7 +8,7 @@ use raftbank_api::{
     ApiError, FailKind, HistoryReply, HistoryWindow, MovedReply, MovementRow, NodeReply, NodeRequest, Question,
     UNSUPPORTED, When,
 };
-use raftbank_ledger::{AccountState, Asset, Block, Operation, Original, RequestId, State};
+use raftbank_ledger::{AccountState, Asset, Block, Operation, Original, RequestId, Returned, State};
 use raftbank_wire::server::{Incoming, Server, ServerConfig, bind, spawn};
 use tempfile::TempDir;
 use tokio::sync::mpsc;
@@ -90,6 +90,10 @@ fn respond(request: &NodeRequest) -> Vec<NodeReply> {
         NodeRequest::Refunds { payment } if payment == "p" => vec![rows(&[2, 4]), NodeReply::Moved(moved(0, 5, 0, 0))],
         NodeRequest::Returned { ids } => {
             vec![NodeReply::Returned { rows: ids.iter().map(|id| (id == "p").then(|| (6, "r2".to_owned()))).collect() }]
+        }
+        NodeRequest::RefundTotals { ids } => {
+            let total = Returned { amount: 6, by: RequestId::parse("r2").unwrap(), parts: Vec::new() };
+            vec![NodeReply::RefundTotals { rows: ids.iter().map(|id| (id == "p").then(|| total.encode())).collect() }]
         }
         NodeRequest::Find { id } if id == "p" => vec![NodeReply::Found { height: 1, index: 0 }],
         NodeRequest::Block { height: 1 } => vec![NodeReply::Block { bytes: chain[1].encode() }],
