@@ -56,7 +56,13 @@ macro_rules! name {
             /// # Errors
             /// Empty, too long, or a character outside the alphabet.
             pub fn parse(text: &str) -> Result<Self, NameError> {
-                check($what, text, $max, $others).map(|()| Self($make(text)))
+                const ALLOWED: [bool; 256] = alphabet($others);
+                // Every node parses three or four names of each transfer twice, so the good case takes no branch per byte.
+                let is_allowed = text.bytes().fold(true, |all, byte| all & ALLOWED[usize::from(byte)]);
+                if is_allowed && (1..=$max).contains(&text.len()) {
+                    return Ok(Self($make(text)));
+                }
+                Err(fault($what, text, $max, $others))
             }
 
             /// The name as text.
@@ -152,16 +158,28 @@ fn in_place(text: &str) -> ArrayString<64> {
     ArrayString::from(text).expect("at most 64 bytes")
 }
 
-fn check(what: &'static str, text: &str, max: usize, others: &'static str) -> Result<(), NameError> {
-    if text.is_empty() {
-        return Err(NameError::Empty { what });
+/// The bytes that a name may contain: letters, digits and `others`.
+const fn alphabet(others: &str) -> [bool; 256] {
+    let (mut allowed, mut at) = ([false; 256], 0);
+    while at < 128 {
+        allowed[at] = (at as u8).is_ascii_alphanumeric();
+        at += 1;
     }
-    if let Some(found) = text.chars().find(|c| !c.is_ascii_alphanumeric() && !others.contains(*c)) {
-        return Err(NameError::Character { what, found, others });
+    at = 0;
+    while at < others.len() {
+        allowed[others.as_bytes()[at] as usize] = true;
+        at += 1;
     }
-    // All of it is ASCII here: bytes are characters.
-    if text.len() > max {
-        return Err(NameError::TooLong { what, length: text.len(), max });
+    allowed
+}
+
+/// Why a text is not a name.
+#[cold]
+fn fault(what: &'static str, text: &str, max: usize, others: &'static str) -> NameError {
+    match text.chars().find(|c| !c.is_ascii_alphanumeric() && !others.contains(*c)) {
+        Some(found) => NameError::Character { what, found, others },
+        None if text.is_empty() => NameError::Empty { what },
+        // All of it is ASCII here: bytes are characters.
+        None => NameError::TooLong { what, length: text.len(), max },
     }
-    Ok(())
 }
