@@ -10,6 +10,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 PATIENCE = 60
+ACCOUNTS = 10_000
 # Whoever is told to end ends its processes first, and removes its folders.
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
 
@@ -33,6 +34,17 @@ def spread(values):
     values = sorted(values)
     middle = (values[(len(values) - 1) // 2] + values[len(values) // 2]) / 2
     return {"median": middle, "min": values[0], "max": values[-1]}
+
+
+def latencies(times, rate):
+    """Of sorted times in microseconds."""
+    if not times:
+        raise RuntimeError("nothing was done in the time that was measured")
+    return {"rate": rate, "p50_us": times[len(times) // 2], "p99_us": times[len(times) * 99 // 100]}
+
+
+def load(found):
+    return {"rate": found["throughput"], "p50_us": found["p50_us"], "p99_us": found["p99_us"]}
 
 
 def processor_time(pid):
@@ -115,3 +127,9 @@ class Bank:
         if "throughput" not in found or found["errors"] or found["refused"]:
             raise RuntimeError(f"bankctl bench {' '.join(words)}: {found}")
         return found
+
+    def http(self, tools, *words):
+        """Load through the gateway, between the accounts that `bench` has opened."""
+        gateway = json.loads((self.folder / "cluster.json").read_text())["http"]
+        command = [tools / "raftbank-tests", "http", gateway["url"].removeprefix("http://"), gateway["token"], *words]
+        return json.loads(subprocess.run(command, capture_output=True, check=True).stdout)
