@@ -76,7 +76,9 @@ async fn a_bank_in_order_has_no_problem_and_defects_of_files_are_found() {
     let own = ["config.", "data.", "socket.", "relay.", "cluster."];
     for finding in object["findings"].as_array().unwrap() {
         let check = finding["check"].as_str().unwrap();
-        assert!(finding["level"] == "ok" || !own.iter().any(|group| check.starts_with(group)), "{finding}");
+        // No backup has been taken yet.
+        let expected = if check == "data.backup" { "note" } else { "ok" };
+        assert!(finding["level"] == expected || !own.iter().any(|group| check.starts_with(group)), "{finding}");
     }
     for check in [
         "config.node",
