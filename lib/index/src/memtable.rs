@@ -29,6 +29,11 @@ impl Memtable {
         &mut self.values[handle.0]
     }
 
+    /// Brings the end of a row into the processor's cache.
+    pub fn touch(&self, handle: Handle) {
+        std::hint::black_box(self.values[handle.0].last().copied());
+    }
+
     pub fn get(&self, key: &[u8]) -> Option<Slice> {
         self.keys.get(key).map(|handle| Slice::new(&self.values[handle.0]))
     }

@@ -47,13 +47,18 @@ impl Writer {
         self.state.is_some()
     }
 
+    /// The row that it appends to.
+    pub fn row(&self) -> Option<Handle> {
+        self.row
+    }
+
     pub fn push(&mut self, memtable: &mut Memtable, account: &Account, posting: Posting) {
         let Posting { position, change, lines, date, terms } = posting;
         let first = *self.first.get_or_insert(position);
         let row = match self.row.filter(|row| memtable.value_mut(*row).len() < ROW_BYTES) {
             Some(row) => row,
             None => {
-                let mut head = Vec::new();
+                let mut head = Vec::with_capacity(64);
                 put_state(&mut head, self.state);
                 varint::put(&mut head, (position.0 - first.0).into());
                 varint::put(&mut head, self.lines.into());

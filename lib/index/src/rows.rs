@@ -1,8 +1,11 @@
 //! Turns a replayed block into rows of the memtable.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashMap};
+use std::hash::BuildHasher;
 
 use foldhash::fast::FixedState;
+use hashbrown::HashTable;
 use raftbank_ledger::{
     Account, Balance, Block, Day, Entry, Fetched, Line, MemberChange, Movement, Operation, Outcome, Pending,
     PendingStatus, Replay, RequestId, Touched, accounts_named, movements,
@@ -13,11 +16,15 @@ use crate::keys;
 use crate::memtable::{Handle, Memtable};
 use crate::postings::{self, Posting, ROW_BYTES};
 
+/// Entries whose rows are prefetched together. Their cache lines must all fit the first-level cache.
+const PREFETCH_ENTRIES: usize = 48;
+
 /// The rows of the current memtable that later blocks append to.
 pub struct OpenRows {
     salt: u64,
     buckets: Vec<Option<Handle>>,
-    accounts: HashMap<Account, postings::Writer, FixedState>,
+    accounts: HashTable<(Account, postings::Writer)>,
+    hasher: FixedState,
     /// Rows of value dates, by prefix.
     dates: HashMap<Vec<u8>, Handle>,
 }
@@ -36,7 +43,8 @@ impl OpenRows {
         Self {
             salt,
             buckets: vec![None; keys::BUCKETS],
-            accounts: HashMap::with_hasher(FixedState::with_seed(salt)),
+            accounts: HashTable::new(),
+            hasher: FixedState::with_seed(salt),
             dates: HashMap::new(),
         }
     }
@@ -44,9 +52,13 @@ impl OpenRows {
     pub fn write(&mut self, memtable: &mut Memtable, replayed: Replayed<'_>) {
         let Replayed { block, replay, fetched, touched } = replayed;
         let (height, day) = (block.header.height, Day::of(block.header.time_ms));
-        for (account, before) in &touched.accounts {
-            self.accounts.entry(account.clone()).or_insert_with(|| postings::Writer::new(*before));
-        }
+        // Needed only for accounts that this memtable has not met yet.
+        let hasher = self.hasher.clone();
+        let before = LazyCell::new(|| {
+            let mut before = HashMap::with_capacity_and_hasher(touched.accounts.len(), hasher.clone());
+            before.extend(touched.accounts.iter().map(|(account, state)| (account, *state)));
+            before
+        });
         // A post that precedes its hold in the block refers to nothing.
         let may_hold = |(_, entry): &(u32, &Entry)| {
             matches!(entry.request.operation, Operation::Pending { .. } | Operation::Transaction(_))
@@ -58,6 +70,9 @@ impl OpenRows {
         for (index, entry) in (0..).zip(&block.entries) {
             let (position, request) = (Position::new(height, index), &entry.request);
             let is_committed = entry.outcome == Outcome::Committed;
+            if (index as usize).is_multiple_of(PREFETCH_ENTRIES) {
+                self.prefetch(memtable, &block.entries[index as usize..]);
+            }
             self.write_id(memtable, &request.id, position);
             if !request.metadata.is_empty() {
                 self.write_metadata(memtable, entry, position);
@@ -100,13 +115,37 @@ impl OpenRows {
                     postings::put_correction(row, height, date.number(), change);
                     postings::put_correction(row, height, day.number(), -change);
                 }
-                let new = || postings::Writer::new(replay.account(&account).filter(|_| height > 0));
-                let writer = self.accounts.entry(account.clone()).or_insert_with(new);
+                let unchanged = || replay.account(&account).filter(|_| height > 0);
+                let new = || {
+                    (account.clone(), postings::Writer::new(before.get(&account).copied().unwrap_or_else(unchanged)))
+                };
+                let (hash, rehash) = (hasher.hash_one(&account), |(name, _): &(Account, _)| hasher.hash_one(name));
+                let found = self.accounts.entry(hash, |(name, _)| *name == account, rehash);
+                let (_, writer) = found.or_insert_with(new).into_mut();
                 let terms = if sets_terms || !writer.exists() { replay.account(&account) } else { None };
                 writer.push(memtable, &account, Posting { position, change, lines, date, terms });
             }
         }
         write_finished(memtable, replayed);
+    }
+
+    /// Touches the rows that the next transfers append to. Each is three dependent cache misses away, and the processor
+    /// overlaps misses only within short loops such as these.
+    fn prefetch(&self, memtable: &Memtable, entries: &[Entry]) {
+        let (mut hashes, mut rows) =
+            (Vec::with_capacity(2 * PREFETCH_ENTRIES), Vec::with_capacity(3 * PREFETCH_ENTRIES));
+        for Entry { request, .. } in entries.iter().take(PREFETCH_ENTRIES) {
+            rows.push(self.buckets[keys::bucket_of(keys::hash(self.salt, request.id.as_str().as_bytes()))]);
+            if let Operation::Transfer { from, to, .. } = &request.operation {
+                hashes.extend([from, to].map(|account| self.hasher.hash_one(account)));
+            }
+        }
+        let writers = Vec::from_iter(hashes.into_iter().filter_map(|hash| self.accounts.find(hash, |_| true)));
+        rows.extend(writers.into_iter().map(|(name, writer)| {
+            std::hint::black_box((name.as_str().len(), writer.exists()));
+            writer.row()
+        }));
+        rows.into_iter().flatten().for_each(|row| memtable.touch(row));
     }
 
     fn write_id(&mut self, memtable: &mut Memtable, id: &RequestId, position: Position) {
