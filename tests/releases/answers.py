@@ -70,6 +70,15 @@ partition
 link
 transfer alice bob many --id bad-amount
 no-such-command
+show capture-17
+show mixed
+show step-open
+find --meta order=17
+balance seller
+period
+backup verify backup --keys keys.txt
+transfer buyer shop 1 --dry-run --id dry-1
+~upgrade
 ~checkpoint
 ~status
 ~member
@@ -89,6 +98,17 @@ GET /v1/keys admin
 GET /v1/requests/hold-posted admin
 GET /v1/requests/missing admin
 GET /v1/nothing admin
+GET /v1/accounts/alice expiring
+GET /v1/accounts/alice metrics
+GET /v1/accounts?prefix=s&at=2020-02-29 admin
+GET /v1/accounts/seller?at=2020-02-29 admin
+GET /v1/accounts/seller/history?order=desc&limit=2 admin
+GET /v1/holds?account=buyer admin
+GET /v1/requests/capture-17 admin
+GET /v1/search?meta=order:17 admin
+GET /v1/search?q=CAF admin
+GET /v1/period admin
+GET /v1/export?format=hledger&from=2020-02-01&to=2020-02-29 admin
 ~GET /v1/accounts/alice/proof admin
 ~GET /v1/requests/order-1/receipt admin
 ~GET /v1/checkpoint admin
@@ -131,6 +151,17 @@ POST /v1/holds/hold-four-eyes/post admin new-23 {"amount":"10"}
 POST /v1/holds/hold-open/void admin new-24 {}
 POST /v1/requests/order-1/reverse admin new-25 {"amount":"60"}
 POST /v1/requests/order-1/reverse admin new-26 {"amount":"0.01"}
+POST /v1/transfers?dry_run=true admin new-27 {"from":"buyer","to":"shop","amount":"1"}
+POST /v1/accounts/seller/unfreeze admin new-28 {}
+POST /v1/transactions admin new-29 {"metadata":{"order":"18"},"steps":[{"op":"post","hold":"step-open"},\
+{"op":"transfer","from":"seller","to":"fees","amount":"1"}]}
+POST /v1/requests/capture-17/reverse admin new-30 {"step":1,"amount":"1"}
+reverse capture-17 --id new-31
+POST /v1/accounts/buyer/freeze admin new-32 {}
+POST /v1/accounts/carol/overdraft admin new-33 {"overdraft":"5"}
+POST /v1/accounts/carol/close admin new-34 {}
+POST /v1/period/close admin new-35 {"day":"2020-02-29"}
+POST /v1/period/reopen admin new-36 {"day":"2020-02-01"}
 ~lead n2
 """
 

@@ -41,6 +41,7 @@ class Cluster:
         self.dir = directory
         self.programs = programs  # used wherever a call names no others
         self.relays = list(relays)
+        self.node_settings = ""  # appended to the configuration of each new node
         self.nodes: list[str] = []
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         self.addresses: dict[str, str] = {}
@@ -81,7 +82,7 @@ class Cluster:
             # Slower than the defaults, so that a busy machine causes no elections.
             "[timers]\ntick_ms = 10\nheartbeat_ms = 50\nelection_min_ms = 400\nelection_max_ms = 800\n\n"
             "[batch]\nrequests_max = 8192\nbytes_max = 1048576\n\n[checkpoints]\ninterval_ms = 100\n\n"
-            '[log]\nlevel = "info"\ndir = ""\n'
+            f'[log]\nlevel = "info"\ndir = ""\n{self.node_settings}'
         )
         return self.output("raftbankd", "--config", f"{node}.toml", "--new-key").strip()
 

@@ -1,16 +1,15 @@
 //! Prints one JSON line per sample message, covering every enum variant of a release's socket, peer and relay protocols.
 //!
-//! `record` compiles this file as an example inside the release's source tree, so the bytes come from that release's
-//! encoder. Values are made by a serde `Deserializer` that invents its input. That reaches private types too, and needs no
-//! list of variants that could fall behind.
+//! `record` saves the output among a release's fixtures. Values are made by a serde `Deserializer` that invents its input.
+//! That reaches private types too, and needs no list of variants that could fall behind.
 
 use std::collections::BTreeSet;
 
+use raftbank_api::{NodeReply, NodeRequest, RelayReply, RelayRequest};
+use raftbank_channel::{Channels, Identity, public};
 use raftbank_codec::encode;
 use raftbank_node::message::Envelope;
 use raftbank_wire::admission::{Answer, Hello};
-use raftbank_wire::api::{NodeReply, NodeRequest, RelayReply, RelayRequest};
-use raftbank_wire::channel::{Channels, Identity, public};
 use raftbank_wire::control::Control;
 use serde::de::value::{Error, U32Deserializer};
 use serde::de::{DeserializeOwned, DeserializeSeed, EnumAccess, SeqAccess, VariantAccess, Visitor};

@@ -82,6 +82,38 @@ OPEN_HOLDS = """
 transfer alice shop 60 --pending 30d --memo deposit --id hold-open
 transfer bob shop 15 --pending 366d --four-eyes --by kim --id hold-four-eyes
 """
+# Banks with assets go on to feature level 2. The third stays at level 1, as a cluster does until it is finalized.
+LEVEL_2 = """
+open buyer {asset} --meta tier=gold --id open-buyer
+open seller {asset} --id open-seller
+credit buyer 500 --meta source=card --id top-up
+transfer buyer seller 100 --pending 30d --meta order=17 --id order-17
+transaction capture.json --date 2020-02-02 --meta order=17 --id capture-17
+transaction capture.json --id capture-again !already_posted
+reverse capture-17 4 --step 1 --id refund-fee
+reverse capture-17 7 --step 1 --id refund-fee-too-much !exceeds_original
+reverse split-1 5 --step 0 --id refund-leg
+transaction mixed.json --id mixed
+freeze buyer --id freeze-1
+unfreeze buyer --id unfreeze-1
+freeze seller --meta case=4711 --id freeze-2
+transfer seller buyer 1 --id frozen !account_frozen
+period close 2020-02-29 --id period-1
+period reopen 2020-02-01 --id period-2
+credit buyer 1 --date 2020-01-31 --id too-late !period_closed
+"""
+TRANSACTIONS = {
+    "capture.json": [
+        {"op": "post", "hold": "order-17"},
+        {"op": "transfer", "from": "seller", "to": "fees", "amount": "10", "memo": "fee"},
+    ],
+    "mixed.json": [
+        {"op": "hold", "id": "step-open", "from": "buyer", "to": "seller", "amount": "8", "expires_in_s": 86400},
+        {"op": "hold", "id": "step-voided", "from": "buyer", "to": "seller", "amount": "9", "expires_in_s": 86400},
+        {"op": "void", "hold": "step-voided"},
+        {"op": "reverse", "request": "capture-17", "step": 0, "amount": "40"},
+    ],
+}
 AFTER_CRASH = """
 transfer alice bob 7 --id after-crash-1
 transfer bob alice 3 --id after-crash-2
@@ -90,6 +122,8 @@ transfer bob alice 3 --id after-crash-2
 
 def play(cluster: Cluster, bank: Bank, out: Path) -> None:
     """Runs the history and saves the proofs in `out`. Leaves n1 and n4 stopped cleanly, and n2 killed and behind."""
+    # So small that the data directories have sealed ranges, index segments and snapshots.
+    cluster.node_settings = "\n[storage]\nrange_bytes = 16384\nflush_requests = 128\n"
     cluster.create(bank.genesis())
     (cluster.dir / "linked.csv").write_text("alice,shop,20,sale\nshop,fees,1,fee\n")
     (cluster.dir / "batch.csv").write_text("alice,bob,1,row-1\nbob,shop,2,row-2,second row\n")
@@ -102,6 +136,12 @@ def play(cluster: Cluster, bank: Bank, out: Path) -> None:
     save(cluster, "keys-first.txt", "keys")
     save(cluster, "checkpoint-first.txt", "checkpoint", "--min-height", str(cluster.converge()))
     change_members(cluster)
+    cluster.ctl("backup", "backup")
+    if bank.has_assets:
+        for name, steps in TRANSACTIONS.items():
+            (cluster.dir / name).write_text(json.dumps({"steps": steps}))
+        cluster.ctl("upgrade", "finalize")
+        write(cluster, bank, LEVEL_2)
     pay_over_http(cluster)
     # The witness stays behind the final head, so that a later build has a newer one to sign.
     save(cluster, "keys.txt", "keys", "--since", "keys-first.txt")
@@ -113,7 +153,8 @@ def play(cluster: Cluster, bank: Bank, out: Path) -> None:
     cluster.converge()
     cluster.kill("n2")
     write(cluster, bank, AFTER_CRASH)
-    save_proofs(cluster)
+    save_proofs(cluster, ["capture-17", "mixed", "freeze-2"] if bank.has_assets else [])
+    cluster.ctl("backup", "backup", at="n1")
     for proof in [*cluster.dir.glob("*.txt"), cluster.dir / "export.jsonl"]:
         proof.rename(out / proof.name)
     for name in ("n4", "n1", "relay"):
@@ -154,6 +195,8 @@ def pay_over_http(cluster: Cluster) -> None:
         "admin": cluster.token("add", "admin", "--role", "read,pay,cash,approve,audit,operate"),
         "till": cluster.token("add", "till", "--role", "pay", "--account", "alice", "--up-to", "50", "--ids", "till:"),
         "revoked": cluster.token("add", "gone", "--role", "audit"),
+        "expiring": cluster.token("add", "temp", "--role", "read", "--expires", "2199-12-31"),
+        "metrics": cluster.token("add", "prometheus", "--role", "metrics"),
         "renewed": cluster.token("renew", "till"),
     }
     cluster.token("revoke", "gone")
@@ -168,12 +211,12 @@ def pay_over_http(cluster: Cluster) -> None:
     cluster.stop(GATEWAY)
 
 
-def save_proofs(cluster: Cluster) -> None:
+def save_proofs(cluster: Cluster, more_requests: list[str]) -> None:
     """Saves the export, and one proof of each kind."""
     save(cluster, "checkpoint.txt", "checkpoint", "--min-height", str(cluster.converge()))
     save(cluster, "consistency.txt", "consistency", "checkpoint-first.txt", "checkpoint.txt")
     save(cluster, "export.jsonl", "export")
-    for request in ("order-1", "refund-1", "declined", "split-1", "post-1", "level-1"):
+    for request in ("order-1", "refund-1", "declined", "split-1", "post-1", "level-1", *more_requests):
         save(cluster, f"receipt-{request}.txt", "receipt", request, "--checkpoint", "checkpoint.txt")
     for account in ("alice", "nobody"):
         save(cluster, f"balance-{account}.txt", "balance", account, "--proof", "--checkpoint", "checkpoint.txt")

@@ -28,6 +28,9 @@ verify
 keys --since keys-first.txt
 receipt order-1
 consistency checkpoint-first.txt checkpoint.txt
+show capture-17
+find --meta order=17
+transfer buyer shop 1 --dry-run --id socket-0
 transfer --batch batch.csv
 transfer alice bob 1 --id socket-1
 """

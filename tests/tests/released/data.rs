@@ -104,6 +104,26 @@ fn a_genesis_file_gives_the_same_block_0() -> Result<()> {
 }
 
 #[test]
+fn a_backup_restores() -> Result<()> {
+    each_release(|release| {
+        // The only release without backups.
+        if release.ends_with("11ab487") {
+            return Ok(());
+        }
+        for bank in BANKS {
+            let cluster = Restored::unpack(&release.join(bank))?;
+            fs::remove_dir_all(cluster.file("n1.data"))?;
+            fs::remove_file(cluster.file("n1.key"))?;
+            let ctl = cluster.ctl("n1");
+            ctl.json(&["restore", "backup", "--config", "n1.toml", "--keys", "keys-first.txt"]).context(bank)?;
+            let verified = ctl.json(&["verify", "--data-dir", "n1.data"])?;
+            assert!(verified["height"].as_u64() > Some(cluster.recorded_height()?), "{bank}: {verified}");
+        }
+        Ok(())
+    })
+}
+
+#[test]
 fn a_join_file_and_an_export_make_data_directories() -> Result<()> {
     each_release(|release| {
         let cluster = Restored::unpack(&release.join("raft"))?;

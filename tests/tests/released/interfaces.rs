@@ -23,7 +23,7 @@ fn openapi_and_metrics_have_only_grown() -> Result<()> {
         let mut released: Value = fs::read_to_string(release.join("openapi.json"))?.parse()?;
         let today = &cluster.get("/openapi.json")?["body"];
         released["info"]["version"] = today["info"]["version"].clone();
-        for (pointer, corrected) in corrections() {
+        for (pointer, corrected) in corrections().into_iter().filter(|_| release.ends_with("11ab487")) {
             *released.pointer_mut(pointer).context(pointer)? = corrected;
         }
         compatible(&released, today, Match::Superset).context("openapi.json")?;
