@@ -39,7 +39,8 @@ struct NamesOnly {
 }
 
 const FORMAT_3: &str = "lists its members without keys, as release 9810521 (format 3) did. To keep that ledger, run \
-    `raftbankd --migrate OLD_DATA_DIR --config FILE` (see guide/migration.md). For a new cluster, replace the list with \
+    `raftbankd --migrate OLD_DATA_DIR --config FILE` on one member only; all others join that one with \
+    `raftbankd --init --join FILE` (see guide/migration.md). For a new cluster, replace the list with \
     a [members] table of the lines that `raftbankd --key` prints on each node";
 
 impl Bank {

@@ -188,12 +188,19 @@ fn a_directory_and_its_export_give_the_same_chain() {
     assert_eq!(checksums(&site.path("bank")), before);
     assert!(site.daemon(&["--check-config"]).status.success());
     assert!(site.daemon(&["--verify", "new"]).status.success());
-    assert_eq!(site.daemon(&["--migrate", "bank/n2"]).status.code(), Some(2), "it runs once");
+    let twice = site.daemon(&["--migrate", "bank/n2"]);
+    assert_eq!(twice.status.code(), Some(2), "it runs once");
+    assert!(String::from_utf8_lossy(&twice.stderr).contains("holds a finished migration"), "{twice:?}");
 
     site.configure("other");
     assert!(String::from_utf8_lossy(&site.daemon(&["--migrate", "new"]).stderr).contains("needs no migration"));
     let again = site.migrate(&[&fixture("export.jsonl"), "--checkpoint", &fixture("checkpoint.txt")]);
     assert_eq!((&again["head"], &again["created"], &again["warning"]), (&report["head"], &json!([]), &Value::Null));
+
+    site.configure("third");
+    let said = site.daemon(&["--migrate", &fixture("export.jsonl"), "--checkpoint", &fixture("checkpoint.txt")]).stdout;
+    let said = String::from_utf8_lossy(&said);
+    assert!(said.contains("last block   2101-") && said.contains("only if nothing was written after"), "{said}");
 }
 
 #[test]

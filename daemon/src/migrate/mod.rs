@@ -43,6 +43,12 @@ pub fn run(args: &Args, old: &Path) -> Result<String, Failure> {
     }
     let config = Config::load(&args.config)?;
     let dir = &config.node.data_dir;
+    if dir.join(REPORT_NAME).exists() {
+        return Err(Failure::Usage(format!(
+            "{} is not empty: it holds a finished migration, and any payments made since. Start the node",
+            dir.display()
+        )));
+    }
     setup::check_target(&config, &args.config, old)?;
     let report = staging::create(dir, "migrating", |staged| migrate(&config, old, checkpoint.as_ref(), staged));
     let report = report.map_err(|failure| failure.at("node.data_dir", dir))?;

@@ -1,6 +1,7 @@
 //! The output of `--migrate`, for people and as JSON.
 
 use std::path::PathBuf;
+use std::time::{Duration, UNIX_EPOCH};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -107,6 +108,9 @@ impl Report {
         if self.comparison.members.len() > 1 {
             rows.push(("compared", Vec::from_iter(self.comparison.members.iter().cloned()).join(", ")));
         }
+        if !self.comparison.is_complete && self.warning().is_none() {
+            rows.push(("caution", "this is complete only if nothing was written after the checkpoint".to_owned()));
+        }
         rows.push(("new cluster", self.cluster_id.to_string()));
         rows.push(("new head", self.tip.hash.to_string()));
         let (accounts, holds) = (self.accounts, self.open_holds);
@@ -167,9 +171,12 @@ fn survey_json(old: &Survey) -> Value {
 }
 
 fn survey_rows(old: &Survey) -> Vec<(&'static str, String)> {
+    // RFC 3339 ends with the year 9999.
+    let last_block = Duration::from_millis(old.head.time_ms.min(253_402_300_799_000));
     let mut rows = vec![
         ("old cluster", format!("{} ({})", old.genesis.hash(), old.parameters.members.join(", "))),
         ("old head", format!("{} (block {}, {} requests in all)", old.head.hash(), old.head.height, old.requests)),
+        ("last block", humantime::format_rfc3339_seconds(UNIX_EPOCH + last_block).to_string()),
     ];
     if let Some((meta, end)) = &old.node {
         let rejoining = if meta.is_rejoining { "; still rejoining" } else { "" };

@@ -81,7 +81,9 @@ pub enum HelloError {
     #[error("the peer does not speak the raftbank protocol")]
     Foreign,
     /// Its bytes have changed on the way.
-    #[error("the handshake was corrupted in transit; retry")]
+    #[error(
+        "the handshake was corrupted in transit, or the peer runs release 9810521 and needs that release's programs"
+    )]
     Damaged,
     /// The other side speaks another version.
     #[error(

@@ -118,6 +118,9 @@ fn salt(genesis: &GenesisFile, path: &Path) -> Finding {
 }
 
 fn member(genesis: &GenesisFile, id: &str) -> Finding {
+    if genesis.members.is_empty() {
+        return Finding::note("config.member", "the genesis file has no [members] table to compare node.id with");
+    }
     let members = genesis.members.join(", ");
     if genesis.members.iter().any(|member| member == id) {
         return Finding::ok("config.member", format!("{id} is one of the cluster's members: {members}"));
