@@ -87,6 +87,10 @@ impl Model {
             let moves_money = step.moves_money();
             parts.extend(self.step((id.clone(), number), step)?.map(|key| (number, key, moves_money)));
         }
+        // A hold that is left open belongs to the whole.
+        for (_, (hold, _), is_in_whole) in &mut parts {
+            *is_in_whole = *is_in_whole || self.holds[&*hold].ended.is_none();
+        }
         self.parts.entry(id.clone()).or_insert(parts);
         Ok(())
     }
