@@ -44,7 +44,7 @@ use crate::folder::of_store;
 use crate::status::Status;
 use raftbank_node::driver::{Driver, Ended, Load, Ports};
 use raftbank_node::pace::Pace;
-use raftbank_node::{Event, LinkChange, Lookup, Node, Notice, Now};
+use raftbank_node::{Event, GATHER_WINDOW, LinkChange, Lookup, Node, Notice, Now};
 
 /// Most events of one source that are stepped before their actions are performed.
 const EVENTS_MAX: usize = 256;
@@ -234,8 +234,8 @@ impl Ports for Runtime {
         self.miner.cancel(job);
     }
 
-    fn gather(&mut self, turn: u64, wait_us: u64) {
-        self.look = Some((turn, Instant::now() + Duration::from_micros(wait_us)));
+    fn gather(&mut self, turn: u64) {
+        self.look = Some((turn, Instant::now() + GATHER_WINDOW));
     }
 
     fn notice(&mut self, notice: Notice) {

@@ -164,13 +164,11 @@ pub enum Action {
         /// What to write.
         batch: Batch,
     },
-    /// Answer with [`Event::Gathered`] a moment later: long enough that clients which were answered just now may have asked
-    /// again. Needs no answer once another turn is asked for, or [`Node::gathering`](super::Node::gathering) names none.
+    /// Answer with [`Event::Gathered`] after [`GATHER_WINDOW`](super::GATHER_WINDOW). Needs no answer once another turn
+    /// is asked for, or [`Node::gathering`](super::Node::gathering) names none.
     Gather {
         /// To be repeated in the answer.
         turn: u64,
-        /// How long, in microseconds.
-        wait_us: u64,
     },
     /// Read records from the store and answer with [`Event::Loaded`].
     Load {

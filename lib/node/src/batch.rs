@@ -304,13 +304,13 @@ impl Batcher {
             return;
         }
         if let Some(turn) = self.gathering.begin(answered, waiting, cx.config().batch_requests_max) {
-            cx.act(Action::Gather { turn, wait_us: self.gathering.wait_us() });
+            cx.act(Action::Gather { turn });
         }
     }
 
     /// The moment of a turn is over.
     pub fn gathered(&mut self, turn: u64) {
-        self.gathering.over(turn, self.queue.len());
+        self.gathering.expire(turn);
     }
 
     /// The turn under way for which the next block waits.

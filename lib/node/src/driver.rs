@@ -57,7 +57,7 @@ pub trait Ports {
     /// The result of this job is no longer wanted.
     fn cancel_mine(&mut self, job: u64);
     /// Answered by [`Event::Gathered`] a moment later, unless the turn has ended by then.
-    fn gather(&mut self, turn: u64, wait_us: u64);
+    fn gather(&mut self, turn: u64);
     /// Logs.
     fn notice(&mut self, notice: Notice);
 }
@@ -217,7 +217,7 @@ impl Driver {
                 Action::Lookup(lookup) => self.events.extend(ports.lookup(lookup)),
                 Action::Mine { job, header } => self.events.extend(ports.mine(job, header)),
                 Action::CancelMine { job } => ports.cancel_mine(job),
-                Action::Gather { turn, wait_us } => ports.gather(turn, wait_us),
+                Action::Gather { turn } => ports.gather(turn),
                 Action::Notice(notice) => ports.notice(notice),
                 Action::Stop { exit_code, reason } => {
                     ended = Some(Ended { exit_code, reason });

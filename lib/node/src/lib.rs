@@ -85,7 +85,7 @@ use raftbank_proofs::{Checkpoint, SignerKey};
 
 pub use self::api::{Action, Event, LinkChange, Lookup, NodeConfig, Notice, Now};
 pub use self::batch::{AHEAD_REQUESTS_MIN, NONCES_INLINE};
-pub use self::gather::GATHER_CALLS_MIN;
+pub use self::gather::{GATHER_CALLS_MIN, GATHER_WINDOW};
 pub use self::members::roster;
 
 use self::batch::Batcher;

@@ -275,14 +275,13 @@ fn clients_that_were_answered_together_are_waited_for_and_not_for_ever() {
     bank.event(node, Event::Gathered { turn });
     release(&mut bank);
     assert_eq!(height(&bank), 5);
-    // Two of them come back: now no more than seven are waited for, and then, as nobody else comes, two.
+    // Only two come back. After a second window that expires, the next block has none.
     bank.write(leader, "fourth-0", credit("alice", 1));
     bank.write(leader, "fourth-1", credit("alice", 1));
     let turn = bank.nodes[leader].gathering().unwrap();
     bank.event(leader, Event::Gathered { turn });
     release(&mut bank);
-    assert_eq!((height(&bank), bank.nodes[leader].gathering()), (6, Some(turn + 1)), "two of eight are a share");
-    bank.event(leader, Event::Gathered { turn: turn + 1 });
+    assert_eq!((height(&bank), bank.nodes[leader].gathering()), (6, None));
     let token = bank.write(leader, "fifth", credit("alice", 1));
     release(&mut bank);
     assert!(is_committed(&bank.replies[leader][&token]));

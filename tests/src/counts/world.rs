@@ -75,7 +75,7 @@ impl Ports for Desk {
 
     fn cancel_mine(&mut self, _: u64) {}
 
-    fn gather(&mut self, _: u64, _: u64) {
+    fn gather(&mut self, _: u64) {
         unreachable!("nobody is waited for: see `gather_calls_min`");
     }
 

@@ -136,7 +136,7 @@ impl Ports for Desk {
         self.asked.push(Asked::CancelMine(job));
     }
 
-    fn gather(&mut self, turn: u64, _: u64) {
+    fn gather(&mut self, turn: u64) {
         self.asked.push(Asked::Gather(turn));
     }
 

@@ -250,7 +250,7 @@ impl Machine {
                     sent.committed.push((height, hash));
                 }
                 Action::Notice(Notice::Role { .. } | Notice::HandingOver { .. }) | Action::CancelMine { .. } => {}
-                Action::Gather { turn, .. } => events.push_back(Event::Gathered { turn }),
+                Action::Gather { turn } => events.push_back(Event::Gathered { turn }),
                 Action::Stop { exit_code, reason } => {
                     sent.stopped = Some((exit_code, reason));
                     self.process = None;

@@ -194,7 +194,7 @@ impl Bank {
                     None => self.event(id, Event::Synced { group }),
                 },
                 Action::Persist { group: None, .. } | Action::CancelMine { .. } => {}
-                Action::Gather { turn, .. } => match &mut self.gathers {
+                Action::Gather { turn } => match &mut self.gathers {
                     Some(gathers) => gathers.push((id, turn)),
                     None => self.event(id, Event::Gathered { turn }),
                 },

@@ -42,7 +42,7 @@ impl Ports for Taken {
         panic!("a read makes no block");
     }
     fn cancel_mine(&mut self, _: u64) {}
-    fn gather(&mut self, _: u64, _: u64) {}
+    fn gather(&mut self, _: u64) {}
     fn notice(&mut self, _: Notice) {}
 }
 
