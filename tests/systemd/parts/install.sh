@@ -207,8 +207,11 @@ install_suite() {
   must "four hosts boot" boot
   must "the package is installed" install_everywhere
   check "nothing runs by itself" nothing_runs_by_itself
-  check "systemd has nothing to say against the units" units_are_clean
-  for unit in $UNITS; do check "exposure of $unit" hardening_of "$unit"; done
+  # With --old, the hosts have an older package, which lacks some of today's units.
+  if [ -z "$OLD" ]; then
+    check "systemd has nothing to say against the units" units_are_clean
+    for unit in $UNITS; do check "exposure of $unit" hardening_of "$unit"; done
+  fi
   [ -n "$OLD" ] || check "status on a host where nothing is configured" unconfigured_status_helps
   must "the relay starts" relay_starts
   must "the nodes are configured, and in the genesis file" found
