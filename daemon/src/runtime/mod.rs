@@ -272,6 +272,7 @@ impl Turn {
             if let Some(ended) = self.driver.perform(&mut self.runtime) {
                 return Ok(ended);
             }
+            self.runtime.paths.send_copies(Instant::now());
             self.say().await;
             self.runtime.status.node(&self.runtime.node);
             let woken = if self.driver.is_idle() { self.wait().await } else { Woken::Due };
@@ -310,8 +311,9 @@ impl Turn {
     async fn wait(&mut self) -> Woken {
         let tick = self.runtime.started + self.pace.rest(self.driver.quiet_ticks(&self.runtime.node));
         let open = self.takes_input();
-        let Runtime { disk, reports, link_events, incoming, watchdog, look, .. } = &mut self.runtime;
-        let wake = [watchdog.due(), look.map(|(_, at)| at)].into_iter().flatten().fold(tick, Instant::min);
+        let Runtime { disk, reports, link_events, incoming, watchdog, look, paths, .. } = &mut self.runtime;
+        let wake =
+            [watchdog.due(), paths.copies_due(), look.map(|(_, at)| at)].into_iter().flatten().fold(tick, Instant::min);
         tokio::select! {
             biased;
             () = disk.changed() => Woken::Due,

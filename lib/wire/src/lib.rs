@@ -11,6 +11,7 @@
 pub mod admission;
 pub mod client;
 pub mod control;
+mod copies;
 mod envelope;
 pub mod faults;
 pub mod frame;

@@ -13,6 +13,7 @@ use tokio::sync::mpsc;
 
 use crate::admission::{Hello, Roster};
 use crate::control::Control;
+use crate::copies::{Copies, HeldCopy};
 use crate::faults::{Elsewhere, Faults};
 use crate::link::{Introduction, LinkConfig, LinkEvent, LinkSender, spawn_link};
 use raftbank_api::RelayConnection;
@@ -66,6 +67,7 @@ pub struct Paths {
     taken: BTreeMap<u16, usize>,
     /// By member: the relay that has lost a large frame, and until when it is avoided.
     lossy: BTreeMap<u16, (usize, Instant)>,
+    copies: Copies,
 }
 
 impl Paths {
@@ -85,7 +87,14 @@ impl Paths {
         };
         let relays = configs.into_iter().enumerate().map(relay).collect();
         (
-            Self { relays, introduction, quickest: BTreeMap::new(), taken: BTreeMap::new(), lossy: BTreeMap::new() },
+            Self {
+                relays,
+                introduction,
+                quickest: BTreeMap::new(),
+                taken: BTreeMap::new(),
+                lossy: BTreeMap::new(),
+                copies: Copies::default(),
+            },
             receiver,
         )
     }
@@ -155,7 +164,7 @@ impl Paths {
     /// Sends a frame to a member. It may be lost.
     pub fn send(&mut self, to: u16, payload: Vec<u8>) {
         if payload.len() <= SMALL_BYTES {
-            return self.send_everywhere(to, payload);
+            return self.send_small(to, payload, Instant::now());
         }
         let lossy = self.lossy.get(&to).filter(|(_, until)| Instant::now() < *until).map(|(relay, _)| *relay);
         let quickest = self.quickest.get(&to);
@@ -164,6 +173,30 @@ impl Paths {
         if let Some(way) = ways.min_by_key(|relay| (Some(*relay) == lossy, Some(relay) != quickest)) {
             self.taken.insert(to, way);
             self.relays[way].link.send(to, payload);
+        }
+    }
+
+    fn send_small(&mut self, to: u16, payload: Vec<u8>, now: Instant) {
+        let ways = || (0..self.relays.len()).filter(|relay| self.relays[*relay].members.contains(&to));
+        let first = ways().min_by_key(|relay| Some(relay) != self.quickest.get(&to));
+        let Some(first) = first.filter(|_| self.copies.may_hold(to, now)) else {
+            return self.send_everywhere(to, payload);
+        };
+        for relay in ways().filter(|relay| *relay != first) {
+            self.copies.hold(HeldCopy { relay, to, payload: payload.clone() }, now);
+        }
+        self.relays[first].link.send(to, payload);
+    }
+
+    /// When [`Paths::send_copies`] has to be called.
+    pub fn copies_due(&self) -> Option<Instant> {
+        self.copies.due()
+    }
+
+    /// Sends the redundant copies of small frames that were held back, if they are due.
+    pub fn send_copies(&mut self, now: Instant) {
+        for HeldCopy { relay, to, payload } in self.copies.take_due(now) {
+            self.relays[relay].link.send(to, payload);
         }
     }
 
@@ -252,6 +285,7 @@ mod tests {
             quickest: BTreeMap::new(),
             taken: BTreeMap::new(),
             lossy: BTreeMap::new(),
+            copies: Copies::default(),
         };
         (paths, queues)
     }
@@ -276,6 +310,7 @@ mod tests {
         assert_eq!(sent(&queues), [0, 2]);
         paths.arrived(0, LinkEvent::PeerUp(2));
         paths.send(2, vec![0; 9]);
+        paths.send_copies(Instant::now() + Duration::from_secs(1));
         assert_eq!(sent(&queues), [1, 1]);
         for quickest in [1, 0, 1] {
             paths.was_quickest(quickest, 2);
@@ -289,6 +324,26 @@ mod tests {
         paths.send(2, vec![0; 999]);
         assert_eq!(sent(&queues), [1, 0]);
         assert_eq!(paths.arrived(0, LinkEvent::PeerDown(2)), Some(PathEvent::Down(2)));
+    }
+
+    #[test]
+    fn copies_for_a_busy_member_leave_together_within_five_milliseconds() {
+        let (mut paths, queues) = two();
+        for relay in [0, 1] {
+            paths.arrived(relay, LinkEvent::PeerUp(2));
+        }
+        paths.was_quickest(1, 2);
+        let begun = Instant::now();
+        let at = |ms| begun + Duration::from_millis(ms);
+        paths.send_small(2, vec![0; 9], at(0));
+        assert_eq!((sent(&queues), paths.copies_due()), ([1, 1], None), "the first frame races");
+        (1..4).for_each(|ms| paths.send_small(2, vec![0; 9], at(ms)));
+        paths.send_copies(at(5));
+        assert_eq!((sent(&queues), paths.copies_due()), ([0, 3], Some(at(6))));
+        paths.send_copies(at(6));
+        assert_eq!((sent(&queues), paths.copies_due()), ([3, 0], None));
+        paths.send_small(2, vec![0; 9], at(8));
+        assert_eq!(sent(&queues), [1, 1], "and so does one after a pause");
     }
 
     #[test]
