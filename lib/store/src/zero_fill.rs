@@ -36,3 +36,26 @@ impl ZeroFill {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::FileExt;
+
+    use super::*;
+
+    #[test]
+    fn it_adds_zeros_only_after_all_data_and_within_the_segment() {
+        let (file, segment) = (tempfile::NamedTempFile::new().unwrap(), ZEROS.len() + 100);
+        let mut fill = ZeroFill::open(file.path(), segment).unwrap();
+        let mut length_after_write_at = |offset: usize| {
+            file.as_file().write_all_at(b"data", offset as u64).unwrap();
+            fill.extend().unwrap();
+            file.as_file().metadata().unwrap().len() as usize
+        };
+        assert_eq!([0, 4].map(&mut length_after_write_at), [4 + ZEROS.len(); 2]);
+        assert_eq!([ZEROS.len() + 2, segment - 4].map(&mut length_after_write_at), [segment; 2]);
+        let mut bytes = std::fs::read(file.path()).unwrap();
+        bytes.retain(|byte| *byte != 0);
+        assert_eq!(bytes, b"data".repeat(4));
+    }
+}
