@@ -1,7 +1,7 @@
 //! How much was hashed, for the counts in `tests/src/counts`. Nothing is counted, and nothing is left of the calls, without
 //! the feature `counts`, which nothing that ships has.
 
-/// Work of SHA-256 in this process so far; all zero without the feature `counts`.
+/// Work of SHA-256 on this thread so far; all zero without the feature `counts`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Hashed {
     /// Messages that were hashed.
@@ -20,12 +20,9 @@ const BLOCK_BYTES: u64 = 64;
 const PADDING_BYTES: u64 = 9;
 
 #[cfg(feature = "counts")]
-mod cells {
-    use std::sync::atomic::AtomicU64;
-
-    pub static CALLS: AtomicU64 = AtomicU64::new(0);
-    pub static BYTES: AtomicU64 = AtomicU64::new(0);
-    pub static COMPRESSIONS: AtomicU64 = AtomicU64::new(0);
+thread_local! {
+    /// By thread, because the indexer's thread hashes at times that differ from run to run.
+    static HASHED: std::cell::Cell<Hashed> = std::cell::Cell::default();
 }
 
 /// One message of so many bytes is hashed.
@@ -39,12 +36,10 @@ pub fn hashed(bytes: usize) {
 pub fn hashed_after(known: usize, bytes: usize) {
     #[cfg(feature = "counts")]
     {
-        use std::sync::atomic::Ordering::Relaxed;
-        let (known, bytes) = (known as u64, bytes as u64);
-        cells::CALLS.fetch_add(1, Relaxed);
-        cells::BYTES.fetch_add(bytes, Relaxed);
+        let (known, bytes, before) = (known as u64, bytes as u64, HASHED.get());
         let all = (known + bytes + PADDING_BYTES).div_ceil(BLOCK_BYTES);
-        cells::COMPRESSIONS.fetch_add(all - known / BLOCK_BYTES, Relaxed);
+        let compressions = before.compressions + all - known / BLOCK_BYTES;
+        HASHED.set(Hashed { calls: before.calls + 1, bytes: before.bytes + bytes, compressions });
     }
     #[cfg(not(feature = "counts"))]
     let _ = (known, bytes);
@@ -53,14 +48,7 @@ pub fn hashed_after(known: usize, bytes: usize) {
 /// What was counted so far.
 pub fn now() -> Hashed {
     #[cfg(feature = "counts")]
-    {
-        use std::sync::atomic::Ordering::Relaxed;
-        Hashed {
-            calls: cells::CALLS.load(Relaxed),
-            bytes: cells::BYTES.load(Relaxed),
-            compressions: cells::COMPRESSIONS.load(Relaxed),
-        }
-    }
+    return HASHED.get();
     #[cfg(not(feature = "counts"))]
     Hashed::default()
 }
