@@ -23,7 +23,6 @@ mod record;
 mod rows;
 mod sled_db;
 mod sled_store;
-mod zero_fill;
 
 pub use progress::Progress;
 pub use raftbank_log::{

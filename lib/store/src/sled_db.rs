@@ -9,7 +9,7 @@
 //! - recovery takes a failed read for the end of the log and zeroes the rest, so only copies are ever opened;
 //! - a write that fails late wakes nobody in sled, so somebody looks after those who wait: see [`crate::io_watchdog`].
 
-use crate::{counts, crashsafe, io_watchdog::IoWatchdog, quiet, zero_fill::ZeroFill};
+use crate::{counts, crashsafe, io_watchdog::IoWatchdog, quiet};
 use raftbank_log::StoreError;
 use std::{
     fs::{File, OpenOptions},
@@ -23,9 +23,6 @@ use std::{
 
 /// More written bytes than this force a sync in between; far below a segment.
 pub(crate) const UNSYNCED_BYTES_MAX: usize = 4 << 20;
-
-/// Zeros are written ahead only after commits of up to this size. Larger ones would use them up too quickly to gain.
-const SMALL_COMMIT_BYTES: usize = 2 << 10;
 
 /// sled's page cache. Its default is 1 GiB per database.
 const CACHE_BYTES: u64 = 8 << 20;
@@ -70,7 +67,6 @@ pub(crate) struct SledDb {
     /// Our own handle on sled's file `db`, for the syncs that count.
     handle: File,
     handle_path: PathBuf,
-    zero_fill: ZeroFill,
     unsynced_bytes: usize,
     /// Written since the last sync.
     dirty: bool,
@@ -119,10 +115,7 @@ impl SledDb {
         };
         let watchdog = IoWatchdog::start(db.get(), &config)
             .map_err(|error| StoreError::io("starting the maintenance thread for", sled_dir, error))?;
-        let zero_fill = ZeroFill::open(&handle_path, SEGMENT_BYTES)
-            .map_err(|error| StoreError::io("opening", &handle_path, error))?;
         let mut engine = SledDb {
-            zero_fill,
             _watchdog: watchdog,
             tree: Tree { db, config, dir: data_dir.to_owned() },
             handle,
@@ -169,10 +162,6 @@ impl SledDb {
             return Ok(());
         }
         self.tree.guard("flushing", |db| db.flush())?;
-        if self.is_durable && (1..=SMALL_COMMIT_BYTES).contains(&self.unsynced_bytes) {
-            // Only an optimization. A full or failing disk is reported by the sync or by sled's next write.
-            let _ = self.zero_fill.extend();
-        }
         if self.is_durable && !planted!(SyncDoesNothing) {
             sync_handle(&self.handle, &self.handle_path)?;
         }
