@@ -189,6 +189,7 @@ impl Ledger {
     /// from the state root whether the block told the truth.
     pub fn replay(&mut self, block: &Block, fetched: &Fetched, salt: u64) -> Touched {
         let place = Place::behind(&block.header.previous, block.header.height, block.header.time_ms, salt);
+        self.fetch_accounts(block.entries.iter().map(|entry| &entry.request));
         let mut run = Run::new(self, fetched, &[], place, block.entries.len(), Mode::Replay);
         for entry in block.entries.iter().filter(|entry| entry.outcome == Outcome::Committed) {
             let _ = run.apply(&entry.request);

@@ -17,14 +17,22 @@ impl Ledger {
             return;
         }
         let ids: Vec<Short> = batch.clone().map(|request| self.ids.hash(&request.id)).collect();
-        let known = ids.into_iter().filter(|hash| self.ids.is_there(*hash)).count();
+        std::hint::black_box(ids.into_iter().filter(|hash| self.ids.is_there(*hash)).count());
+        self.fetch_accounts(batch);
+    }
+
+    /// The part of [`Ledger::fetch`] that a replay needs, since it looks up no ids.
+    pub(super) fn fetch_accounts<'a>(&self, batch: impl Iterator<Item = &'a Request>) {
+        if batch.size_hint().0 < FEW {
+            return;
+        }
         let mut accounts = Vec::with_capacity(2 * batch.size_hint().0);
         batch.for_each(|request| {
             named(&request.operation, |account| accounts.push(self.registry.accounts.hash(account)))
         });
         let numbers: Vec<u32> = accounts.into_iter().filter_map(|hash| self.registry.accounts.number(hash)).collect();
         let positive = numbers.into_iter().filter(|number| self.registry.accounts.at(*number).balance > 0).count();
-        std::hint::black_box((known, positive));
+        std::hint::black_box(positive);
     }
 }
 
