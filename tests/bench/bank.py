@@ -21,8 +21,8 @@ def programs(given):
         return Path(given).resolve()
     # By themselves: built with others they could get other features of what they use.
     for more in ([], ["-p", "raftbank-tests", "--bin", "raftbank-tests"]):
-        subprocess.run(["nice", "cargo", "build", "--quiet", "--release", "--locked", *more], cwd=ROOT, check=True)
-    return Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")) / "release"
+        subprocess.run(["nice", "cargo", "build", "--profile", "dist", "--locked", *more], cwd=ROOT, check=True)
+    return Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")) / "dist"
 
 
 def say(text):
