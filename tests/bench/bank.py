@@ -15,14 +15,14 @@ ACCOUNTS = 10_000
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
 
 
-def programs(given):
-    """The folder of the programs: the given one, or they are built as they are shipped."""
+def programs(given, profile="release"):
+    """The directory of the programs: the given one, or they are built with this Cargo profile."""
     if given:
         return Path(given).resolve()
     # By themselves: built with others they could get other features of what they use.
     for more in ([], ["-p", "raftbank-tests", "--bin", "raftbank-tests"]):
-        subprocess.run(["nice", "cargo", "build", "--profile", "dist", "--locked", *more], cwd=ROOT, check=True)
-    return Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")) / "dist"
+        subprocess.run(["nice", "cargo", "build", "--profile", profile, "--locked", *more], cwd=ROOT, check=True)
+    return Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")) / profile
 
 
 def say(text):
