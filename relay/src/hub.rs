@@ -10,6 +10,7 @@ use raftbank_wire::admission::Hello;
 use raftbank_wire::control::Control;
 use raftbank_wire::faults::Elsewhere;
 use raftbank_wire::queue::Queue;
+use raftbank_wire::timer::Timer;
 use rand::rngs::SysError;
 use tokio::sync::Notify;
 
@@ -308,7 +309,7 @@ impl Hub {
     ///
     /// `tell` gets the line of the present state at once and after each change.
     pub async fn run(&self, mut watchdog: Watchdog, mut tell: impl FnMut(&str)) {
-        let mut shown = String::new();
+        let (mut shown, timer) = (String::new(), Timer::new().ok());
         loop {
             let (awaited, line) = {
                 let mut state = self.lock();
@@ -322,7 +323,7 @@ impl Hub {
             watchdog.feed();
             tokio::select! {
                 () = self.sooner.notified() => {}
-                () = sleep_until(awaited.into_iter().chain(watchdog.due()).min()) => {}
+                () = sleep_until(timer.as_ref(), awaited.into_iter().chain(watchdog.due()).min()) => {}
             }
         }
     }
@@ -349,9 +350,13 @@ pub fn already_connected(node: &str) -> Refusal {
     Refusal { code: "already_connected", message }
 }
 
-async fn sleep_until(moment: Option<Instant>) {
-    match moment {
-        Some(moment) => tokio::time::sleep_until(moment.into()).await,
-        None => std::future::pending().await,
+/// Tokio's timer is only the fallback, because it would turn a delay of 1 ms into 2 ms.
+async fn sleep_until(timer: Option<&Timer>, moment: Option<Instant>) {
+    let Some(moment) = moment else { return std::future::pending().await };
+    if let Some(timer) = timer
+        && timer.until(moment).await.is_ok()
+    {
+        return;
     }
+    tokio::time::sleep_until(moment.into()).await;
 }

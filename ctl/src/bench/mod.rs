@@ -11,7 +11,6 @@ mod sampler;
 mod schedule;
 mod setup;
 mod stats;
-mod timer;
 mod workers;
 
 use std::io::{IsTerminal, Write};

@@ -2,10 +2,10 @@
 
 use std::time::Instant;
 
+use raftbank_wire::timer::Timer;
 use tokio::sync::Mutex;
 
 use super::schedule::Schedule;
-use super::timer::Timer;
 use crate::failure::Failure;
 
 /// One worker's arrivals.

@@ -27,6 +27,7 @@ mod properties;
 pub mod queue;
 mod quiet;
 pub mod server;
+pub mod timer;
 pub mod user_names;
 
 // The types in the signatures of `raftbank-client` were released under this path.

@@ -1,4 +1,4 @@
-//! A high-resolution timer. Tokio's has millisecond granularity, which is longer than many responses take.
+//! A high-resolution timer. Tokio's has millisecond granularity, which is longer than many round trips take.
 
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
@@ -18,11 +18,18 @@ pub struct Timer {
 
 impl Timer {
     /// Must be called inside a runtime.
+    ///
+    /// # Errors
+    /// The process has no file descriptor to spare.
     pub fn new() -> io::Result<Self> {
         let fd: OwnedFd = timerfd_create(TimerfdClockId::Monotonic, TimerfdFlags::NONBLOCK | TimerfdFlags::CLOEXEC)?;
         Ok(Self { expiries: Receiver::from_owned_fd_unchecked(fd)? })
     }
 
+    /// Waits until this moment. Cancel safe.
+    ///
+    /// # Errors
+    /// The timer cannot be set or read.
     pub async fn until(&self, then: Instant) -> io::Result<()> {
         loop {
             let left = then.saturating_duration_since(Instant::now());
