@@ -217,8 +217,8 @@ impl Faults {
                 let (min, max) = (*min_ms, *max_ms);
                 if min > max || max > DELAY_MS_MAX {
                     return Err(FaultError(format!(
-                        "invalid delay {min}..{max} ms: the minimum must not exceed the maximum, \
-                         and the maximum must not exceed {DELAY_MS_MAX}"
+                        "invalid delay {min}..{max} ms: expected MIN..MAX in this order, and at most {} minutes",
+                        DELAY_MS_MAX / 60_000
                     )));
                 }
                 self.put(Kind::Delay(min, max), end(now, *for_ms)?);

@@ -202,7 +202,8 @@ pub fn delay(range: &str) -> Result<(u32, u32), Failure> {
         // A plain number is milliseconds.
         let millis = match text.parse::<u32>() {
             Ok(millis) => u128::from(millis),
-            Err(_) => humantime::parse_duration(text).map_err(|_| wrong())?.as_millis(),
+            // Rounded up, because 0 would end the delay.
+            Err(_) => humantime::parse_duration(text).map_err(|_| wrong())?.as_nanos().div_ceil(1_000_000),
         };
         u32::try_from(millis).map_err(|_| wrong())
     };
@@ -299,6 +300,7 @@ mod tests {
             ("10..200", (10, 200)),
             ("0..1s", (0, 1_000)),
             ("50ms", (50, 50)),
+            ("500us..1.5ms", (1, 2)),
             ("0", (0, 0)),
         ] {
             assert_eq!(delay(text).ok(), Some(wanted), "{text}");
