@@ -155,7 +155,7 @@ def play(cluster: Cluster, bank: Bank, out: Path) -> None:
     write(cluster, bank, AFTER_CRASH)
     save_proofs(cluster, ["capture-17", "mixed", "freeze-2"] if bank.has_assets else [])
     cluster.ctl("backup", "backup", at="n1")
-    for proof in [*cluster.dir.glob("*.txt"), cluster.dir / "export.jsonl"]:
+    for proof in [*cluster.dir.glob("*.txt"), *cluster.dir.glob("request-*.json"), cluster.dir / "export.jsonl"]:
         proof.rename(out / proof.name)
     for name in ("n4", "n1", "relay"):
         cluster.stop(name)
@@ -218,6 +218,9 @@ def save_proofs(cluster: Cluster, more_requests: list[str]) -> None:
     save(cluster, "export.jsonl", "export")
     for request in ("order-1", "refund-1", "declined", "split-1", "post-1", "level-1", *more_requests):
         save(cluster, f"receipt-{request}.txt", "receipt", request, "--checkpoint", "checkpoint.txt")
+        # The receipt of a long request has only its hash.
+        if "\nrequest-leaf " in (cluster.dir / f"receipt-{request}.txt").read_text():
+            succeeded(cluster.bankctl("receipt", request, "--request-out", f"request-{request}.json", at="n1"))
     for account in ("alice", "nobody"):
         save(cluster, f"balance-{account}.txt", "balance", account, "--proof", "--checkpoint", "checkpoint.txt")
 

@@ -26,7 +26,12 @@ fn bankctl_accepts_them() -> Result<()> {
                 "checkpoint-cosigned.txt" => "keys-witness.txt",
                 _ => "keys.txt",
             };
-            accepts(&["verify-receipt", &file, "--keys", keys])?;
+            let mut arguments = vec!["verify-receipt", &file, "--keys", keys];
+            let request = file.replace("receipt-", "request-").replace(".txt", ".json");
+            if bank.join(&request).exists() {
+                arguments.extend(["--request", &request]);
+            }
+            accepts(&arguments)?;
         }
         accepts(&["verify-consistency", "checkpoint-first.txt", "consistency.txt", "--keys", "keys.txt"])?;
         accepts(&["verify", "--export", "export.jsonl", "--checkpoint", "checkpoint.txt", "--keys", "keys.txt"])
