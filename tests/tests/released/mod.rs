@@ -16,3 +16,7 @@ mod wire;
 #[expect(dead_code, reason = "compiling it is the test")]
 #[path = "../../releases/11ab487/pay.rs"]
 mod pay_11ab487;
+
+#[expect(dead_code, reason = "compiling it is the test")]
+#[path = "../../releases/0b2c9b5/pay.rs"]
+mod pay_0b2c9b5;
