@@ -288,8 +288,10 @@ async fn a_write_is_done_once_and_says_how_it_ended() {
     assert_eq!(rest[2].code(), "exceeds_original");
     assert_eq!(back("b-4", json!({ "amount": "x" })).code(), "bad_amount");
     cluster.kill_node(0).unwrap();
+    // A write sent before the gateway sees the connection close has an unknown outcome (504). A read makes it look.
+    assert_eq!(gateway.ask(token, "GET /v1/requests/o-1", &[], None).unwrap().status, 503);
     let gone = pay("o-3", &body);
-    assert_eq!((gone.status, gone.headers["retry-after"].as_str()), (503, "1"), "{gone:?}");
+    assert_eq!((gone.status, gone.headers.get("retry-after").map(String::as_str)), (503, Some("1")), "{gone:?}");
     cluster.start_node(0).unwrap();
     cluster.leader().await.unwrap();
     assert_eq!(pay("o-3", &body).status, 201);
