@@ -47,5 +47,5 @@ fn files(folder: &str) -> io::Result<BTreeSet<Vec<u8>>> {
 fn join(genesis: Block) -> Option<Join> {
     let members = Members::founders(&Genesis::from_block(&genesis).ok()?.members);
     let (number, node) = members.iter().next().map(|(number, member)| (number, member.name.clone()))?;
-    Some(Join { node, number, relays: vec!["relay:7400".into()], secret: "secret".into(), members, genesis })
+    Some(Join { node, number, relays: vec!["relay:7400".into()], secret: "secret".into(), members, genesis, level: 1 })
 }
