@@ -12,6 +12,10 @@ pub struct FileArgs {
     /// Execute nothing. Check a file and print its parsed rows and totals, or show the outcome of a single transfer.
     #[arg(long)]
     pub dry_run: bool,
+    /// The account that pays every row, for a file without a payer column. Rows are then `to,amount,...`. If the file
+    /// does name payers, each must be this account.
+    #[arg(long = "from", value_name = "ACCOUNT")]
+    pub payer: Option<String>,
     /// The columns in the order of the file, such as from,to,amount,currency,id.
     #[arg(long, value_name = "NAMES", value_enum, value_delimiter = ',', ignore_case = true)]
     pub columns: Vec<Column>,
