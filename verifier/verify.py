@@ -25,7 +25,7 @@ U16, U32, I63, U64 = 2**16 - 1, 2**32 - 1, 2**63 - 1, 2**64 - 1
 MAX_TIMEOUT = 366 * 24 * 60 * 60 * 1000  # milliseconds that a pending transfer may hold its money
 MAX_EXPIRED = 4_096  # pending transfers that expire at the start of a block
 MAX_FILE = 4 << 20  # bytes of any file but an export
-MAX_LINE = 36 << 20  # bytes of a line of an export: a block of 4 MiB can take 34 as JSON
+MAX_LINE = 64 << 20  # bytes of a line of an export: a block of 4 MiB can take 34 as JSON
 MAX_BLOCK = 4 << 20
 MAX_REQUESTS = 16_384
 MAX_ASSETS = 256
@@ -427,6 +427,8 @@ def parse_json(text):
     def no_number(text):
         raise Invalid(f"{show(text)} is not a valid number")
 
+    # Parsed JSON can take thirty times the memory of its text. A block spends a byte on each value, or nearly.
+    need(sum(map(text.count, "{[,")) <= MAX_BLOCK + 16 * MAX_REQUESTS, "it has more JSON values than a block can hold")
     try:  # What this takes too much - a key twice, spaces, other escapes - shows when the spelling is compared.
         return json.loads(text, parse_int=lambda text: decimal(text, 0, U64, "the number"), parse_float=no_number,
                           parse_constant=no_number)
@@ -844,6 +846,7 @@ def block_of(line, read_entry=None):
         if isinstance(source, dict) and type(source.get(key)) is int and 1 < source[key] <= MAX_VERSION:
             raise Newer(f"block {key} {source[key]}")
     requests = item(source, "requests", list)
+    need(len(requests) <= MAX_REQUESTS, f"the block has more than {MAX_REQUESTS} requests")
     read_entry = read_entry or (format_3_entry if requests and is_format_3(requests[0]) else entry_of)
     entries = [read_entry(request) for request in requests]
 

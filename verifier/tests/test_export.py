@@ -22,6 +22,10 @@ class Export(Case):
     def test_any_bit(self):
         self.all_flips_refused(example().export(), check_export)
 
+    def test_a_line_with_too_many_values_is_refused_before_it_is_parsed(self):
+        line = b'{"requests":[' + b'{"a":0},' * (7 << 20) + b'0]}\n'
+        self.refused("more JSON values than a block can hold", check_export, line)
+
     def test_lines(self):
         lines = example().export().splitlines(keepends=True)
         for place in range(len(lines) - 1):

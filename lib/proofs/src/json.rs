@@ -1,18 +1,23 @@
 //! Requests and blocks as JSON lines that contain all that is hashed.
 
+mod block;
 mod transaction;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use raftbank_ledger::{
-    Account, Asset, Author, Block, Day, Entry, HEADER_VERSION, Hash, Header, Leg, MemberChange, MemberKey,
-    MemberNumber, Metadata, Money, NodeName, Operation, Original, Outcome, Request, RequestId, VERSION_PLAUSIBLE_MAX,
-    Verb,
+    Account, Asset, Author, Day, Entry, Hash, Leg, MemberChange, MemberKey, MemberNumber, Metadata, Money, NodeName,
+    Operation, Original, Outcome, Request, RequestId, TRANSACTION_BYTES_MAX, Verb,
 };
 use serde_json::{Map, Value, json};
 
+pub(crate) use self::block::parse_block_with;
+pub use self::block::{block_json, parse_block};
 use crate::error::ProofError;
 use crate::text;
+
+/// The largest request is a transaction, and no field of it grows tenfold as JSON.
+const JSON_BYTES_MAX: usize = 10 * TRANSACTION_BYTES_MAX;
 
 /// A request with its outcome.
 pub fn entry_json(entry: &Entry) -> Value {
@@ -145,96 +150,39 @@ fn operation_json(date: Option<Day>, metadata: &Metadata, operation: &Operation)
     object
 }
 
-/// A block: its bytes can be made from it.
-pub fn block_json(block: &Block) -> Value {
-    block_json_with(block, entry_json)
-}
-
-pub(crate) fn block_json_with(block: &Block, entry_json: fn(&Entry) -> Value) -> Value {
-    let header = &block.header;
-    json!({
-        "schema": 1, "height": header.height, "hash": block.hash().to_string(),
-        "previous": header.previous.to_string(), "term": header.term, "proposer": header.proposer.as_str(),
-        "time_ms": header.time_ms, "nonce": header.nonce, "difficulty": header.difficulty,
-        "transaction_root": header.transaction_root.to_string(), "state_root": header.state_root.to_string(),
-        "version": header.version, "cluster_id": header.cluster_id.to_string(),
-        "requests": block.entries.iter().map(entry_json).collect::<Vec<Value>>(),
-    })
-}
-
 /// Reads one line of [`entry_json`], without its line feed.
 ///
 /// # Errors
 /// Any other spelling.
 pub fn parse_entry(line: &str) -> Result<Entry, ProofError> {
-    let fields = Fields::parse("the request", line)?;
-    let entry = fields.entry()?;
+    let entry = Fields::of("the request", &parse_value("the request", line)?)?.entry()?;
     text::same("the request", line, &entry_json(&entry).to_string())?;
     Ok(entry)
 }
 
-/// Reads one line of [`block_json`], without its line feed. The block's hash is compared; nothing else is checked here.
-///
-/// # Errors
-/// Any other spelling.
-pub fn parse_block(line: &str) -> Result<Block, ProofError> {
-    let block = parse_block_with(line, |request| match request {
-        Value::Object(object) => Fields { what: "the request", object: object.clone() }.entry(),
-        _ => Err(ProofError::malformed("the block", "its \"requests\" is missing or invalid")),
-    })?;
-    text::same("the block", line, &block_json(&block).to_string())?;
-    Ok(block)
-}
-
-/// Reads the header, and each request with `entry`. The caller checks the spelling.
-pub(crate) fn parse_block_with(
-    line: &str,
-    entry: fn(&Value) -> Result<Entry, ProofError>,
-) -> Result<Block, ProofError> {
-    let fields = Fields::parse("the block", line)?;
-    for (field, known) in [("schema", 1), ("version", HEADER_VERSION)] {
-        if let Some(found) = fields
-            .number(field)
-            .ok()
-            .filter(|found| (u64::from(known) + 1..=VERSION_PLAUSIBLE_MAX.into()).contains(found))
-        {
-            return Err(ProofError::Newer(format!("block {field} {found}")));
-        }
+/// Parses a request or a header. Longer text is refused before it becomes a tree.
+pub(crate) fn parse_value(what: &'static str, text: &str) -> Result<Value, ProofError> {
+    if text.len() > JSON_BYTES_MAX {
+        let why = format!("it has {} bytes of JSON; at most {JSON_BYTES_MAX} are possible", text.len());
+        return Err(ProofError::malformed(what, why));
     }
-    let Some(Value::Array(requests)) = fields.object.get("requests") else {
-        return Err(fields.wrong("requests"));
-    };
-    let entries: Vec<Entry> = requests.iter().map(entry).collect::<Result<_, _>>()?;
-    let header = Header {
-        version: u32::try_from(fields.number("version")?).map_err(|_| fields.wrong("version"))?,
-        cluster_id: fields.hash("cluster_id")?,
-        height: fields.number("height")?,
-        previous: fields.hash("previous")?,
-        term: fields.number("term")?,
-        proposer: fields.node("proposer")?,
-        time_ms: fields.number("time_ms")?,
-        request_count: u32::try_from(entries.len()).map_err(|_| fields.wrong("requests"))?,
-        transaction_root: fields.hash("transaction_root")?,
-        state_root: fields.hash("state_root")?,
-        difficulty: u8::try_from(fields.number("difficulty")?).map_err(|_| fields.wrong("difficulty"))?,
-        nonce: fields.number("nonce")?,
-    };
-    Ok(Block { header, entries })
+    serde_json::from_str(text).map_err(|error| ProofError::malformed(what, error))
 }
 
 /// An object that is being read.
-struct Fields {
+struct Fields<'a> {
     what: &'static str,
-    object: Map<String, Value>,
+    object: &'a Map<String, Value>,
 }
 
-impl Fields {
-    fn parse(what: &'static str, line: &str) -> Result<Self, ProofError> {
-        match serde_json::from_str(line) {
-            Ok(Value::Object(object)) => Ok(Self { what, object }),
-            Ok(_) => Err(ProofError::malformed(what, "it is not a JSON object")),
-            Err(error) => Err(ProofError::malformed(what, error)),
-        }
+impl<'v> Fields<'v> {
+    fn of(what: &'static str, value: &'v Value) -> Result<Self, ProofError> {
+        let object = value.as_object().ok_or_else(|| ProofError::malformed(what, "it is not a JSON object"))?;
+        Ok(Self { what, object })
+    }
+
+    fn nested(&self, field: &str, value: &'v Value) -> Result<Self, ProofError> {
+        Self::of(self.what, value).map_err(|_| self.wrong(field))
     }
 
     fn wrong(&self, field: &str) -> ProofError {
@@ -357,11 +305,7 @@ impl Fields {
 
     fn legs(&self) -> Result<Vec<Leg>, ProofError> {
         let Some(Value::Array(legs)) = self.object.get("transfers") else { return Err(self.wrong("transfers")) };
-        let leg = |leg: &Value| match leg {
-            Value::Object(object) => Self { what: self.what, object: object.clone() }.leg(),
-            _ => Err(self.wrong("transfers")),
-        };
-        legs.iter().map(leg).collect()
+        legs.iter().map(|leg| self.nested("transfers", leg)?.leg()).collect()
     }
 
     fn bytes(&self, field: &str) -> Result<Vec<u8>, ProofError> {
@@ -373,8 +317,7 @@ impl Fields {
     }
 
     fn original(&self) -> Result<Original, ProofError> {
-        let Some(Value::Object(object)) = self.object.get("original") else { return Err(self.wrong("original")) };
-        let fields = Self { what: self.what, object: object.clone() };
+        let fields = self.nested("original", self.object.get("original").unwrap_or(&Value::Null))?;
         // So nothing is read within itself without end.
         if ["reverse", "transaction"].contains(&fields.text("verb")?) {
             return Err(self.wrong("original"));

@@ -134,3 +134,46 @@ fn no_receipt_is_longer_than_promised() {
         }
     }
 }
+
+#[test]
+fn an_oversized_export_line_is_refused_before_it_is_parsed() {
+    let line = include_str!("../../../tests/vectors/chain.jsonl").lines().next().expect("block 0");
+    let (before, after) = line.split_once("\"requests\":[").expect("a block");
+    let objects = "{\"a\":0},".repeat(250_000);
+    let value = Operation::Put { key: vec![0], value: vec![0; 60_000] };
+    let request = Request::new(RequestId::parse("put").expect("an id"), value).expect("a request");
+    let put = format!("{},", crate::entry_json(&Entry { request, outcome: Outcome::Committed }));
+    for (line, why) in [
+        (format!("{before}\"requests\":[{objects}{after}"), "more than 16384 requests"),
+        (format!("{before}\"requests\":[[{objects}0],{after}"), "bytes of JSON"),
+        (format!("{before}\"a\":[{objects}0],\"requests\":[{after}"), "bytes of JSON"),
+        (format!("[{objects}0]"), "bytes of JSON"),
+        (format!("{before}\"requests\":[{}{after}", put.repeat(71)), "its requests exceed"),
+    ] {
+        let error = crate::parse_block(&line).expect_err("too large").to_string();
+        assert!(error.contains(why), "{error}");
+    }
+}
+
+#[test]
+fn the_requests_that_grow_most_as_json_are_read_back() {
+    use raftbank_ledger::{Leg, Metadata, Original, Step, Transaction};
+    let (account, id) = (Account::parse("a").expect("a name"), |n| RequestId::parse(&format!("{n}")).expect("an id"));
+    let amount = Amount::new(1).expect("an amount").into();
+    let escaped = Step::Transfer(Leg { from: account.clone(), to: account, amount, memo: "\u{1}".repeat(256) });
+    for filler in [escaped, Step::Void { hold: id(0) }] {
+        let mut steps = vec![filler; 127];
+        steps.push(Step::Post { hold: id(0), amount: None, memo: String::new() });
+        let operation = Operation::Transaction(Box::new(Transaction::new(steps, Vec::new())));
+        let refund_of = |payments: usize| {
+            let refund = |n| Step::Refund { request: id(n), step: Some(127), amount: None, memo: String::new() };
+            let original =
+                |n| Original { id: id(n), date: None, metadata: Metadata::default(), operation: operation.clone() };
+            let all = Transaction::new((0..payments).map(refund).collect(), (0..payments).map(original).collect());
+            Request::new(id(999), Operation::Transaction(Box::new(all))).ok()
+        };
+        let request = (1..=128).rev().find_map(refund_of).expect("one refund fits");
+        let entry = Entry { request, outcome: Outcome::Committed };
+        assert_eq!(crate::parse_entry(&crate::entry_json(&entry).to_string()), Ok(entry));
+    }
+}

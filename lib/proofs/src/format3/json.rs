@@ -5,14 +5,14 @@ use base64::engine::general_purpose::STANDARD;
 use raftbank_ledger::{Account, Amount, Asset, Block, Entry, Leg, Money, Operation, Outcome, Request, RequestId};
 use serde_json::{Value, json};
 
-use super::OUTCOME_MAX;
+use super::{OUTCOME_MAX, encode_entry};
 use crate::error::ProofError;
-use crate::json::{block_json_with, parse_block_with};
+use crate::json::{parse_block_with, parse_value};
 use crate::text;
 
 /// Whether a request line claims to be of format 3: every later request has an author field.
 pub fn is_entry(line: &str) -> bool {
-    serde_json::from_str::<Value>(line).is_ok_and(|value| value.is_object() && value.get("by").is_none())
+    parse_value("the request", line).is_ok_and(|value| value.is_object() && value.get("by").is_none())
 }
 
 /// Reads one line of [`entry_json`], without its line feed.
@@ -20,8 +20,7 @@ pub fn is_entry(line: &str) -> bool {
 /// # Errors
 /// Any other spelling.
 pub fn parse_entry(line: &str) -> Result<Entry, ProofError> {
-    let value = serde_json::from_str(line).map_err(|error| ProofError::malformed("the request", error))?;
-    let entry = read_entry(&value)?;
+    let entry = read_entry(&parse_value("the request", line)?)?;
     text::same("the request", line, &entry_json(&entry).to_string())?;
     Ok(entry)
 }
@@ -31,9 +30,10 @@ pub fn parse_entry(line: &str) -> Result<Entry, ProofError> {
 /// # Errors
 /// Any other spelling.
 pub fn parse_block(line: &str) -> Result<Block, ProofError> {
-    let block = parse_block_with(line, read_entry)?;
-    text::same("the block", line, &block_json_with(&block, entry_json).to_string())?;
-    Ok(block)
+    parse_block_with(line, |request| {
+        let entry = parse_entry(request)?;
+        Ok((encode_entry(&entry).len(), entry))
+    })
 }
 
 /// An entry that this module has read, as release 9810521 printed it.

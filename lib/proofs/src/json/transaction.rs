@@ -60,7 +60,7 @@ fn effect_json(Effect { step, part, from, to, amount }: &Effect) -> Value {
     object
 }
 
-impl Fields {
+impl Fields<'_> {
     pub(super) fn transaction(&self) -> Result<Transaction, ProofError> {
         let failure = self.object.get("failure").map(|failure| self.nested("failure", failure)?.failure());
         Ok(Transaction {
@@ -69,10 +69,6 @@ impl Fields {
             effects: self.list("effects", Self::effect)?,
             failure: failure.transpose()?,
         })
-    }
-
-    fn nested(&self, field: &str, value: &Value) -> Result<Self, ProofError> {
-        Ok(Self { what: self.what, object: value.as_object().ok_or_else(|| self.wrong(field))?.clone() })
     }
 
     fn list<T>(&self, field: &str, read: fn(&Self) -> Result<T, ProofError>) -> Result<Vec<T>, ProofError> {

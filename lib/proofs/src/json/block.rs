@@ -1,0 +1,116 @@
+//! A block as one line of an export.
+//!
+//! A JSON tree takes up to a hundred times the memory of its text, so a line is never parsed as a whole: it is split
+//! into its header and its requests, and only one of them is a tree at a time.
+
+use raftbank_ledger::{
+    BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, Block, Entry, HEADER_VERSION, Header, VERSION_PLAUSIBLE_MAX,
+};
+use serde::de::IgnoredAny;
+use serde_json::{Deserializer, Value, json};
+
+use super::{Fields, entry_json, parse_entry, parse_value};
+use crate::error::ProofError;
+use crate::text;
+
+const WHAT: &str = "the block";
+/// Only hashes, numbers and a node name precede this in a canonical line.
+const REQUESTS: &str = "\"requests\":[";
+
+/// A block with everything that is hashed.
+pub fn block_json(block: &Block) -> Value {
+    header_json(&block.header, block.entries.iter().map(entry_json).collect())
+}
+
+/// Reads one line of [`block_json`], without its line feed. The block's hash is compared; nothing else is checked here.
+///
+/// # Errors
+/// Any other spelling.
+pub fn parse_block(line: &str) -> Result<Block, ProofError> {
+    parse_block_with(line, |request| {
+        let entry = parse_entry(request)?;
+        Ok((entry.encode().len(), entry))
+    })
+}
+
+/// `parse` reads a request, checks its spelling, and also returns its encoded size.
+pub(crate) fn parse_block_with(
+    line: &str,
+    parse: fn(&str) -> Result<(usize, Entry), ProofError>,
+) -> Result<Block, ProofError> {
+    let (without_requests, requests) = split(line)?;
+    let value = parse_value(WHAT, &without_requests)?;
+    let header = Fields::of(WHAT, &value)?.header(requests.len())?;
+    let (mut entries, mut bytes) = (Vec::with_capacity(requests.len()), 0);
+    for request in requests {
+        let (size, entry) = parse(request)?;
+        bytes += size;
+        if bytes > BLOCK_BYTES_MAX {
+            return Err(ProofError::malformed(WHAT, format!("its requests exceed {BLOCK_BYTES_MAX} bytes")));
+        }
+        entries.push(entry);
+    }
+    text::same(WHAT, &without_requests, &header_json(&header, Vec::new()).to_string())?;
+    Ok(Block { header, entries })
+}
+
+/// The line with an empty list of requests, and the text of each request.
+fn split(line: &str) -> Result<(String, Vec<&str>), ProofError> {
+    let Some((before, mut rest)) = line.split_once(REQUESTS) else { return Ok((line.to_owned(), Vec::new())) };
+    let mut requests = Vec::new();
+    while !rest.starts_with(']') {
+        if requests.len() == BLOCK_REQUESTS_MAX {
+            return Err(ProofError::malformed(WHAT, format!("it has more than {BLOCK_REQUESTS_MAX} requests")));
+        }
+        if !requests.is_empty() {
+            rest = rest.strip_prefix(',').ok_or_else(|| ProofError::malformed(WHAT, "it is not in canonical form"))?;
+        }
+        let mut values = Deserializer::from_str(rest).into_iter::<IgnoredAny>();
+        let value = values.next().ok_or_else(|| ProofError::malformed(WHAT, "it is truncated"))?;
+        value.map_err(|error| ProofError::malformed(WHAT, format!("request {}: {error}", requests.len())))?;
+        let request;
+        (request, rest) = rest.split_at(values.byte_offset());
+        requests.push(request);
+    }
+    Ok(([before, REQUESTS, rest].concat(), requests))
+}
+
+fn header_json(header: &Header, requests: Vec<Value>) -> Value {
+    let mut object = json!({
+        "schema": 1, "height": header.height, "hash": header.hash().to_string(),
+        "previous": header.previous.to_string(), "term": header.term, "proposer": header.proposer.as_str(),
+        "time_ms": header.time_ms, "nonce": header.nonce, "difficulty": header.difficulty,
+        "transaction_root": header.transaction_root.to_string(), "state_root": header.state_root.to_string(),
+        "version": header.version, "cluster_id": header.cluster_id.to_string(),
+    });
+    object["requests"] = Value::Array(requests);
+    object
+}
+
+impl Fields<'_> {
+    fn header(&self, request_count: usize) -> Result<Header, ProofError> {
+        for (field, known) in [("schema", 1), ("version", HEADER_VERSION)] {
+            let newer = u64::from(known) + 1..=VERSION_PLAUSIBLE_MAX.into();
+            if let Some(found) = self.number(field).ok().filter(|found| newer.contains(found)) {
+                return Err(ProofError::Newer(format!("block {field} {found}")));
+            }
+        }
+        if !self.object.get("requests").is_some_and(Value::is_array) {
+            return Err(self.wrong("requests"));
+        }
+        Ok(Header {
+            version: u32::try_from(self.number("version")?).map_err(|_| self.wrong("version"))?,
+            cluster_id: self.hash("cluster_id")?,
+            height: self.number("height")?,
+            previous: self.hash("previous")?,
+            term: self.number("term")?,
+            proposer: self.node("proposer")?,
+            time_ms: self.number("time_ms")?,
+            request_count: u32::try_from(request_count).map_err(|_| self.wrong("requests"))?,
+            transaction_root: self.hash("transaction_root")?,
+            state_root: self.hash("state_root")?,
+            difficulty: u8::try_from(self.number("difficulty")?).map_err(|_| self.wrong("difficulty"))?,
+            nonce: self.number("nonce")?,
+        })
+    }
+}
