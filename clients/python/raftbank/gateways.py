@@ -1,10 +1,15 @@
 """Failover between the gateways of one cluster."""
 import http.client
+import logging
 import ssl
-from collections.abc import Mapping, Sequence
-from typing import Any, Optional
+import time
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Optional, TypeVar
 
-from .link import Answer, Link, NoAnswer, NotSent
+from .link import Answer, Link, NoAnswer, NotSent, Untrusted
+
+T = TypeVar("T")
+log = logging.getLogger("raftbank")
 
 
 class Gateways:
@@ -22,12 +27,17 @@ class Gateways:
     def ask(self, method: str, path: str, body: Optional[Mapping[str, Any]], headers: Mapping[str, str],
             timeout: float, *, is_file: bool = False) -> Answer:
         """One attempt, as `Link.ask`."""
-        used = self._current
-        try:
-            answer = self._links[used].ask(method, path, body, headers, timeout, is_file=is_file)
-        except (NotSent, NoAnswer):
-            self._leave(used)
-            raise
+        until = time.monotonic() + timeout
+
+        def send(used: int) -> tuple[int, Answer]:
+            left = max(until - time.monotonic(), 0.001)
+            try:
+                return used, self._links[used].ask(method, path, body, headers, left, is_file=is_file)
+            except (NotSent, NoAnswer):
+                self._leave(used)
+                raise
+
+        used, answer = self._first_trusted(self._current, send)
         # A gateway whose node is cut off from the quorum answers a batch with 200, and says so in each row.
         statuses = [answer.status, *(row.get("status", 200) for row in answer.body.get("results", []))]
         if max(statuses) >= 500:
@@ -36,12 +46,22 @@ class Gateways:
 
     def stream(self, attempt: int, path: str, headers: Mapping[str, str], timeout: float) -> http.client.HTTPResponse:
         """As `Link.stream`. Each attempt of a stream goes to the next gateway."""
-        return self._links[attempt % len(self._links)].stream(path, headers, timeout)
+        return self._first_trusted(attempt, lambda used: self._links[used].stream(path, headers, timeout))
 
     def close(self) -> None:
         """Closes the idle connections."""
         for link in self._links:
             link.close()
+
+    def _first_trusted(self, first: int, send: Callable[[int], T]) -> T:
+        """Passes over gateways with an expired or unknown certificate. Raises `Untrusted` only if all have one."""
+        *others, last = ((first + offset) % len(self._links) for offset in range(len(self._links)))
+        for used in others:
+            try:
+                return send(used)
+            except Untrusted as error:
+                log.warning("trying the next gateway: %s", error)
+        return send(last)
 
     def _leave(self, failed: int) -> None:
         # Threads that see the same failure must not skip the healthy gateway between them.

@@ -56,7 +56,9 @@ class Link:
             raise ValueError(f"{url!r} would send the token in cleartext: use https")
         if not token or not token.isascii() or not token.isprintable():
             raise ValueError("the token is empty, or is not one printed by `raftbank-httpd token add`")
-        self._host, self._port, self._path = parts.hostname, parts.port, parts.path.rstrip("/")
+        # Without a port, http.client would look for one behind the last colon of an IPv6 address.
+        port = parts.port if parts.port is not None else 443 if parts.scheme == "https" else 80
+        self._host, self._port, self._path = parts.hostname, port, parts.path.rstrip("/")
         self._tls = (tls or ssl.create_default_context()) if parts.scheme == "https" else None
         self._headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json",
                          "User-Agent": "raftbank-python"}

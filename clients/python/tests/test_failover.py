@@ -1,8 +1,14 @@
 """Several gateways, gateways of an older version, and answers that are cut off."""
 import itertools
 import json
+import pathlib
+import shutil
+import ssl
+import subprocess
+import tempfile
 import threading
 import unittest
+import unittest.mock
 
 from raftbank import Bank, NotExecuted, Transfer, WrongUsage
 from server import Server, answer, done, lose, problem
@@ -39,6 +45,35 @@ class Failover(unittest.TestCase):
                 heard = list(itertools.islice(bank.events(account="shop"), 2))
             _, path, headers, _ = second.seen[0]
             self.assertEqual((path, headers["Last-Event-ID"]), ("/v1/events?from=0&account=shop", heard[0].cursor))
+
+    @unittest.skipUnless(shutil.which("openssl"), "openssl makes the certificate")
+    def test_an_untrusted_certificate_is_an_error_only_if_every_gateway_has_one(self):
+        with tempfile.TemporaryDirectory() as directory, Server(lose) as untrusted, \
+                Server(done("a"), stream(event(1))) as healthy:
+            for name, server in [("untrusted", untrusted), ("healthy", healthy)]:
+                key, certificate = pathlib.Path(directory, f"{name}.key"), pathlib.Path(directory, f"{name}.crt")
+                subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", f"/CN={name}",
+                                "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate],
+                               check=True, capture_output=True)
+                server.use_tls(certificate, key)
+            tls = ssl.create_default_context(cafile=certificate)
+            with self.assertLogs("raftbank", "WARNING"):
+                with Bank([untrusted.url, healthy.url], "secret", tls=tls) as bank:
+                    self.assertEqual(bank.credit("alice", 1, id="a").id, "a")
+                    self.assertEqual(next(bank.events()).height, 1)
+                with Bank([untrusted.url, untrusted.url], "secret", tls=tls) as bank:
+                    for call in [lambda: bank.credit("alice", 1), lambda: next(bank.events())]:
+                        with self.assertRaises(WrongUsage) as caught:
+                            call()
+                        self.assertEqual(caught.exception.code, "untrusted_certificate")
+            self.assertEqual(untrusted.seen, [])
+
+    def test_an_ipv6_url_without_a_port_uses_the_default_port(self):
+        for url, address in [("https://[2001:db8::1]", ("2001:db8::1", 443)), ("http://[::1]", ("::1", 80)),
+                             ("https://[2001:db8::a]:8645/", ("2001:db8::a", 8645))]:
+            with unittest.mock.patch("socket.create_connection", side_effect=ConnectionRefusedError) as connect:
+                self.assertRaises(NotExecuted, Bank(url, "secret", timeout=0.01).balance, "alice")
+            self.assertEqual(connect.call_args.args[0], address)
 
 
 class Safety(unittest.TestCase):
