@@ -59,7 +59,7 @@ torture minutes="5":
 damage count="10000":
     cargo run --release -p raftbank-tests -- damage --count {{count}}
 
-# Fuzz every decoder (needs cargo-fuzz and a nightly toolchain)
+# Fuzz every decoder (needs a C++ compiler)
 fuzz seconds="60":
     tests/fuzz/run --seconds {{seconds}}
 

@@ -11,12 +11,13 @@ mod archive;
 mod forge;
 pub(crate) mod machine;
 mod rules;
+mod transactions;
 
 use std::collections::BTreeMap;
 
 use raftbank_api::{NodeRequest, RelayConnection};
 use raftbank_consensus::NodeId;
-use raftbank_ledger::{Block, Hash};
+use raftbank_ledger::{Block, Hash, LEVEL_MAX, LEVEL_MIN};
 use raftbank_proofs::Head;
 
 pub use self::archive::Archive;
@@ -141,7 +142,7 @@ fn run_with(program: &[u8], honest: bool) {
 impl World {
     fn new(program: &mut Program<'_>) -> Self {
         let setup = program.byte();
-        let genesis = machine::genesis(MEMBERS, setup & 1);
+        let genesis = machine::genesis(MEMBERS, setup & 1, if setup & 2 == 0 { LEVEL_MIN } else { LEVEL_MAX });
         let mut world = Self {
             machines: Vec::new(),
             wire: Vec::new(),

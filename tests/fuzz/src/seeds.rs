@@ -3,9 +3,9 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use raftbank_ledger::{Block, Genesis, Members};
+use raftbank_ledger::{Block, Genesis, Hash, Members};
 use raftbank_proofs::{Export, Join, KeyKind, SignerKey};
 
 fn main() -> io::Result<()> {
@@ -20,6 +20,11 @@ fn main() -> io::Result<()> {
     let entries = blocks.iter().flat_map(|block| &block.entries);
     let ledger = entries.flat_map(|entry| [entry.encode(), entry.request.encode()]);
     add("ledger", ledger.chain(blocks.iter().map(Block::encode)).collect())?;
+    let format3 = std::fs::read(repository("tests/releases/9810521/export.jsonl"))?;
+    let lines = proofs.iter().chain([&format3]).flat_map(|file| file.split(|byte| *byte == b'\n'));
+    let lines = lines.filter(|line| line.starts_with(b"{\"cluster_id\"") && line.len() < 8_192);
+    add("export_line", lines.map(|line| [&[0, 0], line].concat()).collect())?;
+    add("backup_manifest", [manifest().into()].into())?;
     proofs.extend(blocks.into_iter().find_map(join).map(|join| join.to_string().into()));
     proofs.extend(SignerKey::new("n1", KeyKind::Node, &[7; 32]).map(|key| key.secret().into()));
     add("proofs", proofs)?;
@@ -34,13 +39,28 @@ fn main() -> io::Result<()> {
     add("stored", raftbank_store::fuzzing::marks_and_metas().into())?;
     add("wire", raftbank_wire::fuzzing::handshakes().into())?;
     // Time passes until there is a leader.
-    add("node_step", (0..8).map(|setup| vec![setup, 0, 0, 63]).collect())
+    add("node_step", (0..16).map(|setup| vec![setup, 0, 0, 63]).collect())
 }
 
 /// All files in a folder of the repository.
 fn files(folder: &str) -> io::Result<BTreeSet<Vec<u8>>> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(folder);
-    std::fs::read_dir(folder)?.map(|file| std::fs::read(file?.path())).collect()
+    std::fs::read_dir(repository(folder))?.map(|file| std::fs::read(file?.path())).collect()
+}
+
+fn repository(path: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path)
+}
+
+/// A manifest of empty files, without its checksum line.
+fn manifest() -> String {
+    let (zero, empty) = (Hash::ZERO, Hash::of(&[]));
+    let files = ["keys.txt", "checkpoint.txt", "000000000000-000000000001.blocks.gz"]
+        .map(|name| format!("[[files]]\nname = \"{name}\"\nbytes = 0\nsha256 = \"{empty}\"\n"));
+    format!(
+        "# raftbank backup v1\ncluster = \"{zero}\"\nprevious = \"{zero}\"\ncreated_ms = 1\nlocal = false\nheight = 1\n\
+         head = \"{zero}\"\n{}",
+        files.concat()
+    )
 }
 
 /// The join file of a first member, if this is block 0.

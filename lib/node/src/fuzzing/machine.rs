@@ -53,14 +53,14 @@ pub(crate) fn name(id: u8) -> NodeName {
 }
 
 /// Block 0 of a bank with so many members.
-pub(crate) fn genesis(members: u8, difficulty: u8) -> Block {
+pub(crate) fn genesis(members: u8, difficulty: u8, level: u32) -> Block {
     let genesis = Genesis {
         name: "test".into(),
         salt: "salt".into(),
         members: (0..members).map(|id| (name(id), MemberKey(signer(id, &Hash::ZERO).verifier().public()))).collect(),
         difficulty,
         engine: Engine::Raft,
-        level: 1,
+        level,
         time_ms: 1_000,
         assets: BTreeMap::new(),
         accounts: Vec::new(),

@@ -5,13 +5,13 @@ use raftbank_api::{
     NodeReply, NodeRequest, QueueReply, SOFTWARE_BYTES_MAX, ValueReply, WatchEvent, unpack,
 };
 use raftbank_ledger::{
-    Account, AccountState, Amount, Asset, Author, Balance, Hash, Leg, MemberChange, MemberKey, Money, NodeName,
+    Account, AccountState, Amount, Asset, Author, Balance, Entry, Hash, Leg, MemberChange, MemberKey, Money, NodeName,
     OVERDRAFT_UNLIMITED, Operation, Original, Pending, Request, RequestId,
 };
 use raftbank_proofs::Checkpoint;
 
-use super::Program;
 use super::machine::{name, signer};
+use super::{Program, transactions};
 
 /// The only account that may owe something. How much changes, so it may owe more than it still could.
 const OWES: &str = "carol";
@@ -33,13 +33,17 @@ fn author(program: &mut Program<'_>) -> String {
 }
 
 /// An amount; most often one of few, so that payments are alike.
-fn money(program: &mut Program<'_>) -> Money {
+pub(super) fn money(program: &mut Program<'_>) -> Money {
     let units = match program.byte() {
         0 => Amount::MAX,
         units @ 1..100 => units.into(),
         _ => 100,
     };
     Amount::new(units).expect("an amount").into()
+}
+
+pub(super) fn leg(program: &mut Program<'_>) -> Leg {
+    Leg { from: account(program), to: account(program), amount: money(program), memo: String::new() }
 }
 
 /// A request that a ledger takes.
@@ -56,20 +60,12 @@ pub(super) fn write(program: &mut Program<'_>) -> Request {
         amount: money(program),
         memo: String::new(),
     };
-    let operation = match program.byte() % 13 {
+    let operation = match program.byte() % 18 {
         0 => Operation::Open { account: account(program), asset: Asset::NONE, overdraft: 0 },
         1 => transfer(program),
         2 => credit(program),
         3 => Operation::Debit { account: account(program), amount: money(program), memo: String::new() },
-        5 => {
-            let leg = |program: &mut Program<'_>| Leg {
-                from: account(program),
-                to: account(program),
-                amount: money(program),
-                memo: String::new(),
-            };
-            Operation::Linked { legs: (0..2 + program.byte() % 3).map(|_| leg(program)).collect() }
-        }
+        5 => Operation::Linked { legs: (0..2 + program.byte() % 3).map(|_| leg(program)).collect() },
         6 => Operation::Pending {
             from: account(program),
             to: account(program),
@@ -96,9 +92,11 @@ pub(super) fn write(program: &mut Program<'_>) -> Request {
             let original = Box::new(Original { metadata: Default::default(), id, date: None, operation });
             Operation::Reverse { original, amount: Some(money(program)), memo: String::new() }
         }
+        13.. => transactions::operation(program),
         _ => Operation::Put { key: vec![program.byte() % 4], value: program.chunk().to_vec() },
     };
-    Request::new(id, operation).expect("within the bounds")
+    let request = Request::new(id.clone(), operation).or_else(|_| Request::new(id, credit(program)));
+    transactions::annotate(program, request.expect("a credit is within the bounds"))
 }
 
 /// A change of the members.
@@ -143,6 +141,9 @@ pub(super) fn request(program: &mut Program<'_>) -> NodeRequest {
         0 if local => {
             NodeRequest::WriteWithBalances { request: write(program).encode(), by: author(program), timeout_ms }
         }
+        1 if local => {
+            NodeRequest::DryRun { request: write(program).encode(), by: author(program), height_min: program.near(0) }
+        }
         0..4 => NodeRequest::Write { request: write(program).encode(), by: author(program), timeout_ms },
         4 => NodeRequest::Balance { account: account(program).to_string(), local, timeout_ms },
         5 => NodeRequest::Accounts { local, timeout_ms },
@@ -156,6 +157,15 @@ pub(super) fn request(program: &mut Program<'_>) -> NodeRequest {
         }),
         8 => NodeRequest::Find { id: id(program).to_string() },
         9 => NodeRequest::Checkpoint { size_min: program.near(2), timeout_ms },
+        10 if local => match program.byte() % 4 {
+            0 => NodeRequest::Upgrade,
+            level => NodeRequest::Finalize {
+                id: id(program).to_string(),
+                level: level.into(),
+                force: kind & 128 != 0,
+                timeout_ms,
+            },
+        },
         10 => NodeRequest::Diagnose,
         11 => NodeRequest::WriteMany { requests: many(program), by: author(program), timeout_ms },
         12 => NodeRequest::Held {
@@ -167,10 +177,11 @@ pub(super) fn request(program: &mut Program<'_>) -> NodeRequest {
             NodeRequest::Expired { after: (program.near(2_000), id), until_ms: program.near(3_000) }
         }
         13 => NodeRequest::HeldById { ids: (0..program.byte() % 4).map(|_| id(program).to_string()).collect() },
-        14 => match program.byte() % 5 {
+        14 => match program.byte() % 6 {
             0 => NodeRequest::Lead { node: name(program.byte() % 4).to_string(), timeout_ms },
             1 => NodeRequest::Queue,
             2 => NodeRequest::Returned { ids: (0..program.byte() % 4).map(|_| id(program).to_string()).collect() },
+            5 => NodeRequest::RefundTotals { ids: (0..program.byte() % 4).map(|_| id(program).to_string()).collect() },
             3 => NodeRequest::Assets {
                 accounts: (0..program.byte() % 4).map(|_| account(program).to_string()).collect(),
             },
@@ -206,10 +217,11 @@ pub(super) fn check_reply(request: &NodeRequest, reply: &NodeReply, last: bool) 
         let malformed = match request {
             NodeRequest::Write { request, by, .. }
             | NodeRequest::WriteWithBalances { request, by, .. }
+            | NodeRequest::DryRun { request, by, .. }
             | NodeRequest::ChangeMembers { request, by, .. } => Request::decode(request).is_err() || !is_author(by),
             NodeRequest::WriteMany { requests, by, .. } => unpack(requests).is_err() || !is_author(by),
             NodeRequest::Balance { account, .. } => Account::parse(account).is_err(),
-            NodeRequest::Find { id } => RequestId::parse(id).is_err(),
+            NodeRequest::Find { id } | NodeRequest::Finalize { id, .. } => RequestId::parse(id).is_err(),
             NodeRequest::Lead { node, .. } => NodeName::parse(node).is_err(),
             NodeRequest::Accounts { .. }
             | NodeRequest::Get { .. }
@@ -223,6 +235,8 @@ pub(super) fn check_reply(request: &NodeRequest, reply: &NodeReply, last: bool) 
             | NodeRequest::HeldById { .. }
             | NodeRequest::Expired { .. }
             | NodeRequest::Returned { .. }
+            | NodeRequest::RefundTotals { .. }
+            | NodeRequest::Upgrade
             | NodeRequest::Assets { .. } => false,
             _ => true,
         };
@@ -255,6 +269,11 @@ pub(super) fn check_reply(request: &NodeRequest, reply: &NodeReply, last: bool) 
                 && rows.iter().all(|row| (after.0..=*until_ms).contains(&ended(row)))
         }
         (NodeRequest::Returned { ids }, NodeReply::Returned { rows }) => ids.len() == rows.len(),
+        (NodeRequest::RefundTotals { ids }, NodeReply::RefundTotals { rows }) => ids.len() == rows.len(),
+        (NodeRequest::DryRun { request, by, .. }, NodeReply::DryRun { entry, .. }) => {
+            Request::decode(request).is_ok() && is_author(by) && (entry.is_empty() || Entry::decode(entry).is_ok())
+        }
+        (NodeRequest::Finalize { .. }, NodeReply::Written(_)) | (NodeRequest::Upgrade, NodeReply::Upgrade(_)) => true,
         (NodeRequest::Assets { accounts }, NodeReply::Assets { of, .. }) => accounts.len() == of.len(),
         (NodeRequest::Accounts { .. }, NodeReply::Accounts(_)) => true,
         (NodeRequest::Get { key, .. }, NodeReply::Value(ValueReply { key: answered, .. })) => key == answered,

@@ -51,7 +51,7 @@ pub struct Bank {
 }
 
 pub fn genesis(members: usize, difficulty: u8) -> Block {
-    machine::genesis(members as u8, difficulty)
+    machine::genesis(members as u8, difficulty, 1)
 }
 
 /// A member's key; the same each time.

@@ -82,7 +82,7 @@ proptest! {
 
     #[test]
     fn any_program_after_an_election_keeps_the_rules(
-        setup in 0_u8..8,
+        setup in 0_u8..16,
         program in vec(any::<u8>(), 0..500),
     ) {
         // Setup, then 63 ticks with all frames delivered.
@@ -90,7 +90,7 @@ proptest! {
     }
 
     #[test]
-    fn a_program_without_lies_keeps_everybody_in_agreement(setup in 0_u8..8, program in vec(any::<u8>(), 0..500)) {
+    fn a_program_without_lies_keeps_everybody_in_agreement(setup in 0_u8..16, program in vec(any::<u8>(), 0..500)) {
         fuzzing::run_honest(&[&[setup, 0, 0, 63], &program[..]].concat());
     }
 }
