@@ -3,6 +3,9 @@
 #
 # A failed step does not stop the run. On exit, a summary lists every step with its time and repeats the relevant lines
 # of each failure, because CI systems often keep only the tail of a log.
+#
+# A test that lacks a prerequisite prints a line "skipped: REASON", and a whole suite also exits with 77. Either fails
+# the step, unless the caller sets ALLOW_SKIPS.
 
 export CARGO_TERM_COLOR=never CARGO_INCREMENTAL=0
 export TARGET=${CARGO_TARGET_DIR:-$PWD/target}
@@ -11,6 +14,9 @@ export PATH=$PATH:$TOOLS/cargo-deny/bin:$TOOLS/schemathesis/bin
 LOGS=$TARGET/ci/$(basename "$0")
 # A hung step must leave time for the others and for the summary.
 STEP_TIMEOUT_S=${STEP_TIMEOUT_S:-1800}
+
+# The second form is how unittest reports skipped tests.
+SKIPPED='^skipped: |^OK \(skipped='
 
 steps=()
 declare -A running=()
@@ -32,6 +38,12 @@ launch() {
       </dev/null >>"$LOGS/$name.log" 2>&1 &
     trap 'kill "$!"; wait "$!"; exit 143' TERM
     wait "$!" || status=$?
+    if [ -n "${ALLOW_SKIPS:-}" ]; then
+      [ "$status" != 77 ] || status=0
+    elif skips=$(grep -aE "$SKIPPED" "$LOGS/$name.log"); then
+      printf 'FAILED: a prerequisite is missing\n%s\n' "$(sort -u <<<"$skips")" >>"$LOGS/$name.log"
+      status=77
+    fi
     [ "$status" != 124 ] || echo "FAILED: timed out after $STEP_TIMEOUT_S s" >>"$LOGS/$name.log"
     echo "$status $((SECONDS - began))" >"$LOGS/$name.result"
   ) &
@@ -80,7 +92,7 @@ summarize() {
     *) status=FAILED failed+=("$name") ;;
     esac
     printf '%-11s %5d s  %s\n' "$status" "$seconds" "$name"
-    grep -a '^skipped: ' "$LOGS/$name.log" | sort -u | sed 's/^/                       /' || true
+    grep -aE "$SKIPPED|^not checked: " "$LOGS/$name.log" | sort -u | sed 's/^/                       /' || true
   done
   for name in "${failed[@]}"; do
     printf '\n== FAILED: %s (full log: %s)\n' "$name" "${LOGS#"$PWD"/}/$name.log"
@@ -95,14 +107,17 @@ summarize() {
 trap summarize EXIT
 trap 'exit 130' INT TERM HUP
 
-# install_packages PACKAGE...: installs the missing Debian packages. Without root, suites skip what they cannot run.
+# install_packages PACKAGE...: installs the missing Debian packages.
 install_packages() {
   local package missing=()
   if [ "$(id -u)" != 0 ] || [ -n "${SKIP_INSTALL:-}" ]; then
-    echo "skipped: installing Debian packages (not root, or SKIP_INSTALL is set)"
+    echo "not installing Debian packages: not root, or SKIP_INSTALL is set"
     return
   fi
   for package in "$@"; do
+    # COMMAND:PACKAGE accepts the command from any source, such as a version manager.
+    if [[ $package == *:* ]] && command -v "${package%:*}" >/dev/null; then continue; fi
+    package=${package#*:}
     [ "$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || missing+=("$package")
   done
   [ ${#missing[@]} -gt 0 ] || return 0
@@ -114,11 +129,20 @@ install_packages() {
 
 # Optional for `cargo test`: the tests that need one of these return early without it.
 # shellcheck disable=SC2034 # used by the scripts that source this file
-TEST_PACKAGES=(strace e2fsprogs hledger beancount nginx libnss-wrapper curl openssl tzdata)
+TEST_PACKAGES=(python3:python3 node:nodejs strace e2fsprogs hledger beancount nginx libnss-wrapper curl openssl tzdata)
 # shellcheck disable=SC2034
 SYSTEMD_PACKAGES=(debootstrap systemd-container iproute2 procps e2fsprogs debhelper lintian libfaketime curl openssl)
 
 # Builds the root file system of the systemd hosts ahead of time; it mostly waits for downloads.
 host_image() {
   [ -n "$(tests/systemd/host missing)" ] || tests/systemd/host image
+}
+
+install_cargo_deny() {
+  local version=0.19.0
+  if [ "$(cargo deny --version 2>/dev/null)" != "cargo-deny $version" ] && [ -z "${SKIP_INSTALL:-}" ]; then
+    # A prebuilt binary if possible: compiling it takes several minutes.
+    micromamba create --yes --quiet --prefix "$TOOLS/cargo-deny" --channel conda-forge "cargo-deny=$version" ||
+      cargo install cargo-deny --version "$version" --locked --debug --quiet --root "$TOOLS/cargo-deny"
+  fi
 }

@@ -196,7 +196,7 @@ async fn a_disk_without_inodes_is_not_called_full() {
 async fn a_write_that_fails_late_ends_the_node_with_7_at_once() {
     let traces = |command: &mut Command| command.output().is_ok_and(|output| output.status.success());
     if !traces(Command::new("strace").args(["-qq", "-o", "/dev/null", "true"])) {
-        return println!("SKIPPED: strace may not trace here");
+        return raftbank_codec::skipped("strace may not trace here");
     }
     let mut bank = Bank::new(1);
     let mut acknowledged = Vec::new();

@@ -22,7 +22,7 @@ impl Place {
     fn make(bank: &Bank) -> Option<Self> {
         let tried = Command::new("unshare").args(["-m", "mount", "--bind", "/tmp", "/run"]).output();
         if !tried.is_ok_and(|output| output.status.success()) {
-            println!("SKIPPED: no mount namespace can be made here");
+            raftbank_codec::skipped("no mount namespace can be made here");
             return None;
         }
         let run = bank.dir.path().join("run");

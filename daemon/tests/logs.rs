@@ -75,7 +75,7 @@ async fn a_folder_of_another_user_is_no_matter_of_the_disk() {
     let bank = Bank::new(1);
     let root = Command::new("id").arg("-u").output().is_ok_and(|output| output.stdout == b"0\n");
     if !root {
-        return println!("SKIPPED: only root can run a node as another user");
+        return raftbank_codec::skipped("only root can run a node as another user");
     }
     let chmod = |mode: &str, path: &Path| {
         assert!(Command::new("chmod").args(["-R", mode]).arg(path).status().expect("run").success());

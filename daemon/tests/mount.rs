@@ -28,7 +28,7 @@ pub struct Disk {
 pub fn skipped() -> bool {
     let dir = tempfile::tempdir().expect("a temporary folder");
     let made = Disk::try_make(Kind::Ext4, dir.path(), &dir.path().join("m"), 8 << 20);
-    made.map_err(|obstacle| println!("SKIPPED: no disk can be made here: {obstacle}")).is_err()
+    made.map_err(|obstacle| raftbank_codec::skipped(format!("no disk can be made here: {obstacle}"))).is_err()
 }
 
 impl Disk {

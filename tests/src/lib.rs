@@ -39,7 +39,7 @@ pub fn seed(default: u64) -> u64 {
 pub fn has_python(what: &str) -> bool {
     let found = std::process::Command::new("python3").arg("--version").output().is_ok();
     if !found {
-        println!("SKIPPED: {what} needs python3");
+        raftbank_codec::skipped(format!("{what} needs python3"));
     }
     found
 }

@@ -156,7 +156,7 @@ async fn a_shell_takes_any_text_and_a_wrong_line_costs_only_itself() {
 #[tokio::test]
 async fn lines_that_are_typed_ahead_or_pasted_are_all_carried_out() {
     if Command::new("script").arg("--version").output().is_err() {
-        println!("SKIPPED: there is no `script` here, which gives a terminal");
+        raftbank_codec::skipped("there is no `script` here, which gives a terminal");
         return;
     }
     let mut cluster = Cluster::start(Plan::new(1)).await.unwrap();

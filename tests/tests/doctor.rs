@@ -217,7 +217,7 @@ fn a_full_disk_in_memory_is_found_without_a_node() {
     fs::create_dir(&small).unwrap();
     let mounted = Command::new("mount").args(["-t", "tmpfs", "-o", "size=32m", "tmpfs"]).arg(&small).output();
     if !mounted.is_ok_and(|output| output.status.success()) {
-        eprintln!("not tested: only root can mount a tmpfs");
+        raftbank_codec::skipped("only root can mount a tmpfs");
         return;
     }
     let config = dir.path().join("n1.toml");

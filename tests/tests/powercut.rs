@@ -8,7 +8,7 @@ use raftbank_tests::powercut::{Options, Report, obstacle, run};
 /// What came of it; none where power cannot be cut.
 async fn cut(engine: Engine, cuts: u32, seed: u64, without_sync: bool) -> Option<Report> {
     if let Some(obstacle) = obstacle() {
-        println!("SKIPPED: power cannot be cut here: {obstacle}");
+        raftbank_codec::skipped(format!("power cannot be cut here: {obstacle}"));
         return None;
     }
     let seed = raftbank_tests::seed(seed);

@@ -69,7 +69,7 @@ fn python(folder: &Path, arguments: &[&str]) -> Option<Output> {
     match Command::new("python3").arg(verifier).args(arguments).current_dir(folder).output() {
         Ok(output) => Some(output),
         Err(error) => {
-            println!("skipped: the verifier in Python ({error})");
+            raftbank_codec::skipped(format!("the verifier in Python ({error})"));
             None
         }
     }

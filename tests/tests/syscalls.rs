@@ -27,7 +27,7 @@ struct Seen {
 #[tokio::test]
 async fn votes_and_acknowledgements_leave_after_the_sync() {
     if Command::new("strace").arg("-V").output().is_err() {
-        println!("SKIPPED: there is no strace on this machine");
+        raftbank_codec::skipped("there is no strace on this machine");
         return;
     }
     let mut plan = Plan::new(3);
@@ -46,7 +46,7 @@ async fn votes_and_acknowledgements_leave_after_the_sync() {
         }
     });
     if traced.await.is_err() && cluster.logs().contains("ptrace") {
-        println!("SKIPPED: strace may not trace here");
+        raftbank_codec::skipped("strace may not trace here");
         return;
     }
     for round in 0..2 {

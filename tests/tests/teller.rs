@@ -21,7 +21,7 @@ impl Trial {
     /// None on a machine with a bank of its own: that one would be meant.
     fn start() -> Option<Self> {
         if Path::new("/run/raftbank").exists() {
-            eprintln!("not tried: this machine has a /run/raftbank");
+            raftbank_codec::skipped("this machine has a /run/raftbank");
             return None;
         }
         let dir = tempfile::tempdir().unwrap();

@@ -14,7 +14,7 @@ use raftbank_tests::vectors::{self, Bank};
 fn run(interpreter: &str, script: &str, folder: &Path, arguments: &[&str]) -> Option<(Option<i32>, String)> {
     let mut command = Command::new(interpreter);
     let output = command.arg(workspace().join(script)).args(arguments).current_dir(folder).output();
-    let output = output.inspect_err(|error| println!("skipped: {interpreter} ({error})")).ok()?;
+    let output = output.inspect_err(|error| raftbank_codec::skipped(format!("{interpreter} ({error})"))).ok()?;
     Some((output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()))
 }
 

@@ -33,7 +33,7 @@ fn a_disk_that_is_too_small_is_refused_before_anything_changes() {
     let log = fs::OpenOptions::new().write(true).open(dir.path().join("sled/db")).unwrap();
     let length = log.metadata().unwrap().len();
     if let Err(error) = log.set_len(disk.f_blocks * disk.f_frsize) {
-        return println!("skipped: this file system has no sparse file of its own size: {error}");
+        return raftbank_codec::skipped(format!("this file system has no sparse file of its own size: {error}"));
     }
     // Should the check be missing, the copy must not fill the disk.
     let watch = crate::syscalls::watch(dir.path(), |op, _| match op {

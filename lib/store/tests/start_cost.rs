@@ -45,7 +45,7 @@ fn a_start_reads_and_replays_no_more_of_a_long_chain() {
     // One range, and two flushes.
     assert!(few.1.max(many.1) <= 32 + 2 * 16);
     let Some((few, many)) = few.0.zip(many.0) else {
-        return println!("bytes skipped: no I/O accounting in this kernel");
+        return raftbank_codec::skipped("no I/O accounting in this kernel");
     };
     // How full the active range is differs; it is read once to copy it, once by sled and once to check it.
     assert!(many <= few + 4 * LIMITS.range_bytes);

@@ -66,7 +66,7 @@ fn three_implementations_agree_on_random_requests_of_level_2() -> anyhow::Result
         let mut python = Command::new("python3");
         match python.arg(workspace().join("verifier/verify.py")).arg("export").arg(export.path()).output() {
             Ok(output) => assert!(output.status.success(), "seed {seed}: {}", String::from_utf8_lossy(&output.stderr)),
-            Err(error) => println!("skipped: python3 ({error})"),
+            Err(error) => raftbank_codec::skipped(format!("python3 ({error})")),
         }
     }
     Ok(())

@@ -41,7 +41,7 @@ fn bankctl_accepts_them() -> Result<()> {
 #[test]
 fn the_python_verifier_accepts_them() -> Result<()> {
     if Command::new("python3").arg("--version").output().is_err() {
-        eprintln!("skipped: python3 is not installed");
+        raftbank_codec::skipped("python3 is not installed");
         return Ok(());
     }
     each_bank(|bank| {

@@ -73,7 +73,7 @@ fn count(valgrind: bool) -> Result<Counts> {
         counts.extend(measured);
     }
     if !valgrind {
-        println!("instructions are skipped: valgrind is not there (Debian: valgrind), or was left out");
+        println!("skipped: instruction counts, because valgrind is missing (Debian: valgrind) or was left out");
         return Ok(counts);
     }
     let program = std::env::current_exe()?;
