@@ -8,7 +8,7 @@ use axum::response::Response;
 use raftbank_client::api::When;
 use raftbank_client::bodies::{AssetsBody, BlockBody, CheckpointBody, KeysBody, ReceiptBody, RequestBody, StatusBody};
 use raftbank_client::ledger::{Operation, RequestId, accounts_named};
-use raftbank_client::{Found, NodeClient, Shown, keys_of, request_id};
+use raftbank_client::{Found, NodeClient, Shown, check_height, keys_of, request_id};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
@@ -77,6 +77,7 @@ async fn blocks(caller: Caller, Checked(Query(query)): Checked<Query<Blocks>>) -
     let (from, bank) = (query.from.unwrap_or(0), caller.bank());
     let last = from.saturating_add(limit as u64 - 1);
     let head = reach(&bank, last.saturating_add(1)).await?;
+    check_height(from, head)?;
     let (mut page, mut requests) = (BlocksPage { blocks: Vec::new(), next: None }, 0);
     if from > head {
         return Ok(json(&page, Some(place)));

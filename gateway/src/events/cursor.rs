@@ -6,8 +6,8 @@
 use std::fmt;
 use std::str::FromStr;
 
-use raftbank_client::NodeClient;
 use raftbank_client::ledger::Hash;
+use raftbank_client::{NodeClient, mistaken_height};
 
 use crate::position::Position;
 use crate::problem::Problem;
@@ -65,6 +65,12 @@ impl Start {
             (None, Some(from)) => end_of(from - 1),
             (None, None) => end_of(head),
         };
+        if let (None, Some(from)) = (last, from)
+            && mistaken_height(from, head).is_some()
+        {
+            let why = format!("`from` is a block height, not a date or a time, and the ledger ends at block {head}");
+            return Err(Problem::usage("unknown_cursor", why));
+        }
         if place.height > head {
             return Err(unknown(&format!(
                 "the stream would skip block {}, and the ledger ends at {head}",

@@ -67,6 +67,7 @@ async fn newest(visitor: Visitor, Query(Before { before }): Query<Before>) -> Re
     }
     let bank = visitor.caller.bank();
     let head = bank.status().await?.height;
+    before.map_or(Ok(()), |before| raftbank_client::check_height(before, head))?;
     let first = before.map_or(head, |before| before.saturating_sub(1).min(head));
     let (mut rows, mut crowded, mut last) = (Vec::new(), Vec::new(), 0);
     for height in (0..=first).rev().take(BLOCKS_MAX) {

@@ -7,7 +7,7 @@ use raftbank_proofs::{
     node_key_name,
 };
 
-use crate::{AccountProven, Found, NodeClient};
+use crate::{AccountProven, Found, NodeClient, check_height, mistaken_height};
 
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
@@ -27,6 +27,7 @@ impl NodeClient {
     /// that this node has, and false. Either has at least `size_min` blocks.
     pub async fn current_checkpoint(&self, size_min: u64) -> Result<(Checkpoint, bool), ApiError> {
         if let Ok(height) = self.newest_height().await {
+            check_height(size_min.saturating_sub(1), height)?;
             match self.newest_checkpoint(height.saturating_add(1).max(size_min)).await {
                 Err(error) if error.kind == FailKind::NotExecuted && size_min <= height => {}
                 checkpoint => return Ok((checkpoint?, true)),
@@ -88,7 +89,13 @@ impl NodeClient {
     ) -> Result<BalanceProof, ApiError> {
         let checkpoint = match (checkpoint, height) {
             (Some(checkpoint), _) => checkpoint,
-            (None, Some(height)) => self.covering_checkpoint(height).await?,
+            (None, Some(height)) => {
+                // Otherwise this would wait for a block that is years away.
+                if mistaken_height(height, 0).is_some() {
+                    check_height(height, self.newest_height().await?)?;
+                }
+                self.covering_checkpoint(height).await?
+            }
             // All that was acknowledged before is in it.
             (None, None) => self.newest_checkpoint(self.newest_height().await?.saturating_add(1)).await?,
         };

@@ -3,6 +3,8 @@
 //! A date is a value date or a UTC day, never a local one. A time of day is in the zone that it names, or else in the local
 //! zone (`TZ`). A zone that cannot be resolved is an error, never UTC.
 
+mod typed;
+
 use std::time::{Duration, UNIX_EPOCH};
 
 use jiff::civil::Date;
@@ -17,8 +19,8 @@ use crate::requests::misused;
 /// The last millisecond of the year 9999.
 const TIME_MS_MAX: u64 = 253_402_300_799_999;
 
-const EXPECTED: &str =
-    "use a date (2026-11-30), a time (\"2026-11-30 18:00\"), a relative time (-7d) or a block height (120)";
+const EXPECTED: &str = "use a date (2026-11-30, yesterday), a time (18:00, \"2026-11-30 18:00 UTC\"), a relative time \
+                        (-7d) or a block height (120)";
 
 const ZONES: &str = "use a name from the tzdata package, such as Europe/Berlin";
 const OFFSET: &str = "add a UTC offset, such as +01:00";
@@ -82,11 +84,20 @@ pub fn when(text: &str) -> Result<When, String> {
     if let Some(day) = Day::parse(text) {
         return Ok(When::Day(day.number()));
     }
-    if let Some(span) = text.strip_prefix('-') {
+    if let Some(span) = text.strip_prefix('-').or_else(|| text.strip_suffix(" ago")) {
         let span = humantime::parse_duration(span).map_err(|_| wrong())?;
         let span = SignedDuration::try_from(span).map_err(|_| wrong())?;
         return Timestamp::now().checked_sub(span).ok().and_then(millis).map(When::Time).ok_or_else(wrong);
     }
+    if Pieces::parse(text).is_ok() {
+        return iso_time(text, wrong);
+    }
+    let iso = typed::to_iso(text, Timestamp::now(), &TimeZone::system()).ok_or_else(wrong)?;
+    Day::parse(&iso).map_or_else(|| iso_time(&iso, wrong), |day| Ok(When::Day(day.number())))
+}
+
+/// Reads a date with a time of day, in ISO 8601. `wrong` is the error for anything else.
+fn iso_time(text: &str, wrong: impl Fn() -> String + Copy) -> Result<When, String> {
     let pieces = Pieces::parse(text).map_err(|_| wrong())?;
     let time = pieces.time().ok_or_else(wrong)?;
     let zone = pieces.to_time_zone().map_err(|_| format!("{text:?} names an unknown time zone; {ZONES}"))?;
@@ -236,7 +247,10 @@ mod tests {
         assert_eq!(when("2026-11-30"), Ok(When::Day(20_261_130)));
         assert_eq!(when("2026-11-30T18:00:00Z"), Ok(When::Time(1_796_061_600_000)));
         assert_eq!(when("2026-11-30 18:00:00+01:00"), Ok(When::Time(1_796_058_000_000)));
+        assert_eq!(when("2026-11-30 18:00:00 UTC"), Ok(When::Time(1_796_061_600_000)));
         assert!(matches!(when("2026-11-30 18:00"), Ok(When::Time(_))));
+        assert!(matches!((when("yesterday"), when("09:28 UTC")), (Ok(When::Day(_)), Ok(When::Time(_)))));
+        assert!(matches!(when("2 hours ago"), Ok(When::Time(_))));
         assert!(matches!((when("-7d"), when("-1h 30m")), (Ok(When::Time(_)), Ok(When::Time(_)))));
         for text in ["", "-", "-5", "now", "2026-02-30", "2026-11-30 25:00", "99999999999999999999", "-999999999999d"] {
             assert!(when(text).is_err(), "{text}");
@@ -283,6 +297,7 @@ mod tests {
         for (text, in_utc) in [
             ("2026-12-25T12:00[Europe/Berlin]", "2026-12-25T11:00Z"),
             ("2026-07-01 12:00[Europe/Berlin]", "2026-07-01T10:00Z"),
+            ("2026-07-01 12:00 Europe/Berlin", "2026-07-01T10:00Z"),
             ("2026-10-25T02:30+01:00[Europe/Berlin]", "2026-10-25T01:30Z"),
             ("2026-12-25T12:00Z[Europe/Berlin]", "2026-12-25T12:00Z"),
         ] {

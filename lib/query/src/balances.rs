@@ -31,7 +31,7 @@ fn resolve(source: &impl Source, at: When) -> Result<(Bounds, u64), Error> {
     if let When::Height(height) = at
         && height > head
     {
-        return Err(Error::unknown_block(height));
+        return Err(Error::unknown_block(height, head));
     }
     let bounds = Span { from: None, to: Some(at) }.bounds(source, head)?;
     Ok((bounds, if bounds.days.is_some() { head } else { bounds.end - 1 }))

@@ -8,7 +8,7 @@ use crate::{Error, Sink, Source, span};
 
 pub fn block(source: &impl Source, height: u64, head: u64) -> Result<NodeReply, Error> {
     if height > head {
-        return Err(Error::unknown_block(height));
+        return Err(Error::unknown_block(height, head));
     }
     Ok(NodeReply::Block { bytes: source.block(height)? })
 }

@@ -25,8 +25,9 @@ impl Error {
         Self::failed(FailKind::Usage, "bad_range", message)
     }
 
-    pub(crate) fn unknown_block(height: u64) -> Self {
-        Self::failed(FailKind::Refused, "unknown_block", format!("this node has no block {height} yet"))
+    pub(crate) fn unknown_block(height: u64, head: u64) -> Self {
+        let advice = crate::mistaken_height(height, head).map(|advice| format!("; {advice}")).unwrap_or_default();
+        Self::failed(FailKind::Refused, "unknown_block", format!("this node has no block {height} yet{advice}"))
     }
 
     /// A committed block has not reached the disk in time.

@@ -49,7 +49,7 @@ pub fn balance_at(
     sink: &impl Sink,
 ) -> Result<NodeReply, Error> {
     if height > head {
-        return Err(Error::unknown_block(height));
+        return Err(Error::unknown_block(height, head));
     }
     let (found, proof) = source.state_at(height, &mut |done, total| step(sink, done, total))?.prove(account);
     Ok(balance_reply(account, found, height, proof))

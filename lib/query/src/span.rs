@@ -3,7 +3,7 @@
 use raftbank_api::When;
 use raftbank_ledger::{Day, Header};
 
-use crate::{Error, Source};
+use crate::{Error, Source, check_height};
 
 /// A span as a client gives it.
 #[derive(Clone, Copy)]
@@ -44,7 +44,11 @@ impl Span {
             Some(When::Day(number)) => {
                 Day::of_number(number).map(Some).ok_or_else(|| Error::bad_range(format!("{number} is not a date")))
             }
-            Some(_) => Err(Error::bad_range("a date cannot be combined with a height or a time")),
+            Some(other) => {
+                // A date without hyphens gets the better advice.
+                height(source, other, false, head)?;
+                Err(Error::bad_range("a date cannot be combined with a height or a time"))
+            }
         };
         let (first, last) = (day(self.from)?, day(self.to)?);
         if let (Some(first), Some(last)) = (first, last)
@@ -82,7 +86,9 @@ pub fn heights(source: &impl Source, from: Option<When>, to: Option<When>, head:
 /// The first block from then on, or the last one until then. Block 0 counts as the last one until any time before it.
 fn height(source: &impl Source, when: When, is_first: bool, head: u64) -> Result<u64, Error> {
     match when {
-        When::Height(height) => Ok(height),
+        When::Height(height) => {
+            check_height(height, head).map(|()| height).map_err(|error| Error::bad_range(error.message))
+        }
         When::Time(time_ms) if is_first => count(source, head, |header| header.time_ms < time_ms),
         When::Time(time_ms) => Ok(count(source, head, |header| header.time_ms <= time_ms)?.saturating_sub(1)),
         When::Day(_) => Err(Error::bad_range("blocks have no value dates: give a height or a time")),
