@@ -34,7 +34,7 @@ pub struct Problem {
     /// True if this is a retry of a request that was already refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub duplicate: Option<bool>,
-    /// Zero-based index of the leg at fault in a linked transfer. `detail` counts legs from 1.
+    /// Zero-based index of the leg at fault in a linked transfer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leg: Option<usize>,
     /// Zero-based index of the step at fault in a transaction.

@@ -20,6 +20,7 @@ struct Market {
 struct Page {
     status: u16,
     location: String,
+    head: String,
     html: String,
 }
 
@@ -70,7 +71,7 @@ impl Market {
         stream.read_to_string(&mut response).unwrap();
         let (head, html) = response.split_once("\r\n\r\n").unwrap();
         let location = head.lines().find_map(|line| line.strip_prefix("location: ")).unwrap_or_default().to_owned();
-        Page { status: head[9..12].parse().unwrap(), location, html: html.to_owned() }
+        Page { status: head[9..12].parse().unwrap(), location, head: head.to_owned(), html: html.to_owned() }
     }
 
     fn get_as(&self, token: &str, path: &str) -> Page {
@@ -187,6 +188,23 @@ async fn a_payment_leads_with_its_present_state_and_is_refunded_step_by_step() {
 }
 
 #[tokio::test]
+async fn amounts_are_neither_misread_nor_shown_as_the_largest_integer() {
+    let market = Market::start().await;
+    for path in [
+        "/pay/review?id=p&from=buyer&to=seller&amount=3.000",
+        "/pay/review?id=p&from=buyer&to=seller&amount=+3.000&how=hold&days=1",
+        "/refund/review?id=p&payment=top-up&amount=3.000",
+        "/refund/review?id=p&payment=capture-17&scope=steps&step-1=3.000",
+    ] {
+        market.get(path).has(&["write 3.00 or 3000"]).lacks(&["Confirm"]);
+    }
+    market.write("accounts", "house", json!({ "account": "house", "overdraft": "unlimited" }));
+    market.get("/account?name=house").has(&["Available unlimited"]);
+    market.get("/pay/review?id=p&from=house&to=seller&amount=1.9900").has(&["1.99 EUR", "unlimited available"]);
+    market.get("/payments?before=20261031").has(&["write 2026-10-31"]);
+}
+
+#[tokio::test]
 async fn search_finds_anything_in_any_case_and_pages_without_gaps() {
     let market = Market::start().await;
     for (q, found) in [
@@ -248,6 +266,12 @@ async fn a_month_is_reported_closed_and_reopened() {
     assert!(market.get("/trial-balance.csv?at=2020-01-31").html.contains("buyer,5000.00,EUR"));
     let journal = market.get("/export?format=hledger&from=2020-01-01&to=2020-01-31").html;
     assert!(journal.contains("top-up") && !journal.contains("capture-17"), "{journal}");
+
+    let csv = market.get("/export?format=csv&from=2020-01-01&to=2020-01-31");
+    assert!(
+        csv.head.contains("journal-2020-01-01-to-2020-01-31.csv") && csv.html.starts_with("\u{feff}date,"),
+        "{csv:?}"
+    );
 
     let late = "/pay/review?id=late&from=buyer&to=seller&amount=1,000.00&date=2020-01-20";
     let review = market.get(late);

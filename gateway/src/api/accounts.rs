@@ -187,10 +187,13 @@ async fn accounts_at(caller: &Caller, query: AccountQuery, at: When) -> Result<A
 /// The read is linearizable: it reflects every write acknowledged before the request.
 ///
 /// With `?at=` and a value date such as `2026-11-30`, a time or a block height, the response is a `BalanceThenBody`:
-/// the balance as it was then. Generated clients get the same from `GET /v1/accounts` with `prefix` and `at`.
-// `at` is not declared, because OpenAPI cannot make the schema depend on it, and a union would break released clients.
+/// the balance as it was then, without `held`, `available`, `pending` and `local`. A generated client that insists on
+/// those fields gets the same from `GET /v1/accounts` with `prefix` and `at`.
+// OpenAPI cannot make the schema depend on `at`, and a union would break released clients.
 #[utoipa::path(get, path = "/v1/accounts/{account}", tag = "accounts",
-    params(("account" = String, Path, description = "Account name. Write `.` as `~.` and `..` as `~..`.")),
+    params(("account" = String, Path, description = "Account name. Write `.` as `~.` and `..` as `~..`."),
+        ("at" = Option<String>, Query, nullable = false,
+            description = "Return the balance as it was then: a value date such as `2026-11-30`, a time, or a block height.")),
     responses((status = 200, description = "The current balance.", body = BalanceBody), Lookups))]
 async fn balance(caller: Caller, At(at): At, Segment(name): Segment) -> Result<Response, Problem> {
     let account = account(&name)?;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::extract::{self, FromRequest, State};
 use axum::response::Response;
 use raftbank_client::api::{FailKind, Many, WriteOutcome, WriteResult, Written};
-use raftbank_client::bodies::{NewMetadata, WrittenBody};
+use raftbank_client::bodies::{NewMetadata, WrittenBody, null_as_default};
 use raftbank_client::ledger::{Leg, Operation, Request, STEPS_MAX, Step, Transaction};
 use raftbank_client::{ApiError, Culprit, Decided, request_id};
 use serde::{Deserialize, Serialize};
@@ -52,7 +52,7 @@ pub struct Row {
     /// The expected asset, such as `EUR`. If the amount would be in a different asset, nothing is executed.
     pub asset: Option<String>,
     /// Free text, up to 256 bytes of UTF-8.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "null_as_default")]
     #[schema(max_length = 256)]
     pub memo: String,
     /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.

@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use axum::body::Bytes;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use raftbank_client::Span;
-use raftbank_client::journal::JournalFormat;
+use raftbank_client::journal::{Audience, JournalFormat, payments_csv};
+use raftbank_client::text::BOM;
 use serde::Deserialize;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -43,6 +45,17 @@ pub enum Format {
     Csv,
 }
 
+impl Format {
+    /// The extension of a file in this format.
+    pub fn extension(self) -> &'static str {
+        match self {
+            Self::Hledger => "journal",
+            Self::Beancount => "beancount",
+            Self::Csv => "csv",
+        }
+    }
+}
+
 #[derive(Clone, Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -63,27 +76,36 @@ struct Export {
 #[utoipa::path(get, path = "/v1/export", tag = "reports", params(Export),
     responses((status = 200, description = "The journal, as a file.", content((String = "text/plain"), (String = "text/csv"))), Problems))]
 async fn export_journal(caller: Caller, Checked(Query(query)): Checked<Query<Export>>) -> Result<Response, Problem> {
-    journal(&caller, query.format, span(query.from.as_deref(), query.to.as_deref())?).await
+    let span = span(query.from.as_deref(), query.to.as_deref())?;
+    let text = journal(&caller, query.format, span, Audience::Program).await?;
+    let content_type = match query.format {
+        Format::Hledger | Format::Beancount => "text/plain; charset=utf-8",
+        Format::Csv => "text/csv; charset=utf-8",
+    };
+    let disposition = format!("attachment; filename=\"raftbank.{}\"", query.format.extension());
+    Ok(([(CONTENT_TYPE, content_type), (CONTENT_DISPOSITION, &disposition)], text).into_response())
 }
 
-/// The journal of a span as a download.
+/// The journal of a span as the body of a download. `audience` matters only for CSV.
 ///
 /// # Errors
 /// The caller may not read every account, the span has too many payments, or other exports take too long.
-pub async fn journal(caller: &Caller, format: Format, span: Span) -> Result<Response, Problem> {
+pub async fn journal(caller: &Caller, format: Format, span: Span, audience: Audience) -> Result<Bytes, Problem> {
     caller.see_all()?;
     let (bank, place) = (caller.bank(), caller.report()?);
     let Ok(_turn) = timeout(bank.timeout(), BUILDING.acquire()).await else {
         return Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, "overloaded", "another export is running; retry"));
     };
-    let (format, content_type, file) = match format {
-        Format::Hledger => (JournalFormat::Hledger, "text/plain; charset=utf-8", "raftbank.journal"),
-        Format::Beancount => (JournalFormat::Beancount, "text/plain; charset=utf-8", "raftbank.beancount"),
-        Format::Csv => (JournalFormat::Csv, "text/csv; charset=utf-8", "raftbank.csv"),
+    let format = match format {
+        Format::Hledger => JournalFormat::Hledger,
+        Format::Beancount => JournalFormat::Beancount,
+        Format::Csv => JournalFormat::Csv,
     };
     bank.catch_up().await?;
-    let text = bank.journal_up_to(PAYMENTS_MAX, format, span, |_, _| {}).await?;
-    let headers =
-        [(CONTENT_TYPE, content_type.to_owned()), (CONTENT_DISPOSITION, format!("attachment; filename=\"{file}\""))];
-    Ok((headers, place.until_sent(text.into_bytes())).into_response())
+    let text = if (format, audience) == (JournalFormat::Csv, Audience::Spreadsheet) {
+        BOM.to_owned() + &payments_csv(&bank.payments_up_to(PAYMENTS_MAX, None, span, |_, _| {}).await?, audience)
+    } else {
+        bank.journal_up_to(PAYMENTS_MAX, format, span, |_, _| {}).await?
+    };
+    Ok(place.until_sent(text.into_bytes()))
 }

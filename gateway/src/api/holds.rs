@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Query, State};
-use raftbank_client::bodies::{HoldsBody, NewMetadata};
+use raftbank_client::bodies::{HoldsBody, NewMetadata, null_as_default};
 use raftbank_client::ledger::{Account, Operation, Pending, RequestId};
 use raftbank_client::{Held, account, money, request_id};
 use serde::{Deserialize, Serialize};
@@ -44,11 +44,11 @@ pub struct NewHold {
     #[schema(minimum = 1, maximum = 31622400)]
     pub expires_in_s: u64,
     /// Free text, up to 256 bytes of UTF-8.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "null_as_default")]
     #[schema(max_length = 256)]
     pub memo: String,
     /// If true, the hold must be posted by someone other than its creator.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "null_as_default")]
     pub four_eyes: bool,
     /// Up to 16 pairs of text.
     #[serde(default)]
@@ -64,7 +64,7 @@ pub struct Posting {
     /// The expected asset, such as `EUR`. If the amount would be in a different asset, nothing is executed.
     pub asset: Option<String>,
     /// Replaces the hold's memo. Up to 256 bytes of UTF-8.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "null_as_default")]
     #[schema(max_length = 256)]
     pub memo: String,
     /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.

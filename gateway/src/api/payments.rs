@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use raftbank_client::bodies::NewMetadata;
+use raftbank_client::bodies::{NewMetadata, null_as_default};
 use raftbank_client::ledger::{Account, LEGS_MAX, Leg, Money, Operation};
 use raftbank_client::{money, request_id};
 use serde::Deserialize;
@@ -44,7 +44,7 @@ pub struct Transfer {
     /// The expected asset, such as `EUR`. If the amount would be in a different asset, nothing is executed.
     pub asset: Option<String>,
     /// Free text, up to 256 bytes of UTF-8.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "null_as_default")]
     #[schema(max_length = 256)]
     pub memo: String,
     /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.
@@ -70,7 +70,7 @@ pub struct LinkedLeg {
     /// The expected asset, such as `EUR`. If the amount would be in a different asset, nothing is executed.
     pub asset: Option<String>,
     /// Free text, up to 256 bytes of UTF-8.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "null_as_default")]
     #[schema(max_length = 256)]
     pub memo: String,
 }
@@ -102,7 +102,7 @@ pub struct Cash {
     /// The expected asset, such as `EUR`. If the amount would be in a different asset, nothing is executed.
     pub asset: Option<String>,
     /// Free text, up to 256 bytes of UTF-8.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "null_as_default")]
     #[schema(max_length = 256)]
     pub memo: String,
     /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.
@@ -127,7 +127,7 @@ pub struct Reversal {
     /// The expected asset, such as `EUR`. If the amount would be in a different asset, nothing is executed.
     pub asset: Option<String>,
     /// Free text, up to 256 bytes of UTF-8.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "null_as_default")]
     #[schema(max_length = 256)]
     pub memo: String,
     /// Value date, such as 2026-11-30. Default: the day of execution, in UTC.

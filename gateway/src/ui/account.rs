@@ -11,7 +11,7 @@ use raftbank_client::ledger::{Account, Operation};
 use raftbank_client::{account as name, request_id};
 use serde::Deserialize;
 
-use super::amounts::{balance, grouped};
+use super::amounts::{available, balance, grouped};
 use super::error_page::ErrorPage;
 use super::form_id::fresh_id;
 use super::layout::{badge, guard, hidden, metadata, page, url};
@@ -52,7 +52,7 @@ async fn show(visitor: Visitor, Query(which): Query<Which>) -> Result<Markup, Er
                 @if !is_closed && !account.is_world() { (freeze_button(&visitor, &account, is_frozen)) }
             }
             dl {
-                @if now.available() != now.state.balance { dt { "Available" } dd { (balance(asset, now.available())) } }
+                @if now.available() != now.state.balance { dt { "Available" } dd { (available(asset, now.spending_limit())) } }
                 @if now.held != 0 {
                     dt { "On hold" }
                     dd { (balance(asset, now.held)) " · " a href={ "/holds?account=" (account) } { "View holds" } }

@@ -3,6 +3,9 @@
 use std::borrow::Cow;
 
 use raftbank_client::ledger::{Asset, Balance, Money};
+use raftbank_client::money::doubt;
+
+use crate::problem::Problem;
 
 /// A number such as `-1,250.00`.
 pub fn number(asset: Asset, units: Balance) -> String {
@@ -17,6 +20,19 @@ pub fn change(asset: Asset, units: Balance) -> String {
 /// A number with its currency, if the ledger has any.
 pub fn balance(asset: Asset, units: Balance) -> String {
     format!("{} {}", number(asset, units), asset.code()).trim_end().to_owned()
+}
+
+/// What an account can spend.
+pub fn available(asset: Asset, limit: Option<Balance>) -> String {
+    limit.map_or_else(|| "unlimited".to_owned(), |units| balance(asset, units))
+}
+
+/// Refuses a typed amount such as `3.000`, whose point may separate thousands.
+///
+/// # Errors
+/// `bad_amount`.
+pub fn check_typed(text: &str, asset: Asset) -> Result<(), Problem> {
+    doubt(text, asset).map_or(Ok(()), |why| Err(Problem::usage("bad_amount", why)))
 }
 
 /// An amount with its currency.

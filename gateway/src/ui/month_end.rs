@@ -8,6 +8,7 @@ use axum::response::Response;
 use axum::routing::get;
 use maud::{Markup, html};
 use raftbank_client::api::When;
+use raftbank_client::journal::Audience;
 use raftbank_client::ledger::{Asset, Author, Balance, Day};
 use raftbank_client::text::{BOM, text_cell, write_row};
 use raftbank_client::{Span, TrialBalance, when};
@@ -137,6 +138,9 @@ async fn csv(visitor: Visitor, Query(At { at, .. }): Query<At>) -> Result<Respon
 }
 
 async fn export(visitor: Visitor, Query(Export { format, from, to }): Query<Export>) -> Result<Response, ErrorPage> {
-    let [from, to] = [date_field(&from)?, date_field(&to)?].map(|day| day.map(|day| When::Day(day.number())));
-    Ok(journal(&visitor.caller, format, Span { from, to }).await?)
+    let (from, to) = (date_field(&from)?, date_field(&to)?);
+    let first = from.map(|from| format!("{from}-")).unwrap_or_default();
+    let name = format!("journal-{first}to-{}.{}", to.unwrap_or_else(when::today), format.extension());
+    let [from, to] = [from, to].map(|day| day.map(|day| When::Day(day.number())));
+    Ok(download(&name, journal(&visitor.caller, format, Span { from, to }, Audience::Spreadsheet).await?))
 }

@@ -11,7 +11,7 @@ use raftbank_client::ledger::Operation;
 use raftbank_client::request_id;
 use serde::Deserialize;
 
-use super::amounts::ungrouped;
+use super::amounts::{check_typed, ungrouped};
 use super::error_page::{ErrorPage, problem_alert};
 use super::form_id::{FormId, fresh_id, id_after};
 use super::layout::{hidden, may_pay, page, request, url};
@@ -64,8 +64,9 @@ impl Payment {
     async fn write<'a>(&self, app: &App, visitor: &'a Visitor) -> Result<Write<'a>, Problem> {
         let Self { id, from, to, amount, memo, date, how, days } = self;
         let (id, date) = (request_id(id)?, day(Some(date.trim()).filter(|date| !date.is_empty()))?);
-        let amount = Amount(ungrouped(amount).into_owned());
-        let (from, to, amount) = money_between(app, from.trim(), to.trim(), &amount).await?;
+        let typed = Amount(ungrouped(amount).into_owned());
+        let (from, to, amount) = money_between(app, from.trim(), to.trim(), &typed).await?;
+        check_typed(&typed.0, amount.asset)?;
         let memo = memo.trim().to_owned();
         let operation = if how == "hold" || how == "eyes" {
             if date.is_some() {

@@ -13,7 +13,7 @@ use raftbank_client::ledger::Balance;
 use raftbank_client::{RefundablePart, request_id};
 use serde::Deserialize;
 
-use super::amounts::{balance, money, ungrouped};
+use super::amounts::{balance, check_typed, money, ungrouped};
 use super::error_page::{ErrorPage, problem_alert};
 use super::form_id::{FormId, fresh_id, id_after};
 use super::layout::{hidden, page, request, url};
@@ -81,6 +81,10 @@ impl Form {
         let read = |text: &str| Some(Amount(ungrouped(text).into_owned())).filter(|amount| !amount.0.is_empty());
         let step = |(name, text): (&String, &String)| Some((name.strip_prefix(STEP)?.parse().ok()?, read(text)?));
         let amounts: BTreeMap<u8, Amount> = self.others.iter().filter_map(step).collect();
+        for part in shown(&visitor.caller, &self.payment).await?.refundable {
+            let typed = amounts.get(&part.step).map_or(self.amount.trim(), |amount| &amount.0);
+            check_typed(typed, part.amount.asset)?;
+        }
         match (self.scope == "steps", amounts.is_empty()) {
             (true, true) => Err(Problem::usage("bad_amount", "enter an amount for at least one movement")),
             (false, false) => {

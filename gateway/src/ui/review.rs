@@ -6,7 +6,7 @@ use raftbank_client::ledger::{Entry, Operation, Outcome};
 use raftbank_client::{AccountAfter, Moved, when};
 
 use super::activity::{flows, parties};
-use super::amounts::{balance, money};
+use super::amounts::{available, balance, money};
 use super::layout::{account, count, guard, hidden, request, text, url};
 use super::session::Visitor;
 use crate::api::write::Write;
@@ -82,7 +82,7 @@ fn balances_after(visitor: &Visitor, balances: &[AccountAfter]) -> Markup {
             td.number {
                 (balance(after.state.asset, after.state.balance))
                 @if after.available() != after.state.balance {
-                    span.faint { (balance(after.state.asset, after.available())) " available" }
+                    span.faint { (available(after.state.asset, after.spending_limit())) " available" }
                 }
             }
         } } }

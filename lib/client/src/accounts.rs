@@ -5,7 +5,8 @@ use raftbank_api::{
     HeldReply, HeldRow, MovedReply, MovementRow, NodeReply, NodeRequest, When,
 };
 use raftbank_ledger::{
-    Account, AccountState, Asset, Assets, Balance, DecodeError, Entry, Hash, NameError, Pending, RequestId,
+    Account, AccountState, Asset, Assets, Balance, DecodeError, Entry, Hash, NameError, OVERDRAFT_UNLIMITED, Pending,
+    RequestId,
 };
 
 use crate::client::{answer, newer, unexpected};
@@ -33,6 +34,11 @@ impl AccountNow {
     pub fn available(&self) -> Balance {
         available(&self.state, self.held)
     }
+
+    /// [`Self::available`] for people; `None` if the overdraft is unlimited.
+    pub fn spending_limit(&self) -> Option<Balance> {
+        (self.state.overdraft() != OVERDRAFT_UNLIMITED).then(|| self.available())
+    }
 }
 
 /// An account after a write.
@@ -50,6 +56,11 @@ impl AccountAfter {
     /// What can be spent, with its overdraft.
     pub fn available(&self) -> Balance {
         available(&self.state, self.held)
+    }
+
+    /// [`Self::available`] for people; `None` if the overdraft is unlimited.
+    pub fn spending_limit(&self) -> Option<Balance> {
+        (self.state.overdraft() != OVERDRAFT_UNLIMITED).then(|| self.available())
     }
 }
 

@@ -31,7 +31,7 @@ pub use chain::{
     RequestBody, ReversalBody, StepBody, WrittenBody,
 };
 pub use cluster::{FindingBody, MemberBody, MembersBody, ReachBody, RelayBody, StatusBody};
-pub use input::{Amount, NewMetadata, NewStep, NewTransaction};
+pub use input::{Amount, NewMetadata, NewStep, NewTransaction, null_as_default};
 pub use payments::{HistoryBody, HoldBody, HoldsBody, PaymentBody, PaymentsBody, PostingBody, StatementBody};
 pub use proofs::{BalanceProofBody, CheckpointBody, KeyBody, KeysBody, ReceiptBody};
 pub use storage::{BackupBody, ScrubBody, StorageBody};

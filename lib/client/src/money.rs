@@ -40,6 +40,16 @@ pub fn overdraft(text: &str, asset: Asset) -> Result<u64, ApiError> {
         .map_err(|error| misused("bad_amount", format!("overdraft: {error}")))
 }
 
+/// Why a typed amount such as `3.000` is doubtful: the asset has fewer than three decimals, so its point may well separate
+/// thousands. Amounts that programs send are not subject to this.
+pub fn doubt(text: &str, asset: Asset) -> Option<String> {
+    let (whole, fraction) = text.split_once('.')?;
+    let may_be_grouped = (1..=3).contains(&whole.len()) && !whole.starts_with('0') && fraction.len() == 3;
+    let money = read(text, asset).ok().filter(|_| may_be_grouped && asset.decimals() < 3)?;
+    let (small, large) = (asset.show(money.into()), format!("{whole}{fraction}"));
+    Some(format!("the amount {text} is ambiguous: write {small} or {large}"))
+}
+
 /// The ledger's own parser stays strict, because exports and proofs must have one spelling.
 fn without_extra_zeros(text: &str, asset: Asset) -> &str {
     let Some((whole, fraction)) = text.split_once('.') else { return text };
@@ -154,7 +164,18 @@ impl NodeClient {
 mod tests {
     use raftbank_ledger::Asset;
 
-    use super::{check, overdraft, read};
+    use super::{check, doubt, overdraft, read};
+
+    #[test]
+    fn a_point_before_exactly_three_digits_is_doubtful() {
+        let [eur, kwd] = [("EUR", 2), ("KWD", 3)].map(|(code, decimals)| Asset::new(code, decimals).expect("an asset"));
+        assert_eq!(doubt("1.250", eur).as_deref(), Some("the amount 1.250 is ambiguous: write 1.25 or 1250"));
+        assert!(doubt("999.000", Asset::NONE).is_some_and(|why| why.ends_with("write 999 or 999000")));
+        for text in ["3", "3.00", "1.9900", "0.500", "1250.000", "1.234", "a.000", "unlimited"] {
+            assert_eq!(doubt(text, eur), None, "{text}");
+        }
+        assert_eq!(doubt("3.000", kwd), None);
+    }
 
     #[test]
     fn trailing_zeros_change_nothing_and_no_other_digit_is_dropped() {

@@ -36,8 +36,8 @@ impl NodeClient {
         self.payments_up_to(usize::MAX, account, span, progress).await
     }
 
-    /// Fails with `too_many` as soon as there are more than `most`.
-    pub(crate) async fn payments_up_to(
+    /// [`NodeClient::payments`] in bounded memory: fails with `too_many` as soon as there are more than `most`.
+    pub async fn payments_up_to(
         &self,
         most: usize,
         account: Option<&Account>,

@@ -29,8 +29,6 @@ async fn every_route_honours_or_refuses_every_field_in_its_query() {
     assert!(routes.len() >= 25 && names.contains("amount") && names.contains("limit"), "{names:?}");
     // Common tags, which cannot change what another route does.
     names.retain(|name| name != "order" && name != "q");
-    // Described only in prose, because it changes the response's schema.
-    routes.iter_mut().find(|(route, _)| route == "GET /v1/accounts/a0").unwrap().1.insert("at".to_owned());
     for (route, honoured) in &routes {
         for name in names.difference(honoured) {
             let answer = api.gateway.ask(&api.token, &format!("{route}?{name}=1"), &[], None).unwrap();

@@ -5,6 +5,7 @@ mod controls;
 mod description;
 mod events;
 mod input;
+mod mistakes;
 mod refusals;
 mod reports;
 mod retries;

@@ -39,7 +39,7 @@ async fn over_http_and_in_bankctl() {
         assert_eq!(blamed(&answer.json), (code, Some(leg), name), "{id}");
         let detail = answer.json["detail"].as_str().unwrap();
         let names_account = detail.trim_end_matches(" does not exist").ends_with(name.unwrap_or(""));
-        assert!(detail.starts_with(&format!("leg {}: ", leg + 1)) && names_account, "{detail}");
+        assert!(detail.starts_with(&format!("leg {leg}: ")) && names_account, "{detail}");
     }
 
     let singles = [
@@ -70,7 +70,7 @@ async fn over_http_and_in_bankctl() {
     std::fs::write(ctl.file("legs.csv"), "a0,b,1\nb,a2,9\n").unwrap();
     let file = ctl.file("legs.csv").display().to_string();
     let text = String::from_utf8(ctl.run(&["linked", &file]).unwrap().stderr).unwrap();
-    assert!(text.contains(&format!("leg 2: {}: b", Refusal::InsufficientFunds)), "{text}");
+    assert!(text.contains(&format!("leg 1: {}: b", Refusal::InsufficientFunds)), "{text}");
     let (_, object) = ctl.object(&["linked", &file]).unwrap();
     assert_eq!((&object["leg"], &object["account"]), (&json!(1), &json!("b")));
 }

@@ -41,7 +41,7 @@ pub enum NewStep {
         /// The expected asset. If the amount would be in a different one, nothing is executed.
         asset: Option<String>,
         /// Free text, up to 256 bytes of UTF-8.
-        #[serde(default)]
+        #[serde(default, deserialize_with = "null_as_default")]
         memo: String,
     },
     /// Creates a hold.
@@ -59,10 +59,10 @@ pub enum NewStep {
         /// Seconds until the hold expires, up to 366 days.
         expires_in_s: u64,
         /// Free text, up to 256 bytes of UTF-8.
-        #[serde(default)]
+        #[serde(default, deserialize_with = "null_as_default")]
         memo: String,
         /// If true, the hold must be posted by someone other than its creator.
-        #[serde(default)]
+        #[serde(default, deserialize_with = "null_as_default")]
         four_eyes: bool,
     },
     /// Posts (captures) a hold, and releases any remainder.
@@ -74,7 +74,7 @@ pub enum NewStep {
         /// The expected asset.
         asset: Option<String>,
         /// Replaces the hold's memo.
-        #[serde(default)]
+        #[serde(default, deserialize_with = "null_as_default")]
         memo: String,
     },
     /// Voids a hold.
@@ -93,9 +93,19 @@ pub enum NewStep {
         /// The expected asset.
         asset: Option<String>,
         /// Free text, up to 256 bytes of UTF-8.
-        #[serde(default)]
+        #[serde(default, deserialize_with = "null_as_default")]
         memo: String,
     },
+}
+
+/// For `deserialize_with` on an optional field that is no `Option`: `null` is the same as an absent field.
+///
+/// # Errors
+/// The value is neither `null` nor a `T`.
+pub fn null_as_default<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
+    deserializer: D,
+) -> Result<T, D::Error> {
+    Option::deserialize(deserializer).map(Option::unwrap_or_default)
 }
 
 /// An amount as it was written: a string, or an integer. A number with a decimal point is refused, because a JSON parser

@@ -40,9 +40,9 @@ impl Culprit {
         })
     }
 
-    /// A refusal's message with the leg, counted from 1, or the step, counted from 0 as in its input, and the account.
+    /// A refusal's message with the leg or the step, counted from 0, and the account.
     pub fn describe(&self, message: &str) -> String {
-        let leg = self.leg.map(|leg| format!("leg {}: ", leg + 1));
+        let leg = self.leg.map(|leg| format!("leg {leg}: "));
         let leg = leg.or(self.step.map(|step| format!("step {step}: "))).unwrap_or_default();
         let account = self.account.as_ref().map(|account| format!(": {account}")).unwrap_or_default();
         format!("{leg}{message}{account}")
