@@ -175,6 +175,19 @@ impl Clients {
                 });
                 return None;
             }
+            NodeRequest::BackupVerification | NodeRequest::RecordVerification { .. } => {
+                let dir = self.scrubber.data_dir().to_owned();
+                self.spawn(&self.pages, responder, false, move |_| {
+                    if let NodeRequest::RecordVerification { passed } = request
+                        && let Err(error) = last_backup::write_verification(&dir, Some(passed))
+                    {
+                        let message = format!("cannot record the verification: {error}");
+                        return Ok(failed(FailKind::Internal, "disk", message)).into();
+                    }
+                    Ok(NodeReply::BackupVerification(last_backup::read_verification(&dir))).into()
+                });
+                return None;
+            }
             NodeRequest::Block { .. }
             | NodeRequest::Blocks { .. }
             | NodeRequest::Inclusion { .. }

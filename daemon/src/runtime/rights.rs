@@ -94,6 +94,8 @@ fn reserved(request: &NodeRequest) -> Option<(Privilege, String)> {
         | NodeRequest::RefundTotals { .. }
         | NodeRequest::Storage
         | NodeRequest::RecordBackup { .. }
+        | NodeRequest::BackupVerification
+        | NodeRequest::RecordVerification { .. }
         | NodeRequest::Returned { .. }
         | NodeRequest::Expired { .. }
         | NodeRequest::Upgrade => None,

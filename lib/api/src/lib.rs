@@ -51,7 +51,7 @@ pub use request::{ASSETS_ASKED_MAX, NodeRequest};
 pub use search::{ACCOUNT_METADATA_KEY, SEARCH_ROWS_MAX, SearchEnd, SearchQuery};
 pub use state::{AccountsReply, BalanceReply, KEYS_ROWS_MAX, KeysReply, ValueReply};
 pub use status::{MemberPart, MemberStatus, NodeRole, StatusReply};
-pub use storage::{LastBackup, Scrub, StorageReply};
+pub use storage::{BackupVerification, LastBackup, Scrub, StorageReply};
 pub use upgrade::{
     ALREADY_FINALIZED, MemberVersion, NEWER_VERSION, OLD_CLIENTS, OLD_CLIENTS_MAX, OldClient, RelayVersion,
     UNSUPPORTED, UPGRADE_REQUIRED, UpgradeReply,

@@ -151,6 +151,8 @@ pub enum NodeReply {
         /// One row per id, in order, canonically encoded. `None` if nothing was refunded.
         rows: Vec<Option<Vec<u8>>>,
     },
+    /// The last verification of a backup. `None` if the node knows of neither a backup nor a verification.
+    BackupVerification(Option<crate::BackupVerification>),
 }
 
 impl NodeReply {

@@ -282,6 +282,13 @@ pub enum NodeRequest {
         /// The ids of the payments, at most [`crate::HELD_ROWS_MAX`].
         ids: Vec<String>,
     },
+    /// The last recorded verification of a backup. Response: `BackupVerification`.
+    BackupVerification,
+    /// Note that the verification of a backup has just ended, for monitoring. Response: `BackupVerification`.
+    RecordVerification {
+        /// Whether the backup was intact.
+        passed: bool,
+    },
 }
 
 impl Question for NodeRequest {
@@ -343,6 +350,8 @@ impl Question for NodeRequest {
             | Self::Refunds { .. }
             | Self::Storage
             | Self::RecordBackup { .. }
+            | Self::BackupVerification
+            | Self::RecordVerification { .. }
             | Self::DryRun { .. }
             | Self::Search(_)
             | Self::RefundTotals { .. } => 2,

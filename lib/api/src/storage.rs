@@ -34,6 +34,15 @@ pub struct LastBackup {
     pub height: u64,
 }
 
+/// When the backups that are taken through a node were last verified.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BackupVerification {
+    /// When the last verification ended or, before the first, when the first backup did. In Unix milliseconds.
+    pub time_ms: u64,
+    /// Whether the backup was intact. `None` before the first verification.
+    pub passed: Option<bool>,
+}
+
 /// A complete pass over all sealed files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scrub {

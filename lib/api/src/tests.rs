@@ -576,6 +576,10 @@ fn storage() {
         sizes().byte(1).long(5).byte(1).long(6).long(7).long(10).long(8).byte(1).long(9).byte(1).long(11).long(12),
     );
     check(NodeRequest::RecordBackup { height: 3 }, Golden::variant(37).long(3));
+    check(NodeRequest::BackupVerification, Golden::variant(41));
+    check(NodeRequest::RecordVerification { passed: true }, Golden::variant(42).byte(1));
+    let failed = BackupVerification { time_ms: 5, passed: Some(false) };
+    check(NodeReply::BackupVerification(Some(failed)), Golden::variant(35).byte(1).long(5).byte(1).byte(0));
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! What a node is asked.
 
 use raftbank_api::{
-    ApiError, Diagnosis, FailKind, Interest, KeysReply, Many, NodeReply, NodeRequest, QueueReply, StatusReply,
-    StorageReply, ValueReply, VerifiedReply, WatchEvent, When, WriteResult, Written,
+    ApiError, BackupVerification, Diagnosis, FailKind, Interest, KeysReply, Many, NodeReply, NodeRequest, QueueReply,
+    StatusReply, StorageReply, ValueReply, VerifiedReply, WatchEvent, When, WriteResult, Written,
 };
 use raftbank_ledger::{Block, Hash, Request};
 
@@ -106,6 +106,22 @@ impl NodeClient {
     /// As [`NodeClient::storage`].
     pub async fn record_backup(&self, height: u64) -> Result<(), ApiError> {
         answer!(self.ask(NodeRequest::RecordBackup { height }).await?, NodeReply::Storage(_) => ())
+    }
+
+    /// The last verification of a backup that was recorded at this node.
+    ///
+    /// # Errors
+    /// As [`Client::ask`](crate::Client::ask); `unsupported` from a node before 0.4.0.
+    pub async fn backup_verification(&self) -> Result<Option<BackupVerification>, ApiError> {
+        answer!(self.ask(NodeRequest::BackupVerification).await?, NodeReply::BackupVerification(last) => last)
+    }
+
+    /// Tells the node how the verification of a backup has ended, for `doctor` and the metrics.
+    ///
+    /// # Errors
+    /// As [`NodeClient::backup_verification`].
+    pub async fn record_verification(&self, passed: bool) -> Result<(), ApiError> {
+        answer!(self.ask(NodeRequest::RecordVerification { passed }).await?, NodeReply::BackupVerification(_) => ())
     }
 
     /// What happens at the node, from now on.

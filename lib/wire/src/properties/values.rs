@@ -151,6 +151,8 @@ pub fn request() -> impl Strategy<Value = NodeRequest> {
             }),
         vec(text(), 0..4).prop_map(|ids| NodeRequest::RefundTotals { ids }),
         any::<u64>().prop_map(|height| NodeRequest::RecordBackup { height }),
+        Just(NodeRequest::BackupVerification),
+        any::<bool>().prop_map(|passed| NodeRequest::RecordVerification { passed }),
     ]
 }
 
@@ -249,6 +251,9 @@ pub fn reply() -> impl Strategy<Value = NodeReply> {
     let of_nodes =
         prop_oneof![
             storage().prop_map(NodeReply::Storage),
+            any::<Option<(u64, Option<bool>)>>().prop_map(|last| NodeReply::BackupVerification(
+                last.map(|(time_ms, passed)| raftbank_api::BackupVerification { time_ms, passed })
+            )),
             any::<(Option<(u64, u32)>, u64, u64)>()
                 .prop_map(|(next, time_ms, examined)| NodeReply::Searched(SearchEnd { next, time_ms, examined })),
             vec(option::of(vec(any::<u8>(), 0..32)), 0..4).prop_map(|rows| NodeReply::RefundTotals { rows }),
