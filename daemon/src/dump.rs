@@ -3,12 +3,12 @@
 //! Blocks as in an export, those that are not known to be committed with `"uncommitted":true`; then why the node stopped, if
 //! it left a mark, and what cannot be read.
 
-use std::io::{BufWriter, Write};
+use std::io::{self, BufWriter, Write};
 use std::path::Path;
 
 use raftbank_ledger::Block;
 use raftbank_proofs::block_json;
-use raftbank_service::Failure;
+use raftbank_service::{Failure, output};
 use raftbank_store::Salvage;
 use serde_json::{Value, json};
 
@@ -19,11 +19,11 @@ use crate::marker;
 pub fn folder(dir: &Path) -> Result<(), Failure> {
     let reason = marker::read(dir)?;
     let salvage = Salvage::open(dir).map_err(of_store)?;
-    write(&salvage, reason.as_deref(), &mut BufWriter::new(std::io::stdout().lock()))
+    output::written(write(&salvage, reason.as_deref(), &mut BufWriter::new(io::stdout().lock())))
 }
 
-fn write(salvage: &Salvage, reason: Option<&str>, out: &mut impl Write) -> Result<(), Failure> {
-    let mut line = |value: &Value| writeln!(out, "{value}").map_err(Failure::io("cannot write to standard output"));
+fn write(salvage: &Salvage, reason: Option<&str>, out: &mut impl Write) -> io::Result<()> {
+    let mut line = |value: &Value| writeln!(out, "{value}");
     let mut damage: Vec<String> = salvage.applied.clone().err().into_iter().collect();
     let mut height = None;
     for index in 0.. {
@@ -49,7 +49,7 @@ fn write(salvage: &Salvage, reason: Option<&str>, out: &mut impl Write) -> Resul
         }
     }
     line(&json!({ "stored": "tip", "height": height, "stopped": reason, "damage": damage }))?;
-    out.flush().map_err(Failure::io("cannot write to standard output"))
+    out.flush()
 }
 
 #[cfg(test)]

@@ -1,6 +1,8 @@
 //! One node of a raftbank: what surrounds `raftbank_node`, which is the node as a state machine without I/O.
 //!
 //! [`server`] is the program, and [`runtime`] the shell of sockets, disk and clocks around the state machine.
+// These macros panic on a closed pipe: use `raftbank_service::output`.
+#![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
 #[macro_use]
 extern crate raftbank_planted;

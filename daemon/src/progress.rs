@@ -3,6 +3,8 @@
 use std::io::IsTerminal;
 use std::time::{Duration, Instant};
 
+use raftbank_service::output;
+
 use crate::status::grouped;
 
 /// Rewrites one line on a terminal. Elsewhere it prints a line now and then, so that a log shows signs of life.
@@ -28,9 +30,9 @@ impl Progress {
         let total = self.total.map(|total| format!(" of {}", grouped(total))).unwrap_or_default();
         let line = format!("{} {}{total} blocks", self.verb, grouped(done));
         if self.is_terminal {
-            eprint!("\r{line}")
+            output::status(format_args!("\r{line}"))
         } else {
-            eprintln!("{line}")
+            output::note(line)
         }
         (self.shown, self.is_line_open) = (Instant::now(), self.is_terminal);
     }
@@ -39,7 +41,7 @@ impl Progress {
 impl Drop for Progress {
     fn drop(&mut self) {
         if self.is_line_open {
-            eprint!("\r\x1b[K");
+            output::status("\r\x1b[K");
         }
     }
 }

@@ -13,7 +13,7 @@ use raftbank_service::config::Settings;
 use raftbank_service::log::{self, Logging};
 use raftbank_service::signals::{self, Signal};
 use raftbank_service::watchdog::Watchdog;
-use raftbank_service::{EXIT_CORRUPT, Failure, disk};
+use raftbank_service::{EXIT_CORRUPT, Failure, disk, output};
 use raftbank_store::{Expected, Meta, Opened, Reader, SledReader, SledStore};
 use raftbank_wire::admission::{Hello, NO_SECRET, Secret};
 use raftbank_wire::faults::Faults;
@@ -54,7 +54,7 @@ pub const SOFTWARE: &str = concat!("raftbankd/", env!("CARGO_PKG_VERSION"));
 /// Does what the command line asks for and returns the exit code.
 pub fn run(args: &Args) -> Result<u8, Failure> {
     if let Some(old) = &args.migrate {
-        println!("{}", migrate::run(args, old)?);
+        output::line(migrate::run(args, old)?)?;
         return Ok(0);
     }
     args.import.iter().try_for_each(|export| migrate::refuse_export(export))?;
@@ -67,7 +67,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     }
     let config = Config::load(&args.config)?;
     if args.new_key {
-        println!("{}", signer::line(&config.node.id, &signer::renew(&config.node.key)?));
+        output::line(signer::line(&config.node.id, &signer::renew(&config.node.key)?))?;
         return Ok(0);
     }
     if let Some(backup) = &args.restore {
@@ -75,7 +75,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         let restored = restore::restore(&config, backup, cut, args.keys.as_deref());
         let restored = restored.map_err(|failure| failure.at("node.data_dir", &config.node.data_dir))?;
         hand_over(&config)?;
-        println!("{}", restored.report(&config, args.output));
+        output::line(restored.report(&config, args.output))?;
         return Ok(0);
     }
     if !args.key {
@@ -84,7 +84,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     }
     let keys = signer::load(&config.node.key)?;
     if args.key {
-        println!("{}", signer::line(&config.node.id, &keys[0]));
+        output::line(signer::line(&config.node.id, &keys[0]))?;
         return Ok(0);
     }
     let in_data_dir = |failure: Failure| failure.at("node.data_dir", &config.node.data_dir);
@@ -103,7 +103,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     };
     if args.check_config {
         let number = number.map_or_else(|| bank.founder(&config.node.id).map(|(number, _)| number), Ok)?;
-        print!("{}", check::report(&config, &bank, number, &ways(&config, join.as_ref())?.0));
+        output::text(check::report(&config, &bank, number, &ways(&config, join.as_ref())?.0))?;
         return Ok(0);
     }
     if args.init {
@@ -113,13 +113,13 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     if args.refound {
         let told = refound::refound(&config, &bank).map_err(in_data_dir)?;
         hand_over(&config)?;
-        println!("{told}");
+        output::line(told)?;
         return Ok(0);
     }
     if let Some(export) = &args.import {
         let imported = import::import(&config, &bank, export).map_err(in_data_dir)?;
         hand_over(&config)?;
-        println!("{}", imported.told(&config, args.output));
+        output::line(imported.told(&config, args.output))?;
         return Ok(0);
     }
     serve(args, &config, Start { bank, join, keys })
@@ -159,7 +159,7 @@ fn ways(config: &Config, join: Option<&Join>) -> Result<(Vec<String>, Secret), F
 fn made(config: &Config, bank: &Bank) -> Result<u8, Failure> {
     hand_over(config)?;
     let (dir, node) = (config.node.data_dir.display(), &config.node.id);
-    println!("made {dir} for {node} of bank \"{}\", cluster {}", bank.name, bank.cluster_id);
+    output::line(format_args!("made {dir} for {node} of bank \"{}\", cluster {}", bank.name, bank.cluster_id))?;
     Ok(0)
 }
 

@@ -7,7 +7,7 @@ use std::io::IsTerminal;
 use std::path::Path;
 
 use raftbank_ledger::{Block, Fetched, Hash, LogTree, Verifier};
-use raftbank_service::{EXIT_CORRUPT, Failure};
+use raftbank_service::{EXIT_CORRUPT, Failure, output};
 use raftbank_store::{Reader, SledStore, StoreError};
 
 use crate::args::Output;
@@ -234,24 +234,24 @@ fn execute<'a>(
 /// `--verify`: verifies a stopped node's folder, prints the result, and returns the exit code.
 pub fn folder(dir: &Path, against: Option<Against>, output: Output) -> Result<u8, Failure> {
     if let Some(reason) = marker::read(dir)? {
-        eprintln!("raftbankd: a previous run of this node stopped on corruption: {reason}");
+        output::note(format_args!("raftbankd: a previous run of this node stopped on corruption: {reason}"));
     }
     let copy = SledStore::open_copy(dir).map_err(of_store)?;
     let show = std::io::stderr().is_terminal();
     let report = books(&copy.reader, against.as_ref(), &mut |done, total| {
         if show {
-            eprint!("\rverified {done} of {total} blocks");
+            output::status(format_args!("\rverified {done} of {total} blocks"));
         }
         true
     })
     .map_err(of_store)?
     .expect("nobody told it to stop");
     if show {
-        eprintln!();
+        output::note("");
     }
     match output {
-        Output::Json => println!("{}", json(&report)),
-        Output::Table => print!("{}", table(&report)),
+        Output::Json => output::line(json(&report))?,
+        Output::Table => output::text(table(&report))?,
     }
     Ok(if report.problem.is_none() { 0 } else { EXIT_CORRUPT })
 }

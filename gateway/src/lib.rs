@@ -12,6 +12,8 @@
 //! The tokens file is the gateway's only persistent state. Like `bankctl`, it talks to nodes over their Unix sockets
 //! through `raftbank-client`, so instances can be killed, restarted and added at any time.
 #![forbid(unsafe_code)]
+// These macros panic on a closed pipe: use `raftbank_service::output`.
+#![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 // What utoipa makes of its attributes names things in full.
 #![allow(unused_qualifications)]
 

@@ -8,7 +8,7 @@ use raftbank_service::config::Settings;
 use raftbank_service::log::{self, Logging};
 use raftbank_service::signals::{self, Signal};
 use raftbank_service::watchdog::Watchdog;
-use raftbank_service::{Failure, notify};
+use raftbank_service::{Failure, notify, output};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{interval, timeout};
@@ -45,7 +45,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     let dates = identity.as_ref().map_or(Ok(()), Identity::check_dates);
     if args.check_config {
         dates?;
-        print!("{}", report(&config, &tokens));
+        output::text(report(&config, &tokens))?;
         return Ok(0);
     }
     let logging = log::init("raftbank-httpd", &[], config.log.level, &config.log.dir)?;
@@ -70,22 +70,27 @@ fn token(path: &Path, command: &TokenCommand) -> Result<u8, Failure> {
     match command {
         TokenCommand::Add(args) => {
             let secret = tokens::add(path, args.clone())?;
-            eprintln!("Created token {}. The secret is shown only once; store it like a password.", args.name);
-            println!("{secret}");
+            output::note(format_args!(
+                "Created token {}. The secret is shown only once; store it like a password.",
+                args.name
+            ));
+            output::line(secret)?;
         }
         TokenCommand::Renew { name, end_old, expires } => {
             match tokens::renew(path, name, *end_old, expires.as_deref())? {
                 Some(secret) => {
-                    eprintln!("Renewed token {name}. The old secret stays valid until: token renew {name} --end-old");
-                    println!("{secret}");
+                    output::note(format_args!(
+                        "Renewed token {name}. The old secret stays valid until: token renew {name} --end-old"
+                    ));
+                    output::line(secret)?;
                 }
-                None => eprintln!("Revoked the old secret of token {name}."),
+                None => output::note(format_args!("Revoked the old secret of token {name}.")),
             }
         }
-        TokenCommand::List => print!("{}", tokens::list(path)?),
+        TokenCommand::List => output::text(tokens::list(path)?)?,
         TokenCommand::Revoke { name } => {
             tokens::revoke(path, name)?;
-            eprintln!("Revoked token {name}.");
+            output::note(format_args!("Revoked token {name}."));
         }
     }
     Ok(0)

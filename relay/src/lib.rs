@@ -8,6 +8,8 @@
 //!
 //! The relay sees sealed bytes: what nodes say to each other is none of its business.
 #![forbid(unsafe_code)]
+// These macros panic on a closed pipe: use `raftbank_service::output`.
+#![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
 #[macro_use]
 extern crate raftbank_planted;

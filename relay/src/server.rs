@@ -9,7 +9,7 @@ use raftbank_service::config::Settings;
 use raftbank_service::log::{self, Logging};
 use raftbank_service::signals::{self, Signal};
 use raftbank_service::watchdog::Watchdog;
-use raftbank_service::{Failure, notify};
+use raftbank_service::{Failure, notify, output};
 use raftbank_wire::server::{self, BindError, ServerConfig};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
@@ -37,13 +37,13 @@ const FORMER_SOCKET: &str = "/run/raftbank/relayd.sock";
 /// What ends it before there is a log.
 pub fn run(args: &Args) -> Result<u8, Failure> {
     if args.new_secret {
-        print!("{}", secret::make()?.to_text());
+        output::text(secret::make()?.to_text())?;
         return Ok(0);
     }
     let config = Config::load(&args.config)?;
     if args.check_config {
         secret::load(&config.relay.secret)?;
-        print!("{}", report(&config));
+        output::text(report(&config))?;
         return Ok(0);
     }
     let logging = log::init("raftbank-relayd", &[], config.log.level, &config.log.dir)?;

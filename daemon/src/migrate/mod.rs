@@ -20,7 +20,7 @@ use std::path::Path;
 
 use raftbank_proofs::{CHECKPOINT_BYTES_MAX, Checkpoint, Export, ExportError, Head, ProofError, normalize, read_limit};
 use raftbank_service::config::Settings;
-use raftbank_service::{Failure, disk};
+use raftbank_service::{Failure, disk, output};
 
 use self::report::Report;
 use self::source::{Scratch, Source};
@@ -54,7 +54,7 @@ pub fn run(args: &Args, old: &Path) -> Result<String, Failure> {
     let report = report.map_err(|failure| failure.at("node.data_dir", dir))?;
     disk::hand_over(dir).map_err(|source| Failure::of_setting("node.data_dir", dir, source))?;
     if let Some(warning) = report.warning() {
-        eprintln!("raftbankd: warning: {warning}");
+        output::note(format_args!("raftbankd: warning: {warning}"));
     }
     Ok(report.render(args.output))
 }

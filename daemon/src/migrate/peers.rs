@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use raftbank_service::Failure;
+use raftbank_service::{Failure, output};
 
 use super::directory::{Directory, Meta};
 use super::source::{Scratch, Source};
@@ -30,7 +30,7 @@ pub fn compare(source: &Source, survey: &Survey, scratch: &Scratch) -> Result<Co
         let peer = match read(&path, scratch) {
             Ok(peer) => peer,
             Err(Failure::Corrupt(why)) => {
-                eprintln!("raftbankd: warning: not comparing with {}: {why}", path.display());
+                output::note(format_args!("raftbankd: warning: not comparing with {}: {why}", path.display()));
                 continue;
             }
             Err(failure) => return Err(failure),

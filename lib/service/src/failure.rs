@@ -104,7 +104,12 @@ impl Failure {
 pub fn exit(name: &str, result: Result<u8, Failure>) -> ExitCode {
     result
         .unwrap_or_else(|failure| {
-            eprintln!("{}{name}: {}", journal::error_prefix(), excerpt(&failure.to_string(), REASON_CHARS_MAX));
+            let reason = failure.to_string();
+            crate::output::note(format_args!(
+                "{}{name}: {}",
+                journal::error_prefix(),
+                excerpt(&reason, REASON_CHARS_MAX)
+            ));
             failure.exit_code()
         })
         .into()

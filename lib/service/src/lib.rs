@@ -8,6 +8,7 @@ mod failure;
 mod journal;
 pub mod log;
 pub mod notify;
+pub mod output;
 mod repeats;
 pub mod signals;
 pub mod watchdog;
