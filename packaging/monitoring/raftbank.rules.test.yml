@@ -138,6 +138,15 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 4m }
       - { expr: *firing, eval_time: 6m, exp_samples: [{ labels: '{alertname="RaftbankMemberLags"}', value: 1 }] }
+  - name: RaftbankMemberLags for a learner that is stuck, but not for one that is catching up
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_node_member_lag_blocks{node="n1",member="n4",part="learner"}', values: "9000-500x9" }
+      - { series: 'raftbank_node_member_lag_blocks{node="n1",member="n5",part="learner"}', values: "9000x9" }
+      - { series: 'raftbank_node_member_reachable{node="n1",member="n4",part="learner"}', values: "1x9" }
+      - { series: 'raftbank_node_member_reachable{node="n1",member="n5",part="learner"}', values: "1x9" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 8m, exp_samples: [{ labels: '{alertname="RaftbankMemberLags"}', value: 1 }] }
   # Two nodes have lost one of their relays.
   - name: RaftbankRelayDown
     interval: 1m

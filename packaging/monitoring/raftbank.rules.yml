@@ -94,9 +94,11 @@ groups:
           runbook: docs/guide/alerts.md#raftbanknodecutoff
 
       - alert: RaftbankMemberLags
+        # A new learner has no "joining" phase, so a learner counts only while it is not gaining.
         expr: |
           max by (job, member) (
             raftbank_node_member_lag_blocks{part!="joining"} > 100 and raftbank_node_member_reachable == 1
+            unless deriv(raftbank_node_member_lag_blocks{part="learner"}[5m]) < 0
           )
         for: 5m
         labels: { severity: warning }
