@@ -39,7 +39,24 @@ pub(crate) fn list(dir: &Path) -> Result<Vec<String>, Error> {
     Ok(names)
 }
 
+/// The last subdirectory, in the order of names, that holds a backup of its own.
+fn nested(dir: &Path) -> Option<PathBuf> {
+    let names = list(dir).ok()?.into_iter().rev().filter(|name| name.parse::<usize>().is_err());
+    names.map(|name| dir.join(name)).find(|dir| Backup::is_in(dir))
+}
+
 impl Backup {
+    /// Whether `dir` has a first increment, intact or not.
+    pub fn is_in(dir: &Path) -> bool {
+        dir.join(increment_name(1)).is_dir()
+    }
+
+    /// A warning if `dir` also has backups in subdirectories. Up to 0.3.0, off-site copies went into the directory that
+    /// now has one subdirectory for each backup, so the copy at its top may be long out of date.
+    pub fn superseded(dir: &Path) -> Option<String> {
+        nested(dir).map(|other| format!("{} is a separate backup, and may be more recent", other.display()))
+    }
+
     /// Opens a backup that has at least one complete increment.
     ///
     /// # Errors
@@ -47,10 +64,13 @@ impl Backup {
     pub fn open(dir: &Path) -> Result<Self, Error> {
         let found = if dir.is_dir() { Self::find(dir)? } else { None };
         found.ok_or_else(|| {
-            let why = match () {
-                () if !dir.is_dir() => "is not a directory, or cannot be accessed",
-                () if dir.join(MANIFEST).exists() => "is one increment of a backup: name its parent directory",
-                () => "holds no complete backup",
+            let why = match nested(dir) {
+                _ if !dir.is_dir() => "is not a directory, or cannot be accessed".to_owned(),
+                _ if dir.join(MANIFEST).exists() => {
+                    "is one increment of a backup: name its parent directory".to_owned()
+                }
+                Some(last) => format!("holds backups in subdirectories: name one, such as {}", last.display()),
+                None => "holds no complete backup".to_owned(),
             };
             Error::Refused { code: "no_backup", message: format!("{} {why}", dir.display()) }
         })
@@ -77,6 +97,11 @@ impl Backup {
             increments.push(Increment { dir, manifest, checksum });
         }
         Ok((count > 0).then_some(Self { increments }))
+    }
+
+    /// Tells this backup from all others, also of the same cluster. Later increments and copying do not change it.
+    pub fn id(&self) -> Hash {
+        self.increments[0].checksum
     }
 
     /// The increments, oldest first.

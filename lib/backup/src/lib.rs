@@ -8,6 +8,7 @@ mod chunk;
 mod directory;
 mod error;
 mod manifest;
+mod partial;
 #[cfg(test)]
 mod tests;
 mod verify;

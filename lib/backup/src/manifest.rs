@@ -16,7 +16,7 @@ pub(crate) const CHECKPOINT: &str = "checkpoint.txt";
 const VERSION_PREFIX: &str = "# raftbank backup v";
 const CHECKSUM_PREFIX: &str = "# sha256 ";
 /// No file of a backup is larger, so each can be read into memory.
-const FILE_BYTES_MAX: u64 = 64 << 20;
+pub(crate) const FILE_BYTES_MAX: u64 = 64 << 20;
 
 /// What an increment holds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

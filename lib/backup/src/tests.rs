@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 use std::fs;
+use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, symlink};
 use std::path::{Path, PathBuf};
 
 use raftbank_ledger::{Account, Amount, Block, Genesis, Hash, NodeName, Operation, Request, RequestId, State};
@@ -217,4 +218,51 @@ fn a_manifest_cannot_name_other_paths_and_may_be_newer() {
     let body = "# raftbank backup v2\nanything\n";
     fs::write(&path, format!("{body}# sha256 {}\n", Hash::of(&[body.as_bytes()]))).unwrap();
     assert!(matches!(Backup::open(dir.path()), Err(Error::Newer(_))));
+}
+
+#[test]
+fn what_root_writes_belongs_to_the_owner_of_the_directory() {
+    let (dir, mut ledger) = (TempDir::new().unwrap(), Ledger::new("s"));
+    if chown(dir.path(), Some(4_242), Some(4_243)).is_err() {
+        return println!("SKIPPED: only root can write for another user");
+    }
+    fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o2750)).unwrap();
+    let all_are_handed_over = || {
+        let about = |path: &Path| fs::metadata(path).map(|it| (it.uid(), it.gid(), it.mode() & 0o7777)).unwrap();
+        for (path, _) in files(dir.path()) {
+            assert_eq!([about(path.parent().unwrap()), about(&path)], [(4_242, 4_243, 0o2750), (4_242, 4_243, 0o640)]);
+        }
+    };
+    drop(ledger.grow(30, "").write(dir.path()).unwrap());
+    all_are_handed_over();
+    // As 0.3.0 left it.
+    let chunk = files(dir.path()).remove(2).0;
+    for path in [chunk.parent().unwrap(), &chunk] {
+        chown(path, Some(0), None).unwrap();
+    }
+    assert!(ledger.back_up(dir.path()).unwrap() < 31, "the chunks before it are kept");
+    all_are_handed_over();
+    assert_eq!(read(dir.path(), None).unwrap().0, ledger.blocks);
+}
+
+#[test]
+fn links_in_the_directory_are_not_followed() {
+    let ((dir, mut ledger), outside) = (two_increments(), TempDir::new().unwrap());
+    let (partial, precious) = (dir.path().join("partial"), outside.path().join("keys.txt"));
+    fs::write(&precious, "precious").unwrap();
+    symlink(outside.path(), &partial).unwrap();
+    assert_eq!(refusal(ledger.grow(1, "").back_up(dir.path())), "not_a_backup");
+    fs::remove_file(&partial).unwrap();
+
+    // The same while a backup runs.
+    let plant_directory = || symlink(outside.path(), &partial).unwrap();
+    let plant_file = || fs::create_dir(&partial).and_then(|()| symlink(&precious, partial.join("writing"))).unwrap();
+    for plant in [&plant_directory as &dyn Fn(), &plant_file] {
+        let (writer, _) = ledger.write(dir.path()).unwrap();
+        plant();
+        writer.finish(&ledger.keys(), None, true, 7).unwrap_err();
+        fs::remove_dir_all(&partial).unwrap();
+    }
+    assert_eq!(fs::read_to_string(&precious).unwrap(), "precious");
+    assert_eq!(fs::read_dir(outside.path()).unwrap().count(), 1);
 }

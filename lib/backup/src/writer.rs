@@ -1,9 +1,9 @@
 //! Adds an increment to a backup. Each chunk is synced under its final name in `partial/`, so an interrupted run loses
 //! at most one chunk of work, and never touches an earlier increment.
 
-use std::fs::{self, DirBuilder, File, TryLockError};
-use std::io::{ErrorKind, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::fs::{DirBuilder, File, TryLockError};
+use std::io::ErrorKind;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use raftbank_ledger::{Block, Hash};
@@ -12,28 +12,23 @@ use raftbank_proofs::{Checkpoint, Keys, origin};
 use crate::chain::Chain;
 use crate::chunk::{self, Encoder};
 use crate::directory::{increment_name, list};
-use crate::manifest::{self, CHECKPOINT, FileEntry, KEYS, MANIFEST};
+use crate::manifest::{CHECKPOINT, FileEntry, KEYS, MANIFEST};
+use crate::partial::{DIRECTORY_MODE, PARTIAL, Partial, TEMPORARY};
 use crate::{Backup, Error, Increment, Manifest, Tip};
 
 /// A chunk ends at this many bytes of blocks, before compression.
 pub const CHUNK_BYTES: usize = 16 << 20;
-const PARTIAL: &str = "partial";
-const TEMPORARY: &str = "writing";
-/// A backup holds every balance and memo.
-const DIRECTORY_MODE: u32 = 0o750;
-const FILE_MODE: u32 = 0o640;
 
 /// An increment that is being written.
 pub struct Writer {
     dir: PathBuf,
-    partial: PathBuf,
+    partial: Partial,
     cluster: Hash,
     earlier: Option<Backup>,
     chain: Chain,
     files: Vec<FileEntry>,
     chunk: Option<Encoder>,
     chunk_bytes: usize,
-    _lock: File,
 }
 
 impl Writer {
@@ -67,9 +62,9 @@ impl Writer {
         if is_busy {
             return refused("backup_running", "is being written by another backup".to_owned());
         }
-        let (dir, partial) = (dir.to_owned(), dir.join(PARTIAL));
+        let (dir, partial) = (dir.to_owned(), Partial::new(lock, dir)?);
         let chain = Chain::after(earlier.as_ref().map(|earlier| earlier.last().tip()));
-        Ok(Self { dir, partial, cluster, earlier, chain, files: Vec::new(), chunk: None, chunk_bytes, _lock: lock })
+        Ok(Self { dir, partial, cluster, earlier, chain, files: Vec::new(), chunk: None, chunk_bytes })
     }
 
     /// The newest complete increment.
@@ -91,16 +86,18 @@ impl Writer {
         (self.chain, self.files, self.chunk) = (Chain::after(self.previous().map(Increment::tip)), Vec::new(), None);
         let is_leftover =
             |name: &str| chunk::span(name).is_some() || [TEMPORARY, KEYS, CHECKPOINT, MANIFEST].contains(&name);
-        let names = if self.partial.exists() { list(&self.partial)? } else { Vec::new() };
+        let names = self.partial.leftovers()?;
         if let Some(name) = names.iter().find(|name| !is_leftover(name)) {
-            let message = format!("{} contains {name:?}, which no backup has written", self.partial.display());
+            let message = format!("{} contains {name:?}, which no backup has written", self.partial.path().display());
             return Err(Error::Refused { code: "not_a_backup", message });
         }
         for name in names {
-            let (path, next) = (self.partial.join(&name), self.chain.next_height());
+            let (path, next) = (self.partial.path().join(&name), self.chain.next_height());
             let span = chunk::span(&name).filter(|span| *span.start() == next && Some(*span.end()) <= height_max);
-            if let Some(span) = span {
-                let (content, mut chain) = (manifest::read(&path)?, self.chain.clone());
+            if let Some(span) = span
+                && let Some(content) = self.partial.read(&name)
+            {
+                let mut chain = self.chain.clone();
                 let push = |block, _| chain.push(&block).map_err(|violation| Error::corrupt(&path, violation));
                 if chunk::decode(&path, &content, push).is_ok() && chain.next_height() == span.end() + 1 {
                     self.chain = chain;
@@ -109,7 +106,7 @@ impl Writer {
                     continue;
                 }
             }
-            fs::remove_file(&path).map_err(Error::io("remove", &path))?;
+            self.partial.remove(&name)?;
         }
         Ok(())
     }
@@ -170,13 +167,11 @@ impl Writer {
         let previous = self.previous().map_or(Hash::ZERO, |previous| previous.checksum);
         let files = std::mem::take(&mut self.files);
         let manifest = Manifest { cluster: self.cluster, previous, created_ms, local, height, head, files };
-        self.write(MANIFEST, manifest.encode().as_bytes())?;
-        sync_dir(&self.partial)?;
-        let (manifest, checksum) = Manifest::read(&self.partial.join(MANIFEST))?;
-        let dir = self.dir.join(increment_name(self.earlier.map_or(0, |earlier| earlier.increments().len()) + 1));
-        fs::rename(&self.partial, &dir).map_err(Error::io("create", &dir))?;
-        sync_dir(&self.dir)?;
-        Ok(Increment { dir, manifest, checksum })
+        self.partial.write(MANIFEST, manifest.encode().as_bytes())?;
+        let (manifest, checksum) = Manifest::read(&self.partial.path().join(MANIFEST))?;
+        let name = increment_name(self.earlier.map_or(0, |earlier| earlier.increments().len()) + 1);
+        self.partial.complete(&name)?;
+        Ok(Increment { dir: self.dir.join(name), manifest, checksum })
     }
 
     fn finish_chunk(&mut self) -> Result<(), Error> {
@@ -185,27 +180,9 @@ impl Writer {
     }
 
     fn add(&mut self, name: String, content: &[u8]) -> Result<(), Error> {
-        self.write(&name, content)?;
+        self.partial.write(&name, content)?;
         self.files.push(FileEntry::of(name, content));
         Ok(())
-    }
-
-    fn write(&self, name: &str, content: &[u8]) -> Result<(), Error> {
-        create_dir(&self.partial)?;
-        let (temporary, path) = (self.partial.join(TEMPORARY), self.partial.join(name));
-        let written =
-            File::options().write(true).create(true).truncate(true).mode(FILE_MODE).open(&temporary).and_then(
-                |mut file| {
-                    file.write_all(content)?;
-                    file.sync_all()?;
-                    fs::rename(&temporary, &path)
-                },
-            );
-        if written.is_err() {
-            // Gives a full disk its last bytes back.
-            let _ = fs::remove_file(&temporary);
-        }
-        written.map_err(Error::io("write", &path))
     }
 }
 

@@ -1,0 +1,141 @@
+//! `partial/`, the increment that is being written.
+//!
+//! Root may back up into the service user's directory. What it creates there goes to that user at once, so that the
+//! service can continue wherever root stops. That user can also swap any name for a link at any time, so every change
+//! is made relative to an open directory, follows no link, and gives away only files that this process has created.
+
+use std::fs::File;
+use std::io::{self, Read, Write};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{AtFlags, Gid, Mode, OFlags, Uid, fchmod, fchown, mkdirat, openat, renameat, unlinkat};
+use rustix::io::Errno;
+
+use crate::Error;
+use crate::directory::list;
+use crate::manifest::FILE_BYTES_MAX;
+
+pub(crate) const PARTIAL: &str = "partial";
+pub(crate) const TEMPORARY: &str = "writing";
+/// A backup holds every balance and memo.
+pub(crate) const DIRECTORY_MODE: u32 = 0o750;
+const FILE_MODE: u32 = 0o640;
+const NO_LINK: OFlags = OFlags::NOFOLLOW.union(OFlags::CLOEXEC);
+
+pub(crate) struct Partial {
+    /// The backup directory, with its lock.
+    backup: File,
+    path: PathBuf,
+    /// Who gets what root creates. `None` for other users, who keep their files.
+    owner: Option<Owner>,
+}
+
+/// The owner and mode of the backup directory.
+#[derive(Clone, Copy)]
+struct Owner {
+    uid: u32,
+    gid: u32,
+    mode: u32,
+}
+
+impl Partial {
+    /// `backup` is the open directory `dir`.
+    pub fn new(backup: File, dir: &Path) -> Result<Self, Error> {
+        let about = backup.metadata().map_err(Error::io("read", dir))?;
+        let owner = Owner { uid: about.uid(), gid: about.gid(), mode: about.mode() };
+        Ok(Self { backup, path: dir.join(PARTIAL), owner: rustix::process::geteuid().is_root().then_some(owner) })
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// The names that an interrupted run has left, sorted.
+    pub fn leftovers(&self) -> Result<Vec<String>, Error> {
+        // If it is empty, root may have been killed before it gave the directory away.
+        let _ = unlinkat(&self.backup, PARTIAL, AtFlags::REMOVEDIR);
+        match self.open() {
+            Ok(_) => list(&self.path),
+            Err(Errno::NOENT) => Ok(Vec::new()),
+            Err(Errno::NOTDIR | Errno::LOOP) => {
+                let message =
+                    format!("{} is a file or a symbolic link, which no backup has written", self.path.display());
+                Err(Error::Refused { code: "not_a_backup", message })
+            }
+            Err(error) => Err(Error::io("read", &self.path)(error.into())),
+        }
+    }
+
+    /// The content of a leftover. `None` if it is not worth keeping: not a plain file, unreadable, or one that root
+    /// could use but the directory's owner perhaps not.
+    pub fn read(&self, name: &str) -> Option<Vec<u8>> {
+        let flags = OFlags::RDONLY | OFlags::NONBLOCK | NO_LINK;
+        let file = File::from(openat(self.open().ok()?, name, flags, Mode::empty()).ok()?);
+        let is_roots = |uid| uid == 0 && self.owner.is_some_and(|owner| owner.uid != 0);
+        file.metadata().ok().filter(|about| about.is_file() && !is_roots(about.uid()))?;
+        let mut content = Vec::new();
+        file.take(FILE_BYTES_MAX).read_to_end(&mut content).ok()?;
+        Some(content)
+    }
+
+    pub fn remove(&self, name: &str) -> Result<(), Error> {
+        let removed = self.open().and_then(|dir| unlinkat(dir, name, AtFlags::empty()));
+        removed.map_err(|error| Error::io("remove", &self.path.join(name))(error.into()))
+    }
+
+    /// Writes a file, which is synced before it gets its name.
+    pub fn write(&self, name: &str, content: &[u8]) -> Result<(), Error> {
+        let dir = self.create().map_err(Error::io("create", &self.path))?;
+        let write = || {
+            let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | NO_LINK;
+            let mut file = File::from(openat(&dir, TEMPORARY, flags, Mode::from_raw_mode(FILE_MODE))?);
+            self.hand_over(&file, 0o600, 0o040)?;
+            file.write_all(content)?;
+            file.sync_all()?;
+            Ok(renameat(&dir, TEMPORARY, &dir, name)?)
+        };
+        write().map_err(|error| {
+            // Gives a full disk its last bytes back.
+            let _ = unlinkat(&dir, TEMPORARY, AtFlags::empty());
+            Error::io("write", &self.path.join(name))(error)
+        })
+    }
+
+    /// Durably turns the directory into the increment with this name.
+    pub fn complete(self, name: &str) -> Result<(), Error> {
+        let complete = || {
+            self.open()?.sync_all()?;
+            renameat(&self.backup, PARTIAL, &self.backup, name)?;
+            self.backup.sync_all()
+        };
+        complete().map_err(Error::io("create", &self.path.with_file_name(name)))
+    }
+
+    fn open(&self) -> Result<File, Errno> {
+        openat(&self.backup, PARTIAL, OFlags::RDONLY | OFlags::DIRECTORY | NO_LINK, Mode::empty()).map(File::from)
+    }
+
+    fn create(&self) -> io::Result<File> {
+        match mkdirat(&self.backup, PARTIAL, Mode::from_raw_mode(DIRECTORY_MODE)) {
+            Ok(()) => self.backup.sync_all()?,
+            Err(Errno::EXIST) => {}
+            Err(error) => return Err(error.into()),
+        }
+        let dir = self.open()?;
+        self.hand_over(&dir, 0o700, 0o2070)?;
+        Ok(dir)
+    }
+
+    /// Whatever root's umask, the owner gets `mode`, and the group those bits of `inherited` that it has on the backup.
+    fn hand_over(&self, file: &File, mode: u32, inherited: u32) -> io::Result<()> {
+        let Some(owner) = self.owner else { return Ok(()) };
+        let given = fchown(file, Some(Uid::from_raw(owner.uid)), Some(Gid::from_raw(owner.gid)))
+            .and_then(|()| fchmod(file, Mode::from_raw_mode(mode | owner.mode & inherited)));
+        match given {
+            // The file system has no owners, or maps root to another user.
+            Ok(()) | Err(Errno::PERM | Errno::ACCESS | Errno::INVAL | Errno::NOTSUP | Errno::NOSYS) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
+    }
+}
