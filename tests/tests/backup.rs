@@ -1,6 +1,8 @@
 //! `bankctl backup` and `restore` with real processes. `lib/backup` tests the files themselves.
 #![allow(clippy::unwrap_used)]
 
+mod operation;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -147,11 +149,13 @@ async fn a_restore_to_an_earlier_block_lists_what_it_drops() {
     assert!(!cluster.data(0).exists() && !cluster.data(0).with_extension("restoring").exists());
     fs::write(&chunk, content).unwrap();
 
-    fs::create_dir_all(cluster.data(0).join("lost+found")).unwrap();
+    fs::create_dir_all(cluster.data(0).join("photos")).unwrap();
     assert!(fails(&ctl, 2, &restore(&cluster, "backup")).1.contains("is not empty"));
-    fs::remove_dir_all(cluster.data(0)).unwrap();
+    // A fresh volume.
+    fs::rename(cluster.data(0).join("photos"), cluster.data(0).join("lost+found")).unwrap();
     let said = ctl.text(&words(&restore(&cluster, "backup --to 2099-01-01T00:00+01:00"))).unwrap();
     assert!(said.contains("the cut is at 2098-12-31T23:00:00Z") && said.contains("nothing was dropped"), "{said}");
+    assert_eq!(run(&ctl, &format!("verify --data-dir {}", cluster.data(0).display()))["ok"], true);
 
     let time = raftbank_client::when::utc(time_ms);
     for (to, ids) in [

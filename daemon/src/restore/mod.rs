@@ -13,7 +13,7 @@ use std::sync::mpsc;
 use raftbank_backup::{Backup, Error};
 use raftbank_ledger::{Block, Hash, MemberChange, MemberKey, MemberNumber, Members, NodeName, State};
 use raftbank_proofs::{KEYS_BYTES_MAX, Keys, normalize, read_limit};
-use raftbank_service::{EXIT_DISK, Failure};
+use raftbank_service::{EXIT_DISK, Failure, output};
 
 use self::dropped::Dropped;
 pub use self::report::Restored;
@@ -48,6 +48,9 @@ impl Cut {
 pub fn restore(config: &Config, dir: &Path, cut: Option<Cut>, keys: Option<&Path>) -> Result<Restored, Failure> {
     let trusted = keys.map(read_keys).transpose()?;
     let backup = Backup::open(dir).map_err(of_backup)?;
+    if let Some(warning) = Backup::superseded(dir) {
+        output::note(format_args!("warning: {warning}"));
+    }
     let last = backup.last().manifest.height;
     if let Some(Cut::Height(height)) = cut
         && height > last

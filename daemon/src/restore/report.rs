@@ -83,7 +83,7 @@ impl Restored {
                 "- never start a node of the old cluster again",
                 "- on each relay that served it, delete the file `members` in the relay's data directory and restart it",
                 "- start this node, and add members with `bankctl member add`",
-                "- take a backup into a new directory",
+                "- take a backup into a new directory, and copy it off-site beside the old one, never over it",
             ]
             .map(str::to_owned),
         );

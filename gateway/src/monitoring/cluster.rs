@@ -11,7 +11,9 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
-use raftbank_client::api::{ApiError, Diagnosis, Level, MemberPart, RelayStatusReply, StatusReply, StorageReply};
+use raftbank_client::api::{
+    ApiError, BackupVerification, Diagnosis, Level, MemberPart, RelayStatusReply, StatusReply, StorageReply,
+};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
@@ -26,10 +28,11 @@ const INVALID_FRAME_CODES: [&str; 3] = ["damaged", "wrong_record", "impossible"]
 pub async fn collect(app: &App) -> Registry {
     let nodes = app.nodes.iter().map(|(socket, node)| {
         let node = node.within(DEADLINE);
-        // A query of its own: a 0.2.0 node does not support it, and is up all the same.
-        let storage = node.clone();
+        // Queries of their own: an older node does not support them, and is up all the same.
+        let (storage, verification) = (node.clone(), node.clone());
+        let verification = query(async move { verification.backup_verification().await });
         let health = query(async move { tokio::try_join!(node.status(), node.diagnose()) });
-        (socket.display().to_string(), health, query(async move { storage.storage().await }))
+        (socket.display().to_string(), health, query(async move { storage.storage().await }), verification)
     });
     let relays = app.config.bank.relays.iter().zip(&app.relays).map(|(socket, relay)| {
         let relay = relay.within(DEADLINE);
@@ -37,7 +40,7 @@ pub async fn collect(app: &App) -> Registry {
     });
     let (nodes, relays): (Vec<_>, Vec<_>) = (nodes.collect(), relays.collect());
     let mut samples = Samples::default();
-    for (socket, task, storage) in nodes {
+    for (socket, task, storage, verification) in nodes {
         let reply = task.await.ok().flatten();
         samples.node_up(&socket, reply.is_some());
         if let Some((status, diagnosis)) = reply {
@@ -45,6 +48,9 @@ pub async fn collect(app: &App) -> Registry {
             samples.cluster(&status, app.bank.cluster());
             if let Ok(Some(storage)) = storage.await {
                 samples.storage(&status.node, &storage);
+            }
+            if let Ok(Some(last)) = verification.await {
+                samples.backup_verification(&status.node, last);
             }
         }
     }
@@ -175,6 +181,16 @@ impl Samples {
         ] {
             self.set(name, help, &labels, seconds(time_ms, 1e3));
         }
+    }
+
+    fn backup_verification(&mut self, node: &str, last: Option<BackupVerification>) {
+        let (labels, last) = ([("node", node)], last.filter(|last| last.passed.is_some()));
+        let help = "End of the last verification of a backup in Unix time, or 0";
+        let time = seconds(last.map_or(0, |last| last.time_ms), 1e3);
+        self.set("node_backup_verification_timestamp_seconds", help, &labels, time);
+        let has_failed = last.is_some_and(|last| last.passed == Some(false));
+        let help = "1 if the last verification of a backup failed";
+        self.set("node_backup_verification_failed", help, &labels, f64::from(has_failed));
     }
 
     /// `pinned` is the cluster that the gateway serves.
@@ -323,6 +339,8 @@ mod tests {
         let last_backup = Some(LastBackup { finished_ms: 9_500, height: 1 });
         samples.storage("n1", &StorageReply { last_scrub, last_backup, ..storage });
         samples.storage("n2", &StorageReply { scrubbing_bytes: Some(0), ..storage });
+        samples.backup_verification("n1", Some(BackupVerification { time_ms: 9_750, passed: Some(false) }));
+        samples.backup_verification("n2", Some(BackupVerification { time_ms: 9_500, passed: None }));
         samples.relay("r", &relay);
         let mut text = String::new();
         encode(&mut text, &samples.registry()).unwrap();
@@ -377,6 +395,10 @@ mod tests {
             "raftbank_node_index_bytes{node=\"n1\"} 9.0",
             "raftbank_node_backup_timestamp_seconds{node=\"n1\"} 9.5",
             "raftbank_node_backup_timestamp_seconds{node=\"n2\"} 0.0",
+            "raftbank_node_backup_verification_timestamp_seconds{node=\"n1\"} 9.75",
+            "raftbank_node_backup_verification_failed{node=\"n1\"} 1.0",
+            "raftbank_node_backup_verification_timestamp_seconds{node=\"n2\"} 0.0",
+            "raftbank_node_backup_verification_failed{node=\"n2\"} 0.0",
             "raftbank_node_scrub_interval_seconds{node=\"n1\"} 60.0",
             "raftbank_node_scrub_timestamp_seconds{node=\"n1\"} 7.5",
             "raftbank_node_scrub_running{node=\"n1\"} 0.0",

@@ -21,6 +21,7 @@ const USE_LOCAL: &str = "check bankctl status; --local copies what this node has
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 pub async fn run(context: &Context, dir: &Path, local: bool) -> Result<(), Failure> {
+    super::destination::check(dir)?;
     let node = &context.node;
     let (height, checkpoint) = context.answer(target(node, local)).await?;
     let mut writer = Writer::open(dir, Hash(node.status().await?.cluster_id), CHUNK_BYTES)?;

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use raftbank_backup::{Backup, Error};
-use raftbank_client::{signer, when};
+use raftbank_backup::{Backup, Error, Verified};
+use raftbank_client::{ApiError, NodeClient, signer, when};
 use serde_json::json;
 
 use crate::context::Context;
@@ -12,15 +12,31 @@ use crate::files;
 use crate::output::{note, progress};
 use crate::verbs::doctor::bytes;
 
-pub fn run(context: &Context, dir: &Path, keys: Option<&Path>) -> Result<(), Failure> {
+pub async fn run(context: &Context, dir: &Path, keys: Option<&Path>, record: bool) -> Result<(), Failure> {
     let trusted = keys.map(files::keys).transpose()?;
-    let backup = Backup::open(dir)?;
+    let checked = Backup::open(dir).and_then(|backup| {
+        let (height, mut progress) = (backup.last().manifest.height, progress("blocks"));
+        let verified = backup.verify(trusted.as_ref(), move |block, _| {
+            progress(block.header.height, height);
+            Ok::<_, Error>(())
+        })?;
+        Ok((backup, verified))
+    });
+    if record {
+        match tell_node(&context.node, &checked).await {
+            Ok(true) => {}
+            Ok(false) => {
+                let message = format!("{} is intact, but it is not a backup of this node's cluster", dir.display());
+                return Err(Error::Refused { code: "other_cluster", message }.into());
+            }
+            Err(error) => {
+                note(&format!("warning: doctor and the metrics will not know the outcome: {}", error.message))
+            }
+        }
+    }
+    let (backup, verified) = checked?;
     let (last, increments) = (backup.last(), backup.increments());
-    let (manifest, mut progress) = (&last.manifest, progress("blocks"));
-    let verified = backup.verify(trusted.as_ref(), move |block, _| {
-        progress(block.header.height, manifest.height);
-        Ok::<_, Error>(())
-    })?;
+    let manifest = &last.manifest;
     let size: u64 = increments.iter().map(|increment| increment.manifest.bytes()).sum();
     let signers: Vec<&str> = verified.signers.iter().map(|name| signer(name)).collect();
     let object = json!({
@@ -49,6 +65,9 @@ pub fn run(context: &Context, dir: &Path, keys: Option<&Path>) -> Result<(), Fai
         ]
         .join("\n")
     });
+    if let Some(warning) = Backup::superseded(dir) {
+        note(&format!("warning: {warning}"));
+    }
     if manifest.local {
         note("warning: the last increment was taken with --local, so acknowledged payments may be missing");
     }
@@ -58,4 +77,15 @@ pub fn run(context: &Context, dir: &Path, keys: Option<&Path>) -> Result<(), Fai
         );
     }
     Ok(())
+}
+
+/// Records the outcome. Returns false for a backup of another cluster, which says nothing about this one's.
+async fn tell_node(node: &NodeClient, checked: &Result<(Backup, Verified), Error>) -> Result<bool, ApiError> {
+    match checked {
+        Ok((backup, _)) if backup.last().manifest.cluster.0 != node.status().await?.cluster_id => return Ok(false),
+        // Before the first backup, an empty directory is no loss.
+        Err(Error::Refused { .. }) if node.storage().await?.last_backup.is_none() => {}
+        _ => node.record_verification(checked.is_ok()).await?,
+    }
+    Ok(true)
 }

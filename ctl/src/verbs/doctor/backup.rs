@@ -1,6 +1,7 @@
-//! The age of the last backup that was taken through this node.
+//! The age of the last backup that was taken through this node, and of its last verification.
 
-use raftbank_api::{Finding, StorageReply};
+use raftbank_api::{BackupVerification, Finding, StorageReply};
+use raftbank_client::NodeClient;
 
 use super::scrub::age;
 use super::view::View;
@@ -8,6 +9,9 @@ use super::view::View;
 const CHECK: &str = "data.backup";
 /// A day, and time for a daily backup to finish. The alert uses the same figure.
 const AGE_MAX_MS: u64 = 26 * 3_600_000;
+const VERIFICATION_CHECK: &str = "data.backup_verified";
+/// The daily verification may be missed twice. The alerts use the same figure.
+const VERIFICATION_AGE_MAX_MS: u64 = 72 * 3_600_000;
 
 /// One node's backups serve the whole cluster, so having none here is only a note.
 pub fn check(view: &View, now_ms: u64) -> Option<Finding> {
@@ -27,10 +31,66 @@ pub fn check(view: &View, now_ms: u64) -> Option<Finding> {
     })
 }
 
+/// Says nothing on a node that neither takes nor verifies backups any more.
+pub async fn check_verification(view: &View, now_ms: u64) -> Option<Finding> {
+    let last_backup = view.storage.as_ref()?.as_ref().ok()?.last_backup;
+    let takes_backups = last_backup.is_some_and(|last| now_ms.saturating_sub(last.finished_ms) <= AGE_MAX_MS);
+    let last = NodeClient::new(&view.place.socket, view.limit).backup_verification().await.ok()??;
+    verification(last, takes_backups, now_ms)
+}
+
+fn verification(last: BackupVerification, takes_backups: bool, now_ms: u64) -> Option<Finding> {
+    let (check, ago) = (VERIFICATION_CHECK, age(last.time_ms, now_ms));
+    let age_max_ms = if last.passed.is_some() { VERIFICATION_AGE_MAX_MS } else { AGE_MAX_MS };
+    let is_old = now_ms.saturating_sub(last.time_ms) > age_max_ms;
+    let overdue = |why: String| {
+        let remedy =
+            "see `systemctl list-timers raftbank-backup-verify.timer`, or run `bankctl backup verify DIR --record`";
+        Finding::warning(check, format!("the backup's verification is overdue: {why}"), remedy)
+    };
+    Some(match last.passed {
+        _ if is_old && !takes_backups => return None,
+        Some(false) => Finding::problem(
+            check,
+            format!("the backup failed its verification {ago} ago, and may not restore"),
+            "see why with `journalctl -u raftbank-backup-verify`; repair the backup or start a new one, then run \
+             `systemctl start raftbank-backup-verify` or `bankctl backup verify DIR --record`",
+        ),
+        Some(true) if is_old => overdue(format!("the last one was {ago} ago")),
+        None if is_old => overdue(format!("there has been none since the first backup, {ago} ago")),
+        Some(true) => Finding::ok(check, format!("the backup was verified {ago} ago")),
+        None => Finding::note(check, "the backup has not been verified yet"),
+    })
+}
+
 /// As in `finished 3 h ago, up to block 120`.
 pub fn describe(storage: &StorageReply, now_ms: u64) -> String {
     storage.last_backup.map_or_else(
         || "none through this node".to_owned(),
         |last| format!("finished {} ago, up to block {}", age(last.finished_ms, now_ms), last.height),
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use raftbank_api::Level::{Note, Ok, Problem, Warning};
+
+    use super::*;
+
+    #[test]
+    fn a_failed_or_overdue_verification_is_reported_where_backups_are_taken() {
+        for (passed, hours, takes_backups, expected) in [
+            (None, 26, true, Some(Note)),
+            (None, 27, true, Some(Warning)),
+            (Some(true), 72, true, Some(Ok)),
+            (Some(true), 73, true, Some(Warning)),
+            (Some(false), 0, false, Some(Problem)),
+            (Some(false), 73, true, Some(Problem)),
+            (Some(false), 73, false, None),
+            (Some(true), 73, false, None),
+        ] {
+            let finding = verification(BackupVerification { time_ms: 0, passed }, takes_backups, hours * 3_600_000);
+            assert_eq!(finding.map(|finding| finding.level), expected, "{passed:?} after {hours} h");
+        }
+    }
 }

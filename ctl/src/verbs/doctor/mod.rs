@@ -59,17 +59,18 @@ pub async fn run(context: &mut Context, args: DoctorArgs) -> Result<(), Failure>
 
 /// All checks, in the order in which they are told.
 pub async fn examine(view: Arc<View>) -> Vec<Finding> {
-    let ((config, cluster_id), folder, disk, clock, relay, units) = tokio::join!(
+    let ((config, cluster_id), folder, disk, clock, relay, units, verification) = tokio::join!(
         config::check(&view),
         at_files(&view, "data.folder", folder::check),
         at_files(&view, "disk.type", disk::check),
         clock::check(&view),
         relay::check(&view),
         units::check(&view),
+        backup::check_verification(&view, scrub::now_ms()),
     );
     let cluster = cluster::check(&view, cluster_id.as_deref());
     let scrub = Vec::from_iter(scrub::check(&view, scrub::now_ms()));
-    let backup = Vec::from_iter(backup::check(&view, scrub::now_ms()));
+    let backup = Vec::from_iter(backup::check(&view, scrub::now_ms()).into_iter().chain(verification));
     [config, scrub, backup, folder, disk, clock, relay, cluster, units].concat()
 }
 
