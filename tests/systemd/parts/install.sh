@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # From nothing to a running cluster, following docs/guide/installation.md: package, configuration, data directories, start.
 
-UNITS="raftbankd.service raftbankd@n1.service raftbankd-init@n1.service raftbankd-join@n1.service raftbankd-rejoin@n1.service raftbank-relayd.service raftbank-httpd.service raftbank-backup.service"
+UNITS="raftbankd.service raftbankd@n1.service raftbankd-init@n1.service raftbankd-join@n1.service raftbankd-rejoin@n1.service raftbank-relayd.service raftbank-httpd.service raftbank-backup.service raftbank-backup-verify.service"
 
 build_packages() {
   mkdir -p "$STAGE/deb"
@@ -54,7 +54,7 @@ nothing_runs_by_itself() {
 units_are_clean() {
   local said
   # shellcheck disable=SC2086 # a list
-  said=$(on n1 systemd-analyze verify --man=no $UNITS raftbank.target raftbank-backup.timer 2>&1) && [ -z "$said" ] || { echo "$said"; return 1; }
+  said=$(on n1 systemd-analyze verify --man=no $UNITS raftbank.target raftbank-backup.timer raftbank-backup-verify.timer 2>&1) && [ -z "$said" ] || { echo "$said"; return 1; }
 }
 hardening_of() {
   local said

@@ -4,13 +4,13 @@
 apt_away() { on "$1" env DEBIAN_FRONTEND=noninteractive apt-get "$2" -y -q raftbank >"$STAGE/said" 2>&1 || { cat "$STAGE/said"; return 1; }; }
 removal_keeps_books() {
   apt_away n1 remove || return 1
-  on n1 sh -c '! command -v raftbankd && ! systemctl is-active --quiet raftbankd && ! pgrep raftbank && [ -d /var/lib/raftbank/n1 ] && [ -f /etc/raftbank/genesis.toml ]'
+  on n1 sh -c '! command -v raftbankd && ! systemctl is-active --quiet raftbankd && ! systemctl is-active --quiet raftbank-backup-verify.timer && ! pgrep raftbank && [ -d /var/lib/raftbank/n1 ] && [ -f /etc/raftbank/genesis.toml ]'
 }
 installed_again_it_goes_on() { apt_install n1 /mnt/deb/new.deb && on n1 systemctl start raftbankd && until_true serves n1; }
 purge_keeps_books() {
   apt_away n1 purge || return 1
   grep -q "keeping the ledger data in /var/lib/raftbank;" "$STAGE/said" || { cat "$STAGE/said"; return 1; }
-  on n1 sh -c 'for left in /etc/raftbank /run/raftbank /var/log/raftbank /var/lib/raftbank-httpd /usr/bin/bankctl /usr/share/doc/raftbank /usr/lib/sysusers.d/raftbank.conf \
+  on n1 sh -c 'for left in /etc/raftbank /run/raftbank /var/log/raftbank /var/cache/raftbank-backup /var/lib/raftbank-httpd /usr/bin/bankctl /usr/share/doc/raftbank /usr/lib/sysusers.d/raftbank.conf \
       /etc/systemd/system/multi-user.target.wants/raftbankd.service; do
       if [ -e $left ] || [ -L $left ]; then echo "$left is still there"; exit 1; fi; done; [ -f /var/lib/raftbank/n1/meta ]'
 }
