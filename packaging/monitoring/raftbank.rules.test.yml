@@ -415,3 +415,107 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 37h59m }
       - { expr: *firing, eval_time: 38h2m, exp_samples: [{ labels: '{alertname="RaftbankBackupOverdue"}', value: 1 }] }
+  # Every machine loses power, and one comes back.
+  - name: RaftbankClusterDown
+    interval: 1m
+    input_series:
+      - { series: 'up{job="raftbank",instance="a"}', values: "1 0x9 1x5" }
+      - { series: 'up{job="raftbank",instance="b"}', values: "1 0x15" }
+      - { series: 'raftbank_node_has_leader{job="raftbank",node="n1"}', values: "1 stale" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 2m }
+      - { expr: *firing, eval_time: 4m, exp_samples: [{ labels: '{alertname="RaftbankClusterDown"}', value: 1 }, { labels: '{alertname="RaftbankGatewayDown"}', value: 2 }] }
+      - { expr: *firing, eval_time: 12m, exp_samples: [{ labels: '{alertname="RaftbankGatewayDown"}', value: 1 }] }
+    alert_rule_test:
+      - alertname: RaftbankClusterDown
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: { severity: "critical", job: "raftbank" }
+            exp_annotations:
+              summary: No machine of the cluster responds
+              description: Prometheus cannot scrape any gateway. Payments are probably failing, and nothing is monitored.
+              runbook: docs/guide/alerts.md#raftbankclusterdown
+  # Service discovery drops the targets for over a day.
+  - name: RaftbankClusterDown
+    interval: 1m
+    input_series:
+      - { series: 'up{job="raftbank",instance="a"}', values: "1 stale _x1500 1x9" }
+      - { series: 'up{job="raftbank",instance="b"}', values: "1 stale" }
+      - { series: 'up{job="other"}', values: "1x1520" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 2m }
+      - { expr: *firing, eval_time: 4m, exp_samples: [{ labels: '{alertname="RaftbankClusterDown"}', value: 1 }] }
+      - { expr: *firing, eval_time: 25h, exp_samples: [{ labels: '{alertname="RaftbankClusterDown"}', value: 1 }] }
+      - { expr: *firing, eval_time: 25h5m }
+  # n1 fails once and is repaired. n2 fails, and is then retired from taking backups.
+  - name: RaftbankBackupVerificationFailed
+    interval: 5m
+    input_series:
+      - { series: 'raftbank_node_backup_verification_failed{job="raftbank",node="n1"}', values: "0 1 0x900" }
+      - { series: 'raftbank_node_backup_verification_timestamp_seconds{job="raftbank",node="n1"}', values: "0+300x900" }
+      - { series: 'raftbank_node_backup_verification_failed{job="raftbank",node="n2"}', values: "0 1x900" }
+      - { series: 'raftbank_node_backup_verification_timestamp_seconds{job="raftbank",node="n2"}', values: "0 300x900" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 4m }
+      - { expr: *firing, eval_time: 6m, exp_samples: [{ labels: '{alertname="RaftbankBackupVerificationFailed"}', value: 2 }] }
+      - { expr: *firing, eval_time: 71h, exp_samples: [{ labels: '{alertname="RaftbankBackupVerificationFailed"}', value: 1 }] }
+      - { expr: *firing, eval_time: 73h }
+  # n1 stops verifying and n2 goes on. n3 takes no backups. n4 takes its first after 50 hours, and never verifies.
+  - name: RaftbankBackupVerificationOverdue
+    interval: 5m
+    input_series:
+      - { series: 'raftbank_node_backup_timestamp_seconds{job="raftbank",node="n1"}', values: "1+300x930" }
+      - { series: 'raftbank_node_backup_verification_timestamp_seconds{job="raftbank",node="n1"}', values: "1x930" }
+      - { series: 'raftbank_node_backup_timestamp_seconds{job="raftbank",node="n2"}', values: "1+300x930" }
+      - { series: 'raftbank_node_backup_verification_timestamp_seconds{job="raftbank",node="n2"}', values: "1+300x930" }
+      - { series: 'raftbank_node_backup_timestamp_seconds{job="raftbank",node="n3"}', values: "0x930" }
+      - { series: 'raftbank_node_backup_verification_timestamp_seconds{job="raftbank",node="n3"}', values: "0x930" }
+      - { series: 'raftbank_node_backup_timestamp_seconds{job="raftbank",node="n4"}', values: "0x599 180000+300x330" }
+      - { series: 'raftbank_node_backup_verification_timestamp_seconds{job="raftbank",node="n4"}', values: "0x930" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 71h59m }
+      - { expr: *firing, eval_time: 72h2m, exp_samples: [{ labels: '{alertname="RaftbankBackupVerificationOverdue"}', value: 1 }] }
+      - { expr: *firing, eval_time: 76h2m, exp_samples: [{ labels: '{alertname="RaftbankBackupVerificationOverdue"}', value: 2 }] }
+  # Seven machines are upgraded in turn, each while it leads. Then the leadership is moved back.
+  - name: a rolling upgrade
+    interval: 1m
+    input_series:
+      - { series: 'up{job="raftbank",instance="m1"}', values: "1x1 0 1x27" }
+      - { series: 'raftbank_node_uptime_seconds{job="raftbank",node="n1"}', values: "9000+60x1 stale 30+60x27" }
+      - { series: 'up{job="raftbank",instance="m2"}', values: "1x3 0 1x25" }
+      - { series: 'raftbank_node_uptime_seconds{job="raftbank",node="n2"}', values: "9000+60x3 stale 30+60x25" }
+      - { series: 'up{job="raftbank",instance="m3"}', values: "1x5 0 1x23" }
+      - { series: 'raftbank_node_uptime_seconds{job="raftbank",node="n3"}', values: "9000+60x5 stale 30+60x23" }
+      - { series: 'up{job="raftbank",instance="m4"}', values: "1x7 0 1x21" }
+      - { series: 'raftbank_node_uptime_seconds{job="raftbank",node="n4"}', values: "9000+60x7 stale 30+60x21" }
+      - { series: 'up{job="raftbank",instance="m5"}', values: "1x9 0 1x19" }
+      - { series: 'raftbank_node_uptime_seconds{job="raftbank",node="n5"}', values: "9000+60x9 stale 30+60x19" }
+      - { series: 'up{job="raftbank",instance="m6"}', values: "1x11 0 1x17" }
+      - { series: 'raftbank_node_uptime_seconds{job="raftbank",node="n6"}', values: "9000+60x11 stale 30+60x17" }
+      - { series: 'up{job="raftbank",instance="m7"}', values: "1x13 0 1x15" }
+      - { series: 'raftbank_node_uptime_seconds{job="raftbank",node="n7"}', values: "9000+60x13 stale 30+60x15" }
+      - { series: 'raftbank_node_term{job="raftbank",node="n1"}', values: "1 1 2 2 3 3 4 4 5 5 6 6 7 7 8 8 9x14" }
+      - { series: 'raftbank_node_has_leader{job="raftbank",node="n1"}', values: "1 1 stale 1 0 1x25" }
+      - { series: 'raftbank_node_up{job="raftbank",socket="a"}', values: "1 1 0 1x27" }
+      - { series: 'raftbank_node_member_info{job="raftbank",node="n1",member="n7",version="old"}', values: "1x14 stale" }
+      - { series: 'raftbank_node_member_info{job="raftbank",node="n1",member="n1",version="new"}', values: "_x3 1x27" }
+    promql_expr_test:
+      - { expr: 'max_over_time(ALERTS{alertstate="firing"}[30m])', eval_time: 30m }
+  # n4 joins and votes, the learner n5 catches up, n3 is removed and stopped, and n2 restarts for a new key.
+  - name: membership changes
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_node_has_leader{job="raftbank",node="n1"}', values: "1x30" }
+      - { series: 'raftbank_node_has_leader{job="raftbank",node="n4"}', values: "_ _ 0 1x27" }
+      - { series: 'raftbank_node_member_reachable{job="raftbank",node="n1",member="n1",part="voter"}', values: "1x30" }
+      - { series: 'raftbank_node_member_reachable{job="raftbank",node="n1",member="n2",part="voter"}', values: "1x24 0 1x4" }
+      - { series: 'raftbank_node_member_reachable{job="raftbank",node="n1",member="n3",part="voter"}', values: "1x19 stale" }
+      - { series: 'raftbank_node_member_reachable{job="raftbank",node="n1",member="n4",part="joining"}', values: "0 0 1x12 stale" }
+      - { series: 'raftbank_node_member_lag_blocks{job="raftbank",node="n1",member="n4",part="joining"}', values: "14000-1000x14 stale" }
+      - { series: 'raftbank_node_member_reachable{job="raftbank",node="n1",member="n4",part="voter"}', values: "_x15 1x15" }
+      - { series: 'raftbank_node_member_reachable{job="raftbank",node="n1",member="n5",part="learner"}', values: "1x30" }
+      - { series: 'raftbank_node_member_lag_blocks{job="raftbank",node="n1",member="n5",part="learner"}', values: "30000-1000x30" }
+      - { series: 'raftbank_node_finding{job="raftbank",node="n3",check="cluster.removed",level="problem"}', values: "_x20 1 stale" }
+      - { series: 'raftbank_node_uptime_seconds{job="raftbank",node="n2"}', values: "9000+60x24 9+60x5" }
+    promql_expr_test:
+      - { expr: 'max_over_time(ALERTS{alertstate="firing"}[30m])', eval_time: 30m }

@@ -9,6 +9,20 @@
 groups:
   - name: raftbank
     rules:
+      - alert: RaftbankClusterDown
+        # Without a successful scrape there are no node metrics, so no other critical alert can fire. Targets can also
+        # vanish from service discovery: the alert then keeps itself firing until one is back.
+        expr: |
+          max by (job) (up{job="raftbank"}) == 0
+          or absent(up{job="raftbank"})
+            and on () (present_over_time(up{job="raftbank"}[1d]) or ALERTS{alertname="RaftbankClusterDown"})
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: No machine of the cluster responds
+          description: Prometheus cannot scrape any gateway. Payments are probably failing, and nothing is monitored.
+          runbook: docs/guide/alerts.md#raftbankclusterdown
+
       - alert: RaftbankNoLeader
         expr: max by (job) (raftbank_node_has_leader) == 0 or max by (job) (raftbank_node_up) == 0
         for: 1m
@@ -177,6 +191,30 @@ groups:
           description: If all disks were lost now, so would be every payment since the last backup.
           runbook: docs/guide/alerts.md#raftbankbackupoverdue
 
+      - alert: RaftbankBackupVerificationFailed
+        # Ends three days after a node has stopped verifying. If it still takes backups, the next alert takes over.
+        expr: |
+          raftbank_node_backup_verification_failed == 1
+          and time() - raftbank_node_backup_verification_timestamp_seconds < 72 * 3600
+        labels: { severity: warning }
+        annotations:
+          summary: The backup taken through {{ $labels.node }} failed its verification
+          description: It may not restore. Repair it or start a new one.
+          runbook: docs/guide/alerts.md#raftbankbackupverificationfailed
+
+      - alert: RaftbankBackupVerificationOverdue
+        # Three days in all, on a node that takes backups. The timestamp is 0 before the first verification, which `for`
+        # gives a day.
+        expr: |
+          time() - raftbank_node_backup_verification_timestamp_seconds > 46 * 3600
+          and time() - (raftbank_node_backup_timestamp_seconds > 0) < 26 * 3600
+        for: 26h
+        labels: { severity: warning }
+        annotations:
+          summary: The backup taken through {{ $labels.node }} is not being verified
+          description: Corruption in its files would go unnoticed until a restore.
+          runbook: docs/guide/alerts.md#raftbankbackupverificationoverdue
+
       - alert: RaftbankSyncsSlow
         expr: |
           raftbank_node_sync_seconds{quantile="0.5"} > 0.05
@@ -261,7 +299,11 @@ groups:
           runbook: docs/guide/alerts.md#raftbankrestarts
 
       - alert: RaftbankElections
-        expr: max by (job) (changes(raftbank_node_term[15m])) > 5
+        # A rolling restart may move the leadership once for each node, so each restarted node excuses one election.
+        expr: |
+          max by (job) (changes(raftbank_node_term[15m]))
+          > 5 + (count by (job) (resets(raftbank_node_uptime_seconds[15m]) > 0)
+            or 0 * max by (job) (raftbank_node_term))
         labels: { severity: warning }
         annotations:
           summary: Leader elections are frequent
