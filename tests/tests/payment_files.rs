@@ -1,7 +1,8 @@
 //! Payment files against a running node: what moves, what does not, and what it costs.
 
 use std::fmt::Write as _;
-use std::process::Command;
+use std::io::Write as _;
+use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 use raftbank_tests::binaries::program;
@@ -108,6 +109,100 @@ fn a_dry_run_shows_rows_and_totals_and_doubt_pays_nothing() -> Result<()> {
     ledger.run("linked - --id both", file, 0)?;
     ensure!(ledger.balance("bob")? == "1251.50" && ledger.balance("lee")? == "3.00");
     ensure!(ledger.ctl.json(&["balance", "bob", "--at", "2024-11-30"])?["balance"] == "1250.50", "the date counts");
+    Ok(())
+}
+
+#[test]
+fn a_dry_run_warns_of_every_refusal_that_does_not_depend_on_balances() -> Result<()> {
+    let ledger = Ledger::start()?;
+    for command in ["period close 2024-11-30", "freeze shop", "open gone --asset EUR", "close gone"] {
+        ledger.run(command, "", 0)?;
+    }
+    ledger.run("transfer alice bob 1 --id used", "", 0)?;
+    ledger.run("transfer alice bob 2 --id paid", "", 0)?;
+    ledger.run("transfer bob alice 500 --id failed", "", 3)?;
+    let rows = [
+        ("bob,alice,900.00,poor,", ""),
+        ("shop,bob,900.00,r1,", "account_frozen"),
+        ("alice,gone,1.00,r2,", "account_closed"),
+        ("alice,alice,1.00,r3,", "same_account"),
+        ("alice,kim,1.00,r4,", "asset_mismatch"),
+        ("alice,nobody,1.00,r5,", "unknown_account"),
+        ("alice,ghost,1.00,r6,", "unknown_account"),
+        ("alice,bob,1.00,r7,2024-11-30", "period_closed"),
+        ("alice,bob,1.00,r8,2024-12-01", ""),
+        ("alice,bob,7.00,r8,", "id_reused"),
+        ("alice,bob,7.00,used,", "id_reused"),
+        ("alice,bob,2.00,paid,", ""),
+        ("bob,alice,500.00,failed,", "insufficient_funds"),
+    ];
+    let check = |command: &str, rows: &[(&str, &str)]| {
+        let file = rows.iter().fold("from,to,amount,id,date\n".to_owned(), |file, (row, _)| file + row + "\n");
+        let said = ledger.run(command, &file, 0)?;
+        for (line, (_, code)) in (2..).zip(rows) {
+            let warning = said.lines().find(|text| text.starts_with(&format!("warning: line {line}: ")));
+            let found =
+                warning.and_then(|text| text.rsplit_once('(')).map_or("", |(_, code)| code.trim_end_matches(')'));
+            ensure!(found == *code, "line {line}: {said}");
+        }
+        Ok(said)
+    };
+    let said = check("transfer --batch - --dry-run --allow repeated-ids", &rows)?;
+    ensure!(said.contains("there is no account ghost") && said.contains("2.00 EUR  (already recorded"), "{said}");
+    let said = check("linked - --dry-run --id used", &rows[..7])?;
+    ensure!(said.contains("would be refused now (id_reused)"), "{said}");
+    ensure!(ledger.balance("alice")? == "99997.00");
+    Ok(())
+}
+
+#[test]
+fn a_row_is_not_paid_again_when_its_id_has_lost_its_zeros() -> Result<()> {
+    let ledger = Ledger::start()?;
+    let run = |flags: &str, rows: &str, exit_code| {
+        ledger.run(&format!("transfer --batch - --from alice{flags}"), &format!("to,amount,id\n{rows}"), exit_code)
+    };
+    ensure!(run("", "bob,120.50,000417\nbob,1.50,9\n", 0)?.contains("leading zeros"));
+    for (rows, twin) in [("bob,120.5,417\n", "000417"), ("bob,120.5,0417\n", "000417"), ("bob,1.50,009\n", "9")] {
+        let said = run("", &format!("shop,1.50,1\n{rows}"), 3)?;
+        ensure!(said.contains(&format!("line 3: this payment was already made under the id {twin},")), "{said}");
+    }
+    ensure!(ledger.balance("alice")? == "99878.00");
+    // Another payment may have the number, and so may this one on request. It is then a duplicate of itself.
+    run("", "shop,120.50,0417\n", 0)?;
+    run(" --allow repadded-ids", "bob,120.5,417\n", 0)?;
+    ensure!(run("", "bob,120.5,417\n", 0)?.contains("1 duplicate"));
+    ensure!(ledger.balance("alice")? == "99637.00");
+    Ok(())
+}
+
+#[test]
+fn a_doubtful_amount_is_a_question_on_a_terminal_and_a_warning_elsewhere() -> Result<()> {
+    let ledger = Ledger::start()?;
+    std::fs::write(ledger.ctl.file("rows.csv"), "from,to,amount,id\nalice,bob,12,50\nalice,shop,1,250\n")?;
+    let bankctl = format!("'{}' --socket n1.sock --timeout 60s", program("bankctl")?.display());
+    for (command, answer, exit_code, balance) in [
+        ("BANKCTL transfer --batch rows.csv", "\n", 4, "100000.00"),
+        ("cat rows.csv | BANKCTL linked -", "n\n", 4, "100000.00"),
+        ("BANKCTL transfer --batch rows.csv --dry-run", "", 0, "100000.00"),
+        ("BANKCTL transfer --batch - <rows.csv", "y\n", 0, "99987.00"),
+        ("BANKCTL linked rows.csv </dev/null", "", 0, "99974.00"),
+    ] {
+        // `script` runs the command on a pseudo-terminal.
+        let mut script = Command::new("script");
+        script.args(["-qfec", &command.replace("BANKCTL", &bankctl), "/dev/null"]).current_dir(&ledger.up.dir);
+        let mut terminal = script.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().context("script")?;
+        let mut keys = terminal.stdin.take().context("standard input")?;
+        keys.write_all(answer.as_bytes())?;
+        let output = terminal.wait_with_output()?;
+        let said = String::from_utf8_lossy(&output.stdout);
+        ensure!(output.status.code() == Some(exit_code) && said.contains("may be 12.50 EUR"), "{command}: {said}");
+        ensure!(
+            said.contains("[y/N]") != answer.is_empty() && ledger.balance("alice")? == balance,
+            "{command}: {said}"
+        );
+    }
+    let said = ledger.run("transfer --batch -", "alice,bob,9,98\nalice,shop,19,99\n", 0)?;
+    ensure!(said.contains("warning: line 2: \"19,99\" is read as 19.00 EUR") && said.contains("2 committed"), "{said}");
     Ok(())
 }
 

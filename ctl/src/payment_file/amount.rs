@@ -1,7 +1,7 @@
 //! Amounts as spreadsheets write them: `1,234.50`, `1.234,50`, `1 234,50 €`.
 
 use raftbank_client::money;
-use raftbank_ledger::Asset;
+use raftbank_ledger::{Asset, Money};
 
 use super::options::Mark;
 use super::{currency, quoted};
@@ -80,11 +80,31 @@ pub fn proves(text: &str) -> Option<Mark> {
     }
 }
 
+pub fn has_exponent(text: &str) -> bool {
+    text.contains(['e', 'E']) && text.replace(',', ".").parse::<f64>().is_ok()
+}
+
+/// The cell is an amount with a minus sign on either side, or in an accountant's parentheses.
+fn is_negative(text: &str) -> bool {
+    let signs = ['-', '\u{2212}', '\u{2013}'];
+    let is_dash_for_cents =
+        signs.iter().any(|sign| [".", ","].iter().any(|mark| text.contains(&format!("{mark}{sign}"))));
+    let unsigned = match text.contains('(') && text.contains(')') {
+        true => text.replacen(['(', ')'], "", 2),
+        false => text.replacen(signs, "", 1),
+    };
+    let is_inside = text.split(signs).filter(|part| part.contains(|c: char| c.is_ascii_digit())).count() > 1;
+    unsigned != text && !is_inside && !is_dash_for_cents && is_number(unsigned.trim())
+}
+
 /// Why a cell has no reading.
 pub fn malformed(text: &str, mark: Option<Mark>) -> Failure {
-    let has_exponent = text.contains(['e', 'E']) && text.replace(',', ".").parse::<f64>().is_ok();
     let message = match (mark, money::check(text)) {
-        _ if has_exponent => {
+        _ if is_negative(text) => format!(
+            "the amount must be positive, but {} is negative; swap the accounts to move money the other way",
+            quoted(text)
+        ),
+        _ if has_exponent(text) => {
             let message = format!("the amount {} has an exponent, so digits may have been rounded away", quoted(text));
             return Failure::usage("bad_amount", message).hint("format the column as a number, and save it again");
         }
@@ -97,10 +117,49 @@ pub fn malformed(text: &str, mark: Option<Mark>) -> Failure {
     Failure::usage("bad_amount", message)
 }
 
-/// The doubt about a number such as `1,250` or `1.250`.
-pub fn ambiguous(number: &str) -> Failure {
-    let [point, comma] = [Mark::Point, Mark::Comma].map(|mark| plain(number, mark).unwrap_or_default());
-    let message = format!("the amount {number} can be {point} or {comma}, and no other row shows the decimal mark");
-    Failure::usage("bad_amount", message)
-        .hint(format!("for {point}: --decimal-mark point; for {comma}: --decimal-mark comma"))
+/// A number such as `1,250` or `1.250`, whose mark may be a decimal mark or a group separator.
+#[derive(Clone, Debug)]
+pub struct Ambiguous {
+    pub text: String,
+    /// It is the ledger's own spelling in the ledger's own dialect: a point, in a comma-separated file.
+    is_plain: bool,
+}
+
+impl Ambiguous {
+    pub fn of(cell: &str, delimiter: char) -> Option<Self> {
+        let (number, _) = split_unit(cell);
+        let is_ambiguous =
+            number.contains(['.', ',']) && plain(number, Mark::Point).is_some() && plain(number, Mark::Comma).is_some();
+        is_ambiguous.then(|| Self { text: number.to_owned(), is_plain: delimiter == ',' && number.contains('.') })
+    }
+
+    /// It is how the ledger writes an amount of this asset, and is read so.
+    pub fn is_plain_in(&self, asset: Asset) -> bool {
+        self.is_plain && asset.decimals() >= 3
+    }
+
+    /// The decimal mark and the amount, if the asset has too few decimals for the other reading.
+    pub fn only_reading(&self, asset: Asset) -> Option<(Mark, Money)> {
+        // A program that writes 1.234 for euros has failed to round; it does not mean a thousand times as much.
+        if self.is_plain && asset.decimals() > 0 {
+            return None;
+        }
+        let read = |mark| Some((mark, money::read(&plain(&self.text, mark)?, asset).ok()?));
+        read(Mark::Point).xor(read(Mark::Comma))
+    }
+
+    pub fn refusal(&self, asset: Asset) -> Failure {
+        let number = &self.text;
+        let [point, comma] = [Mark::Point, Mark::Comma].map(|mark| plain(number, mark).unwrap_or_default());
+        if self.is_plain
+            && asset.decimals() > 0
+            && let Err(error) = money::read(&point, asset)
+        {
+            return Failure::from(error).hint(format!("round it; for {comma}: --decimal-mark comma"));
+        }
+        let message =
+            format!("the amount {number} can be {point} or {comma}, and no other row settles the decimal mark");
+        Failure::usage("bad_amount", message)
+            .hint(format!("for {point}: --decimal-mark point; for {comma}: --decimal-mark comma"))
+    }
 }

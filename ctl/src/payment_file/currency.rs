@@ -21,6 +21,27 @@ const SYMBOLS: [(&str, &[&str]); 5] = [
     ("₹", &["INR"]),
 ];
 
+/// Codes that are also words, names or initials.
+const WORDS: [&str; 16] =
+    ["ALL", "AMD", "BAM", "BOB", "COP", "CUP", "DOP", "GEL", "MAD", "MOP", "PEN", "PHP", "RON", "SOS", "TOP", "TRY"];
+/// What people write after an amount in the place of a code, in lower case.
+const NAMES: &str = "\
+euro|euros|dollar|dollars|us dollars|fr|sfr|francs|franken|kr|kroner|kronor|sek|nok|dkk|zł|zl|pln|kč|czk|huf|lei|лв|\
+руб|грн|tl|rs|inr|rupees|pesos|reais|yen|yuan|円|元|원";
+
+/// A currency in any spelling, including those that name no asset exactly: `kr`, `US$`, `₺`.
+pub fn is_unit(text: &str) -> bool {
+    let is_sign = |c: char| matches!(c, '$' | '¢'..='¥' | '฿' | '\u{20a0}'..='\u{20cf}');
+    let lower = text.to_lowercase();
+    is_currency(text)
+        || NAMES.split('|').any(|name| name == lower)
+        || (text.chars().count() <= 3 && text.contains(is_sign))
+}
+
+pub fn is_also_a_word(code: &str) -> bool {
+    WORDS.contains(&code)
+}
+
 /// A well-known code or symbol.
 pub fn is_currency(text: &str) -> bool {
     let is_code = text.len() >= 3 && text.bytes().all(|byte| byte.is_ascii_uppercase());

@@ -34,6 +34,11 @@ impl Order {
 /// The day that a cell means in a file that may have any of these orders.
 pub fn read(text: &str, orders: &[Order]) -> Result<Day, Failure> {
     let mut days: Vec<(Order, Day)> = orders.iter().filter_map(|order| Some((*order, day(text, *order)?))).collect();
+    // If every reading is impossible, the first says why.
+    match days.iter().any(|(_, day)| is_possible(*day)) {
+        true => days.retain(|(_, day)| is_possible(*day)),
+        false => days.truncate(1),
+    }
     days.dedup_by_key(|(_, day)| *day);
     match days[..] {
         [] => Err(malformed(text, orders)),
@@ -48,8 +53,17 @@ pub fn read(text: &str, orders: &[Order]) -> Result<Day, Failure> {
     }
 }
 
+/// The cell is a day in this order, and one that the ledger accepts.
+pub fn fits(text: &str, order: Order) -> bool {
+    day(text, order).is_some_and(is_possible)
+}
+
+fn is_possible(day: Day) -> bool {
+    day <= when::today() || when::day(&day.to_string()).is_ok()
+}
+
 /// The day in this order. A leading four-digit year or a month's name means the same in every order.
-pub fn day(text: &str, order: Order) -> Option<Day> {
+fn day(text: &str, order: Order) -> Option<Day> {
     let text = without_time(text)?;
     if text.len() == 8 && is_digits(text) {
         return Day::of_number(text.parse().ok()?).filter(|day| day.parts().0 < 2100);

@@ -4,6 +4,7 @@
 //! that is either settles it.
 
 use clap::ValueEnum;
+use raftbank_client::account;
 use raftbank_ledger::Account;
 
 use super::options::{self, Column, FileArgs};
@@ -19,8 +20,27 @@ const TITLES_MAX: usize = 50;
 /// Most names in one warning.
 const NAMES_SHOWN: usize = 20;
 
-pub const COLUMNS_HINT: &str =
-    "a header needs from, to and amount. If this line is a header with other names: --skip-lines 1 --columns NAMES";
+/// Headings of the accounts in providers' payout files. They count only with `--from`, so that a file that was
+/// written for an earlier release keeps its ignored columns.
+const PAYER_TITLES: [&str; 7] = ["from", "payer", "payor", "sender", "debtor", "debit account", "source account"];
+const PAYEE_TITLES: [&str; 12] = [
+    "to",
+    "payee",
+    "recipient",
+    "receiver",
+    "beneficiary",
+    "creditor",
+    "seller",
+    "merchant",
+    "vendor",
+    "destination",
+    "credit account",
+    "account",
+];
+
+pub const COLUMNS_HINT: &str = "a header needs to, amount, and from or --from ACCOUNT. If this line is a header with \
+                                other names: --skip-lines 1 --columns NAMES";
+pub const PAYER_HINT: &str = "name the account that pays every row: --from ACCOUNT";
 
 #[derive(Debug)]
 pub struct Layout {
@@ -28,8 +48,10 @@ pub struct Layout {
     pub columns: Vec<Column>,
     /// A header or `--columns` says what the columns are.
     pub is_named: bool,
-    /// Columns under an empty heading.
-    pub untitled: Vec<usize>,
+    /// The account of `--from`.
+    pub payer: Option<Account>,
+    /// The positions and headings of the columns that the header has, but that mean nothing to the reader.
+    pub ignored: Vec<(usize, String)>,
     /// Lines before the first row, the header included.
     pub preamble_lines: u64,
 }
@@ -43,10 +65,12 @@ impl Layout {
     ) -> Result<Self, Failure> {
         let is_named = !args.columns.is_empty();
         let columns = if is_named { args.columns.clone() } else { schema.columns.to_vec() };
-        check(&columns).map_err(|why| Failure::usage("usage", format!("--columns: {why}")))?;
+        let payer = args.payer.as_deref().map(account).transpose();
+        let payer = payer.map_err(|error| Failure { message: format!("--from: {}", error.message), ..error.into() })?;
         let syntax = Syntax { delimiter: args.delimiter.unwrap_or(','), quotes: !args.no_quotes };
         let preamble_lines = args.skip_lines.unwrap_or(0);
-        let mut layout = Self { syntax, columns, is_named, untitled: Vec::new(), preamble_lines };
+        let mut layout = Self { syntax, columns, is_named, payer, ignored: Vec::new(), preamble_lines };
+        layout.check(&layout.columns).map_err(|why| Failure::usage("usage", format!("--columns: {why}")))?;
         let Start { mut titles, line, is_header } = layout.find_start(text, args.delimiter)?;
         if is_header {
             let mut records = Records::new(text.lines_after(line - 1)?, layout.syntax);
@@ -73,6 +97,27 @@ impl Layout {
         Ok(layout)
     }
 
+    /// The columns that every file has.
+    pub fn required(&self) -> &'static [Column] {
+        &REQUIRED[usize::from(self.payer.is_some())..]
+    }
+
+    pub fn is_header<'a>(&self, cells: impl Iterator<Item = &'a str>) -> bool {
+        let columns = columns(&cells.collect::<Vec<_>>(), self.payer.is_some());
+        self.required().iter().all(|required| columns.contains(required))
+    }
+
+    /// The record would be a header or a payment with `--from`.
+    pub fn lacks_payer(&self, record: &Record) -> bool {
+        let cells: Vec<&str> = record.cells.iter().map(Cell::value).collect();
+        let columns = columns(&cells, true);
+        let is_header = REQUIRED.map(|column| columns.contains(&column)) == [false, true, true];
+        let is_payment = matches!(cells[..], [to, amount, ref rest @ ..]
+            if Account::parse(to).is_ok() && amount::is_number(amount)
+                && !rest.first().is_some_and(|next| next.contains(|c: char| c.is_ascii_digit())));
+        self.payer.is_none() && (is_header || is_payment)
+    }
+
     /// The position of a column.
     pub fn position(&self, column: Column) -> Option<usize> {
         self.columns.iter().position(|other| *other == column)
@@ -87,7 +132,7 @@ impl Layout {
         self.cell(record, column).map_or("", Cell::value)
     }
 
-    /// The line has two account names and an amount in their columns.
+    /// The line has account names and an amount in their columns.
     pub fn looks_like_payment(&self, line: &str) -> bool {
         self.is_payment(&self.syntax.guess_cells(line))
     }
@@ -96,18 +141,22 @@ impl Layout {
     pub fn check_width(&self, record: &Record) -> Result<(), Failure> {
         let width = record.cells.len();
         let too_wide = record.cells.iter().skip(self.columns.len()).any(|cell| !cell.value().is_empty());
-        if !too_wide && REQUIRED.iter().all(|column| self.cell(record, *column).is_some()) {
+        if !too_wide && self.required().iter().all(|column| self.cell(record, *column).is_some()) {
             return Ok(());
         }
         let names: Vec<String> = self.columns.iter().take(NAMES_SHOWN).map(|column| column.name()).collect();
         let shape = match self.is_named {
             true => names.join(","),
-            false => format!("{}[,{}{}", names[..3].join(","), names[3..].join("[,"), "]".repeat(names.len() - 3)),
+            false => {
+                let (needed, optional) = names.split_at(self.position(Column::Amount).map_or(0, |at| at + 1));
+                format!("{}[,{}{}", needed.join(","), optional.join("[,"), "]".repeat(optional.len()))
+            }
         };
         let delimiter = self.syntax.delimiter;
         let hint = match (too_wide, width) {
             (true, _) => format!("quote a cell that contains {delimiter:?}; for other columns: --columns NAMES"),
             (false, 1) => format!("cells are taken to be separated by {delimiter:?}; otherwise: --delimiter CHAR"),
+            (false, _) if self.payer.is_some() => "every row needs to and amount".to_owned(),
             (false, _) => "every row needs from, to and amount".to_owned(),
         };
         let fields = if width == 1 { "field" } else { "fields" };
@@ -115,9 +164,38 @@ impl Layout {
     }
 
     fn is_payment(&self, cells: &[String]) -> bool {
-        let [from, to, amount] = REQUIRED.map(|column| self.position(column).and_then(|at| cells.get(at)));
-        [from, to].iter().all(|name| name.is_some_and(|name| Account::parse(name).is_ok()))
-            && amount.is_some_and(|text| amount::is_number(text.trim_start_matches('-')))
+        let cell = |column| self.position(column).and_then(|at| cells.get(at));
+        let is_name = |column| cell(column).is_some_and(|name| Account::parse(name).is_ok());
+        (is_name(Column::From) || self.position(Column::From).is_none() || (self.payer.is_some() && self.is_named))
+            && is_name(Column::To)
+            && cell(Column::Amount).is_some_and(|text| amount::is_number(text.trim_start_matches('-')))
+    }
+
+    /// With `--from` and no names, a row starts with its payee, unless only a payer in front makes it a payment.
+    fn guess_payer_column(&mut self, cells: &[String]) {
+        let Some(payer) = self.payer.clone().filter(|_| !self.is_named) else { return };
+        self.columns.retain(|column| *column != Column::From);
+        let fits_without = self.is_payment(cells) && cells.first().is_some_and(|first| first != payer.as_str());
+        self.columns.insert(0, Column::From);
+        if fits_without || !self.is_payment(cells) {
+            self.columns.remove(0);
+        }
+    }
+
+    fn check(&self, columns: &[Column]) -> Result<(), String> {
+        for column in Column::value_variants().iter().filter(|column| **column != Column::Skip) {
+            match columns.iter().filter(|other| *other == column).count() {
+                0 if *column == Column::From && self.payer.is_none() => {
+                    return Err(format!("the column from is missing; {PAYER_HINT}"));
+                }
+                0 if self.required().contains(column) => {
+                    return Err(format!("the column {} is missing", column.name()));
+                }
+                2.. => return Err(format!("the column {} appears twice", column.name())),
+                _ => {}
+            }
+        }
+        Ok(())
     }
 
     /// Sets the delimiter. If nothing is recognised, the table starts at the first text, whose error then says why.
@@ -137,7 +215,8 @@ impl Layout {
             for candidate in delimiter.map_or(DELIMITERS.to_vec(), |delimiter| vec![delimiter]) {
                 self.syntax.delimiter = candidate;
                 let cells = self.syntax.guess_cells(&line);
-                let is_header = is_header(cells.iter().map(String::as_str));
+                let is_header = self.is_header(cells.iter().map(String::as_str));
+                self.guess_payer_column(&cells);
                 if is_header || self.is_payment(&cells) {
                     return Ok(Start { titles, line: lines.number, is_header });
                 }
@@ -155,7 +234,8 @@ impl Layout {
         let words = line.split(|c: char| c.is_whitespace() || c == '"' || DELIMITERS.contains(&c));
         let words: Vec<String> = words.filter(|word| !word.is_empty()).map(str::to_owned).collect();
         // "Wages December 2026"
-        let has_year = words.get(2).and_then(|word| word.parse().ok()).is_some_and(|year| (2000..2100).contains(&year));
+        let is_year = |word: &String| word.parse().is_ok_and(|year: u32| (2000..2100).contains(&year));
+        let has_year = words.get(if self.position(Column::From).is_some() { 2 } else { 1 }).is_some_and(is_year);
         let is_prose = !line.trim_end_matches(|c: char| !c.is_alphanumeric()).contains(DELIMITERS);
         let cells = self.syntax.guess_cells(line).iter().filter(|cell| !cell.is_empty()).count();
         is_comment(line) || (cells == 1 && (!self.is_payment(&words) || (has_year && is_prose)))
@@ -163,7 +243,7 @@ impl Layout {
 
     fn name_columns(&mut self, header: &Record, schema: &Schema, warnings: &mut Vec<String>) -> Result<(), String> {
         let titles: Vec<&str> = header.cells.iter().map(Cell::value).collect();
-        let columns: Vec<Column> = titles.iter().map(|title| column(title)).collect();
+        let columns = columns(&titles, self.payer.is_some() && !self.is_named);
         if self.is_named {
             let mut pairs = columns.iter().zip(&self.columns);
             return match pairs.find(|(titled, given)| titled != given && ![**titled, **given].contains(&Column::Skip)) {
@@ -186,8 +266,12 @@ impl Layout {
         if !ignored.is_empty() {
             warnings.push(format!("ignored columns: {}", ignored.join(", ")));
         }
-        check(&columns)?;
-        self.untitled = (0..titles.len()).filter(|at| titles[*at].is_empty()).collect();
+        self.check(&columns).map_err(|why| match self.payer {
+            Some(_) => format!("{why}, perhaps under another heading; name the columns with --columns NAMES"),
+            None => why,
+        })?;
+        let ignored = titles.iter().enumerate().filter(|(at, _)| columns[*at] == Column::Skip);
+        self.ignored = ignored.map(|(at, title)| (at, (*title).to_owned())).collect();
         self.columns = columns;
         self.is_named = true;
         Ok(())
@@ -201,28 +285,27 @@ struct Start {
     is_header: bool,
 }
 
-pub fn is_header<'a>(cells: impl Iterator<Item = &'a str>) -> bool {
-    let columns: Vec<Column> = cells.map(column).collect();
-    REQUIRED.iter().all(|required| columns.contains(required))
-}
-
 fn is_comment(line: &str) -> bool {
     line.trim_start().starts_with('#')
 }
 
-fn column(title: &str) -> Column {
-    Column::from_str(title, true).unwrap_or(Column::Skip)
-}
-
-fn check(columns: &[Column]) -> Result<(), String> {
-    for column in Column::value_variants().iter().filter(|column| **column != Column::Skip) {
-        match columns.iter().filter(|other| *other == column).count() {
-            0 if REQUIRED.contains(column) => return Err(format!("the column {} is missing", column.name())),
-            2.. => return Err(format!("the column {} appears twice", column.name())),
-            _ => {}
+/// What these headings name. Those of a payout file stand in for a `from` or `to` that it lacks.
+fn columns(titles: &[&str], is_payout: bool) -> Vec<Column> {
+    let mut columns: Vec<Column> =
+        titles.iter().map(|title| Column::from_str(title, true).unwrap_or(Column::Skip)).collect();
+    for (column, known) in [(Column::From, &PAYER_TITLES[..]), (Column::To, &PAYEE_TITLES[..])] {
+        if !is_payout || columns.contains(&column) {
+            continue;
+        }
+        for (title, found) in titles.iter().zip(&mut columns) {
+            let title = title.to_lowercase().replace(['_', '-'], " ");
+            let stems = ["", " account", " id"].map(|suffix| title.strip_suffix(suffix));
+            if stems.iter().flatten().any(|stem| known.contains(stem)) {
+                *found = column;
+            }
         }
     }
-    Ok(())
+    columns
 }
 
 /// The delimiter of a line such as `sep=;`, which Excel reads.

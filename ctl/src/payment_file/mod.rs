@@ -7,10 +7,13 @@
 //! 2. [`survey`] collects what the whole file says about its amounts, dates and ids.
 //! 3. [`row`] checks every row. No node is needed up to here.
 //! 4. [`pricing`] checks the rows against the assets of their accounts.
+//! 5. [`doubts`] shows the rows that are left with a second reading, and asks if a person is there.
 
 mod amount;
 mod currency;
 mod date;
+mod doubts;
+mod ignored;
 mod layout;
 mod options;
 mod preview;
@@ -30,9 +33,9 @@ use std::io::Read;
 
 use raftbank_ledger::RequestId;
 
+use self::doubts::Doubts;
 use self::layout::Layout;
-use self::options::Allow;
-pub use self::options::{Column, FileArgs};
+pub use self::options::{Allow, Column, FileArgs};
 pub use self::preview::{print_row, print_totals};
 pub use self::pricing::Priced;
 use self::records::Records;
@@ -73,7 +76,11 @@ pub struct PaymentFile {
     reading: Reading,
     conventions: Conventions,
     /// Lines whose id an earlier line has, in order. Empty unless that is allowed.
-    repeats: Vec<u64>,
+    pub repeats: Vec<u64>,
+    /// The number of rows whose id consists of digits.
+    pub numeric_ids: usize,
+    /// Those that are known without a node.
+    doubts: Doubts,
     /// What was skipped or assumed.
     pub warnings: Vec<String>,
 }
@@ -91,7 +98,9 @@ impl PaymentFile {
         let layout = Layout::find(&mut text, schema, args, &mut warnings)?;
         let reading = Reading { schema, args: args.clone(), id_prefix: id_prefix.map(str::to_owned), layout };
         let conventions = survey::run(&mut text, &reading, &mut warnings)?;
-        let mut file = Self { text, reading, conventions, repeats: Vec::new(), warnings };
+        let mut doubts = Doubts::default();
+        conventions.ignored.check_marks(&mut doubts)?;
+        let mut file = Self { text, reading, conventions, repeats: Vec::new(), numeric_ids: 0, doubts, warnings };
         file.check_rows()?;
         Ok(file)
     }
@@ -118,14 +127,39 @@ impl PaymentFile {
         // 128 random bits stand for an id: a million of them take a third of the memory, and do not collide.
         let keys = [RandomState::new(), RandomState::new()];
         let mut ids = Vec::with_capacity(self.row_count());
+        let (mut numeric_ids, mut padded) = (0, None);
         for row in self.rows()? {
-            let Row { id, line, .. } = row?;
-            ids.extend(id.map(|id| (keys.each_ref().map(|key| key.hash_one(&id)), line)));
+            let row = row?;
+            numeric_ids += usize::from(row.numeric_id().is_some());
+            if padded.is_none()
+                && let Some(id) = row.numeric_id().filter(|id| id.len() > 1 && id.starts_with('0'))
+            {
+                padded = Some(format!(
+                    "line {}: a spreadsheet would drop the leading zeros of ids such as {id}, which makes them new \
+                     ids; keep the column as text",
+                    row.line
+                ));
+            }
+            ids.extend(row.id.map(|id| (keys.each_ref().map(|key| key.hash_one(&id)), row.line)));
         }
+        self.numeric_ids = numeric_ids;
+        self.warnings.extend(padded);
         ids.sort_unstable();
         let pairs = || ids.windows(2).filter(|pair| pair[0].0 == pair[1].0).map(|pair| (pair[1].1, pair[0].1));
         if let Some((line, first)) = pairs().min().filter(|_| !self.reading.args.allows(Allow::RepeatedIds)) {
-            let id = self.rows()?.flatten().find(|row| row.line == line).and_then(|row| row.id);
+            let row = self.rows()?.flatten().find(|row| row.line == line);
+            // Cents repeat, and ids do not.
+            if let Some(split) =
+                row.as_ref().filter(|row| row.numeric_id().is_some()).and_then(|row| row.split.as_ref())
+                && split.is_in_id()
+                && !self.conventions.next_column.has_short_ids()
+            {
+                return Err(at_line(
+                    line,
+                    split.refused(&format!("as an id, its second part would repeat line {first}")),
+                ));
+            }
+            let id = row.and_then(|row| row.id);
             let id = id.as_ref().map_or("", RequestId::as_str);
             let message = format!("the id {id} is already used on line {first}, and an id is executed only once");
             let hint = "give each payment its own id; to execute only the first row with an id: --allow repeated-ids";

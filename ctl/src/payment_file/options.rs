@@ -50,7 +50,7 @@ impl FileArgs {
         clap::FromArgMatches::from_arg_matches(&matches.expect("valid flags")).expect("valid flags")
     }
 
-    pub(super) fn allows(&self, form: Allow) -> bool {
+    pub fn allows(&self, form: Allow) -> bool {
         self.allow.contains(&form)
     }
 }
@@ -103,6 +103,8 @@ pub enum Allow {
     RowsInQuotes,
     /// Rows may share an id; only the first is executed.
     RepeatedIds,
+    /// Pay a row with the id 417 although the same payment was made under 000417.
+    RepaddedIds,
 }
 
 pub(super) fn delimiter(text: &str) -> Result<char, String> {

@@ -4,9 +4,9 @@ use raftbank_ledger::{Money, RequestId};
 use serde_json::{Map, Value, json};
 
 use super::{Priced, Row};
-use crate::output::{Out, note};
+use crate::output::Out;
 
-/// `is_recorded`: the ledger already has this row under its `PREFIX:LINE`.
+/// `is_recorded`: the ledger already has this row under its id.
 pub fn print_row(out: Out, row: &Row, amount: Money, is_recorded: bool) {
     let Row { line, from, to, memo, .. } = row;
     let (id, date) = (row.id.as_ref().map(RequestId::as_str), row.date.map(|day| day.to_string()));
@@ -29,12 +29,6 @@ pub fn print_row(out: Out, row: &Row, amount: Money, is_recorded: bool) {
 }
 
 pub fn print_totals(out: Out, priced: &Priced) {
-    if let Some((line, account)) = &priced.unknown {
-        note(&format!("warning: line {line}: there is no account {account}"));
-    }
-    if let Some(line) = priced.mismatch {
-        note(&format!("warning: line {line}: the accounts have different assets, so the ledger will refuse this row"));
-    }
     if out.is_json() {
         let total = |(asset, sum): (&raftbank_ledger::Asset, &_)| (asset.to_string(), json!(asset.show(*sum)));
         let totals: Map<String, Value> = priced.totals.iter().map(total).collect();

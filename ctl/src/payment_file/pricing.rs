@@ -2,9 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use raftbank_api::ApiError;
 use raftbank_client::{NodeClient, money};
-use raftbank_ledger::{Account, Asset, Balance, Money};
+use raftbank_ledger::{Account, Asset, Assets, Balance, Money};
 
+use super::doubts::Doubts;
+use super::options::Mark;
 use super::{PaymentFile, Row, at_line};
 use crate::failure::Failure;
 use crate::output::progress;
@@ -12,56 +15,73 @@ use crate::output::progress;
 /// Rows whose accounts are looked up together.
 const ROWS_EACH: usize = 2_000;
 
-/// A file that is ready to be executed.
+const GROUPED_HINT: &str =
+    "round the amounts; if the mark separates thousands, name the other one: --decimal-mark MARK";
+
+/// What pricing asks of a node.
+pub trait Ledger: Sync {
+    /// All assets, and those of these accounts; `None` for an account that the node does not know.
+    fn assets(
+        &self,
+        accounts: &[&Account],
+    ) -> impl Future<Output = Result<(Assets, Vec<Option<Asset>>), ApiError>> + Send;
+
+    /// The asset of an account that the node did not know, according to a quorum.
+    fn asset_of(&self, from: &Account, to: &Account) -> impl Future<Output = Result<Asset, ApiError>> + Send;
+}
+
+impl Ledger for NodeClient {
+    async fn assets(&self, accounts: &[&Account]) -> Result<(Assets, Vec<Option<Asset>>), ApiError> {
+        Self::assets(self, accounts).await
+    }
+
+    async fn asset_of(&self, from: &Account, to: &Account) -> Result<Asset, ApiError> {
+        Self::asset_of(self, from, Some(to)).await
+    }
+}
+
+/// What the ledger says about the accounts of a row.
+#[derive(Clone, Copy)]
+pub(super) struct Parties<'a> {
+    pub assets: &'a Assets,
+    /// The asset of the amount.
+    pub asset: Asset,
+    /// The payee's asset, if that account is known.
+    pub payee: Option<Asset>,
+    /// [`Row::other_payee`] is an account.
+    pub has_other_payee: bool,
+}
+
+/// A file that is ready to be executed, once its doubts are confirmed.
 pub struct Priced {
     pub file: PaymentFile,
     amounts: Vec<Money>,
     /// What is counted in the totals: all rows but those that repeat an id.
     pub transfers: usize,
     pub totals: BTreeMap<Asset, Balance>,
-    /// The first account that the node does not know, and its line.
-    pub unknown: Option<(u64, Account)>,
-    /// The first line whose accounts have different assets.
-    pub mismatch: Option<u64>,
+    pub doubts: Doubts,
 }
 
 impl Priced {
-    pub async fn new(mut file: PaymentFile, node: &NodeClient) -> Result<Self, Failure> {
-        let (count, repeats) = (file.row_count(), std::mem::take(&mut file.repeats));
-        let (mut amounts, mut totals, mut unknown) = (Vec::with_capacity(count), BTreeMap::new(), None);
-        let mut mismatch = None;
-        let mut show = progress("rows checked");
-        let mut rows = file.rows()?;
-        loop {
-            let chunk: Vec<Row> = rows.by_ref().take(ROWS_EACH).collect::<Result<_, _>>()?;
-            if chunk.is_empty() {
-                break;
-            }
-            let accounts: Vec<&Account> = chunk.iter().flat_map(|row| [&row.from, &row.to]).collect();
-            let (assets, found) = node.assets(&accounts).await?;
-            for (index, row) in chunk.iter().enumerate() {
-                let [payer, payee] = [0, 1].map(|side| found.get(2 * index + side).copied().flatten());
-                let wrong = |failure| at_line(row.line, failure);
-                let asset = match money::only(&assets).or(payer).or(payee) {
-                    Some(asset) => asset,
-                    None => node.asset_of(&row.from, Some(&row.to)).await.map_err(|error| wrong(error.into()))?,
-                };
-                let amount = row.price(asset, payee, &assets).map_err(wrong)?;
-                if repeats.binary_search(&row.line).is_err() {
-                    *totals.entry(asset).or_default() += Balance::from(amount);
-                }
-                if unknown.is_none() && (payer.is_none() || payee.is_none()) {
-                    unknown = Some((row.line, if payer.is_none() { row.from.clone() } else { row.to.clone() }));
-                }
-                if payer.zip(payee).is_some_and(|(payer, payee)| payer != payee) {
-                    mismatch.get_or_insert(row.line);
-                }
-                amounts.push(amount);
-            }
-            show(amounts.len() as u64, count as u64);
+    pub async fn new(mut file: PaymentFile, ledger: &impl Ledger) -> Result<Self, Failure> {
+        let mut doubts = std::mem::take(&mut file.doubts);
+        if file.conventions.mark.is_none() && file.conventions.has_ambiguous_amount {
+            file.conventions.mark = possible_mark(&mut file, ledger, &mut doubts).await?;
         }
-        drop(rows);
-        Ok(Self { file, amounts, transfers: count - repeats.len(), totals, unknown, mismatch })
+        let (count, repeats) = (file.row_count(), std::mem::take(&mut file.repeats));
+        let (mut amounts, mut totals) = (Vec::with_capacity(count), BTreeMap::new());
+        each_row(&mut file, ledger, |row, parties| {
+            let amount = row.price(parties, &mut doubts)?;
+            if repeats.binary_search(&row.line).is_err() {
+                *totals.entry(amount.asset).or_default() += Balance::from(amount);
+            }
+            amounts.push(amount);
+            Ok(())
+        })
+        .await?;
+        let transfers = count - repeats.len();
+        file.repeats = repeats;
+        Ok(Self { file, amounts, transfers, totals, doubts })
     }
 
     /// The rows with their amounts, from the first.
@@ -72,5 +92,67 @@ impl Priced {
     /// The totals for people: `12.50 EUR and 3.00 USD`.
     pub fn totals_text(&self) -> String {
         self.totals.iter().map(|(asset, sum)| asset.tell(*sum)).collect::<Vec<_>>().join(" and ")
+    }
+}
+
+/// The decimal mark that is left when the readings with too many decimals are dropped: `1,250` yen are not 1.25.
+async fn possible_mark(
+    file: &mut PaymentFile,
+    ledger: &impl Ledger,
+    doubts: &mut Doubts,
+) -> Result<Option<Mark>, Failure> {
+    let (mut marks, mut has_decimal_point) = (Vec::new(), false);
+    each_row(file, ledger, |row, Parties { asset, .. }| {
+        let Some(amount) = &row.ambiguous else { return Ok(()) };
+        has_decimal_point |= amount.is_plain_in(asset);
+        let Some((mark, whole)) = amount.only_reading(asset) else { return Ok(()) };
+        if !marks.contains(&mark) {
+            marks.push(mark);
+        }
+        // In an asset with decimals, a third one may be a result that nobody rounded.
+        if asset.decimals() > 0 {
+            doubts.note(GROUPED_HINT, row.line, || {
+                let (text, decimals) = (&amount.text, asset.decimals());
+                format!("{text} is read as {whole}, because {asset} has {decimals} decimals, but may be unrounded")
+            });
+        }
+        Ok(())
+    })
+    .await?;
+    Ok(match marks[..] {
+        [Mark::Comma] if has_decimal_point => None,
+        [mark] => Some(mark),
+        _ => None,
+    })
+}
+
+async fn each_row(
+    file: &mut PaymentFile,
+    ledger: &impl Ledger,
+    mut visit: impl FnMut(&Row, Parties<'_>) -> Result<(), Failure> + Send,
+) -> Result<(), Failure> {
+    let (count, mut done, mut show) = (file.row_count() as u64, 0, progress("rows checked"));
+    let mut rows = file.rows()?;
+    loop {
+        let chunk: Vec<Row> = rows.by_ref().take(ROWS_EACH).collect::<Result<_, _>>()?;
+        if chunk.is_empty() {
+            return Ok(());
+        }
+        let accounts: Vec<&Account> =
+            chunk.iter().flat_map(|row| [&row.from, &row.to].into_iter().chain(&row.other_payee)).collect();
+        let (assets, found) = ledger.assets(&accounts).await?;
+        let mut found = found.into_iter();
+        for row in &chunk {
+            let (payer, payee) = (found.next().flatten(), found.next().flatten());
+            let has_other_payee = row.other_payee.is_some() && found.next().flatten().is_some();
+            let wrong = |failure| at_line(row.line, failure);
+            let asset = match money::only(&assets).or(payer).or(payee) {
+                Some(asset) => asset,
+                None => ledger.asset_of(&row.from, &row.to).await.map_err(|error| wrong(error.into()))?,
+            };
+            visit(row, Parties { assets: &assets, asset, payee, has_other_payee }).map_err(wrong)?;
+        }
+        done += chunk.len() as u64;
+        show(done, count);
     }
 }

@@ -4,9 +4,9 @@ use encoding_rs::WINDOWS_1252;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
-use raftbank_ledger::{Asset, Assets, Day};
+use raftbank_ledger::{Asset, Day};
 
-use super::{FileArgs, PaymentFile};
+use super::tests::priced;
 use crate::failure::Failure;
 use crate::verbs::batch::SCHEMA;
 
@@ -142,14 +142,14 @@ impl Dialect {
 
 fn read(file: &[u8], flags: &[&str]) -> Result<Vec<Transfer>, Failure> {
     let euro = Asset::new("EUR", 2).expect("an asset");
-    let mut file = PaymentFile::read(file, &SCHEMA, &FileArgs::of(flags), Some("p"))?;
-    let (mut transfers, mut last_line, line_count) = (Vec::new(), 0, file.line_count());
-    for row in file.rows()? {
-        let row = row?;
+    let mut priced = priced(&SCHEMA, euro, file, flags)?;
+    let (mut transfers, mut last_line, line_count) = (Vec::new(), 0, priced.file.line_count());
+    for row in priced.rows()? {
+        let (row, amount) = row?;
         // Two rows on one line would get the same id from the prefix.
         assert!(last_line < row.line && row.line <= line_count, "{row:?}");
         last_line = row.line;
-        let cents = row.price(euro, None, &Assets::default())?.amount.get();
+        let cents = amount.amount.get();
         let (from, to, id) = (row.from.to_string(), row.to.to_string(), row.id.expect("an id").to_string());
         transfers.push(Transfer { from, to, cents, id, memo: row.memo, date: row.date });
     }
@@ -182,6 +182,22 @@ proptest! {
         let header = if has_header { "from,to,amount,memo\n" } else { "" };
         let file = format!("{header}a,b,5\na,b,{split}\n");
         prop_assert!(read(file.as_bytes(), &[]).is_err(), "{}", file);
+    }
+
+    #[test]
+    fn a_split_amount_is_never_paid_in_silence(
+        table in table(),
+        dialect in dialect(),
+        next in select(vec!["id", "id,memo", "memo", "memo,id", "remarks", "id,memo,date", ",,"]),
+        unit in select(vec!["", " €", "EUR", " kr", " Taler", ".-"]),
+    ) {
+        let amounts: Vec<String> = table.iter().map(|row| dialect.amount(row.cents)).collect();
+        prop_assume!(amounts.iter().any(|amount| amount.contains(',')));
+        let row = |amount: &String| format!("a,b,{amount}{}\n", if amount.contains(',') { unit } else { "" });
+        let file = format!("from,to,amount,{next}\n{}", amounts.iter().map(row).collect::<String>());
+        if let Ok(priced) = priced(&SCHEMA, Asset::new("EUR", 2).expect("an asset"), file.as_bytes(), &[]) {
+            prop_assert!(priced.doubts.text().contains("split at its comma"), "{}", file);
+        }
     }
 
     #[test]

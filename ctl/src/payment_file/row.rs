@@ -1,15 +1,23 @@
 //! One record as a payment.
 
 use raftbank_client::{account, money, request_id};
-use raftbank_ledger::{Account, Asset, Assets, Day, MEMO_BYTES_MAX, Money, RequestId};
+use raftbank_ledger::{Account, Day, MEMO_BYTES_MAX, Money, RequestId};
 
-use super::layout::{self, COLUMNS_HINT, Layout};
+use super::amount::{self, Ambiguous};
+use super::doubts::Doubts;
+use super::ignored::Code;
+use super::layout::{COLUMNS_HINT, Layout, PAYER_HINT};
 use super::options::{Allow, Column, Mark};
+use super::pricing::Parties;
 use super::records::{Cell, Record};
-use super::split::Suspect;
+use super::split::Split;
 use super::survey::Conventions;
-use super::{Reading, amount, at_line, currency, date, quoted};
+use super::{Reading, at_line, currency, date, quoted};
 use crate::failure::Failure;
+
+const ROUNDED_HINT: &str = "export the file again from its source, with the column formatted as text";
+const TOTALS: [&str; 10] =
+    ["total", "totals", "totale", "totaal", "subtotal", "sum", "summe", "somme", "gesamt", "gesamtsumme"];
 
 /// A payment whose asset is not known yet.
 #[derive(Clone, Debug)]
@@ -25,46 +33,57 @@ pub struct Row {
     pub has_own_id: bool,
     pub memo: String,
     pub date: Option<Day>,
+    /// The file has a payer column.
+    has_payer: bool,
     /// The codes or symbols in the asset column and beside the number; empty if there are none.
     stated: [String; 2],
-    /// Doubts that only the asset can settle.
-    split: Option<Suspect>,
-    may_be_grouped: bool,
+    /// Doubts that only the ledger's assets and accounts can settle.
+    pub(super) split: Option<Box<Split>>,
+    pub(super) ambiguous: Option<Ambiguous>,
+    ignored: Vec<Code>,
+    /// With `--from` and no header, `100,200,5` may also be a payment of 5 from the account 100 to this one.
+    pub(super) other_payee: Option<Account>,
     /// The cell after the amount, if no header names it: exports often have the currency there.
     unnamed: String,
 }
 
 impl Row {
     pub(super) fn read(record: &Record, reading: &Reading, conventions: &Conventions) -> Result<Self, Failure> {
-        Self::from_cells(record, reading, conventions)
-            .map_err(|failure| at_line(record.line, explained(failure, record, &reading.layout)))
+        let split = match reading.args.allows(Allow::NumberAfterAmount) {
+            true => None,
+            false => Split::find(record, reading, &conventions.next_column, conventions.mark),
+        };
+        let refusal = |decimals| split.as_ref().and_then(|split| split.refusal(decimals));
+        // A split amount shifts all cells after it, whose errors would mislead.
+        let row = refusal(0).map_or_else(|| Self::from_cells(record, reading, conventions), Err);
+        let row = row.map_err(|failure| match &*failure.code {
+            "bad_name" => failure,
+            _ => refusal(2).unwrap_or(failure),
+        });
+        let row = row.map_err(|failure| at_line(record.line, explained(failure, record, &reading.layout)))?;
+        Ok(Self { split: split.map(Box::new), ..row })
     }
 
     fn from_cells(record: &Record, reading: &Reading, conventions: &Conventions) -> Result<Self, Failure> {
         let layout = &reading.layout;
         let value = |column| layout.value(record, column);
-        // First, because a split amount shifts all cells after it, whose errors would mislead.
-        let split = Suspect::find(record, layout).filter(|_| {
-            !reading.args.allows(Allow::NumberAfterAmount) && !conventions.next_column.vouches_for(record, reading)
-        });
-        if let Some(split) = split.as_ref().filter(|split| split.decimals_min == 0) {
-            return Err(split.doubt());
-        }
         layout.check_width(record)?;
-        let (from, to) = (account(value(Column::From))?, account(value(Column::To))?);
-        let (number, may_be_grouped) = number(value(Column::Amount), layout, conventions.mark)?;
-        let unnamed = record.cells.get(3).filter(|_| !layout.is_named).map_or("", Cell::value);
+        let (from, to) = (payer(value(Column::From), layout)?, name(value(Column::To))?);
+        let (number, ambiguous) = number(value(Column::Amount), layout, conventions.mark)?;
+        let has_payer = layout.position(Column::From).is_some();
+        let unnamed = record.cells.get(2 + usize::from(has_payer)).filter(|_| !layout.is_named).map_or("", Cell::value);
         let id = match (value(Column::Id), &reading.id_prefix) {
             _ if !reading.schema.has_ids() => None,
-            _ if currency::is_currency(unnamed) => return Err(currency_doubt(unnamed, Column::Id)),
+            _ if currency::is_currency(unnamed) => return Err(currency_doubt(unnamed, Column::Id, has_payer)),
             ("", Some(prefix)) => Some(request_id(&format!("{prefix}:{}", record.line))?),
             ("", None) => return Err(Failure::usage("no_id", "the row has no id; give ids or --id-prefix PREFIX")),
-            (id, _) => Some(request_id(id)?),
+            (id, _) => Some(request_id(id).map_err(|error| rounded("id", id, error.into()))?),
         };
         let date = match value(Column::Date) {
             "" => None,
             text => Some(date::read(text, &conventions.orders)?),
         };
+        let may_have_payer = !has_payer && amount::is_number(unnamed);
         Ok(Self {
             line: record.line,
             from,
@@ -74,27 +93,75 @@ impl Row {
             has_own_id: !value(Column::Id).is_empty(),
             memo: memo(record, layout)?,
             date,
+            has_payer,
             stated: [value(Column::Asset), amount::split_unit(value(Column::Amount)).1].map(str::to_owned),
-            split,
-            may_be_grouped,
+            split: None,
+            ambiguous,
+            ignored: conventions.ignored.codes(record),
+            other_payee: may_have_payer.then(|| Account::parse(value(Column::Amount)).ok()).flatten(),
             unnamed: unnamed.to_owned(),
         })
     }
 
-    /// The amount in the asset of the payer. `payee` is the payee's asset, if that account is known.
-    pub(super) fn price(&self, asset: Asset, payee: Option<Asset>, assets: &Assets) -> Result<Money, Failure> {
+    /// The id, if it is a number that the file gives.
+    pub fn numeric_id(&self) -> Option<&str> {
+        self.id.as_ref().map(RequestId::as_str).filter(|id| amount::is_digits(id))
+    }
+
+    /// The amount in the asset of the payer.
+    pub(super) fn price(&self, parties: Parties<'_>, doubts: &mut Doubts) -> Result<Money, Failure> {
+        let Parties { assets, asset, .. } = parties;
         let decimals = usize::from(asset.decimals());
-        if let Some(split) = self.split.as_ref().filter(|split| split.decimals_min <= decimals) {
-            return Err(split.doubt());
+        self.check_payer_column(parties)?;
+        if let Some(refusal) = self.split.as_ref().and_then(|split| split.refusal(decimals)) {
+            return Err(refusal);
         }
-        if self.may_be_grouped && decimals < 3 {
-            return Err(amount::ambiguous(&self.number));
+        if let Some(amount) = self.ambiguous.as_ref().filter(|amount| !amount.is_plain_in(asset)) {
+            return Err(match &self.split {
+                Some(split) if split.is_short() => split.refused("its first part is grouped in thousands"),
+                _ => amount.refusal(asset),
+            });
         }
+        self.check_currency(parties)?;
+        self.ignored.iter().try_for_each(|code| code.check(self.line, asset, assets, doubts))?;
+        // A spreadsheet pads to the decimals of the column's format.
+        let number = match self.number.split_once('.') {
+            Some((_, fraction)) if fraction.len() > decimals => self.number.trim_end_matches('0').trim_end_matches('.'),
+            _ => &self.number,
+        };
+        let amount = money::read(number, asset)?;
+        if let Some(split) = &self.split {
+            split.weigh(self.line, amount, assets, doubts)?;
+        }
+        if let Some(id) = self.id.as_ref().map(RequestId::as_str).filter(|id| is_rounded(id)) {
+            doubts.note(ROUNDED_HINT, self.line, || format!("the id {id} may be a number that a spreadsheet rounded"));
+        }
+        Ok(amount)
+    }
+
+    /// Without a payer column, more rows look like payments than are.
+    fn check_payer_column(&self, parties: Parties<'_>) -> Result<(), Failure> {
+        if let Some(payee) = self.other_payee.as_ref().filter(|_| parties.has_other_payee) {
+            let message = format!("{payee} can be the amount, or an account that {} pays", self.to);
+            let hint =
+                "name the columns in a header or with a flag: --columns to,amount,… or --columns from,to,amount,…";
+            return Err(Failure::usage("bad_row", message).hint(hint));
+        }
+        let name = self.to.as_str().trim_end_matches(':');
+        if !self.has_payer && parties.payee.is_none() && TOTALS.iter().any(|word| word.eq_ignore_ascii_case(name)) {
+            return Err(totals_row(Failure::usage("bad_row", "")));
+        }
+        Ok(())
+    }
+
+    fn check_currency(&self, Parties { assets, asset, payee, .. }: Parties<'_>) -> Result<(), Failure> {
         let text = &self.unnamed;
         if !text.is_empty() && (currency::is_currency(text) || assets.get(text).is_some()) {
             match self.id {
-                Some(_) => return Err(currency_doubt(text, Column::Id)),
-                None if !currency::denotes(text, asset) => return Err(currency_doubt(text, Column::Memo)),
+                Some(_) => return Err(currency_doubt(text, Column::Id, self.has_payer)),
+                None if !currency::denotes(text, asset) => {
+                    return Err(currency_doubt(text, Column::Memo, self.has_payer));
+                }
                 None => {}
             }
         }
@@ -106,26 +173,47 @@ impl Row {
                 return Err(Failure::usage("asset_mismatch", message));
             }
         }
-        // A spreadsheet pads to the decimals of the column's format.
-        let number = match self.number.split_once('.') {
-            Some((_, fraction)) if fraction.len() > decimals => self.number.trim_end_matches('0').trim_end_matches('.'),
-            _ => &self.number,
-        };
-        Ok(money::read(number, asset)?)
+        Ok(())
     }
 }
 
-/// The number, and whether its decimal point could also be a group separator.
-fn number(text: &str, layout: &Layout, mark: Option<Mark>) -> Result<(String, bool), Failure> {
+/// The account in the payer's cell, which `--from` supplies or must agree with.
+fn payer(text: &str, layout: &Layout) -> Result<Account, Failure> {
+    match &layout.payer {
+        None => name(text),
+        Some(payer) if text.is_empty() || text == payer.as_str() => Ok(payer.clone()),
+        Some(payer) => {
+            let message = format!("the row is paid by {}, but --from names {payer}", quoted(text));
+            let hint = "omit --from; to ignore the file's payers: --columns NAMES, with skip in their place";
+            Err(Failure::usage("bad_row", message).hint(hint))
+        }
+    }
+}
+
+fn name(text: &str) -> Result<Account, Failure> {
+    account(text).map_err(|error| rounded("account", text, error.into()))
+}
+
+/// A long number as a spreadsheet shows it: `1.23457E+11`. The mark or the sign tells it from a hexadecimal id.
+fn is_rounded(text: &str) -> bool {
+    text.contains(['.', ',', '+']) && amount::has_exponent(text)
+}
+
+/// Whoever only removed the offending character would get a rounded name accepted.
+fn rounded(what: &str, text: &str, failure: Failure) -> Failure {
+    if !is_rounded(text) {
+        return failure;
+    }
+    let message = format!("the {what} {} has an exponent: a spreadsheet has rounded its digits away", quoted(text));
+    Failure { message, ..failure }.hint(ROUNDED_HINT)
+}
+
+/// The number, and its other reading if its mark could also be a group separator.
+fn number(text: &str, layout: &Layout, mark: Option<Mark>) -> Result<(String, Option<Ambiguous>), Failure> {
     let (number, _) = amount::split_unit(text);
     let plain = amount::plain(number, mark.unwrap_or(Mark::Point)).ok_or_else(|| amount::malformed(text, mark))?;
-    let is_ambiguous = mark.is_none() && number.contains(['.', ',']);
-    // In a comma-separated file, 1.250 of an asset with three decimals is the ledger's own spelling.
-    if is_ambiguous && (layout.syntax.delimiter != ',' || plain != number) {
-        return Err(amount::ambiguous(number));
-    }
     money::check(&plain)?;
-    Ok((plain, is_ambiguous))
+    Ok((plain, Ambiguous::of(text, layout.syntax.delimiter).filter(|_| mark.is_none())))
 }
 
 /// Spaces around an unquoted memo are padding, except where 11ab487 kept them: in a comma-separated row without other
@@ -141,29 +229,37 @@ fn memo(record: &Record, layout: &Layout) -> Result<String, Failure> {
     Ok(memo.to_owned())
 }
 
-fn currency_doubt(text: &str, column: Column) -> Failure {
-    let column = column.name();
+fn currency_doubt(text: &str, column: Column, has_payer: bool) -> Failure {
+    let (column, first) = (column.name(), if has_payer { "from,to,amount" } else { "to,amount" });
     let hint = format!(
-        "name the columns in a header or with a flag: --columns from,to,amount,currency,{column} for a currency, \
-         --columns from,to,amount,{column},… otherwise"
+        "name the columns in a header or with a flag: --columns {first},currency,{column} for a currency, \
+         --columns {first},{column},… otherwise"
     );
     Failure::usage("bad_row", format!("{} looks like a currency, but is in the place of the {column}", quoted(text)))
         .hint(hint)
 }
 
-/// Says so if a bad row is not meant as a payment at all.
+fn totals_row(failure: Failure) -> Failure {
+    Failure { message: "it looks like a totals row, not a payment".to_owned(), ..failure }.hint("remove the row")
+}
+
+/// Says so if a bad row is not meant as a payment at all, or lacks its payer.
 fn explained(failure: Failure, record: &Record, layout: &Layout) -> Failure {
     let values = || record.cells.iter().map(Cell::value);
     let first = values().find(|value| !value.is_empty()).unwrap_or_default().to_lowercase();
-    let has_parties = [Column::From, Column::To].iter().all(|column| !layout.value(record, *column).is_empty());
-    if layout::is_header(values()) {
+    let [from, to] = [Column::From, Column::To].map(|column| layout.value(record, column));
+    let has_parties = Account::parse(to).is_ok() && (layout.payer.is_some() || Account::parse(from).is_ok());
+    let is_bare_sum = from.is_empty() && to.is_empty() && amount::is_number(layout.value(record, Column::Amount));
+    let is_first = record.line == layout.preamble_lines + 1 && !layout.is_named;
+    if layout.is_header(values()) {
         let hint = format!("remove it; if only titles are above it: --skip-lines {}", record.line - 1);
         Failure { message: "a header follows other rows".to_owned(), ..failure }.hint(hint)
-    } else if !has_parties && ["total", "sum", "subtotal", "grand total"].iter().any(|word| first.starts_with(word)) {
-        Failure { message: "it looks like a totals row, not a payment".to_owned(), ..failure }.hint("remove the row")
-    } else if record.line == layout.preamble_lines + 1
-        && !layout.is_named
-        && record.cells.len() >= 3
+    } else if is_bare_sum || (!has_parties && first.split([' ', ':']).take(2).any(|word| TOTALS.contains(&word))) {
+        totals_row(failure)
+    } else if is_first && layout.lacks_payer(record) {
+        Failure { message: "the file has no payer column".to_owned(), ..failure }.hint(PAYER_HINT)
+    } else if is_first
+        && record.cells.len() >= layout.required().len()
         && !values().any(|value| value.contains(|c: char| c.is_ascii_digit()))
     {
         failure.hint(COLUMNS_HINT)

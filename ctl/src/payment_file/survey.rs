@@ -1,11 +1,13 @@
 //! The first pass over the rows: what the file as a whole says about how to read each of them.
 
+use super::amount::{self, Ambiguous};
 use super::date::{self, ORDERS};
+use super::ignored::Ignored;
 use super::options::{Allow, Column, Mark, Order};
 use super::records::Record;
 use super::split::NextColumn;
 use super::text::Text;
-use super::{Reading, amount, at_line, quoted};
+use super::{Reading, at_line, quoted};
 use crate::failure::Failure;
 
 #[derive(Debug)]
@@ -14,9 +16,12 @@ pub struct Conventions {
     pub lines: u64,
     /// `None`: no amount shows it.
     pub mark: Option<Mark>,
+    /// Some amount depends on the mark.
+    pub has_ambiguous_amount: bool,
     /// The orders that fit every date.
     pub orders: Vec<Order>,
     pub next_column: NextColumn,
+    pub ignored: Ignored,
     /// The lines that settled the mark and the order, for the error if another line contradicts them.
     mark_line: u64,
     order_line: u64,
@@ -28,12 +33,13 @@ pub(super) fn run(text: &mut Text, reading: &Reading, warnings: &mut Vec<String>
         rows: 0,
         lines: 0,
         mark: args.decimal_mark,
+        has_ambiguous_amount: false,
         orders: args.date_order.map_or(ORDERS.to_vec(), |order| vec![order]),
         next_column: NextColumn::default(),
+        ignored: Ignored::new(layout),
         mark_line: 0,
         order_line: 0,
     };
-    let mut untitled = None;
     let mut records = reading.records(text)?;
     for record in &mut records {
         let record = record?;
@@ -42,11 +48,9 @@ pub(super) fn run(text: &mut Text, reading: &Reading, warnings: &mut Vec<String>
             return Err(Failure::usage("too_many_rows", message));
         }
         found.note(&record, reading).map_err(|failure| at_line(record.line, failure))?;
-        let mut cells = layout.untitled.iter().map_while(|at| Some((at, record.cells.get(*at)?)));
-        untitled = untitled.or_else(|| cells.find(|(_, cell)| !cell.value().is_empty()).map(|(at, _)| at + 1));
     }
     found.lines = records.lines.number;
-    warnings.extend(untitled.map(|number| format!("column {number} has no heading and is ignored")));
+    warnings.extend(found.ignored.untitled().map(|number| format!("column {number} has no heading and is ignored")));
     if found.rows == 0 {
         warnings.push("the file contains no payments".to_owned());
     }
@@ -57,6 +61,7 @@ impl Conventions {
     fn note(&mut self, record: &Record, Reading { args, layout, .. }: &Reading) -> Result<(), Failure> {
         self.rows += 1;
         self.next_column.note(record, layout);
+        self.ignored.note(record);
         // Two stray quotes make valid CSV, in which the rows between them are one cell.
         let lines = || record.source.split(['\r', '\n']).filter(|line| !line.is_empty());
         if lines().nth(1).is_some()
@@ -68,7 +73,9 @@ impl Conventions {
             return Err(Failure::usage("bad_row", message).hint(hint));
         }
         if args.decimal_mark.is_none() {
-            self.note_amount(layout.value(record, Column::Amount), record.line)?;
+            let text = layout.value(record, Column::Amount);
+            self.note_amount(text, record.line)?;
+            self.has_ambiguous_amount |= self.mark.is_none() && Ambiguous::of(text, layout.syntax.delimiter).is_some();
         }
         if args.date_order.is_none() {
             self.note_date(layout.value(record, Column::Date), record.line)?;
@@ -90,7 +97,7 @@ impl Conventions {
     }
 
     fn note_date(&mut self, text: &str, line: u64) -> Result<(), Failure> {
-        let fits = |order: &Order| date::day(text, *order).is_some();
+        let fits = |order: &Order| date::fits(text, *order);
         // What is no date at all gets its error with its row.
         if self.orders.iter().all(fits) || !ORDERS.iter().any(fits) {
             return Ok(());

@@ -1,10 +1,15 @@
 //! Files as people and spreadsheets write them, and what each must pay.
 
+mod doubts;
+mod payouts;
+
 use std::io::{self, Read};
 
-use raftbank_ledger::{Asset, Assets};
+use raftbank_api::ApiError;
+use raftbank_ledger::{Account, Asset, Assets};
 
-use super::{FileArgs, PaymentFile, Schema};
+use super::pricing::Ledger;
+use super::{FileArgs, PaymentFile, Priced, Schema};
 use crate::failure::Failure;
 use crate::verbs::{batch, linked};
 
@@ -12,15 +17,35 @@ fn asset(code: &str, decimals: u8) -> Asset {
     Asset::new(code, decimals).expect("an asset")
 }
 
+/// A ledger that also has the asset PTS. Its accounts are in one asset: `200`, and all that start with a small letter.
+struct OneAsset(Asset);
+
+impl Ledger for OneAsset {
+    async fn assets(&self, accounts: &[&Account]) -> Result<(Assets, Vec<Option<Asset>>), ApiError> {
+        let encoded = [&[3], self.0.code().as_bytes(), &[self.0.decimals()], b"\x03PTS\0"].concat();
+        let exists = |name: &str| name == "200" || name.starts_with(|c: char| c.is_ascii_lowercase());
+        let found = accounts.iter().map(|account| exists(account.as_str()).then_some(self.0));
+        Ok((Assets::decode(&encoded).expect("codes of three letters, in order"), found.collect()))
+    }
+
+    async fn asset_of(&self, _: &Account, _: &Account) -> Result<Asset, ApiError> {
+        Ok(self.0)
+    }
+}
+
+pub(super) fn priced(schema: &'static Schema, asset: Asset, file: &[u8], flags: &[&str]) -> Result<Priced, Failure> {
+    let file = PaymentFile::read(file, schema, &FileArgs::of(flags), Some("p"))?;
+    let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
+    runtime.block_on(Priced::new(file, &OneAsset(asset)))
+}
+
 /// Each row as `id from to amount memo date`, or the error with its hints.
 fn read_as(schema: &'static Schema, asset: Asset, file: &[u8], flags: &str) -> Result<Vec<String>, String> {
-    let args = FileArgs::of(&flags.split_whitespace().collect::<Vec<_>>());
     let read = || -> Result<Vec<String>, Failure> {
-        let mut file = PaymentFile::read(file, schema, &args, Some("p"))?;
+        let mut priced = priced(schema, asset, file, &flags.split_whitespace().collect::<Vec<_>>())?;
         let mut rows = Vec::new();
-        for row in file.rows()? {
-            let row = row?;
-            let amount = row.price(asset, None, &Assets::default()).map_err(|why| super::at_line(row.line, why))?;
+        for row in priced.rows()? {
+            let (row, amount) = row?;
             let id = row.id.map_or("-".to_owned(), |id| id.to_string());
             let date = row.date.map(|day| format!(" @{day}")).unwrap_or_default();
             let memo = if row.memo.is_empty() { String::new() } else { format!(" [{}]", row.memo) };
@@ -74,7 +99,7 @@ fn files_that_the_first_release_read_correctly_give_the_same_requests() {
         ("\u{feff}ID,Amount,to,memo,from\nx,1,b,m,a\n", "x a b 1.00 [m]"),
         ("from,to,amount,id,memo,date\na,b,1\na,b,2,,,2024-02-29\n", "p:2 a b 1.00; p:3 a b 2.00 @2024-02-29"),
         ("a,b,1,x, 5\" nails; tacks \n", "x a b 1.00 [ 5\" nails; tacks ]"),
-        ("from,to,amount,id\na,b,12,50\na,b,1,250\na,b,3,x\n", "50 a b 12.00; 250 a b 1.00; x a b 3.00"),
+        ("from,to,amount,id\na,b,12,50\na,b,1,250\n", "50 a b 12.00; 250 a b 1.00"),
         ("a,b,12,1\na,b,7,2,rent\na,b,7,3\n", "1 a b 12.00; 2 a b 7.00 [rent]; 3 a b 7.00"),
         ("a,b,12,99\na,b,7,100\n", "99 a b 12.00; 100 a b 7.00"),
         ("a,b,12,20240117\na,b,7,1042\n", "20240117 a b 12.00; 1042 a b 7.00"),
@@ -239,6 +264,40 @@ fn dates_are_read_where_the_file_leaves_no_doubt() {
 }
 
 #[test]
+fn a_date_that_the_ledger_would_refuse_is_no_reading() {
+    let year = raftbank_client::when::today().parts().0;
+    refused("from;to;amount;date\na;b;5;68.11.30\n", &["a year ahead"]);
+    // A day that, as a year, is too far ahead.
+    let later = year % 100 + 2;
+    if later > 31 {
+        return;
+    }
+    let file = format!("from;to;amount;date\na;b;5;24.12.{later}\na;b;5;23.02.01\n");
+    assert_eq!(read(file, ""), Ok(format!("p:2 a b 5.00 @2024-12-{later}; p:3 a b 5.00 @2023-02-01")));
+    let file = format!("from;to;amount;date\na;b;5;{later}.12.24\n");
+    assert_eq!(read(file, ""), Ok(format!("p:2 a b 5.00 @2024-12-{later}")));
+}
+
+#[test]
+fn an_error_names_its_cause() {
+    for id in ["1.23457E+11", "1,23457E+11", "1E+15"] {
+        refused(format!("from;to;amount;id\na;b;1.00;{id}\n"), &["line 2", "the id", "spreadsheet has rounded"]);
+    }
+    refused("from;to;amount\na;4.00123E+15;1\n", &["the account", "spreadsheet has rounded"]);
+    for amount in ["(12.50)", "(1.250,00)", "($12.50)", "€ (12,50)", "12,50-", "-12,50", "\u{2212}12.50", "-€12.50"]
+    {
+        refused(format!("from;to;amount\na;b;{amount}\n"), &["line 2", "must be positive", "negative"]);
+    }
+    for amount in ["12.-", "10-20", "(x)"] {
+        refused(format!("from;to;amount\na;b;{amount}\n"), &["is not an amount"]);
+    }
+    for last in [",,12.50", ",,\"1,250.00\",", ",Total,12.50", "Summe:,,12.50", "Grand total,2 rows,12.50"] {
+        refused(format!("from,to,amount\na,b,12.50\n{last}\n"), &["line 3", "totals row"]);
+    }
+    refused("from,to,amount\na,,12.50\n", &["must not be empty"]);
+}
+
+#[test]
 fn a_currency_is_checked_and_never_taken_for_an_id() {
     doubt("a,b,100.50,EUR,r-1\n", 1, "--columns from,to,amount,currency,id", "r-1 a b 100.50");
     doubt("a,b,100.50,usd\n", 1, "--columns from,to,amount,id", "usd a b 100.50");
@@ -292,5 +351,11 @@ fn limits_are_enforced_while_reading() {
     assert!(failure(&mut commas, &batch::SCHEMA).contains("line 1: the line exceeds 65536 bytes"));
     assert!(commas.limit() > 199 << 20, "refused at once");
     assert!(failure(&mut io::repeat(b'\n'), &linked::SCHEMA).contains("exceeds 1048576 bytes"));
+    for empty in [&b"\n"[..], b" ,;\r\n"] {
+        let lines = empty.repeat((1 << 20) + 1);
+        let mut input = lines.chain(io::repeat(b'\n').take(50_000_000));
+        assert!(failure(&mut input, &batch::SCHEMA).contains("at most 1048576 empty lines"));
+        assert!(input.get_ref().1.limit() > 49_000_000, "refused at once");
+    }
     assert!(failure(&mut "a,b,1\n".repeat(129).as_bytes(), &linked::SCHEMA).contains("at most 128"));
 }

@@ -10,6 +10,10 @@ use crate::failure::Failure;
 
 /// Longest line, and longest row. The cells that are used take less than 1 KiB.
 pub const LINE_BYTES_MAX: usize = 64 << 10;
+/// Most lines. Each costs time in every pass, and has an id under `--id-prefix` that must be looked up.
+const LINES_MAX: u64 = 4_000_000;
+/// Most lines without a letter or digit: as many as a spreadsheet has rows.
+const EMPTY_LINES_MAX: u64 = 1 << 20;
 /// A larger copy moves to an unnamed temporary file.
 const MEMORY_BYTES_MAX: usize = 32 << 20;
 
@@ -92,7 +96,15 @@ struct Seen {
 fn copy(input: impl BufRead) -> Result<(Text, Seen), Failure> {
     let mut out = BufWriter::new(SpooledTempFile::new(MEMORY_BYTES_MAX));
     let (mut lines, mut seen) = (Lines::new(input), Seen::default());
+    let mut empty_lines = 0;
     while let Some(line) = lines.bytes()? {
+        empty_lines += u64::from(!line.iter().any(u8::is_ascii_alphanumeric));
+        if empty_lines > EMPTY_LINES_MAX {
+            return Err(too_many(EMPTY_LINES_MAX, "empty lines are allowed per file; remove them"));
+        }
+        if lines.number > LINES_MAX {
+            return Err(too_many(LINES_MAX, "lines are allowed per file; split it"));
+        }
         if std::str::from_utf8(&line).is_err() {
             seen.not_utf8.get_or_insert(lines.number);
             // Any bytes decode as Windows-1252. But five of them are unassigned, and Western languages have no words
@@ -185,6 +197,10 @@ impl<R: BufRead> Read for Decoded<R> {
         }
         Ok(0)
     }
+}
+
+fn too_many(limit: u64, what: &str) -> Failure {
+    Failure::usage("too_many_rows", format!("at most {limit} {what} (nothing was executed)"))
 }
 
 fn bad_text(message: String) -> Failure {

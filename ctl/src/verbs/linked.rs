@@ -3,9 +3,11 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use raftbank_api::WriteOutcome;
-use raftbank_ledger::{Day, LEGS_MAX, LEGS_MIN, Leg, Money, Operation};
+use raftbank_api::{FailKind, UNSUPPORTED, WriteOutcome};
+use raftbank_client::request;
+use raftbank_ledger::{Day, LEGS_MAX, LEGS_MIN, Leg, Money, Operation, Request};
 
+use super::batch::forecast::Forecast;
 use super::submit;
 use crate::args::{DateArg, IdArg, MemoArg, MetaArg, WriteArgs};
 use crate::context::Context;
@@ -27,6 +29,7 @@ pub const SCHEMA: Schema = Schema {
 Examples:
   bankctl linked wages.csv --id wages-may       # rows: from,to,amount[,memo]; 2 to 128
   bankctl linked wages.csv --dry-run            # preview the parsed rows
+  bankctl linked payouts.csv --from shop        # rows: to,amount[,memo]
   printf 'alice,bob,40\\nbob,carol,15\\n' | bankctl linked -")]
 pub struct LinkedArgs {
     /// A CSV file of `from,to,amount[,memo]` (`-`: standard input). A header may name the columns, in any order.
@@ -59,6 +62,7 @@ pub async fn run(context: &mut Context, args: LinkedArgs) -> Result<(), Failure>
     let mut priced = Priced::new(file, &context.node).await?;
     let mut rows: Vec<(Row, Money)> = priced.rows()?.collect::<Result<_, _>>()?;
     let date = value_date(&rows, args.date.date)?;
+    priced.doubts.confirm(&args.file, args.reading.dry_run)?;
     for (row, _) in &mut rows {
         row.date = date;
         if row.memo.is_empty() {
@@ -77,13 +81,7 @@ pub async fn run(context: &mut Context, args: LinkedArgs) -> Result<(), Failure>
         let request = submit::build(&write, DateArg { date }, operation)?;
         rows.iter().for_each(|(row, amount)| payment_file::print_row(context.out, row, *amount, false));
         payment_file::print_totals(context.out, &priced);
-        // The preview is about the file, so it also works where the node cannot try the request.
-        if let Ok(run) = context.node.dry_run(&request).await
-            && let WriteOutcome::Refused { code, message } = run.written.outcome
-        {
-            note(&format!("warning: this would be refused now ({code}): {}", run.culprit.describe(&message)));
-        }
-        return Ok(());
+        return warn_of_refusals(context, &rows, &request).await;
     }
     submit::send(context, write, DateArg { date }, operation).await.map_err(|mut failure| {
         if let Some((row, _)) = failure.culprit.leg.and_then(|leg| rows.get(leg)) {
@@ -91,6 +89,34 @@ pub async fn run(context: &mut Context, args: LinkedArgs) -> Result<(), Failure>
         }
         failure
     })
+}
+
+/// The whole request shows only its first refusal, so each row is also tried alone.
+async fn warn_of_refusals(context: &Context, rows: &[(Row, Money)], whole: &Request) -> Result<(), Failure> {
+    let tried = context.node.dry_run(whole).await;
+    if !tried.as_ref().is_ok_and(|run| run.written.outcome == WriteOutcome::Committed) {
+        let mut alone = Vec::new();
+        for (row, amount) in rows {
+            let Row { from, to, memo, date, .. } = row.clone();
+            let transfer = Operation::Transfer { from, to, amount: *amount, memo };
+            alone.push((row.clone(), request(submit::random_id(), date, transfer)?));
+        }
+        let prospects = Forecast::new(&context.node).await.of(&alone).await?;
+        rows.iter().zip(prospects).for_each(|((row, _), prospect)| prospect.warn(row.line));
+    }
+    let (code, cause) = match tried {
+        Ok(run) => match run.written.outcome {
+            WriteOutcome::Refused { code, message } => (code, run.culprit.describe(&message)),
+            WriteOutcome::Committed => return Ok(()),
+        },
+        Err(error) if matches!(error.kind, FailKind::Refused | FailKind::Usage) && error.code != UNSUPPORTED => {
+            (error.code, error.message)
+        }
+        // The preview is about the file, so it also works where the node cannot try the request.
+        Err(_) => return Ok(()),
+    };
+    note(&format!("warning: this would be refused now ({code}): {cause}"));
+    Ok(())
 }
 
 /// One request has one value date: the rows that state one must agree with each other and with `--date`.

@@ -1,10 +1,13 @@
 //! `transfer --batch`: a payment file, many rows in a frame and many frames in flight, one result a row in the order of
 //! the file.
 
+pub mod forecast;
+mod lookups;
+mod padding;
 mod rerun;
 mod tally;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::iter::Peekable;
 use std::path::Path;
 
@@ -12,6 +15,7 @@ use raftbank_api::Many;
 use raftbank_client::request;
 use raftbank_ledger::{Metadata, Money, Operation, Request};
 
+use self::forecast::Forecast;
 use self::tally::Tally;
 use super::faults::{self, Fault};
 use super::submit;
@@ -19,7 +23,7 @@ use crate::context::Context;
 use crate::failure::Failure;
 use crate::files;
 use crate::output::{note, progress_bar};
-use crate::payment_file::{self, Column, FileArgs, PaymentFile, Priced, Row, Schema};
+use crate::payment_file::{self, Allow, Column, FileArgs, PaymentFile, Priced, Row, Schema};
 
 pub const SCHEMA: Schema = Schema {
     columns: &[Column::From, Column::To, Column::Amount, Column::Id, Column::Memo, Column::Date],
@@ -45,6 +49,10 @@ pub async fn run(
     // Nobody there is said once, not for each row.
     context.node.connect().await?;
     let mut priced = Priced::new(file, &context.node).await?;
+    priced.doubts.confirm(path, args.dry_run)?;
+    if !args.allows(Allow::RepaddedIds) {
+        padding::check(&context.node, &mut priced).await?;
+    }
     let recorded = match prefix {
         Some(prefix) if priced.transfers > 0 => {
             rerun::recorded_lines(&context.node, &mut priced, prefix, metadata).await?
@@ -52,11 +60,7 @@ pub async fn run(
         _ => Vec::new(),
     };
     if args.dry_run {
-        for row in priced.rows()? {
-            let (row, amount) = row?;
-            payment_file::print_row(context.out, &row, amount, recorded.binary_search(&row.line).is_ok());
-        }
-        payment_file::print_totals(context.out, &priced);
+        preview(context, &mut priced, &recorded, metadata).await?;
     } else if !context.out.is_json() && priced.transfers > 0 {
         note(&format!("{} transfers totalling {}", priced.transfers, priced.totals_text()));
     }
@@ -64,6 +68,50 @@ pub async fn run(
         note(&format!("{} of them were recorded by an earlier run and will not be executed again", recorded.len()));
     }
     if args.dry_run { Ok(()) } else { send(context, &mut priced, metadata).await }
+}
+
+/// Prints the rows and totals, and warns of each row that is certain to be refused.
+async fn preview(context: &Context, priced: &mut Priced, recorded: &[u64], metadata: &Metadata) -> Result<(), Failure> {
+    // The digest of the first row with each id that is repeated.
+    let (repeats, mut firsts) = (priced.file.repeats.clone(), BTreeMap::new());
+    if !repeats.is_empty() {
+        let repeated = priced.file.rows()?.flatten().filter(|row| repeats.binary_search(&row.line).is_ok());
+        firsts.extend(repeated.filter_map(|row| Some((row.id?, None))));
+    }
+    let bar = progress_bar("rows tried");
+    bar.set_length(priced.file.row_count() as u64);
+    let mut forecast = Forecast::new(&context.node).await;
+    let mut rows = priced.rows()?;
+    loop {
+        let (mut chunk, mut amounts) = (Vec::new(), Vec::new());
+        for row in rows.by_ref().take(ROWS_EACH) {
+            let (row, amount) = row?;
+            chunk.push((row.clone(), transfer(row, amount, metadata)?));
+            amounts.push(amount);
+        }
+        if chunk.is_empty() {
+            break;
+        }
+        let prospects = forecast.of(&chunk).await?;
+        bar.suspend(|| {
+            for (((row, request), amount), mut prospect) in chunk.iter().zip(amounts).zip(prospects) {
+                if let Some(first) = firsts.get_mut(&request.id)
+                    && *first.get_or_insert(request.digest()) != request.digest()
+                    && !prospect.is_recorded
+                {
+                    let cause = "an earlier row has this id with other content";
+                    prospect.refusal = Some(("id_reused".to_owned(), cause.to_owned()));
+                }
+                let is_recorded = prospect.is_recorded || recorded.binary_search(&row.line).is_ok();
+                payment_file::print_row(context.out, row, amount, is_recorded);
+                prospect.warn(row.line);
+            }
+        });
+        bar.inc(chunk.len() as u64);
+    }
+    drop((rows, bar));
+    payment_file::print_totals(context.out, priced);
+    Ok(())
 }
 
 async fn send(context: &Context, priced: &mut Priced, metadata: &Metadata) -> Result<(), Failure> {

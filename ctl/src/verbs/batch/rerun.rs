@@ -3,14 +3,11 @@
 //! `PREFIX:LINE` ties a payment to its line. If an edit moves a row, it gets an id that was never used, and would be paid
 //! again. So before anything is sent, every id of the prefix that the ledger has must still mean the same payment.
 
-use std::ops::RangeInclusive;
-
 use raftbank_api::FailKind;
 use raftbank_client::NodeClient;
-use raftbank_ledger::{Entry, Metadata, Operation, Outcome, Request, RequestId};
-use tokio::task::JoinSet;
+use raftbank_ledger::{Entry, Metadata, Operation, Outcome, Request};
 
-use super::transfer;
+use super::{lookups, transfer};
 use crate::failure::Failure;
 use crate::output::progress;
 use crate::payment_file::{Priced, at_line};
@@ -19,8 +16,6 @@ use crate::payment_file::{Priced, at_line};
 const LINES_PAST_END: u64 = 1_000;
 /// Ids whose blocks are read together.
 const IDS_EACH: u64 = 16_384;
-/// Lookups in flight.
-const LOOKUPS_MAX: usize = 128;
 /// How often the check starts if it keeps failing over to another node.
 const TRIES_MAX: usize = 3;
 
@@ -84,25 +79,14 @@ impl<'a> Claims<'a> {
         let (mut lines, mut show) = (Vec::new(), progress("ids looked up"));
         for first in (1..=self.last_number).step_by(IDS_EACH as usize) {
             let last = self.last_number.min(first + IDS_EACH - 1);
-            let mut places = look_up(node, self.prefix, first..=last).await?;
-            places.sort_unstable();
+            let id = |number| format!("{}:{number}", self.prefix);
+            let places = lookups::places(node, (first..=last).collect(), id).await?;
             let mut conflicts = Vec::new();
-            for places in places.chunk_by(|one, other| one.height == other.height) {
-                let block = node.block(places[0].height).await?;
-                for Place { height, index, number } in places {
-                    let entry = block.entries.get(*index as usize).ok_or_else(|| {
-                        Failure::new(
-                            FailKind::Corruption,
-                            "bad_block",
-                            format!("block {height} has no request {index}"),
-                        )
-                    })?;
-                    match self.judge(*number, entry) {
-                        Ok(line) => lines.extend(line),
-                        Err(failure) => conflicts.push((*number, failure)),
-                    }
-                }
-            }
+            lookups::entries(node, places, |number, entry| match self.judge(number, entry) {
+                Ok(line) => lines.extend(line),
+                Err(failure) => conflicts.push((number, failure)),
+            })
+            .await?;
             if let Some((_, failure)) = conflicts.into_iter().min_by_key(|(number, _)| *number) {
                 return Err(failure);
             }
@@ -138,34 +122,6 @@ impl<'a> Claims<'a> {
             "if this is a different file and none of its rows has been paid, use a new --id-prefix".to_owned(),
         ];
         Err(at_line(line, Failure { next, ..Failure::new(FailKind::Refused, "id_reused", message) }))
-    }
-}
-
-/// Where the request `PREFIX:number` is recorded.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Place {
-    height: u64,
-    index: u32,
-    number: u64,
-}
-
-async fn look_up(node: &NodeClient, prefix: &str, mut numbers: RangeInclusive<u64>) -> Result<Vec<Place>, Failure> {
-    let (mut places, mut lookups) = (Vec::new(), JoinSet::new());
-    loop {
-        while lookups.len() < LOOKUPS_MAX
-            && let Some(number) = numbers.next()
-        {
-            // What is too long for an id was never recorded.
-            let Ok(id) = RequestId::parse(&format!("{prefix}:{number}")) else { continue };
-            let node = node.clone();
-            lookups.spawn(async move { (number, node.find(id.as_str()).await) });
-        }
-        let Some(done) = lookups.join_next().await else { return Ok(places) };
-        match done.map_err(|error| Failure::internal(error.to_string()))? {
-            (number, Ok((height, index))) => places.push(Place { height, index, number }),
-            (_, Err(error)) if error.code == "unknown_request" => {}
-            (_, Err(error)) => return Err(error.into()),
-        }
     }
 }
 

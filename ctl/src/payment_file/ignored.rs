@@ -1,0 +1,183 @@
+//! Ignored columns that contradict the payments: a currency, or a bank's debit and credit marks, under a heading that
+//! the reader does not know. A column that `--columns` skips is not examined.
+
+use raftbank_ledger::{Asset, Assets};
+
+use super::doubts::Doubts;
+use super::layout::Layout;
+use super::records::Record;
+use super::{at_line, currency, quoted};
+use crate::failure::Failure;
+
+const CURRENCY_HINT: &str = "if this is the currency of the amount, name the column currency; to ignore it: \
+                             --columns NAMES, with skip in its place";
+const MARKS_HINT: &str =
+    "every row is paid from `from` to `to`; to ignore the marks: --columns NAMES, with skip in their place";
+
+/// Debit and credit, as bank statements mark them.
+const MARKS: [(&str, &str); 19] = [
+    ("d", "c"),
+    ("d", "h"),
+    ("d", "k"),
+    ("s", "h"),
+    ("-", "+"),
+    ("dr", "cr"),
+    ("db", "cr"),
+    ("dbit", "crdt"),
+    ("dbt", "cdt"),
+    ("debit", "credit"),
+    ("débit", "crédit"),
+    ("débito", "crédito"),
+    ("debet", "credit"),
+    ("debet", "kredit"),
+    ("soll", "haben"),
+    ("belastung", "gutschrift"),
+    ("af", "bij"),
+    ("debe", "haber"),
+    ("dare", "avere"),
+];
+/// Words by which a heading says that its currency is that of another amount.
+const OTHER_AMOUNTS: [&str; 8] = ["orig", "fee", "invoice", "order", "foreign", "local", "source", "home"];
+/// Distinct values that are kept of a column.
+const VALUES_MAX: usize = 4;
+
+/// What the ignored columns hold, over the whole file.
+#[derive(Debug)]
+pub struct Ignored(Vec<Contents>);
+
+#[derive(Debug, Default)]
+struct Contents {
+    at: usize,
+    heading: String,
+    filled: usize,
+    /// Cells that are well-known currencies, those that are no ordinary words too, and those that could be any asset.
+    currencies: usize,
+    unmistakable: usize,
+    codes: usize,
+    /// The first distinct values in lower case, with their lines.
+    values: Vec<(String, u64)>,
+}
+
+/// A cell that may state the currency of its row.
+#[derive(Clone, Debug)]
+pub struct Code {
+    text: String,
+    column: String,
+    /// Most of its column are well-known currencies.
+    is_currency: bool,
+    /// The column may mean something else than the currency of the payment.
+    is_doubtful: bool,
+}
+
+impl Ignored {
+    pub fn new(layout: &Layout) -> Self {
+        let contents =
+            |(at, heading): &(usize, String)| Contents { at: *at, heading: heading.clone(), ..Contents::default() };
+        Self(layout.ignored.iter().map(contents).collect())
+    }
+
+    pub fn note(&mut self, record: &Record) {
+        for column in self.0.iter_mut().take_while(|column| column.at < record.cells.len()) {
+            let text = record.cells[column.at].value();
+            if text.is_empty() {
+                continue;
+            }
+            let is_currency = currency::is_currency(text);
+            column.filled += 1;
+            column.currencies += usize::from(is_currency);
+            column.unmistakable += usize::from(is_currency && !currency::is_also_a_word(text));
+            column.codes += usize::from(is_currency || Asset::new(text, 0).is_ok());
+            if column.values.len() < VALUES_MAX {
+                let value: String = text.trim_end_matches('.').to_lowercase().chars().take(20).collect();
+                if column.values.iter().all(|(other, _)| *other != value) {
+                    column.values.push((value, record.line));
+                }
+            }
+        }
+    }
+
+    /// The number of the first column that has values but no heading.
+    pub fn untitled(&self) -> Option<usize> {
+        self.0.iter().find(|column| column.heading.is_empty() && column.filled > 0).map(|column| column.at + 1)
+    }
+
+    /// Refuses a file whose rows go in both directions, or against their columns.
+    pub fn check_marks(&self, doubts: &mut Doubts) -> Result<(), Failure> {
+        self.0.iter().try_for_each(|column| column.check_marks(doubts))
+    }
+
+    pub fn codes(&self, record: &Record) -> Vec<Code> {
+        let columns = self.0.iter().take_while(|column| column.at < record.cells.len());
+        let columns = columns.filter(|column| column.codes > 0 && 2 * column.codes >= column.filled);
+        let code = |column: &Contents| {
+            let (text, heading) = (record.cells[column.at].value(), column.heading.to_lowercase());
+            Code {
+                text: text.to_owned(),
+                column: column.name(),
+                is_currency: currency::is_currency(text) && 2 * column.currencies >= column.filled,
+                is_doubtful: (currency::is_also_a_word(text) && column.unmistakable == 0)
+                    || OTHER_AMOUNTS.iter().any(|word| heading.contains(word)),
+            }
+        };
+        columns.map(code).collect()
+    }
+}
+
+impl Contents {
+    fn name(&self) -> String {
+        if self.heading.is_empty() { (self.at + 1).to_string() } else { quoted(&self.heading) }
+    }
+
+    fn check_marks(&self, doubts: &mut Doubts) -> Result<(), Failure> {
+        let heading: String = self.heading.to_lowercase().chars().filter(|c| c.is_alphabetic()).collect();
+        let is_titled = MARKS.iter().any(|(debit, credit)| {
+            let orders = [format!("{debit}{credit}"), format!("{credit}{debit}")];
+            orders.iter().any(|both| heading == *both || (both.len() > 4 && heading.contains(both)))
+        });
+        let line_of = |mark: &str| self.values.iter().find(|(value, _)| value == mark).map(|(_, line)| *line);
+        // A single letter among others is a size or a grade.
+        let fits = |(debit, credit): &&(&str, &str)| {
+            is_titled || self.values.iter().all(|(value, _)| value == debit || value == credit)
+        };
+        for (debit, credit) in MARKS.iter().filter(fits) {
+            if let Some(line) = line_of(credit).filter(|_| is_titled || line_of(debit).is_some()) {
+                let message = format!(
+                    "the ignored column {} has debit and credit marks, and marks this row as a credit",
+                    self.name()
+                );
+                return Err(at_line(line, Failure::usage("bad_row", message).hint(MARKS_HINT)));
+            }
+        }
+        // One mark on every row may be the payer's view or the payee's.
+        if let [(value, line)] = &self.values[..]
+            && MARKS.iter().any(|(debit, credit)| value == debit || value == credit)
+            && (is_titled || value.len() > 1)
+        {
+            doubts.note(MARKS_HINT, *line, || {
+                let (column, value) = (self.name(), quoted(value));
+                format!(
+                    "the row is read as a payment, but the mark {value} in the ignored column {column} may reverse it"
+                )
+            });
+        }
+        Ok(())
+    }
+}
+
+impl Code {
+    /// Compares it with the asset that the row is paid in.
+    pub fn check(&self, line: u64, asset: Asset, assets: &Assets, doubts: &mut Doubts) -> Result<(), Failure> {
+        let Self { text, column, .. } = self;
+        // Whole units may stand for any currency.
+        if asset.is_none() || currency::denotes(text, asset) || !(self.is_currency || assets.get(text).is_some()) {
+            return Ok(());
+        }
+        let message =
+            || format!("the row would be paid in {asset}, but the ignored column {column} has {}", quoted(text));
+        if !self.is_doubtful {
+            return Err(Failure::usage("asset_mismatch", message()).hint(CURRENCY_HINT));
+        }
+        doubts.note(CURRENCY_HINT, line, message);
+        Ok(())
+    }
+}

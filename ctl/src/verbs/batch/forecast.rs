@@ -1,0 +1,111 @@
+//! What the ledger would refuse of a file, whatever the balances are.
+//!
+//! The node tries each row on its own, so the forecast has the ledger's own rules. Earlier rows may change balances, so
+//! refusals that depend on them are left out.
+
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED, WriteOutcome, Written};
+use raftbank_client::NodeClient;
+use raftbank_ledger::{Account, Refusal, Request};
+
+use super::lookups::concurrently;
+use crate::failure::Failure;
+use crate::output::note;
+use crate::payment_file::Row;
+
+pub struct Forecast {
+    node: NodeClient,
+    /// The height that the node must have reached; `None` once it has failed to try a row.
+    height_min: Option<u64>,
+}
+
+/// What would become of a row.
+#[derive(Default)]
+pub struct Prospect {
+    /// The ledger already has the row under its id.
+    pub is_recorded: bool,
+    /// The code and the cause.
+    pub refusal: Option<(String, String)>,
+}
+
+impl Prospect {
+    pub fn warn(&self, line: u64) {
+        if let Some((code, cause)) = &self.refusal {
+            note(&format!("warning: line {line}: {cause}, so the ledger will refuse this row ({code})"));
+        }
+    }
+}
+
+impl Forecast {
+    pub async fn new(node: &NodeClient) -> Self {
+        let height = node.caught_up_height().await.unwrap_or_else(|error| {
+            note(&format!("warning: the rows are checked against a node that may be behind: {}", error.message));
+            0
+        });
+        Self { node: node.clone(), height_min: Some(height) }
+    }
+
+    /// The prospects of these rows, in their order.
+    pub async fn of(&mut self, rows: &[(Row, Request)]) -> Result<Vec<Prospect>, Failure> {
+        let accounts: Vec<&Account> = rows.iter().flat_map(|(row, _)| [&row.from, &row.to]).collect();
+        let (_, assets) = self.node.assets(&accounts).await?;
+        let mut tried = self.try_all(rows).await.into_iter();
+        let prospect = |((row, _), assets): (&(Row, Request), &[_])| {
+            // These need no dry run, and name their accounts.
+            let evident = match assets {
+                _ if row.from == row.to => Some((Refusal::SameAccount, format!("{} pays itself", row.from))),
+                [None, _] => Some((Refusal::UnknownAccount, format!("there is no account {}", row.from))),
+                [_, None] => Some((Refusal::UnknownAccount, format!("there is no account {}", row.to))),
+                [payer, payee] if payer != payee => {
+                    Some((Refusal::AssetMismatch, "the accounts have different assets".to_owned()))
+                }
+                _ => None,
+            };
+            let evident = evident.map(|(refusal, cause)| (refusal.code().to_owned(), cause));
+            match tried.next() {
+                None => Prospect { is_recorded: false, refusal: evident },
+                Some(Prospect { is_recorded: false, refusal: Some(refusal) }) => {
+                    let refusal = evident.filter(|evident| evident.0 == refusal.0).unwrap_or(refusal);
+                    Prospect { is_recorded: false, refusal: Some(refusal) }
+                }
+                Some(prospect) => prospect,
+            }
+        };
+        Ok(rows.iter().zip(assets.chunks(2)).map(prospect).collect())
+    }
+
+    /// Nothing if the node cannot try requests: the preview is about the file, and works without that.
+    async fn try_all(&mut self, rows: &[(Row, Request)]) -> Vec<Prospect> {
+        let (Some(height_min), Some((first, _))) = (self.height_min, rows.first()) else { return Vec::new() };
+        let requests: Vec<Vec<u8>> = rows.iter().map(|(_, request)| request.encode()).collect();
+        let node = self.node.clone();
+        concurrently(requests, move |request| try_one(node.clone(), request, height_min)).await.unwrap_or_else(|why| {
+            self.height_min = None;
+            let (line, cause) = (first.line, why.message);
+            note(&format!("warning: from line {line} on, only the accounts' names and assets are checked: {cause}"));
+            Vec::new()
+        })
+    }
+}
+
+async fn try_one(node: NodeClient, request: Vec<u8>, height_min: u64) -> Result<Prospect, ApiError> {
+    let Written { outcome, duplicate, .. } =
+        match node.ask(NodeRequest::DryRun { request, by: String::new(), height_min }).await {
+            Ok(NodeReply::DryRun { written, .. }) => written,
+            Ok(_) => return Err(ApiError::new(FailKind::Internal, "internal", "unexpected reply to a dry run")),
+            Err(error) if matches!(error.kind, FailKind::Refused | FailKind::Usage) && error.code != UNSUPPORTED => {
+                return Ok(Prospect { is_recorded: false, refusal: Some((error.code, error.message)) });
+            }
+            Err(error) => return Err(error),
+        };
+    let refusal = match outcome {
+        WriteOutcome::Committed => None,
+        WriteOutcome::Refused { code, message } if duplicate => {
+            Some((code, format!("its id was refused before ({message})")))
+        }
+        WriteOutcome::Refused { code, message } => {
+            let on_balances = [Refusal::InsufficientFunds, Refusal::BalanceOverflow];
+            on_balances.iter().all(|refusal| refusal.code() != code).then_some((code, message))
+        }
+    };
+    Ok(Prospect { is_recorded: duplicate, refusal })
+}
