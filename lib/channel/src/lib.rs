@@ -34,6 +34,8 @@ use snow::types::{Cipher, Dh, Hash, Random};
 use snow::{Builder, HandshakeState, StatelessTransportState};
 use thiserror::Error;
 
+use self::Rejected::{Damaged, UnknownKey};
+
 /// Start of the Noise prologue. The cluster id, both member numbers and the session id follow.
 const PROLOGUE: &[u8] = b"raftbank channel 1";
 const PATTERN: &str = "Noise_KK_25519_AESGCM_SHA256";
@@ -51,6 +53,8 @@ const SEALED_CHUNK_BYTES: usize = 65_535;
 const CHUNK_BYTES: usize = SEALED_CHUNK_BYTES - TAG_BYTES;
 /// Maximum number of chunks in a frame, each with its own nonce. This covers twice the largest link frame.
 const CHUNKS_MAX: usize = 256;
+/// An initiation: an ephemeral key and the tag of an empty payload.
+const INITIATION_BYTES: usize = 32 + TAG_BYTES;
 /// Longer than any handshake message.
 const HANDSHAKE_BYTES: usize = 128;
 
@@ -60,6 +64,8 @@ const OPEN_MAX: usize = 3;
 const IN_FLIGHT_MAX: usize = 8;
 /// Limit on handshake responses per peer and tick: each costs four scalar multiplications.
 const RESPONSES_MAX: usize = 4;
+/// A peer has at most this many keys, so a longer run of initiations that fail is damage and not a key rotation.
+const MISMATCHES_MAX: usize = 8;
 /// Maximum backoff between initiations.
 const BACKOFF_MS_MAX: u64 = 16_000;
 /// Age at which a session is replaced.
@@ -69,10 +75,17 @@ const NUMBERS: u64 = 1 << 56;
 /// Size of the replay window, which limits how far frames can be reordered.
 const WINDOW: u64 = 1 << 16;
 
-/// A frame was modified in transit, or was not created by that peer for this node.
+/// Why a frame was dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("the frame was modified in transit or comes from an unauthenticated peer")]
-pub struct Damaged;
+pub enum Rejected {
+    /// It was modified in transit, or was not created by that peer for this node.
+    #[error("the frame was modified in transit or comes from an unauthenticated peer")]
+    Damaged,
+    /// The two sides disagree about a key or a member. This is routine: member lists differ for a moment after each
+    /// change, and a node that has rotated its key initiates with each of its keys in turn.
+    #[error("the frame was made with a key or by a member that this node does not know")]
+    UnknownKey,
+}
 
 /// The result of processing a received frame.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -130,6 +143,8 @@ struct Peer {
     /// Handshakes that this node has initiated, awaiting a response.
     initiated: VecDeque<(u32, HandshakeState)>,
     responses: usize,
+    /// The session ids of the initiations that failed since the peer last authenticated itself.
+    mismatches: Vec<u32>,
     /// Initiations sent since the last session was established.
     initiations: usize,
     /// The earliest time of the next initiation, and the backoff after it.
@@ -220,13 +235,13 @@ impl Channels {
     ///
     /// # Errors
     /// The frame was modified or comes from an unauthenticated peer. No session is affected.
-    pub fn open(&mut self, from: u16, frame: &[u8], now_ms: u64) -> Result<Arrival, Damaged> {
+    pub fn open(&mut self, from: u16, frame: &[u8], now_ms: u64) -> Result<Arrival, Rejected> {
         let Self { own, backoff_ms, random, peers } = self;
-        let peer = peers.get_mut(&from).ok_or(Damaged)?;
+        let peer = peers.get_mut(&from).ok_or(UnknownKey)?;
         let (head, rest) = frame.split_first_chunk::<HEAD_BYTES>().ok_or(Damaged)?;
         let session = u32::from_be_bytes([head[1], head[2], head[3], head[4]]);
         match head[0] {
-            INITIATION => {
+            INITIATION if rest.len() == INITIATION_BYTES => {
                 if peer.responses == RESPONSES_MAX || peer.knows(session) {
                     return Ok(Arrival::default());
                 }
@@ -237,7 +252,8 @@ impl Channels {
                     let mut handshake = handshake(own, key, parts, &peer.key, random);
                     handshake.read_message(rest, &mut [0; HANDSHAKE_BYTES]).ok().map(|_| handshake)
                 });
-                let mut handshake = candidates.next().ok_or(Damaged)?;
+                let Some(mut handshake) = candidates.next() else { return Err(peer.mismatch(session)) };
+                peer.mismatches.clear();
                 let reply = Some(handshake_frame(RESPONSE, session, &mut handshake));
                 let session = Session::new(session, handshake, now_ms).ok_or(Damaged)?;
                 push(&mut peer.unconfirmed, session, IN_FLIGHT_MAX);
@@ -258,6 +274,7 @@ impl Channels {
                 if let Some(known) = peer.open.iter_mut().find(|known| is_it(known)) {
                     let said = known.open(rest)?;
                     peer.heard_ms = now_ms;
+                    peer.mismatches.clear();
                     return Ok(Arrival { said, ..Arrival::default() });
                 }
                 let Some(place) = peer.unconfirmed.iter().position(is_it) else { return Ok(Arrival::default()) };
@@ -274,7 +291,32 @@ impl Channels {
 impl Peer {
     fn new(key: [u8; 32], next_ms: u64, backoff_ms: u64, now_ms: u64) -> Self {
         let (open, unconfirmed, initiated) = (VecDeque::new(), VecDeque::new(), VecDeque::new());
-        Self { key, open, unconfirmed, initiated, responses: 0, initiations: 0, next_ms, backoff_ms, heard_ms: now_ms }
+        let (responses, initiations, mismatches) = (0, 0, Vec::new());
+        Self {
+            key,
+            open,
+            unconfirmed,
+            initiated,
+            responses,
+            mismatches,
+            initiations,
+            next_ms,
+            backoff_ms,
+            heard_ms: now_ms,
+        }
+    }
+
+    /// Classifies an initiation that no key authenticates. A single one looks the same whether it is damaged or made with
+    /// another key.
+    fn mismatch(&mut self, session: u32) -> Rejected {
+        // Each relay delivers a copy.
+        if !self.mismatches.contains(&session) {
+            if self.mismatches.len() == MISMATCHES_MAX {
+                return Damaged;
+            }
+            self.mismatches.push(session);
+        }
+        UnknownKey
     }
 
     /// Whether there is no session, the newest is too old, or the peer is silent and may have lost it.
@@ -293,6 +335,7 @@ impl Peer {
         // Earlier initiations are obsolete.
         self.initiated.clear();
         self.initiations = 0;
+        self.mismatches.clear();
         (self.next_ms, self.backoff_ms, self.heard_ms) = (now_ms + backoff_ms, backoff_ms, now_ms);
     }
 }
@@ -325,7 +368,7 @@ impl Session {
     }
 
     /// Returns `None` for a replay, or a frame older than the replay window.
-    fn open(&mut self, frame: &[u8]) -> Result<Option<Vec<u8>>, Damaged> {
+    fn open(&mut self, frame: &[u8]) -> Result<Option<Vec<u8>>, Rejected> {
         let (number, sealed) = frame.split_first_chunk::<NUMBER_BYTES>().ok_or(Damaged)?;
         let number = u64::from_be_bytes(*number);
         if number >= NUMBERS {

@@ -123,12 +123,12 @@ fn only_the_two_of_one_bank_find_a_session() {
         change(&mut pair);
         pair[0].set_peers([(2, key(2).1)], 0);
         let initiation = pair[0].tick(PAUSE_MS).remove(0).1;
-        assert_eq!(pair[1].open(1, &initiation, 0), Err(Damaged));
+        assert_eq!(pair[1].open(1, &initiation, 0), Err(UnknownKey));
         let initiation = pair[1].tick(PAUSE_MS).remove(0).1;
-        assert_eq!(pair[0].open(2, &initiation, 0), Err(Damaged));
+        assert_eq!(pair[0].open(2, &initiation, 0), Err(UnknownKey));
     }
     let mut pair = pair();
-    assert_eq!(pair[0].open(7, b"who", 0), Err(Damaged));
+    assert_eq!(pair[0].open(7, b"who", 0), Err(UnknownKey));
     assert_eq!(pair[0].seal(7, b"who"), None);
 }
 
@@ -147,6 +147,35 @@ fn whoever_knows_an_old_key_is_answered() {
     let initiations = pair[0].tick(0).into_iter().map(|(_, frame)| (1, frame)).collect();
     carry(&mut pair, initiations, 0);
     assert!(pair[0].is_open(2));
+}
+
+#[test]
+fn a_peer_that_tries_all_its_keys_causes_no_damage() {
+    let [_, mut two] = pair();
+    let mut one = channels(1, 9, &[3, 4, 5, 6, 7, 8, 9, 1], 11);
+    one.set_peers([(2, key(2).1)], 0);
+    // The responses are lost, so it goes through its keys twice. Two relays deliver each initiation.
+    for round in 0..16 {
+        let now_ms = round * BACKOFF_MS_MAX;
+        let initiation = one.tick(now_ms).remove(0).1;
+        two.tick(now_ms);
+        for _ in 0..2 {
+            assert_eq!(two.open(1, &initiation, now_ms).err(), (round % 8 < 7).then_some(UnknownKey), "{round}");
+        }
+    }
+}
+
+#[test]
+fn a_link_that_damages_every_handshake_is_reported() {
+    let [mut one, mut two] = pair();
+    for round in 0..10 {
+        let now_ms = round * BACKOFF_MS_MAX;
+        let mut initiation = one.tick(now_ms).remove(0).1;
+        two.tick(now_ms);
+        assert_eq!(two.open(1, &initiation[..40], now_ms), Err(Damaged), "no key explains a truncation");
+        initiation[20] ^= 1;
+        assert_eq!(two.open(1, &initiation, now_ms), Err(if round < 8 { UnknownKey } else { Damaged }));
+    }
 }
 
 #[test]

@@ -10,7 +10,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use raftbank_api::NodeReply;
-use raftbank_channel::{Channels, Identity};
+use raftbank_channel::{Channels, Identity, Rejected};
 pub use raftbank_consensus::Load;
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Header;
@@ -109,9 +109,13 @@ impl Driver {
 
     /// A frame has arrived that is said to come from this node. Returns whether it brings something new.
     pub fn frame(&mut self, from: NodeId, payload: &[u8], now: Now) -> bool {
-        let Ok(arrival) = self.channels.open(from.0, payload, now.mono_ms) else {
-            self.events.push_back(Event::Damaged { from });
-            return false;
+        let arrival = match self.channels.open(from.0, payload, now.mono_ms) {
+            Ok(arrival) => arrival,
+            Err(Rejected::UnknownKey) => return false,
+            Err(Rejected::Damaged) => {
+                self.events.push_back(Event::Damaged { from });
+                return false;
+            }
         };
         self.handshakes.extend(arrival.reply.map(|reply| (from, reply)));
         if arrival.is_new {

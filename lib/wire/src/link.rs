@@ -254,6 +254,8 @@ async fn run(config: LinkConfig, introduction: Arc<Mutex<Introduction>>, sender:
     let mut pause = Pause::new(config.backoff, QUICK_TRIES);
     let mut refused_pause = Pause::new(config.refused_backoff, 0);
     let (mut strangers, mut has_problem) = (0_u32, false);
+    // Consecutive refusals, one for each key that was tried.
+    let mut refusals = Vec::new();
     loop {
         let started = Instant::now();
         let end = tokio::select! {
@@ -274,6 +276,9 @@ async fn run(config: LinkConfig, introduction: Arc<Mutex<Introduction>>, sender:
             }
         }
         strangers = if matches!(end, End::Stranger) { strangers.saturating_add(1) } else { 0 };
+        if !matches!(end, End::Refused(_)) {
+            refusals.clear();
+        }
         let (wait, event) = match end {
             End::Unwanted => return,
             End::Failed(what) => {
@@ -287,7 +292,13 @@ async fn run(config: LinkConfig, introduction: Arc<Mutex<Introduction>>, sender:
             }
             End::Refused(message) => {
                 key = keys.next().copied().unwrap_or_default();
-                (refused_pause.next(), Some(LinkEvent::Refused(message)))
+                refusals.push(message);
+                // After a rekey the relay expects another key. A pause before trying it would cost a leader its term.
+                if refusals.len() < config.keys.len() {
+                    (Duration::ZERO, None)
+                } else {
+                    (refused_pause.next(), std::mem::take(&mut refusals).into_iter().next().map(LinkEvent::Refused))
+                }
             }
         };
         has_problem &= !was_connected;

@@ -48,7 +48,15 @@ fn refused(view: &View) -> Vec<Finding> {
         let check = if node.refused.code == "other_cluster" { "cluster.genesis" } else { "relay.refused" };
         let ago = node.refused.ago_ms / 1_000;
         let message = format!("the relay rejected {} {ago} s ago: {}", node.node, node.refused.message);
-        Finding::problem(check, message, remedy(&node.refused.message))
+        // A removed node keeps knocking until it is stopped, and the relay remembers that.
+        let members = &diagnosis.status.members;
+        let is_removed = node.refused.code == "not_a_member"
+            && RelayProblem::of(&node.refused.message).is_none()
+            && members.iter().all(|member| member.id != node.node);
+        match is_removed {
+            true => Finding::note(check, format!("{message}. Stop {} if it still runs", node.node)),
+            false => Finding::problem(check, message, remedy(&node.refused.message)),
+        }
     };
     let connected = |id: &str| diagnosis.status.members.iter().any(|member| member.id == id && member.connected);
     let absent = diagnosis.refused.iter().filter(|node| !connected(&node.node));
