@@ -1,6 +1,8 @@
 //! Members that come and go, relays that die, and strangers that knock, while clients transfer money.
 #![allow(clippy::unwrap_used)]
 
+mod key_rotation;
+
 use std::fs;
 use std::process::Command;
 use std::time::{Duration, Instant};

@@ -9,6 +9,7 @@ use raftbank_api::{FailKind, MemberDiagnosis, MemberPart, MemberStatus, StatusRe
 use raftbank_client::bodies::MembersBody;
 use raftbank_client::{NodeClient, request};
 use raftbank_ledger::{MemberChange, MemberKey, MemberKeyError, NodeName, Operation};
+use raftbank_proofs::is_key;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
@@ -23,6 +24,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 const LAST_WORDS: Duration = Duration::from_secs(1);
 /// Between two lines that say how far a new member is.
 const TELL_EVERY: Duration = Duration::from_secs(5);
+
+const NOT_SIGNED: &str = "the change is committed, but a quorum of the previous members has not signed it yet";
 
 /// `member`.
 #[derive(Clone, Debug, Args)]
@@ -137,19 +140,23 @@ pub async fn run(context: &mut Context, args: MemberArgs) -> Result<(), Failure>
         }
         Action::Rekey { new, force } => {
             let (name, key) = new.read()?;
-            let status = context.node.status().await?;
-            if member(&status, &name).is_none_or(|member| member.key != key.0) {
-                change(&context.node, MemberChange::Rekey { name: name.clone(), key }, force.force).await?;
-            }
-            done(
-                context,
-                &format!(
-                    "{name} now has this key; anyone who verifies receipts needs a new keys file from bankctl keys"
-                ),
-            );
-            Ok(())
+            rekey(context, &name, key, force.force).await
         }
     }
+}
+
+async fn rekey(context: &Context, name: &NodeName, key: MemberKey, force: bool) -> Result<(), Failure> {
+    let node = &context.node;
+    if member(&node.status().await?, name).is_none_or(|member| member.key != key.0) {
+        change(node, MemberChange::Rekey { name: name.clone(), key }, force).await?;
+    }
+    // `keys --since` needs the signature. The key has changed either way, so this cannot fail the command.
+    if matches!(signed(node, Instant::now() + node.timeout()).await, Ok(false)) {
+        note(&format!("{NOT_SIGNED}; backups fail until it has. Run bankctl doctor for the repair"));
+    }
+    let advice = "anyone who verifies receipts or backups must update their keys file: bankctl keys --since OLD > NEW";
+    done(context, &format!("{name} now has this key; {advice}"));
+    Ok(())
 }
 
 fn done(context: &Context, text: &str) {
@@ -215,15 +222,32 @@ async fn replace(
     force: bool,
 ) -> Result<(), Failure> {
     let status = context.node.status().await?;
-    let runs = member(&status, old).map(|old| old.reachable);
-    if runs == Some(false) {
-        remove(&context.node, old, force).await?;
-        note(&format!("{old} is unreachable, so it was removed first"));
-    }
     let is_its = |member: &&MemberStatus| member.key == key.0;
+    if old == name {
+        // Adding a name again replaces its member. A removal would hit the new one.
+        if member(&status, name).filter(is_its).is_some_and(|member| member.reachable) {
+            note(&format!("{name} is already running with this key"));
+            return Ok(());
+        }
+        add(&context.node, name, key, true, force).await?;
+        return invite(context, name).await;
+    }
+    let runs = member(&status, old).map(|old| old.reachable);
+    match runs {
+        Some(false) => {
+            check_successor(&status, old, name, key, force)?;
+            remove(&context.node, old, force).await?;
+            note(&format!("{old} is unreachable, so it was removed first"));
+        }
+        Some(true) => {}
+        None => note(&format!("{old} is not a member, so there is nothing to remove")),
+    }
     let has_come = |member: &MemberStatus| member.part == MemberPart::Voter || member.reachable;
     if !member(&status, name).filter(is_its).is_some_and(has_come) {
-        add(&context.node, name, key, true, force).await?;
+        // One that has joined and is just starting must not be added again: that would lock it out.
+        if !member(&status, name).filter(is_its).is_some_and(|member| member.part == MemberPart::Joining) {
+            add(&context.node, name, key, true, force).await?;
+        }
         invite(context, name).await?;
     }
     if runs != Some(true) {
@@ -256,6 +280,29 @@ async fn replace(
     Ok(())
 }
 
+/// Anticipates the refusals of the new member, since the removal of the old one that comes first cannot be undone.
+fn check_successor(
+    status: &StatusReply,
+    old: &NodeName,
+    name: &NodeName,
+    key: MemberKey,
+    force: bool,
+) -> Result<(), Failure> {
+    if !is_key(&key.0) {
+        return Err(Failure::usage("bad_key", "invalid public key: run `raftbankd --key` on that machine to print it"));
+    }
+    let mut others = status.members.iter().filter(|member| member.id != old.as_str() && member.id != name.as_str());
+    if let Some(owner) = others.find(|member| member.key == key.0) {
+        let message = format!("this is the key of {}: run `raftbankd --key` on the machine of {name}", owner.id);
+        return Err(Failure::new(FailKind::Refused, "key_in_use", message));
+    }
+    if !force && member(status, name).is_some_and(|member| member.reachable && member.key != key.0) {
+        let message = format!("{name} is running with another key and would be locked out");
+        return Err(Failure::new(FailKind::Refused, "member_running", message));
+    }
+    Ok(())
+}
+
 /// Lets a member go, and waits until the voters before have signed that: it may be needed for it. False: it was none.
 async fn remove(node: &NodeClient, name: &NodeName, force: bool) -> Result<bool, Failure> {
     let is_member = member(&node.status().await?, name).is_some();
@@ -265,9 +312,8 @@ async fn remove(node: &NodeClient, name: &NodeName, force: bool) -> Result<bool,
     if signed(node, Instant::now() + node.timeout()).await? {
         return Ok(is_member);
     }
-    let what = "the change is committed, but a quorum of the previous members has not signed it yet";
     let hint = "keep all of them running and rerun this command later";
-    Err(Failure::new(FailKind::Unknown, "change_not_signed", what.to_owned()).hint(hint))
+    Err(Failure::new(FailKind::Unknown, "change_not_signed", NOT_SIGNED.to_owned()).hint(hint))
 }
 
 /// Waits until the last change of the voters is signed. False: it is not in time.
@@ -297,13 +343,20 @@ async fn change(node: &NodeClient, change: MemberChange, force: bool) -> Result<
         signed(node, deadline).await?;
         let request = request(random_id(), None, Operation::Member(change.clone()))?;
         let written = node.change_members(&request, force).await.map_err(|error| {
-            let forced = ["member_running", "no_majority_left"].contains(&error.code.as_str());
+            // Forcing a key on a running member that lacks it is never the remedy.
+            let is_rekey = matches!(change, MemberChange::Rekey { .. });
+            let forced = error.code == "no_majority_left" || error.code == "member_running" && !is_rekey;
             let failure = Failure::from(error);
             if forced { failure.hint("to override this check, rerun with --force") } else { failure }
         })?;
         match written.outcome {
             WriteOutcome::Committed => return Ok(()),
             WriteOutcome::Refused { code, .. } if code == "change_under_way" && Instant::now() < deadline => {}
+            WriteOutcome::Refused { code, message } if code == "change_under_way" => {
+                return Err(
+                    Failure::new(FailKind::Refused, &code, message).hint("if this persists, run bankctl doctor")
+                );
+            }
             WriteOutcome::Refused { code, message } => return Err(Failure::new(FailKind::Refused, &code, message)),
         }
     }

@@ -320,7 +320,8 @@ impl Calls {
                 let patience = if matches!(call.kind, Kind::Many(_)) { MANY_PATIENCE } else { 1 };
                 // The leader may wait for a silent member first. A second copy would make its refusal "unknown".
                 let survey_ms = call.kind.raises_level().map_or(0, |_| super::survey::wait_ms(cx));
-                cx.since_ms(at_ms) >= patience * cx.election_ms() + survey_ms
+                let proof_ms = if call.kind.is_rekey() { super::rekey::wait_ms(cx) } else { 0 };
+                cx.since_ms(at_ms) >= patience * cx.election_ms() + survey_ms + proof_ms
             }
             _ => false,
         })

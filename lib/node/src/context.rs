@@ -6,7 +6,7 @@ use raftbank_api::PEER_BYTES_MAX;
 use raftbank_api::software::Software;
 use raftbank_api::{FailKind, NodeReply, WatchEvent};
 use raftbank_consensus::{Message, NodeId};
-use raftbank_ledger::{Hash, LEVEL_MIN, Member, MemberRole, Members, level_raised_by};
+use raftbank_ledger::{Hash, LEVEL_MIN, Member, MemberKey, MemberRole, Members, level_raised_by};
 use raftbank_proofs::{KeyKind, VerifierKey, node_key_name};
 
 use super::answers::failed;
@@ -211,6 +211,11 @@ impl Context {
 
     pub fn name(&self, id: NodeId) -> &str {
         if id == self.id() { self.config.name.as_str() } else { self.known.get(&id).map_or("?", |of| of.name.as_str()) }
+    }
+
+    /// This node has the private half of this key.
+    pub fn holds(&self, key: &MemberKey) -> bool {
+        self.config.signers.iter().any(|signer| signer.verifier().public() == key.0)
     }
 
     /// What a member signs with.

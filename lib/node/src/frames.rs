@@ -2,7 +2,7 @@
 
 use raftbank_api::ApiError;
 use raftbank_consensus::{Input, Message, NodeId};
-use raftbank_ledger::Hash;
+use raftbank_ledger::{Hash, MemberKey};
 use raftbank_log::Batch;
 
 use super::disk::Awaited;
@@ -47,7 +47,8 @@ impl Node {
                 if self.doubts.are_refuted(from, size, &signature, cx) {
                     return self.outvoted(from);
                 }
-                self.heads.signed(size, key, signature, self.chain.state().members(), cx);
+                self.key_shown(from, size, MemberKey(key), &signature);
+                self.heads.signed(size, key, signature, self.chain.state().members(), &mut self.cx);
             }
             Body::Head { note } => {
                 let claim = self.heads.told(from, &note, self.chain.state().members(), cx);

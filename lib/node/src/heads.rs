@@ -132,6 +132,12 @@ impl Heads {
         }
     }
 
+    /// The unsigned head of the own tree at a size, if that root is known.
+    pub fn own_head(&self, size: u64, cx: &Context) -> Option<Head> {
+        let At::Root(root) = self.own_at(size) else { return None };
+        Some(Head { cluster_id: cx.cluster(), size, root })
+    }
+
     /// The newest head that a majority has signed and that is one of this node's own chain.
     pub fn newest(&self) -> Option<&Checkpoint> {
         self.newest.as_ref()

@@ -201,6 +201,11 @@ impl Kind {
         matches!(self, Self::Write { request: Request { operation: Operation::Member(_), .. }, .. })
     }
 
+    pub fn is_rekey(&self) -> bool {
+        let Self::Write { request, .. } = self else { return false };
+        matches!(request.operation, Operation::Member(MemberChange::Rekey { .. }))
+    }
+
     /// The feature level that it would raise the chain to.
     pub fn raises_level(&self) -> Option<u32> {
         if let Self::Write { request, .. } = self { request.raises_level() } else { None }

@@ -32,6 +32,7 @@
 //! | `Doubts` | what a leader says and this node does not believe |
 //! | `Heads` | signed heads of the chain |
 //! | `Survey` | what the members support, asked for a rolling upgrade |
+//! | `KeyCheck` | a rekey that waits until its member has shown the new key |
 //! | `Watchers` | clients that are told what happens |
 //! | `Troubles` | what is wrong, for people |
 
@@ -69,6 +70,7 @@ pub mod pace;
 mod peers;
 mod queue;
 mod reads;
+mod rekey;
 mod requests;
 mod status;
 mod survey;
@@ -101,6 +103,7 @@ use self::lookups::{Lookups, Purpose};
 use self::office::Office;
 use self::peers::{Peers, Refusal};
 use self::reads::Reads;
+use self::rekey::KeyCheck;
 use self::survey::Survey;
 use self::watchers::Watchers;
 
@@ -140,6 +143,7 @@ pub struct Node {
     doubts: Doubts,
     heads: Heads,
     survey: Survey,
+    key_checks: Vec<KeyCheck>,
     watchers: Watchers,
     troubles: Troubles,
 }
@@ -189,6 +193,7 @@ impl Node {
             peers: Peers::new(met, &cx),
             doubts: Doubts::default(),
             survey: Survey::default(),
+            key_checks: Vec::new(),
             watchers: Watchers::default(),
             troubles: Troubles::default(),
             cx,
@@ -261,6 +266,7 @@ impl Node {
         self.peers.beacon(self.chain.height(), &mut self.cx);
         self.survey.tick(&self.peers, &mut self.cx);
         self.conclude_surveys();
+        self.advance_key_checks();
         self.heads.expire(self.has_leader(), &mut self.cx);
         if self.office.leads() {
             self.heads.gather(self.chain.state().members(), &mut self.cx);
@@ -405,9 +411,10 @@ impl Node {
         if has_ended {
             // What waits here goes to the next leader. What became of a block that was proposed, the log decides.
             let wishes = self.handover.take().map_or_else(Vec::new, |handover| handover.calls);
+            let rekeys = self.key_checks.drain(..).map(|check| check.call).collect();
             let calls =
-                [self.batcher.give_up(&mut self.cx), self.reads.give_up(), self.survey.give_up(), wishes].concat();
-            calls.into_iter().for_each(|id| self.route(id));
+                [self.batcher.give_up(&mut self.cx), self.reads.give_up(), self.survey.give_up(), wishes, rekeys];
+            calls.concat().into_iter().for_each(|id| self.route(id));
         }
     }
 

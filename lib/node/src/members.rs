@@ -2,20 +2,21 @@
 //!
 //! Operators ask for changes; they are requests in blocks like all others. What depends on how things stand at this moment
 //! (is a member running, will there be a majority?) is no matter for the chain: the leader looks at it before it takes such a
-//! request.
+//! request. For a rekey, see also [`super::rekey`].
 //!
 //! Two changes a leader makes by itself, one after the other:
 //!
 //! - It puts onto the chain that the old voters have signed a change of the voters. Until then these don't change again.
 //! - It gives a vote to a new member that has caught up.
 
-use raftbank_api::{ApiError, FailKind};
+use raftbank_api::{ApiError, FailKind, Finding};
 use raftbank_consensus::{self as consensus, NodeId};
 use raftbank_ledger::{Author, MemberChange, MemberRole, Members, Metadata, Operation, Request, RequestId};
 
 use super::Node;
 use super::calls::{CallId, Origin};
 use super::kind::{Asked, Kind};
+use super::peers::Peer;
 
 /// A new member that lacks no more records than this has caught up: under load there are always some on their way.
 const BEHIND_MAX: u64 = 16;
@@ -113,8 +114,11 @@ impl Node {
     }
 
     /// After this change, too few of the voters would be reachable.
-    fn loses_majority(&self, change: &MemberChange) -> Option<String> {
-        let members = self.chain.state().members().with(change).ok()?;
+    pub(super) fn loses_majority(&self, change: &MemberChange) -> Option<String> {
+        // The signature of the change before may reach the chain first, and then the ledger would accept this one.
+        let members = self.chain.state().members();
+        let signed = members.with(&MemberChange::Signed { note: String::new() });
+        let members = signed.as_ref().unwrap_or(members).with(change).ok()?;
         let voters = members.voters().count();
         let is_reachable = |number: u16| self.peers.is_reachable(NodeId(number), &self.cx);
         let here = members.voters().filter(|(number, _)| is_reachable(*number)).count();
@@ -124,5 +128,46 @@ impl Node {
                  others first"
             )
         })
+    }
+
+    /// The member list names a key for this node that its key file lacked at the start.
+    pub(super) fn lacks_listed_key(&self) -> Option<Finding> {
+        let member = self.cx.members().get(self.cx.id().0).filter(|member| !self.cx.holds(&member.key))?;
+        let message = format!("this node cannot sign or connect: it does not hold its listed key, {}", member.key);
+        let remedy = format!(
+            "put that key into its key file and restart it. If the key is lost, register the one that raftbankd --key \
+             prints with bankctl member rekey {} KEY (membership.md, Replace a lost key)",
+            member.name
+        );
+        Some(Finding::problem("cluster.key", message, remedy))
+    }
+
+    /// The previous voters have not signed the last change of the voters.
+    pub(super) fn unsigned_change(&self) -> Option<Finding> {
+        let members = self.chain.state().members();
+        let height = members.unsigned()?;
+        // A node that is removed, cut off or catching up would not have heard of the signature.
+        let is_ahead = |(_, peer): (NodeId, &Peer)| peer.height > self.chain.height();
+        let is_behind = self.peers.reachable(&self.cx).any(is_ahead);
+        if is_behind || !self.has_leader() || self.cx.members().get(self.cx.id().0).is_none() {
+            return None;
+        }
+        let before = members.voters_before(height);
+        let may_be_missing = before.iter().filter(|(number, old)| match NodeId(*number) {
+            id if id == self.cx.id() => !self.cx.holds(&old.key),
+            id => !self.peers.is_reachable(id, &self.cx) || members.get(*number).is_some_and(|new| new.key != old.key),
+        });
+        let missing: Vec<String> =
+            may_be_missing.map(|(_, old)| format!("{} with key {}", old.name, old.key)).collect();
+        let missing = if missing.is_empty() { "the previous voters".to_owned() } else { missing.join(" or ") };
+        let message = format!(
+            "the membership change in block {height} is not signed by a quorum of the previous voters, so backups and \
+             further changes of the voters fail"
+        );
+        let remedy = format!(
+            "start {missing}; a key file may hold several keys, one per line. If that is impossible, stop the nodes \
+             and run raftbankd --refound on one of them (membership.md, Repair an unsigned change)"
+        );
+        Some(Finding::problem("cluster.unsigned", message, remedy))
     }
 }

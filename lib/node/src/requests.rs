@@ -118,13 +118,12 @@ impl Node {
                 }
                 self.begin_survey(Asker::Finalize(id));
             }
-            Some(Served::Block) => match self.objection(id) {
-                Some(error) => {
-                    if !self.waits_for_archive(id) {
-                        self.calls.finish(id, error.into(), &mut self.cx);
-                    }
-                }
-                None => self.batcher.queue(id),
+            Some(Served::Block) => match (self.key_check(id), self.objection(id)) {
+                (None, None) => self.batcher.queue(id),
+                // A repeat of a recorded request gets its first outcome instead.
+                _ if self.waits_for_archive(id) => {}
+                (Some(check), _) => self.begin_key_check(check),
+                (None, Some(error)) => _ = self.calls.finish(id, error.into(), &mut self.cx),
             },
             Some(Served::Read) => match self.calls.get(id).map(|call| &call.kind) {
                 Some(Kind::Read(Read::Leads(name))) => {

@@ -210,6 +210,81 @@ fn heads_are_signed_by_those_who_voted_before() {
     assert_eq!(signed[0].signatures.len(), 2, "of three");
 }
 
+fn rekey(of: usize, to: usize) -> MemberChange {
+    MemberChange::Rekey { name: name(of as u8), key: key(to) }
+}
+
+/// Restarts a node with these keys in its key file.
+fn restart_with_keys(bank: &mut Bank, node: usize, keys: &[usize]) {
+    let signers = keys.iter().map(|key| signer(*key, &bank.genesis)).collect();
+    bank.restart(node, |config| config.signers = signers);
+    bank.run_ms(2_000);
+}
+
+fn problems(bank: &mut Bank, at: usize) -> Vec<String> {
+    bank.status(at).findings.into_iter().map(|finding| finding.check).collect()
+}
+
+#[test]
+fn a_rekey_is_refused_until_the_running_member_holds_the_key() {
+    for (size, offset) in [(1, 0), (2, 0), (2, 1), (3, 0), (3, 1)] {
+        let (mut bank, leader) = Bank::led(size);
+        let member = (leader + offset) % size;
+        for at in 0..size {
+            let reply = bank.change(at, "rekey", rekey(member, 6), false);
+            assert_eq!(objection(&reply), "member_running");
+            assert!(format!("{reply:?}").contains("is running without this key"), "{reply:?}");
+        }
+        assert_eq!(members(&bank, leader).version(), 1);
+        restart_with_keys(&mut bank, member, &[6, member]);
+        assert!(is_committed(&bank.change(0, "rekey", rekey(member, 6), false)), "{size} members");
+        assert_eq!(members(&bank, 0).unsigned(), None);
+        assert_eq!(problems(&mut bank, member), [""; 0]);
+    }
+}
+
+#[test]
+fn a_member_that_the_quorum_needs_is_rekeyed_only_with_proof() {
+    let (mut bank, leader) = Bank::led(3);
+    let (needed, down) = ((leader + 1) % 3, (leader + 2) % 3);
+    bank.isolate(down);
+    bank.run_ms(3_000);
+    assert_eq!(objection(&bank.change(leader, "rekey", rekey(needed, 6), false)), "member_running");
+    assert!(is_committed(&bank.outcome(leader, "b", credit("alice", 1))));
+    restart_with_keys(&mut bank, needed, &[6, needed]);
+    assert!(is_committed(&bank.change(leader, "rekey", rekey(needed, 6), false)));
+    // A member that has lost its key cannot connect, and so cannot prove anything.
+    assert!(is_committed(&bank.change(needed, "lost", rekey(down, 7), false)));
+    assert_eq!(members(&bank, leader).unsigned(), None);
+}
+
+#[test]
+fn a_rekey_is_refused_if_the_quorum_goes_with_its_member() {
+    let (mut bank, leader) = Bank::led(2);
+    let other = 1 - leader;
+    bank.isolate(other);
+    bank.event(leader, Event::Link(LinkChange::Down(NodeId::at(other))));
+    // Soon enough for the leader to still lead.
+    let request = bank::request("rekey", Operation::Member(rekey(other, 6))).encode();
+    let token =
+        bank.ask(leader, NodeRequest::ChangeMembers { request, by: String::new(), force: false, timeout_ms: 90 });
+    bank.run_ms(100);
+    assert_eq!(objection(&bank.replies[leader][&token]), "no_majority_left");
+}
+
+#[test]
+fn an_unsigned_change_is_reported_until_the_old_key_is_back() {
+    let (mut bank, _) = Bank::led(1);
+    assert!(is_committed(&bank.change(0, "forced", rekey(0, 6), true)));
+    assert_eq!(problems(&mut bank, 0), ["cluster.key"]);
+    assert!(is_committed(&bank.change(0, "back", rekey(0, 0), false)));
+    assert_eq!(problems(&mut bank, 0), ["cluster.unsigned"]);
+    let remedy = bank.status(0).findings.remove(0).remedy.unwrap();
+    assert!(remedy.contains(&format!("n1 with key {}", key(6))) && remedy.contains("--refound"), "{remedy}");
+    restart_with_keys(&mut bank, 0, &[0, 6]);
+    assert_eq!((members(&bank, 0).unsigned(), problems(&mut bank, 0)), (None, vec![]));
+}
+
 #[test]
 fn a_member_with_a_new_key_signs_with_it() {
     let (mut bank, leader) = Bank::led(2);
