@@ -129,6 +129,11 @@ impl Admission {
         self.agree()
     }
 
+    /// A quorum is connected and knows of no newer faults than this relay, so an order here builds on all earlier ones.
+    pub fn has_current_faults(&self) -> bool {
+        self.bank.as_ref().is_some_and(|bank| self.is_majority(&bank.roster, |told| told.faults.version <= self.faults))
+    }
+
     /// An operator has ordered faults here.
     pub fn ordered(&mut self, version: u64) {
         self.faults = version;

@@ -1,5 +1,7 @@
 //! What all connections share: the router, admission, and the timer for what is delayed and what ends by itself.
 
+mod orders;
+
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -8,12 +10,14 @@ use raftbank_api::{LinkCommand, LinkReply, PartitionCommand, PartitionReply, Rel
 use raftbank_service::watchdog::Watchdog;
 use raftbank_wire::admission::Hello;
 use raftbank_wire::control::Control;
-use raftbank_wire::faults::Elsewhere;
+use raftbank_wire::faults::{Elsewhere, Faults};
 use raftbank_wire::queue::Queue;
 use raftbank_wire::timer::Timer;
+use rand::RngExt;
 use rand::rngs::SysError;
 use tokio::sync::Notify;
 
+use self::orders::{Command, Orders};
 use crate::admission::{Admission, Agreed, Bank, Refusal};
 use crate::config::{Config, Relay};
 use crate::data_dir;
@@ -26,6 +30,10 @@ pub const SOFTWARE: &str = concat!("raftbank-relayd/", env!("CARGO_PKG_VERSION")
 
 /// How long an operator waits until the other relays know of his order. They are told within a few milliseconds, if at all.
 const ELSEWHERE_LIMIT: Duration = Duration::from_secs(1);
+/// Running nodes have reconnected this long after a relay's start. Until then an order waits for them.
+const RECONNECT_LIMIT: Duration = Duration::from_secs(3);
+/// A version is raised by a random amount below this, so that simultaneous orders at two relays get different ones.
+const VERSION_JITTER: u64 = 1_000;
 
 /// Shared by all tasks. Nothing waits while it holds the lock.
 #[derive(Debug)]
@@ -33,7 +41,7 @@ pub struct Hub {
     state: Mutex<State>,
     /// The timer has to look again.
     sooner: Notify,
-    /// A node has told how far the other relays are.
+    /// A node has told of faults, or how far the other relays are.
     elsewhere: Notify,
     /// Who may connect, and where the list of members is kept.
     config: Relay,
@@ -45,6 +53,7 @@ struct State {
     router: Router,
     admission: Admission,
     refusals: Refusals,
+    orders: Orders,
     /// By member: its connection was heard.
     heard: BTreeMap<u16, Arc<Notify>>,
     /// By member: how far the other relays are.
@@ -81,6 +90,7 @@ impl Hub {
                 router,
                 admission: Admission::new(bank),
                 refusals: Refusals::default(),
+                orders: Orders::default(),
                 heard: BTreeMap::new(),
                 elsewhere: BTreeMap::new(),
             }),
@@ -146,8 +156,10 @@ impl Hub {
             }
         }
         if let Some(faults) = agreed.faults {
-            state.router.take_faults(faults, Instant::now());
+            state.take_faults(faults);
         }
+        state.publish_orders();
+        self.elsewhere.notify_waiters();
         if state.admission.is_open() {
             state.router.open();
         }
@@ -164,7 +176,7 @@ impl Hub {
             Control::Members(roster) => state.admission.told_members(session.member, roster),
             Control::Faults(faults) => state.admission.told_faults(session.member, faults),
             Control::Elsewhere(relays) => {
-                state.elsewhere.insert(session.member, relays);
+                state.told_elsewhere(session.member, relays);
                 self.elsewhere.notify_waiters();
                 return true;
             }
@@ -229,9 +241,11 @@ impl Hub {
     /// # Errors
     /// A sentence; nothing has changed then.
     pub async fn partition(&self, command: &PartitionCommand) -> Result<PartitionReply, FaultError> {
-        let mut reply = self.lock().router.partition(command, Instant::now())?;
-        reply.not_at = self.order(*command == PartitionCommand::Show).await;
-        Ok(reply)
+        let order = (*command != PartitionCommand::Show).then(|| Command::Partition(command.clone()));
+        let apply = |router: &mut Router, now| router.partition(command, now);
+        let (reply, not_at) =
+            self.order(order, apply, |router, now| router.partition(&PartitionCommand::Show, now)).await?;
+        Ok(PartitionReply { not_at, ..reply })
     }
 
     /// Carries an operator's command out.
@@ -239,36 +253,45 @@ impl Hub {
     /// # Errors
     /// A sentence; nothing has changed then.
     pub async fn link(&self, command: &LinkCommand) -> Result<LinkReply, FaultError> {
-        let mut reply = self.lock().router.link_faults(command, Instant::now())?;
-        reply.not_at = self.order(*command == LinkCommand::Show).await;
-        Ok(reply)
+        let order = (*command != LinkCommand::Show).then(|| Command::Link(command.clone()));
+        let apply = |router: &mut Router, now| router.link_faults(command, now);
+        let (reply, not_at) =
+            self.order(order, apply, |router, now| router.link_faults(&LinkCommand::Show, now)).await?;
+        Ok(LinkReply { not_at, ..reply })
     }
 
-    /// Lets the other relays know of an order, and waits a moment until they do. Returns those that don't.
-    async fn order(&self, only_shown: bool) -> Vec<String> {
-        let version = {
+    /// Applies a command. If it is an order, waits a moment until the other relays hold it. Returns the reply, and the
+    /// relays that are behind.
+    async fn order<R>(
+        &self,
+        order: Option<Command>,
+        apply: impl Fn(&mut Router, Instant) -> Result<R, FaultError>,
+        show: impl Fn(&mut Router, Instant) -> Result<R, FaultError>,
+    ) -> Result<(R, Vec<String>), FaultError> {
+        let now = Instant::now();
+        let (reply, is_deferred) = {
             let mut state = self.lock();
-            if !only_shown {
-                // The clock only tells the later one of two orders at two relays.
-                let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-                let version = state.router.ordered(Instant::now(), u64::try_from(now.as_millis()).unwrap_or(0));
-                state.admission.ordered(version);
-            }
-            state.router.faults_version()
+            let reply = apply(&mut state.router, now)?;
+            // A query does not wait: many may look at once, while the other relays can't answer.
+            let Some(order) = order else { return Ok((reply, state.behind())) };
+            state.orders.add(order, now);
+            state.publish_orders();
+            (reply, state.orders.is_unpublished())
         };
         self.sooner.notify_one();
-        let started = Instant::now();
+        let deadline = (now + ELSEWHERE_LIMIT).max(self.started + RECONNECT_LIMIT);
         loop {
             let told = self.elsewhere.notified();
             tokio::pin!(told);
             told.as_mut().enable();
-            let behind = behind(&self.lock().elsewhere, version);
-            let left = ELSEWHERE_LIMIT.saturating_sub(started.elapsed());
-            // Who only looks is told how things are: many may look at once, while the others can't answer.
-            if behind.is_empty() || only_shown || tokio::time::timeout(left, told).await.is_err() {
-                return behind;
+            if self.lock().is_settled() || tokio::time::timeout_at(deadline.into(), told).await.is_err() {
+                break;
             }
         }
+        let mut state = self.lock();
+        // The relay may have learned of other faults meanwhile.
+        let reply = if is_deferred { show(&mut state.router, Instant::now())? } else { reply };
+        Ok((reply, state.behind()))
     }
 
     /// The relay's state.
@@ -334,14 +357,66 @@ impl Hub {
     }
 }
 
-/// The relays at which some node has not seen this version of the faults. None that no node can reach: nothing goes over it.
-fn behind(elsewhere: &BTreeMap<u16, Vec<Elsewhere>>, version: u64) -> Vec<String> {
-    let is_behind = |relay: &&Elsewhere| relay.version.is_some_and(|known| known < version);
-    let mut addresses: Vec<String> =
-        elsewhere.values().flatten().filter(is_behind).map(|relay| relay.address.clone()).collect();
-    addresses.sort_unstable();
-    addresses.dedup();
-    addresses
+impl State {
+    /// Adopts the faults of another relay, and keeps the orders that it has not heard of.
+    fn take_faults(&mut self, faults: Faults) {
+        let now = Instant::now();
+        self.router.take_faults(faults, now);
+        for (command, given) in self.orders.replay(now) {
+            // It was valid when it was given. If a member that it names has left since, it has no effect.
+            let _ = match command {
+                Command::Partition(command) => self.router.partition(&command, given).map(drop),
+                Command::Link(command) => self.router.link_faults(&command, given).map(drop),
+            };
+        }
+    }
+
+    /// Tells the nodes of new orders, unless this relay may have missed earlier ones, which its set would undo.
+    fn publish_orders(&mut self) {
+        if !self.orders.is_unpublished() || !self.admission.has_current_faults() {
+            return;
+        }
+        // The clock only tells the later one of two orders at two relays.
+        let unix_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+        let earliest = u64::try_from(unix_ms).unwrap_or(0).max(self.router.faults_version().saturating_add(1));
+        let jitter = if self.elsewhere.is_empty() { 0 } else { self.router.chance.random_range(0..VERSION_JITTER) };
+        let now = Instant::now();
+        let version = self.router.ordered(now, earliest.saturating_add(jitter));
+        self.admission.ordered(version);
+        self.orders.published(now);
+    }
+
+    /// A node has told how far its other relays are.
+    fn told_elsewhere(&mut self, member: u16, relays: Vec<Elsewhere>) {
+        self.elsewhere.insert(member, relays);
+        let version = Some(self.router.faults_version());
+        let connected = || self.elsewhere.values().flatten().filter(|relay| relay.version.is_some());
+        // A newer version confirms nothing: it may have been made without this one.
+        let holds = |address: &str| connected().any(|relay| relay.address == address && relay.version == version);
+        if connected().all(|relay| holds(&relay.address)) {
+            self.orders.confirmed();
+        }
+    }
+
+    /// The relays at which some node has not seen the faults of this one. None that no node can reach: nothing goes over
+    /// it.
+    fn behind(&self) -> Vec<String> {
+        let (version, is_unpublished) = (self.router.faults_version(), self.orders.is_unpublished());
+        let is_behind = |relay: &&Elsewhere| relay.version.is_some_and(|known| is_unpublished || known < version);
+        let mut addresses: Vec<String> =
+            self.elsewhere.values().flatten().filter(is_behind).map(|relay| relay.address.clone()).collect();
+        addresses.sort_unstable();
+        addresses.dedup();
+        addresses
+    }
+
+    /// An operator has nothing to wait for.
+    fn is_settled(&self) -> bool {
+        // Nodes that have only this relay report no others.
+        let is_confirmed = self.orders.is_empty() || self.elsewhere.is_empty();
+        let serves_nobody = self.admission.bank().is_none() && self.router.connected().is_empty();
+        serves_nobody || !self.orders.is_unpublished() && is_confirmed && self.behind().is_empty()
+    }
 }
 
 /// The refusal of a second connection of the same member.

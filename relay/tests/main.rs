@@ -5,6 +5,7 @@ mod admission;
 mod carrying;
 mod common;
 mod hostile;
+mod orders;
 mod program;
 mod shared;
 mod supervision;

@@ -113,8 +113,9 @@ pub async fn partition(context: &mut Context, args: PartitionArgs) -> Result<(),
         Some(PartitionAction::Set { groups, for_ }) => PartitionCommand::Set { groups, for_ms: for_.map(millis) },
         Some(PartitionAction::Heal) => PartitionCommand::Heal,
     };
+    let is_order = command != PartitionCommand::Show;
     let PartitionReply { groups, heals_in_ms, not_at } = context.relay.partition(command).await?;
-    tell_not_at(&not_at);
+    tell_reach(&context.relay, &not_at, is_order).await;
     let heals_in_s = heals_in_ms.map(seconds);
     let object = json!({ "groups": groups, "heals_in_s": heals_in_s, "not_at": not_at });
     context.out.result(object, || {
@@ -142,16 +143,27 @@ pub async fn link(context: &mut Context, args: LinkArgs) -> Result<(), Failure> 
         }
         Some(LinkAction::Clear) => LinkCommand::Clear,
     };
+    let is_order = command != LinkCommand::Show;
     let link = context.relay.link(command).await?;
-    tell_not_at(&link.not_at);
+    tell_reach(&context.relay, &link.not_at, is_order).await;
     context.out.result(link_json(&link), || link_text(&link));
     Ok(())
 }
 
 /// A fault holds on all ways, or it is said where not.
-fn tell_not_at(relays: &[String]) {
-    for relay in relays {
+async fn tell_reach(relay: &RelayClient, not_at: &[String], is_order: bool) {
+    for relay in not_at {
         note(&format!("the relay at {relay} has not applied this change yet, so traffic through it is unaffected"));
+    }
+    // Without its nodes, a relay does not even know whether there are other relays.
+    if is_order && let Ok(status) = relay.within(PATIENCE).status().await {
+        let connected = status.members.iter().filter(|member| member.connected).count();
+        if 2 * connected <= status.members.len() {
+            note(&format!(
+                "only {connected} members are connected to this relay; other relays, if any, get this change once a \
+                 quorum is"
+            ));
+        }
     }
 }
 
