@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use raftbank_ledger::{Block, MemberKey, MemberNumber};
 use raftbank_proofs::{JOIN_BYTES_MAX, Join, SignerKey, normalize, read_limit};
-use raftbank_service::{EXIT_DISK, Failure};
+use raftbank_service::{EXIT_DISK, EXIT_INTERNAL, Failure};
 use raftbank_store::{Meta, SledStore, StoreError};
 use rand::TryRng;
 use rand::rngs::{SysError, SysRng};
@@ -169,7 +169,11 @@ pub(crate) fn no_random(error: SysError) -> Failure {
 pub fn of_store(error: StoreError) -> Failure {
     let exit_code = error.exit_code();
     match error {
-        StoreError::Io { what, source } => Failure::Io { what, source, otherwise: EXIT_DISK },
+        StoreError::Io { what, source } => match (Failure::Io { what, source, otherwise: EXIT_DISK }) {
+            // Out of file descriptors. For the store that is a resource like disk space, not an internal error.
+            failure if failure.exit_code() == EXIT_INTERNAL => Failure::Other { exit_code, text: failure.to_string() },
+            failure => failure,
+        },
         error @ StoreError::Corrupt { .. } => Failure::Corrupt(error.to_string()),
         error => Failure::Other { exit_code, text: error.to_string() },
     }

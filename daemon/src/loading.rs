@@ -40,14 +40,16 @@ impl Loading {
 
     /// How much more time is to be asked for, if it is time to ask.
     fn extension(&mut self, progress: &Progress, now: Instant) -> Option<Duration> {
-        let extension = match progress {
-            Progress::Opening { bytes } => EXTENSION + Duration::from_secs(bytes / SLED_BYTES_PER_SECOND),
-            Progress::Hashing { leaves } => EXTENSION + Duration::from_secs(leaves / LEAVES_PER_SECOND),
-            Progress::Reading { .. } if self.told.is_some_and(|told| now < told + TELL_EVERY) => return None,
-            Progress::Reading { .. } => EXTENSION,
-        };
+        let silence = Duration::from_secs(match progress {
+            Progress::Opening { bytes } => bytes / SLED_BYTES_PER_SECOND,
+            Progress::Hashing { leaves } => leaves / LEAVES_PER_SECOND,
+            Progress::Reading { .. } | Progress::Writing { .. } => 0,
+        });
+        if silence < TELL_EVERY && self.told.is_some_and(|told| now < told + TELL_EVERY) {
+            return None;
+        }
         self.told = Some(now);
-        Some(extension)
+        Some(EXTENSION + silence)
     }
 }
 
@@ -58,6 +60,7 @@ fn line(progress: &Progress) -> String {
         Progress::Hashing { leaves } => {
             format!("loading: computing the state root of {} accounts and values", grouped(*leaves))
         }
+        Progress::Writing { what, bytes } => format!("loading: {what}, {} KiB", grouped(bytes.div_ceil(1_024))),
         Progress::Reading { what, done, total: None } => format!("loading: {} {what}", grouped(*done)),
         Progress::Reading { what, done, total: Some(total) } => {
             format!("loading: {} of {} {what}", grouped(*done), grouped(*total))
@@ -86,6 +89,17 @@ mod tests {
             loading.extension(&reading(quarter * 1_000), now).is_some_and(|extension| extension == EXTENSION)
         });
         assert!(asked.eq((0..120).step_by(20)));
+    }
+
+    #[test]
+    fn a_long_silent_step_gets_its_time_at_once_and_a_merge_keeps_asking() {
+        let (mut loading, start) = (Loading::default(), Instant::now());
+        let merging = Progress::Writing { what: "merging index segments", bytes: 3 << 20 };
+        assert_eq!(loading.extension(&merging, start), Some(EXTENSION));
+        assert_eq!(loading.extension(&Progress::Opening { bytes: 1 << 20 }, start), None);
+        assert_eq!(loading.extension(&Progress::Opening { bytes: 4 << 30 }, start), Some(Duration::from_secs(1_054)));
+        assert_eq!(loading.extension(&merging, start + Duration::from_secs(5)), Some(EXTENSION));
+        assert_eq!(super::line(&merging), "loading: merging index segments, 3,072 KiB");
     }
 
     #[test]

@@ -16,6 +16,14 @@ const REASON_BYTES_MAX: u64 = 4096;
 pub fn check(data_dir: &Path) -> Result<(), Failure> {
     match read(data_dir)? {
         None => Ok(()),
+        // Only 0.3.0 wrote this: a wrapped system error from writing the index.
+        Some(reason) if reason.contains("LsmTreeError: Io(Custom") => Err(Failure::Corrupt(format!(
+            "release 0.3.0 flagged this node as corrupt because it could not write the index, probably on a full \
+             disk. The log should be intact: free space, run `raftbankd --verify {}`, and if that passes, delete {} \
+             and start the node (runbook.md, Flagged as corrupt after a full disk)",
+            data_dir.display(),
+            file(data_dir).display(),
+        ))),
         Some(reason) => Err(Failure::Corrupt(format!(
             "a previous run of this node stopped on corruption, which is still unresolved: {reason} Compare with \
              the other nodes first (`bankctl verify` on each, `raftbankd --verify {}` here). If this node is the \
@@ -89,6 +97,16 @@ mod tests {
         );
         assert!(!text.contains("something later"), "{text}");
         assert!(read(dir.path()).expect("readable").is_some());
+    }
+
+    #[test]
+    fn a_flag_that_a_full_disk_caused_does_not_advise_giving_up_the_data() {
+        let dir = tempfile::tempdir().expect("a temporary folder");
+        let reason = "corruption: the committed records up to record 9 do not form a valid chain: /d/index/0-1 is \
+                      corrupt: LsmTreeError: Io(Custom { kind: StorageFull, … }); move the directory aside";
+        write(dir.path(), reason).expect("written");
+        let text = check(dir.path()).expect_err("flagged").to_string();
+        assert!(text.contains("--verify") && text.contains("/corrupt and start") && !text.contains("aside"), "{text}");
     }
 
     #[test]

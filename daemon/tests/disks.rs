@@ -191,6 +191,34 @@ async fn a_disk_without_inodes_is_not_called_full() {
     bank.stop(1).await;
 }
 
+/// Each start gets one more inode or descriptor than the one before, and so fails at a later step.
+#[tokio::test]
+async fn a_rebuild_without_inodes_or_descriptors_ends_with_7_and_the_right_advice() {
+    let Some((mut bank, disk)) = bank_on(Kind::Tmpfs, 256 << 20) else { return };
+    bank.reconfigure(1, "[relay]", "[storage]\nflush_requests = 8\nrange_bytes = 100000\n[relay]");
+    init(&bank);
+    bank.start(1);
+    let acknowledged = bank.write_until_the_end("a", 3).await;
+    bank.stop(1).await;
+    let index = disk.mount.join("n1/index");
+    fs::remove_dir_all(&index).expect("removed");
+    let figures = rustix::fs::statvfs(&disk.mount).expect("a file system");
+    for free in 0..20 {
+        disk.remount(&format!("nr_inodes={}", figures.f_files - figures.f_ffree + free));
+        bank.start(1);
+        ended_with_7(&mut bank, &disk, "no inodes left").await;
+        let _ = fs::remove_dir_all(&index);
+    }
+    disk.remount("nr_inodes=1000");
+    for limit in 6..10 {
+        bank.spawn(1, bank.command_within(1, &format!("ulimit -n {limit}; exec \"$@\"")));
+        ended_with_7(&mut bank, &disk, "LimitNOFILE").await;
+    }
+    bank.start(1);
+    bank.all_are_there(&acknowledged).await;
+    bank.stop(1).await;
+}
+
 /// One write to sled's file fails on a thread of sled while the node waits for it.
 #[tokio::test]
 async fn a_write_that_fails_late_ends_the_node_with_7_at_once() {

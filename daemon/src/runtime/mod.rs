@@ -9,6 +9,7 @@ pub mod clients;
 pub mod diagnosis;
 pub mod direct;
 pub mod disk;
+mod index_lag;
 mod last_backup;
 pub mod lookups;
 pub mod miner;
@@ -26,7 +27,7 @@ use raftbank_ledger::{Header, Member, MemberRole, Members};
 use raftbank_proofs::encryption_key;
 use raftbank_service::Failure;
 use raftbank_service::watchdog::Watchdog;
-use raftbank_store::{Batch, Reader, SledReader, StoreError};
+use raftbank_store::{Batch, SledReader, StoreError};
 use raftbank_wire::admission::{Place, Roster};
 use raftbank_wire::link::LinkEvent;
 use raftbank_wire::paths::{PathEvent, Paths};
@@ -37,6 +38,7 @@ use tokio::time::sleep_until;
 use self::clients::Clients;
 use self::diagnosis::Around;
 use self::disk::Disk;
+use self::index_lag::LagLog;
 use self::lookups::Lookups;
 use self::miner::Miner;
 use self::notices::Notices;
@@ -188,7 +190,8 @@ impl Ports for Runtime {
         let (reader, reporter) = (self.reader.clone(), self.reporter.clone());
         tokio::task::spawn_blocking(move || {
             let Load { peer, from, bytes_max } = load;
-            let report = match reader.records(from, bytes_max) {
+            // Waiting for a lagging indexer would leave the peer with nothing. The engine asks again for the rest.
+            let report = match reader.ready_records(from, bytes_max) {
                 Ok(records) => Report::Event(Event::Loaded { peer, from, records }),
                 Err(error) => Report::ReadFailed(error),
             };
@@ -209,7 +212,11 @@ impl Ports for Runtime {
                 relay.software = software;
             }
         }
+        if let NodeReply::Status(status) = &mut reply {
+            status.findings.extend(index_lag::finding(self.reader.index().lag()));
+        }
         if let NodeReply::Diagnosis(mut diagnosis) = reply {
+            diagnosis.findings.extend(index_lag::finding(self.reader.index().lag()));
             diagnosis.round_trips_us = self.paths.round_trips_us();
             let Some(responder) = self.clients.take(token) else { return false };
             self.around.answer(diagnosis, self.disk.sync_figures(), responder);
@@ -267,7 +274,7 @@ impl Turn {
     async fn run(&mut self) -> Result<Ended, Failure> {
         // A relay that is never reached causes no event, and must be listed all the same.
         self.driver.link(LinkChange::Relays(self.runtime.paths.relays()), now(self.runtime.started));
-        let mut swept = Instant::now();
+        let (mut swept, mut lag_log) = (Instant::now(), LagLog::default());
         loop {
             if let Some(ended) = self.driver.perform(&mut self.runtime) {
                 return Ok(ended);
@@ -281,6 +288,7 @@ impl Turn {
             if swept.elapsed() >= SWEEP_EVERY {
                 swept = Instant::now();
                 self.runtime.notices.sum_up(false);
+                lag_log.update(self.runtime.reader.index().lag());
                 for event in self.runtime.clients.sweep() {
                     self.driver.push(event);
                 }

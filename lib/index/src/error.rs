@@ -55,3 +55,11 @@ impl Error {
         }
     }
 }
+
+/// Recovers the system's error from a library's wrapper. The advice to the operator depends on its number, which
+/// `tempfile` and sled keep only in the text.
+pub fn os_error(error: io::Error) -> io::Error {
+    let text = error.to_string();
+    let number = |before, after| text.split_once(before)?.1.split_once(after)?.0.parse().ok();
+    number("Os { code: ", ',').or_else(|| number("(os error ", ')')).map_or(error, io::Error::from_raw_os_error)
+}

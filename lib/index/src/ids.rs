@@ -7,6 +7,7 @@ use raftbank_ledger::{
 };
 use raftbank_query::Position;
 
+use crate::progress::{OnProgress, Progress};
 use crate::view::Scan;
 use crate::{Error, View, keys};
 
@@ -104,12 +105,16 @@ impl View {
 
     /// The state tree's leaves for the holds that finished and the refunds that were made up to block `as_of`, with
     /// older versions before newer ones.
-    pub(crate) fn evicted_leaves(&self, as_of: u64) -> Result<Vec<(Hash, Hash)>, Error> {
+    pub(crate) fn evicted_leaves(&self, as_of: u64, on_progress: OnProgress<'_>) -> Result<Vec<(Hash, Hash)>, Error> {
         let mut leaves = Vec::new();
         for (kind, key_of) in [(keys::HOLD, pending_key as fn(&RequestId) -> Hash), (keys::REFUNDED, returned_key)] {
             self.scan_prefix(&[kind], as_of, |(key, value)| {
                 if keys::suffix(&key) <= as_of {
                     leaves.push((key_of(&id_in(key.get(1..key.len().saturating_sub(9)))?), Hash::of(&[&value])));
+                    if leaves.len().is_multiple_of(4_096) {
+                        let done = leaves.len() as u64;
+                        on_progress(Progress::Reading { what: "finished holds and refunds", done, total: None });
+                    }
                 }
                 Ok(())
             })?;

@@ -9,6 +9,7 @@ use std::sync::{Arc, PoisonError};
 
 use raftbank_ledger::{Block, Fetched, Replay, State, Touched};
 
+use crate::progress::{OnProgress, Progress, meter};
 use crate::rows::{OpenRows, Replayed};
 use crate::segment::Span;
 use crate::snapshot::{Restored, Snapshot, broken, work_of};
@@ -42,17 +43,19 @@ impl Indexer {
         owner: u64,
         limits: Limits,
         is_committed: &mut dyn FnMut(&View) -> Result<bool, Error>,
-        progress: &mut dyn FnMut(u64, u64),
+        on_progress: OnProgress<'_>,
         notes: &mut Vec<String>,
     ) -> Result<Self, Error> {
-        let index = Index::open(dir, owner, is_committed, notes)?;
+        let index = Index::open(dir, owner, is_committed, on_progress, notes)?;
         let view = index.view();
         let rows = OpenRows::new(view.salt);
         let mut indexer =
             Self { index, limits, replay: None, rows, requests: 0, bytes: 0, work: 0, snapshot_work: 0, merges: true };
         if let Some(height) = view.archived() {
+            let snapshot = Snapshot::list(dir)?.pop().and_then(|newest| std::fs::metadata(newest.path).ok());
+            on_progress(Progress::Opening { bytes: snapshot.map_or(0, |file| file.len()) });
             let Restored { mut replay, work, snapshot_work } = view.restore(height, &mut |done, total| {
-                progress(done, total);
+                on_progress(Progress::Reading { what: "blocks since the snapshot", done, total: Some(total) });
                 Ok::<_, Error>(())
             })?;
             replay.evict();
@@ -66,16 +69,24 @@ impl Indexer {
         &self.index
     }
 
-    /// How many leaves [`Indexer::state`] hashes, apart from the evicted ones.
-    pub fn leaves(&self) -> u64 {
-        self.replay.as_ref().map_or(0, Replay::leaves)
-    }
-
     /// Indexes the next block. A `note` is kept with it: see [`View::notes`].
     ///
     /// # Errors
     /// `Chain` if it does not follow; `Io`, `Corrupt`.
     pub fn push(&mut self, bytes: &[u8], note: Option<Vec<u8>>) -> Result<(), Error> {
+        self.push_watched(bytes, note, &mut drop)
+    }
+
+    /// [`Indexer::push`], with the progress of the flush and the merges that the block may cause.
+    ///
+    /// # Errors
+    /// As `push`.
+    pub fn push_watched(
+        &mut self,
+        bytes: &[u8],
+        note: Option<Vec<u8>>,
+        on_progress: OnProgress<'_>,
+    ) -> Result<(), Error> {
         let view = self.index.view();
         let height = view.blocks;
         let block = Block::decode(bytes).map_err(|error| broken(height)(error.into()))?;
@@ -111,7 +122,7 @@ impl Indexer {
         drop(current);
         let blocks = height - view.archived().unwrap_or(0);
         if self.requests.max(8 * blocks).max(self.bytes / 128) >= self.limits.flush_requests {
-            self.flush()?;
+            self.flush_watched(on_progress)?;
         }
         Ok(())
     }
@@ -121,6 +132,10 @@ impl Indexer {
     /// # Errors
     /// `Io`, `Corrupt`.
     pub fn flush(&mut self) -> Result<(), Error> {
+        self.flush_watched(&mut drop)
+    }
+
+    fn flush_watched(&mut self, on_progress: OnProgress<'_>) -> Result<(), Error> {
         let view = self.index.view();
         let first = view.archived().map_or(0, |last| last + 1);
         let Some(replay) = self.replay.as_mut().filter(|_| first < view.blocks) else { return Ok(()) };
@@ -130,7 +145,7 @@ impl Indexer {
             let value = if key[0] == keys::CORRECTIONS { postings::fold_corrections(&value)?.into() } else { value };
             Ok((key, value))
         });
-        let segment = Arc::new(view.tables.write(span, rows)?);
+        let segment = Arc::new(view.tables.write(span, rows, &mut meter("writing an index segment", on_progress))?);
         drop(memtable);
         let mut current = self.index.lock();
         current.view.segments = current.view.segments.iter().cloned().chain([segment]).collect();
@@ -141,11 +156,12 @@ impl Indexer {
         replay.evict();
         // A snapshot costs in all rows, so it waits until replaying would cost as much.
         if self.work - self.snapshot_work >= replay.leaves() {
-            Snapshot::write(&view.tables.dir, replay, self.work, self.limits.snapshot_spacing())?;
+            let mut meter = meter("writing a snapshot", on_progress);
+            Snapshot::write(&view.tables.dir, replay, self.work, self.limits.snapshot_spacing(), &mut meter)?;
             self.snapshot_work = self.work;
         }
         drop(view);
-        while self.merges && merge::next(&self.index, self.limits)? {}
+        while self.merges && merge::next(&self.index, self.limits, on_progress)? {}
         Ok(())
     }
 
@@ -155,12 +171,20 @@ impl Indexer {
     /// # Errors
     /// `Chain` if the root differs or an id occurs twice; `Io`, `Corrupt`.
     pub fn state(&self) -> Result<State, Error> {
+        self.state_watched(&mut drop)
+    }
+
+    /// [`Indexer::state`], with its progress.
+    ///
+    /// # Errors
+    /// As `state`.
+    pub fn state_watched(&self, on_progress: OnProgress<'_>) -> Result<State, Error> {
         let view = self.index.view();
         let mut replay = self.replay.clone().ok_or_else(|| Error::Corrupt("block 0 is missing".to_owned()))?;
         // Block 0 was executed, not replayed, and left its ids in memory.
         for height in view.archived().unwrap_or(0) + 1..view.blocks {
             replay.remember_ids(&view.decoded_block(height)?).map_err(broken(height))?;
         }
-        view.finish(replay)
+        view.finish(replay, on_progress)
     }
 }

@@ -18,6 +18,7 @@ mod keys;
 mod memtable;
 mod merge;
 mod postings;
+pub mod progress;
 mod rows;
 pub mod seal;
 mod segment;
@@ -30,11 +31,11 @@ mod varint;
 mod view;
 mod worker;
 
-pub use self::error::Error;
+pub use self::error::{Error, os_error};
 pub use self::indexer::Indexer;
 pub use self::shared::{Index, Usage};
 pub use self::view::View;
-pub use self::worker::Worker;
+pub use self::worker::{Lag, Worker};
 
 /// When the index flushes, merges and takes snapshots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::sync::Arc;
 
+use crate::progress::{self, OnProgress};
 use crate::segment::{Row, Segment, Span};
 use crate::{Error, Index, Limits, View};
 
@@ -21,7 +22,7 @@ pub fn due(view: &View, limits: Limits) -> Option<&[Arc<Segment>]> {
 }
 
 /// Merges the next run. Returns whether there was one.
-pub fn next(index: &Index, limits: Limits) -> Result<bool, Error> {
+pub fn next(index: &Index, limits: Limits, on_progress: OnProgress<'_>) -> Result<bool, Error> {
     let view = index.view();
     let Some(inputs) = due(&view, limits).map(<[_]>::to_vec) else { return Ok(false) };
     let tables = Arc::clone(&view.tables);
@@ -37,8 +38,7 @@ pub fn next(index: &Index, limits: Limits) -> Result<bool, Error> {
     let rows = union(&inputs)?.enumerate().map(|(count, row)| {
         if count % ROWS_PER_LOOK == 0 && index.lock().is_closing { Err(Error::Behind(last)) } else { row }
     });
-    let merged = match tables.write(span, rows) {
-        // The next start removes the unfinished segment.
+    let merged = match tables.write(span, rows, &mut progress::meter("merging index segments", on_progress)) {
         Err(Error::Behind(_)) => return Ok(false),
         merged => Arc::new(merged?),
     };

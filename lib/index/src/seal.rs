@@ -26,13 +26,14 @@ pub struct Seal {
 }
 
 impl Seal {
-    /// Syncs and checksums every file, and then writes the seal. The caller syncs the parent directory.
+    /// Syncs and checksums every file, and then writes the seal. The caller syncs the parent directory. `meter`
+    /// hears of each portion read.
     ///
     /// # Errors
     /// `Io`.
-    pub fn write(dir: &Path, fields: Vec<u64>) -> Result<Self, Error> {
+    pub fn write(dir: &Path, fields: Vec<u64>, meter: &mut dyn FnMut(u64)) -> Result<Self, Error> {
         let mut files = Vec::new();
-        sync_and_sum(dir, "", &mut files).map_err(Error::io("sealing", dir))?;
+        sync_and_sum(dir, "", &mut files, meter).map_err(Error::io("sealing", dir))?;
         let mut text = format!("{FIRST_LINE}\n{}\n", fields.iter().map(u64::to_string).collect::<Vec<_>>().join(" "));
         for (name, length, crc) in &files {
             let _ = writeln!(text, "{length} {crc:08x} {name}");
@@ -144,16 +145,25 @@ fn parse(dir: &Path, bytes: &[u8]) -> Option<Seal> {
     Some(Seal { dir: dir.to_owned(), fields, files: lines.map(file).collect::<Option<_>>()? })
 }
 
-fn sync_and_sum(dir: &Path, prefix: &str, files: &mut Vec<(String, u64, u32)>) -> io::Result<()> {
+fn sync_and_sum(
+    dir: &Path,
+    prefix: &str,
+    files: &mut Vec<(String, u64, u32)>,
+    meter: &mut dyn FnMut(u64),
+) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
         let name = format!("{prefix}{}", entry.file_name().to_string_lossy());
         if entry.file_type()?.is_dir() {
-            sync_and_sum(&entry.path(), &format!("{name}/"), files)?;
+            sync_and_sum(&entry.path(), &format!("{name}/"), files, meter)?;
         } else if name != NAME {
             let file = File::open(entry.path())?;
             file.sync_all()?;
-            files.push((name, file.metadata()?.len(), checksum(&file, &mut |_| true)?.unwrap_or_default()));
+            let crc = checksum(&file, &mut |bytes| {
+                meter(bytes);
+                true
+            })?;
+            files.push((name, file.metadata()?.len(), crc.unwrap_or_default()));
         }
     }
     sync_dir(dir)

@@ -5,7 +5,7 @@
 //! Of a table, which is too large for that, the end is checked: it tells the table from any other, and locates its blocks.
 
 use std::fs::{self, File};
-use std::io::{ErrorKind, Read};
+use std::io::{self, ErrorKind, Read};
 use std::ops::RangeInclusive;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
@@ -17,7 +17,7 @@ use lsm_tree::{AbstractTree, AnyTree, Cache, Config, DescriptorTable, Guard, Seq
 use sbbf_rs_safe::Filter;
 
 use crate::seal::{self, Seal};
-use crate::{Error, keys};
+use crate::{Error, keys, os_error};
 
 /// Raised when the rows change. Segments of another version are discarded and rebuilt.
 const VERSION: u64 = 1;
@@ -57,6 +57,7 @@ pub struct Segment {
     pub seal: Seal,
     pub filter: Filter,
     tree: AnyTree,
+    files: Arc<DescriptorTable>,
     is_merged: AtomicBool,
 }
 
@@ -70,7 +71,7 @@ impl Tables {
         }
     }
 
-    fn tree(&self, dir: &Path) -> Result<AnyTree, Error> {
+    fn tree(&self, dir: &Path) -> lsm_tree::Result<AnyTree> {
         Config::new(dir.join(TREE), SequenceNumberCounter::default(), SequenceNumberCounter::default())
             .use_cache(Arc::clone(&self.cache))
             .use_descriptor_table(Some(Arc::clone(&self.files)))
@@ -78,17 +79,39 @@ impl Tables {
             .filter_policy(FilterPolicy::disabled())
             .index_block_partitioning_policy(PinningPolicy::all(true))
             .open()
-            .map_err(|error| classify(dir, error))
     }
 
-    /// Writes sorted rows as a new segment, durably. Whatever an error or a crash leaves has no seal.
-    pub fn write(&self, span: Span, rows: impl Iterator<Item = Result<Row, Error>>) -> Result<Segment, Error> {
-        let Span { first, last, level, requests, salt } = span;
-        let dir = self.dir.join(format!("{first:012}-{last:012}"));
+    /// Writes sorted rows as a new segment, durably. Whatever a crash leaves has no seal. `meter` hears of each portion.
+    pub fn write(
+        &self,
+        span: Span,
+        rows: impl Iterator<Item = Result<Row, Error>>,
+        meter: &mut dyn FnMut(u64),
+    ) -> Result<Segment, Error> {
+        let dir = self.dir.join(format!("{:012}-{:012}", span.first, span.last));
         fs::create_dir(&dir).map_err(Error::io("creating", &dir))?;
+        // An unfinished merge may be what has filled the disk, and a start needs room before it gets to the index.
+        self.fill(&dir, span, rows, meter).inspect_err(|_| _ = fs::remove_dir_all(&dir))
+    }
+
+    fn fill(
+        &self,
+        dir: &Path,
+        span: Span,
+        rows: impl Iterator<Item = Result<Row, Error>>,
+        meter: &mut dyn FnMut(u64),
+    ) -> Result<Segment, Error> {
+        let Span { first, last, level, requests, salt } = span;
+        // Whatever the library reports here, nothing that was stored before is corrupt.
+        let failed = |error| {
+            Error::io("writing", dir)(match error {
+                lsm_tree::Error::Io(source) => os_error(source),
+                other => io::Error::other(other),
+            })
+        };
         let mut hashes = Vec::with_capacity(usize::try_from(requests + requests / 8).unwrap_or(0));
-        let tree = self.tree(&dir)?;
-        let mut ingestion = tree.ingestion().map_err(|error| classify(&dir, error))?;
+        let tree = self.tree(dir).map_err(failed)?;
+        let mut ingestion = tree.ingestion().map_err(failed)?;
         for row in rows {
             let (key, value) = row?;
             if key[0] == keys::IDS {
@@ -98,21 +121,27 @@ impl Tables {
             {
                 hashes.push(hash);
             }
-            ingestion.write(key, value).map_err(|error| classify(&dir, error))?;
+            meter((key.len() + value.len()) as u64);
+            ingestion.write(key, value).map_err(failed)?;
         }
-        ingestion.finish().map_err(|error| classify(&dir, error))?;
+        ingestion.finish().map_err(failed)?;
         // Opening removes old version files, so the tree is sealed as it is after that.
         drop(tree);
-        let tree = self.tree(&dir)?;
+        let tree = self.tree(dir).map_err(failed)?;
         let mut filter = Filter::new(FILTER_BITS_PER_KEY, hashes.len());
         if planted!(StaleFilter) && level > 0 {
             hashes.truncate(hashes.len() / 2);
         }
         hashes.into_iter().for_each(|hash| _ = filter.insert_hash(hash));
-        fs::write(dir.join(FILTER), filter.as_bytes()).map_err(Error::io("writing the filter of", &dir))?;
-        let seal = Seal::write(&dir, vec![VERSION, self.owner, first, last, level, requests, salt, table_ends(&dir)?])?;
+        fs::write(dir.join(FILTER), filter.as_bytes()).map_err(Error::io("writing the filter of", dir))?;
+        let fields = vec![VERSION, self.owner, first, last, level, requests, salt, table_ends(dir)?];
+        let seal = Seal::write(dir, fields, meter)?;
         seal::sync_dir(&self.dir).map_err(Error::io("syncing", &self.dir))?;
-        Ok(Segment { span, seal, filter, tree, is_merged: AtomicBool::new(false) })
+        Ok(self.segment(span, seal, filter, tree))
+    }
+
+    fn segment(&self, span: Span, seal: Seal, filter: Filter, tree: AnyTree) -> Segment {
+        Segment { span, seal, filter, tree, files: Arc::clone(&self.files), is_merged: AtomicBool::new(false) }
     }
 
     /// Opens a sealed segment.
@@ -142,8 +171,9 @@ impl Tables {
         }
         // A panic of the library must lead to a rebuild, not to a node that never starts.
         let opened = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| self.tree(dir)));
+        let opened = opened.map(|tree| tree.map_err(|error| classify(dir, error)));
         let tree = opened.unwrap_or_else(|_| Err(Error::Corrupt(format!("{} cannot be opened", dir.display()))))?;
-        Ok(Segment { span, seal, filter, tree, is_merged: AtomicBool::new(false) })
+        Ok(self.segment(span, seal, filter, tree))
     }
 }
 
@@ -178,6 +208,10 @@ impl Segment {
 
 impl Drop for Segment {
     fn drop(&mut self) {
+        // lsm-tree closes only the tables that it deletes itself, and an open file keeps its disk space.
+        for table in self.tree.current_version().iter_tables() {
+            self.files.remove_for_table(&(self.tree.id(), table.id()).into());
+        }
         if *self.is_merged.get_mut() {
             // The next start removes what is left.
             let _ = fs::remove_dir_all(&self.seal.dir);
@@ -201,14 +235,13 @@ fn table_ends(dir: &Path) -> Result<u64, Error> {
     Ok(crc.finalize().into())
 }
 
+/// An error in reading a segment. An I/O error that does not come from the system is the library's word for bad contents.
 fn classify(dir: &Path, error: lsm_tree::Error) -> Error {
-    match error {
-        lsm_tree::Error::Io(source)
-            if source.raw_os_error().is_some()
-                && !matches!(source.kind(), ErrorKind::NotFound | ErrorKind::InvalidInput) =>
-        {
-            Error::io("accessing", dir)(source)
-        }
-        other => Error::Corrupt(format!("{} is corrupt: {other}", dir.display())),
+    let corrupt = |why: &dyn std::fmt::Display| Error::Corrupt(format!("{} is corrupt: {why}", dir.display()));
+    let lsm_tree::Error::Io(source) = error else { return corrupt(&error) };
+    let source = os_error(source);
+    if source.raw_os_error().is_none() || matches!(source.kind(), ErrorKind::NotFound | ErrorKind::InvalidInput) {
+        return corrupt(&source);
     }
+    Error::io("accessing", dir)(source)
 }

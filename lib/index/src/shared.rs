@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use crate::progress::{OnProgress, Progress};
 use crate::segment::{Segment, Tables};
 use crate::snapshot::Snapshot;
 use crate::worker::Job;
@@ -28,8 +29,11 @@ pub(crate) struct Shared {
 
 pub(crate) struct Current {
     pub view: View,
-    pub queue: VecDeque<Job>,
+    /// Each with the time at which it was queued.
+    pub queue: VecDeque<(Job, Instant)>,
     pub queued_bytes: usize,
+    /// Since when the job in progress has been due. `None` while the indexer sleeps.
+    pub due_since: Option<Instant>,
     /// Readers that wait for the indexer, which otherwise lets small blocks accumulate.
     pub waiting: usize,
     pub is_closing: bool,
@@ -55,6 +59,7 @@ impl Index {
         dir: &Path,
         owner: u64,
         is_committed: &mut dyn FnMut(&View) -> Result<bool, Error>,
+        on_progress: OnProgress<'_>,
         notes: &mut Vec<String>,
     ) -> Result<Self, Error> {
         fs::create_dir_all(dir).map_err(Error::io("creating", dir))?;
@@ -75,6 +80,8 @@ impl Index {
                 (segment.span.first, segment.span.last) == (first, last)
                     && segments.first().is_none_or(|other| other.span.salt == segment.span.salt)
             };
+            let done = segments.len() as u64 + 1;
+            on_progress(Progress::Reading { what: "index segments", done, total: None });
             match tables.open(&path) {
                 Ok(segment) if is_same(&segment) => segments.push(Arc::new(segment)),
                 Ok(_) => notes.push(format!("discarding {}: it is misnamed or from another index", path.display())),
@@ -108,8 +115,15 @@ impl Index {
             }
         }
         seal::sync_dir(dir).map_err(Error::io("syncing", dir))?;
-        let current =
-            Current { view, queue: VecDeque::new(), queued_bytes: 0, waiting: 0, is_closing: false, failure: None };
+        let current = Current {
+            view,
+            queue: VecDeque::new(),
+            queued_bytes: 0,
+            due_since: None,
+            waiting: 0,
+            is_closing: false,
+            failure: None,
+        };
         Ok(Self(Arc::new(Shared { state: Mutex::new(current), changed: Condvar::new() })))
     }
 

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use raftbank_ledger::{Block, Fetched, Replay, State, Violation};
 
+use crate::progress::{OnProgress, Progress};
 use crate::{Error, View, seal};
 
 const PREFIX: &str = "snapshot-";
@@ -39,15 +40,22 @@ impl Snapshot {
         Ok(all)
     }
 
-    /// Writes a snapshot, and removes those that it makes unnecessary.
-    pub fn write(dir: &Path, replay: &Replay, work: u64, spacing: u64) -> Result<(), Error> {
+    /// Writes a snapshot, and removes those that it makes unnecessary. `meter` hears of each portion.
+    pub fn write(
+        dir: &Path,
+        replay: &Replay,
+        work: u64,
+        spacing: u64,
+        meter: &mut dyn FnMut(u64),
+    ) -> Result<(), Error> {
         let tip = replay.state().tip();
         let path = dir.join(format!("{PREFIX}{:012}-{work}", tip.height));
         // Written in place: a torn file fails its checksum like a corrupt one, and the previous snapshot is still there.
-        let write = || {
+        let mut write = || {
             let (mut file, mut crc) =
                 (BufWriter::with_capacity(1 << 18, File::create(&path)?), crc32fast::Hasher::new());
             let mut put = |bytes: &[u8]| {
+                meter(bytes.len() as u64);
                 crc.update(bytes);
                 file.write_all(bytes)
             };
@@ -57,7 +65,8 @@ impl Snapshot {
             file.into_inner()?.sync_all()?;
             seal::sync_dir(dir)
         };
-        write().map_err(Error::io("writing", &path))?;
+        // A torn file would take up space, and count as one of the newest.
+        write().inspect_err(|_| _ = fs::remove_file(&path)).map_err(Error::io("writing", &path))?;
         let (all, mut kept) = (Self::list(dir)?, 0);
         for old in &all[..all.len().saturating_sub(NEWEST_KEPT)] {
             if old.work >= kept + spacing {
@@ -160,9 +169,10 @@ impl View {
     }
 
     /// Builds the state tree, and compares its root with the block's.
-    pub(crate) fn finish(&self, replay: Replay) -> Result<State, Error> {
-        let evicted = replay.state().archived().map(|as_of| self.evicted_leaves(as_of)).transpose()?;
-        let height = replay.state().tip().height;
-        replay.finish_with(evicted.unwrap_or_default()).map_err(broken(height))
+    pub(crate) fn finish(&self, replay: Replay, on_progress: OnProgress<'_>) -> Result<State, Error> {
+        let evicted = replay.state().archived().map(|as_of| self.evicted_leaves(as_of, on_progress));
+        let (evicted, height) = (evicted.transpose()?.unwrap_or_default(), replay.state().tip().height);
+        on_progress(Progress::Hashing { leaves: replay.leaves() + evicted.len() as u64 });
+        replay.finish_with(evicted).map_err(broken(height))
     }
 }

@@ -119,7 +119,7 @@ impl Source for View {
     ) -> Result<State, QueryError> {
         let restored = self.restore(height, progress)?;
         // Checksums have passed, so which part is wrong is unknown.
-        self.finish(restored.replay).map_err(|error| match error {
+        self.finish(restored.replay, &mut drop).map_err(|error| match error {
             Error::Chain { .. } => self.corrupt(0, &format!("or of a later one gives a wrong state: {error}")).into(),
             other => other.into(),
         })

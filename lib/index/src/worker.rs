@@ -2,6 +2,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
 
 use crate::{Error, Index, Indexer, Limits, merge};
 
@@ -15,6 +16,33 @@ type Bytes = Box<dyn AsRef<[u8]> + Send>;
 pub(crate) enum Job {
     Block(Bytes, Option<Vec<u8>>),
     Flush,
+}
+
+/// How far the indexer is behind the committed blocks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Lag {
+    /// How long the block in progress has waited.
+    pub delay: Duration,
+    /// How many blocks are queued behind it.
+    pub blocks: u64,
+}
+
+impl Index {
+    /// `None` while the indexer sleeps. It lets small blocks accumulate on purpose, which is no lag.
+    pub fn lag(&self) -> Option<Lag> {
+        let current = self.lock();
+        let delay = current.due_since?.elapsed();
+        Some(Lag {
+            delay,
+            blocks: current.queue.iter().filter(|(job, _)| matches!(job, Job::Block(..))).count() as u64,
+        })
+    }
+
+    /// True if nothing is left to index or to merge.
+    pub fn is_idle(&self, limits: Limits) -> bool {
+        let current = self.lock();
+        current.due_since.is_none() && current.queue.is_empty() && merge::due(&current.view, limits).is_none()
+    }
 }
 
 /// Feeds an index in the background. Dropping it abandons the queue: a start indexes those blocks from the log.
@@ -77,7 +105,7 @@ impl Worker {
         if let Some(failure) = &current.failure {
             return Err(failure.duplicate());
         }
-        current.queue.push_back(job);
+        current.queue.push_back((job, Instant::now()));
         current.queued_bytes += bytes;
         if current.waiting > 0 || current.queued_bytes >= self.wake_bytes {
             self.index.0.changed.notify_all();
@@ -99,10 +127,12 @@ fn index_blocks(mut indexer: Indexer) -> Result<(), Error> {
     let index = indexer.index.clone();
     let mut current = index.lock();
     while !current.is_closing {
-        let Some(job) = current.queue.pop_front() else {
+        let Some((job, queued)) = current.queue.pop_front() else {
+            current.due_since = None;
             current = index.wait(current);
             continue;
         };
+        current.due_since = Some(current.due_since.map_or_else(Instant::now, |woken| woken.max(queued)));
         let was_full = current.queued_bytes > QUEUED_BYTES_MAX;
         current.queued_bytes -= if let Job::Block(bytes, _) = &job { (**bytes).as_ref().len() } else { WAKE_BYTES };
         drop(current);
@@ -128,6 +158,6 @@ fn merge_segments(index: &Index, limits: Limits) -> Result<(), Error> {
             return Ok(());
         }
         drop(current);
-        merge::next(index, limits)?;
+        merge::next(index, limits, &mut drop)?;
     }
 }

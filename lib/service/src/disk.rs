@@ -21,6 +21,8 @@ const EIO: i32 = 5;
 const EUCLEAN: i32 = 117;
 /// `ENFILE` and `EMFILE`: the system, or this process, has no file descriptors left.
 const NO_DESCRIPTORS: [i32; 2] = [23, 24];
+/// A start or a flush that fails removes what it had created, so up to this many inodes are free again afterwards.
+const INODES_MIN: u64 = 32;
 
 /// What may pass by itself, or be mended while a supervisor tries again. It never means that what is stored is damaged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -104,9 +106,9 @@ fn without_inodes(path: &Path) -> Option<String> {
     let there = path.ancestors().find(|folder| folder.exists())?;
     let figures = rustix::fs::statvfs(there).ok()?;
     // Some file systems make inodes as they need them, and have no figure.
-    (figures.f_files > 0 && figures.f_favail == 0 && figures.f_bavail > 0).then(|| {
+    (figures.f_files > 0 && figures.f_favail < INODES_MIN && figures.f_bavail > 0).then(|| {
         format!(
-            "the file system has free space but no inodes left (see `df -i {}`): remove files, most likely \
+            "the file system has free space but almost no inodes left (see `df -i {}`): remove files, most likely \
              many small ones, then restart the node; no acknowledged data is lost",
             there.display()
         )

@@ -1,56 +1,33 @@
-//! How far the opening of a data folder has come, told by the opening itself: one that hangs tells nothing.
+//! Progress through the records of the log.
 
-/// Rows between two words.
-const EVERY: u64 = 256;
+use raftbank_consensus::Record;
+use raftbank_index::progress::REPORT_BYTES;
+pub use raftbank_index::progress::{OnProgress, Progress};
 
-/// A step of [`SledStore::open_watched`](crate::SledStore::open_watched).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Progress {
-    /// sled begins to read its files. That is one call, which tells nothing before it has ended.
-    Opening {
-        /// Length of sled's file.
-        bytes: u64,
-    },
-    /// The state root is made again. That is one call, too.
-    Hashing {
-        /// So many accounts, values and pending transfers are under it.
-        leaves: u64,
-    },
-    /// Rows are being read.
-    Reading {
-        /// What is counted, in the plural.
-        what: &'static str,
-        /// So many are read.
-        done: u64,
-        /// Of so many, where that is known beforehand.
-        total: Option<u64>,
-    },
-}
+/// The most records between two reports.
+const REPORT_RECORDS: u64 = 256;
 
-/// Who wants to know.
-pub(crate) type OnProgress<'a> = &'a mut dyn FnMut(Progress);
-
-/// Counts rows of one kind and tells of them now and then.
-pub(crate) struct Counter<'a> {
-    on_progress: OnProgress<'a>,
+/// Counts records, and reports by their number or their size, whichever comes first.
+pub(crate) struct Counter {
     what: &'static str,
     done: u64,
     total: Option<u64>,
+    unreported_bytes: u64,
 }
 
-impl<'a> Counter<'a> {
-    /// None is read yet, which is told.
-    pub fn new(on_progress: OnProgress<'a>, what: &'static str, total: Option<u64>) -> Self {
+impl Counter {
+    /// Reports that none is read yet.
+    pub fn new(what: &'static str, total: Option<u64>, on_progress: OnProgress<'_>) -> Self {
         on_progress(Progress::Reading { what, done: 0, total });
-        Self { on_progress, what, done: 0, total }
+        Self { what, done: 0, total, unreported_bytes: 0 }
     }
 
-    /// So many more are read.
-    pub fn add(&mut self, rows: u64) {
-        let before = self.done / EVERY;
-        self.done = self.done.saturating_add(rows);
-        if self.done / EVERY > before {
-            (self.on_progress)(Progress::Reading { what: self.what, done: self.done, total: self.total });
+    pub fn add(&mut self, record: &Record, on_progress: OnProgress<'_>) {
+        self.done += 1;
+        self.unreported_bytes += record.entry.as_ref().map_or(0, |entry| entry.len() as u64);
+        if self.done.is_multiple_of(REPORT_RECORDS) || self.unreported_bytes >= REPORT_BYTES {
+            self.unreported_bytes = 0;
+            on_progress(Progress::Reading { what: self.what, done: self.done, total: self.total });
         }
     }
 }

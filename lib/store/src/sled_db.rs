@@ -10,6 +10,7 @@
 //! - a write that fails late wakes nobody in sled, so somebody looks after those who wait: see [`crate::io_watchdog`].
 
 use crate::{counts, crashsafe, io_watchdog::IoWatchdog, quiet};
+use raftbank_index::os_error;
 use raftbank_log::StoreError;
 use std::{
     fs::{File, OpenOptions},
@@ -300,25 +301,18 @@ fn open_locked(config: &sled::Config, dir: &Path) -> Result<sled::Db, StoreError
     Err(StoreError::InUse { dir: dir.to_owned() })
 }
 
-/// sled has no variant for it: it wraps the refused `flock` in an error of kind `Other` with these words.
+/// sled has no variant for it: it wraps the refused `flock` in an error of kind `Other` with these words. A file
+/// system that cannot lock at all gives another cause.
 fn is_lock_error(error: &sled::Error) -> bool {
     matches!(error, sled::Error::Io(source)
-        if source.kind() == ErrorKind::Other && source.to_string().starts_with("could not acquire lock"))
+        if source.to_string().starts_with("could not acquire lock") && source.to_string().contains("WouldBlock"))
 }
 
 fn classify(doing: &str, dir: &Path, config: &sled::Config, error: sled::Error) -> StoreError {
     match error {
-        sled::Error::Io(source) if !means_damage(&source) => StoreError::io(doing, dir, original(source)),
+        sled::Error::Io(source) if !means_damage(&source) => StoreError::io(doing, dir, os_error(source)),
         other => gave_up(doing, dir, config, &other.to_string()),
     }
-}
-
-/// sled hands out copies of its first error. They have the system's number only in their text, and without it nobody could
-/// say what to do.
-fn original(error: io::Error) -> io::Error {
-    let text = error.to_string();
-    let number = text.split_once("Os { code: ").and_then(|(_, rest)| rest.split_once(',')?.0.parse().ok());
-    number.map_or(error, io::Error::from_raw_os_error)
 }
 
 /// A file shorter than its own index says, or with impossible contents, is damaged; the device itself is fine.
@@ -332,7 +326,7 @@ fn gave_up(doing: &str, dir: &Path, config: &sled::Config, why: &str) -> StoreEr
     if let Err(sled::Error::Io(source)) = config.global_error()
         && !means_damage(&source)
     {
-        return StoreError::io(doing, dir, original(source));
+        return StoreError::io(doing, dir, os_error(source));
     }
     StoreError::corrupt(format!("sled failed while {doing} {}: {why}", dir.display()))
 }

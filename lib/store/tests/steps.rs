@@ -40,7 +40,7 @@ fn crash_at_each_step(dir: &Path, chain: &Chain, last: Index) {
     let (acknowledged, (sender, receiver)) = (Arc::new(AtomicU64::new(BEFORE)), mpsc::channel());
     let (mut disk, mut step, mut follows_rename, seen) = (Disk::new(dir), 0, false, Arc::clone(&acknowledged));
     let watch = syscalls::watch(dir, move |op, path| {
-        if op != Op::Read {
+        if !matches!(op, Op::Read | Op::Open) {
             // The renames are the commit points.
             let crashes = [Crash::Kill, Crash::DataLost, Crash::NamesLost].into_iter().zip(0..);
             let crashes = crashes.filter(|(_, shift)| follows_rename || (step + 12 * shift) % every == 0);
@@ -75,7 +75,7 @@ fn fail_at_each_step(original: &Path, chain: &Chain, last: Index) {
             let (dir, (sender, receiver)) = (aged::copy_of(original), mpsc::channel());
             let mut step = 0;
             let watch = syscalls::watch(dir.path(), move |op, path| {
-                if op == Op::Read || is_full && op == Op::Remove {
+                if matches!(op, Op::Read | Op::Open) || is_full && op == Op::Remove {
                     return Ok(());
                 }
                 sender.send((op, path.to_owned())).unwrap();

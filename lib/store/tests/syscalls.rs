@@ -18,6 +18,8 @@ pub enum Op {
     Read,
     Write,
     Create,
+    /// Of a file that exists.
+    Open,
     Sync,
     /// Reported with the new name.
     Rename,
@@ -95,7 +97,7 @@ pub fn intercept_write(file: i32, real: impl FnOnce() -> isize) -> isize {
 }
 
 macro_rules! interpose {
-    ($($op:ident $name:ident($($argument:ident: $type:ty),*) -> $result:ty, $path:expr;)*) => {$(
+    ($(($op:expr) $name:ident($($argument:ident: $type:ty),*) -> $result:ty, $path:expr;)*) => {$(
         /// # Safety
         /// As libc's function of this name.
         #[unsafe(no_mangle)]
@@ -106,22 +108,22 @@ macro_rules! interpose {
             // SAFETY: libc's function has this signature.
             let real = REAL.get_or_init(|| unsafe { std::mem::transmute::<*mut c_void, Real>(dlsym(RTLD_NEXT, name)) });
             // SAFETY: the caller's arguments, unchanged.
-            intercept(Op::$op, || $path, || unsafe { real($($argument),*) } as isize) as $result
+            intercept($op, || $path, || unsafe { real($($argument),*) } as isize) as $result
         }
     )*};
 }
 
 interpose! {
-    Read read(file: i32, bytes: *mut u8, count: usize) -> isize, of_file(file);
-    Read pread64(file: i32, bytes: *mut u8, count: usize, offset: i64) -> isize, of_file(file);
-    Write write(file: i32, bytes: *const u8, count: usize) -> isize, of_file(file);
-    Write ftruncate64(file: i32, length: i64) -> i32, of_file(file);
-    Write copy_file_range(from: i32, at: *mut i64, to: i32, to_at: *mut i64, count: usize, flags: u32) -> isize, of_file(to);
-    Create open64(name: *const c_char, flags: i32, mode: u32) -> i32, of_name(name).filter(|_| flags & O_CREAT != 0);
-    Create mkdir(name: *const c_char, mode: u32) -> i32, of_name(name);
-    Sync fsync(file: i32) -> i32, of_file(file);
-    Sync fdatasync(file: i32) -> i32, of_file(file);
-    Rename rename(from: *const c_char, to: *const c_char) -> i32, of_name(to);
-    Remove unlink(name: *const c_char) -> i32, of_name(name);
-    Remove unlinkat(dir: i32, name: *const c_char, flags: i32) -> i32, Some(of_file(dir).unwrap_or_default().join(of_name(name)?));
+    (Op::Read) read(file: i32, bytes: *mut u8, count: usize) -> isize, of_file(file);
+    (Op::Read) pread64(file: i32, bytes: *mut u8, count: usize, offset: i64) -> isize, of_file(file);
+    (Op::Write) write(file: i32, bytes: *const u8, count: usize) -> isize, of_file(file);
+    (Op::Write) ftruncate64(file: i32, length: i64) -> i32, of_file(file);
+    (Op::Write) copy_file_range(from: i32, at: *mut i64, to: i32, to_at: *mut i64, count: usize, flags: u32) -> isize, of_file(to);
+    (if flags & O_CREAT == 0 { Op::Open } else { Op::Create }) open64(name: *const c_char, flags: i32, mode: u32) -> i32, of_name(name);
+    (Op::Create) mkdir(name: *const c_char, mode: u32) -> i32, of_name(name);
+    (Op::Sync) fsync(file: i32) -> i32, of_file(file);
+    (Op::Sync) fdatasync(file: i32) -> i32, of_file(file);
+    (Op::Rename) rename(from: *const c_char, to: *const c_char) -> i32, of_name(to);
+    (Op::Remove) unlink(name: *const c_char) -> i32, of_name(name);
+    (Op::Remove) unlinkat(dir: i32, name: *const c_char, flags: i32) -> i32, Some(of_file(dir).unwrap_or_default().join(of_name(name)?));
 }

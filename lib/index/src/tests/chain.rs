@@ -79,7 +79,7 @@ pub fn directory(files: &BTreeMap<PathBuf, Vec<u8>>) -> TempDir {
 }
 
 pub fn open_index(dir: &Path, limits: Limits) -> Result<Indexer, Error> {
-    Indexer::open(dir, OWNER, limits, &mut |_| Ok(true), &mut |_, _| {}, &mut Vec::new())
+    Indexer::open(dir, OWNER, limits, &mut |_| Ok(true), &mut drop, &mut Vec::new())
 }
 
 /// Pushes the blocks that the index lacks.

@@ -139,8 +139,12 @@ fn a_start_replays_only_the_blocks_after_the_newest_usable_snapshot() {
     let (dir, archived) = (directory(&files(chain.dir.path())), chain.view().archived().unwrap());
     let replayed = || {
         let mut count = 0;
-        Indexer::open(dir.path(), OWNER, chain.limits, &mut |_| Ok(true), &mut |_, _| count += 1, &mut Vec::new())
-            .unwrap();
+        let mut on_progress = |progress| {
+            if let crate::progress::Progress::Reading { what: "blocks since the snapshot", .. } = progress {
+                count += 1;
+            }
+        };
+        Indexer::open(dir.path(), OWNER, chain.limits, &mut |_| Ok(true), &mut on_progress, &mut Vec::new()).unwrap();
         count
     };
     let snapshots = Snapshot::list(dir.path()).unwrap();

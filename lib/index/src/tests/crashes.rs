@@ -42,7 +42,7 @@ fn a_crash_at_any_step_loses_no_sealed_segment_and_no_answer() {
         catch_up(&mut indexer, &chain.blocks[..end]).unwrap();
         let archived = indexer.index().view().archived();
         listings.push((files(dir.path()), archived));
-        if merge::next(indexer.index(), LIMITS).unwrap() {
+        if merge::next(indexer.index(), LIMITS, &mut drop).unwrap() {
             listings.push((files(dir.path()), archived));
             break;
         }
@@ -67,7 +67,7 @@ fn segments_and_snapshots_beyond_the_committed_blocks_are_dropped() {
     let (dir, view) = (directory(&files(chain.dir.path())), chain.view());
     let kept = view.segments[view.segments.len() - 2].span.last;
     let mut is_committed = |view: &crate::View| Ok(view.height() <= kept);
-    let indexer = Indexer::open(dir.path(), OWNER, LIMITS, &mut is_committed, &mut |_, _| {}, &mut Vec::new()).unwrap();
+    let indexer = Indexer::open(dir.path(), OWNER, LIMITS, &mut is_committed, &mut drop, &mut Vec::new()).unwrap();
     assert_eq!(indexer.state().unwrap().tip(), chain.states[kept as usize].tip());
     assert!(Snapshot::list(dir.path()).unwrap().iter().all(|snapshot| snapshot.height <= kept));
     drop(indexer);

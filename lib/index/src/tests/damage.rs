@@ -135,7 +135,7 @@ fn the_scrub_removes_a_corrupt_snapshot() {
 fn the_segments_of_another_node_are_discarded() {
     let (chain, _) = Random::chain(2, 9, LIMITS);
     let (dir, mut notes) = (directory(&files(chain.dir.path())), Vec::new());
-    let indexer = Indexer::open(dir.path(), 8, LIMITS, &mut |_| Ok(true), &mut |_, _| {}, &mut notes).unwrap();
+    let indexer = Indexer::open(dir.path(), 8, LIMITS, &mut |_| Ok(true), &mut drop, &mut notes).unwrap();
     assert_eq!((indexer.index().view().archived(), files(dir.path()).len()), (None, 0));
     assert!(notes[0].contains("another version or node"), "{notes:?}");
 }

@@ -13,6 +13,7 @@ mod random;
 mod replayed;
 mod reports;
 mod search;
+mod segments;
 mod worker;
 
 use raftbank_ledger::{Account, Amount, Asset, Money, Operation, Request, RequestId};

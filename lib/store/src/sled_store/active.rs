@@ -7,6 +7,7 @@
 
 use std::path::Path;
 
+use raftbank_consensus::Index;
 use raftbank_log::StoreError;
 
 use super::layout::{Layout, file_type};
@@ -42,8 +43,13 @@ pub(super) fn begin_copy(layout: &Layout, reads_back: bool) -> Result<(), StoreE
     if reads_back { sled_db::check_readable(&layout.sled()) } else { Ok(()) }
 }
 
-/// Makes the new `sled/` durable, and then moves the previous one to `to`.
-pub(super) fn commit(layout: &Layout, to: &Path) -> Result<(), StoreError> {
+/// Makes the new `sled/`, which begins with record `first`, durable, and then moves the previous one to `to`.
+pub(super) fn commit(layout: &Layout, first: Index, to: &Path) -> Result<(), StoreError> {
+    // For `bankctl doctor`, which cannot open sled and must know where the sealed ranges end. The store never reads it.
+    if first > 0 {
+        let path = layout.sled().join("first");
+        std::fs::write(&path, format!("{first}\n")).map_err(|error| StoreError::io("writing", &path, error))?;
+    }
     crashsafe::sync_tree(&layout.sled())?;
     crashsafe::sync_dir(layout.root())?;
     crashsafe::rename(&layout.previous(), to)

@@ -38,7 +38,7 @@ pub(super) fn copied(dir: &Path) -> Result<TempDir, StoreError> {
         StoreError::io(
             "creating a temporary directory (set TMPDIR to use another location) in",
             &std::env::temp_dir(),
-            error,
+            raftbank_index::os_error(error),
         )
     })?;
     let to = Layout::new(copy.path());

@@ -93,6 +93,8 @@ pub(super) struct Committed<'a> {
 enum Failure {
     Log(StoreError),
     Index(IndexError),
+    /// The chain is valid, but it is not this node's.
+    OtherChain,
 }
 
 impl From<StoreError> for Failure {
@@ -108,7 +110,8 @@ impl From<IndexError> for Failure {
 }
 
 impl Committed<'_> {
-    /// If the index contradicts the log, it is deleted and rebuilt. Only what fails even then is corruption.
+    /// If the index contradicts the log, it is deleted and rebuilt. The log is corrupt only if its blocks are
+    /// rejected even then: a new index that cannot be written or read back says nothing about them.
     pub fn derive(
         &self,
         mut sled: SledDb,
@@ -122,28 +125,29 @@ impl Committed<'_> {
         let mut is_rebuild = false;
         loop {
             let mut next = 0;
-            let error = match self.attempt(sled, &mut next, on_progress, notes) {
+            let contradiction = match self.attempt(sled, &mut next, on_progress, notes) {
                 Ok(derived) => return Ok(derived),
                 Err(Failure::Log(error)) => return Err(error),
-                Err(Failure::Index(error)) => error,
-            };
-            match error {
-                IndexError::Io { what, source } => return Err(StoreError::Io { what, source }),
-                IndexError::Chain { violation, .. } if violation.is_newer() => {
+                Err(Failure::Index(IndexError::Chain { violation, .. })) if violation.is_newer() => {
                     return Err(StoreError::Newer {
                         dir: self.layout.shown.clone(),
                         index: next,
                         why: violation.to_string(),
                     });
                 }
-                error if is_rebuild => {
-                    let dir = self.layout.shown.display();
-                    return Err(StoreError::corrupt(format!(
-                        "the committed records up to record {next} do not form a valid chain: {error} (data directory {dir})"
-                    )));
-                }
-                error => notes.push(format!("the index was rebuilt from the log: {error}")),
+                Err(Failure::OtherChain) => "the blocks are not those that were applied".to_owned(),
+                Err(Failure::Index(error @ IndexError::Chain { .. })) => error.to_string(),
+                Err(Failure::Index(IndexError::Corrupt(what))) if !is_rebuild => what,
+                Err(Failure::Index(error)) => return Err(of_index(error)),
+            };
+            if is_rebuild {
+                return Err(StoreError::corrupt(format!(
+                    "the committed records up to record {next} do not form a valid chain: {contradiction} (data \
+                     directory {})",
+                    self.layout.shown.display()
+                )));
             }
+            notes.push(format!("the index was rebuilt from the log: {contradiction}"));
             crate::crashsafe::remove_dir_all(&dir)?;
             (sled, is_rebuild) = (SledDb::open(&self.layout.sled(), &self.layout.shown)?, true);
         }
@@ -159,24 +163,20 @@ impl Committed<'_> {
     ) -> Result<(SledDb, Derived), Failure> {
         // The index may hold blocks that were committed, but not yet covered by the watermark.
         let mut is_committed = |view: &View| Ok(read_notes(view)?.0.applied <= self.last);
-        let mut progress = |done: u64, total| {
-            if done.is_multiple_of(64) {
-                on_progress(Progress::Reading { what: "blocks since the snapshot", done, total: Some(total) });
-            }
-        };
         let mut indexer = Indexer::open(
             &self.layout.index(),
             self.meta.incarnation,
             self.limits,
             &mut is_committed,
-            &mut progress,
+            on_progress,
             notes,
         )?;
         let (mut shape, mut changes) = read_notes(&indexer.index().view())?;
         let from = if shape.chain.blocks() == 0 { 0 } else { shape.applied + 1 };
-        let mut counter = Counter::new(on_progress, "records indexed", Some((self.last + 1).saturating_sub(from)));
-        let mut each = |record: Record| {
+        let mut counter = Counter::new("records indexed", Some((self.last + 1).saturating_sub(from)), on_progress);
+        let mut each = |record: Record, on_progress: OnProgress<'_>| {
             *at = record.index;
+            counter.add(&record, on_progress);
             shape.push(record.index, record.term);
             if let Some(entry) = &record.entry {
                 let broken = |violation| IndexError::Chain { height: shape.chain.blocks(), violation };
@@ -184,28 +184,35 @@ impl Committed<'_> {
                 if found != record.term {
                     return Err(broken(Violation::Term { expected: record.term, found }).into());
                 }
-                indexer.push(entry, note(&shape, &record))?;
+                indexer.push_watched(entry, note(&shape, &record), on_progress)?;
                 shape.chain.push(record.index, &[]);
                 changes.extend(record.members.map(|members| (record.index, *members)));
             }
             shape.applied = record.index;
-            counter.add(1);
             Ok::<_, Failure>(record.index < self.last)
         };
         for range in self.ranges.iter().filter(|range| from < range.last) {
-            range.each(self.layout, from.max(range.first), &mut each)?;
+            // It is read for its checksums, for the copy, and by sled.
+            on_progress(Progress::Opening { bytes: range.seal.bytes() });
+            range.each(self.layout, from.max(range.first), &mut |record| each(record, on_progress))?;
         }
         let active = from.max(self.ranges.last().map_or(0, |range| range.last));
-        let sled = if active <= self.last { log::scan(sled, active, |_, stored| each(stored?.record))? } else { sled };
+        let sled = if active <= self.last {
+            log::scan(sled, active, |_, stored| each(stored?.record, on_progress))?
+        } else {
+            sled
+        };
         if shape.applied != self.last {
             return Err(sled.tree().corrupt(format!("committed record {} is missing", shape.applied + 1)).into());
         }
         *at = self.last;
-        on_progress(Progress::Hashing { leaves: indexer.leaves() });
-        let state = indexer.state()?;
+        if shape.chain.blocks() == 0 {
+            return Err(Failure::OtherChain);
+        }
+        let state = indexer.state_watched(on_progress)?;
         shape.head = state.tip().hash;
         if state.cluster_id() != self.meta.cluster_id || self.head.is_some_and(|head| head != shape.head.0) {
-            return Err(IndexError::Corrupt("the blocks are not those that were applied".to_owned()).into());
+            return Err(Failure::OtherChain);
         }
         Ok((sled, Derived { indexer, state, shape, changes }))
     }

@@ -2,11 +2,13 @@
 
 use std::collections::VecDeque;
 use std::sync::{Arc, RwLock};
+use std::time::Duration;
 
 use raftbank_consensus::{Durable, HardState, Index, Record, Term};
 use raftbank_index::Worker;
 use raftbank_log::shape::Peers;
 use raftbank_log::{Expected, FORMAT, Meta, Opened, Store, StoreError};
+use rustix::time::{ClockId, clock_gettime};
 
 use super::derived::{Committed, Derived, of_index};
 use super::layout::{Layout, Standing};
@@ -61,7 +63,7 @@ pub(super) fn open(
     };
     // A rebuild may have left copies of sealed ranges there.
     crashsafe::remove_dir_all(&layout.scratch())?;
-    active::commit(&layout, &layout.scratch())?;
+    active::commit(&layout, loaded.active.first, &layout.scratch())?;
     crashsafe::remove_dir_all(&layout.scratch())?;
     loaded.promised.files.notes.append(&mut notes);
     hand_over(loaded, limits, lock)
@@ -72,8 +74,8 @@ pub(super) fn open(
 fn may_lag(layout: &Layout) -> Result<bool, StoreError> {
     let is_of_this_boot = || {
         let age = std::fs::metadata(layout.mark()).ok()?.modified().ok()?.elapsed().ok()?;
-        let uptime_s: f64 = std::fs::read_to_string("/proc/uptime").ok()?.split(' ').next()?.parse().ok()?;
-        Some(age.as_secs_f64() < uptime_s)
+        // The systemd units hide /proc/uptime.
+        Some(age < Duration::try_from(clock_gettime(ClockId::Boottime)).ok()?)
     };
     Ok(!MarkFile::open(&layout.mark())?.file.current().closed && is_of_this_boot() != Some(true))
 }
@@ -257,7 +259,7 @@ fn read_active(
         first.ok_or_else(|| sled.tree().corrupt("the active log range begins after the last committed record"))?;
     let mut active =
         Active { first, last_index: first, last_term: 0, last_digest: [0; 32], bytes: 0, recent: VecDeque::new() };
-    let mut counter = Counter::new(on_progress, "records", mark.last_index.saturating_sub(first).checked_add(1));
+    let mut counter = Counter::new("records", mark.last_index.saturating_sub(first).checked_add(1), on_progress);
     let mut damage = None;
     let sled = log::scan(sled, first, |index, stored| {
         match stored {
@@ -267,8 +269,8 @@ fn read_active(
                 if index <= committed {
                     active.recent.clear();
                 }
+                counter.add(&stored.record, on_progress);
                 active.recent.push_back(stored.record);
-                counter.add(1);
             }
             Err(error) => damage = Some((index, error)),
         }

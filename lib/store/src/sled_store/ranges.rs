@@ -6,6 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use raftbank_consensus::{Index, Record};
+use raftbank_index::os_error;
 use raftbank_index::seal::Seal;
 use raftbank_log::StoreError;
 use tempfile::TempDir;
@@ -66,7 +67,7 @@ impl Range {
 
     /// Seals the closed range that [`super::active::begin`] has set aside.
     pub fn seal(layout: &Layout, incarnation: u64, first: Index, last: Index) -> Result<Self, StoreError> {
-        let mut seal = Seal::write(&layout.previous(), vec![incarnation, first, last]).map_err(of_seal)?;
+        let mut seal = Seal::write(&layout.previous(), vec![incarnation, first, last], &mut drop).map_err(of_seal)?;
         seal.dir = path(layout, first);
         Ok(Self { first, last, seal })
     }
@@ -75,7 +76,7 @@ impl Range {
     pub fn open_copy(&self, layout: &Layout) -> Result<(SledDb, TempDir), StoreError> {
         let scratch = layout.scratch();
         let copy = std::fs::create_dir_all(&scratch).and_then(|()| tempfile::tempdir_in(&scratch));
-        let copy = copy.map_err(|error| StoreError::io("creating a directory in", &scratch, error))?;
+        let copy = copy.map_err(|error| StoreError::io("creating a directory in", &scratch, os_error(error)))?;
         let dir = copy.path().join("sled");
         crashsafe::copy_tree(&self.seal.dir, &dir)?;
         Ok((SledDb::open_scratch(&dir, &layout.shown)?, copy))

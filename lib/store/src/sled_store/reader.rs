@@ -95,22 +95,25 @@ impl SledReader {
         self.index.scrub(pace).map_err(of_index)
     }
 
-    /// A record of a sealed range, put together from the index.
-    fn archived_record(&self, index: Index) -> Result<Record, StoreError> {
-        let contents = self.contents();
-        let (term, height) = (contents.shape.term_at(index), contents.shape.chain.height_at(index));
-        let members = contents.changes.get(&index).cloned().map(Box::new);
-        drop(contents);
-        Ok(Record { index, term, entry: height.map(|height| self.indexed_block(height)).transpose()?, members })
+    /// [`Reader::records`] without waiting for the indexer: it ends before the first sealed record that is not indexed
+    /// yet, so it may be empty.
+    ///
+    /// # Errors
+    /// `Io` or `Corrupt`.
+    pub fn ready_records(&self, from: Index, bytes_max: usize) -> Result<Vec<Record>, StoreError> {
+        let view = self.index.view();
+        self.read_records(from, bytes_max, |height| {
+            (height <= view.height()).then(|| view.block(height).map(Entry::from).map_err(of_index)).transpose()
+        })
     }
 
-    fn indexed_block(&self, height: u64) -> Result<Entry, StoreError> {
-        self.index.view_through(height).and_then(|view| view.block(height)).map(Entry::from).map_err(of_index)
-    }
-}
-
-impl Reader for SledReader {
-    fn records(&self, from: Index, bytes_max: usize) -> Result<Vec<Record>, StoreError> {
+    /// The records of sealed ranges are put together from the index, as long as `block` supplies their entries.
+    fn read_records(
+        &self,
+        from: Index,
+        bytes_max: usize,
+        block: impl Fn(u64) -> Result<Option<Entry>, StoreError>,
+    ) -> Result<Vec<Record>, StoreError> {
         let (mut records, mut bytes) = (Vec::new(), 0_usize);
         loop {
             // The active range may be sealed at any time.
@@ -123,14 +126,27 @@ impl Reader for SledReader {
                 }
                 return Ok(records);
             }
+            let (term, height) = (contents.shape.term_at(index), contents.shape.chain.height_at(index));
+            let members = contents.changes.get(&index).cloned().map(Box::new);
             drop(contents);
-            let record = self.archived_record(index)?;
+            let entry = height.map(&block).transpose()?.flatten();
+            let record = Record { index, term, entry, members };
             bytes = bytes.saturating_add(length(&record));
-            if bytes > bytes_max && !records.is_empty() {
+            if record.entry.is_none() && height.is_some() || bytes > bytes_max && !records.is_empty() {
                 return Ok(records);
             }
             records.push(record);
         }
+    }
+
+    fn indexed_block(&self, height: u64) -> Result<Entry, StoreError> {
+        self.index.view_through(height).and_then(|view| view.block(height)).map(Entry::from).map_err(of_index)
+    }
+}
+
+impl Reader for SledReader {
+    fn records(&self, from: Index, bytes_max: usize) -> Result<Vec<Record>, StoreError> {
+        self.read_records(from, bytes_max, |height| self.indexed_block(height).map(Some))
     }
 
     fn block(&self, height: u64) -> Result<Option<Entry>, StoreError> {

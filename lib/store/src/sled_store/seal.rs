@@ -47,7 +47,7 @@ impl SledStore {
         }
         sled.sync()?;
         crashsafe::create_dir_all(&self.layout.ranges())?;
-        active::commit(&self.layout, &ranges::path(&self.layout, first))?;
+        active::commit(&self.layout, last, &ranges::path(&self.layout, first))?;
 
         contents.ranges.push(range);
         (contents.first, contents.tree) = (last, Some(sled.tree().clone()));

@@ -1,0 +1,50 @@
+//! Progress of a start. The work itself reports it, so a start that hangs reports nothing.
+
+/// The most bytes that are processed between two reports.
+pub const REPORT_BYTES: u64 = 1 << 20;
+
+/// A step of a start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Progress {
+    /// A database or a snapshot is about to be opened, in calls that report nothing.
+    Opening {
+        /// How much that reads.
+        bytes: u64,
+    },
+    /// The state root is about to be computed, also in one call.
+    Hashing {
+        /// How many accounts, values, holds and refunds it covers.
+        leaves: u64,
+    },
+    /// Rows are being read.
+    Reading {
+        /// What is counted, in the plural.
+        what: &'static str,
+        /// How many were read.
+        done: u64,
+        /// How many there are, if that is known.
+        total: Option<u64>,
+    },
+    /// The index is being flushed or merged.
+    Writing {
+        /// The activity, as in `merging index segments`.
+        what: &'static str,
+        /// How much it has written, and read back for checksums.
+        bytes: u64,
+    },
+}
+
+/// Receives the reports.
+pub type OnProgress<'a> = &'a mut dyn FnMut(Progress);
+
+/// Returns a function that adds up bytes, and reports [`Progress::Writing`] at first and after every [`REPORT_BYTES`].
+pub(crate) fn meter(what: &'static str, on_progress: OnProgress<'_>) -> impl FnMut(u64) {
+    let (mut bytes, mut due) = (0, 0);
+    move |more| {
+        bytes += more;
+        if bytes >= due {
+            due = bytes + REPORT_BYTES;
+            on_progress(Progress::Writing { what, bytes });
+        }
+    }
+}
