@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rustix::fs::{Access, access};
+use rustix::fs::{Access, FlockOperation, access, flock};
 use rustix::io::Errno;
 use tokio::net::UnixStream;
 
@@ -16,6 +16,9 @@ use super::{command, in_time};
 
 /// What to do about a file system that does not answer.
 pub const LOOK_AT_DISK: &str = "check the disk or network file system: dmesg | tail";
+/// The exception to the advice for a corruption flag.
+pub const AFTER_FULL_DISK: &str = "if release 0.3.0 set the flag while the disk was full, the data may be intact \
+                                   (runbook.md, Flagged as corrupt after a full disk)";
 /// The code where other nodes of this machine are meant.
 pub const OTHER_NODES: &str = "other_nodes";
 /// So many of them are named.
@@ -41,6 +44,11 @@ impl Why {
 /// Looks for the reason, in the order in which an installation is made, and no longer than `limit`. `root` is `/`, but for
 /// tests.
 pub async fn look(socket: &Path, root: &Path, limit: Duration) -> Why {
+    look_at(socket, None, root, limit).await
+}
+
+/// [`look`] for a node whose `place` may be known, as from `--config`. Otherwise it is inferred from the socket.
+pub async fn look_at(socket: &Path, place: Option<Place>, root: &Path, limit: Duration) -> Why {
     // Never waits: a process that does not take connections has a queue for them, and a full one is told at once.
     if UnixStream::connect(socket).await.map_or_else(|error| error.kind() == ErrorKind::WouldBlock, |_| true) {
         let next = "check its log, and use ps to see whether the process is stopped (state T) or blocked on disk I/O (state \
@@ -49,7 +57,7 @@ pub async fn look(socket: &Path, root: &Path, limit: Duration) -> Why {
     }
     let (owned, below) = (socket.to_owned(), root.to_owned());
     // It leaves time for systemd.
-    let prepared = match in_time(limit / 2, move || at_files(&owned, &below)).await {
+    let prepared = match in_time(limit / 2, move || at_files(&owned, place, &below)).await {
         Ok(Ok(prepared)) => prepared,
         Ok(Err(why)) => return why,
         Err(silent) => return Why::new("silent", silent, [LOOK_AT_DISK]),
@@ -65,14 +73,16 @@ pub async fn look(socket: &Path, root: &Path, limit: Duration) -> Why {
 struct Prepared {
     place: Place,
     config: PathBuf,
+    /// A process has its data directory open.
+    is_locked: bool,
 }
 
 /// What the files say.
-fn at_files(socket: &Path, root: &Path) -> Result<Prepared, Why> {
+fn at_files(socket: &Path, place: Option<Place>, root: &Path) -> Result<Prepared, Why> {
     if let Some(why) = permission(socket, &Caller::now()) {
         return Err(why);
     }
-    let place = Place::of_socket(socket, root);
+    let place = place.unwrap_or_else(|| Place::of_socket(socket, root));
     let Some(config) = place.config.clone() else { return Err(elsewhere(socket)) };
     let file = place.file().map_err(|unseen| unconfigured(&config, &unseen))?;
     if let Some(why) = other_nodes(&place, &file, root) {
@@ -80,7 +90,14 @@ fn at_files(socket: &Path, root: &Path) -> Result<Prepared, Why> {
     }
     genesis(&config, &file, &place.check_command())?;
     folder(&place, &file)?;
-    Ok(Prepared { place, config })
+    Ok(Prepared { place, config, is_locked: file.data_dir.as_deref().is_some_and(is_locked) })
+}
+
+/// A node locks its data directory before it loads it, and listens only afterwards. One that starts at this very moment
+/// waits for the probe to end.
+fn is_locked(dir: &Path) -> bool {
+    let probe = |dir| flock(dir, FlockOperation::NonBlockingLockShared) == Err(Errno::WOULDBLOCK);
+    dir.is_dir() && std::fs::File::open(dir).is_ok_and(probe)
 }
 
 /// Several nodes of a host share the configuration of the one that it would otherwise have, which then is none of them.
@@ -232,6 +249,7 @@ fn folder(place: &Place, file: &NodeFile) -> Result<(), Why> {
             let next = [
                 format!("see the reason: cat {}/corrupt", dir.display()),
                 format!("move the directory aside and keep it as evidence; then {}", place.anew()),
+                AFTER_FULL_DISK.to_owned(),
             ];
             Err(Why::new("corrupt", message, next))
         }
@@ -243,7 +261,13 @@ fn folder(place: &Place, file: &NodeFile) -> Result<(), Why> {
 
 /// All is prepared, and nobody listens.
 fn not_running(prepared: &Prepared, unit: &Seen) -> Why {
-    let Prepared { place, config, .. } = prepared;
+    let Prepared { place, config, is_locked } = prepared;
+    let is_of_unit = matches!(unit, Seen::Unit(unit) if !matches!(unit.active.as_str(), "inactive" | "failed"));
+    if *is_locked && !is_of_unit {
+        let message = "the node has opened its data directory but is not listening yet: it is loading the ledger or \
+                       rebuilding its index";
+        return Why::new("starting", message, ["wait for it; its log shows the progress"]);
+    }
     let by_hand = format!("start it: {}", place.start_command());
     let Seen::Unit(unit) = unit else {
         return Why::new("not_started", "the node is set up but not running", [by_hand]);
@@ -292,7 +316,7 @@ mod tests {
     #[test]
     fn a_disk_that_fails_is_told_while_the_unit_waits() {
         let place = Place::of_socket("/run/raftbank/raftbankd.sock".as_ref(), "/".as_ref());
-        let prepared = Prepared { config: "/c".into(), place };
+        let prepared = Prepared { config: "/c".into(), place, is_locked: false };
         let why = |active: &str, sub: &str, exit_code| {
             let (name, load) = ("raftbankd.service".to_owned(), "loaded".to_owned());
             let unit = Unit { name, load, active: active.into(), sub: sub.into(), exit_code, ..Unit::default() };

@@ -7,6 +7,7 @@ pub mod command;
 pub mod files;
 pub mod people;
 pub mod place;
+pub mod ranges;
 pub mod sockets;
 pub mod unit;
 

@@ -22,6 +22,8 @@ const FREE_BYTES_WARNING: u64 = 1 << 30;
 const FREE_PERCENT_WARNING: u64 = 10;
 /// What a start needs beyond the copy of the active log range.
 const START_SPARE_BYTES: u64 = 32 << 20;
+/// The files and directories that a start creates, at most.
+const START_INODES: u64 = 32;
 /// The first data format with log ranges and an index.
 const RANGES_FORMAT: u32 = 9;
 /// So many syncs are measured, as long as there is time.
@@ -139,6 +141,7 @@ fn space(view: &View, dir: &Path) -> Option<Finding> {
     let system = rustix::fs::statvfs(dir).ok();
     if let Some(system) = &system
         && let Some(finding) = inodes(dir, system.f_files, system.f_favail)
+            .or_else(|| inodes_to_start(dir, system.f_files, system.f_favail))
     {
         return Some(finding);
     }
@@ -186,6 +189,12 @@ fn inodes(dir: &Path, total: u64, free: u64) -> Option<Finding> {
             remedy,
         )
     })
+}
+
+/// A start that has failed for lack of inodes frees those that it took.
+fn inodes_to_start(dir: &Path, total: u64, free: u64) -> Option<Finding> {
+    let message = format!("only {free} inodes are free, but a start needs up to {START_INODES}");
+    inodes(dir, total, 0).filter(|_| free < START_INODES).map(|finding| Finding { message, ..finding })
 }
 
 fn room(free: u64, total: u64) -> Finding {
@@ -327,6 +336,8 @@ mod tests {
         assert!(found.remedy.is_some_and(|remedy| remedy.contains("df -i /d")));
         // btrfs has no figure.
         assert_eq!((inodes(Path::new("/d"), 1_000, 1), inodes(Path::new("/d"), 0, 0)), (None, None));
+        let to_start = |total, free| super::inodes_to_start(Path::new("/d"), total, free).is_some();
+        assert_eq!([to_start(1_000, 31), to_start(1_000, 32), to_start(0, 0)], [true, false, false]);
     }
 
     #[test]

@@ -9,8 +9,9 @@ use raftbank_api::Finding;
 use raftbank_ledger::Private;
 
 use super::view::View;
-use crate::local::absent::OTHER_NODES;
+use crate::local::absent::{AFTER_FULL_DISK, OTHER_NODES};
 use crate::local::people;
+use crate::local::ranges::{self, Fault};
 
 /// Most bytes of the reason in the mark of damage.
 const REASON_BYTES_MAX: u64 = 1_000;
@@ -39,6 +40,7 @@ pub fn check(view: &View) -> Vec<Finding> {
     if let Some(dir) = view.data_dir() {
         folder(view, dir, &mut findings);
     }
+    findings.extend(view.told("data."));
     findings.extend(view.node.as_ref().ok().and_then(|node| key(&node.key)));
     socket(&view.place.socket, "socket.node", &mut findings);
     socket(&view.relay_socket, "socket.relay", &mut findings);
@@ -76,6 +78,24 @@ fn folder(view: &View, dir: &Path, findings: &mut Vec<Finding>) {
     findings.push(mode(dir, &meta));
     findings.extend(owner(view, dir, &meta));
     findings.extend(mark(view, dir));
+    findings.push(log(view, dir));
+}
+
+fn log(view: &View, dir: &Path) -> Finding {
+    let check = "data.log";
+    match ranges::count(dir) {
+        Ok(count) => Finding::ok(check, format!("sealed log ranges: {count}, without a gap")),
+        Err(Fault::Unreadable(why)) => Finding::note(check, why),
+        Err(Fault::Incomplete(what)) => {
+            let remedy = format!(
+                "if it was moved, put it back before the node starts. Otherwise confirm with raftbankd --verify {} on \
+                 the stopped node, move the directory aside, then {}",
+                dir.display(),
+                view.place.anew()
+            );
+            Finding::problem(check, format!("the log is incomplete: {what}"), remedy)
+        }
+    }
 }
 
 /// No node's data is there. The advice is not to begin anew: a disk that is not mounted looks like this.
@@ -154,7 +174,7 @@ fn mark(view: &View, dir: &Path) -> Option<Finding> {
     let reason = String::from_utf8_lossy(&reason).split_whitespace().collect::<Vec<_>>().join(" ");
     let remedy = format!(
         "first compare the nodes: bankctl verify on each of the others, raftbankd --verify {} here; if this node \
-         is the corrupt one, move its directory aside as evidence, then {}",
+         is the corrupt one, move its directory aside as evidence, then {}; {AFTER_FULL_DISK}",
         dir.display(),
         view.place.anew()
     );

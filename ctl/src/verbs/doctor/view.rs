@@ -77,7 +77,8 @@ impl View {
         (view.diagnosis, view.relay_diagnosis) = (diagnosis.map_err(told), relay_diagnosis.map_err(told));
         if view.diagnosis.is_err() {
             let left = total.saturating_sub(begun.elapsed());
-            view.why = Some(absent::look(&view.place.socket, Path::new("/"), left).await);
+            let place = args.config.as_ref().map(|_| view.place.clone());
+            view.why = Some(absent::look_at(&view.place.socket, place, Path::new("/"), left).await);
         }
         view.limit = total;
         view.without_samples()

@@ -1,0 +1,76 @@
+//! Whether the sealed log ranges of a data directory are all there, judged by their seals without reading them.
+//!
+//! `ranges/FIRST/seal` has `INCARNATION FIRST LAST` in its second line, and then `LENGTH CRC32 PATH` for each file. Each
+//! range begins with the last record of the one before, and `sled/first` says where the active one begins.
+
+use std::fs;
+use std::io::ErrorKind;
+use std::path::Path;
+
+use super::files;
+
+/// Why the ranges are not known to be complete.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Fault {
+    /// The next start would exit with code 6.
+    Incomplete(String),
+    /// This user cannot tell.
+    Unreadable(String),
+}
+
+/// Returns the number of sealed ranges. The node may be running: ranges are only ever added.
+pub fn count(dir: &Path) -> Result<u64, Fault> {
+    let active = active_first(dir);
+    let ranges = dir.join("ranges");
+    let entries = match fs::read_dir(&ranges) {
+        Err(error) if error.kind() != ErrorKind::NotFound => return Err(unreadable(&ranges, &error)),
+        entries => entries.into_iter().flatten().flatten(),
+    };
+    let newest = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u64>().ok()).max();
+    let (mut first, mut count) = (0, 0);
+    while Some(first) < active || Some(first) <= newest {
+        first = last_record(&ranges.join(format!("{first:012}")), first)?;
+        count += 1;
+    }
+    Ok(count)
+}
+
+/// `None` before the first seal, and for a range that release 0.3.0 began and no later one has opened.
+fn active_first(dir: &Path) -> Option<u64> {
+    let read = |name: &str| files::text(&dir.join(name).join("first")).ok()?.trim().parse().ok();
+    // In this order: `sled` is unfinished as long as `sled.previous` exists.
+    let first = read("sled");
+    if dir.join("sled.previous").exists() { read("sled.previous") } else { first }
+}
+
+fn last_record(range: &Path, first: u64) -> Result<u64, Fault> {
+    let path = range.join("seal");
+    length(range)?;
+    length(&path)?;
+    let seal = files::text(&path).map_err(|unseen| Fault::Unreadable(unseen.to_string()))?;
+    let mut lines = seal.lines().skip(1).map(|line| line.splitn(3, ' ').collect::<Vec<_>>());
+    let last = match lines.next().as_deref() {
+        Some([_, from, last]) if from.parse() == Ok(first) => last.parse().ok().filter(|last| *last > first),
+        _ => None,
+    };
+    let last = last.ok_or_else(|| Fault::Incomplete(format!("{} is corrupt or of another range", path.display())))?;
+    for line in lines {
+        let [expected, _, name] = line[..] else { continue };
+        let (path, found) = (range.join(name), length(&range.join(name))?);
+        if expected.parse() != Ok(found) {
+            return Err(Fault::Incomplete(format!("{} has {found} bytes instead of {expected}", path.display())));
+        }
+    }
+    Ok(last)
+}
+
+fn length(path: &Path) -> Result<u64, Fault> {
+    fs::metadata(path).map(|meta| meta.len()).map_err(|error| match error.kind() {
+        ErrorKind::NotFound | ErrorKind::NotADirectory => Fault::Incomplete(format!("{} is missing", path.display())),
+        _ => unreadable(path, &error),
+    })
+}
+
+fn unreadable(path: &Path, error: &std::io::Error) -> Fault {
+    Fault::Unreadable(format!("cannot read {}: {error}", path.display()))
+}
