@@ -26,7 +26,10 @@ const ROLES: &str = "\
 A token can have several roles. Every role except `metrics` can also read the token's accounts (default: all).
   metrics  read /metrics and nothing else; every other role includes it
   read     read balances, statements and events
-  pay      pay from the accounts, refund payments they received, and open or reopen accounts
+  spend    for a customer or seller: pay from the accounts and refund payments they received; post its own holds,
+           and void those and incoming ones; see only its own steps of a transaction; get no receipts or proofs
+  pay      for your own services: pay from the accounts, refund payments they received, post or void their holds, set
+           value dates, and open or reopen accounts
   cash     deposit and withdraw money, through the `world` account
   approve  post or void four-eyes holds created by another token, including payouts and top-ups
   audit    read everything, regardless of --account
@@ -34,6 +37,7 @@ A token can have several roles. Every role except `metrics` can also read the to
 
 Examples:
   raftbank-httpd token add shop --role pay --account shop --account 'shop:*' --up-to 500 --ids shop:
+  raftbank-httpd token add ada --role spend --account customer:ada --up-to 500:EUR --up-to 80000:JPY --ids ada:
   raftbank-httpd token add till-2 --role cash --up-to 1000 --expires 90d
   raftbank-httpd token add prometheus --role metrics";
 
@@ -80,7 +84,7 @@ pub enum TokenCommand {
         #[arg(long, value_name = "WHEN", conflicts_with = "end_old")]
         expires: Option<String>,
     },
-    /// List the tokens, without their secrets.
+    /// List the tokens, without their secrets. Exits with 2 if an entry is invalid.
     List,
     /// Revoke a token. Takes effect within half a second, and closes the token's event streams.
     Revoke {
@@ -98,17 +102,18 @@ pub struct AddArgs {
     #[arg(long = "role", value_enum, required = true, value_delimiter = ',', value_name = "ROLE")]
     pub roles: Vec<Role>,
     /// Restrict the token to this account (repeatable). `shop:*` matches every name that starts with `shop:`. Default:
-    /// all accounts.
+    /// all accounts. Required with `--role spend`.
     #[arg(long = "account", value_name = "NAME")]
     pub accounts: Vec<String>,
-    /// Maximum amount per request, in any asset; the legs of a linked transfer and the steps of a
-    /// transaction are summed. A larger single payment can still be submitted as a four-eyes hold.
-    #[arg(long, value_name = "AMOUNT")]
-    pub up_to: Option<String>,
+    /// Maximum amount per request (repeatable): `500:EUR` for one asset, or `500` for every asset without a limit of
+    /// its own. An asset that no limit applies to is refused. Legs and steps are summed. A larger new payment, but no
+    /// refund, can still be submitted as a four-eyes hold.
+    #[arg(long, value_name = "AMOUNT[:ASSET]")]
+    pub up_to: Vec<String>,
     /// Reserve request ids with this prefix: the token must use it, and no other token can.
     #[arg(long, value_name = "PREFIX")]
     pub ids: Option<String>,
-    /// Let the token expire: after a duration (90d, 12h), at a time (2027-03-31T18:00Z), or at the end of a UTC day
+    /// Let the token expire: after a duration (90d, 12h, 30m for minutes), at a time (2027-03-31T18:00Z), or at the end of a UTC day
     /// (2027-03-31). Gateways of version 0.2.0 do not accept such a token. Default: never.
     #[arg(long, value_name = "WHEN")]
     pub expires: Option<String>,

@@ -1,5 +1,6 @@
 //! Who asks: the token of a request, and its place among those that are under way.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -8,12 +9,12 @@ use axum::http::StatusCode;
 use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
 use raftbank_client::ledger::{Account, Author, Operation, Pending, RequestId, Step};
-use raftbank_client::{NodeClient, Prepared};
+use raftbank_client::{ApiError, Found, NodeClient, Prepared};
 
 use crate::app::App;
 use crate::limits::Place;
 use crate::problem::Problem;
-use crate::rights::{Denied, Refunded, Role};
+use crate::rights::{Denied, Hold, Refunded, Role};
 use crate::tokens::Token;
 
 /// The address at the other end of the connection, as an extension of each request.
@@ -138,14 +139,80 @@ impl Caller {
         self.told(if sees { Ok(()) } else { Err(Denied::Role(Role::Audit)) })
     }
 
+    /// It may get receipts and proofs.
+    ///
+    /// # Errors
+    /// It may not.
+    pub fn may_prove(&self) -> Result<(), Problem> {
+        self.told(self.token.rights.check_proofs())
+    }
+
+    /// Looks up any request, without checking access. Handlers use [`lookup`](crate::api::lookup).
+    ///
+    /// # Errors
+    /// There is none, or no node answers.
+    pub async fn look_up(&self, id: &RequestId) -> Result<Found, ApiError> {
+        let bank = self.bank();
+        match bank.look_up(id).await {
+            Err(error) if error.code == "unknown_request" => {
+                // The node may be behind.
+                bank.catch_up().await?;
+                bank.look_up(id).await
+            }
+            found => found,
+        }
+    }
+
+    /// Whether it wrote this request.
+    pub fn wrote(&self, found: &Found) -> bool {
+        self.token.is_author(found.entry.request.by.as_ref(), found.block.header.time_ms)
+    }
+
+    /// Whether it created this hold, as in [`Hold::is_own`].
+    ///
+    /// # Errors
+    /// No node answers.
+    pub async fn created(&self, id: &RequestId, hold: &Pending) -> Result<bool, ApiError> {
+        if !self.token.rights.has(Role::Spend) {
+            return Ok(hold.not_by.as_ref() == Some(&self.token.name));
+        }
+        Ok(self.wrote(&self.look_up(id).await?))
+    }
+
+    /// Whether it may learn that no request has this id. A write under an id that it may use would tell it anyway.
+    pub fn may_learn_is_unused(&self, id: &RequestId) -> bool {
+        !self.token.rights.is_confined() || self.app.tokens.borrow().check_id(&self.token, id).is_ok()
+    }
+
+    /// It may write under this id.
+    ///
+    /// # Errors
+    /// The id is reserved for another token, or lacks this one's prefix.
+    pub fn may_use(&self, id: &RequestId) -> Result<(), Problem> {
+        self.told(self.app.tokens.borrow().check_id(&self.token, id))
+    }
+
+    /// Precedes reading the amount of a payment, which would tell whether a foreign payer exists and what it holds.
+    /// Malformed names pass, and are refused there.
+    ///
+    /// # Errors
+    /// It is restricted to accounts, and may not pay this way.
+    pub fn may_name_payer(&self, from: &str, to: &str) -> Result<(), Problem> {
+        if self.token.rights.sees_all() {
+            return Ok(());
+        }
+        let (Ok(from), Ok(to)) = (Account::parse(from), Account::parse(to)) else { return Ok(()) };
+        self.told(self.token.rights.check_payment(&from, &to))
+    }
+
     /// It may ask for this under this id. `hold` is the pending transfer that a post or a void is about.
     ///
     /// # Errors
     /// It may not.
-    pub fn may(&self, id: &RequestId, operation: &Operation, hold: Option<&Pending>) -> Result<(), Problem> {
+    pub fn may(&self, id: &RequestId, operation: &Operation, hold: Option<&Hold>) -> Result<(), Problem> {
         let id = self.app.tokens.borrow().check_id(&self.token, id);
         let by_id = matches!(operation, Operation::Post { .. } | Operation::Void { .. } | Operation::Reverse { .. });
-        self.told(match id.and_then(|()| self.token.rights.check_as(&self.token.name, operation, hold)) {
+        self.told(match id.and_then(|()| self.token.rights.check(operation, hold)) {
             // Whoever guesses an id does not learn whose payment it is.
             Err(Denied::Account(_)) if by_id => Err(Denied::Foreign),
             allowed => allowed,
@@ -158,32 +225,41 @@ impl Caller {
     /// It may not; the problem names the step. Or nobody says how much is left to refund.
     pub async fn may_transact(&self, id: &RequestId, prepared: &Prepared) -> Result<(), Problem> {
         let (Token { name, rights, .. }, transaction) = (&*self.token, &prepared.transaction);
-        let mut allowed = rights.check_transaction(name, prepared, &Refunded::new());
+        let mut own_holds = BTreeSet::new();
+        for id in transaction.ended_holds().filter(|id| transaction.hold_ids().all(|placed| placed != *id)) {
+            if let Some(hold) = prepared.holds.get(id)
+                && self.created(id, hold).await?
+            {
+                own_holds.insert(id.clone());
+            }
+        }
+        let mut allowed = rights.check_transaction(name, &own_holds, prepared, &Refunded::new());
         let payments: Vec<RequestId> = transaction.refunded_ids().into_iter().cloned().collect();
-        if matches!(allowed, Err((_, Denied::Limit(_) | Denied::StepsLimit(_)))) && !payments.is_empty() {
+        if matches!(allowed, Err((_, Denied::RefundOrPostLimit(_) | Denied::StepsLimit(_)))) && !payments.is_empty() {
             // What is left of the payments may be within the limit although they are not.
             let bank = self.bank();
             bank.catch_up().await?;
             let totals = bank.refund_totals(&payments).await?;
             let refunded = payments.into_iter().zip(totals).filter_map(|(id, total)| Some((id, total?))).collect();
-            allowed = rights.check_transaction(name, prepared, &refunded);
+            allowed = rights.check_transaction(name, &own_holds, prepared, &refunded);
         }
-        let check_id = |id| self.told(self.app.tokens.borrow().check_id(&self.token, id));
-        check_id(id)?;
+        self.may_use(id)?;
         for (number, step) in transaction.steps.iter().enumerate() {
             if let Step::Hold { id, .. } = step {
-                check_id(id).map_err(|problem| problem.in_step(number))?;
+                self.may_use(id).map_err(|problem| problem.in_step(number))?;
             }
         }
         allowed.or_else(|(step, denied)| self.told(Err(denied)).map_err(|problem| problem.in_step(step)))
     }
 
-    /// What is not allowed stands in the journal.
+    /// Logs a denial, and makes it the answer.
+    pub fn deny(&self, denied: Denied) -> Problem {
+        tracing::warn!(token = %self.token.name, "request rejected: {denied}");
+        denied.into()
+    }
+
     fn told(&self, allowed: Result<(), Denied>) -> Result<(), Problem> {
-        allowed.map_err(|denied| {
-            tracing::warn!(token = %self.token.name, "request rejected: {denied}");
-            denied.into()
-        })
+        allowed.map_err(|denied| self.deny(denied))
     }
 }
 

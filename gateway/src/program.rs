@@ -20,7 +20,8 @@ use crate::leader;
 use crate::listen::{self, Tls};
 use crate::router::router;
 use crate::tls::Identity;
-use crate::tokens::{self, Tokens};
+use crate::tokens::Tokens;
+use crate::tokens::commands::{self, Issued};
 
 /// Name and version.
 pub const SOFTWARE: &str = concat!("raftbank-httpd/", env!("CARGO_PKG_VERSION"));
@@ -38,6 +39,10 @@ const STOP_GRACE: Duration = Duration::from_secs(6);
 pub fn run(args: &Args) -> Result<u8, Failure> {
     let config = Config::load(&args.config)?;
     if let Some(Command::Token(command)) = &args.command {
+        if args.check_config && !matches!(command, TokenCommand::List) {
+            let why = "--check-config changes nothing, so it cannot be combined with token add, renew or revoke";
+            return Err(Failure::Usage(why.to_owned()));
+        }
         return token(&config.http.tokens, command);
     }
     let tokens = Tokens::load(&config.http.tokens)?;
@@ -45,6 +50,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     let dates = identity.as_ref().map_or(Ok(()), Identity::check_dates);
     if args.check_config {
         dates?;
+        tokens.check(&config.http.tokens)?;
         output::text(report(&config, &tokens))?;
         return Ok(0);
     }
@@ -53,6 +59,9 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         .enable_all()
         .build()
         .map_err(Failure::io("cannot start the async runtime"))?;
+    if let Err(error) = tokens.check(&config.http.tokens) {
+        tracing::error!("the tokens file has mistakes; its other tokens work: {error}");
+    }
     // There is no better certificate to keep, and a wrong clock at boot must not leave the gateway down.
     if let Err(error) = dates {
         tracing::error!("clients will refuse to connect: {error}");
@@ -69,31 +78,51 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
 fn token(path: &Path, command: &TokenCommand) -> Result<u8, Failure> {
     match command {
         TokenCommand::Add(args) => {
-            let secret = tokens::add(path, args.clone())?;
+            let issued = commands::add(path, args.clone())?;
             output::note(format_args!(
                 "Created token {}. The secret is shown only once; store it like a password.",
                 args.name
             ));
-            output::line(secret)?;
+            announce(&issued, args.expires.as_deref())?;
         }
-        TokenCommand::Renew { name, end_old, expires } => {
-            match tokens::renew(path, name, *end_old, expires.as_deref())? {
-                Some(secret) => {
-                    output::note(format_args!(
-                        "Renewed token {name}. The old secret stays valid until: token renew {name} --end-old"
-                    ));
-                    output::line(secret)?;
-                }
-                None => output::note(format_args!("Revoked the old secret of token {name}.")),
-            }
+        TokenCommand::Renew { name, end_old: true, .. } => {
+            commands::end_old(path, name)?;
+            output::note(format_args!("Revoked the old secret of token {name}."));
         }
-        TokenCommand::List => output::text(tokens::list(path)?)?,
+        TokenCommand::Renew { name, expires, .. } => {
+            let issued = commands::renew(path, name, expires.as_deref())?;
+            output::note(format_args!(
+                "Renewed token {name}. The old secret stays valid until: token renew {name} --end-old"
+            ));
+            announce(&issued, expires.as_deref())?;
+        }
+        TokenCommand::List => {
+            let (table, tokens) = commands::list(path)?;
+            output::text(table)?;
+            tokens.check(path)?;
+        }
         TokenCommand::Revoke { name } => {
-            tokens::revoke(path, name)?;
+            let warnings = commands::revoke(path, name)?;
             output::note(format_args!("Revoked token {name}."));
+            warn(&warnings);
         }
     }
     Ok(0)
+}
+
+/// Prints a secret, and on standard error when it expires. `asked` is the argument of `--expires`.
+fn announce(Issued { secret, expires, warnings }: &Issued, asked: Option<&str>) -> Result<(), Failure> {
+    if let Some(expires) = expires {
+        let minutes = asked.and_then(|text| text.strip_suffix('m')?.parse::<u64>().ok());
+        let hint = minutes.map(|count| format!(" {count}m means minutes; for months, write {count}months."));
+        output::note(format_args!("It expires at {expires}.{}", hint.unwrap_or_default()));
+    }
+    warn(warnings);
+    output::line(secret)
+}
+
+fn warn(warnings: &[String]) {
+    warnings.iter().for_each(|warning| output::note(format_args!("warning: {warning}")));
 }
 
 /// What the configuration says, a line each.

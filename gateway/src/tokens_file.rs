@@ -1,7 +1,8 @@
 //! Keeps the gateway's tokens in step with their file.
 //!
-//! While the file cannot be read, the last good tokens stay valid: a botched copy must not stop all payments. Revocations do not
-//! take effect meanwhile, so the failure is logged, exported as a metric and retried until it ends.
+//! While the file cannot be loaded, the last good tokens stay valid: a botched copy must not stop all payments. Only a
+//! `token revoke` on that very file takes effect meanwhile, so the failure is logged, exported as a metric and retried
+//! until it ends. An invalid entry is no such failure: it disables its own token.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
@@ -61,10 +62,17 @@ impl TokensFile {
                 if std::mem::take(&mut last.failed) {
                     tracing::info!("the tokens file is readable again");
                 }
+                if let Err(error) = loaded.check(&self.path) {
+                    tracing::error!("the tokens file has mistakes; its other tokens work: {error}");
+                }
                 tokens.send_replace(Arc::new(loaded));
             }
             Err(error) => {
                 last.failed = true;
+                let left = tokens.borrow().without_revoked(&self.path);
+                if let Some(left) = left {
+                    tokens.send_replace(Arc::new(left));
+                }
                 // The log counts repeats instead of printing them.
                 tracing::error!(
                     "cannot read the tokens file; retrying, and keeping the loaded tokens, revoked ones \

@@ -44,3 +44,51 @@ fn a_wrong_configuration_is_refused_with_its_reason() {
         assert!(code == 2 && messages.contains(reason), "{http}: {code} {messages}");
     }
 }
+
+#[test]
+fn an_unknown_key_fails_list_and_check_config_with_its_line() {
+    let dir = tempfile::tempdir().unwrap();
+    let run = |arguments: &str| run(dir.path(), "", arguments);
+    assert_eq!([run("token add till --role pay --account b").0, run("token add other --role read").0], [0, 0]);
+    let file = dir.path().join("tokens.toml");
+    fs::write(&file, fs::read_to_string(&file).unwrap().replace("accounts =", "account =")).unwrap();
+    for command in ["token list", "--check-config"] {
+        let (code, _, messages) = run(command);
+        assert!(code == 2 && messages.contains("line 7: unknown key `account`"), "{command}: {code} {messages}");
+    }
+    let table = run("token list").1;
+    assert!(table.contains("till   (invalid)") && table.contains("other  read"), "{table}");
+    assert_eq!([run("token revoke till").0, run("token list").0, run("--check-config").0], [0, 0, 0]);
+}
+
+#[test]
+fn an_option_that_would_be_ignored_is_refused_before_anything_is_written() {
+    let dir = tempfile::tempdir().unwrap();
+    for (arguments, reason) in [
+        ("--check-config token add x --role pay", "--check-config"),
+        ("--check-config token revoke x", "--check-config"),
+        ("token add x --role audit --account a", "--role read"),
+        ("token add x --role spend,pay --account a", "choose one"),
+        ("token add x --role spend", "--account"),
+        ("token add x --role pay --up-to 5 --up-to 6", "two limits"),
+        ("token add x --role pay --up-to 5:EUR --up-to EUR=6", "two limits for EUR"),
+        ("token add x --role metrics --up-to 5:EUR", "--up-to"),
+        ("token renew x --end-old --expires 1d", "--expires"),
+    ] {
+        let (code, _, messages) = run(dir.path(), "", arguments);
+        assert!(code == 2 && messages.contains(reason), "{arguments}: {code} {messages}");
+    }
+    assert!(!dir.path().join("tokens.toml").exists());
+}
+
+#[test]
+fn add_and_renew_print_when_the_secret_expires() {
+    let dir = tempfile::tempdir().unwrap();
+    let token = |arguments: &str| run(dir.path(), "", &format!("token {arguments}"));
+    let (_, secret, messages) = token("add aud --role audit --expires 6m");
+    let moment = token("list").1.split_whitespace().last().unwrap().to_owned();
+    assert!(messages.contains(&format!("expires at {moment}. 6m means minutes")), "{messages}");
+    assert_eq!(secret.lines().count(), 1);
+    assert!(token("renew aud --expires 2999-01-01").2.contains("expires at 2999-01-02T00:00:00Z"));
+    assert_eq!(token("renew aud --expires 6months").0, 0);
+}

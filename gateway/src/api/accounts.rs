@@ -10,7 +10,7 @@ use raftbank_client::api::{AccountQuery, When};
 use raftbank_client::bodies::{
     AccountBody, AccountsBody, BalanceBody, BalanceProofBody, BalanceThenBody, NewMetadata, PostingBody, StatementBody,
 };
-use raftbank_client::ledger::{Account, Author, Operation};
+use raftbank_client::ledger::{Account, Asset, Author, Operation, RequestId};
 use raftbank_client::{AccountPage, ApiError, NodeClient, Posting, Report, Span, TrialBalance, account, money, when};
 use serde::{Deserialize, Serialize};
 use tokio::task::block_in_place;
@@ -29,6 +29,7 @@ use crate::caller::Caller;
 use crate::limits;
 use crate::position::Position;
 use crate::problem::Problem;
+use crate::rights::Rights;
 
 /// Accounts, or postings, of a page: if nobody says so, and at most.
 const ROWS: usize = 100;
@@ -135,10 +136,27 @@ struct Between {
     responses(Writes))]
 async fn open(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<NewAccount>) -> Result<Done, Problem> {
     let account = account(&body.account)?;
-    let asset = caller.bank().asset_to_open(&account, body.asset.as_deref()).await?;
+    let asset = asset_to_open(&caller, &id, &account, body.asset.as_deref()).await?;
     let overdraft = body.overdraft.as_deref().map_or(Ok(0), |text| money::overdraft(text, asset))?;
     let operation = Operation::Open { account, asset, overdraft };
     Write::new(&caller, id, None, operation, None)?.with_metadata(body.metadata)?.run(mode).await
+}
+
+/// The asset of an account that the caller wants to open: the one with this code, or else the evident one.
+///
+/// # Errors
+/// The caller may not open it, which comes first because the other errors tell whether it exists.
+pub async fn asset_to_open(
+    caller: &Caller,
+    id: &RequestId,
+    account: &Account,
+    code: Option<&str>,
+) -> Result<Asset, Problem> {
+    if !caller.token.rights.sees_all() {
+        let operation = Operation::Open { account: account.clone(), asset: Asset::NONE, overdraft: 0 };
+        caller.may(id, &operation, None).map_err(|problem| problem.of(id.as_str()))?;
+    }
+    Ok(caller.bank().asset_to_open(account, code).await?)
 }
 
 /// List accounts with their balances.
@@ -201,7 +219,10 @@ async fn balance(caller: Caller, At(at): At, Segment(name): Segment) -> Result<R
     let (bank, lookup) = (caller.bank(), |error| Problem::from(error).of_lookup());
     let Some(at) = moment(at.as_deref())? else {
         let now = bank.balance(account.as_str(), false).await.map_err(lookup)?;
-        return Ok(json(&bank.balance_body(&now).await?, None));
+        let mut body = bank.balance_body(&now).await?;
+        // It is that of the request that opened the account.
+        body.metadata.take_if(|_| caller.token.rights.is_confined());
+        return Ok(json(&body, None));
     };
     let _place = caller.report()?;
     bank.catch_up().await?;
@@ -232,8 +253,10 @@ async fn history(
         Some(Order::Desc) => newest_first(&bank, &account, after, limit).await,
         _ => bank.history(&account, asset, after, limit).await,
     };
-    let (postings, next) = page.map_err(lookup)?;
-    let postings = postings.iter().map(|posting| PostingBody::new(posting, asset)).collect();
+    let (mut postings, next) = page.map_err(lookup)?;
+    caller.token.rights.redact_postings(&mut postings);
+    let mut postings = Vec::from_iter(postings.iter().map(|posting| PostingBody::new(posting, asset)));
+    Rights::tidy_postings(&mut postings);
     let next = next.map(|(height, index)| Position { height, index }.to_string());
     Ok(Json(HistoryPage { account: name, postings, next }))
 }
@@ -277,7 +300,11 @@ async fn statement(
     let span = span(query.from.as_deref(), query.to.as_deref())?;
     let (report, place) = report(&caller, account, span).await?;
     // It can be long: others are served meanwhile.
-    Ok(block_in_place(|| json(&StatementBody::from(&report), Some(place))))
+    Ok(block_in_place(|| {
+        let mut body = StatementBody::from(&report);
+        Rights::tidy_postings(&mut body.postings);
+        json(&body, Some(place))
+    }))
 }
 
 /// Reads what happened to an account, if the caller may see it. The place is to be kept as long as the report.
@@ -289,19 +316,22 @@ pub async fn report(caller: &Caller, account: Account, span: Span) -> Result<(Re
     let place = caller.report()?;
     let bank = caller.bank();
     bank.catch_up().await?;
-    let report = bank.report(account, span, |_, _| {}).await.map_err(|error| Problem::from(error).of_lookup())?;
+    let mut report = bank.report(account, span, |_, _| {}).await.map_err(|error| Problem::from(error).of_lookup())?;
+    caller.token.rights.redact_postings(&mut report.postings);
     Ok((report, place))
 }
 
 /// Get a balance proof.
 ///
-/// Proves the balance, or that the account does not exist. Verifying it requires only the cluster's public keys.
+/// Proves the balance, or that the account does not exist. Verifying it requires only the cluster's public keys. A
+/// `spend` token gets 403.
 #[utoipa::path(get, path = "/v1/accounts/{account}/proof", tag = "proofs",
     params(("account" = String, Path, description = "Account name. Write `.` as `~.` and `..` as `~..`.")),
     responses((status = 200, description = "Covers all acknowledged writes.", body = BalanceProofBody), Problems))]
 async fn proof(caller: Caller, _: NoQuery, Segment(name): Segment) -> Result<Json<BalanceProofBody>, Problem> {
     let account = account(&name)?;
     caller.see(&account)?;
+    caller.may_prove()?;
     let _place = caller.report()?;
     let proof = caller.bank().balance_proof(account, None, None, |_, _| {}).await?;
     Ok(Json(BalanceProofBody::from(&proof)))

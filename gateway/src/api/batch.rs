@@ -252,6 +252,7 @@ fn missing() -> ApiError {
 impl Row {
     fn request(&self, assets: &AssetsOf, caller: &Caller) -> Result<Request, Problem> {
         let (id, date) = (request_id(&self.id)?, day(self.date.as_deref())?);
+        caller.may_name_payer(&self.from, &self.to)?;
         let (from, to, amount) = assets.money_between(&self.from, &self.to, &self.amount.0)?;
         let operation = Operation::Transfer { from, to, amount, memo: self.memo.clone() };
         write::check_asset(caller, &id, self.asset.as_deref(), &operation, None)?;

@@ -7,23 +7,21 @@ use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use raftbank_client::api::When;
 use raftbank_client::bodies::{AssetsBody, BlockBody, CheckpointBody, KeysBody, ReceiptBody, RequestBody, StatusBody};
-use raftbank_client::ledger::{Operation, RequestId, accounts_named};
-use raftbank_client::{Found, NodeClient, Shown, check_height, keys_of, request_id};
+use raftbank_client::{NodeClient, check_height, keys_of, request_id};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::holds::held;
 use super::input::{Checked, Segment};
 use super::json::json;
+use super::lookup::{found, shown};
 use super::paging::limit;
 use super::query::NoQuery;
 use super::responses::{Lookups, Problems};
 use crate::app::App;
 use crate::caller::Caller;
 use crate::problem::Problem;
-use crate::rights::Denied;
 
 /// Blocks of a page: if nobody says so, and at most.
 const BLOCKS: usize = 20;
@@ -119,63 +117,28 @@ async fn reach(bank: &NodeClient, wanted: u64) -> Result<u64, Problem> {
 
 /// Get a request.
 ///
-/// Returns its outcome, any refunds of it, and the current state of its hold.
+/// Returns its outcome, any refunds of it, and the current state of its hold. A `spend` token gets only its own
+/// steps and legs, and neither author nor metadata of a control request.
 #[utoipa::path(get, path = "/v1/requests/{id}", tag = "chain", params(("id" = String, Path, description = "Request id. Write `.` as `~.` and `..` as `~..`.")),
     responses((status = 200, description = "The request and its outcome.", body = RequestBody), Lookups))]
 async fn request(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Json<RequestBody>, Problem> {
-    Ok(Json(RequestBody::from(&shown(&caller, &id).await?)))
+    let shown = shown(&caller, &id).await?;
+    let mut body = RequestBody::from(&shown);
+    caller.token.rights.redact_request(&mut body, caller.wrote(&shown.found));
+    Ok(Json(body))
 }
 
 /// Get a receipt.
 ///
-/// A receipt never expires, and can be verified offline with only the cluster's public keys.
+/// A receipt never expires, and can be verified offline with only the cluster's public keys. A `spend` token gets 403.
 #[utoipa::path(get, path = "/v1/requests/{id}/receipt", tag = "proofs",
     params(("id" = String, Path, description = "Request id. Write `.` as `~.` and `..` as `~..`.")),
     responses((status = 200, description = "Proof of the request and its outcome.", body = ReceiptBody), Lookups))]
 async fn receipt(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Json<ReceiptBody>, Problem> {
+    caller.may_prove()?;
     let found = found(&caller, &request_id(&id)?).await?;
     let receipt = caller.bank().receipt(&found, None).await?;
     Ok(Json(ReceiptBody::new(&found, &receipt)))
-}
-
-/// A request that the caller may see: it is about one of its accounts, or its own.
-///
-/// # Errors
-/// There is none, or it is somebody else's business.
-pub async fn found(caller: &Caller, id: &RequestId) -> Result<Found, Problem> {
-    let bank = caller.bank();
-    let found = match bank.look_up(id).await {
-        Err(error) if error.code == "unknown_request" => {
-            // The node may be behind.
-            bank.catch_up().await?;
-            bank.look_up(id).await
-        }
-        found => found,
-    };
-    let found = found.map_err(|error| Problem::from(error).of_lookup())?;
-    let (request, rights) = (&found.entry.request, &caller.token.rights);
-    if rights.sees_all() || request.by.as_ref() == Some(&caller.token.name) {
-        return Ok(found);
-    }
-    let hold = match &request.operation {
-        Operation::Post { pending, .. } | Operation::Void { pending } => held(caller, pending).await.ok(),
-        _ => None,
-    };
-    let mut sees = false;
-    accounts_named(&request.operation, hold.as_ref(), |account| sees |= rights.sees(account));
-    let denied = || Denied::Id(format!("request {id} involves only accounts that your token has no access to")).into();
-    if sees { Ok(found) } else { Err(denied()) }
-}
-
-/// The same with what came of it later, for which the chain may have to be read.
-///
-/// # Errors
-/// There is none, or it is somebody else's business.
-pub async fn shown(caller: &Caller, id: &str) -> Result<Shown, Problem> {
-    let id = request_id(id)?;
-    found(caller, &id).await?;
-    let _place = caller.report()?;
-    Ok(caller.bank().show(&id, |_, _| {}).await?)
 }
 
 /// Get the latest checkpoint.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Query, State};
 use raftbank_client::bodies::{HoldsBody, NewMetadata, null_as_default};
-use raftbank_client::ledger::{Account, Operation, Pending, RequestId};
+use raftbank_client::ledger::{Account, Operation, RequestId};
 use raftbank_client::{Held, account, money, request_id};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -13,6 +13,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::input::{Amount, Body, Checked, Key, MetadataOnly, Segment, day};
+use super::lookup;
 use super::payments::money_between;
 use super::query::Mode;
 use super::responses::{Lookups, WriteParams, Writes};
@@ -107,7 +108,7 @@ async fn hold(
     Key(id): Key,
     Body(body): Body<NewHold>,
 ) -> Result<Done, Problem> {
-    let (from, to, amount) = money_between(&app, &body.from, &body.to, &body.amount).await?;
+    let (from, to, amount) = money_between(&app, &caller, &id, &body.from, &body.to, &body.amount).await?;
     let timeout_ms = body.expires_in_s.saturating_mul(1_000);
     let NewHold { asset, memo, four_eyes, metadata, .. } = body;
     let operation = Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes };
@@ -164,7 +165,8 @@ pub async fn open_holds(
 
 /// Post a hold.
 ///
-/// Transfers all or part of the reserved funds, and releases the rest.
+/// Transfers all or part of the reserved funds, and releases the rest. A `spend` token can post only an ordinary hold
+/// that it created.
 #[utoipa::path(post, path = "/v1/holds/{id}/post", tag = "holds", request_body = Posting,
     params(("id" = String, Path, description = "The hold's id. Write `.` as `~.` and `..` as `~..`."), WriteParams), responses(Writes))]
 async fn post(
@@ -175,8 +177,8 @@ async fn post(
     Body(body): Body<Posting>,
 ) -> Result<Done, Problem> {
     let (pending, date) = (request_id(&hold)?, day(body.date.as_deref())?);
-    let hold = held(&caller, &pending).await.map_err(|problem| problem.of(id.as_str()))?;
-    let amount = body.amount.map(|amount| money::read(&amount.0, hold.amount.asset)).transpose()?;
+    let hold = lookup::hold(&caller, &pending).await.map_err(|problem| problem.of(id.as_str()))?;
+    let amount = body.amount.map(|amount| money::read(&amount.0, hold.pending.amount.asset)).transpose()?;
     let operation = Operation::Post { pending, amount, memo: body.memo };
     write::check_asset(&caller, &id, body.asset.as_deref(), &operation, Some(&hold))?;
     Write::new(&caller, id, date, operation, Some(&hold))?.with_metadata(body.metadata)?.run(mode).await
@@ -184,7 +186,7 @@ async fn post(
 
 /// Void a hold.
 ///
-/// Releases the reserved funds.
+/// Releases the reserved funds. A `spend` token can void only a hold that it created or that pays it.
 #[utoipa::path(post, path = "/v1/holds/{id}/void", tag = "holds", request_body = MetadataOnly,
     params(("id" = String, Path, description = "The hold's id. Write `.` as `~.` and `..` as `~..`."), WriteParams), responses(Writes))]
 async fn void(
@@ -195,27 +197,9 @@ async fn void(
     Body(body): Body<MetadataOnly>,
 ) -> Result<Done, Problem> {
     let pending = request_id(&hold)?;
-    let hold = held(&caller, &pending).await.map_err(|problem| problem.of(id.as_str()))?;
+    let hold = lookup::hold(&caller, &pending).await.map_err(|problem| problem.of(id.as_str()))?;
     Write::new(&caller, id, None, Operation::Void { pending }, Some(&hold))?
         .with_metadata(body.metadata)?
         .run(mode)
         .await
-}
-
-/// The pending transfer with this id, whatever became of it: it says whose money a post or a void is about.
-///
-/// # Errors
-/// There is none.
-pub async fn held(caller: &Caller, id: &RequestId) -> Result<Pending, Problem> {
-    let bank = caller.bank();
-    let look = async || Ok::<_, Problem>(bank.held_by_id(vec![id.to_string()]).await?.rows.pop());
-    let mut found = look().await?;
-    if found.is_none() {
-        // The node may be behind. Only one that is not can say that there is none.
-        bank.catch_up().await?;
-        found = look().await?;
-    }
-    let none =
-        || Problem::new(axum::http::StatusCode::NOT_FOUND, "unknown_pending", format!("hold {id} does not exist"));
-    found.map(|(_, pending)| pending).ok_or_else(none)
 }

@@ -2,7 +2,7 @@
 //!
 //! Each handler validates its input, calls the cluster through `raftbank-client`, and responds with the same body that
 //! `bankctl -o json` prints. Authorization is decided in [`rights`](crate::rights). Every write is authorized as a
-//! [`write::Write`].
+//! [`write::Write`], and every lookup by id goes through [`lookup`].
 
 pub mod accounts;
 mod batch;
@@ -14,11 +14,13 @@ pub mod export;
 pub mod holds;
 pub(crate) mod input;
 mod json;
+pub mod lookup;
 pub mod paging;
 pub mod payments;
 pub mod query;
 mod responses;
 pub mod search;
+mod search_match;
 mod transactions;
 pub mod write;
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use raftbank_client::bodies::{NewMetadata, null_as_default};
-use raftbank_client::ledger::{Account, LEGS_MAX, Leg, Money, Operation};
+use raftbank_client::ledger::{Account, LEGS_MAX, Leg, Money, Operation, RequestId};
 use raftbank_client::{money, request_id};
 use serde::Deserialize;
 use utoipa::ToSchema;
@@ -141,13 +141,16 @@ pub struct Reversal {
 /// Reads an amount that goes from one account to the other.
 ///
 /// # Errors
-/// Name or amount are none, or the bank has no such account.
+/// A name or the amount is malformed, the payer is foreign, or there is no such account.
 pub async fn money_between(
     app: &App,
+    caller: &Caller,
+    id: &RequestId,
     from: &str,
     to: &str,
     amount: &Amount,
 ) -> Result<(Account, Account, Money), Problem> {
+    caller.may_name_payer(from, to).map_err(|problem| problem.of(id.as_str()))?;
     app.assets.of([[from, to]]).await?.money_between(from, to, &amount.0)
 }
 
@@ -166,7 +169,7 @@ async fn transfer(
     Body(body): Body<Transfer>,
 ) -> Result<Done, Problem> {
     let date = day(body.date.as_deref())?;
-    let (from, to, amount) = money_between(&app, &body.from, &body.to, &body.amount).await?;
+    let (from, to, amount) = money_between(&app, &caller, &id, &body.from, &body.to, &body.amount).await?;
     let operation = Operation::Transfer { from, to, amount, memo: body.memo };
     write::check_asset(&caller, &id, body.asset.as_deref(), &operation, None)?;
     Write::new(&caller, id, date, operation, None)?.with_metadata(body.metadata)?.run(mode).await
@@ -187,6 +190,9 @@ async fn linked(
     let date = day(body.date.as_deref())?;
     if body.transfers.len() > LEGS_MAX {
         return Err(Problem::usage("bad_argument", format!("at most {LEGS_MAX} transfers can be linked")));
+    }
+    for leg in &body.transfers {
+        caller.may_name_payer(&leg.from, &leg.to).map_err(|problem| problem.of(id.as_str()))?;
     }
     let assets = app.assets.of(body.transfers.iter().map(|leg| [&*leg.from, &*leg.to])).await?;
     let (mut legs, mut wrong_asset) = (Vec::with_capacity(body.transfers.len()), None);
@@ -216,7 +222,7 @@ async fn credit(
     Key(id): Key,
     Body(body): Body<Cash>,
 ) -> Result<Done, Problem> {
-    let (date, (account, amount)) = (day(body.date.as_deref())?, body.read(&app).await?);
+    let (date, (account, amount)) = (day(body.date.as_deref())?, body.read(&app, &caller, &id).await?);
     let operation = Operation::Credit { account, amount, memo: body.memo };
     write::check_asset(&caller, &id, body.asset.as_deref(), &operation, None)?;
     Write::new(&caller, id, date, operation, None)?.with_metadata(body.metadata)?.run(mode).await
@@ -233,15 +239,18 @@ async fn debit(
     Key(id): Key,
     Body(body): Body<Cash>,
 ) -> Result<Done, Problem> {
-    let (date, (account, amount)) = (day(body.date.as_deref())?, body.read(&app).await?);
+    let (date, (account, amount)) = (day(body.date.as_deref())?, body.read(&app, &caller, &id).await?);
     let operation = Operation::Debit { account, amount, memo: body.memo };
     write::check_asset(&caller, &id, body.asset.as_deref(), &operation, None)?;
     Write::new(&caller, id, date, operation, None)?.with_metadata(body.metadata)?.run(mode).await
 }
 
 impl Cash {
-    async fn read(&self, app: &App) -> Result<(Account, Money), Problem> {
-        let (account, _, amount) = money_between(app, &self.account, &self.account, &self.amount).await?;
+    async fn read(&self, app: &App, caller: &Caller, id: &RequestId) -> Result<(Account, Money), Problem> {
+        let Self { account: name, amount, .. } = self;
+        // Deposits and withdrawals need the same rights.
+        caller.may_name_payer(name, Account::WORLD).map_err(|problem| problem.of(id.as_str()))?;
+        let (account, _, amount) = app.assets.of([[&**name; 2]]).await?.money_between(name, name, &amount.0)?;
         Ok((account, amount))
     }
 }

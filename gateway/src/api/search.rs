@@ -17,11 +17,12 @@ use super::input::{Checked, span};
 use super::json::json;
 use super::paging::limit;
 use super::responses::Problems;
+use super::search_match::redact_and_match;
 use crate::app::App;
 use crate::caller::Caller;
 use crate::position::Position;
 use crate::problem::Problem;
-use crate::rights::Rights;
+use crate::tokens::Token;
 
 const ROWS: usize = 50;
 
@@ -71,7 +72,8 @@ pub struct SearchResults {
 /// A request that a search has found.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 pub struct SearchHit {
-    /// The request, with its value date. Its steps or legs are left out if some concern only other tokens' accounts.
+    /// The request, with its value date. If some of its steps or legs concern only other tokens' accounts, a `spend`
+    /// token gets its own, and other tokens get none.
     #[serde(flatten)]
     pub entry: EntryBody,
     /// Height of its block.
@@ -98,7 +100,7 @@ async fn search(
     let place = caller.large()?;
     let SearchPage { rows, end } = find(&caller, query).await?;
     let results = SearchResults {
-        requests: rows.iter().map(|row| SearchHit::new(row, &caller.token.rights)).collect(),
+        requests: rows.iter().map(|row| SearchHit::new(row, &caller.token)).collect(),
         next: end.next.map(|(height, index)| Position { height, index }.to_string()),
         examined: end.examined,
         searched_to_ms: end.next.map(|_| end.time_ms),
@@ -123,13 +125,13 @@ pub async fn find(caller: &Caller, mut query: SearchQuery) -> Result<SearchPage,
     }
     // With the caller's own limit, the cursor would point at a foreign match, and so confirm a guess about its text.
     let wanted = query.limit.max(1) as usize;
-    let limit = if query.account.is_some() { query.limit } else { SEARCH_ROWS_MAX };
-    let SearchPage { mut rows, mut end } = bank.search(SearchQuery { limit, ..query }).await?;
-    rows.retain(|row| {
+    let limit = if query.account.is_some() && !rights.is_confined() { query.limit } else { SEARCH_ROWS_MAX };
+    let SearchPage { mut rows, mut end } = bank.search(SearchQuery { limit, ..query.clone() }).await?;
+    rows.retain_mut(|row| {
         let mut sees = false;
         let hold = row.hold.as_ref().map(|(hold, _)| hold);
         accounts_named(&row.entry.request.operation, hold, |account| sees |= rights.sees(account));
-        sees
+        sees && redact_and_match(row, &query, rights)
     });
     if rows.len() > wanted {
         rows.truncate(wanted);
@@ -174,20 +176,30 @@ impl Criteria {
 }
 
 impl SearchHit {
-    fn new(Moved { height, index, time_ms, entry, hold }: &Moved, rights: &Rights) -> Self {
+    fn new(moved: &Moved, token: &Token) -> Self {
+        let (Moved { height, index, time_ms, entry, hold }, rights) = (moved, &token.rights);
         let (request, mut body) = (&entry.request, EntryBody::from(entry));
         body.operation.date = Some(request.date.unwrap_or_else(|| Day::of(*time_ms)).to_string());
-        let (hold, hold_memo) = hold.as_ref().map(|(hold, memo)| (hold, memo.as_str())).unzip();
         let (mut legs, mut hides) = (Vec::new(), false);
-        movements(&request.operation, hold, |movement| {
+        let mut add = |movement: Movement<'_>, moves: bool, hold_memo: &str| {
             let sees = rights.sees(movement.from) || rights.sees(movement.to);
             hides |= !sees;
-            if sees && entry.outcome == Outcome::Committed {
-                legs.push(leg_body(movement, hold_memo.unwrap_or_default()));
+            if sees && moves && entry.outcome == Outcome::Committed {
+                legs.push(leg_body(movement, hold_memo));
             }
-        });
-        let lines = request.transaction().map(|transaction| transaction.lines()).unwrap_or_default();
-        if hides || lines.iter().any(|line| !rights.sees(line.from) && !rights.sees(line.to)) {
+        };
+        if let Some(transaction) = request.transaction() {
+            for line in transaction.lines() {
+                let movement =
+                    Movement { from: line.from, to: line.to, amount: line.amount, memo: moved.memo_of(&line) };
+                add(movement, line.step.moves_money(), "");
+            }
+        } else {
+            let (hold, hold_memo) = hold.as_ref().map(|(hold, memo)| (hold, memo.as_str())).unzip();
+            movements(&request.operation, hold, |movement| add(movement, true, hold_memo.unwrap_or_default()));
+        }
+        rights.redact_entry(&mut body, token.is_author(request.by.as_ref(), *time_ms));
+        if hides && !rights.is_confined() {
             let parts = &mut body.operation;
             (parts.steps, parts.transfers, parts.effects, parts.failure) = (None, None, None, None);
         }

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use raftbank_client::bodies::{NewStep, NewTransaction};
-use raftbank_client::ledger::RequestId;
-use raftbank_client::{Prepared, StepError};
+use raftbank_client::ledger::{RequestId, STEPS_MAX};
+use raftbank_client::{Prepared, StepError, request_id};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::input::{Body, Key, day};
+use super::lookup;
 use super::query::Mode;
 use super::responses::{WriteParams, Writes};
 use super::write::{Done, Write};
@@ -37,8 +38,14 @@ async fn transaction(
     Write::transaction(&caller, id, date, &body.steps).await?.with_metadata(body.metadata)?.run(mode).await
 }
 
-/// Builds a transaction, without authorizing it.
+/// Builds a transaction from steps that name nothing foreign. It still has to be authorized.
 pub(super) async fn prepare(caller: &Caller, id: &RequestId, steps: &[NewStep]) -> Result<Prepared, Problem> {
+    if !caller.token.rights.sees_all() && steps.len() <= STEPS_MAX {
+        for (number, step) in steps.iter().enumerate() {
+            let blame = |problem: Problem| if problem.status < 500 { problem.in_step(number) } else { problem };
+            check_access(caller, step, &steps[..number]).await.map_err(blame)?;
+        }
+    }
     let bank = caller.bank();
     let StepError { step, error } = match bank.transaction(steps).await {
         Ok(prepared) => return Ok(prepared),
@@ -53,6 +60,21 @@ pub(super) async fn prepare(caller: &Caller, id: &RequestId, steps: &[NewStep]) 
         caller.may_transact(id, &prepared).await?;
     }
     Err(Problem::from(error).of_lookup().in_step(step))
+}
+
+/// Building a step reads the accounts, hold or payment that it names, and an error would describe them.
+async fn check_access(caller: &Caller, step: &NewStep, earlier: &[NewStep]) -> Result<(), Problem> {
+    let is_placed = |hold: &str| earlier.iter().any(|step| matches!(step, NewStep::Hold { id, .. } if id == hold));
+    match step {
+        NewStep::Transfer { from, to, .. } | NewStep::Hold { from, to, .. } => caller.may_name_payer(from, to),
+        NewStep::Post { hold, .. } | NewStep::Void { hold } | NewStep::Reverse { request: hold, .. }
+            if is_placed(hold) =>
+        {
+            Ok(())
+        }
+        NewStep::Post { hold, .. } | NewStep::Void { hold } => lookup::hold(caller, &request_id(hold)?).await.map(drop),
+        NewStep::Reverse { request, step, .. } => lookup::check_refundable(caller, &request_id(request)?, *step).await,
+    }
 }
 
 fn forget_asset(step: &mut NewStep) {

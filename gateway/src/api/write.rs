@@ -4,14 +4,15 @@
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use raftbank_client::bodies::{Amount, NewMetadata, NewStep, WrittenBody};
-use raftbank_client::ledger::{Day, Operation, Pending, Request, RequestId, Step};
+use raftbank_client::ledger::{Day, Operation, Request, RequestId, Step};
 use raftbank_client::{Culprit, Decided, DryRun, Prepared, money};
 
 use super::json::json;
 use super::query::Mode;
-use super::transactions;
+use super::{lookup, transactions};
 use crate::caller::Caller;
 use crate::problem::Problem;
+use crate::rights::Hold;
 
 /// A write that committed: 201, or 200 for a duplicate or a dry run.
 pub struct Done(pub WrittenBody);
@@ -30,7 +31,7 @@ pub struct Write<'a> {
     /// The request.
     pub request: Request,
     /// The hold that a single post or void ends.
-    hold: Option<&'a Pending>,
+    hold: Option<&'a Hold>,
     /// It is a single refund for which the caller gave no amount.
     is_remainder: bool,
     /// It is a transaction that the caller did not write as one, so its step number would only confuse.
@@ -62,7 +63,7 @@ impl<'a> Write<'a> {
         id: RequestId,
         date: Option<Day>,
         operation: Operation,
-        hold: Option<&'a Pending>,
+        hold: Option<&'a Hold>,
     ) -> Result<Self, Problem> {
         caller.may(&id, &operation, hold).map_err(|problem| problem.of(id.as_str()))?;
         Ok(Self { hold, ..Self::authorized(caller, id, date, operation)? })
@@ -103,6 +104,9 @@ impl<'a> Write<'a> {
     pub async fn refund(caller: &'a Caller, id: RequestId, date: Option<Day>, refund: Refund) -> Result<Self, Problem> {
         let Refund { payment, step, amount, asset, memo } = refund;
         if step.is_none() {
+            // The refund of a step is checked as a transaction.
+            caller.may_use(&id).map_err(|problem| problem.of(id.as_str()))?;
+            lookup::check_refundable(caller, &payment, None).await.map_err(|problem| problem.of(id.as_str()))?;
             let text = amount.as_ref().map(|amount| amount.0.as_str());
             let operation = caller.bank().reversal(Some(&id), &payment, text, memo.clone()).await;
             let operation = operation.map_err(|error| Problem::from(error).of_lookup().of(id.as_str()))?;
@@ -117,6 +121,7 @@ impl<'a> Write<'a> {
     }
 
     fn authorized(caller: &'a Caller, id: RequestId, date: Option<Day>, operation: Operation) -> Result<Self, Problem> {
+        caller.token.rights.check_date(date).map_err(|denied| caller.deny(denied).of(id.as_str()))?;
         let request = raftbank_client::request(id.clone(), date, operation);
         let request = request.map_err(|error| Problem::from(error).of(id.as_str()))?;
         Ok(Self { caller, request, hold: None, is_remainder: false, hides_step: false })
@@ -160,7 +165,8 @@ impl<'a> Write<'a> {
                 false => bank.submit(request).await?,
             };
             if let Err(problem) = Problem::unless_committed(&written) {
-                let culprit = Box::pin(bank.culprit(Decided { operation, hold: *hold, written: &written })).await;
+                let hold = hold.map(|hold| &hold.pending);
+                let culprit = Box::pin(bank.culprit(Decided { operation, hold, written: &written })).await;
                 return Err(problem.blaming(&self.visible(culprit)));
             }
             // A payer does not learn the payee's balance.
@@ -220,7 +226,7 @@ pub async fn send(
     id: RequestId,
     date: Option<Day>,
     operation: Operation,
-    hold: Option<&Pending>,
+    hold: Option<&Hold>,
 ) -> Result<Done, Problem> {
     Write::new(caller, id, date, operation, hold)?.send().await
 }
@@ -234,8 +240,8 @@ pub fn check_asset(
     id: &RequestId,
     stated: Option<&str>,
     operation: &Operation,
-    hold: Option<&Pending>,
+    hold: Option<&Hold>,
 ) -> Result<(), Problem> {
-    let Err(wrong) = money::check_assets(stated, operation, hold) else { return Ok(()) };
+    let Err(wrong) = money::check_assets(stated, operation, hold.map(|hold| &hold.pending)) else { return Ok(()) };
     Err(caller.may(id, operation, hold).err().unwrap_or_else(|| wrong.into()).of(id.as_str()))
 }

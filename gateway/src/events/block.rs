@@ -1,5 +1,6 @@
 //! What happened in a block, as events.
 
+use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use raftbank_client::ledger::{
     Account, Block, Entry, Hash, Operation, Outcome, Pending, PendingStatus, RequestId, Step, accounts_named, movements,
 };
 use raftbank_client::{ApiError, NodeClient};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
 
@@ -27,7 +28,7 @@ const PART_BYTES: usize = 64 << 10;
 pub const READ_AHEAD: usize = 256;
 
 /// A ledger event.
-#[derive(Clone, Debug, Serialize, ToSchema)]
+#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
 pub struct EventBody {
     /// The request. For an expired hold: the hold's id and the verb `expire`. For a step of a committed transaction:
     /// the step as its single verb, with the id `TRANSACTION/STEP`, or a hold's own id.
@@ -71,6 +72,19 @@ struct Event {
     /// The JSON of a transaction's metadata, which belongs into `data`. Its steps share one copy.
     metadata: Option<Arc<str>>,
     accounts: Vec<Account>,
+}
+
+impl Event {
+    /// The shared JSON, or a redacted copy of it.
+    fn data_for(&self, rights: &Rights) -> Cow<'_, str> {
+        if !rights.is_confined() {
+            return Cow::Borrowed(&self.data);
+        }
+        let mut body: EventBody = serde_json::from_str(&self.data).expect("it was serialized from one");
+        rights.redact_entry(&mut body.entry, false);
+        rights.redact_legs(&mut body.movements);
+        Cow::Owned(serde_json::to_string(&body).unwrap_or_default())
+    }
 }
 
 /// By their ids, each with its memo if a post needs that.
@@ -136,9 +150,10 @@ impl Events {
             if sees && only.is_none_or(|only| event.accounts.contains(only)) {
                 let cursor =
                     Cursor { place: Position { height: self.height, index }, hash: with_hash.then_some(self.hash) };
-                let _ = match event.metadata.as_ref().zip(event.data.strip_suffix('}')) {
+                let data = event.data_for(rights);
+                let _ = match event.metadata.as_ref().zip(data.strip_suffix('}')) {
                     Some((metadata, open)) => write!(part, "id: {cursor}\ndata: {open},\"metadata\":{metadata}}}\n\n"),
-                    None => write!(part, "id: {cursor}\ndata: {}\n\n", event.data),
+                    None => write!(part, "id: {cursor}\ndata: {data}\n\n"),
                 };
             }
         }

@@ -1,13 +1,13 @@
 //! Authorizes a transaction: each step as its single verb, and the token's limit against the sum of all of them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_client::Prepared;
 use raftbank_client::ledger::{
-    Amount, Asset, Author, Leg, Money, Operation, Pending, PendingStatus, Refundable, RequestId, Returned, Step,
+    Amount, Asset, Author, Leg, Money, Pending, PendingStatus, Refundable, RequestId, Returned, Step,
 };
 
-use super::{Denied, Rights, Role, role_to_end};
+use super::{Denied, Hold, Rights};
 
 /// What has been refunded so far, by the id of the payment or hold. A missing entry counts as nothing.
 pub type Refunded = BTreeMap<RequestId, Returned>;
@@ -15,6 +15,7 @@ pub type Refunded = BTreeMap<RequestId, Returned>;
 struct Check<'a> {
     rights: &'a Rights,
     name: &'a Author,
+    own_holds: &'a BTreeSet<RequestId>,
     prepared: &'a Prepared,
     refunded: &'a Refunded,
     /// The holds that earlier steps create.
@@ -25,18 +26,20 @@ struct Check<'a> {
 }
 
 impl Rights {
-    /// Whether the token called `name` may submit this transaction.
+    /// Whether the token called `name` may submit this transaction. `own_holds` are the existing holds that it
+    /// has created, as in [`Hold::is_own`].
     ///
     /// # Errors
     /// The first step that it may not take, and why.
     pub fn check_transaction(
         &self,
         name: &Author,
+        own_holds: &BTreeSet<RequestId>,
         prepared: &Prepared,
         refunded: &Refunded,
     ) -> Result<(), (usize, Denied)> {
         let (placed, refunding, sums) = Default::default();
-        let mut check = Check { rights: self, name, prepared, refunded, placed, refunding, sums };
+        let mut check = Check { rights: self, name, own_holds, prepared, refunded, placed, refunding, sums };
         prepared.transaction.steps.iter().enumerate().try_for_each(|(number, step)| {
             check.step(step).map_err(|denied| match (denied, step) {
                 // Guessing an id does not reveal whose payment it is.
@@ -53,27 +56,26 @@ impl<'a> Check<'a> {
     fn step(&mut self, step: &'a Step) -> Result<(), Denied> {
         match step {
             Step::Transfer(Leg { from, to, amount, .. }) => {
-                self.rights.check_leg(from, to, Role::Pay)?;
-                self.add(amount.asset, amount.amount.get())
+                self.rights.check_payment(from, to)?;
+                self.add(amount.asset, amount.amount.get(), Denied::Limit)
             }
             Step::Hold { id, leg: Leg { from, to, amount, .. }, four_eyes, .. } => {
-                self.rights.check_leg(from, to, Role::Pay)?;
+                self.rights.check_payment(from, to)?;
                 let not_by = four_eyes.then(|| self.name.clone());
                 self.placed.insert(id, Pending { not_by, ..Pending::new(from.clone(), to.clone(), *amount, 0) });
-                if *four_eyes { Ok(()) } else { self.add(amount.asset, amount.amount.get()) }
+                if *four_eyes { Ok(()) } else { self.add(amount.asset, amount.amount.get(), Denied::Limit) }
             }
             Step::Post { hold: id, amount, .. } => {
                 let hold = self.hold(id)?;
-                self.rights.check_leg(&hold.from, &hold.to, role_to_end(Some(&hold)))?;
+                self.rights.check_post(&hold)?;
+                let hold = hold.pending;
                 // The step that created it has counted this money already.
                 if self.placed.contains_key(id) && hold.not_by.is_none() {
                     return Ok(());
                 }
-                self.add(hold.amount.asset, amount.unwrap_or(hold.amount).amount.get())
+                self.add(hold.amount.asset, amount.unwrap_or(hold.amount).amount.get(), Denied::RefundOrPostLimit)
             }
-            Step::Void { hold } => {
-                self.rights.check_as(self.name, &Operation::Void { pending: hold.clone() }, Some(&self.hold(hold)?))
-            }
+            Step::Void { hold } => self.rights.check_void(&self.hold(hold)?),
             Step::Refund { request, step, amount, .. } => {
                 let parts = self.prepared.transaction.refunded(request, *step);
                 parts.into_iter().try_for_each(|part| self.refund(request, part, *amount))
@@ -94,30 +96,30 @@ impl<'a> Check<'a> {
                 ((request, has_parts.then_some(number.into())), from, to, amount.asset, amount.amount.get())
             }
             Refundable::Hold(id) => {
-                let Pending { from, to, amount, posted, status, .. } = self.hold(id)?;
+                let Pending { from, to, amount, posted, status, .. } = self.hold(id)?.pending;
                 // An open hold may be posted in full before this step runs.
                 let whole = if status == PendingStatus::Posted { posted } else { amount.amount.get() };
                 ((id, None), from, to, amount.asset, whole)
             }
         };
-        self.rights.check_leg(&to, &from, Role::Pay)?;
+        self.rights.check_payment(&to, &from)?;
         let before = self.refunded.get(counted.0).map_or(0, |total| total.of(counted.1, whole));
         let here = self.refunding.entry(counted).or_default();
         let units = amount.map_or(whole.saturating_sub(before).saturating_sub(*here), |amount| amount.amount.get());
         *here = here.saturating_add(units);
-        self.add(asset, units)
+        self.add(asset, units, Denied::RefundOrPostLimit)
     }
 
-    fn hold(&self, id: &RequestId) -> Result<Pending, Denied> {
-        self.placed.get(id).or_else(|| self.prepared.holds.get(id)).cloned().ok_or(Denied::Foreign)
+    fn hold(&self, id: &RequestId) -> Result<Hold, Denied> {
+        let pending = self.placed.get(id).or_else(|| self.prepared.holds.get(id)).cloned().ok_or(Denied::Foreign)?;
+        Ok(Hold { pending, is_own: self.placed.contains_key(id) || self.own_holds.contains(id) })
     }
 
-    fn add(&mut self, asset: Asset, units: u64) -> Result<(), Denied> {
+    fn add(&mut self, asset: Asset, units: u64, above: fn(Money) -> Denied) -> Result<(), Denied> {
         let sum = self.sums.entry(asset).or_default();
         let is_first = *sum == 0;
         *sum = sum.saturating_add(units).min(Amount::MAX);
         let Ok(amount) = Amount::new(*sum) else { return Ok(()) };
-        let sum = Money { amount, asset };
-        self.rights.check_sum(sum).map_err(|denied| if is_first { denied } else { Denied::StepsLimit(sum) })
+        self.rights.check_sum(Money { amount, asset }, if is_first { above } else { Denied::StepsLimit })
     }
 }

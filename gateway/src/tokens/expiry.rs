@@ -16,6 +16,9 @@ pub struct Expiry(SystemTime);
 const END: Duration = Duration::from_secs(253_402_300_800);
 
 impl Expiry {
+    /// Long past.
+    pub(super) const EPOCH: Self = Self(UNIX_EPOCH);
+
     /// Reads `--expires`: a duration from now, a time, or the last valid day in UTC.
     ///
     /// # Errors

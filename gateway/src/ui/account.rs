@@ -60,7 +60,7 @@ async fn show(visitor: Visitor, Query(which): Query<Which>) -> Result<Markup, Er
                 @if now.state.overdraft() != 0 && !is_closed {
                     dt { "Overdraft limit" } dd { (grouped(&asset.show_overdraft(now.state.overdraft()))) }
                 }
-                (metadata(&described))
+                @if !visitor.caller.token.rights.is_confined() { (metadata(&described)) }
             }
         }
         (statement)

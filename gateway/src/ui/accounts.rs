@@ -17,9 +17,9 @@ use super::error_page::ErrorPage;
 use super::form_id::fresh_id;
 use super::layout::{account, badge, guard, page, url};
 use super::session::{Sent, Visitor};
+use crate::api::accounts::asset_to_open;
 use crate::api::write;
 use crate::app::App;
-use crate::rights::Role;
 
 /// Accounts of a page.
 const ROWS_MAX: u32 = 200;
@@ -68,7 +68,7 @@ async fn all(
                 }
             }
         }
-        @if [Role::Pay, Role::Cash, Role::Operate].iter().any(|role| rights.need(*role).is_ok()) {
+        @if rights.may_open() {
             section.card {
                 h2 { "Open an account" }
                 form.fields method="post" action="/open" {
@@ -92,7 +92,7 @@ async fn all(
 async fn open(Sent(visitor, New { id, account, asset }): Sent<New>) -> Result<Redirect, ErrorPage> {
     let (id, account) = (raftbank_client::request_id(&id)?, name(&account)?);
     let code = Some(asset.as_str()).filter(|code| !code.is_empty());
-    let asset = visitor.caller.bank().asset_to_open(&account, code).await?;
+    let asset = asset_to_open(&visitor.caller, &id, &account, code).await?;
     let to = format!("/account?name={account}");
     write::send(&visitor.caller, id, None, Operation::Open { account, asset, overdraft: 0 }, None).await?;
     Ok(Redirect::to(&to))

@@ -74,7 +74,7 @@ pub fn flows(moved: &Moved) -> Vec<Flow> {
 /// The flows that touch an account that the visitor may see. Whoever wrote a request sees all of it.
 pub fn visible_flows(visitor: &Visitor, moved: &Moved) -> Vec<Flow> {
     let token = &visitor.caller.token;
-    let is_author = moved.entry.request.by.as_ref() == Some(&token.name);
+    let is_author = token.is_author(moved.entry.request.by.as_ref(), moved.time_ms);
     let mut flows = flows(moved);
     flows.retain(|flow| is_author || token.rights.sees(&flow.from) || token.rights.sees(&flow.to));
     flows

@@ -18,7 +18,7 @@ use super::document::download;
 use super::error_page::ErrorPage;
 use super::layout::{count, page, time};
 use super::session::Visitor;
-use crate::api::chain::shown;
+use crate::api::lookup::shown;
 use crate::app::App;
 
 /// A page ends with the block that brings it to so many requests, or blocks.
@@ -146,6 +146,7 @@ async fn block(visitor: Visitor, Query(OfBlock { height, from }): Query<OfBlock>
 
 /// The receipt as a file, or on the way to the page that checks it. What follows a `#` never leaves the browser.
 async fn receipt(visitor: Visitor, Query(Wanted { id, file }): Query<Wanted>) -> Result<Response, ErrorPage> {
+    visitor.caller.may_prove()?;
     let found = shown(&visitor.caller, &id).await?.found;
     let named = |kind: &str, text: String| download(&format!("{id}.{kind}"), text);
     // Keys in the order in which they are hashed.

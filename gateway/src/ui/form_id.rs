@@ -8,6 +8,7 @@ use raftbank_client::ledger::{Hash, Outcome, RequestId};
 use rand::distr::{Alphanumeric, SampleString};
 
 use super::session::Visitor;
+use crate::api::lookup::has_access;
 use crate::problem::Problem;
 
 /// Characters of a key after its prefix.
@@ -30,6 +31,10 @@ impl FormId {
             let Ok(parsed) = RequestId::parse(&id) else { break };
             // If no node answers, or it lags, the same key is still safe to send.
             let Ok(found) = visitor.caller.bank().look_up(&parsed).await else { break };
+            // The outcome of a foreign request is none of the visitor's business. Sending the form gets `id_reused`.
+            if !has_access(&visitor.caller, &parsed, &found).await.unwrap_or(false) {
+                break;
+            }
             if found.entry.outcome == Outcome::Committed {
                 return Self { id, is_done: true };
             }

@@ -17,10 +17,11 @@ use super::error_page::ErrorPage;
 use super::form_id::fresh_id;
 use super::layout::{account, badge, guard, hidden, note, page, time, url};
 use super::session::{Sent, Visitor};
-use crate::api::holds::{held, open_holds};
-use crate::api::write;
+use crate::api::holds::open_holds;
+use crate::api::{lookup, write};
 use crate::app::App;
 use crate::problem::Problem;
+use crate::rights::Hold;
 use crate::tokens::Token;
 
 /// Holds of a page. The memo of each is in the block that placed it.
@@ -90,6 +91,11 @@ async fn all(visitor: Visitor, Query(Which { account: of, ms, id }): Query<Which
 
 async fn approvals(visitor: Visitor, Query(Which { ms, id, .. }): Query<Which>) -> Result<Markup, ErrorPage> {
     let Listing { rows, next } = listing(&visitor, None, ms.map(|ms| (ms, id)), |hold| hold.not_by.is_some()).await?;
+    let mut buttons = Vec::new();
+    for (id, hold, _) in &rows {
+        let hold = Hold { is_own: visitor.caller.created(id, hold).await?, pending: hold.clone() };
+        buttons.push(actions(&visitor, id, &hold, true));
+    }
     let body = html! {
         @if !rows.is_empty() {
             p.faint { "Four-eyes holds that need a second person. The first to expire is at the top." }
@@ -98,7 +104,7 @@ async fn approvals(visitor: Visitor, Query(Which { ms, id, .. }): Query<Which>) 
         } @else {
             p.says { "Nothing awaits approval." }
         }
-        @for (id, hold, memo) in &rows {
+        @for ((id, hold, memo), buttons) in rows.iter().zip(&buttons) {
             article.card.approval {
                 div.name {
                     h2 { (money(hold.amount)) }
@@ -109,7 +115,7 @@ async fn approvals(visitor: Visitor, Query(Which { ms, id, .. }): Query<Which>) 
                         "expires " (time(hold.expires_ms))
                     }
                 }
-                (actions(&visitor, id, hold, true))
+                (buttons)
             }
         }
         (next_link("/approvals", "", next))
@@ -161,7 +167,7 @@ async fn listing(
 
 async fn end(Sent(visitor, End { id, hold, how }): Sent<End>) -> Result<Redirect, ErrorPage> {
     let (id, pending) = (request_id(&id)?, request_id(&hold)?);
-    let hold = held(&visitor.caller, &pending).await?;
+    let hold = lookup::hold(&visitor.caller, &pending).await?;
     let to = format!("/request?id={pending}");
     let operation = match how.as_str() {
         "post" => Operation::Post { pending, amount: None, memo: String::new() },
@@ -172,12 +178,12 @@ async fn end(Sent(visitor, End { id, hold, how }): Sent<End>) -> Result<Redirect
 }
 
 /// The buttons that end a hold, if it is open and the visitor may. In a list, their names include its id.
-pub fn actions(visitor: &Visitor, id: &RequestId, hold: &Pending, is_listed: bool) -> Markup {
+pub fn actions(visitor: &Visitor, id: &RequestId, hold: &Hold, is_listed: bool) -> Markup {
     let Token { name, rights, .. } = &*visitor.caller.token;
-    let check = |operation| rights.check_as(name, &operation, Some(hold));
+    let check = |operation| rights.check(&operation, Some(hold));
     let post = check(Operation::Post { pending: id.clone(), amount: None, memo: String::new() });
-    let is_own = hold.not_by.as_ref() == Some(name);
-    let (accept, refuse) = match hold.not_by {
+    let is_own = hold.pending.not_by.as_ref() == Some(name);
+    let (accept, refuse) = match hold.pending.not_by {
         None => ("Capture", "Void"),
         Some(_) => ("Approve", if is_own { "Withdraw" } else { "Reject" }),
     };
@@ -185,7 +191,7 @@ pub fn actions(visitor: &Visitor, id: &RequestId, hold: &Pending, is_listed: boo
         ("post", accept, "main", !is_own && post.is_ok()),
         ("void", refuse, "", check(Operation::Void { pending: id.clone() }).is_ok()),
     ];
-    html! { @if hold.is_open() { div.row {
+    html! { @if hold.pending.is_open() { div.row {
         @for (how, label, class, _) in ways.into_iter().filter(|way| way.3) {
             form method="post" action="/end" {
                 (guard(visitor))

@@ -25,11 +25,6 @@ pub fn home(rights: &Rights) -> &'static str {
     }
 }
 
-/// Whether a token may move money.
-pub fn may_pay(rights: &Rights) -> bool {
-    [Role::Pay, Role::Cash].iter().any(|role| rights.need(*role).is_ok())
-}
-
 /// A page with navigation. `place` is the path of the entry to highlight.
 pub fn page(visitor: &Visitor, place: &str, title: &str, body: &Markup) -> Markup {
     page_with_query(visitor, place, title, "", body)
@@ -41,9 +36,9 @@ pub fn page_with_query(visitor: &Visitor, place: &str, title: &str, query: &str,
     let entries = [
         ("/payments", "Payments", rights.sees_all()),
         ("/accounts", "Accounts", true),
-        ("/pay", "Transfer", may_pay(rights)),
+        ("/pay", "Transfer", rights.may_pay()),
         ("/holds", "Holds", true),
-        ("/approvals", "Approvals", may_pay(rights) || rights.need(Role::Approve).is_ok()),
+        ("/approvals", "Approvals", rights.may_pay() || rights.need(Role::Approve).is_ok()),
         ("/month-end", "Month-end", rights.sees_all()),
         ("/check", "Receipts", true),
         ("/", "Cluster", true),

@@ -14,7 +14,7 @@ use serde::Deserialize;
 use super::amounts::{check_typed, ungrouped};
 use super::error_page::{ErrorPage, problem_alert};
 use super::form_id::{FormId, fresh_id, id_after};
-use super::layout::{hidden, may_pay, page, request, url};
+use super::layout::{hidden, page, request, url};
 use super::review::{Reviewed, already_submitted, review};
 use super::session::{Sent, Visitor};
 use crate::api::input::{Amount, day};
@@ -65,7 +65,7 @@ impl Payment {
         let Self { id, from, to, amount, memo, date, how, days } = self;
         let (id, date) = (request_id(id)?, day(Some(date.trim()).filter(|date| !date.is_empty()))?);
         let typed = Amount(ungrouped(amount).into_owned());
-        let (from, to, amount) = money_between(app, from.trim(), to.trim(), &typed).await?;
+        let (from, to, amount) = money_between(app, &visitor.caller, &id, from.trim(), to.trim(), &typed).await?;
         check_typed(&typed.0, amount.asset)?;
         let memo = memo.trim().to_owned();
         let operation = if how == "hold" || how == "eyes" {
@@ -84,7 +84,7 @@ impl Payment {
 }
 
 async fn ask(visitor: Visitor, Query(payment): Query<Payment>) -> Result<Response, ErrorPage> {
-    if !may_pay(&visitor.caller.token.rights) {
+    if !visitor.caller.token.rights.may_pay() {
         return Ok(form(&visitor, &payment, &html! {}).into_response());
     }
     if payment.id.is_empty() {
@@ -152,7 +152,7 @@ fn form(visitor: &Visitor, payment: &Payment, notice: &Markup) -> Markup {
     let [how, days] = [(how, "now"), (days, "7")].map(|(text, usual)| if text.is_empty() { usual } else { text });
     let body = html! {
         (notice)
-        @if !may_pay(&visitor.caller.token.rights) {
+        @if !visitor.caller.token.rights.may_pay() {
             p.says { "Your token is not allowed to make transfers." }
         } @else {
             form.card.narrow action="/pay/review" { div.fields {
@@ -168,7 +168,7 @@ fn form(visitor: &Visitor, payment: &Payment, notice: &Markup) -> Markup {
                         label.tick { input type="radio" name="how" value=(value) checked[value == how]; (label) }
                     }
                 }
-                (date_input(date))
+                (date_input(visitor, date))
                 label.for-holds { "Hold expiry (days)" input name="days" inputmode="numeric" value=(days); }
                 button.main { "Review" }
             } }
@@ -177,10 +177,10 @@ fn form(visitor: &Visitor, payment: &Payment, notice: &Markup) -> Markup {
     page(visitor, "/pay", "New transfer", &body)
 }
 
-/// The field for a value date.
-pub fn date_input(date: &str) -> Markup {
-    html! { label {
+/// The field for a value date, if the visitor may set one.
+pub fn date_input(visitor: &Visitor, date: &str) -> Markup {
+    html! { @if visitor.caller.token.rights.may_date() { label {
         span { "Value date " span.faint { "(default: today)" } }
         input type="date" name="date" value=(date);
-    } }
+    } } }
 }

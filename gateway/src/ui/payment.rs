@@ -19,9 +19,9 @@ use super::payment_state::PaymentState;
 use super::session::Visitor;
 use super::timeline::timeline;
 use super::{holds, refund};
-use crate::api::chain::shown;
+use crate::api::lookup::shown;
 use crate::app::App;
-use crate::rights::Denied;
+use crate::rights::{Denied, Hold};
 
 #[derive(Deserialize)]
 struct Which {
@@ -65,6 +65,11 @@ async fn payment(visitor: Visitor, Query(Which { id, refund }): Query<Which>) ->
     let is_committed = entry.outcome == Outcome::Committed;
     // A declined transaction may have other steps, which have no amounts.
     let is_whole = is_committed || own.transaction().is_none_or(|all| all.steps.len() == 1);
+    let mut actions = html! {};
+    if is_committed && let [(id, hold)] = &holds[..] {
+        let hold = Hold { is_own: visitor.caller.created(id, hold).await?, pending: hold.clone() };
+        actions = holds::actions(&visitor, id, &hold, false);
+    }
     let body = html! {
         section.card.state.(state.tone) {
             div.row {
@@ -72,7 +77,7 @@ async fn payment(visitor: Visitor, Query(Which { id, refund }): Query<Which>) ->
                 @if let [flow] = &flows[..] && is_whole { p.big.amount { (money(flow.amount)) } }
             }
             @if !state.detail.is_empty() { p.sentence { (state.detail) } }
-            @if is_committed && let [(id, hold)] = &holds[..] { (holds::actions(&visitor, id, hold, false)) }
+            (actions)
             @if is_committed { (refund::button(&visitor, id, &parts)) }
         }
         @if !flows.is_empty() || own.transaction().is_some() {
@@ -80,7 +85,7 @@ async fn payment(visitor: Visitor, Query(Which { id, refund }): Query<Which>) ->
                 h2 { "Movements" }
                 @if !flows.is_empty() { (movements(&visitor, &moved, &flows, &parts, &holds)) }
                 @if !is_committed { (steps_without_movements(&visitor, &moved)) }
-                @if hidden_flows > 0 && !is_step {
+                @if hidden_flows > 0 && !is_step && !rights.is_confined() {
                     p.faint { "Not shown: " (count(hidden_flows as u64, "movement")) " between other accounts." }
                 }
             }
@@ -104,7 +109,7 @@ async fn payment(visitor: Visitor, Query(Which { id, refund }): Query<Which>) ->
                 @if !own.metadata.is_empty() { h2 { "Metadata" } dl { (metadata(&own.metadata)) } }
             }
         }
-        section.card {
+        @if rights.check_proofs().is_ok() { section.card {
             h2 { "Receipt" }
             p { "The receipt proves that this request is in the ledger. Anyone can verify it offline." }
             div.row {
@@ -112,7 +117,7 @@ async fn payment(visitor: Visitor, Query(Which { id, refund }): Query<Which>) ->
                 a href={ "/receipt?file=receipt&id=" (own.id) } { "Download" }
                 a href={ "/receipt?file=request&id=" (own.id) } { "Download request (JSON)" }
             }
-        }
+        } }
     };
     let title = format!("{} {id}", if is_step { "Hold" } else { kind(&own.operation) });
     Ok(page(&visitor, "/payments", &title, &body).into_response())
@@ -181,7 +186,7 @@ fn movements(
 /// A declined transaction records no amounts for its captures, voids and refunds.
 fn steps_without_movements(visitor: &Visitor, moved: &Moved) -> Markup {
     let (own, token) = (&moved.entry.request, &visitor.caller.token);
-    let may_see = token.rights.sees_all() || own.by.as_ref() == Some(&token.name);
+    let may_see = token.rights.sees_all() || token.is_author(own.by.as_ref(), moved.time_ms);
     let steps = own.transaction().filter(|_| may_see).into_iter().flat_map(|all| &all.steps).map(step_kind);
     html! { @for (number, (kind, related)) in steps.enumerate() {
         @if let Some(id) = related.filter(|_| kind != "Hold") {

@@ -20,8 +20,8 @@ use super::layout::{hidden, page, request, url};
 use super::pay::{date_input, refusal};
 use super::review::{Reviewed, already_submitted, review};
 use super::session::{Sent, Visitor};
-use crate::api::chain::shown;
 use crate::api::input::day;
+use crate::api::lookup::shown;
 use crate::api::write::{Refund, Write};
 use crate::app::App;
 use crate::problem::Problem;
@@ -195,7 +195,7 @@ async fn draw(visitor: &Visitor, form: &Form, notice: &Markup) -> Result<Markup,
                     }
                 }
                 label { "Memo" input name="memo" value=(form.memo) maxlength="256"; }
-                (date_input(&form.date))
+                (date_input(visitor, &form.date))
                 div.row { @if parts.len() == 1 { button.main { "Review" } } @else {
                     button.main name="scope" value="steps" { "Review" }
                     @if may_refund_all { button name="scope" value="all" { "Review a full refund" } }

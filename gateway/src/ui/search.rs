@@ -18,7 +18,7 @@ use super::amounts::{grouped, ungrouped};
 use super::error_page::ErrorPage;
 use super::layout::{count, page_with_query, request, text, time, url};
 use super::session::Visitor;
-use crate::api::chain::found;
+use crate::api::lookup::found;
 use crate::api::search::find;
 use crate::app::App;
 use crate::position::Position;

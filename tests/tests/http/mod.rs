@@ -9,6 +9,8 @@ mod mistakes;
 mod refusals;
 mod reports;
 mod retries;
+mod spend;
+mod strangers;
 mod transactions;
 
 use raftbank_tests::cluster::{Cluster, Plan};

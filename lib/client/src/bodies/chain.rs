@@ -128,6 +128,8 @@ bodies! {
         request: String,
         /// Its step or leg that is refunded, from 0.
         step: u8,
+        /// Its position in the transaction, from 0. Present for a `spend` token, which sees only its own steps.
+        index: u8,
     }
 
     /// A payment that a transaction refunds.

@@ -1,0 +1,61 @@
+//! Why a token may not do something.
+
+use raftbank_client::ledger::{Account, Money};
+use thiserror::Error;
+
+use super::Role;
+
+/// Why something is not allowed. Each message is a whole sentence.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+pub enum Denied {
+    /// The role is missing.
+    #[error("this request requires the {0} role, which your token does not have")]
+    Role(Role),
+    /// The account is somebody else's business.
+    #[error("your token has no access to account {0}")]
+    Account(Account),
+    /// The same, of an account that the request does not name.
+    #[error("this request would move money in an account that your token has no access to")]
+    Foreign,
+    /// Too much for one payment.
+    #[error("{0} exceeds your token's limit per request: use a token with a higher limit, or a four-eyes hold")]
+    Limit(Money),
+    /// Too much for one refund or post. A four-eyes hold is no way out: it would not count as a refund, so the payment
+    /// could be refunded a second time.
+    #[error("{0} exceeds your token's limit per request: use a token with a higher limit")]
+    RefundOrPostLimit(Money),
+    /// Too much for the legs of a linked transfer together.
+    #[error("the legs total {0}, which exceeds your token's limit per request: use a token with a higher limit")]
+    LinkedLimit(Money),
+    /// Too much for the steps of a transaction together.
+    #[error("the steps total {0}, which exceeds your token's limit per request: use a token with a higher limit")]
+    StepsLimit(Money),
+    /// It affects every account, and the token is restricted to some.
+    #[error("this request affects all accounts, but your token is restricted to some")]
+    Restricted,
+    /// A rule of the `spend` role.
+    #[error("a token with the spend role {0}")]
+    Spend(&'static str),
+    /// An id that is meant for somebody else.
+    #[error("{0}")]
+    Id(String),
+    /// The token was taken back while the request was under way.
+    #[error("your token expired, or was revoked or changed, while the request was in flight; nothing was executed")]
+    Revoked,
+    /// Nobody may do that here.
+    #[error("`{0}` is not available over HTTP")]
+    Never(&'static str),
+}
+
+impl Denied {
+    /// For programs.
+    pub fn code(&self) -> &'static str {
+        match self {
+            Self::Role(_) | Self::Spend(_) | Self::Never(_) => "not_permitted",
+            Self::Account(_) | Self::Foreign | Self::Restricted => "account_not_permitted",
+            Self::Limit(_) | Self::RefundOrPostLimit(_) | Self::LinkedLimit(_) | Self::StepsLimit(_) => "above_limit",
+            Self::Id(_) => "id_not_permitted",
+            Self::Revoked => "unauthorized",
+        }
+    }
+}

@@ -1,0 +1,188 @@
+//! Authorizes single writes.
+//!
+//! What counts is whose money a request moves in the end. So a post, a void and a refund are judged by the payment that
+//! they are about, and a linked transfer by all of its legs together.
+
+use raftbank_client::ledger::{Account, Amount, Day, Money, Movement, Operation, Pending, movements};
+
+use super::{Denied, Rights, Role, limit};
+
+/// A hold that a token wants to post or void.
+#[derive(Clone, Debug)]
+pub struct Hold {
+    /// The hold.
+    pub pending: Pending,
+    /// The token has created it. Only needed for four-eyes holds and `spend` tokens; otherwise it may be false.
+    pub is_own: bool,
+}
+
+impl Rights {
+    /// It may move money out of some account.
+    pub fn may_pay(&self) -> bool {
+        [Role::Spend, Role::Pay, Role::Cash].into_iter().any(|role| self.has(role))
+    }
+
+    /// It may pay from this account, to another one or out of the ledger.
+    pub fn pays_from(&self, account: &Account) -> bool {
+        if account.is_world() { self.has(Role::Cash) } else { self.may_pay() && self.covers(account) }
+    }
+
+    /// It may open its accounts, without an overdraft.
+    pub fn may_open(&self) -> bool {
+        [Role::Pay, Role::Cash, Role::Operate].into_iter().any(|role| self.has(role))
+    }
+
+    /// It may choose value dates.
+    pub fn may_date(&self) -> bool {
+        !self.has(Role::Spend)
+    }
+
+    /// It may freeze, unfreeze and close this account, and change its overdraft.
+    pub fn may_operate(&self, account: &Account) -> bool {
+        self.has(Role::Operate) && self.covers(account)
+    }
+
+    /// It may close and reopen the accounting period.
+    pub fn may_change_period(&self) -> bool {
+        self.has(Role::Operate) && self.covers_all()
+    }
+
+    /// It may refund money that went from `from` to `to`, up to its limit.
+    pub fn may_refund(&self, from: &Account, to: &Account) -> bool {
+        self.check_payment(to, from).is_ok()
+    }
+
+    /// It may give a write this value date.
+    ///
+    /// # Errors
+    /// It may set none. Even today's is refused: a retry after midnight would turn it into a past date.
+    pub fn check_date(&self, date: Option<Day>) -> Result<(), Denied> {
+        if date.is_none() || self.may_date() { Ok(()) } else { Err(Denied::Spend("cannot set a value date; omit it")) }
+    }
+
+    /// It may pay or hold money this way, up to its limit.
+    ///
+    /// # Errors
+    /// Why not.
+    pub fn check_payment(&self, from: &Account, to: &Account) -> Result<(), Denied> {
+        self.check_leg(from, to, if self.has(Role::Spend) { Role::Spend } else { Role::Pay })
+    }
+
+    /// It may submit this. `hold` is the hold that a post or a void ends.
+    ///
+    /// # Errors
+    /// Why not.
+    pub fn check(&self, operation: &Operation, hold: Option<&Hold>) -> Result<(), Denied> {
+        match operation {
+            Operation::Open { account, overdraft: 0, .. } => {
+                if !self.may_open() {
+                    return Err(Denied::Role(Role::Pay));
+                }
+                self.cover(account)
+            }
+            Operation::Open { account, .. }
+            | Operation::Overdraft { account, .. }
+            | Operation::Close { account }
+            | Operation::Freeze { account }
+            | Operation::Unfreeze { account } => {
+                self.need(Role::Operate)?;
+                self.cover(account)
+            }
+            Operation::Transfer { .. }
+            | Operation::Credit { .. }
+            | Operation::Debit { .. }
+            | Operation::Linked { .. } => self.check_movements(operation, Denied::Limit),
+            Operation::Reverse { .. } => self.check_movements(operation, Denied::RefundOrPostLimit),
+            Operation::Post { amount, .. } => {
+                let hold = hold.ok_or(Denied::Foreign)?;
+                self.check_post(hold)?;
+                self.check_sum(amount.unwrap_or(hold.pending.amount), Denied::RefundOrPostLimit)
+            }
+            Operation::Void { .. } => self.check_void(hold.ok_or(Denied::Foreign)?),
+            Operation::Pending { from, to, amount, four_eyes, .. } => {
+                self.check_payment(from, to)?;
+                if *four_eyes { Ok(()) } else { self.check_sum(*amount, Denied::Limit) }
+            }
+            Operation::ClosePeriod { .. } | Operation::ReopenPeriod { .. } => {
+                self.need(Role::Operate)?;
+                if self.covers_all() { Ok(()) } else { Err(Denied::Restricted) }
+            }
+            // Its steps cannot be judged without their holds: see `check_transaction`.
+            Operation::Transaction(_) => Err(Denied::Never(operation.verb())),
+            Operation::Put { .. } | Operation::Member(_) | Operation::Asset(_) => Err(Denied::Never(operation.verb())),
+        }
+    }
+
+    /// A hold is a guarantee to the payee, so `spend` cannot end somebody else's by posting a cent of it.
+    pub(super) fn check_post(&self, Hold { pending, is_own }: &Hold) -> Result<(), Denied> {
+        match self.check_end(pending) {
+            Err(_) if self.has(Role::Spend) && pending.not_by.is_none() => match is_own {
+                true => self.check_payment(&pending.from, &pending.to),
+                false => Err(Denied::Spend("can post only a hold that it created")),
+            },
+            allowed => allowed,
+        }
+    }
+
+    /// Whoever created a hold may withdraw it, and with `spend` the payee may waive it.
+    pub(super) fn check_void(&self, Hold { pending, is_own }: &Hold) -> Result<(), Denied> {
+        let spends = self.has(Role::Spend);
+        match self.check_end(pending) {
+            Err(_) if spends && !pending.to.is_world() && self.covers(&pending.to) => Ok(()),
+            Err(_) if *is_own => self.check_payment(&pending.from, &pending.to),
+            Err(_) if spends => Err(Denied::Spend("can void only a hold that it created or that pays it")),
+            allowed => allowed,
+        }
+    }
+
+    /// It may end this hold whoever created it. A four-eyes hold takes an approver.
+    fn check_end(&self, hold: &Pending) -> Result<(), Denied> {
+        self.check_leg(&hold.from, &hold.to, if hold.not_by.is_some() { Role::Approve } else { Role::Pay })
+    }
+
+    fn check_movements(&self, operation: &Operation, above: fn(Money) -> Denied) -> Result<(), Denied> {
+        let (mut legs, mut sums, mut above) = (Ok(()), Vec::<Money>::new(), above);
+        movements(operation, None, |Movement { from, to, amount, .. }| {
+            if legs.is_ok() {
+                legs = self.check_payment(from, to);
+            }
+            match sums.iter_mut().find(|sum| sum.asset == amount.asset) {
+                Some(sum) => {
+                    above = Denied::LinkedLimit;
+                    let both = sum.amount.get().saturating_add(amount.amount.get()).min(Amount::MAX);
+                    sum.amount = Amount::new(both).unwrap_or(sum.amount);
+                }
+                None => sums.push(amount),
+            }
+        });
+        legs?;
+        sums.into_iter().try_for_each(|sum| self.check_sum(sum, above))
+    }
+
+    /// Money may go this way. `world` on either side means cash.
+    fn check_leg(&self, from: &Account, to: &Account, role: Role) -> Result<(), Denied> {
+        match (from.is_world(), to.is_world()) {
+            (false, false) => {
+                self.need(role)?;
+                self.cover(from)
+            }
+            (from_world, to_world) => {
+                // The maker of the hold needed `cash`. An approver who needed it too could move the money alone.
+                self.need(if role == Role::Approve { role } else { Role::Cash })?;
+                match (from_world, to_world) {
+                    (true, false) => self.cover(to),
+                    (false, true) => self.cover(from),
+                    _ => Ok(()),
+                }
+            }
+        }
+    }
+
+    pub(super) fn check_sum(&self, sum: Money, above: fn(Money) -> Denied) -> Result<(), Denied> {
+        if limit::allow(&self.up_to, sum) { Ok(()) } else { Err(above(sum)) }
+    }
+
+    fn cover(&self, account: &Account) -> Result<(), Denied> {
+        if self.covers(account) { Ok(()) } else { Err(Denied::Account(account.clone())) }
+    }
+}

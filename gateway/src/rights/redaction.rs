@@ -1,0 +1,103 @@
+//! Removes from an answer what a [confined](Rights::is_confined) token may not see. For other tokens, nothing changes.
+
+use raftbank_client::Posting;
+use raftbank_client::bodies::{EntryBody, LegBody, OperationBody, PostingBody, RequestBody};
+use raftbank_client::ledger::{Metadata, Request};
+
+use super::Rights;
+
+/// Whatever is not a payment is a control request, so a new verb is redacted until it is listed here.
+fn is_control(verb: &str) -> bool {
+    !["transfer", "credit", "debit", "linked", "pending", "post", "void", "reverse", "transaction"].contains(&verb)
+}
+
+impl Rights {
+    /// Whether it may see money that moves between these accounts.
+    fn sees_either(&self, from: &str, to: &str) -> bool {
+        self.sees_name(from) || self.sees_name(to)
+    }
+
+    /// Removes the author and metadata of a control request. Returns whether it did.
+    pub fn redact_control(&self, request: &mut Request) -> bool {
+        let redacts = self.is_confined() && is_control(request.verb());
+        if redacts {
+            (request.by, request.metadata) = (None, Metadata::default());
+        }
+        redacts
+    }
+
+    /// Redacts the lines of a history or statement.
+    pub fn redact_postings(&self, postings: &mut [Posting]) {
+        for posting in postings.iter_mut().filter(|_| self.is_confined()) {
+            if is_control(posting.verb) {
+                (posting.by, posting.metadata) = Default::default();
+            }
+            // The ledger keeps one latest refund for all steps, which may be that of a foreign step.
+            if let Some((_, by)) =
+                posting.returned.as_mut().filter(|_| posting.leg.is_some() && posting.pending.is_none())
+            {
+                by.clear();
+            }
+        }
+    }
+
+    /// Drops the empty ids that [`Rights::redact_postings`] has left.
+    pub fn tidy_postings(postings: &mut [PostingBody]) {
+        postings.iter_mut().for_each(|posting| _ = posting.reversed_by.take_if(|id| id.is_empty()));
+    }
+
+    /// Keeps the movements from or to its accounts.
+    pub fn redact_legs(&self, legs: &mut Vec<LegBody>) {
+        legs.retain(|leg| !self.is_confined() || self.sees_either(&leg.from, &leg.to));
+    }
+
+    /// Redacts a request. `is_own`: the token wrote it, and so knows all of its steps.
+    pub fn redact_entry(&self, entry: &mut EntryBody, is_own: bool) {
+        if !self.is_confined() {
+            return;
+        }
+        let operation = &mut entry.operation;
+        if is_control(&operation.verb) {
+            (entry.by, operation.metadata) = Default::default();
+        }
+        operation.originals = None;
+        operation.transfers.iter_mut().for_each(|legs| self.redact_legs(legs));
+        operation
+            .original
+            .iter_mut()
+            .flat_map(|original| &mut original.transfers)
+            .for_each(|legs| self.redact_legs(legs));
+        if !is_own {
+            self.redact_steps(operation);
+        }
+    }
+
+    /// Redacts a request and what became of it.
+    pub fn redact_request(&self, request: &mut RequestBody, is_own: bool) {
+        if !self.is_confined() {
+            return;
+        }
+        self.redact_entry(&mut request.entry, is_own);
+        request.hold.take_if(|hold| !self.sees_either(&hold.from, &hold.to));
+        let Some(parts) = &mut request.refundable else { return };
+        let count = parts.len();
+        parts.retain(|part| self.sees_either(&part.from, &part.to));
+        // These cover all steps. Each remaining part says what was refunded of it.
+        if parts.len() < count {
+            (request.returned, request.returned_amount, request.reversed_by, request.reversals) = Default::default();
+        }
+    }
+
+    fn redact_steps(&self, operation: &mut OperationBody) {
+        let OperationBody { steps: Some(steps), effects, failure, .. } = operation else { return };
+        effects.iter_mut().for_each(|effects| effects.retain(|effect| self.sees_either(&effect.from, &effect.to)));
+        (0..=u8::MAX).zip(steps.iter_mut()).for_each(|(index, step)| step.index = Some(index));
+        steps.retain(|step| match (&step.from, &step.to) {
+            (Some(from), Some(to)) => self.sees_either(from, to),
+            _ => effects.iter().flatten().any(|effect| Some(effect.step) == step.index),
+        });
+        effects.take_if(|effects| effects.is_empty());
+        failure.take_if(|failure| !steps.iter().any(|step| step.index == Some(failure.step)));
+        failure.iter_mut().for_each(|failure| _ = failure.account.take_if(|account| !self.sees_name(account)));
+    }
+}

@@ -1,0 +1,54 @@
+//! The roles of a token.
+
+use std::fmt::{self, Display};
+
+use clap::ValueEnum;
+use serde::{Deserialize, Serialize};
+
+/// What a token is for. It can have several roles.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub enum Role {
+    /// Read balances, statements and events.
+    Read,
+    /// For a customer or seller: pay from its accounts and refund what they received, seeing nothing of others.
+    Spend,
+    /// For your own services: pay from accounts, end their holds, set value dates, and open accounts.
+    Pay,
+    /// Deposit and withdraw money.
+    Cash,
+    /// Post or void four-eyes holds created by another token.
+    Approve,
+    /// Read everything, regardless of the token's account restrictions.
+    Audit,
+    /// Grant overdrafts, freeze and close accounts, close and reopen periods, and inject faults in a development
+    /// cluster.
+    Operate,
+    /// Read `/metrics` and nothing else. Every other role includes it.
+    Metrics,
+}
+
+impl Role {
+    /// Whether gateways up to 0.3.0 know it. They reject a whole tokens file that names any other role.
+    pub fn is_known_to_0_3(self) -> bool {
+        matches!(
+            self,
+            Self::Read | Self::Pay | Self::Cash | Self::Approve | Self::Audit | Self::Operate | Self::Metrics
+        )
+    }
+}
+
+impl Display for Role {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Read => "read",
+            Self::Spend => "spend",
+            Self::Pay => "pay",
+            Self::Cash => "cash",
+            Self::Approve => "approve",
+            Self::Audit => "audit",
+            Self::Operate => "operate",
+            Self::Metrics => "metrics",
+        })
+    }
+}

@@ -1,0 +1,37 @@
+//! The accounts that a token is restricted to.
+
+use raftbank_client::ledger::Account;
+use serde::{Deserialize, Serialize};
+
+/// An account name, or a prefix followed by `*`.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Scope(pub(super) String);
+
+impl Scope {
+    pub(super) fn covers(&self, account: &str) -> bool {
+        match self.0.strip_suffix('*') {
+            Some(prefix) => account.starts_with(prefix),
+            None => account == self.0,
+        }
+    }
+}
+
+impl TryFrom<String> for Scope {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        let name = text.strip_suffix('*').unwrap_or(&text);
+        if name.is_empty() && name.len() < text.len() {
+            return Ok(Self(text));
+        }
+        Account::parse(name).map_err(|error| error.to_string())?;
+        Ok(Self(text))
+    }
+}
+
+impl From<Scope> for String {
+    fn from(scope: Scope) -> Self {
+        scope.0
+    }
+}

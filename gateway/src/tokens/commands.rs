@@ -1,0 +1,241 @@
+//! What `raftbank-httpd token` does to the tokens file.
+
+use std::path::Path;
+use std::time::UNIX_EPOCH;
+
+use nix::unistd::User;
+use raftbank_client::ledger::{Author, Hash, RequestId};
+use raftbank_client::text::visible;
+use raftbank_service::Failure;
+
+use super::document::{Document, Entry, State};
+use super::storage::{self, LOAD_BYTES_MAX, WRITE_BYTES_MAX};
+use super::{Expiry, Token, Tokens, secret};
+use crate::args::AddArgs;
+use crate::rights::{Limit, Rights, Role, Scope};
+
+/// A new secret.
+#[derive(Debug)]
+pub struct Issued {
+    /// The secret, which is stored nowhere.
+    pub secret: String,
+    /// When it stops working.
+    pub expires: Option<Expiry>,
+    /// What the operator should know.
+    pub warnings: Vec<String>,
+}
+
+/// Creates a token.
+///
+/// # Errors
+/// The name or the ids are taken, an argument is invalid, or the file is full or cannot be written.
+pub fn add(path: &Path, args: AddArgs) -> Result<Issued, Failure> {
+    let mut token = token_of(args)?;
+    let _lock = storage::lock(path)?;
+    let mut document = Document::load(path)?;
+    let name = &token.name;
+    if document.entries.iter().any(|entry| entry.name() == Some(name.as_str())) {
+        let why = format!("token {name} already exists; to replace it, first run: raftbank-httpd token revoke {name}");
+        return Err(wrong("name", why));
+    }
+    for entry in &document.entries {
+        if let Some((ids, other)) = token.ids.as_ref().zip(entry.ids())
+            && (other.as_str().starts_with(ids.as_str()) || ids.as_str().starts_with(other.as_str()))
+        {
+            let name = visible(entry.name().unwrap_or("without a name"));
+            return Err(wrong(
+                "--ids",
+                format!("prefix {ids} overlaps {other} of token {name}; choose another prefix"),
+            ));
+        }
+    }
+    // Under the lock, so that it is later than the revocation of the name's last holder.
+    let now_ms = u64::try_from(UNIX_EPOCH.elapsed().unwrap_or_default().as_millis()).ok();
+    token.created_ms = now_ms.filter(|_| token.rights.has(Role::Spend));
+    let mut issued = issue(path, &document, &mut token)?;
+    if !token.rights.up_to.is_empty() && !token.rights.may_pay() && !token.rights.has(Role::Approve) {
+        issued.warnings.push("--up-to limits payments, and this token can make none".to_owned());
+    }
+    document.push(token);
+    write_grown(path, &document)?;
+    Ok(issued)
+}
+
+fn token_of(args: AddArgs) -> Result<Token, Failure> {
+    let AddArgs { name, roles, accounts, up_to, ids, expires } = args;
+    let name = Author::parse(&name).map_err(|error| wrong("name", error))?;
+    if !name.is_known() {
+        return Err(wrong("name", format!("{name} looks like a numeric user id; choose another name")));
+    }
+    let accounts = accounts.into_iter().map(Scope::try_from).collect::<Result<_, _>>();
+    let up_to = up_to.into_iter().map(Limit::try_from).collect::<Result<_, _>>();
+    let (accounts, up_to) =
+        (accounts.map_err(|why| wrong("--account", why))?, up_to.map_err(|why| wrong("--up-to", why))?);
+    let ids = ids.as_deref().map(RequestId::parse).transpose().map_err(|why| wrong("--ids", why))?;
+    let (expires, rights) = (expiry(expires.as_deref())?, Rights { roles, accounts, up_to });
+    rights.validate(["--role", "--account", "--up-to"]).map_err(Failure::Usage)?;
+    if rights.is_metrics_only() && (!rights.accounts.is_empty() || !rights.up_to.is_empty() || ids.is_some()) {
+        let why = "cannot be combined with --account, --up-to or --ids: it only reads /metrics";
+        return Err(wrong("--role metrics", why));
+    }
+    let only_reads = rights.roles.iter().all(|role| matches!(role, Role::Audit | Role::Read | Role::Metrics));
+    if only_reads && rights.has(Role::Audit) && !rights.covers_all() {
+        let why = "would not restrict this token, because the audit role reads every account; use --role read";
+        return Err(wrong("--account", why));
+    }
+    if rights.has(Role::Spend) && User::from_name(name.as_str()).is_ok_and(|user| user.is_some()) {
+        let why = format!(
+            "{name} is also a user of this machine, whose holds would count as the token's own; choose another name, \
+             such as customer:{name}"
+        );
+        return Err(wrong("name", why));
+    }
+    Ok(Token { name, sha256: Hash::ZERO, old_sha256: None, expires, old_expires: None, ids, created_ms: None, rights })
+}
+
+/// Gives a token a new secret. The previous one works until [`end_old`]. Without `expires`, the expiry stays.
+///
+/// # Errors
+/// No working token has this name, or the file is full or cannot be written.
+pub fn renew(path: &Path, name: &str, expires: Option<&str>) -> Result<Issued, Failure> {
+    let expires = expiry(expires)?;
+    let _lock = storage::lock(path)?;
+    let mut document = Document::load(path)?;
+    let (at, mut token) = find(path, &document, name)?;
+    if token.has_expired() && expires.is_none() {
+        return Err(Failure::Usage(format!("token {name} has expired; renew it with --expires")));
+    }
+    (token.old_sha256, token.old_expires) = (Some(token.sha256), token.expires);
+    token.expires = expires.or(token.expires);
+    let issued = issue(path, &document, &mut token)?;
+    document.entries[at].set(token);
+    write_grown(path, &document)?;
+    Ok(issued)
+}
+
+/// Finishes a rotation by revoking the previous secret.
+///
+/// # Errors
+/// No working token has this name, or the file cannot be written.
+pub fn end_old(path: &Path, name: &str) -> Result<(), Failure> {
+    let _lock = storage::lock(path)?;
+    let mut document = Document::load(path)?;
+    let (at, token) = find(path, &document, name)?;
+    document.entries[at].set(Token { old_sha256: None, old_expires: None, ..token });
+    storage::write(path, &document.to_string())
+}
+
+/// Revokes a token, whatever is wrong with its entry or the file. Its ids stay reserved for a successor. Returns what
+/// is still wrong with the file.
+///
+/// # Errors
+/// No token has this name, or the file cannot be read or written.
+pub fn revoke(path: &Path, name: &str) -> Result<Vec<String>, Failure> {
+    let _lock = storage::lock(path)?;
+    let mut document = Document::parse(&String::from_utf8_lossy(&storage::read(path, usize::MAX)?));
+    if !document.remove(name) {
+        return Err(Document::load(path).err().unwrap_or_else(|| unknown(name)));
+    }
+    let text = document.to_string();
+    let mut left = Document::parse(&text);
+    if left.fatal.is_none() && text.len() <= LOAD_BYTES_MAX {
+        storage::write(path, &text)?;
+        return Ok(warnings(path, &left));
+    }
+    left.add_tombstone(name);
+    storage::write(path, &left.to_string())?;
+    let why = Document::load(path).err().map(|error| error.to_string()).unwrap_or_default();
+    Ok(vec![format!(
+        "no gateway can start until the file is repaired, and those up to 0.3.0 miss this revocation: {why}"
+    )])
+}
+
+/// All tokens as a table, and the tokens that work.
+///
+/// # Errors
+/// The file cannot be loaded.
+pub fn list(path: &Path) -> Result<(String, Tokens), Failure> {
+    let document = Document::load(path)?;
+    let head = ["NAME", "ROLES", "ACCOUNTS", "UP TO", "IDS", "EXPIRES"].map(str::to_owned);
+    let rows: Vec<[String; 6]> = std::iter::once(head).chain(document.entries.iter().map(row)).collect();
+    let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or(0);
+    // A width is at most 65,535, and a token may list thousands of accounts.
+    let widths = [0, 1, 2, 3, 4, 5].map(|column| width(column).min(200));
+    let line = |row: &[String; 6]| {
+        let cells = row.iter().zip(widths).map(|(cell, width)| format!("{cell:<width$}"));
+        cells.collect::<Vec<_>>().join("  ").trim_end().to_owned() + "\n"
+    };
+    Ok((rows.iter().map(line).collect(), Tokens::of(&document)))
+}
+
+fn row(entry: &Entry) -> [String; 6] {
+    let joined = |items: Vec<String>, none: &str| if items.is_empty() { none.to_owned() } else { items.join(",") };
+    let name = visible(entry.name().unwrap_or("?")).to_string();
+    let ids = entry.ids().map_or_else(|| "-".to_owned(), |ids| format!("{ids}..."));
+    let Token { rights, expires, .. } = match &entry.state {
+        State::Valid(token) => &**token,
+        State::Disabled { problem, .. } => {
+            let state = if problem.is_some() { "(invalid)" } else { "(disabled)" };
+            return [&name, state, "-", "-", &ids, "-"].map(str::to_owned);
+        }
+    };
+    [
+        name,
+        joined(rights.roles.iter().map(ToString::to_string).collect(), "-"),
+        joined(
+            rights.accounts.iter().cloned().map(String::from).collect(),
+            if rights.is_metrics_only() { "-" } else { "all" },
+        ),
+        joined(rights.up_to.iter().cloned().map(String::from).collect(), "-"),
+        ids,
+        match expires {
+            None => "-".to_owned(),
+            Some(expires) if expires.has_passed() => format!("{expires} (expired)"),
+            Some(expires) => expires.to_string(),
+        },
+    ]
+}
+
+fn find(path: &Path, document: &Document, name: &str) -> Result<(usize, Token), Failure> {
+    let at = document.entries.iter().position(|entry| entry.is_named(name)).ok_or_else(|| unknown(name))?;
+    let why = match &document.entries[at].state {
+        State::Valid(token) => return Ok((at, (**token).clone())),
+        State::Disabled { problem: Some(problem), .. } => format!("{problem}; correct it, or revoke token {name}"),
+        State::Disabled { problem: None, .. } => {
+            format!("an older version has rewritten the file and disabled token {name}; revoke it and add it again")
+        }
+    };
+    Err(storage::invalid(path, why))
+}
+
+fn issue(path: &Path, document: &Document, token: &mut Token) -> Result<Issued, Failure> {
+    Ok(Issued { secret: secret::issue(token)?, expires: token.expires, warnings: warnings(path, document) })
+}
+
+fn warnings(path: &Path, document: &Document) -> Vec<String> {
+    Vec::from_iter(Tokens::of(document).check(path).err().map(|error| error.to_string()))
+}
+
+fn write_grown(path: &Path, document: &Document) -> Result<(), Failure> {
+    let text = document.to_string();
+    if text.len() > WRITE_BYTES_MAX {
+        let why = format!(
+            "the file would exceed {} MiB, so nothing was changed; revoke unused tokens",
+            WRITE_BYTES_MAX >> 20
+        );
+        return Err(storage::invalid(path, why));
+    }
+    storage::write(path, &text)
+}
+
+fn expiry(argument: Option<&str>) -> Result<Option<Expiry>, Failure> {
+    argument.map(Expiry::from_argument).transpose().map_err(|why| wrong("--expires", why))
+}
+
+fn wrong(what: &str, why: impl std::fmt::Display) -> Failure {
+    Failure::Usage(format!("{what}: {why}"))
+}
+
+fn unknown(name: &str) -> Failure {
+    Failure::Usage(format!("token {} does not exist; see raftbank-httpd token list", visible(name)))
+}

@@ -1,0 +1,142 @@
+//! The format of one `[[token]]` entry, which older gateways must be able to parse too.
+//!
+//! They reject a whole file that has an unknown role or limit, and would then miss revocations and fail to start. So:
+//!
+//! - The role `metrics`, unknown to 0.2.0, is stored as no role and an account that cannot be opened.
+//! - Rights unknown to 0.3.0 go into a `[token.rights]` table. The keys that older versions read then hold a
+//!   placeholder: an expired metrics token. They still reserve its name and ids and can revoke it, but even a secret
+//!   that their `token renew` issues for it reaches no account.
+
+use raftbank_client::ledger::{Author, Hash, RequestId};
+use serde::{Deserialize, Serialize};
+
+use super::{Expiry, Token};
+use crate::rights::{Limit, Rights, Role, Scope};
+
+const METRICS_SCOPE: &str = "world:METRICSONLY";
+/// A real metrics token has no limit, so this identifies a placeholder that has lost its table.
+const PLACEHOLDER_LIMIT: &str = "1";
+
+/// The text from one `[[token]]` to the next.
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct Section {
+    token: [Stored; 1],
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+struct Stored {
+    name: Author,
+    sha256: Hex,
+    old_sha256: Option<Hex>,
+    expires: Option<Expiry>,
+    old_expires: Option<Expiry>,
+    ids: Option<RequestId>,
+    roles: Vec<Role>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    accounts: Vec<Scope>,
+    up_to: Option<Limit>,
+    rights: Option<Extended>,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+struct Extended {
+    created_ms: Option<u64>,
+    expires: Option<Expiry>,
+    old_expires: Option<Expiry>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    accounts: Vec<Scope>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    up_to: Vec<Limit>,
+    /// Required and last, so that a truncated copy of the table is invalid.
+    roles: Vec<Role>,
+}
+
+#[derive(Clone, Copy, Deserialize, Serialize)]
+#[serde(try_from = "String", into = "String")]
+struct Hex(Hash);
+
+impl TryFrom<String> for Hex {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        text.parse().map(Self).map_err(|_| format!("invalid hash {text:?}"))
+    }
+}
+
+impl From<Hex> for String {
+    fn from(hex: Hex) -> Self {
+        hex.0.to_string()
+    }
+}
+
+/// Whether these rights need the `[token.rights]` table.
+pub fn is_extended(rights: &Rights) -> bool {
+    !rights.roles.iter().all(|role| role.is_known_to_0_3()) || rights.up_to.iter().any(Limit::is_per_asset)
+}
+
+fn metrics_scope() -> Vec<Scope> {
+    vec![Scope::try_from(METRICS_SCOPE.to_owned()).expect("an account name")]
+}
+
+fn placeholder_limit() -> Option<Limit> {
+    Limit::try_from(PLACEHOLDER_LIMIT.to_owned()).ok()
+}
+
+impl Section {
+    /// The token; `None` if an older version has dropped its rights. An error names the key at fault.
+    pub fn token(self) -> Result<Option<Token>, String> {
+        let [Stored { name, sha256, old_sha256, expires, old_expires, ids, roles, accounts, up_to, rights }] =
+            self.token;
+        let is_metrics = roles.is_empty() && accounts == metrics_scope();
+        let is_placeholder = is_metrics && up_to == placeholder_limit();
+        let Extended { created_ms, expires, old_expires, accounts, up_to, roles } = match rights {
+            Some(extended) if is_placeholder && expires == Some(Expiry::EPOCH) => extended,
+            Some(_) => {
+                return Err("`roles`, `accounts`, `up_to` and `expires` above [token.rights] are placeholders for \
+                            older gateways; restore them, and edit those in [token.rights]"
+                    .to_owned());
+            }
+            None if is_placeholder => return Ok(None),
+            None => {
+                let (roles, accounts) = if is_metrics { (vec![Role::Metrics], Vec::new()) } else { (roles, accounts) };
+                Extended { created_ms: None, expires, old_expires, accounts, up_to: Vec::from_iter(up_to), roles }
+            }
+        };
+        let rights = Rights { roles, accounts, up_to };
+        rights.validate(["`roles`", "`accounts`", "`up_to`"])?;
+        let (sha256, old_sha256) = (sha256.0, old_sha256.map(|hex| hex.0));
+        Ok(Some(Token { name, sha256, old_sha256, expires, old_expires, ids, created_ms, rights }))
+    }
+}
+
+/// The text of a token's entry.
+pub fn render(token: &Token) -> String {
+    let Token { name, sha256, old_sha256, expires, old_expires, ids, created_ms, rights } = token.clone();
+    let (is_extended, is_metrics) = (is_extended(&rights), rights.is_metrics_only());
+    let Rights { mut roles, accounts, mut up_to } = rights;
+    // Every other role includes it.
+    roles.retain(|role| *role != Role::Metrics);
+    let placeholder = Stored {
+        name,
+        sha256: Hex(sha256),
+        old_sha256: old_sha256.map(Hex),
+        expires: Some(Expiry::EPOCH),
+        old_expires: old_sha256.map(|_| Expiry::EPOCH),
+        ids,
+        roles: Vec::new(),
+        accounts: metrics_scope(),
+        up_to: placeholder_limit(),
+        rights: None,
+    };
+    let stored = if is_metrics {
+        Stored { expires, old_expires, up_to: None, ..placeholder }
+    } else if is_extended {
+        Stored { rights: Some(Extended { created_ms, expires, old_expires, accounts, up_to, roles }), ..placeholder }
+    } else {
+        Stored { expires, old_expires, roles, accounts, up_to: up_to.pop(), ..placeholder }
+    };
+    toml::to_string(&Section { token: [stored] }).expect("it is a TOML table") + "\n"
+}

@@ -1,0 +1,274 @@
+//! Every route, called with a narrow token, says nothing about other people's accounts.
+//!
+//! The routes of the API come from its OpenAPI document and those of the web UI from its source, so a new route is
+//! called too. Whatever a token must not learn contains `secret` or `77`, and no request below contains either.
+
+use std::collections::BTreeSet;
+use std::io::{Read, Write};
+use std::path::Path;
+
+use raftbank_tests::cluster::Plan;
+use serde_json::{Value, json};
+
+use super::{Api, hold, linked, op, steps, transfer, with};
+
+/// Requests and holds that concern only other people.
+const FOREIGN: [&str; 10] =
+    ["paid", "paid:refund", "refused", "cash", "held", "eyes", "ended", "theirs", "other-hold", "other-freeze"];
+/// Requests with a step or leg of `ada`, and control requests for that account.
+const SHARED: [&str; 10] =
+    ["mixed", "mixed:refund", "mixed:part", "cart", "cart:refund", "failed", "own-hold", "ada", "freeze", "unfreeze"];
+
+fn leaks(text: &str) -> bool {
+    ["secret", ".77", "USD"].iter().any(|planted| text.contains(planted))
+}
+
+/// The foreign accounts are `secret:*` and `other`. They hold USD, whereas `ada` holds EUR.
+async fn planted() -> Api {
+    let api = Api::upgraded(Plan { assets: &["EUR", "USD"], accounts: 2, ..Plan::new(1) }).await;
+    let officer = api.add_token("secret-officer --role operate");
+    let control = |path: &str, id: &str, mut body: Value| {
+        body["metadata"] = json!({ "case": "secret-zq" });
+        assert_eq!(api.gateway.write(&officer, path, id, &body).unwrap().status, 201);
+    };
+    for (account, asset) in
+        [("ada", "EUR"), ("eve", "EUR"), ("other", "USD"), ("secret:a", "USD"), ("secret:zq", "USD")]
+    {
+        control("/v1/accounts", &account.replace("secret", "s"), json!({ "account": account, "asset": asset }));
+    }
+    let cash = |account: &str, amount: &str| json!({ "account": account, "amount": amount });
+    api.commit("/v1/credits", "cash", &cash("secret:a", "900.77"));
+    api.commit("/v1/credits", "other-cash", &cash("other", "9.77"));
+    // The balance of ada's counterparty.
+    api.commit("/v1/credits", "payer-cash", &cash("a0", "0.77"));
+    let foreign = |amount| with(transfer("secret:a", "secret:zq", amount), "memo", "secret zq");
+    let held = |amount| with(hold("secret:a", "secret:zq", amount), "memo", "secret zq");
+    let own = || transfer("a0", "ada", "20");
+    api.commit("/v1/transfers", "paid", &foreign("9.77"));
+    api.commit("/v1/requests/paid/reverse", "paid:refund", &json!({ "amount": "3.77" }));
+    for id in ["held", "captured", "voided"] {
+        api.commit("/v1/holds", id, &held("5.77"));
+    }
+    api.commit("/v1/holds/voided/void", "ended", &json!({}));
+    let mut four_eyes = held("5.77");
+    four_eyes["four_eyes"] = json!(true);
+    api.commit("/v1/holds", "eyes", &four_eyes);
+    api.commit(
+        "/v1/transactions",
+        "theirs",
+        &steps([op("transfer", foreign("1.77")), op("transfer", foreign("2.77"))]),
+    );
+    let mixed = steps([
+        op("post", json!({ "hold": "captured" })),
+        op("transfer", own()),
+        op("transfer", foreign("41.77")),
+        op("hold", with(held("6.77"), "id", "other-hold")),
+        op("hold", with(hold("ada", "a0", "2"), "id", "own-hold")),
+    ]);
+    api.commit("/v1/transactions", "mixed", &mixed);
+    api.commit("/v1/requests/mixed/reverse", "mixed:part", &json!({ "step": 1, "amount": "1" }));
+    let refund = |step: u8, amount: &str| op("reverse", json!({ "request": "mixed", "step": step, "amount": amount }));
+    api.commit("/v1/transactions", "mixed:refund", &steps([refund(1, "1"), refund(2, "1.77")]));
+    api.commit("/v1/transactions", "secret-refund", &steps([refund(2, "1.77")]));
+    api.commit("/v1/transfers/linked", "cart", &linked(&[("secret:a", "secret:zq", "41.77"), ("a0", "ada", "3")]));
+    api.commit("/v1/requests/cart/reverse", "cart:refund", &json!({}));
+    assert_eq!(api.post("/v1/transfers", "refused", &foreign("99999.77")).status, 422);
+    let failed =
+        steps([op("transfer", own()), op("post", json!({ "hold": "held" })), op("transfer", foreign("99999.77"))]);
+    assert_eq!(api.post("/v1/transactions", "failed", &failed).status, 422);
+    for (account, verb, id) in
+        [("ada", "freeze", "freeze"), ("ada", "unfreeze", "unfreeze"), ("other", "freeze", "other-freeze")]
+    {
+        control(&format!("/v1/accounts/{account}/{verb}"), id, json!({}));
+    }
+    api.commit("/v1/transfers", "last", &transfer("a0", "eve", "4"));
+    api.commit("/v1/transfers", "last-ada", &transfer("a0", "ada", "4"));
+    api
+}
+
+/// Bodies for a write that name this request or account. Some are wrong in ways that only a lookup would find.
+fn bodies(path: &str, id: &str, account: &str) -> Vec<Value> {
+    let each = |make: &dyn Fn(&str) -> Value| vec![make("1"), make("0.001"), with(make("1"), "asset", "XXX")];
+    let pay = |amount: &str| transfer(account, "a0", amount);
+    let by_id = || [vec![json!({})], each(&|amount| json!({ "amount": amount }))].concat();
+    let refunds = || [by_id(), Vec::from_iter((0..6).map(|step| json!({ "step": step, "amount": "0.001" })))].concat();
+    match path.rsplit('/').next().unwrap() {
+        "transfers" => each(&pay),
+        "holds" => each(&|amount| hold(account, "a0", amount)),
+        "linked" => Vec::from_iter(each(&pay).into_iter().map(|leg| json!({ "transfers": [leg, leg] }))),
+        "batch" => Vec::from_iter(each(&pay).into_iter().map(|row| json!({ "transfers": [with(row, "id", "k:row")] }))),
+        "credits" | "debits" => each(&|amount| json!({ "account": account, "amount": amount })),
+        "accounts" => vec![json!({ "account": account }), json!({ "account": account, "overdraft": "0.001" })],
+        "overdraft" => vec![json!({ "overdraft": "0.001" })],
+        "post" => by_id(),
+        "reverse" => refunds(),
+        "transactions" => {
+            let mut all = vec![op("void", json!({ "hold": id }))];
+            all.extend(by_id().into_iter().map(|body| op("post", with(body, "hold", id))));
+            all.extend(refunds().into_iter().map(|body| op("reverse", with(body, "request", id))));
+            all.extend(each(&pay).into_iter().map(|body| op("transfer", body)));
+            Vec::from_iter(all.into_iter().map(|step| steps([step])))
+        }
+        "close" | "reopen" if path.contains("period") => vec![json!({ "day": "2020-01-01" })],
+        "void" | "freeze" | "unfreeze" | "close" => vec![json!({})],
+        _ => panic!("add bodies for {path}"),
+    }
+}
+
+/// The method, target and body of calls to every route of the API that name this request or account.
+fn api_calls(description: &Value, id: &str, account: &str) -> Vec<(String, Option<Value>)> {
+    let mut calls = Vec::new();
+    for (template, methods) in description["paths"].as_object().unwrap() {
+        let path = template.replace("{id}", id).replace("{account}", account).replace("{height}", "9");
+        assert!(!path.contains('{'), "fill in {path}");
+        let queries = match path.as_str() {
+            // It does not end, so it is read separately.
+            "/v1/events" => vec![],
+            "/v1/export" => vec!["?format=csv".to_owned()],
+            "/v1/search" => vec![String::new(), format!("?q={id}"), format!("?account={account}")],
+            "/v1/holds" => vec![String::new(), format!("?account={account}")],
+            "/v1/accounts" => vec![String::new(), "?at=9".to_owned(), format!("?prefix={account}")],
+            _ if path.ends_with("history") => vec![String::new(), "?order=desc".to_owned()],
+            _ => vec![String::new()],
+        };
+        if methods.get("get").is_some() {
+            calls.extend(queries.iter().map(|query| (format!("GET {path}{query}"), None)));
+        }
+        if methods.get("post").is_some() {
+            let bodies = bodies(template, id, account).into_iter();
+            calls.extend(bodies.map(|body| (format!("POST {path}?dry_run=true"), Some(body))));
+        }
+    }
+    calls
+}
+
+/// The paths that the web UI's source passes to its router. An axum router cannot list them.
+fn ui_paths() -> BTreeSet<String> {
+    let mut paths = BTreeSet::new();
+    for file in Path::new(env!("CARGO_MANIFEST_DIR")).join("../gateway/src/ui").read_dir().unwrap() {
+        let source = std::fs::read_to_string(file.unwrap().path()).unwrap_or_default();
+        paths.extend(source.split(".route(").skip(1).filter_map(|rest| Some(rest.split('"').nth(1)?.to_owned())));
+    }
+    paths.retain(|path| !path.starts_with("/assets/"));
+    assert!(paths.len() > 20 && paths.contains("/request"), "{paths:?}");
+    paths
+}
+
+/// The whole response of the web UI, with its head.
+fn browse(api: &Api, token: &str, what: &str, form: &str) -> String {
+    let (mut stream, mut response) = (api.gateway.connect().unwrap(), String::new());
+    write!(stream, "{what} HTTP/1.0\r\ncookie: raftbank={token}\r\ncontent-length: {}\r\n\r\n{form}", form.len())
+        .unwrap();
+    stream.read_to_string(&mut response).unwrap();
+    response
+}
+
+/// Calls every route, and returns the answers that leak.
+fn sweep(api: &Api, token: &str, targets: &[(&str, &str)]) -> Vec<String> {
+    let description = api.get("/openapi.json").json;
+    let accounts = browse(api, token, "GET /accounts", "");
+    let guard = accounts.split("name=\"guard\" value=\"").nth(1).unwrap().split('"').next().unwrap();
+    let (mut answers, mut called) = (Vec::new(), BTreeSet::new());
+    for (id, account) in targets {
+        for (what, body) in api_calls(&description, id, account) {
+            if what != "GET /v1/assets" && called.insert(format!("{what} {body:?}")) {
+                let answer = api.gateway.ask(token, &what, &[("idempotency-key", "k:1")], body.as_ref()).unwrap();
+                assert!(answer.status < 500, "{what}: {}", answer.text);
+                answers.push((format!("{what} {body:?}"), answer.text));
+            }
+        }
+        let fields = format!("payment={id}&hold={id}&q={id}&name={account}&account={account}&height=9&format=csv");
+        for path in ui_paths() {
+            let more =
+                if path.starts_with("/pay") { format!("from={account}&to=a0&amount=0.001") } else { String::new() };
+            let key = if ["/request", "/receipt"].contains(&&*path) { id } else { "k:2" };
+            let form = format!("{fields}&id={key}&file=request&{more}");
+            answers.push((format!("GET {path}?{form}"), browse(api, token, &format!("GET {path}?{form}"), "")));
+            if !SHARED.contains(id) {
+                let form = format!("{form}&guard={guard}&how=void&frozen=true&day=2020-01-01&what=heal");
+                answers.push((format!("POST {path} {form}"), browse(api, token, &format!("POST {path}"), &form)));
+            }
+        }
+    }
+    // The form that opens an account offers every asset, and the login page asks for the token's secret.
+    let is_harmless = |what: &str| what.contains(" /login");
+    let answers = answers.into_iter().map(|(what, text)| (what, text.replace("<option>USD", "")));
+    answers
+        .filter(|(what, text)| leaks(text) && !is_harmless(what))
+        .map(|(what, text)| format!("{what}: {text}"))
+        .collect()
+}
+
+fn events(api: &Api, token: &str, last: &str) -> String {
+    let (mut listener, mut all) = (api.gateway.listen(token, 0, None).unwrap(), String::new());
+    while !all.contains(&format!("\"{last}\"")) {
+        all += &listener.hear().unwrap().unwrap().to_string();
+    }
+    all
+}
+
+#[tokio::test]
+async fn no_route_tells_a_stranger_of_any_role_about_foreign_requests() {
+    let api = planted().await;
+    let description = api.get("/openapi.json").json;
+    assert!(sweep(&api, &api.add_token("auditor --role audit"), &[("paid", "other")]).len() > 10, "leaks are noticed");
+    for (name, roles) in [("spender", "spend"), ("staff", "read,pay,cash,approve,operate")] {
+        let token = api.add_token(&format!("{name} --role {roles} --account nobody:*"));
+        assert_eq!(sweep(&api, &token, &FOREIGN.map(|id| (id, "other"))), [""; 0], "{roles}");
+
+        // Nor does an answer depend on what kind of request it is, or on whether an account exists.
+        let answers = |id: &str, account: &str| {
+            let calls = api_calls(&description, id, account).into_iter();
+            let calls = calls.filter(|(what, body)| format!("{what} {body:?}").contains(id) || body.is_some());
+            Vec::from_iter(calls.filter(|(what, _)| !what.contains("search")).map(|(what, body)| {
+                let answer = api.gateway.ask(&token, &what, &[("idempotency-key", "paid:refund")], body.as_ref());
+                answer.unwrap().text.replace(&format!("request {id} "), "").replace(&format!("account {account}"), "")
+            }))
+        };
+        let usual = answers("paid", "other");
+        for id in ["refused", "cash", "theirs", "eyes", "voided"] {
+            let found = answers(id, "missing");
+            assert_eq!(found.len(), usual.len());
+            found.iter().zip(&usual).for_each(|(found, usual)| assert_eq!(found, usual, "{roles}: {id}"));
+        }
+        let form = |id: &str| browse(&api, &token, &format!("GET /pay?id={id}"), "");
+        assert!(!form("paid").contains("already been submitted") && !form("refused").contains("value=\"web-"));
+    }
+    assert!(!leaks(&events(&api, &api.add_token("eve --role spend --account eve"), "last")));
+}
+
+#[tokio::test]
+async fn a_spend_token_sees_its_own_steps_and_nothing_of_the_others_or_of_controls() {
+    let api = planted().await;
+    let ada = api.add_token("ada --role spend --account ada --ids k:");
+    let targets = Vec::from_iter(SHARED.into_iter().chain(["other-hold"]).map(|id| (id, "ada")));
+    assert_eq!(sweep(&api, &ada, &targets), [""; 0]);
+    let heard = events(&api, &ada, "last-ada");
+    assert!(!leaks(&heard) && heard.contains("cart:refund") && heard.contains("unfreeze"), "{heard}");
+
+    let mixed = api.get_as(&ada, "/v1/requests/mixed").json;
+    assert_eq!(Vec::from_iter(mixed["steps"].as_array().unwrap().iter().map(|step| &step["index"])), [1, 4]);
+    let part = json!({ "step": 1, "from": "a0", "to": "ada", "amount": "20.00", "refunded": "2.00", "asset": "EUR" });
+    assert_eq!(mixed["refundable"], json!([part]));
+    for path in
+        ["/v1/requests/last-ada/receipt", "/v1/accounts/ada/proof", "/v1/requests/other-hold", "/v1/requests/unused"]
+    {
+        assert_eq!(api.get_as(&ada, path).status, 403, "{path}");
+    }
+    assert_eq!(api.get_as(&ada, "/v1/requests/k:unused").status, 404);
+
+    let search = |query: &str| api.get_as(&ada, &format!("/v1/search?limit=1&{query}")).json;
+    for guess in
+        ["q=zq", "q=41.77", "amount=41.77", "q=other-hold", "q=held", "meta=case:secret-zq", "by=secret-officer"]
+    {
+        assert_eq!(search(guess), search("q=wrong"), "{guess}");
+    }
+    assert!(!browse(&api, &ada, "GET /search?q=secret-zq", "").contains("Freeze"));
+    assert_eq!(search("amount=20.00")["requests"][0]["id"], "failed");
+
+    let page = browse(&api, &ada, "GET /refund?payment=mixed&id=k:form", "");
+    assert!(page.contains("name=\"step-1\"") && !page.contains("Value date"), "{page}");
+    let whole = api.add_token("till --role pay --account ada");
+    assert!(leaks(&api.get_as(&whole, "/v1/requests/mixed").text), "pay keeps its rights");
+    assert_eq!(api.get_as(&whole, "/v1/requests/mixed/receipt").status, 200);
+}
