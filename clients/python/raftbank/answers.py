@@ -102,6 +102,7 @@ class RecordedStep:
     hold: Optional[str] = None  # the hold that it posts or voids
     request: Optional[str] = None  # the payment that it refunds
     step: Optional[int] = None  # the step or leg of that payment
+    index: Optional[int] = None  # its own position; set for a `spend` token, which sees only its own steps
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,7 @@ import unittest
 from decimal import Decimal
 
 from cluster import ROOT, Cluster, needs_programs
-from examples import marketplace
+from examples import buyer, marketplace
 from raftbank import Bank
 
 GUIDE = (ROOT / "docs/guide/marketplace.md").read_text()
@@ -37,6 +37,10 @@ class Marketplace(unittest.TestCase):
                 self.assertEqual(printed, PRINTED)
                 self.assertNotEqual(bank.status().leader, killed)
                 books = {row.account: row.balance for row in bank.accounts()}
+
+            token_of_ada = cluster.add_token("ada", "--role", "spend", "--account", "buyer:ada", "--ids", "ada:")
+            with Bank(cluster.url, token_of_ada, timeout=60) as ada:
+                self.assertIn("".join(f"    {line}\n" for line in buyer.visit(ada)) + "\n", GUIDE)
 
             environment = {**os.environ, "PYTHONPATH": str(ROOT / "clients/python"), "APPROVER_TOKEN": token}
             again = subprocess.check_output([sys.executable, marketplace.__file__], cwd=cluster.dir.parent,
