@@ -129,7 +129,12 @@ async fn slips_are_refused_and_a_failed_verification_is_reported() {
     fs::write(&chunk, content).unwrap();
     run(&ctl, "backup verify list --record");
     assert_eq!(level(), "ok");
-    fs::remove_dir_all(ctl.file("list")).unwrap();
+
+    // 0.3.0 may have begun a backup there.
+    fs::rename(ctl.file("list"), ctl.file("link/bk")).unwrap();
+    let output = ctl.run(&["backup", "link/bk"]).unwrap();
+    let warns = String::from_utf8_lossy(&output.stderr).contains("inside the data directory");
+    assert!(output.status.success() && warns, "{output:?}");
     fails(&ctl, 2, "backup verify list --record");
     assert_eq!(level(), "problem", "the backup is gone");
 }

@@ -1,5 +1,6 @@
 //! Slips in the choice of a backup directory. Each would report a healthy backup where nobody looks for one.
 
+use std::collections::BinaryHeap;
 use std::path::{Component, Path, PathBuf};
 
 use raftbank_backup::Backup;
@@ -39,15 +40,15 @@ fn looks_like_a_verb(word: &str) -> bool {
     if !word.bytes().all(|byte| byte.is_ascii_lowercase()) || word.ends_with("ed") {
         return false;
     }
-    let is_anagram = |verb: &str| verb.len() == word.len() && verb.chars().all(|letter| word.contains(letter));
+    let sorted = |word: &str| BinaryHeap::from_iter(word.bytes()).into_sorted_vec();
     let is_typo = |verb: &str| {
         let typos_max = match verb {
             "verify" => 2,
-            _ => usize::from(verb.len() >= 6),
+            "restore" | "status" => 1,
+            // Only swapped letters: a changed one makes `last` of `list`, and `remote` of `remove`.
+            _ => usize::from(sorted(verb) == sorted(&word)),
         };
-        // Swapped letters count in a short verb too, but a changed one makes `last` of `list`.
         typos(word.as_bytes(), verb.as_bytes(), typos_max)
-            || is_anagram(verb) && typos(word.as_bytes(), verb.as_bytes(), 1)
     };
     word == "ver" || word.starts_with("verif") || VERBS.split(' ').any(is_typo)
 }
@@ -87,7 +88,8 @@ mod tests {
             assert!(looks_like_a_verb(word), "{word}");
         }
         let names = "b bk bak backup backups daily nightly full last latest new old anew copy test data state store \
-                     vault offsite local first restored verified verify2 list.d ./list list/ /verfiy";
+                     vault remote recovery offsite local first \
+                     restored verified verify2 list.d ./list list/ /verfiy";
         for word in names.split(' ') {
             assert!(!looks_like_a_verb(word), "{word}");
         }
