@@ -18,7 +18,7 @@ const REASON_BYTES_MAX: u64 = 1_000;
 /// The user of the packaged unit.
 const USER: &str = "raftbank";
 /// The files and directories that a node writes to.
-const FILES: [&str; 13] = [
+const FILES: [&str; 14] = [
     "meta",
     "mark",
     "join",
@@ -32,6 +32,7 @@ const FILES: [&str; 13] = [
     "corrupt",
     "block0",
     "backup",
+    "backup-verified",
 ];
 
 /// Looks at folder and socket.
