@@ -2,6 +2,8 @@
 //! that share no code; an export; and a whole cluster that is put back to an older disk.
 #![allow(clippy::unwrap_used)]
 
+mod new_identity;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};

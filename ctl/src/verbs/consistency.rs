@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use raftbank_api::FailKind;
 use raftbank_client::NodeClient;
-use raftbank_proofs::{Checkpoint, ConsistencyProof, Head};
+use raftbank_ledger::merkle;
+use raftbank_proofs::{Checkpoint, ConsistencyProof, Head, Keys};
 use serde_json::json;
 
 use crate::context::Context;
@@ -16,6 +17,8 @@ use crate::files::{self, not_valid, unproven};
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Exits with code 6 if the node's chain does not extend OLD, which means that it was truncated or rewritten.
+It also does after a restore or --refound, which change the cluster's identity, and then says whether OLD's blocks \
+were kept.
 
 Examples:
   bankctl checkpoint > monday.txt
@@ -36,8 +39,13 @@ pub async fn run(context: &mut Context, args: ConsistencyArgs) -> Result<(), Fai
     files::one_stdin(paths.into_iter().flatten())?;
     let keys = args.keys.as_deref().map(files::keys).transpose()?;
     let old = files::checkpoint(&args.old)?;
-    if let Some(keys) = &keys {
-        old.check(keys).map_err(|error| unproven(&args.old, &error))?;
+    if let Some(Err(error)) = keys.as_ref().map(|keys| old.check(keys)) {
+        let failure = unproven(&args.old, &error);
+        let new = match args.new.as_deref().map(files::checkpoint).transpose() {
+            Ok(new) if failure.code == "wrong_keys" => new,
+            _ => return Err(failure),
+        };
+        return Err(ask_about_identity(&context.node, &old.head, new, keys.as_ref(), failure).await);
     }
     let new = match &args.new {
         None => newest_after(&context.node, &old.head).await?,
@@ -51,9 +59,9 @@ pub async fn run(context: &mut Context, args: ConsistencyArgs) -> Result<(), Fai
             new
         }
     };
-    if let Some(keys) = &keys {
-        let path = args.new.as_deref().unwrap_or(Path::new("the node's checkpoint"));
-        new.check(keys).map_err(|error| unproven(path, &error))?;
+    if let Some(Err(error)) = keys.as_ref().map(|keys| new.check(keys)) {
+        let failure = unproven(args.new.as_deref().unwrap_or(Path::new("the node's checkpoint")), &error);
+        return Err(ask_about_identity(&context.node, &old.head, Some(new), keys.as_ref(), failure).await);
     }
     let proof = extends(&context.node, &old.head, new).await?;
     let (Head { size, root, .. }, text) = (&proof.new.head, proof.to_string());
@@ -77,7 +85,11 @@ pub async fn newest_after(node: &NodeClient, known: &Head) -> Result<Checkpoint,
         return Err(waited);
     }
     let newer = node.newest_checkpoint(0).await.ok();
-    Err(rolled_back(known, height, newer.as_ref()))
+    let failure = rolled_back(known, height, newer.as_ref());
+    Err(match newer {
+        Some(newer) if newer.head.cluster_id != known.cluster_id => new_identity(known, &newer.head, false, failure),
+        _ => failure,
+    })
 }
 
 fn rolled_back(known: &Head, height: u64, newest: Option<&Checkpoint>) -> Failure {
@@ -98,15 +110,80 @@ pub async fn extends(node: &NodeClient, old: &Head, new: Checkpoint) -> Result<C
         Ok(_) => Ok(proof),
         Err(error) => {
             let message = format!(
-                "the chain does not extend the older checkpoint: history was rewritten, or the checkpoints \
-                 belong to different clusters ({error})\n\
-                 older: {}\nnewer: {}",
+                "the chain does not extend the older checkpoint: history was rewritten ({error})\nolder: {}\nnewer: {}",
                 told(old),
                 told(&proof.new.head)
             );
-            Err(not_valid("rewritten", message).hint("keep both checkpoints as evidence"))
+            let failure = not_valid("rewritten", message).hint("keep both checkpoints as evidence");
+            Err(explain_identity(old, &proof, None, failure))
         }
     }
+}
+
+/// [`explain_identity`] with a proof from the node, up to `new` or else its latest checkpoint. The failure stays as it
+/// is if the node does not answer.
+pub async fn ask_about_identity(
+    node: &NodeClient,
+    old: &Head,
+    new: Option<Checkpoint>,
+    keys: Option<&Keys>,
+    failure: Failure,
+) -> Failure {
+    let new = match new {
+        Some(new) => Some(new),
+        None => node.newest_checkpoint(0).await.ok(),
+    };
+    let proof = match new.filter(|new| new.head.cluster_id != old.cluster_id) {
+        // A shorter chain has no proof, and cannot contain the older one.
+        Some(new) if new.head.size < old.size => Some(ConsistencyProof { old_size: old.size, hashes: Vec::new(), new }),
+        Some(new) => node.consistency_proof(old, new).await.ok(),
+        None => None,
+    };
+    match proof {
+        Some(proof) => explain_identity(old, &proof, keys, failure),
+        None => failure,
+    }
+}
+
+/// If a check failed because the two checkpoints have different identities, says whether the history was kept. The
+/// failure's code stays. Keys cover one identity only: they must be for one of the two, and have signed if it is the
+/// newer. The older one's signatures are the caller's to check.
+pub fn explain_identity(old: &Head, proof: &ConsistencyProof, keys: Option<&Keys>, failure: Failure) -> Failure {
+    let new = &proof.new.head;
+    let keys_fit = keys.is_none_or(|keys| keys.cluster_id() == old.cluster_id || proof.new.check(keys).is_ok());
+    if new.cluster_id == old.cluster_id || !keys_fit {
+        return failure;
+    }
+    let extends = proof.old_size == old.size
+        && merkle::check_consistency((old.size, old.root), (new.size, new.root), &proof.hashes).is_ok();
+    new_identity(old, new, extends, failure)
+}
+
+fn new_identity(old: &Head, new: &Head, extends: bool, failure: Failure) -> Failure {
+    let size = old.size;
+    let found = if extends {
+        format!(
+            "Its chain begins with all {size} blocks of the older checkpoint, unchanged, but the former members have \
+             not signed for the new identity"
+        )
+    } else if new.size < size {
+        format!("Its chain has only {} of {size} blocks: it is another cluster, or blocks were lost", new.size)
+    } else {
+        format!(
+            "The proof does not show that its chain begins with the {size} blocks of the older checkpoint: it is \
+             another cluster, or blocks were lost or changed"
+        )
+    };
+    let message = format!(
+        "the newer checkpoint has another identity, as after a restore or --refound. {found}\nolder: {}\nnewer: {}",
+        told(old),
+        told(new)
+    );
+    let next = [
+        "keep both checkpoints, and ask the operator for an explanation and the new keys file",
+        "start over with a checkpoint of the new identity; a witness needs a new state file",
+    ];
+    Failure { message, next: next.map(str::to_owned).into(), ..failure }
 }
 
 /// A head in a line.

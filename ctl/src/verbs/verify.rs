@@ -108,7 +108,7 @@ fn against(path: &Path, keys: Option<&Keys>) -> Result<Against, Failure> {
 /// Of a running node.
 async fn node(context: &mut Context, against: Option<&Head>) -> Result<Report, Failure> {
     if let Some(head) = against {
-        same_bank(context, head.cluster_id).await?;
+        same_bank(context, head).await?;
     }
     let against = against.map(|head| (head.size, head.root));
     let VerifiedReply { ok, height, head, blocks, transactions, uncommitted, problem } =
@@ -117,13 +117,14 @@ async fn node(context: &mut Context, against: Option<&Head>) -> Result<Report, F
     Ok(Report { height, head: Hash(head), blocks, transactions, uncommitted, problem, ..Report::default() })
 }
 
-async fn same_bank(context: &mut Context, cluster_id: Hash) -> Result<(), Failure> {
+async fn same_bank(context: &mut Context, head: &Head) -> Result<(), Failure> {
     let of_node = Hash(context.node.status().await?.cluster_id);
-    if of_node == cluster_id {
+    if of_node == head.cluster_id {
         return Ok(());
     }
-    let (of, node) = (raftbank_proofs::origin(&cluster_id), raftbank_proofs::origin(&of_node));
-    Err(not_valid("other_bank", format!("the checkpoint belongs to {of}, but this node to {node}")))
+    let (of, node) = (raftbank_proofs::origin(&head.cluster_id), raftbank_proofs::origin(&of_node));
+    let failure = not_valid("other_bank", format!("the checkpoint belongs to {of}, but this node to {node}"));
+    Err(super::consistency::ask_about_identity(&context.node, head, None, None, failure).await)
 }
 
 /// Prints what was found; what is wrong is a failure.

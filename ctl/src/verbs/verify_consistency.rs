@@ -6,6 +6,7 @@ use clap::Args;
 use raftbank_proofs::{ConsistencyProof, PROOF_BYTES_MAX};
 use serde_json::json;
 
+use super::consistency::explain_identity;
 use super::verify_receipt::{Proven, keys_needed};
 use crate::context::Context;
 use crate::failure::Failure;
@@ -32,11 +33,18 @@ pub fn run(context: &Context, args: VerifyConsistencyArgs) -> Result<(), Failure
     files::one_stdin([args.old.as_path(), args.proof.as_path(), keys_file])?;
     let keys = files::keys(keys_file)?;
     let old = files::checkpoint(&args.old)?;
-    old.check(&keys).map_err(|error| unproven(&args.old, &error))?;
-    let text = files::canonical(&args.proof, PROOF_BYTES_MAX)?;
     let fail = |error| unproven(&args.proof, &error);
-    let proof = ConsistencyProof::parse(&text).map_err(fail)?;
-    let signers = proof.check(&old.head, Some(&keys)).map_err(fail)?;
+    let read = || ConsistencyProof::parse(&files::canonical(&args.proof, PROOF_BYTES_MAX)?).map_err(fail);
+    let explained = |proof: &ConsistencyProof, failure| explain_identity(&old.head, proof, Some(&keys), failure);
+    if let Err(error) = old.check(&keys) {
+        let failure = unproven(&args.old, &error);
+        return Err(match read() {
+            Ok(proof) if keys.cluster_id() != old.head.cluster_id => explained(&proof, failure),
+            _ => failure,
+        });
+    }
+    let proof = read()?;
+    let signers = proof.check(&old.head, Some(&keys)).map_err(|error| explained(&proof, fail(error)))?;
     let (old, new) = (&old.head, &proof.new.head);
     let sentence = format!("the chain of {} blocks begins with all {} blocks of the older one", new.size, old.size);
     let fields = json!({ "kind": "consistency", "old_size": old.size, "old_root": old.root.to_string() });
