@@ -18,7 +18,7 @@ from collections import namedtuple
 from collections.abc import Collection
 from contextlib import suppress
 from copy import copy
-from datetime import date
+from datetime import date, datetime, timedelta
 from hashlib import sha256, sha512
 
 U16, U32, I63, U64 = 2**16 - 1, 2**32 - 1, 2**63 - 1, 2**64 - 1
@@ -846,7 +846,7 @@ def block_of(line, read_entry=None):
         if isinstance(source, dict) and type(source.get(key)) is int and 1 < source[key] <= MAX_VERSION:
             raise Newer(f"block {key} {source[key]}")
     requests = item(source, "requests", list)
-    need(len(requests) <= MAX_REQUESTS, f"the block has more than {MAX_REQUESTS} requests")
+    need(len(requests) <= MAX_REQUESTS, f"more than {MAX_REQUESTS} requests in a block")
     read_entry = read_entry or (format_3_entry if requests and is_format_3(requests[0]) else entry_of)
     entries = [read_entry(request) for request in requests]
 
@@ -1562,6 +1562,161 @@ def check_change(data, keys):
     voters = members.voters().values()
     return members.unsigned, tuple(key_of(f"{keys.origin}/{voter.name}", 1, voter.key) for voter in voters)
 
+# ---- What a proof proves, in words for a customer. bankctl and the web UI print the same rows.
+
+Facts = list[tuple[str, str]]  # labels and texts
+
+# The refusals whose code is not plain English once its underscores are spaces.
+REASONS = {"unknown_pending": "unknown hold", "already_posted": "the hold was already captured",
+           "already_voided": "the hold was already voided", "pending_expired": "the hold had expired",
+           "exceeds_pending": "more than the amount held", "not_empty": "the account is not empty",
+           "unknown_request": "unknown payment", "exceeds_original": "more than is left to refund",
+           "same_author": "a second person must approve", "date_ahead": "the value date is too far ahead"}
+# By verb, or by the kind of a change of the members. The fields are those of the JSON object.
+ACTIONS = {"open": "open {named} with overdraft limit {overdraft}", "close": "close account {account}",
+           "overdraft": "set the overdraft limit of {named} to {overdraft}",
+           "linked": "make these transfers, all or none", "transaction": "run these steps, all or none",
+           "asset": "add asset {asset} with {decimals} decimals",
+           "freeze": "freeze account {account}", "unfreeze": "unfreeze account {account}",
+           "close_period": "close the books through {day}", "reopen_period": "reopen the books from {day}",
+           "add": "add member {member} as a {role} with key {key}", "promote": "make member number {number} a voter",
+           "remove": "remove member {member}", "rekey": "change the key of member {member} to {key}",
+           "signed": "record the checkpoint of the last voter change: {note}",
+           "refound": "force a new cluster of member number {number} alone, with identity {identity}"}
+INVISIBLE = re.compile("[\x00-\x1f\x7f-\x9f\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufff9-\ufffb]")
+MAX_TIME = 253_402_300_799_999  # the end of the year 9999
+
+def quoted(text: str | bytes) -> str:
+    """A user's text, which can neither close its quotes, nor start a line, nor control a terminal."""
+    try:
+        text = text if isinstance(text, str) else text.decode()
+    except ValueError:
+        return f"hex {text.hex()}"
+    escaped = text.replace("\\", "\\\\").replace('"', '\\"')
+    return '"' + INVISIBLE.sub(lambda found: f"\\u{{{ord(found[0]):x}}}", escaped) + '"'
+
+def utc(time: int) -> str:
+    if time > MAX_TIME:
+        return f"{time} ms after 1970"
+    return (datetime(1970, 1, 1) + timedelta(milliseconds=time)).isoformat(" ", "milliseconds") + " UTC"
+
+def movement(source: str, target: str, amount: Money) -> str:
+    return f"{amount} from {source} to {target}"
+
+def action_of(operation: Operation) -> str:
+    """What a request or a step asks for, without its legs or steps."""
+    verb, arguments, fields = operation.verb, operation.arguments, operation.json
+    if fields.get("op") == "hold":
+        return f"hold {movement(*arguments[1:4])} as {arguments[0]}"
+    if word := {"transfer": "transfer", "credit": "deposit", "debit": "withdraw", "pending": "hold"}.get(verb):
+        return f"{word} {movement(*arguments[:3])}"
+    if verb == "post":
+        return f"capture {arguments[1] or 'all'} of hold {arguments[0]}"
+    if verb == "void":
+        return f"void hold {arguments[0]}"
+    if fields.get("op") == "reverse":
+        id_, step, amount = arguments
+        return f"refund {amount or 'the rest'} of {'' if step is None else f'step {step} of '}{id_}"
+    if verb == "reverse":
+        id_, payment, amount = arguments
+        if amount is None:
+            return f"refund all of {id_}"
+        return f"refund {movement(payment.arguments[1], payment.arguments[0], amount)} for {id_}"
+    if verb == "put":
+        return f"set key {quoted(arguments[0])} to {quoted(arguments[1])}"
+    named = f"account {fields.get('account')}" + (f" in {fields['asset']}" if "asset" in fields else "")
+    more = {"named": named, "role": "voter" if fields.get("votes") else "learner",
+            "note": quoted(fields.get("note", "")), "overdraft": fields.get("overdraft", 0)}  # format 3 has none
+    return ACTIONS[fields.get("change", verb)].format_map(fields | more)
+
+def action_facts(label: str, text: str, fields: dict, executed: int | None) -> Facts:
+    """An action, and the fields that its text leaves out. executed: its time, if the receipt proves that."""
+    facts = [(label, text)]
+    if timeout := fields.get("timeout_ms"):
+        facts += [("timeout", f"{timeout} ms") if executed is None else ("expires", utc(min(executed + timeout, U64)))]
+    if fields.get("four_eyes"):
+        facts += [("approval", "a second person must capture the hold")]
+    return facts + ([("memo", quoted(fields["memo"]))] if fields.get("memo") else [])
+
+def effect_fact(step: Operation, effect: dict) -> tuple[str, str]:
+    text = movement(effect["from"], effect["to"], amount_of(effect))
+    if step.verb == "reverse":
+        return "refunded", f"{text} (part {effect['part']} of {step.arguments[0]})"
+    if step.verb == "void":
+        return "released", f"{amount_of(effect)} that {effect['from']} had on hold for {effect['to']}"
+    return "captured", text
+
+def operation_facts(operation: Operation, prefix: str = "", executed: int | None = None) -> Facts:
+    """A request or an original, with its legs, steps and metadata. The prefix stands before each action."""
+    verb, arguments, fields = operation.verb, operation.arguments, operation.json
+    facts = action_facts("action", prefix + action_of(operation), fields, executed)
+    if verb == "linked":
+        for number, (leg, source) in enumerate(zip(arguments[1], fields["transfers"])):
+            facts += action_facts(f"leg {number}", f"{prefix}transfer {movement(*leg)}", source, executed)
+    elif verb == "reverse" and arguments[1].verb == "linked":
+        facts += [(f"leg {number}", f"{prefix}refund {movement(target, source, amount)}")
+                  for number, (source, target, amount) in enumerate(arguments[1].arguments[1])][::-1]
+    elif verb == "transaction":
+        for number, step in enumerate(arguments[1].steps):
+            facts += action_facts(f"step {number}", prefix + action_of(step), step.json, executed)
+            facts += [effect_fact(step, effect) for effect in fields.get("effects", []) if effect["step"] == number]
+    pairs = sorted(fields.get("metadata", {}).items())
+    return facts + [("metadata", f"{quoted(key)} = {quoted(value)}") for key, value in pairs]
+
+def state_of(entry: Entry) -> str:
+    if entry.outcome != "committed":
+        return f"refused: {REASONS.get(entry.outcome, entry.outcome.replace('_', ' '))}"
+    return "committed: a hold, not yet a payment" if entry.verb == "pending" else "committed"
+
+def value_date(day: str | None, time: int) -> str:
+    recorded = utc(min(time, MAX_TIME))[:10]
+    if day in (None, recorded):
+        return f"{recorded}, the day it was recorded (UTC)"
+    return f"{day}, {'LATER' if day > recorded else 'EARLIER'} than the day it was recorded ({recorded} UTC)"
+
+def entry_facts(entry: Entry, time: int) -> Facts:
+    """The facts of a request in a block of this time. The state comes first."""
+    verb, arguments, is_committed = entry.verb, entry.arguments, entry.outcome == "committed"
+    verbs, originals = {verb}, {arguments[0]: arguments[1]} if verb == "reverse" else {}
+    if verb == "transaction":
+        verbs, originals = {step.verb for step in arguments[1].steps}, arguments[1].originals
+    facts = [("state", state_of(entry))]
+    if failure := entry.json.get("failure"):
+        account = f", account {failure['account']}" if "account" in failure else ""
+        facts += [("refused at", f"step {failure['step']}{account}")]
+    if verbs & set(DATED):
+        facts += [("value date", value_date(entry.json.get("date"), time))]
+    facts += operation_facts(entry.operation, *(("", time) if is_committed else ("not executed: ", None)))
+    for id_, original in originals.items():
+        dated = [("value date", original.json["date"])] if "date" in original.json else []
+        facts += [("original", f"{id_}, {label}: {text}") for label, text in dated + operation_facts(original)]
+    facts += [("request id", entry.id), ("author", entry.by or "not recorded"), ("recorded", utc(time))]
+    if verb in ("post", "void"):  # in a transaction, the effects say the rest
+        what = "the accounts" if verb == "post" and arguments[1] else "the amount and the accounts"
+        facts += [("not shown", f"{what}: see the receipt that created hold {arguments[0]}")]
+    if is_committed and verbs & set(DATED) - {"reverse"}:
+        facts += [("not shown", "whether it was refunded later")]
+    if is_committed and "pending" in verbs:
+        facts += [("not shown", "whether a hold was later captured, voided or expired")]
+    if originals and not is_committed:
+        facts += [("not shown", "whether the original is in the ledger as quoted")]
+    return facts
+
+def balance_facts(account: str, balance: str, overdraft: str, time: int) -> Facts:
+    """The facts of an account, from the lines of its proof, after a block of this time."""
+    named, as_of = ("account", account), ("as of", utc(time))
+    if balance == "none":
+        return [("state", "no such account"), named, as_of]
+    if overdraft == "closed":
+        return [("state", "closed"), named, ("balance", balance), as_of]
+    return [("state", "open"), named, ("balance", balance), ("overdraft", overdraft), as_of,
+            ("not shown", "holds and freezes, which reduce what can be spent")]
+
+def with_facts(result: str, facts: Facts) -> str:
+    """A refusal stands even before the result line, whose "ok" says only that the proof is valid."""
+    refusal = [facts[0][1]] if facts[0][1].startswith("refused") else []
+    return "\n".join([*refusal, result, "", *(f"{label:<10} {text}" for label, text in facts)])
+
 # ---- Receipts, balance proofs, consistency proofs
 
 def check_block_proof(header, proof, text, signatures, keys):
@@ -1607,15 +1762,15 @@ def check_receipt(data, keys, request=None):
     same_spelling(spelled, data, "the receipt")
     if entry is None:
         raise Usage("this receipt contains only a hash of its request: pass the request with --request")
-    return (f"ok: block {header.height} of {checkpoint.origin} holds {entry.says()}, as request {index}; "
-            + checkpoint.says())
+    result = f"ok: block {header.height} of {checkpoint.origin} holds {entry.says()}, as request {index}; "
+    return with_facts(result + checkpoint.says(), entry_facts(entry, header.time_ms))
 
 def check_balance(data, keys):
     need_version(data, "balance")
     lines, *proof = parts_of(data, "the balance proof", 4)
     need(lines.pop(0) == "raftbank balance v1", "the first line does not identify a balance proof")
     account = name(ACCOUNT, field(lines, "account"), "account name")
-    key, other = unb64(field(lines, "key"), "the key", 32), None
+    key, other, text = unb64(field(lines, "key"), "the key", 32), None, "0"  # text: the overdraft
     need(key == account_key(account), "the key does not match the account")
     balance = field(lines, "balance")
     if balance == "none":
@@ -1646,9 +1801,31 @@ def check_balance(data, keys):
     need(state_root_by(root, key, path) == header.state_root, "the proof does not lead to the state root of the block")
     rest, checkpoint = check_block_proof(header, *proof, keys)
     same_spelling(spelled + spell_hashes(path) + rest, data, "the balance proof")
-    return f"ok: after block {header.height} of {checkpoint.origin} {said}; {checkpoint.says()}"
+    result = f"ok: after block {header.height} of {checkpoint.origin} {said}; {checkpoint.says()}"
+    return with_facts(result, balance_facts(account, balance, text, header.time_ms))
+
+def need_one_identity(old_data: bytes, data: bytes, keys: Keys) -> None:
+    """A restore or --refound gives a cluster a new identity, and a keys file covers only one. The hashes still show
+    whether the history was kept."""
+    older, (lines, *newer) = parts_of(old_data, "the checkpoint", 2), parts_of(data, "the consistency proof", 3)
+    texts = older[0], newer[0]
+    origins = [text[0] for text in texts if len(text) == 3 and re.fullmatch("raftbank/[0-9a-f]{64}", text[0])]
+    if len(set(origins)) < 2 or keys.origin not in origins:
+        return
+    check_checkpoint(*(older if origins[0] == keys.origin else newer), keys)
+    sizes = [decimal(text[1], 1, U64, "the tree size") for text in texts]
+    roots = tuple(unb64(text[2], "the root", 32) for text in texts)
+    found = (f"The proof does not show that its chain begins with the {sizes[0]} blocks of the older checkpoint: it is "
+             "another cluster, or blocks were lost or changed")
+    with suppress(Invalid):
+        if field(lines, "old") == str(sizes[0]) and consistency(*sizes, hash_lines(lines), roots[0]) == roots:
+            found = (f"Its chain begins with all {sizes[0]} blocks of the older checkpoint, unchanged, but the former "
+                     "members have not signed for the new identity")
+    raise Invalid(f"the newer checkpoint has another identity, as after a restore or --refound. {found} "
+                  f"(older: {origins[0]}, newer: {origins[1]})")
 
 def check_consistency(old_data, data, keys):
+    need_one_identity(old_data, data, keys)
     old = checkpoint_file(old_data, keys)
     lines, *newer = parts_of(data, "the consistency proof", 3)
     size, path = decimal(field(lines, "old"), 1, U64, "the old size"), hash_lines(lines)
@@ -1775,6 +1952,7 @@ def arguments(words=None):
 
 def main():
     args = arguments()
+    sys.stdout.reconfigure(errors="backslashreplace")  # a memo may have characters that the terminal's encoding lacks
     try:
         print(run(args), flush=True)
         return 0

@@ -275,6 +275,17 @@ class Page(Case):
         for keys in [name for name in text if name.startswith("bad-members-keys")]:
             self.assertIn("refused", self.browser.run(CHECK, text["receipt-r1.txt"], text[keys]), keys)
 
+    def test_the_state_leads_and_another_value_date_stands_out(self):
+        self.go("/check")
+        for name, words, where in [("short", "Refused: insufficient funds", "#result.open #title"),
+                                   ("sale", "1970-01-31, EARLIER", "#result.good .notice")]:
+            for field, file in {"receipt": f"market-receipt-{name}.txt", "keys": "market-keys.txt"}.items():
+                text = (VECTORS / file).read_text()
+                self.browser.run("document.getElementById(arguments[0]).value = arguments[1]", field, text)
+            self.browser.click("#check button.main")
+            self.browser.says(words, where)
+            self.shoot(f"receipt-{name}")
+
     def test_a_receipt_file_is_read_in_every_encoding(self):
         browser, text = self.browser, (VECTORS / "receipt-r1.txt").read_text()
         for encoding in ("utf-8-sig", "utf-16", "utf-16-be", "cp1252"):

@@ -1,5 +1,7 @@
 //! Every verb of the table passes all three verifiers. They share no code, so the compiler cannot tell that one lacks it.
 
+mod facts;
+
 use std::fs;
 use std::path::Path;
 use std::process::Command;

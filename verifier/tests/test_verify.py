@@ -55,7 +55,12 @@ class CommandLine(Case):
             got, out, err = self.run_verify("receipt", "-", *keys, folder=folder, stdin=receipt(1, 0))
             self.assertEqual((got, err), (0, ""))
             self.assertRegex(out, '^ok: block 1 of raftbank/[0-9a-f]{64} holds "transfer" r2 from alice to bob 5, committed, as '
-                                  "request 0; head of size 8 signed by n1, n2\n$")
+                                  "request 0; head of size 8 signed by n1, n2\n\n")
+            self.assertEqual(out.split("\n")[2:], [
+                "state      committed", "value date 1970-01-01, the day it was recorded (UTC)",
+                "action     transfer 5 from alice to bob", 'memo       "rent"', "request id r2",
+                "author     not recorded", "recorded   1970-01-01 00:00:02.000 UTC",
+                "not shown  whether it was refunded later", ""])
 
     def test_a_resaved_receipt_verifies_and_an_altered_one_does_not(self):
         text = (VECTORS / "receipt-r1.txt").read_text(encoding="utf-8").replace("\n", "\r\n")

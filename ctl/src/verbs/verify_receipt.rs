@@ -1,5 +1,7 @@
 //! `verify-receipt`: checks a receipt, a balance proof or a checkpoint. Needs no server.
 
+mod facts;
+
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -10,6 +12,7 @@ use raftbank_proofs::{
 };
 use serde_json::{Value, json};
 
+use self::facts::Fact;
 use crate::context::Context;
 use crate::describe;
 use crate::failure::Failure;
@@ -20,6 +23,7 @@ use crate::output::Out;
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Works offline and detects the file type from its first line. Exits with code 0 if the proof is valid and 6 if it is not.
+A valid receipt can prove that a payment was refused: read its state.
 
 Examples:
   bankctl verify-receipt invoice-17.txt --keys keys.txt
@@ -81,6 +85,8 @@ fn request(path: &Path) -> Result<Supplied, Failure> {
 pub struct Proven {
     /// For people: what, in a sentence.
     pub sentence: String,
+    /// For people: every proven field, the state first.
+    pub facts: Vec<Fact>,
     /// For programs: what.
     pub fields: Value,
     /// The signed head that it rests on.
@@ -95,7 +101,7 @@ impl Proven {
     /// What was proven, on a head that these keys have signed.
     pub fn new(sentence: String, fields: Value, head: &Head, signers: &[&str], keys: &Keys) -> Self {
         let signers = signers.iter().map(|name| (*name).to_owned()).collect();
-        Self { sentence, fields, head: head.clone(), signers, nodes: keys.nodes().len() }
+        Self { sentence, facts: Vec::new(), fields, head: head.clone(), signers, nodes: keys.nodes().len() }
     }
 
     /// Prints it.
@@ -109,14 +115,19 @@ impl Proven {
         object["root"] = json!(root.to_string());
         object["signers"] = json!(names);
         out.result(object, || {
-            format!(
+            let result = format!(
                 "{}    {}\nsigned by  {} (the bank has {} nodes)\nhead       {size} blocks, root {root}\nbank       {}",
                 out.green("proven:"),
                 self.sentence,
                 names.join(", "),
                 self.nodes,
                 raftbank_proofs::origin(cluster_id)
-            )
+            );
+            let Some((_, state)) = self.facts.first() else { return result };
+            // A refusal stands even before the result, whose "proven" says only that the proof is valid.
+            let refusal = state.starts_with("refused").then(|| out.red(state));
+            let facts = self.facts.iter().map(|(label, text)| format!("{label:<10} {text}"));
+            Vec::from_iter(refusal.into_iter().chain([result, String::new()]).chain(facts)).join("\n")
         });
     }
 }
@@ -207,7 +218,8 @@ fn proven_request(
         "kind": "receipt", "height": header.height, "index": receipt.index, "time_ms": header.time_ms,
         "request": json(entry),
     });
-    Proven::new(sentence, fields, &receipt.log.checkpoint.head, signers, keys)
+    let proven = Proven::new(sentence, fields, &receipt.log.checkpoint.head, signers, keys);
+    Proven { facts: facts::of_entry(entry, header.time_ms), ..proven }
 }
 
 fn balance(proof: &BalanceProof, signers: &[&str], keys: &Keys) -> Proven {
@@ -224,13 +236,9 @@ fn balance(proof: &BalanceProof, signers: &[&str], keys: &Keys) -> Proven {
     if let Some(asset) = state.map(|state| state.asset).filter(|asset| !asset.is_none()) {
         fields["asset"] = json!(asset.code());
     }
-    Proven::new(
-        format!("{what}\nplace      after block {height}, made at {time}"),
-        fields,
-        &log.checkpoint.head,
-        signers,
-        keys,
-    )
+    let sentence = format!("{what}\nplace      after block {height}, made at {time}");
+    let proven = Proven::new(sentence, fields, &log.checkpoint.head, signers, keys);
+    Proven { facts: facts::of_balance(account, state.as_ref(), header.time_ms), ..proven }
 }
 
 #[cfg(test)]

@@ -15,8 +15,12 @@ use raftbank_client::ledger::Hash;
 use super::document::STYLE;
 use crate::app::App;
 
-const SCRIPT: &str =
-    concat!(include_str!("assets/receipt.js"), include_str!("assets/request.js"), include_str!("assets/check.js"));
+const SCRIPT: &str = concat!(
+    include_str!("assets/receipt.js"),
+    include_str!("assets/request.js"),
+    include_str!("assets/facts.js"),
+    include_str!("assets/check.js")
+);
 
 const ABOUT_KEYS: &str = "The keys are your trust anchor. Get the keys file from the operator over a channel that \
      you trust, not from this site. The browser remembers the last keys that verified a \

@@ -16,24 +16,15 @@ function pinned(keys) {
   }
 }
 
-/** Shows control and direction characters as escapes, so that a memo cannot disguise itself. */
-const visible = text => text.replace(/[\t\n\r]/g, " ").replace(
-  /[\p{Cc}\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufff9-\ufffb]/gu,
-  found => `\\u{${found.codePointAt(0).toString(16)}}`,
-);
-
 function row(name, value) {
   const [dt, dd] = ["dt", "dd"].map(tag => document.createElement(tag));
   dt.textContent = name;
-  dd.textContent = visible(typeof value === "string" ? value : JSON.stringify(value));
+  dd.textContent = visible(value);
+  if (name === "value date" && /LATER|EARLIER/.test(value)) dd.className = "notice";
   return [dt, dd];
 }
 
-/** A row for each step, leg or effect, numbered from 0 as refunds number them. */
-const itemized = ([name, value]) =>
-  Array.isArray(value) ? value.map((item, index) => [`${name}[${index}]`, item]) : [[name, value]];
-
-/** What is said has one of these classes: good or bad. */
+/** What is said has one of these classes: good, open or bad. */
 function say(how, title, rows) {
   at("result").className = `says ${how}`;
   at("result").hidden = false;
@@ -47,11 +38,12 @@ async function check() {
   }
   try {
     const proven = await receipt(textIn("receipt"), textIn("keys"), textIn("request"));
-    const { request: { outcome, ...asked }, height, index, time, signers } = proven, done = outcome === "committed";
-    say("good", `The receipt is valid. The request was ${done ? "committed" : `refused (${outcome})`}:`, [
-      ...Object.entries(asked).filter(([, value]) => value !== "").flatMap(itemized),
+    const { request, height, index, time, signers } = proven, [[, state], ...facts] = factsOf(proven);
+    const title = `${state[0].toUpperCase()}${state.slice(1)}. The receipt is valid.`;
+    say(request.outcome === "committed" ? "good" : "open", title, [
+      ...facts,
+      ["local time", new Date(Number(time)).toLocaleString()],
       ["block", `${height}, request ${index}`],
-      ["time", new Date(time).toLocaleString()],
       ["signed by", signers.join(", ")],
     ]);
     pinned(textIn("keys"));

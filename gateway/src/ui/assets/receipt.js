@@ -189,7 +189,7 @@ async function headerOf(text) {
   from.take(32);
   const height = from.number(8);
   from.take(32 + 8);
-  const proposer = from.node(), time = Number(from.number(8)), count = from.number(4);
+  const proposer = from.node(), time = from.number(8), count = from.number(4);
   const [transactions, state] = [from.take(32), from.take(32)];
   from.take(1 + 8);
   from.end();

@@ -1,0 +1,298 @@
+//! What a receipt or balance proof proves, in words for a customer. `verifier/verify.py` and the web UI print the same
+//! rows.
+
+use raftbank_client::text::visible;
+use raftbank_client::when;
+use raftbank_ledger::{
+    Account, AccountState, Asset, Day, Effect, Entry, Leg, MemberChange, Metadata, Money, Operation, Original, Outcome,
+    Step, movements,
+};
+
+/// A label and its text. Neither has a line break or a control character.
+pub type Fact = (String, String);
+
+fn fact(label: &str, text: impl Into<String>) -> Fact {
+    (label.to_owned(), text.into())
+}
+
+/// The facts of a request in a block of this time. The state comes first.
+pub fn of_entry(entry: &Entry, time_ms: u64) -> Vec<Fact> {
+    let request = &entry.request;
+    let (operation, is_committed) = (&request.operation, entry.outcome == Outcome::Committed);
+    let mut rows = match is_committed {
+        true => Rows { facts: Vec::new(), prefix: "", executed_ms: Some(time_ms) },
+        false => Rows { facts: Vec::new(), prefix: "not executed: ", executed_ms: None },
+    };
+    rows.push("state", state(entry));
+    if let Some(failure) = request.transaction().and_then(|transaction| transaction.failure.as_ref()) {
+        let account = failure.account.as_ref().map(|account| format!(", account {account}")).unwrap_or_default();
+        rows.push("refused at", format!("step {}{account}", failure.step));
+    }
+    let kinds: Vec<&str> = match request.transaction() {
+        Some(transaction) => transaction.steps.iter().map(Step::op).collect(),
+        None => vec![request.verb()],
+    };
+    let has = |some: &[&str]| some.iter().any(|kind| kinds.contains(kind));
+    let pays = has(&["transfer", "credit", "debit", "linked", "post"]);
+    if pays || has(&["reverse"]) {
+        rows.push("value date", value_date(request.date, time_ms));
+    }
+    rows.operation(operation, &request.metadata);
+    let originals: Vec<&Original> = match operation {
+        Operation::Reverse { original, .. } => vec![original],
+        Operation::Transaction(transaction) => transaction.originals.iter().collect(),
+        _ => Vec::new(),
+    };
+    rows.facts.extend(originals.iter().flat_map(|original| of_original(original)));
+    rows.push("request id", request.id.as_str());
+    rows.push("author", request.by.as_ref().map_or("not recorded", |author| author.as_str()));
+    rows.push("recorded", utc(time_ms));
+
+    let not_shown = [
+        hold_not_shown(operation),
+        (is_committed && pays).then(|| "whether it was refunded later".to_owned()),
+        (is_committed && has(&["pending", "hold"]))
+            .then(|| "whether a hold was later captured, voided or expired".to_owned()),
+        (!is_committed && !originals.is_empty()).then(|| "whether the original is in the ledger as quoted".to_owned()),
+    ];
+    rows.facts.extend(not_shown.into_iter().flatten().map(|text| fact("not shown", text)));
+    rows.facts
+}
+
+/// The facts of an account after a block of this time.
+pub fn of_balance(account: &Account, state: Option<&AccountState>, time_ms: u64) -> Vec<Fact> {
+    let word = state.map_or("no such account", |state| if state.is_closed() { "closed" } else { "open" });
+    let mut facts = vec![fact("state", word), fact("account", account.as_str())];
+    facts.extend(state.map(|state| fact("balance", state.asset.tell(state.balance))));
+    let open = state.filter(|state| !state.is_closed());
+    facts.extend(open.map(|state| fact("overdraft", state.asset.show_overdraft(state.overdraft()))));
+    facts.push(fact("as of", utc(time_ms)));
+    facts.extend(open.map(|_| fact("not shown", "holds and freezes, which reduce what can be spent")));
+    facts
+}
+
+/// `committed`, or `refused: ` and the reason.
+fn state(Entry { request, outcome }: &Entry) -> String {
+    let reason = match outcome.code() {
+        "committed" if request.verb() == "pending" => return "committed: a hold, not yet a payment".to_owned(),
+        "committed" => return "committed".to_owned(),
+        "unknown_pending" => "unknown hold",
+        "already_posted" => "the hold was already captured",
+        "already_voided" => "the hold was already voided",
+        "pending_expired" => "the hold had expired",
+        "exceeds_pending" => "more than the amount held",
+        "not_empty" => "the account is not empty",
+        "unknown_request" => "unknown payment",
+        "exceeds_original" => "more than is left to refund",
+        "same_author" => "a second person must approve",
+        "date_ahead" => "the value date is too far ahead",
+        code => code,
+    };
+    format!("refused: {}", reason.replace('_', " "))
+}
+
+fn value_date(date: Option<Day>, time_ms: u64) -> String {
+    let day = Day::of(time_ms);
+    match date {
+        Some(date) if date > day => format!("{date}, LATER than the day it was recorded ({day} UTC)"),
+        Some(date) if date < day => format!("{date}, EARLIER than the day it was recorded ({day} UTC)"),
+        _ => format!("{day}, the day it was recorded (UTC)"),
+    }
+}
+
+/// A single capture or void names only its hold. In a transaction, the effects say the rest.
+fn hold_not_shown(operation: &Operation) -> Option<String> {
+    let (what, hold) = match operation {
+        Operation::Post { pending, amount: Some(_), .. } => ("the accounts", pending),
+        Operation::Post { pending, .. } | Operation::Void { pending } => ("the amount and the accounts", pending),
+        _ => return None,
+    };
+    Some(format!("{what}: see the receipt that created hold {hold}"))
+}
+
+fn of_original(Original { id, date, metadata, operation }: &Original) -> Vec<Fact> {
+    let facts = Vec::from_iter(date.map(|date| fact("value date", date.to_string())));
+    let mut rows = Rows { facts, prefix: "", executed_ms: None };
+    rows.operation(operation, metadata);
+    rows.facts.into_iter().map(|(label, text)| fact("original", format!("{id}, {label}: {text}"))).collect()
+}
+
+struct Rows {
+    facts: Vec<Fact>,
+    /// Stands before each action.
+    prefix: &'static str,
+    /// When the actions were executed, if the receipt proves that.
+    executed_ms: Option<u64>,
+}
+
+impl Rows {
+    fn push(&mut self, label: &str, text: impl Into<String>) {
+        self.facts.push(fact(label, text));
+    }
+
+    /// A request or an original, with its legs, steps and metadata.
+    fn operation(&mut self, operation: &Operation, metadata: &Metadata) {
+        self.action("action", &action(operation));
+        self.terms(operation);
+        match operation {
+            Operation::Linked { legs } => {
+                for (number, Leg { from, to, amount, memo }) in legs.iter().enumerate() {
+                    self.action(&format!("leg {number}"), &format!("transfer {}", movement(*amount, from, to)));
+                    self.memo(memo);
+                }
+            }
+            Operation::Reverse { original, .. } => {
+                let Original { operation: payment, .. }: &Original = original;
+                let legs = if let Operation::Linked { legs } = payment { &legs[..] } else { &[] };
+                for (number, Leg { from, to, amount, .. }) in legs.iter().enumerate().rev() {
+                    self.action(&format!("leg {number}"), &format!("refund {}", movement(*amount, to, from)));
+                }
+            }
+            Operation::Transaction(transaction) => {
+                for (number, step) in transaction.steps.iter().enumerate() {
+                    self.step(&format!("step {number}"), step);
+                    let effects = transaction.effects.iter().filter(|effect| usize::from(effect.step) == number);
+                    self.facts.extend(effects.map(|effect| of_effect(step, effect)));
+                }
+            }
+            _ => {}
+        }
+        for (key, value) in metadata.iter() {
+            self.push("metadata", format!("{} = {}", quoted(key), quoted(value)));
+        }
+    }
+
+    fn step(&mut self, label: &str, step: &Step) {
+        if let Step::Refund { request, step, amount, memo } = step {
+            let amount = amount.map_or("the rest".to_owned(), |amount| amount.to_string());
+            let step = step.map(|step| format!("step {step} of ")).unwrap_or_default();
+            self.action(label, &format!("refund {amount} of {step}{request}"));
+            self.memo(memo);
+        } else if let Some(operation) = step.operation() {
+            let id = if let Step::Hold { id, .. } = step { format!(" as {id}") } else { String::new() };
+            self.action(label, &(action(&operation) + &id));
+            self.terms(&operation);
+        }
+    }
+
+    fn action(&mut self, label: &str, text: &str) {
+        self.push(label, format!("{}{text}", self.prefix));
+    }
+
+    /// The fields that [`action`] leaves out.
+    fn terms(&mut self, operation: &Operation) {
+        if let Operation::Pending { timeout_ms, four_eyes, .. } = operation {
+            match self.executed_ms {
+                Some(time_ms) => self.push("expires", utc(time_ms.saturating_add(*timeout_ms))),
+                None => self.push("timeout", format!("{timeout_ms} ms")),
+            }
+            if *four_eyes {
+                self.push("approval", "a second person must capture the hold");
+            }
+        }
+        if let Operation::Transfer { memo, .. }
+        | Operation::Credit { memo, .. }
+        | Operation::Debit { memo, .. }
+        | Operation::Pending { memo, .. }
+        | Operation::Post { memo, .. }
+        | Operation::Reverse { memo, .. } = operation
+        {
+            self.memo(memo);
+        }
+    }
+
+    fn memo(&mut self, memo: &str) {
+        if !memo.is_empty() {
+            self.push("memo", quoted(memo));
+        }
+    }
+}
+
+fn of_effect(step: &Step, Effect { part, from, to, amount, .. }: &Effect) -> Fact {
+    let text = movement(*amount, from, to);
+    match step {
+        Step::Refund { request, .. } => fact("refunded", format!("{text} (part {part} of {request})")),
+        Step::Void { .. } => fact("released", format!("{amount} that {from} had on hold for {to}")),
+        _ => fact("captured", text),
+    }
+}
+
+fn action(operation: &Operation) -> String {
+    let moved = || {
+        let mut text = String::new();
+        movements(operation, None, |each| text = movement(each.amount, each.from, each.to));
+        text
+    };
+    let named = |account: &Account, asset: &Asset| match asset.is_none() {
+        true => format!("account {account}"),
+        false => format!("account {account} in {asset}"),
+    };
+    match operation {
+        Operation::Open { account, asset, overdraft } => {
+            format!("open {} with overdraft limit {}", named(account, asset), asset.show_overdraft(*overdraft))
+        }
+        Operation::Overdraft { account, asset, overdraft } => {
+            format!("set the overdraft limit of {} to {}", named(account, asset), asset.show_overdraft(*overdraft))
+        }
+        Operation::Transfer { .. } => format!("transfer {}", moved()),
+        Operation::Credit { .. } => format!("deposit {}", moved()),
+        Operation::Debit { .. } => format!("withdraw {}", moved()),
+        Operation::Linked { .. } => "make these transfers, all or none".to_owned(),
+        Operation::Transaction(_) => "run these steps, all or none".to_owned(),
+        Operation::Pending { from, to, amount, .. } => format!("hold {}", movement(*amount, from, to)),
+        Operation::Post { pending, amount: Some(amount), .. } => format!("capture {amount} of hold {pending}"),
+        Operation::Post { pending, amount: None, .. } => format!("capture all of hold {pending}"),
+        Operation::Void { pending } => format!("void hold {pending}"),
+        Operation::Reverse { original, amount: Some(_), .. } => format!("refund {} for {}", moved(), original.id),
+        Operation::Reverse { original, amount: None, .. } => format!("refund all of {}", original.id),
+        Operation::Close { account } => format!("close account {account}"),
+        Operation::Freeze { account } => format!("freeze account {account}"),
+        Operation::Unfreeze { account } => format!("unfreeze account {account}"),
+        Operation::ClosePeriod { through } => format!("close the books through {through}"),
+        Operation::ReopenPeriod { from } => format!("reopen the books from {from}"),
+        Operation::Asset(asset) => format!("add asset {asset} with {} decimals", asset.decimals()),
+        Operation::Put { key, value } => format!("set key {} to {}", quoted_bytes(key), quoted_bytes(value)),
+        Operation::Member(change) => member_action(change),
+    }
+}
+
+fn member_action(change: &MemberChange) -> String {
+    match change {
+        MemberChange::Add { name, key, votes } => {
+            format!("add member {name} as a {} with key {key}", if *votes { "voter" } else { "learner" })
+        }
+        MemberChange::Promote { number } => format!("make member number {number} a voter"),
+        MemberChange::Remove { name } => format!("remove member {name}"),
+        MemberChange::Rekey { name, key } => format!("change the key of member {name} to {key}"),
+        MemberChange::Signed { note } => format!("record the checkpoint of the last voter change: {}", quoted(note)),
+        MemberChange::Refound { number, identity } => {
+            format!("force a new cluster of member number {number} alone, with identity {identity}")
+        }
+    }
+}
+
+fn movement(amount: Money, from: &Account, to: &Account) -> String {
+    format!("{amount} from {from} to {to}")
+}
+
+fn utc(time_ms: u64) -> String {
+    when::utc(time_ms).replace('T', " ").replace('Z', " UTC")
+}
+
+/// A user's text, which can neither close its quotes, nor start a line, nor control a terminal.
+fn quoted(text: &str) -> String {
+    let mut out = String::new();
+    for c in text.chars() {
+        match c {
+            '"' | '\\' => out.extend(['\\', c]),
+            // `visible` would turn these into spaces.
+            '\t' | '\n' | '\r' => out.extend(c.escape_unicode()),
+            _ => out.push(c),
+        }
+    }
+    format!("\"{}\"", visible(&out))
+}
+
+fn quoted_bytes(bytes: &[u8]) -> String {
+    str::from_utf8(bytes).map_or_else(|_| format!("hex {}", hex::encode(bytes)), quoted)
+}

@@ -1,0 +1,164 @@
+// What a receipt proves, in words for a customer. `bankctl verify-receipt` and verify.py print the same rows.
+// A part of the receipt checker: see receipt.js.
+"use strict";
+
+/** The refusals whose code is not plain English once its underscores are spaces. */
+const REASONS = {
+  unknown_pending: "unknown hold",
+  already_posted: "the hold was already captured",
+  already_voided: "the hold was already voided",
+  pending_expired: "the hold had expired",
+  exceeds_pending: "more than the amount held",
+  not_empty: "the account is not empty",
+  unknown_request: "unknown payment",
+  exceeds_original: "more than is left to refund",
+  same_author: "a second person must approve",
+  date_ahead: "the value date is too far ahead",
+};
+/** The end of the year 9999. */
+const TIME_MAX = 253_402_300_799_999n;
+const INVISIBLE = /[\p{Cc}\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufff9-\ufffb]/gu;
+
+/** Shows control and direction characters as escapes, so that a text cannot disguise itself. */
+const visible = text => text.replace(INVISIBLE, found => `\\u{${found.codePointAt(0).toString(16)}}`);
+const quoted = text => `"${visible(text.replace(/["\\]/g, "\\$&"))}"`;
+
+function quotedBytes(encoded) {
+  const bytes = base64(encoded, "a key or value");
+  try {
+    return quoted(textOf(bytes));
+  } catch {
+    return `hex ${hex(bytes)}`;
+  }
+}
+
+const utcDay = time => new Date(Number(time < TIME_MAX ? time : TIME_MAX)).toISOString().slice(0, 10);
+const utcTime = time => time > TIME_MAX ? `${time} ms after 1970`
+  : new Date(Number(time)).toISOString().replace("T", " ").replace("Z", " UTC");
+const money = of => of.asset ? `${of.amount} ${of.asset}` : of.amount;
+const movement = (amount, from, to) => `${money(amount)} from ${from} to ${to}`;
+const world = of => of.asset ? `world:${of.asset}` : "world";
+const account = of => of.asset ? `account ${of.account} in ${of.asset}` : `account ${of.account}`;
+const endsOf = of => ({ credit: [world(of), of.account], debit: [of.account, world(of)] })[of.verb] ?? [of.from, of.to];
+
+const MEMBER_ACTIONS = {
+  add: of => `add member ${of.member} as a ${of.votes ? "voter" : "learner"} with key ${of.key}`,
+  promote: of => `make member number ${of.number} a voter`,
+  remove: of => `remove member ${of.member}`,
+  rekey: of => `change the key of member ${of.member} to ${of.key}`,
+  signed: of => `record the checkpoint of the last voter change: ${quoted(of.note)}`,
+  refound: of => `force a new cluster of member number ${of.number} alone, with identity ${of.identity}`,
+};
+
+/** By the verb of a request, or the op of a step. */
+const ACTIONS = {
+  open: of => `open ${account(of)} with overdraft limit ${of.overdraft}`,
+  transfer: of => `transfer ${movement(of, of.from, of.to)}`,
+  credit: of => `deposit ${movement(of, ...endsOf(of))}`,
+  debit: of => `withdraw ${movement(of, ...endsOf(of))}`,
+  put: of => `set key ${quotedBytes(of.key_base64)} to ${quotedBytes(of.value_base64)}`,
+  linked: () => "make these transfers, all or none",
+  pending: of => `hold ${movement(of, of.from, of.to)}`,
+  hold: of => `${ACTIONS.pending(of)} as ${of.id}`,
+  post: of => `capture ${of.amount ? money(of) : "all"} of hold ${of.pending ?? of.hold}`,
+  void: of => `void hold ${of.pending ?? of.hold}`,
+  member: of => MEMBER_ACTIONS[of.change](of),
+  overdraft: of => `set the overdraft limit of ${account(of)} to ${of.overdraft}`,
+  close: of => `close account ${of.account}`,
+  asset: of => `add asset ${of.asset} with ${of.decimals} decimals`,
+  reverse(of) {
+    if (of.op) {
+      const step = of.step === undefined ? "" : `step ${of.step} of `;
+      return `refund ${of.amount ? money(of) : "the rest"} of ${step}${of.request}`;
+    }
+    if (!of.amount) return `refund all of ${of.reverses}`;
+    return `refund ${movement(of, ...endsOf(of.original).reverse())} for ${of.reverses}`;
+  },
+  transaction: () => "run these steps, all or none",
+  freeze: of => `freeze account ${of.account}`,
+  unfreeze: of => `unfreeze account ${of.account}`,
+  close_period: of => `close the books through ${of.day}`,
+  reopen_period: of => `reopen the books from ${of.day}`,
+};
+
+/** The rows of a request, leg or step, without its parts. `time` is given if it was executed then. */
+function actionRows(label, of, { prefix, time }) {
+  const rows = [[label, prefix + ACTIONS[of.verb ?? of.op ?? "transfer"](of)]];
+  if (of.timeout_ms) {
+    const end = (time ?? 0n) + BigInt(of.timeout_ms);
+    rows.push(time === undefined ? ["timeout", `${end} ms`] : ["expires", utcTime(end < U64 ? end : U64)]);
+  }
+  if (of.four_eyes) rows.push(["approval", "a second person must capture the hold"]);
+  if (of.memo) rows.push(["memo", quoted(of.memo)]);
+  return rows;
+}
+
+function effectRow(step, effect) {
+  const text = movement(effect, effect.from, effect.to);
+  if (step.op === "reverse") return ["refunded", `${text} (part ${effect.part} of ${step.request})`];
+  if (step.op === "void") return ["released", `${money(effect)} that ${effect.from} had on hold for ${effect.to}`];
+  return ["captured", text];
+}
+
+/** The rows of a request or an original, with its legs, steps and metadata. */
+function operationRows(of, how) {
+  const refundedLegs = of.original?.transfers?.map((leg, number) =>
+    [`leg ${number}`, `${how.prefix}refund ${movement(leg, leg.to, leg.from)}`]);
+  return [
+    ...actionRows("action", of, how),
+    ...refundedLegs?.reverse() ?? [],
+    ...(of.transfers ?? []).flatMap((leg, number) => actionRows(`leg ${number}`, leg, how)),
+    ...(of.steps ?? []).flatMap((step, number) => [
+      ...actionRows(`step ${number}`, step, how),
+      ...(of.effects ?? []).filter(effect => effect.step === number).map(effect => effectRow(step, effect)),
+    ]),
+    ...sortedKeys(of.metadata ?? {}).map(key => ["metadata", `${quoted(key)} = ${quoted(of.metadata[key])}`]),
+  ];
+}
+
+function originalRows(id, of) {
+  const rows = [...of.date ? [["value date", of.date]] : [], ...operationRows(of, { prefix: "" })];
+  return rows.map(([label, text]) => ["original", `${id}, ${label}: ${text}`]);
+}
+
+function stateOf({ outcome, verb }) {
+  if (outcome !== "committed") return `refused: ${REASONS[outcome] ?? outcome.replaceAll("_", " ")}`;
+  return verb === "pending" ? "committed: a hold, not yet a payment" : "committed";
+}
+
+function valueDate(date, time) {
+  const day = utcDay(time);
+  if (!date || date === day) return `${day}, the day it was recorded (UTC)`;
+  return `${date}, ${date > day ? "LATER" : "EARLIER"} than the day it was recorded (${day} UTC)`;
+}
+
+/** What a reader might take as proven, and is not. */
+function notShown(request, kinds, originals) {
+  const has = (...some) => some.some(kind => kinds.includes(kind)), isCommitted = request.outcome === "committed";
+  const where = `see the receipt that created hold ${request.pending}`;
+  return [
+    request.pending && `${request.amount ? "the accounts" : "the amount and the accounts"}: ${where}`,
+    isCommitted && has("transfer", "credit", "debit", "linked", "post") && "whether it was refunded later",
+    isCommitted && has("pending", "hold") && "whether a hold was later captured, voided or expired",
+    !isCommitted && originals.length && "whether the original is in the ledger as quoted",
+  ].filter(Boolean);
+}
+
+/** The rows [label, text] for what `receipt` has returned. The state comes first. */
+function factsOf({ request, time }) {
+  const { failure } = request, kinds = request.steps?.map(step => step.op) ?? [request.verb];
+  const originals = request.original ? [{ ...request.original, id: request.reverses }] : request.originals ?? [];
+  const how = request.outcome === "committed" ? { prefix: "", time } : { prefix: "not executed: " };
+  const cause = failure && `step ${failure.step}${failure.account ? `, account ${failure.account}` : ""}`;
+  return [
+    ["state", stateOf(request)],
+    ...cause ? [["refused at", cause]] : [],
+    ...kinds.some(kind => DATED.includes(kind)) ? [["value date", valueDate(request.date, time)]] : [],
+    ...operationRows(request, how),
+    ...originals.flatMap(original => originalRows(original.id, original)),
+    ["request id", request.id],
+    ["author", request.by || "not recorded"],
+    ["recorded", utcTime(time)],
+    ...notShown(request, kinds, originals).map(text => ["not shown", text]),
+  ];
+}
