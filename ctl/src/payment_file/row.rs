@@ -33,7 +33,7 @@ pub struct Row {
     pub has_own_id: bool,
     pub memo: String,
     pub date: Option<Day>,
-    /// The file has a payer column.
+    /// The row names its payer itself.
     has_payer: bool,
     /// The codes or symbols in the asset column and beside the number; empty if there are none.
     stated: [String; 2],
@@ -93,7 +93,7 @@ impl Row {
             has_own_id: !value(Column::Id).is_empty(),
             memo: memo(record, layout)?,
             date,
-            has_payer,
+            has_payer: !value(Column::From).is_empty(),
             stated: [value(Column::Asset), amount::split_unit(value(Column::Amount)).1].map(str::to_owned),
             split: None,
             ambiguous,
@@ -248,7 +248,7 @@ fn explained(failure: Failure, record: &Record, layout: &Layout) -> Failure {
     let values = || record.cells.iter().map(Cell::value);
     let first = values().find(|value| !value.is_empty()).unwrap_or_default().to_lowercase();
     let [from, to] = [Column::From, Column::To].map(|column| layout.value(record, column));
-    let has_parties = Account::parse(to).is_ok() && (layout.payer.is_some() || Account::parse(from).is_ok());
+    let has_parties = [from, to].iter().all(|name| Account::parse(name).is_ok());
     let is_bare_sum = from.is_empty() && to.is_empty() && amount::is_number(layout.value(record, Column::Amount));
     let is_first = record.line == layout.preamble_lines + 1 && !layout.is_named;
     if layout.is_header(values()) {

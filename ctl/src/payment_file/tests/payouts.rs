@@ -41,6 +41,8 @@ fn doubt_about_a_payout_file_pays_nothing() {
         ("b,12,50\n", "split at its comma"),
         ("b,12.50\nTotal,12.50\n", "totals row"),
         ("to,amount\nb,12.50\n,12.50\n", "totals row"),
+        ("from,to,amount\n,b,12.50\n,Total,12.50\n", "totals row"),
+        ("to,amount,date\nb,12.50\nTotal,12.50,1 row\n", "totals row"),
         ("b,12.50,USD\n", "--columns to,amount,currency,id"),
         ("payee,account,amount\nb,c,5\n", "appears twice"),
         ("Shop,Net\nb,5\n", "--columns"),
