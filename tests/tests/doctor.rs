@@ -7,8 +7,10 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use raftbank_ledger::{Account, Amount, Operation, Request, RequestId};
 use raftbank_tests::binaries::program;
 use raftbank_tests::cluster::{Cluster, Plan, name};
+use rustix::fs::{FlockOperation, flock};
 use serde_json::Value;
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -272,4 +274,44 @@ fn a_pipe_in_the_place_of_a_configuration_holds_nothing_up() {
         std::thread::sleep(Duration::from_millis(20));
     }
     assert_eq!(child.wait().unwrap().code(), Some(1));
+}
+
+#[tokio::test]
+async fn on_a_stopped_node_it_finds_each_missing_range_and_says_how_to_start() {
+    let environment = [("RAFTBANKD_STORAGE__RANGE_BYTES".to_owned(), "4096".to_owned())].into();
+    let mut cluster = Cluster::start(Plan { environment, ..Plan::stable(1) }).await.unwrap();
+    cluster.leader().await.unwrap();
+    for number in 0..30 {
+        let (account, amount) = (Account::parse("a0").unwrap(), Amount::new(1).unwrap().into());
+        let credit = Operation::Credit { account, amount, memo: "m".repeat(100) };
+        let request = Request::new(RequestId::parse(&format!("c{number}")).unwrap(), credit).unwrap();
+        cluster.node(0).write(&request).await.unwrap();
+    }
+    cluster.stop_node(0).await.unwrap();
+    // Under a name that the socket does not lead to.
+    let (config, data, aside) = (cluster.file("other.toml"), cluster.data(0), cluster.file("aside"));
+    fs::rename(cluster.config(0), &config).unwrap();
+    let finding = |check: &str| {
+        let (_, doctor) = cluster.ctl(0).object(&["doctor", "--config", config.to_str().unwrap()]).unwrap();
+        let found = doctor["findings"].as_array().unwrap().iter().find(|finding| finding["check"] == check).unwrap();
+        format!("{} {} {}", found["level"], found["message"], found["remedy"])
+    };
+
+    let stopped = finding("cluster.node");
+    assert!(stopped.contains(&format!("start it: raftbankd --config {}", config.display())), "{stopped}");
+    let lock = fs::File::open(&data).unwrap();
+    flock(&lock, FlockOperation::LockExclusive).unwrap();
+    let loading = finding("cluster.node");
+    assert!(loading.contains("rebuilding its index") && !loading.contains("start it"), "{loading}");
+    drop(lock);
+
+    let mut ranges: Vec<_> = fs::read_dir(data.join("ranges")).unwrap().map(|entry| entry.unwrap().path()).collect();
+    ranges.sort();
+    assert!(ranges.len() >= 3 && finding("data.log").starts_with("\"ok\""), "{ranges:?}");
+    for lost in [&ranges[0], &ranges[1], ranges.last().unwrap(), &ranges[1].join("db"), &data.join("ranges")] {
+        fs::rename(lost, &aside).unwrap();
+        let found = finding("data.log");
+        assert!(found.starts_with("\"problem\"") && found.contains(lost.to_str().unwrap()), "{found}");
+        fs::rename(&aside, lost).unwrap();
+    }
 }
