@@ -93,10 +93,10 @@ pub struct DateArg {
 pub struct SpanArg {
     /// Start of the range: a date (2026-11-01), a time ("2026-11-01 18:00"), a relative time (-7d) or a block height. A
     /// date selects by value date; the other forms select by block.
-    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = when::when)]
+    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = crate::typed::moment)]
     pub from: Option<When>,
     /// End of the range, inclusive. Default: now.
-    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = when::when)]
+    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = crate::typed::moment)]
     pub to: Option<When>,
 }
 

@@ -17,9 +17,9 @@ mod payment_file;
 #[cfg(test)]
 mod properties;
 mod shell;
+mod typed;
 mod verbs;
 
-use std::borrow::Cow;
 use std::ffi::OsString;
 
 use clap::error::ErrorKind;
@@ -87,10 +87,9 @@ fn usage(error: &clap::Error, words: &[OsString]) -> u8 {
         || words.iter().any(|word| ["-ojson", "-o=json", "--output=json"].iter().any(|start| word.starts_with(start)));
     if json {
         Out::new(Format::Json).failure(&Failure::misused(error));
-    } else if let Cow::Owned(short) = output::bounded(&error.to_string()) {
-        output::note(short.trim_end());
     } else {
-        let _ = error.print();
+        // clap's own printing would pass on any control characters in the argument that it quotes.
+        output::note(output::bounded(&error.to_string()).trim_end());
     }
     2
 }

@@ -7,7 +7,7 @@ use std::io::{self, ErrorKind, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
-use raftbank_client::text::visible_json;
+use raftbank_client::text::{visible, visible_json};
 use raftbank_codec::excerpt;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -114,7 +114,7 @@ impl Out {
         if self.is_json() {
             return json_line(failure_json(failure));
         }
-        note(&format!("{} {}", self.red("error:"), bounded(&failure.message)));
+        styled_note(&format!("{} {}", self.red("error:"), visible_lines(&bounded(&failure.message))));
         if let Some((height, index, duplicate)) = failure.recorded {
             let again = if duplicate { ", by an earlier attempt" } else { "" };
             note(&format!("       recorded at height {height}, index {index}{again}"));
@@ -242,8 +242,18 @@ pub fn reader_has_gone() -> bool {
     READER_HAS_GONE.load(Ordering::Relaxed)
 }
 
-/// A line on standard error.
+/// Text that cannot control a terminal. Line breaks and tabs are kept.
+pub fn visible_lines(text: &str) -> String {
+    let line = |line: &str| Vec::from_iter(line.split('\t').map(visible)).join("\t");
+    Vec::from_iter(text.split('\n').map(line)).join("\n")
+}
+
+/// A line on standard error. Messages quote what users wrote, so control characters are escaped here, for all of them.
 pub fn note(text: &str) {
+    styled_note(&visible_lines(text));
+}
+
+fn styled_note(text: &str) {
     if !hold(|| Printed::Note(text.to_owned())) {
         let _ = writeln!(io::stderr(), "{text}"); // nobody may be there to read it
     }

@@ -23,7 +23,7 @@ pub struct AccountsArgs {
     local: bool,
     /// Show past balances: at the end of a day (2026-11-30), at a time ("2026-11-30 18:00"), at a relative time (-7d)
     /// or after a block height.
-    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = when::when)]
+    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = crate::typed::moment)]
     at: Option<When>,
     /// Only accounts whose names start with this.
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]

@@ -6,7 +6,7 @@ use clap::Args;
 use raftbank_api::When;
 use raftbank_client::bodies::{AccountBody, BalanceProofBody, BalanceThenBody};
 use raftbank_client::text::visible;
-use raftbank_client::{AccountNow, Span, account, when};
+use raftbank_client::{AccountNow, Span, account};
 use raftbank_ledger::Account;
 
 use super::accounts::terms;
@@ -33,7 +33,7 @@ pub struct BalanceArgs {
     local: bool,
     /// Show a past balance: at the end of a day (2026-11-30), at a time ("2026-11-30 18:00"), at a relative time (-7d)
     /// or after a block height.
-    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = when::when)]
+    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = crate::typed::moment)]
     at: Option<When>,
     /// Print a proof of the balance, or of the account's absence, that can be verified offline.
     #[arg(long)]
@@ -78,7 +78,8 @@ async fn now(context: &mut Context, account: &Account, local: bool) -> Result<()
         let sign = if *pending > 0 { "+" } else { "" };
         let notes = [
             (*held > 0).then(|| format!("held {}", show(*held))),
-            (*held > 0 || state.overdraft() > 0).then(|| format!("available {}", show(found.available()))),
+            (*held > 0 || state.overdraft() > 0)
+                .then(|| format!("available {}", found.spending_limit().map_or("unlimited".to_owned(), show))),
             (*pending != 0).then(|| format!("pending {sign}{}", show(*pending))),
             Some(terms(state)).filter(|text| !text.is_empty()),
             body.frozen.map(|_| "frozen".to_owned()),

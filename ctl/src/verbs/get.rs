@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::args::{Format, number};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::output::{bytes, json_line, note, reader_has_gone, table};
+use crate::output::{bytes, json_line, line, note, reader_has_gone, table, visible_lines};
 
 /// `get`.
 #[derive(Clone, Debug, Args)]
@@ -59,9 +59,11 @@ pub async fn run(context: &mut Context, args: GetArgs) -> Result<(), Failure> {
         context.out.result(object, String::new);
         return Ok(());
     }
-    bytes(&value);
-    if stdout().is_terminal() && !value.ends_with(b"\n") {
-        bytes(b"\n");
+    if stdout().is_terminal() {
+        let text = String::from_utf8_lossy(&value);
+        line(&visible_lines(text.strip_suffix('\n').unwrap_or(&text)));
+    } else {
+        bytes(&value);
     }
     Ok(())
 }

@@ -27,9 +27,10 @@ pub struct RestoreArgs {
     /// The node's configuration file.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// Restore only up to this block height or time, and list the requests that are dropped. A time is local unless it
-    /// names a zone, as in 2026-11-30T18:00Z. A date means the end of that UTC day; value dates play no part.
-    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = when::when)]
+    /// Restore only up to this block height or time, and list the requests that are dropped. A time, such as 09:28 or
+    /// "yesterday 23:50", is local unless it names a zone, as in "2026-11-30 18:00 UTC". A date means the end of that UTC
+    /// day; value dates play no part.
+    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, value_parser = crate::typed::restore_point)]
     to: Option<When>,
     /// Restore only if these keys vouch for the backup.
     #[arg(long, value_name = "FILE")]

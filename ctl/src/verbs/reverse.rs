@@ -3,12 +3,13 @@
 use clap::Args;
 use raftbank_client::bodies::{Amount, NewStep};
 use raftbank_client::{ApiError, money, request_id};
-use raftbank_ledger::Operation;
+use raftbank_ledger::{Money, Operation, Step};
 
 use super::submit;
 use crate::args::{AssetArg, DateArg, MemoArg, WriteArgs, number};
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::typed::check_amount;
 
 /// `reverse`.
 #[derive(Clone, Debug, Args)]
@@ -77,6 +78,9 @@ pub async fn run(context: &mut Context, args: ReverseArgs) -> Result<(), Failure
         false => error.into(),
     })?;
     money::check_assets(args.asset.asset.as_deref(), &operation, None)?;
+    if let Some((typed, amount)) = args.amount.as_deref().zip(partial_amount(&operation)) {
+        check_amount(typed, amount.asset)?;
+    }
     submit::submit(context, args.write, args.date, operation, args.amount.is_none()).await.map_err(|mut failure| {
         // The refund may be sent as a transaction of one step, whose number is not the one given with --step.
         if let Some(step) = failure.culprit.step.take() {
@@ -84,4 +88,16 @@ pub async fn run(context: &mut Context, args: ReverseArgs) -> Result<(), Failure
         }
         failure
     })
+}
+
+/// The amount of a refund in either of its two forms, unless it refunds everything.
+fn partial_amount(refund: &Operation) -> Option<Money> {
+    match refund {
+        Operation::Reverse { amount, .. } => *amount,
+        Operation::Transaction(transaction) => match transaction.steps[..] {
+            [Step::Refund { amount, .. }] => amount,
+            _ => None,
+        },
+        _ => None,
+    }
 }

@@ -138,7 +138,13 @@ fn balances_text(mut balances: Vec<AccountAfter>) -> Vec<String> {
         let AccountAfter { name, state, held } = &after;
         let show = |units| state.asset.show(units);
         let notes = [
-            (*held > 0).then(|| format!("held {}, available {}", show(*held), show(after.available()))),
+            (*held > 0).then(|| {
+                format!(
+                    "held {}, available {}",
+                    show(*held),
+                    after.spending_limit().map_or("unlimited".to_owned(), show)
+                )
+            }),
             Some(terms(state)).filter(|text| !text.is_empty()),
         ];
         let notes = notes.into_iter().flatten().collect::<Vec<_>>().join("  ");

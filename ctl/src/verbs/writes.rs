@@ -12,6 +12,7 @@ use crate::args::{AssetArg, DateArg, DryRunArg, IdArg, MemoArg, MetaArg, WriteAr
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::files;
+use crate::typed::check_amount;
 
 /// `open`.
 #[derive(Clone, Debug, Args)]
@@ -38,7 +39,9 @@ pub struct OpenArgs {
 pub async fn open(context: &mut Context, args: OpenArgs) -> Result<(), Failure> {
     let account = account(&args.account)?;
     let asset = context.node.asset_to_open(&account, args.asset.as_deref()).await?;
-    let overdraft = money::overdraft(args.overdraft.as_deref().unwrap_or("0"), asset)?;
+    let typed = args.overdraft.as_deref().unwrap_or("0");
+    let overdraft = money::overdraft(typed, asset)?;
+    check_amount(typed, asset)?;
     send(context, args.write, DateArg::default(), Operation::Open { account, asset, overdraft }).await
 }
 
@@ -65,6 +68,7 @@ pub async fn overdraft(context: &mut Context, args: OverdraftArgs) -> Result<(),
     let account = account(&args.account)?;
     let asset = context.node.asset_of(&account, None).await?;
     let overdraft = money::overdraft(&args.amount, asset)?;
+    check_amount(&args.amount, asset)?;
     send(context, args.write, DateArg::default(), Operation::Overdraft { account, asset, overdraft }).await
 }
 
@@ -128,6 +132,7 @@ async fn cash(context: &Context, args: &CashArgs, opposite: &str) -> Result<(Acc
     }
     let amount = context.node.amount(&args.amount, &account, None).await?;
     money::check_asset(args.asset.asset.as_deref(), amount.asset)?;
+    check_amount(&args.amount, amount.asset)?;
     Ok((account, amount))
 }
 
@@ -186,6 +191,9 @@ pub async fn post(context: &mut Context, args: PostArgs) -> Result<(), Failure> 
         None => None,
         Some(text) => Some(context.node.amount_held(text, &pending).await?),
     };
+    if let Some((typed, amount)) = args.amount.as_deref().zip(amount) {
+        check_amount(typed, amount.asset)?;
+    }
     if let Some(stated) = &args.asset.asset {
         money::check_asset(Some(stated), context.node.asset_held(&pending).await?)?;
     }

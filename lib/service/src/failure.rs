@@ -104,15 +104,19 @@ impl Failure {
 pub fn exit(name: &str, result: Result<u8, Failure>) -> ExitCode {
     result
         .unwrap_or_else(|failure| {
-            let reason = failure.to_string();
-            crate::output::note(format_args!(
-                "{}{name}: {}",
-                journal::error_prefix(),
-                excerpt(&reason, REASON_CHARS_MAX)
-            ));
+            let reason = escaped(&excerpt(&failure.to_string(), REASON_CHARS_MAX));
+            crate::output::note(format_args!("{}{name}: {reason}", journal::error_prefix()));
             failure.exit_code()
         })
         .into()
+}
+
+/// A reason may quote a file, whose control and bidirectional characters must not reach a terminal.
+fn escaped(reason: &str) -> String {
+    let is_unsafe = |c: char| c.is_control() || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    let escape =
+        |c: char| if is_unsafe(c) && !matches!(c, '\n' | '\t') { c.escape_unicode().to_string() } else { c.into() };
+    reason.chars().map(escape).collect()
 }
 
 #[cfg(test)]

@@ -1,0 +1,78 @@
+//! Amounts and points in time that a person may have meant differently from how they are read.
+
+use std::io::{IsTerminal, stderr, stdin, stdout};
+
+use raftbank_api::When;
+use raftbank_client::{money, when};
+use raftbank_ledger::Asset;
+
+use crate::failure::Failure;
+use crate::output::note;
+
+/// Refuses an amount such as `3.000` on a terminal. A script may mean it as it stands, so there it is a warning.
+pub fn check_amount(text: &str, asset: Asset) -> Result<(), Failure> {
+    let Some(why) = money::doubt(text, asset) else { return Ok(()) };
+    if stdin().is_terminal() && (stderr().is_terminal() || stdout().is_terminal()) {
+        return Err(Failure::usage("bad_amount", format!("{why} (nothing was executed)")));
+    }
+    note(&format!("warning: {why}. Its point is read as a decimal point"));
+    Ok(())
+}
+
+/// Reads a point in time for a report. A script may pad its heights with zeros, so `0928` is only warned about.
+pub fn moment(text: &str) -> Result<When, String> {
+    if let Some(why) = clock_without_colon(text) {
+        note(&format!("warning: {why}"));
+    }
+    when::when(text)
+}
+
+/// Reads the point to restore to, where a misreading would drop or keep the wrong payments.
+pub fn restore_point(text: &str) -> Result<When, String> {
+    if let Some(why) = clock_without_colon(text) {
+        return Err(format!("{why}, and for a height leave out the leading zero"));
+    }
+    let point = when::when(text)?;
+    // Shortly after midnight, `23:50` means yesterday. A script that gives a date has always been allowed a future one.
+    let has_year = text.split(|c: char| !c.is_ascii_digit()).any(|digits| digits.len() >= 4);
+    match (point, when::when("-0s")?) {
+        (When::Time(time_ms), When::Time(now_ms)) if time_ms > now_ms && !has_year => {
+            Err(format!("{} is in the future; add a date, or `yesterday`", when::local(time_ms)))
+        }
+        _ => Ok(point),
+    }
+}
+
+/// What is doubtful about `0928` or `092805`. Two leading zeros before four more digits are taken for padding.
+fn clock_without_colon(text: &str) -> Option<String> {
+    let is_padded = match text.len() {
+        4 => text.starts_with('0'),
+        6 => text.starts_with('0') && !text.starts_with("00"),
+        _ => false,
+    };
+    let height: u64 = text.parse().ok().filter(|_| is_padded)?;
+    let parts = Vec::from_iter((0..text.len()).step_by(2).map(|at| &text[at..at + 2]));
+    let is_clock = parts.iter().all(|part| *part < "60");
+    is_clock.then(|| format!("{text} is read as block height {height}; for a time of day write {}", parts.join(":")))
+}
+
+#[cfg(test)]
+mod tests {
+    use raftbank_api::When;
+
+    use super::restore_point;
+
+    #[test]
+    fn a_restore_point_is_never_guessed() {
+        for (text, advice) in [("0928", "write 09:28,"), ("0005", "write 00:05,"), ("092805", "write 09:28:05,")] {
+            assert!(restore_point(text).expect_err(text).contains(advice), "{text}");
+        }
+        for text in ["0", "928", "1430", "0999", "000120"] {
+            assert_eq!(restore_point(text), Ok(When::Height(text.parse().expect("a number"))));
+        }
+        assert!(restore_point("23:59:59.999 UTC").expect_err("later today").contains("in the future"));
+        for text in ["00:00 UTC", "yesterday 23:59 UTC", "2999-01-01 09:28:00 UTC", "-1h"] {
+            assert!(matches!(restore_point(text), Ok(When::Time(_))), "{text}");
+        }
+    }
+}
