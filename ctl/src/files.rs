@@ -103,11 +103,39 @@ pub fn checkpoint(path: &Path) -> Result<Checkpoint, Failure> {
     Checkpoint::parse(&text).map_err(|error| unproven(path, &error).hint("create one with bankctl checkpoint"))
 }
 
-/// Writes a file anew, in the place of an older one.
+/// Refuses an output file that is also an input of another kind, which it would destroy. Neither has to exist yet.
+pub fn check_distinct(out: Option<&Path>, flag: &str, input: Option<&Path>) -> Result<(), Failure> {
+    let resolved = |path: &Path| {
+        let absolute = std::path::absolute(path).ok()?;
+        path.canonicalize().ok().or_else(|| Some(absolute.parent()?.canonicalize().ok()?.join(absolute.file_name()?)))
+    };
+    match out.and_then(resolved).filter(|out| Some(out) == input.and_then(resolved).as_ref()) {
+        Some(out) => {
+            let message = format!("the output would overwrite {}, the file of {flag}", out.display());
+            Err(Failure::usage("bad_argument", message).hint("write to another file"))
+        }
+        None => Ok(()),
+    }
+}
+
+/// Writes a file anew. An older one is replaced atomically where possible, so that a full disk leaves it intact.
 pub fn write(path: &Path, text: &str) -> Result<(), Failure> {
-    File::create(path)
-        .and_then(|mut file| file.write_all(text.as_bytes()))
-        .map_err(|error| Failure::usage("unwritable", format!("cannot write {}: {error}", path.display())))
+    let in_place = || File::create(path)?.write_all(text.as_bytes());
+    let atomically = || {
+        // Fails if the file is read-only, which a rename would not respect.
+        File::options().append(true).open(path)?;
+        let mut file = AtomicWriteFile::open(path)?;
+        file.write_all(text.as_bytes())?;
+        file.commit()
+    };
+    // A link, a device such as /dev/stdout, a mounted file, or one in a directory of others can only be written in place.
+    let is_plain_file = path.symlink_metadata().is_ok_and(|found| found.is_file());
+    let written = match is_plain_file.then(atomically) {
+        Some(Err(error)) if error.kind() == io::ErrorKind::StorageFull => Err(error),
+        Some(Ok(())) => Ok(()),
+        _ => in_place(),
+    };
+    written.map_err(|error| Failure::usage("unwritable", format!("cannot write {}: {error}", path.display())))
 }
 
 /// Replaces a file atomically, and syncs it and its directory. The file gets exactly `mode`, or the umask's default.

@@ -67,7 +67,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     }
     let config = Config::load(&args.config)?;
     if args.new_key {
-        output::line(signer::line(&config.node.id, &signer::renew(&config.node.key)?))?;
+        output::line(signer::line(&config.node.id, &signer::rotate(&config)?))?;
         return Ok(0);
     }
     if let Some(backup) = &args.restore {

@@ -8,13 +8,17 @@ use std::fs::{self, File, Permissions};
 use std::io::{ErrorKind, Read, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::Path;
+use std::time::Duration;
 
 use atomic_write_file::AtomicWriteFile;
 use atomic_write_file::unix::OpenOptionsExt as _;
+use raftbank_api::{NodeReply, NodeRequest, StatusReply};
 use raftbank_ledger::{MemberKey, NodeName};
 use raftbank_proofs::{KeyKind, SignerKey};
 use raftbank_service::Failure;
+use raftbank_wire::client::NodeConnection;
 
+use crate::config::Config;
 use crate::folder;
 
 /// The name in the file. A key belongs to a machine, and may be that of a member in any bank.
@@ -56,7 +60,49 @@ pub fn load(path: &Path) -> Result<Vec<SignerKey>, Failure> {
 /// # Errors
 /// The file is damaged, or cannot be written.
 pub fn renew(path: &Path) -> Result<SignerKey, Failure> {
-    let before = if path.exists() { load(path)? } else { Vec::new() };
+    renew_keeping(path, || Ok(None))
+}
+
+/// `--new-key`: as [`renew`], but a full file never loses the key that the cluster knows this node by.
+///
+/// # Errors
+/// As [`renew`]; or the file is full, and the node is not running to say which key that is.
+pub fn rotate(config: &Config) -> Result<SignerKey, Failure> {
+    let node = &config.node;
+    renew_keeping(&node.key, || {
+        if !fs::read_dir(&node.data_dir).is_ok_and(|mut entries| entries.next().is_some()) {
+            return Ok(None);
+        }
+        let status = status(&node.socket).ok_or_else(|| {
+            Failure::Usage(format!(
+                "{} is full ({KEYS_MAX} keys), and only the running node knows which of them is in use: start it, or \
+                 delete a line that is no longer needed (the newest key is first)",
+                node.key.display()
+            ))
+        })?;
+        Ok(status.members.iter().find(|member| member.id == node.id.as_str()).map(|member| MemberKey(member.key)))
+    })
+}
+
+fn status(socket: &Path) -> Option<StatusReply> {
+    let limit = Duration::from_secs(5);
+    tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?.block_on(async {
+        match NodeConnection::connect(socket, limit).await.ok()?.call(&NodeRequest::Status, limit).await.ok()? {
+            NodeReply::Status(status) => Some(status),
+            _ => None,
+        }
+    })
+}
+
+/// `in_use` is asked only if a key has to be dropped.
+fn renew_keeping(
+    path: &Path,
+    in_use: impl FnOnce() -> Result<Option<MemberKey>, Failure>,
+) -> Result<SignerKey, Failure> {
+    let mut before = if path.exists() { load(path)? } else { Vec::new() };
+    if before.len() == KEYS_MAX && in_use()? == before.last().map(public) {
+        before.remove(KEYS_MAX - 2);
+    }
     let key = SignerKey::new(NAME, KeyKind::Node, &folder::seed()?).expect("a name");
     let keys: String = [&key].into_iter().chain(&before).take(KEYS_MAX).map(SignerKey::secret).collect();
     let write = || {

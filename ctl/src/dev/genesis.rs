@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use raftbank_ledger::{Account, Asset, Engine, LEVEL_MIN};
+use raftbank_ledger::{Account, Asset, Engine, Genesis, LEVEL_MIN};
 
 use super::layout::{Layout, write};
 use super::process::run;
@@ -110,6 +110,12 @@ impl Layout {
         };
         let accounts: String = accounts.iter().map(account).collect();
         let text = format!("{parameters}{level}\n[members]\n{}\n{counted}{accounts}", members.join("\n"));
+        // Once written, the file is never replaced, so one that the nodes refuse would block this directory.
+        let parsed = toml::from_str::<Genesis>(&text).map_err(|error| error.message().to_owned());
+        parsed.and_then(|genesis| genesis.block().map_err(|error| error.to_string())).map_err(|why| {
+            Failure::usage("bad_genesis", format!("no cluster was created: {why}"))
+                .hint("correct --asset or --accounts")
+        })?;
         write(&self.dir.join("genesis.toml"), &text)
     }
 }

@@ -251,11 +251,14 @@ mod tests {
         let first = Layout::prepare(dir.path(), Some(5), None).unwrap();
         assert_eq!(first.nodes, ["n1", "n2", "n3", "n4", "n5"]);
         assert_eq!(first.relays(), ["relay", "relay2"]);
-        let line = |node: &String| format!("{node} = \"{}\"", "0".repeat(64));
+        let line = |node: &String| format!("{node} = \"{}\"", node[1..].repeat(64));
         let accounts = |balance: u64| Accounts::from([(Account::parse("alice").unwrap(), (balance.to_string(), None))]);
         let members: Vec<String> = first.nodes.iter().map(line).collect();
         let check = |engine, accounts: &Accounts| first.check_genesis(engine, None, &[], accounts);
         check(None, &accounts(100)).unwrap();
+        let cents = Accounts::from([(Account::parse("alice").unwrap(), ("1.50".to_owned(), None))]);
+        assert_eq!(first.write_genesis(&members, Engine::Paxos, 1, &[], &cents).unwrap_err().code, "bad_genesis");
+        assert!(!dir.path().join("genesis.toml").exists());
         first.write_genesis(&members, Engine::Paxos, 1, &[], &accounts(100)).unwrap();
         assert!(first.check_genesis(None, Some(2), &[], &accounts(100)).unwrap_err().message.contains("level 1"));
         check(Some(Engine::Paxos), &accounts(100)).unwrap();

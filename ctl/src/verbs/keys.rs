@@ -35,9 +35,14 @@ pub struct KeysArgs {
 pub async fn run(context: &mut Context, args: KeysArgs) -> Result<(), Failure> {
     let keys = match &args.since {
         None => keys_of(&context.node.status().await?)?,
-        Some(path) => follow(&context.node, known(path)?).await?,
+        Some(path) => follow(&context.node, known(path, args.out.as_deref())?).await?,
     };
     let body = KeysBody::from(&keys);
+    if body.keys.len() > KEYS_BYTES_MAX {
+        let message = format!("with its membership changes, the keys file would exceed {KEYS_BYTES_MAX} bytes");
+        return Err(Failure::usage("file_too_large", message)
+            .hint("keep the old file for old proofs, and get a new one with bankctl keys"));
+    }
     let Some(path) = args.out else {
         context.out.file(&body, &body.keys);
         return Ok(());
@@ -50,8 +55,8 @@ pub async fn run(context: &mut Context, args: KeysArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Keys that are known already: of a keys file, or of the genesis file.
-fn known(path: &Path) -> Result<Keys, Failure> {
+/// Keys that are known already: of a keys file, or of the genesis file, which `out` must not overwrite.
+fn known(path: &Path, out: Option<&Path>) -> Result<Keys, Failure> {
     let bytes = files::raw(path, KEYS_BYTES_MAX)?;
     if bytes.is_empty() {
         let message = format!("{} is empty", path.display());
@@ -59,7 +64,10 @@ fn known(path: &Path) -> Result<Keys, Failure> {
         return Err(Failure::usage("empty_file", message).hint(hint));
     }
     match toml::from_slice::<Genesis>(&bytes).ok().and_then(|genesis| Some((genesis.block().ok()?, genesis.members))) {
-        Some((block, members)) => Ok(voter_keys(&block.hash(), members.iter().map(|(name, key)| (name, &key.0)))?),
+        Some((block, members)) => {
+            files::check_distinct(out, "the genesis", Some(path))?;
+            Ok(voter_keys(&block.hash(), members.iter().map(|(name, key)| (name, &key.0)))?)
+        }
         None => files::keys_in(path, &bytes),
     }
 }

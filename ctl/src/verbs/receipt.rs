@@ -34,6 +34,7 @@ pub struct ReceiptArgs {
 }
 
 pub async fn run(context: &mut Context, args: ReceiptArgs) -> Result<(), Failure> {
+    files::check_distinct(args.request_out.as_deref(), "--checkpoint", args.checkpoint.as_deref())?;
     let found = context.node.look_up(&request_id(&args.id)?).await?;
     let head = checkpoint::from_file(args.checkpoint.as_deref(), found.block.header.height)?;
     let receipt = ReceiptBody::new(&found, &context.node.receipt(&found, head).await?);

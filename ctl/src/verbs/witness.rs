@@ -54,12 +54,17 @@ pub struct WitnessArgs {
 }
 
 pub async fn run(context: &mut Context, args: WitnessArgs) -> Result<(), Failure> {
+    if files::is_stdin(&args.state) {
+        return Err(Failure::usage("bad_argument", "--state must be a file, not standard input"));
+    }
     if args.print_key {
         let (_lock, state) = State::open(&args.state, args.name.as_deref())?;
         line(&state.key.verifier().to_string());
         return Ok(());
     }
     // Before a state file is made.
+    files::check_distinct(args.out.as_deref(), "--state", Some(&args.state))?;
+    files::check_distinct(args.out.as_deref(), "--keys", args.keys.as_deref())?;
     let mut keys = files::keys(keys_needed(args.keys.as_deref())?)?.without_witnesses();
     let (_lock, mut state) = State::open(&args.state, args.name.as_deref())?;
     let Some(every) = args.every else {
