@@ -1,8 +1,11 @@
 //! The command line: the list of all commands, in the groups in which `--help` shows them. Each has its arguments and
 //! examples in a file of its own.
 
+use std::collections::BTreeSet;
+
 use clap::builder::StyledStr;
-use clap::{Command, CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::error::ErrorKind;
+use clap::{Arg, Command, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::context::{Context, Options};
 use crate::failure::Failure;
@@ -212,8 +215,23 @@ pub fn command() -> Command {
 
 /// Reads a command line, whose first word is the program.
 pub fn parse(words: impl IntoIterator<Item = impl Into<std::ffi::OsString> + Clone>) -> Result<Args, clap::Error> {
-    let mut matches = command().try_get_matches_from(words)?;
+    let words: Vec<std::ffi::OsString> = words.into_iter().map(Into::into).collect();
+    let mut matches = command().try_get_matches_from(&words)?;
+    if matches.contains_id("by") && authors(&words).len() > 1 {
+        return Err(command().error(ErrorKind::ArgumentConflict, "--by is given twice, with different names"));
+    }
     Args::from_arg_matches_mut(&mut matches)
+}
+
+/// The values of `--by` on both sides of a command's name. clap keeps only the last value of a global option.
+fn authors(words: &[std::ffi::OsString]) -> BTreeSet<String> {
+    fn with_own_flag(command: Command) -> Command {
+        command.arg(Arg::new("by").long("by")).mut_subcommands(with_own_flag)
+    }
+    let command = Args::command().mut_arg("by", |by| by.global(false)).mut_subcommands(with_own_flag);
+    let matches = command.try_get_matches_from(words).ok();
+    let levels = std::iter::successors(matches.as_ref(), |level| Some(level.subcommand()?.1));
+    levels.filter_map(|level| level.get_one::<String>("by").cloned()).collect()
 }
 
 /// Runs one command. A failure names faults that were ordered and may be the reason.

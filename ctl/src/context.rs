@@ -96,6 +96,26 @@ impl Context {
         }
     }
 
+    /// The context of one line of the shell. Its output format stays the shell's, which programs parse.
+    pub fn overridden_by(&self, line: Options) -> Self {
+        let mut context = self.clone();
+        let Options { sockets, relay_sockets, by, timeout, output: _, excel: _ } = line.clone();
+        if !sockets.is_empty() {
+            let (by, timeout) = (self.by.clone(), Some(self.node.timeout()));
+            context = Self { out: self.out, ..Self::new(Options { by, timeout, excel: false, ..line }) };
+        } else if !relay_sockets.is_empty() {
+            context.relay = RelayClient::of_any(relay_sockets, self.timeout);
+        }
+        if let Some(by) = by {
+            (context.node, context.by) = (context.node.on_behalf_of(&by), Some(by));
+        }
+        if let Some(timeout) = timeout {
+            (context.node, context.relay) = (context.node.within(timeout), context.relay.within(timeout));
+            context.timeout = timeout;
+        }
+        context
+    }
+
     /// Says who answered for itself alone, if it was not the first that was meant.
     pub async fn say_who(&self) {
         let socket = self.node.socket().await;

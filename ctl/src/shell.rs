@@ -16,11 +16,11 @@ use tokio::time::timeout;
 
 use self::input::Input;
 use crate::args::Format;
-use crate::cli::{self, Verb};
+use crate::cli::{self, Args, Verb};
 use crate::context::{Context, SOON};
 use crate::failure::Failure;
 use crate::files;
-use crate::output::{Out, Printed, bounded, held, line, note, reader_has_gone};
+use crate::output::{Out, Printed, bounded, held, line, note, reader_has_gone, visible_lines};
 
 const HELP: &str = "\
 use ACCOUNT       select the account for query, credit N and debit N
@@ -170,7 +170,7 @@ impl Teller {
                 Printed::Id(id) => Some(format!(" (id: {id})")),
                 _ => None,
             });
-            let name = format!("{}{}:", bounded(asked.text.trim()), id.unwrap_or_default());
+            let name = format!("{}{}:", visible_lines(&bounded(asked.text.trim())), id.unwrap_or_default());
             printed.insert(0, Printed::Note(name));
         }
         // A value may end without a line break.
@@ -205,16 +205,16 @@ impl Teller {
     }
 
     /// Does what one line says; `false` to leave.
-    async fn obey(&mut self, context: &mut Context, text: &str) -> bool {
+    async fn obey(&mut self, context: &Context, text: &str) -> bool {
         let out = context.out;
-        let verb = match self.read(text) {
+        let Args { options, verb } = match self.read(text) {
             Ok(Said::Nothing) => return true,
             Ok(Said::Leave) => return false,
             Ok(Said::Help) => {
                 self.begin(text, Action::Remark, async { line(HELP) });
                 return true;
             }
-            Ok(Said::Verb(verb)) => *verb,
+            Ok(Said::Command(args)) => *args,
             Err(Wrong::Usage(failure)) => {
                 self.refuse(text, out, failure);
                 return true;
@@ -229,15 +229,15 @@ impl Teller {
                 return true;
             }
         };
+        let mut context = context.overridden_by(options);
         let Some(action) = Action::of(&verb) else {
-            self.settle(context, |_| true).await;
-            if let Err(failure) = cli::dispatch(context, verb).await {
+            self.settle(&context, |_| true).await;
+            if let Err(failure) = cli::dispatch(&mut context, verb).await {
                 out.failure(&failure);
             }
             return true;
         };
-        self.settle(context, |before| !action.is_free_of(before)).await;
-        let mut context = context.clone();
+        self.settle(&context, |before| !action.is_free_of(before)).await;
         self.begin(text, action, async move {
             if let Err(failure) = cli::dispatch(&mut context, verb).await {
                 out.failure(&failure);
@@ -279,11 +279,12 @@ impl Teller {
         if cli::command().find_subcommand(words[0]).is_none() {
             return usage(format!("Invalid command {:?}; help lists the commands", words[0]));
         }
-        match cli::parse(std::iter::once("bankctl").chain(words)).map_err(Wrong::Words)?.verb {
+        let args = cli::parse(std::iter::once("bankctl").chain(words)).map_err(Wrong::Words)?;
+        match args.verb {
             Verb::Shell | Verb::Dev { .. } | Verb::Bench(_) | Verb::Demo(_) => {
                 usage("this command is not available in the shell".to_owned())
             }
-            verb => Ok(Said::Verb(Box::new(verb))),
+            _ => Ok(Said::Command(Box::new(args))),
         }
     }
 }
@@ -293,7 +294,7 @@ enum Said {
     Nothing,
     Leave,
     Help,
-    Verb(Box<Verb>),
+    Command(Box<Args>),
 }
 
 /// Why a line says nothing that can be done.

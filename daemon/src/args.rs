@@ -53,12 +53,12 @@ pub struct Args {
     pub init: bool,
 
     /// The join file printed by `bankctl member add`.
-    #[arg(long, value_name = "FILE", requires = "init")]
+    #[arg(long, value_name = "FILE", requires = "init", conflicts_with_all = actions_except("init"))]
     pub join: Option<PathBuf>,
 
     /// After a lost disk, create the data directory from the join file ID.join beside the configuration, then run the
     /// node. With --init, exit instead of running it. Without that file, print the commands that make it.
-    #[arg(long, conflicts_with_all = ["check_config", "new_key", "key", "verify", "import", "refound", "dump"])]
+    #[arg(long, conflicts_with_all = actions_except("init"))]
     pub rejoin: bool,
 
     /// Replay every block in a stopped node's data directory and check the results against those recorded.
@@ -66,7 +66,8 @@ pub struct Args {
     pub verify: Option<PathBuf>,
 
     /// A checkpoint that `--verify` must find in the chain, given as log tree size and root hash.
-    #[arg(long, value_name = "SIZE:ROOT", requires = "verify", value_parser = against)]
+    #[arg(long, value_name = "SIZE:ROOT", requires = "verify", conflicts_with_all = actions_except("verify"),
+        value_parser = against)]
     pub against: Option<Against>,
 
     /// Create the data directory from a complete export of this ledger's chain, and exit.
@@ -79,28 +80,29 @@ pub struct Args {
     pub restore: Option<PathBuf>,
 
     /// Restore only up to this block.
-    #[arg(long, value_name = "HEIGHT", requires = "restore")]
+    #[arg(long, value_name = "HEIGHT", requires = "restore", conflicts_with_all = actions_except("restore"))]
     pub to_height: Option<u64>,
 
     /// Restore only the blocks made up to this Unix time in milliseconds.
-    #[arg(long, value_name = "TIME", requires = "restore", conflicts_with = "to_height")]
+    #[arg(long, value_name = "TIME", requires = "restore", conflicts_with_all = actions_except("restore"),
+        conflicts_with = "to_height")]
     pub to_time_ms: Option<u64>,
 
     /// Restore only if this keys file vouches for the backup.
-    #[arg(long, value_name = "FILE", requires = "restore")]
+    #[arg(long, value_name = "FILE", requires = "restore", conflicts_with_all = actions_except("restore"))]
     pub keys: Option<PathBuf>,
 
     /// Create the data directory from a stopped node's directory or an export of release 9810521 (format 3), and exit.
     /// The result is a cluster of one, which the other members join. Read the procedure first (migration.md).
-    #[arg(long, value_name = "OLD", groups = ["action", "printing"], conflicts_with = "rejoin")]
+    #[arg(long, value_name = "OLD", groups = ["action", "printing"])]
     pub migrate: Option<PathBuf>,
 
     /// With `--migrate`: only verify the old chain's hashes and print where it ends. Needs no configuration.
-    #[arg(long, requires = "migrate")]
+    #[arg(long, requires = "migrate", conflicts_with_all = actions_except("migrate"))]
     pub inspect: bool,
 
     /// With `--migrate`: a checkpoint file that the old chain must contain.
-    #[arg(long, value_name = "FILE", requires = "migrate")]
+    #[arg(long, value_name = "FILE", requires = "migrate", conflicts_with_all = actions_except("migrate"))]
     pub checkpoint: Option<PathBuf>,
 
     /// After permanent quorum loss, force a new cluster with a new identity and this stopped node as its only member, and
@@ -115,6 +117,14 @@ pub struct Args {
     /// Output format of the actions that report a result, such as `--verify`.
     #[arg(short, long, value_enum, value_name = "FORMAT", default_value = "table", requires = "printing")]
     pub output: Output,
+}
+
+/// What an option of one action conflicts with. `requires` is not enough: clap waives it if another action is present.
+fn actions_except(own: &'static str) -> impl Iterator<Item = &'static str> {
+    ["check_config", "new_key", "key", "init", "verify", "import", "restore", "migrate", "refound", "dump"]
+        .into_iter()
+        .filter(move |action| *action != own)
+        .chain((own != "init").then_some("rejoin"))
 }
 
 /// Reads `SIZE:ROOT`.

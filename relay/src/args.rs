@@ -31,7 +31,7 @@ pub struct Args {
     pub config: PathBuf,
 
     /// Print a new secret for relay.secret and exit. All relays and nodes of a cluster must share it.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "check_config")]
     pub new_secret: bool,
 
     /// Validate the configuration, print a summary and exit.

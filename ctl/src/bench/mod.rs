@@ -53,6 +53,7 @@ pub async fn run(context: &mut Context, args: BenchArgs) -> Result<(), Failure> 
         rate: args.rate,
         time: Duration::from_secs(args.seconds.into()),
         timeout: context.node.timeout(),
+        by: context.by.clone(),
         sampler: Sampler::new(args.skew, args.accounts),
         template: Template::new(&run, asset),
     });

@@ -44,6 +44,8 @@ pub struct Plan {
     pub time: Duration,
     /// The request timeout. In an open loop, also how overdue a request may be before it is dropped.
     pub timeout: Duration,
+    /// The author to record instead of the user.
+    pub by: Option<String>,
     pub sampler: Sampler,
     pub template: Template,
 }
@@ -107,8 +109,10 @@ pub fn run(plan: Arc<Plan>, index: usize, stats: Arc<Mutex<Stats>>, mut signals:
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| Failure::internal(format!("cannot start the async runtime: {error}")))?;
     runtime.block_on(async move {
-        let connection =
-            |(socket, clients): (PathBuf, usize)| (NodeClient::new(socket, plan.timeout).patient(), clients);
+        let connection = |(socket, clients): (PathBuf, usize)| {
+            let client = NodeClient::new(socket, plan.timeout).patient();
+            (plan.by.as_ref().map_or(client.clone(), |by| client.on_behalf_of(by)), clients)
+        };
         let connections: Vec<(NodeClient, usize)> = plan.connections_of(index).into_iter().map(connection).collect();
         let generator = Mutex::new(Generator::new(plan.sampler, StdRng::from_rng(&mut rand::rng()), index));
         let worker = Arc::new(Worker { plan, index, generator, stats, counting: AtomicBool::new(false) });
@@ -271,6 +275,7 @@ mod tests {
             rate: None,
             time: Duration::from_secs(1),
             timeout: Duration::from_secs(1),
+            by: None,
             sampler: Sampler::new(Skew::Uniform, 2),
             template: Template::new("0", raftbank_ledger::Asset::NONE),
         }

@@ -20,10 +20,16 @@ use crate::verbs::member;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Performs the operator's steps for adding a member, and waits until it is a voter.
-pub async fn run(dir: &Path, node: &str, limit: Duration) -> Result<(), Failure> {
+pub async fn run(dir: &Path, node: &str, by: Option<&str>, limit: Duration) -> Result<(), Failure> {
     let name = NodeName::parse(node).map_err(|error| Failure::usage("bad_name", error.to_string()))?;
     if node == HTTP {
         let message = format!("{node} is reserved for the gateway; choose another name for the node");
+        return Err(Failure::usage("bad_name", message));
+    }
+    // A node's files are named after it, and would overwrite these.
+    let is_relay = node.strip_prefix(layout::RELAY).is_some_and(|number| ["", "2", "3"].contains(&number));
+    if is_relay || ["genesis", "http-tokens", "dev", "logs"].contains(&node) {
+        let message = format!("{node} is reserved for the cluster's own files; choose another name for the node");
         return Err(Failure::usage("bad_name", message));
     }
     let dir = dir.canonicalize().unwrap_or_else(|_| dir.to_owned());
@@ -31,6 +37,7 @@ pub async fn run(dir: &Path, node: &str, limit: Duration) -> Result<(), Failure>
     let (daemon, layout) = (binary("raftbankd")?, Layout::prepare(&dir, None, None)?);
     let sockets: Vec<PathBuf> = layout.nodes.iter().map(|node| layout.socket(node)).collect();
     let client = NodeClient::of_any(sockets, limit);
+    let client = by.map_or(client.clone(), |by| client.on_behalf_of(by));
     if !layout.data_dir(node).exists() {
         layout.add_node_config(node)?;
         let key = match process::run(&daemon, &layout, node, &["--key"]).await {

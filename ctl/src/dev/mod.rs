@@ -35,7 +35,7 @@ pub async fn run(context: &Context, action: DevAction) -> Result<(), Failure> {
             let level = level.map(u32::from);
             up(&dir, Options { nodes, relays, assets, accounts, engine, level, http, restart, slow, migrate }).await
         }
-        DevAction::Add { node, dir } => add::run(&dir, &node, context.timeout).await,
+        DevAction::Add { node, dir } => add::run(&dir, &node, context.by.as_deref(), context.timeout).await,
         DevAction::Kill { node, dir } => {
             control::command(&dir, &format!("kill {node}"), context.timeout).await?;
             note(&format!("{node} is down"));

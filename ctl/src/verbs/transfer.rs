@@ -12,6 +12,7 @@ use crate::args::{AssetArg, DateArg, IdArg, MemoArg, MetaArg, WriteArgs};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::payment_file::FileArgs;
+use crate::typed::check_amount;
 
 /// `transfer`.
 #[derive(Clone, Debug, Args)]
@@ -46,7 +47,8 @@ pub struct TransferArgs {
     #[arg(long, value_name = "DURATION", conflicts_with = "batch", value_parser = timeout)]
     pending: Option<u64>,
     /// Require a different user to post the hold.
-    #[arg(long, requires = "pending")]
+    // clap waives `requires` if the required argument conflicts with one that is present, so the conflict is repeated.
+    #[arg(long, requires = "pending", conflicts_with = "batch")]
     four_eyes: bool,
     #[command(flatten)]
     id: IdArg,
@@ -58,7 +60,7 @@ pub struct TransferArgs {
     batch: Option<PathBuf>,
     /// Give rows without an id the id PREFIX:LINE. If a row recorded by an earlier run has since been changed or
     /// removed, nothing is executed.
-    #[arg(long, value_name = "PREFIX", requires = "batch")]
+    #[arg(long, value_name = "PREFIX", requires = "batch", conflicts_with_all = ["from", "to", "amount"])]
     id_prefix: Option<String>,
     #[command(flatten)]
     reading: FileArgs,
@@ -88,8 +90,10 @@ pub async fn run(context: &mut Context, args: TransferArgs) -> Result<(), Failur
         );
     }
     let (from, to) = (account(&args.from.unwrap_or_default())?, account(&args.to.unwrap_or_default())?);
-    let amount = context.node.amount(&args.amount.unwrap_or_default(), &from, Some(&to)).await?;
+    let typed = args.amount.unwrap_or_default();
+    let amount = context.node.amount(&typed, &from, Some(&to)).await?;
     money::check_asset(args.asset.asset.as_deref(), amount.asset)?;
+    check_amount(&typed, amount.asset)?;
     let memo = args.memo.memo;
     let operation = match args.pending {
         Some(timeout_ms) => Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes: args.four_eyes },

@@ -1,0 +1,313 @@
+//! No option is accepted and then ignored.
+//!
+//! The options of every command are read from `--help`. Each must be listed in [`USES`] for every way of using its command
+//! that accepts it, and the other ways must refuse it. So a new option fails here until somebody has thought of them all.
+#![allow(clippy::unwrap_used)]
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::process::{Command, Output, Stdio};
+
+use raftbank_tests::binaries::program;
+use raftbank_tests::cluster::{Cluster, Plan};
+
+/// A command line, and the further options that it accepts. `~` marks one that is ignored there, which is allowed only
+/// where it was released and cannot change what is paid, recorded or allowed. `*` marks a write, whose options are tried.
+const USES: &str = "
+*bankctl open kim: asset overdraft WRITE
+*bankctl credit a0 1: MONEY
+*bankctl debit a0 1: MONEY
+*bankctl transfer a0 a1 1: pending MONEY
+*bankctl transfer a0 a1 1 --pending 1h: four-eyes asset memo WRITE
+bankctl transfer --batch rows.csv: id-prefix meta dry-run FILE
+*bankctl linked rows.csv: memo date WRITE FILE
+*bankctl transaction steps.json: date WRITE
+*bankctl reverse paid: step MONEY
+*bankctl post held: amount MONEY
+*bankctl void held-too: WRITE
+*bankctl overdraft a2 1: WRITE
+*bankctl close kim: WRITE
+*bankctl freeze a3: WRITE
+*bankctl unfreeze a3: WRITE
+*bankctl period close 2020-01-31: WRITE
+*bankctl period reopen 2020-01-01: WRITE
+*bankctl put key value: id dry-run
+*bankctl asset add GBP --decimals 2: id dry-run
+bankctl balance a0: local at proof
+bankctl balance a0 --local: ~checkpoint
+bankctl balance a0 --proof: at checkpoint
+bankctl balance a0 --at 1: proof
+bankctl accounts --local: prefix
+bankctl accounts --at 1: prefix
+bankctl get key: local list
+bankctl get --list: local limit
+bankctl history a0: from to limit
+bankctl statement a0: from to
+bankctl find: account amount meta from to
+bankctl export: format from to
+bankctl blocks: from to
+bankctl member add n9 KEY: learner force
+bankctl member remove n9: force
+bankctl member replace n8 n9 KEY: force
+bankctl member rekey n9 KEY: force
+bankctl upgrade finalize: force
+bankctl doctor: config relay-config
+bankctl debug bundle: out config relay-config
+bankctl verify: data-dir export checkpoint
+bankctl verify --export chain --checkpoint note: keys
+bankctl verify --data-dir data --checkpoint note: keys
+bankctl backup copy: local
+bankctl backup verify copy: keys record
+bankctl restore copy --config node.toml: to keys
+bankctl import chain --config node.toml:
+bankctl keys: since out
+bankctl checkpoint: min-height
+bankctl receipt paid: request-out checkpoint
+bankctl verify-receipt receipt: keys request
+bankctl consistency old: keys
+bankctl verify-consistency old proof: keys
+bankctl witness --state state: keys name every out print-key
+bankctl witness --state state --print-key: name ~keys ~every ~out
+bankctl partition set n1/n2: for
+bankctl link cut n1 n2: one-way for
+bankctl link delay 1s: for
+bankctl link loss 1: for
+bankctl dev up: nodes relays dir asset accounts engine level no-http no-restart slow migrate
+bankctl dev add n4: dir
+bankctl dev kill n1: dir
+bankctl dev start n1: dir
+bankctl dev messages: between all for dir
+bankctl demo: keep engine
+bankctl bench: mode clients ~batch accounts rate seconds skew yes
+bankctl bench --mode batch: clients batch accounts rate seconds skew yes
+raftbankd: check-config new-key key init rejoin verify import restore migrate refound dump
+raftbankd --check-config:
+raftbankd --new-key:
+raftbankd --key:
+raftbankd --init: join rejoin
+raftbankd --rejoin: init
+raftbankd --verify data: against output
+raftbankd --import chain: output
+raftbankd --restore copy: to-height to-time-ms keys output
+raftbankd --restore copy --to-height 1: keys output
+raftbankd --migrate old: inspect checkpoint output
+raftbankd --refound:
+raftbankd --dump data:
+raftbank-relayd --check-config:
+raftbank-relayd --new-secret:
+raftbank-httpd: check-config
+raftbank-httpd token add till --role pay: account up-to ids expires
+raftbank-httpd token renew till: end-old expires
+raftbank-httpd token renew till --end-old:
+raftbank-httpd token revoke till:
+raftbank-httpd token list: ~check-config
+";
+
+/// How a payment file is read. The tests of payment files try these.
+const FILE: &str = "from columns delimiter decimal-mark date-order encoding skip-lines no-quotes allow";
+
+struct Use {
+    words: Vec<&'static str>,
+    is_write: bool,
+    accepted: BTreeSet<String>,
+}
+
+fn uses() -> Vec<Use> {
+    let read = |line: &'static str| {
+        let (words, accepted) = line.split_once(':').unwrap();
+        let accepted = accepted.replace("MONEY", "asset memo date WRITE").replace("WRITE", "id meta dry-run");
+        Use {
+            words: words.trim_start_matches('*').split(' ').collect(),
+            is_write: words.starts_with('*'),
+            accepted: accepted.replace("FILE", FILE).replace('~', "").split_whitespace().map(str::to_owned).collect(),
+        }
+    };
+    USES.trim().lines().map(read).collect()
+}
+
+/// An option as it is typed, with a valid value if it takes one.
+fn typed(option: &str, takes_value: bool) -> String {
+    let value = match option {
+        _ if !takes_value => return format!("--{option}"),
+        "asset" => "USD",
+        "meta" => "order=17",
+        "date" => "2021-01-01",
+        "pending" | "expires" => "2h",
+        "step" => "0",
+        "columns" => "from,to,amount",
+        "delimiter" => ";",
+        "decimal-mark" => "comma",
+        "date-order" => "dmy",
+        "encoding" => "utf-8",
+        "allow" => "number-after-amount",
+        "output" => "json",
+        "against" => return format!("--against=1:{}", "0".repeat(64)),
+        _ => "1",
+    };
+    format!("--{option}={value}")
+}
+
+/// Runs a program with no node and no configuration, so that nothing can happen if it accepts the words.
+fn run(dir: &Path, words: &[&str]) -> Output {
+    let nowhere = if words[0] == "bankctl" { "--socket=none.sock" } else { "--config=none.toml" };
+    let mut command = Command::new(program(words[0]).unwrap());
+    command.arg(nowhere).args(&words[1..]).env("COLUMNS", "1000");
+    command.current_dir(dir).stdin(Stdio::null()).output().unwrap()
+}
+
+/// For each command, its own options as they are typed.
+type Definitions = BTreeMap<Vec<String>, BTreeMap<String, String>>;
+
+fn define(dir: &Path, path: Vec<String>, all: &mut Definitions) {
+    let help = run(dir, &Vec::from_iter(path.iter().map(String::as_str).chain(["-h"]))).stdout;
+    let (help, mut heading, mut options) = (String::from_utf8(help).unwrap(), "", BTreeMap::new());
+    assert!(help.contains("Usage:"), "{path:?}: {help}");
+    for line in help.lines().filter(|line| !line.is_empty()) {
+        let mut words = line.split_whitespace().skip_while(|word| word.len() == 3 && word.ends_with(','));
+        let (first, is_indented) = (words.next().unwrap_or_default(), line.starts_with("  "));
+        let is_bankctl = path == ["bankctl"];
+        if !is_indented {
+            heading = line;
+        } else if let Some(name) = first.strip_prefix("--").filter(|_| line.len() - line.trim_start().len() <= 6) {
+            // Global options are accepted everywhere.
+            let is_global = is_bankctl || heading == "Global options:" || (name == "config" && path[0] != "bankctl");
+            if !is_global && !["help", "version"].contains(&name) {
+                options.insert(name.to_owned(), typed(name, words.next().is_some_and(|word| word.starts_with('<'))));
+            }
+        } else if !line.starts_with("   ") && first != "help" {
+            let is_group = is_bankctl && !["Options:", "Examples:", "Exit codes:"].contains(&heading);
+            if is_group || heading == "Commands:" {
+                define(dir, [path.clone(), vec![first.to_owned()]].concat(), all);
+            }
+        }
+    }
+    all.insert(path, options);
+}
+
+async fn ready(plan: Plan) -> Cluster {
+    let mut cluster = Cluster::start(plan).await.unwrap();
+    cluster.leader().await.unwrap();
+    cluster
+}
+
+#[tokio::test]
+async fn every_option_takes_effect_or_is_refused() {
+    let cluster = ready(Plan { assets: &["EUR"], level: 2, ..Plan::new(1) }).await;
+    let (ctl, mut definitions) = (cluster.ctl(0), Definitions::new());
+    let dir = ctl.file("");
+    std::fs::write(ctl.file("rows.csv"), "a0,a1,1\na1,a0,2\n").unwrap();
+    std::fs::write(ctl.file("steps.json"), r#"{"steps":[{"op":"transfer","from":"a0","to":"a1","amount":"1"}]}"#)
+        .unwrap();
+    for line in ["--id paid", "--id held --pending 1h", "--id held-too --pending 1h"] {
+        ctl.json(&Vec::from_iter("transfer a0 a1 5".split(' ').chain(line.split(' ')))).unwrap();
+    }
+    for name in ["bankctl", "raftbankd", "raftbank-httpd", "raftbank-relayd"] {
+        define(&dir, vec![name.to_owned()], &mut definitions);
+    }
+    assert!(definitions.len() > 70, "{definitions:?}");
+
+    let mut unlisted = definitions.clone();
+    let mut faults = Vec::new();
+    for (number, Use { words, is_write, accepted }) in uses().iter().enumerate() {
+        let path = |length: usize| Vec::from_iter(words[..length].iter().map(|word| (*word).to_owned()));
+        let own = (1..=words.len()).rev().find(|length| definitions.contains_key(&path(*length))).unwrap();
+        let mut stale = accepted.clone();
+        // The options of a command's parents go before its name.
+        for length in 1..=own {
+            for (option, typed) in &definitions[&path(length)] {
+                if accepted.contains(option) || words.contains(&&*format!("--{option}")) {
+                    unlisted.get_mut(&path(length)).unwrap().remove(option);
+                    stale.remove(option);
+                    continue;
+                }
+                let at = if length == own { words.len() } else { length };
+                let output = run(&dir, &[&words[..at], &[typed], &words[at..]].concat());
+                let error = String::from_utf8_lossy(&output.stderr);
+                if output.status.code() != Some(2) || !error.contains("--") || error.contains("none.") {
+                    faults.push(format!("{words:?} does not refuse {typed}: {error}"));
+                }
+                assert!(!error.contains("invalid value"), "{typed} needs a valid value: {error}");
+            }
+        }
+        faults.extend(stale.iter().map(|option| format!("{words:?} has no --{option}")));
+        if !is_write {
+            continue;
+        }
+
+        let (id, options) = (format!("--id=use-{number}"), &definitions[&path(own)]);
+        let write = |more: &[&str]| ctl.object(&[&words[1..], &[&*id], more].concat()).unwrap().1;
+        ctl.run(&[&words[1..], &[&*id, "--dry-run"]].concat()).unwrap();
+        let first = write(&[]);
+        assert_eq!(first["duplicate"], false, "{words:?}: the dry run was recorded, or the id ignored: {first}");
+        let is_tried = |option: &&String| {
+            !["id", "dry-run"].contains(&option.as_str()) && !FILE.split(' ').any(|of| of == *option)
+        };
+        for option in accepted.iter().filter(is_tried) {
+            // Had it been ignored, this would be a duplicate.
+            let again = write(&[&options[option]]);
+            if !["id_reused", "wrong_asset", "unknown_asset"].iter().any(|code| again["error"]["code"] == *code) {
+                faults.push(format!("--{option} does not change {words:?}: {again}"));
+            }
+        }
+    }
+    unlisted.retain(|_, options| !options.is_empty());
+    assert!(unlisted.is_empty() && faults.is_empty(), "not in USES: {unlisted:?}\n{}", faults.join("\n"));
+}
+
+#[tokio::test]
+async fn global_options_count_wherever_they_stand() {
+    let (one, other) = (ready(Plan::new(1)).await, ready(Plan::new(1)).await);
+    let ctl = one.ctl(0);
+    let socket = other.socket(0);
+    let script = format!(
+        "credit a0 1 --id kims --by kim\ncredit a0 1 --id mine\ncredit a0 1 --id there --socket {}\n",
+        socket.display()
+    );
+    ctl.run_with(&["--by", "ada", "shell"], script.as_bytes()).unwrap();
+    for (ctl, id, by) in [(&ctl, "kims", "kim"), (&ctl, "mine", "ada"), (&other.ctl(0), "there", "ada")] {
+        let shown = ctl.json(&["show", id]).unwrap().to_string();
+        assert!(shown.contains(&format!(r#""by":"{by}""#)), "{shown}");
+    }
+    assert_eq!(ctl.fails(3, &["show", "there"]).unwrap(), "unknown_request");
+
+    assert_eq!(ctl.fails(2, &["--by", "kim", "credit", "a0", "1", "--by", "ada"]).unwrap(), "usage");
+    assert_eq!(ctl.fails(2, &["period", "--by=kim", "close", "2020-01-01", "--by=ada"]).unwrap(), "usage");
+    ctl.json(&["--by", "kim", "credit", "a0", "1", "--by", "kim", "--memo", "--by=ada"]).unwrap();
+}
+
+#[tokio::test]
+async fn no_output_replaces_a_file_of_another_kind() {
+    let cluster = ready(Plan::new(1)).await;
+    let ctl = cluster.ctl(0);
+    ctl.json(&["credit", "a0", "1", "--id", "paid"]).unwrap();
+    ctl.save("note", &["checkpoint"]).unwrap();
+    for _ in 0..2 {
+        ctl.text(&["keys", "--out", "keys"]).unwrap();
+    }
+    for line in [
+        "witness --keys keys --state state --out ./state",
+        "witness --keys keys --state state --out keys",
+        "witness --keys keys --state -",
+        "receipt paid --checkpoint note --request-out note",
+    ] {
+        assert_eq!(ctl.fails(2, &Vec::from_iter(line.split(' '))).unwrap(), "bad_argument", "{line}");
+    }
+    assert_eq!(ctl.fails(2, &["dev", "add", "genesis"]).unwrap(), "bad_name");
+    ctl.text(&["keys", "--since", "keys", "--out", "keys"]).unwrap();
+    ctl.text(&["verify-receipt", "note", "--keys", "keys"]).unwrap();
+}
+
+#[tokio::test]
+async fn new_keys_never_push_out_the_one_in_use() {
+    let mut cluster = ready(Plan::new(1)).await;
+    let config = cluster.config(0);
+    let new_key = || Command::new(program("raftbankd").unwrap()).arg("--new-key").arg("--config").arg(&config).output();
+    for _ in 0..10 {
+        assert!(new_key().unwrap().status.success());
+    }
+    cluster.stop_node(0).await.unwrap();
+    assert_eq!(new_key().unwrap().status.code(), Some(2));
+    cluster.start_node(0).unwrap();
+    cluster.leader().await.unwrap();
+    cluster.ctl(0).json(&["credit", "a0", "1"]).unwrap();
+}
