@@ -140,7 +140,9 @@ pub fn revoke(path: &Path, name: &str) -> Result<Vec<String>, Failure> {
     let mut left = Document::parse(&text);
     if left.fatal.is_none() && text.len() <= LOAD_BYTES_MAX {
         storage::write(path, &text)?;
-        return Ok(warnings(path, &left));
+        let oversized = "the file exceeds 4 MiB, so gateways up to 0.3.0 miss this revocation; revoke unused tokens";
+        let oversized = (text.len() > WRITE_BYTES_MAX).then(|| oversized.to_owned());
+        return Ok(warnings(path, &left).into_iter().chain(oversized).collect());
     }
     left.add_tombstone(name);
     storage::write(path, &left.to_string())?;

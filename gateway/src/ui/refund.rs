@@ -81,7 +81,9 @@ impl Form {
         let read = |text: &str| Some(Amount(ungrouped(text).into_owned())).filter(|amount| !amount.0.is_empty());
         let step = |(name, text): (&String, &String)| Some((name.strip_prefix(STEP)?.parse().ok()?, read(text)?));
         let amounts: BTreeMap<u8, Amount> = self.others.iter().filter_map(step).collect();
-        for part in shown(&visitor.caller, &self.payment).await?.refundable {
+        let parts = shown(&visitor.caller, &self.payment).await?.refundable;
+        // The error would tell the asset of a foreign step.
+        for part in parts.iter().filter(|part| visitor.caller.token.rights.may_refund(&part.from, &part.to)) {
             let typed = amounts.get(&part.step).map_or(self.amount.trim(), |amount| &amount.0);
             check_typed(typed, part.amount.asset)?;
         }

@@ -11,6 +11,7 @@ mod reports;
 mod retries;
 mod spend;
 mod strangers;
+mod tokens_file;
 mod transactions;
 
 use raftbank_tests::cluster::{Cluster, Plan};

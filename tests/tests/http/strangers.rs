@@ -268,6 +268,10 @@ async fn a_spend_token_sees_its_own_steps_and_nothing_of_the_others_or_of_contro
 
     let page = browse(&api, &ada, "GET /refund?payment=mixed&id=k:form", "");
     assert!(page.contains("name=\"step-1\"") && !page.contains("Value date"), "{page}");
+    let review = |amount| {
+        browse(&api, &ada, &format!("GET /refund/review?payment=mixed&id=k:f&scope=steps&step-2={amount}"), "")
+    };
+    assert_eq!(["3", "3.000"].map(|amount| review(amount)[9..12].to_owned()), ["403", "403"], "a foreign step");
     let whole = api.add_token("till --role pay --account ada");
     assert!(leaks(&api.get_as(&whole, "/v1/requests/mixed").text), "pay keeps its rights");
     assert_eq!(api.get_as(&whole, "/v1/requests/mixed/receipt").status, 200);
