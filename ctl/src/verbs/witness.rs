@@ -27,6 +27,7 @@ use crate::output::{json_line, line, note};
 A witness cosigns a checkpoint only if it extends everything that the witness signed before. Run it on a machine that \
 the cluster's operator does not control.
 If the ledger was rolled back or rewritten, it signs nothing, prints both checkpoints as evidence and exits with code 6.
+The same happens after a restore or --refound; the message then says whether the cosigned blocks were kept.
 
 Examples:
   bankctl witness --state witness.state --keys keys.txt --every 1m --out cosigned.txt
@@ -97,9 +98,10 @@ pub async fn run(context: &mut Context, args: WitnessArgs) -> Result<(), Failure
 /// One look at the bank: its newest head, cosigned, if it extends the one that is remembered.
 async fn look(context: &mut Context, state: &mut State, keys: &mut Keys) -> Result<Checkpoint, Failure> {
     if let Some(old) = state.newest.as_ref().filter(|old| old.head.cluster_id != keys.cluster_id()) {
-        let (old, keys) = (raftbank_proofs::origin(&old.head.cluster_id), keys.origin());
-        let message = format!("this witness has cosigned for {old}, but the keys file belongs to {keys}");
-        return Err(Failure::usage("other_bank", message).hint("use a separate state file for each cluster"));
+        let (cosigned, given) = (raftbank_proofs::origin(&old.head.cluster_id), keys.origin());
+        let message = format!("this witness has cosigned for {cosigned}, but the keys file belongs to {given}");
+        let failure = Failure::usage("other_bank", message).hint("use a separate state file for each cluster");
+        return Err(consistency::ask_about_identity(&context.node, &old.head, None, Some(keys), failure).await);
     }
     let node = &context.node;
     let asked = match &state.newest {
@@ -109,7 +111,13 @@ async fn look(context: &mut Context, state: &mut State, keys: &mut Keys) -> Resu
     let mut new = asked.map_err(|failure| with_evidence(failure, state, None))?;
     if new.check(keys).is_err() {
         // Other members may vote now.
-        *keys = follow(node, keys.clone()).await?;
+        *keys = match (follow(node, keys.clone()).await, &state.newest) {
+            (Err(failure), Some(old)) if failure.code == "other_bank" => {
+                let failure = consistency::ask_about_identity(node, &old.head, Some(new.clone()), None, failure).await;
+                return Err(with_evidence(failure, state, Some(&new)));
+            }
+            (followed, _) => followed?,
+        };
     }
     let signers = new.check(keys).map_err(|error| {
         let failure = not_valid("not_signed", format!("the node's checkpoint is not validly signed: {error}"));

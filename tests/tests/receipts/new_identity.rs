@@ -44,6 +44,8 @@ async fn a_refound_is_not_reported_as_rewritten_history() {
         ("verify-consistency old proof --keys old-keys", 6, "not_proven", kept),
         ("verify-consistency old proof --keys new-keys", 6, "wrong_keys", kept),
         ("verify-consistency old altered --keys old-keys", 6, "not_proven", unproven),
+        ("witness --state state --keys old-keys", 6, "other_bank", kept),
+        ("witness --state state --keys new-keys", 2, "other_bank", kept),
     ] {
         let (got, answer) = ctl.object(&Vec::from_iter(command.split(' '))).unwrap();
         assert_eq!((got, answer["error"]["code"].as_str()), (exit, Some(code)), "{command}: {answer}");
