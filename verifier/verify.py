@@ -15,11 +15,12 @@ import struct
 import sys
 from bisect import insort
 from collections import namedtuple
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 from contextlib import suppress
 from copy import copy
 from datetime import date, datetime, timedelta
 from hashlib import sha256, sha512
+from itertools import islice
 
 U16, U32, I63, U64 = 2**16 - 1, 2**32 - 1, 2**63 - 1, 2**64 - 1
 MAX_TIMEOUT = 366 * 24 * 60 * 60 * 1000  # milliseconds that a pending transfer may hold its money
@@ -30,7 +31,9 @@ MAX_BLOCK = 4 << 20
 MAX_REQUESTS = 16_384
 MAX_ASSETS = 256
 MAX_VERSION = 255  # of a header or schema: a higher number is damage, not a newer version
-MAX_LEVEL = 2  # the highest feature level whose rules are known here
+MAX_LEVEL = 3  # the highest feature level whose rules are known here
+BLINDED = 2  # the header version of a blinded block, and the highest that is known here
+BACKFILL = 1_024  # leaves that the backfill visits in a block
 
 class Invalid(Exception):
     """What was to be checked does not hold; the text says why."""
@@ -329,7 +332,10 @@ def consistency(old, new, path, old_root):
     old_part, new_part = consistency(old - left, new - left, path[:-1], None)
     return join(last, old_part), join(last, new_part)
 
-# ---- State root: a subtree is None, a leaf (hash, key), or a branch [hash or None if not yet known, left, right]
+# ---- State root: a subtree is None, a Leaf, or a branch [hash or None if not yet known, left, right]
+
+# digest: SHA-256 of the value. salt: empty unless it is blinded. has_ended: it is of a hold that is no longer pending.
+Leaf = namedtuple("Leaf", "hash key digest salt has_ended")
 
 def account_key(account):
     return H(b"raftbank/account/1\n" + account.encode())
@@ -365,8 +371,32 @@ def state_root(tree):
         tree[0] = join(state_root(tree[1]), state_root(tree[2]))
     return tree[0]
 
+def state_remove(tree: list | Leaf | None, key: bytes, depth: int = 0) -> list | Leaf | None:
+    """The subtree at this depth without the key. A leaf that is left alone moves up."""
+    if not isinstance(tree, list):
+        return None if tree and tree.key == key else tree
+    side = 1 + bit_of(key, depth)
+    tree[0], tree[side] = None, state_remove(tree[side], key, depth + 1)
+    children = [child for child in tree[1:] if child]
+    return children[0] if len(children) == 1 and isinstance(children[0], Leaf) else tree
+
+def state_leaves(tree: list | Leaf | None, first: bytes, depth: int = 0) -> Iterator[Leaf]:
+    """The leaves of the subtree at this depth whose keys are not below `first`, in key order."""
+    if isinstance(tree, list):
+        side = 1 + bit_of(first, depth)
+        yield from state_leaves(tree[side], first, depth + 1)
+        if side == 1:
+            yield from state_leaves(tree[2], ZEROS, depth + 1)
+    elif tree and tree.key >= first:
+        yield tree
+
 def state_leaf(key, value):
-    return leaf(key + H(value)), key
+    digest = H(value)
+    return Leaf(leaf(key + digest), key, digest, b"", False)
+
+def salted(plain: Leaf, salt: bytes) -> Leaf:
+    """The leaf blinded with this salt; unchanged if the salt is empty."""
+    return plain._replace(hash=leaf(plain.key + H(b"blinded" + salt + plain.digest)), salt=salt) if salt else plain
 
 def state_root_by(root, key, path):
     """The state root that the path leads to, from the root of the subtree where the key has its place."""
@@ -374,6 +404,71 @@ def state_root_by(root, key, path):
     for depth, sibling in zip(range(len(path) - 1, -1, -1), path):
         root = join(sibling, root) if bit_of(key, depth) else join(root, sibling)
     return root
+
+# ---- Blinding
+
+class Blinding(namedtuple("Blinding", "seed cursor")):
+    """cursor: where the backfill stands after the block; None once it is done."""
+
+    def encode(self) -> bytes:
+        return self.seed + (b"\x00" if self.cursor is None else b"\x01" + self.cursor)
+
+    def hash(self) -> bytes:
+        return H(b"raftbank/blinding/1\n" + self.encode())
+
+    def json(self) -> dict:
+        return {"seed": b64(self.seed)} | ({} if self.cursor is None else {"backfill_cursor": self.cursor.hex()})
+
+def entry_salt(seed: bytes, index: int) -> bytes:
+    both = H(b"entry" + seed + struct.pack(">I", index // 2))
+    return both[16:] if index % 2 else both[:16]
+
+def blind(plain: Leaf, seed: bytes) -> Leaf:
+    return salted(plain, H(b"state" + seed + plain.key)[:16])
+
+def salt_of(lines: list[str], header: "Header") -> bytes:
+    """Takes a proof's salt line from the front, if it has one."""
+    if not lines or not lines[0].startswith("salt "):
+        return b""
+    need(header.version == BLINDED, "a salt is given, but the block is not blinded")
+    return unb64(field(lines, "salt"), "the salt", 16)
+
+def spell_salt(salt: bytes) -> str:
+    return f"salt {b64(salt)}\n" if salt else ""
+
+class State:
+    """The state tree, changed a block at a time."""
+
+    def __init__(self) -> None:
+        self.tree, self.digests = None, {}  # digests: of the values in the tree, by key
+        self.first_seed, self.cursor = None, ZEROS
+
+    def put(self, new: Leaf) -> None:
+        self.tree, self.digests[new.key] = state_put(self.tree, new), new.digest
+
+    def remove(self, key: bytes) -> None:
+        if self.digests.pop(key, None):
+            self.tree = state_remove(self.tree, key)
+
+    def backfill(self, seed: bytes) -> None:
+        """The first step of a blinded block, while the backfill is not done."""
+        self.first_seed = self.first_seed or seed
+        leaves = list(islice(state_leaves(self.tree, self.cursor), BACKFILL + 1))
+        self.cursor = leaves.pop().key if len(leaves) > BACKFILL else None
+        for visited in leaves:
+            if visited.has_ended:
+                self.remove(visited.key)
+            elif not visited.salt:
+                self.put(blind(visited, self.first_seed))
+
+    def write(self, new: Leaf, seed: bytes | None) -> None:
+        """Writes a leaf as it is at the end of a block. The seed is None unless the block is blinded."""
+        if seed is None:
+            self.put(new)
+        elif new.has_ended:
+            self.remove(new.key)
+        elif new.digest != self.digests.get(new.key):
+            self.put(blind(new, seed))
 
 # ---- Request and entry; JSON lines
 
@@ -813,37 +908,41 @@ FIELDS = {"version": "I", "cluster_id": "32s", "height": "Q", "previous": "32s",
           "time_ms": "Q", "request_count": "I", "transaction_root": "32s", "state_root": "32s", "difficulty": "B",
           "nonce": "Q"}
 
-class Header(namedtuple("Header", FIELDS)):
+class Header(namedtuple("Header", [*FIELDS, "blinding_hash"], defaults=[b""])):
     def encode(self):
-        return b"".join(sized("B", value) if code == "text8" else struct.pack(">" + code, value)
-                        for value, code in zip(self, FIELDS.values()))
+        parts = [sized("B", value) if code == "text8" else struct.pack(">" + code, value)
+                 for value, code in zip(self, FIELDS.values())]
+        return b"".join([*parts[:-2], self.blinding_hash, *parts[-2:]])
 
     def hash(self):
         return H(b"raftbank/block/1\n" + self.encode())
 
     def check(self):
         """Returns itself if each field is possible by itself."""
-        need(self.version == 1, f"version {self.version} of the header is unknown")
+        need(self.version in (1, BLINDED), f"version {self.version} of the header is unknown")
         need(self.request_count <= MAX_REQUESTS, f"{self.request_count} requests in a block")
         name(NODE, self.proposer, "node name")
         return self
 
 def header_decode(data):
-    if len(data) >= 4 and 1 < (version := int.from_bytes(data[:4], "big")) <= MAX_VERSION:
+    version = int.from_bytes(data[:4], "big")
+    if len(data) >= 4 and BLINDED < version <= MAX_VERSION:
         raise Newer(f"block version {version}")
-    need(len(data) > 84 and len(data) == 84 + 1 + data[84] + 85, f"{len(data)} bytes is not a valid header length")
-    start, end = struct.unpack(">I32sQ32sQ", data[:84]), struct.unpack(">QI32s32sBQ", data[-85:])
-    return Header(*start, data[85:-85].decode("latin-1"), *end).check()
+    tail = struct.Struct(f">QI32s32s{32 if version == BLINDED else 0}sBQ")
+    need(len(data) > 84 and len(data) == 85 + data[84] + tail.size, f"{len(data)} bytes is not a valid header length")
+    start = struct.unpack(">I32sQ32sQ", data[:84])
+    *end, blinding_hash, difficulty, nonce = tail.unpack(data[-tail.size:])
+    return Header(*start, data[85:-tail.size].decode("latin-1"), *end, difficulty, nonce, blinding_hash).check()
 
 def block_of(line, read_entry=None):
-    """Header and entries of a line of an export; the line is what they are spelled as. Without read_entry, its first
-    request decides the format."""
+    """Header, entries and blinding (or None) of a line of an export; the line is what they are spelled as. Without
+    read_entry, its first request decides the format."""
     try:
         source = parse_json(line.decode("utf-8"))
     except UnicodeDecodeError:
         raise Invalid("not UTF-8") from None
-    for key in ("schema", "version"):
-        if isinstance(source, dict) and type(source.get(key)) is int and 1 < source[key] <= MAX_VERSION:
+    for key, newest in (("schema", 1), ("version", BLINDED)):
+        if isinstance(source, dict) and type(source.get(key)) is int and newest < source[key] <= MAX_VERSION:
             raise Newer(f"block {key} {source[key]}")
     requests = item(source, "requests", list)
     need(len(requests) <= MAX_REQUESTS, f"more than {MAX_REQUESTS} requests in a block")
@@ -858,13 +957,18 @@ def block_of(line, read_entry=None):
         need(code == "text8" or item(source, key, int) < 256 ** struct.calcsize(code), f'"{key}" is too large')
         return source[key] if code != "text8" else item(source, key)
 
-    header = Header(*(value(key, code) for key, code in FIELDS.items())).check()
+    header, blinding = Header(*(value(key, code) for key, code in FIELDS.items())).check(), None
+    if header.version == BLINDED:
+        cursor = hash_of(source, "backfill_cursor") if "backfill_cursor" in source else None
+        blinding = Blinding(unb64(item(source, "seed"), "the seed", 16), cursor)
+        header = header._replace(blinding_hash=blinding.hash())
     need(hash_of(source, "hash") == header.hash(), '"hash" is not the hash of the block')
     spelled = {key: value.hex() if isinstance(value, bytes) else value for key, value in header._asdict().items()}
-    del spelled["request_count"]
+    del spelled["request_count"], spelled["blinding_hash"]
+    spelled |= blinding.json() if blinding else {}
     spelled |= {"hash": header.hash().hex(), "requests": [entry.json for entry in entries], "schema": 1}
     same_spelling(spell_json(spelled) + "\n", line, "the line")
-    return header, entries
+    return header, entries, blinding
 
 # ---- Members
 
@@ -1007,7 +1111,7 @@ class Bank:
 
     def __init__(self):
         # By name; by code (a bank without assets has the empty one).
-        self.accounts, self.assets, self.members, self.tree = {}, {"": NO_ASSET}, None, None
+        self.accounts, self.assets, self.members, self.state = {}, {"": NO_ASSET}, None, State()
         # By id: the digest of each request, None if it was refused; pending transfers; what went back, and by which id.
         self.requests, self.pendings, self.returned = {}, {}, {}
         # (end, id) of those pending transfers whose money is held, in order; and how much that is, by account.
@@ -1016,6 +1120,7 @@ class Bank:
         self.frozen, self.closed_through = set(), ""
         self.saved = []  # in a transaction: (table, key, value before or None) of what it may have changed
         self.touched = set()  # in this block: accounts, and ids of pending transfers and of payments that went back
+        self.written = {}  # in this block: the last value of each key
 
     def account(self, account):
         """The account, or None. A world is there before its first use."""
@@ -1098,7 +1203,7 @@ class Bank:
         self.set(account, self.accounts[account]._replace(overdraft=CLOSED))
 
     def put(self, key, value):
-        self.tree = state_put(self.tree, state_leaf(value_key(key), value))
+        self.written[key] = value
 
     def add_asset(self, asset):
         if "" in self.assets:
@@ -1337,16 +1442,22 @@ class Bank:
         if kind == "account":
             return state_leaf(account_key(of), self.accounts[of].encode())
         if kind == "pending":
-            return state_leaf(pending_key(of), self.pendings[of].encode())
+            held = self.pendings[of]
+            return state_leaf(pending_key(of), held.encode())._replace(has_ended=held.status != "pending")
         part, by, *parts = self.returned[of]
         value = struct.pack(">Q", part) + sized("B", by) + struct.pack(f">{len(parts)}Q", *parts)
         return state_leaf(returned_key(of), value)
 
-    def root_after(self, entries, height, time):
+    def root_after(self, entries, height, time, blinding=None):
         """The state root after a block with these, each of which must have its outcome."""
-        self.expire(time)
-        need(entries or self.touched, "the block has no requests, and nothing expires in it")
         level = self.level  # a level record applies from the next block on
+        need(bool(blinding) == (level >= 3), f"the block is {'' if blinding else 'not '}blinded at level {level}")
+        backfills = blinding and self.state.cursor is not None
+        if backfills:
+            self.state.backfill(blinding.seed)
+        need(not blinding or blinding.cursor == self.state.cursor, "the backfill cursor does not match the state")
+        self.expire(time)
+        need(entries or self.touched or backfills, "the block has no requests, and nothing expires in it")
         for index, entry in enumerate(entries):
             need(level_needed(entry) <= level, f"request {index} ({entry.id}) needs a feature level above {level}")
             is_new = entry.id not in self.requests and entry.id not in self.pendings
@@ -1354,10 +1465,11 @@ class Bank:
             outcome = self.execute(entry, height, time, index)
             need(outcome == entry.outcome, f"request {index} ({entry.id}) is {outcome}, not {entry.outcome} as it says")
             self.requests[entry.id] = entry.operation.digest() if outcome == "committed" else None
-        for kind, of in self.touched:
-            self.tree = state_put(self.tree, self.leaf(kind, of))
-        self.touched = set()
-        return state_root(self.tree)
+        values = [state_leaf(value_key(key), value) for key, value in self.written.items()]
+        for new in values + [self.leaf(kind, of) for kind, of in self.touched]:
+            self.state.write(new, blinding and blinding.seed)
+        self.touched, self.written = set(), {}
+        return state_root(self.state.tree)
 
 class Format3Bank(Bank):
     """The same rules, but no reserved keys, one world, no empty blocks and shorter leaves."""
@@ -1372,7 +1484,7 @@ class Format3Bank(Bank):
         self.put(*entry.arguments)
         return "committed"
 
-    def leaf(self, kind: str, of: str) -> tuple[bytes, bytes]:
+    def leaf(self, kind: str, of: str) -> Leaf:
         if kind == "account":
             return state_leaf(account_key(of), self.accounts[of].balance.to_bytes(16, "big", signed=True))
         held = self.pendings[of]
@@ -1380,9 +1492,9 @@ class Format3Bank(Bank):
                  + sized("B", held.target) + struct.pack(">QQ", held.amount.units, held.posted))
         return state_leaf(pending_key(of), value)
 
-    def root_after(self, entries: list[Entry], height: int, time: int) -> bytes:
+    def root_after(self, entries: list[Entry], height: int, time: int, blinding: Blinding | None = None) -> bytes:
         need(entries, "the block has no requests")
-        return super().root_after(entries, height, time)
+        return super().root_after(entries, height, time, blinding)
 
 # ---- Block 0
 
@@ -1548,15 +1660,17 @@ def check_change(data, keys):
     lines, *proof = parts_of(data, "the voter change", 4)
     need(lines.pop(0) == "raftbank voters v1", "the first line does not identify a voter change")
     members = members_decode(unb64(field(lines, "members"), "the members"))
-    header, path = header_decode(unb64(field(lines, "block"), "the header")), hash_lines(lines)
+    header = header_decode(unb64(field(lines, "block"), "the header"))
+    salt, path = salt_of(lines, header), hash_lines(lines)
     key, value = value_key(MEMBERS), members.encode()
-    need(state_root_by(state_leaf(key, value)[0], key, path) == header.state_root, "the members do not match the block")
+    root = state_root_by(salted(state_leaf(key, value), salt).hash, key, path)
+    need(root == header.state_root, "the members do not match the block")
     before = Keys(keys.origin, keys.voters_of(U64))
     rest, checkpoint = check_block_proof(header, *proof, before)
     # Here an unknown signer is not ignored: it shows that the keys file lacks an earlier change.
     need(len(checkpoint.signers) == len(proof[2]), "a voter change is signed by a key that is not valid for it")
-    spelled = f"raftbank voters v1\nmembers {b64(value)}\nblock {b64(header.encode())}\n{spell_hashes(path)}{rest}"
-    same_spelling(spelled, data, "the voter change")
+    spelled = f"raftbank voters v1\nmembers {b64(value)}\nblock {b64(header.encode())}\n{spell_salt(salt)}"
+    same_spelling(spelled + spell_hashes(path) + rest, data, "the voter change")
     last = keys.changes[-1][0] if keys.changes else 0
     need(members.unsigned > last, f"this is not a voter change after block {last}")
     voters = members.voters().values()
@@ -1747,19 +1861,24 @@ def check_receipt(data, keys, request=None):
         spelled = f"request-leaf {b64(leaf_hash)}\n"
     else:
         entry = request_of(field(lines, "request"))
-        leaf_hash, spelled = leaf(entry.encoded), f"request {spell_json(entry.json)}\n"
-    need(given is None or leaf(given.encoded) == leaf_hash, "the receipt is for another request than the one given")
-    if entry is not None:
-        is_short = len(f"request {spell_json(entry.json)}".encode()) <= 700
-        need(is_short == spelled.startswith("request "), "requests up to 700 bytes must be inlined, others not")
+        leaf_hash, spelled = None, f"request {spell_json(entry.json)}\n"
     index = decimal(field(lines, "index"), 0, U32, "the index")
     header = header_decode(unb64(field(lines, "block"), "the header"))
-    path = hash_lines(lines)
+    salt, path = salt_of(lines, header), hash_lines(lines)
+    need(salt or header.version != BLINDED, "the block is blinded, but the receipt has no salt")
+    leaf_hash = leaf_hash or leaf(salt + entry.encoded)
+    is_given = given is None or leaf(salt + given.encoded) == leaf_hash
+    need(is_given, "the receipt is for another request than the one given")
+    if entry is not None:
+        need(not salt or not is_format_3(entry.json), "a request of format 3 cannot be in a blinded block")
+        most = 640 if salt else 700
+        is_short = len(f"request {spell_json(entry.json)}".encode()) <= most
+        need(is_short == spelled.startswith("request "), f"requests up to {most} bytes must be inlined, others not")
     root = inclusion(leaf_hash, index, header.request_count, path)
     need(root == header.transaction_root, "the proof of the request does not lead to the transaction root of the block")
     rest, checkpoint = check_block_proof(header, *proof, keys)
-    spelled = f"raftbank receipt v1\n{spelled}index {index}\nblock {b64(header.encode())}\n{spell_hashes(path)}{rest}"
-    same_spelling(spelled, data, "the receipt")
+    spelled = f"raftbank receipt v1\n{spelled}index {index}\nblock {b64(header.encode())}\n{spell_salt(salt)}"
+    same_spelling(spelled + spell_hashes(path) + rest, data, "the receipt")
     if entry is None:
         raise Usage("this receipt contains only a hash of its request: pass the request with --request")
     result = f"ok: block {header.height} of {checkpoint.origin} holds {entry.says()}, as request {index}; "
@@ -1773,24 +1892,29 @@ def check_balance(data, keys):
     key, other, text = unb64(field(lines, "key"), "the key", 32), None, "0"  # text: the overdraft
     need(key == account_key(account), "the key does not match the account")
     balance = field(lines, "balance")
+    is_old = balance != "none" and lines and lines[0].startswith("block ")
     if balance == "none":
-        root, state, said = ZEROS, "none", f"there was no account {account}"
-    elif lines and lines[0].startswith("block "):
+        value, state, said = None, "none", f"there was no account {account}"
+    elif is_old:
         # Format 3. Its value has 16 bytes and a current one more, so neither passes for the other.
         units = decimal(balance, -2**127 if account == "world" else 0, I63, "the balance")
-        root, state, said = state_leaf(key, units.to_bytes(16, "big", signed=True))[0], units, f"{account} had {units}"
+        value, state, said = units.to_bytes(16, "big", signed=True), units, f"{account} had {units}"
     else:
         number, _, code = balance.partition(" ")
         money = money_of(number, code, -2**127 if is_world(account) else -I63, I63, "the balance")
         text = field(lines, "overdraft")
         overdraft = CLOSED if text == "closed" else overdraft_of(text, money.asset)
-        root = state_leaf(key, Account(*money, overdraft).encode())[0]
+        value = Account(*money, overdraft).encode()
         text = text if overdraft == CLOSED else spell_overdraft(overdraft, money.asset)
         state, said = f"{money}\noverdraft {text}", f"{account} had {money}"
         said += {0: "", CLOSED: " and was closed"}.get(overdraft, f" and an overdraft of {text}")
     header = header_decode(unb64(field(lines, "block"), "the header"))
+    need(not is_old or header.version != BLINDED, "a balance of format 3 cannot be in a blinded block")
+    salt = salt_of(lines, header)
+    need(value or not salt, "a salt is given for an account that does not exist")
+    root = salted(state_leaf(key, value), salt).hash if value else ZEROS
     spelled = (f"raftbank balance v1\naccount {account}\nkey {b64(key)}\nbalance {state}\n"
-               f"block {b64(header.encode())}\n")
+               f"block {b64(header.encode())}\n{spell_salt(salt)}")
     if balance == "none" and lines and lines[0].startswith("other "):
         other = unb64(field(lines, "other"), "the other leaf", 64)
         root, spelled = leaf(other), spelled + f"other {b64(other)}\n"
@@ -1844,7 +1968,7 @@ def check_export(stream, cluster=None, keys=None, checkpoint=None):
     while line := stream.readline(MAX_LINE + 1):
         try:
             need(line.endswith(b"\n"), f"the line is unterminated or has more than {MAX_LINE} bytes")
-            header, entries = block_of(line, read_entry)
+            header, entries, blinding = block_of(line, read_entry)
             if last is None:
                 # Block 0 decides the format of the whole chain.
                 if entries and is_format_3(entries[0].json):
@@ -1855,7 +1979,7 @@ def check_export(stream, cluster=None, keys=None, checkpoint=None):
                 id_ = header.hash()
                 need(cluster in (None, id_.hex()), f"the cluster id is {id_.hex()}, not {cluster}")
             before = bank.members
-            check_block(last, header, entries, bank)
+            check_block(last, header, entries, blinding, bank)
             # Those before the block sign a head that ends with it, unless they were lost.
             voters = (before if before.identity == bank.members.identity else bank.members).voters().values()
         except Invalid as error:
@@ -1889,9 +2013,10 @@ head        {last.hash().hex()}
 log root    {log.root().hex()}
 checkpoint  {contains}"""
 
-def check_block(last, header, entries, bank):
+def check_block(last, header, entries, blinding, bank):
     """Whether a block may follow the last one; executes it."""
-    size = len(header.encode()) + sum(4 + len(entry.encoded) for entry in entries)
+    size = len(header.encode() + (blinding.encode() if blinding else b""))
+    size += sum(4 + len(entry.encoded) for entry in entries)
     need(size <= MAX_BLOCK, f"the block has {size} bytes")
     need(header.height == (last.height + 1 if last else 0), f"height {header.height} is not next")
     if last:
@@ -1902,10 +2027,10 @@ def check_block(last, header, entries, bank):
         need(header.difficulty == last.difficulty, "the difficulty differs from that of block 0")
         need(int.from_bytes(header.hash(), "big") >> 256 - header.difficulty == 0, "the hash lacks the proof-of-work")
     tree = Tree()
-    for entry in entries:
-        tree.append(leaf(entry.encoded))
+    for index, entry in enumerate(entries):
+        tree.append(leaf((entry_salt(blinding.seed, index) if blinding else b"") + entry.encoded))
     need(tree.root() == header.transaction_root, "the transaction root does not match the requests")
-    root = bank.root_after(entries, header.height, header.time_ms)
+    root = bank.root_after(entries, header.height, header.time_ms, blinding)
     need(root == header.state_root, "the state root does not match the state after the block")
 
 # ---- Commands

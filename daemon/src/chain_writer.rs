@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use raftbank_consensus::{Entry, HardState, Members, Record, Write};
 use raftbank_ledger::{
-    Block, Delta, Executed, Fetched, Header, MemberNumber, NodeName, Request, State, Violation, pow,
+    Block, Delta, Executed, Fetched, Header, MemberNumber, NodeName, Request, Seed, State, Violation, pow,
 };
 use raftbank_node::roster;
 use raftbank_service::Failure;
@@ -44,7 +44,8 @@ impl ChainWriter {
         let expected = Expected { cluster_id: bank.cluster_id, node: config.node.id.clone() };
         let (store, reader, opened) =
             SledStore::open_watched(dir, &expected, config.storage.limits(), |_| ()).map_err(of_store)?;
-        let (dir, state) = (dir.to_owned(), opened.state);
+        let (dir, mut state) = (dir.to_owned(), opened.state);
+        state.set_secret(Seed(rand::random()));
         Ok(Self { dir, store, reader, state, records: Vec::new(), applied: Vec::new(), bytes: 0, index: 0, term: 0 })
     }
 
@@ -90,7 +91,7 @@ impl ChainWriter {
             return Err(rejected(&header)(Violation::TermFell { previous: self.term, found: term }));
         }
         let nonce = pow::mine(&header, 0, u64::MAX).expect("the difficulty is at most 24 bits");
-        let block = Block { header: Header { nonce, ..header }, entries: executed.entries() };
+        let block = executed.block(Header { nonce, ..header });
         self.commit(executed, &block.header, block.encode())?;
         Ok(block)
     }

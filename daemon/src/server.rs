@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use raftbank_consensus::NodeId;
-use raftbank_ledger::{Block, LEVEL_MAX, Members};
+use raftbank_ledger::{Block, LEVEL_MAX, Members, Seed};
 use raftbank_node::driver::{Driver, Ended};
 use raftbank_node::{AHEAD_REQUESTS_MIN, GATHER_CALLS_MIN, NONCES_INLINE, Node, NodeConfig};
 use raftbank_proofs::{Join, SignerKey};
@@ -319,6 +319,7 @@ fn node_config(
     joined: Option<Members>,
 ) -> Result<NodeConfig, Failure> {
     Ok(NodeConfig {
+        secret: Seed(rand::random()),
         id: NodeId(meta.number),
         name: config.node.id.clone(),
         joined,

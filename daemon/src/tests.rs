@@ -43,7 +43,7 @@ pub fn request(id: &str, operation: Operation) -> Request {
 /// The same with many requests.
 pub fn next_block_of(state: &mut State, requests: Vec<Request>, time_ms: u64) -> (Block, Delta) {
     let executed = state.execute(requests, time_ms);
-    let block = Block { header: executed.seal(state, 1, n1()), entries: executed.entries() };
+    let block = executed.block(executed.seal(state, 1, n1()));
     let delta = state.commit(executed, &block.header).expect("the state it was executed on");
     (block, delta)
 }

@@ -8,7 +8,7 @@ use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
-use raftbank_client::ledger::{Account, Author, Operation, Pending, RequestId, Step};
+use raftbank_client::ledger::{Account, Author, Block, Operation, Pending, RequestId, Step};
 use raftbank_client::{ApiError, Found, NodeClient, Prepared};
 
 use crate::app::App;
@@ -139,12 +139,20 @@ impl Caller {
         self.told(if sees { Ok(()) } else { Err(Denied::Role(Role::Audit)) })
     }
 
-    /// It may get receipts and proofs.
+    /// It may get the receipt of a request that it can read.
     ///
     /// # Errors
     /// It may not.
-    pub fn may_prove(&self) -> Result<(), Problem> {
-        self.told(self.token.rights.check_proofs())
+    pub fn see_receipt(&self, found: &Found) -> Result<(), Problem> {
+        self.told(self.token.rights.check_receipt(found, self.wrote(found)))
+    }
+
+    /// A balance proof after this block tells nothing about other accounts.
+    ///
+    /// # Errors
+    /// It could.
+    pub fn see_blinded(&self, block: &Block) -> Result<(), Problem> {
+        self.told(if block.is_state_blinded() { Ok(()) } else { Err(Denied::Unblinded(block.header.height)) })
     }
 
     /// Looks up any request, without checking access. Handlers use [`lookup`](crate::api::lookup).

@@ -13,6 +13,7 @@ mod scope;
 mod tests;
 mod transaction;
 
+use raftbank_client::Found;
 use raftbank_client::ledger::Account;
 
 pub use self::denied::Denied;
@@ -87,16 +88,17 @@ impl Rights {
         self.has(Role::Spend) && !self.sees_all()
     }
 
-    /// It may get receipts and balance proofs of what it can read.
+    /// It may get the receipt of a request that it can read. `is_own`: the token wrote the request.
     ///
     /// # Errors
-    /// It is confined. A receipt contains the whole request, and any proof contains the hashes of neighbouring leaves.
-    /// Leaves are not blinded, so other people's payments and balances can be guessed from those.
-    pub fn check_proofs(&self) -> Result<(), Denied> {
-        match self.is_confined() {
-            true => Err(Denied::Spend("gets no receipts or proofs, because they can reveal other accounts")),
-            false => Ok(()),
+    /// It is confined, and the receipt would show what is redacted elsewhere, or let it guess the block's other requests.
+    pub fn check_receipt(&self, found: &Found, is_own: bool) -> Result<(), Denied> {
+        if self.is_confined() && (found.block.blinding.is_none() || self.redacts(&found.entry, is_own)) {
+            return Err(Denied::Spend(
+                "gets no receipt of this request, because it would reveal more than the request",
+            ));
         }
+        Ok(())
     }
 
     /// The account that it is restricted to, if it may read exactly one.

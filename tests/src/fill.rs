@@ -118,7 +118,8 @@ impl Writer {
     fn create(data: &Path, genesis: &Block) -> Result<Self> {
         let (cluster_id, node, incarnation) = (genesis.hash(), members::name(1), rand::random());
         SledStore::create(data, &Meta { cluster_id, node: node.clone(), number: 1, incarnation }, genesis)?;
-        let (store, reader, opened) = SledStore::open(data, &Expected { cluster_id, node })?;
+        let (store, reader, mut opened) = SledStore::open(data, &Expected { cluster_id, node })?;
+        opened.state.set_secret(raftbank_ledger::Seed(rand::random()));
         let hard = Write::Hard(HardState { term: TERM, vote: None });
         let group = Batch { writes: vec![hard], ..Batch::default() };
         Ok(Self { store, reader, state: opened.state, group, records: Vec::new(), bytes: 0, made: Made::default() })
@@ -163,7 +164,7 @@ impl Writer {
         let fetched = self.reader.fetch(self.state.lookup(requests.iter()), self.state.archived().unwrap_or(0))?;
         let executed = self.state.execute_with(&fetched, requests, time_ms);
         let header = executed.seal(&self.state, TERM, members::name(1));
-        let block = Block { header, entries: executed.entries() };
+        let block = executed.block(header);
         let delta = self.state.commit(executed, &block.header)?;
         let bytes = block.encode();
         self.bytes += bytes.len();

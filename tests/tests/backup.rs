@@ -89,7 +89,7 @@ async fn a_cluster_that_loses_everything_is_restored_and_grows_again() {
     let output = ctl.command(&words(&line)).unwrap().env("RAFTBANKD_STORAGE__FLUSH_REQUESTS", "64").output().unwrap();
     assert!(output.status.success(), "{output:?}");
     let restored: Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!([&restored["head"], &restored["level"], &restored["dropped"]], [&second["head"], &json!(2), &json!(0)]);
+    assert_eq!([&restored["head"], &restored["level"], &restored["dropped"]], [&second["head"], &json!(3), &json!(0)]);
     assert!(restored["cluster"] != second["cluster"] && restored["previous_cluster"] == second["cluster"]);
     assert!(fails(&ctl, 2, &restore(&cluster, "backup")).1.contains("never overwritten"));
 

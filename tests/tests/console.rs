@@ -26,7 +26,7 @@ struct Page {
 
 impl Market {
     async fn start() -> Self {
-        let cluster = Cluster::start(Plan { assets: &["EUR"], level: 2, ..Plan::new(1) }).await.unwrap();
+        let cluster = Cluster::start(Plan { assets: &["EUR"], ..Plan::new(1) }).await.unwrap();
         let gateway = Gateway::start(&cluster).await.unwrap();
         let admin = gateway.token(&["add", "admin", "--role", "pay,cash,operate"]).unwrap();
         let market = Self { cluster, gateway, admin };

@@ -140,7 +140,7 @@ fn tokens(gateway: &Gateway, names: &[(&str, &[&str])]) -> Vec<String> {
 
 #[tokio::test]
 async fn every_role_can_do_what_it_is_for_and_nothing_else() {
-    let (_cluster, gateway) = bank_of(Plan { level: 2, ..Plan::new(1) }).await;
+    let (_cluster, gateway) = bank_of(Plan { level: 3, ..Plan::new(1) }).await;
     prepare(&gateway);
     let arguments: Vec<[&str; 2]> = ROLES.iter().map(|role| ["--role", *role]).collect();
     let names: Vec<(&str, &[&str])> = ROLES.iter().zip(&arguments).map(|(role, args)| (*role, &args[..])).collect();

@@ -104,6 +104,7 @@ async fn proven(cluster: &Cluster, node: usize, checkpoint: &Checkpoint, old: &H
             };
             let state = state.map(|state| AccountState::decode(&state).unwrap());
             let proof = BalanceProof {
+                salt: None,
                 account: raftbank_ledger::Account::parse(&account).unwrap(),
                 state,
                 header: block(cluster, node, height).await.header,

@@ -12,7 +12,7 @@ const PATIENCE: Duration = Duration::from_secs(120);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn holds_and_refund_totals_of_transactions_survive_evictions_and_kills() -> Result<()> {
-    let mut cluster = Cluster::start(Plan { level: 2, difficulty: 0, ..Plan::stable(3).aging() }).await?;
+    let mut cluster = Cluster::start(Plan { difficulty: 0, ..Plan::stable(3).aging() }).await?;
     cluster.leader().await?;
     let load = Load::start(&LoadPlan { transactions: true, reads: 0.1, ..LoadPlan::new(&cluster, "shop") });
     for _ in 0..2 {

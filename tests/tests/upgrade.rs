@@ -21,7 +21,8 @@ fn old_client(cluster: &Cluster, node: usize) -> UnixStream {
 
 #[tokio::test]
 async fn a_cluster_is_finalized_once_and_stays_so() {
-    let mut cluster = Cluster::start(Plan { timers: Some([100, 1_000, 2_000]), ..Plan::new(3) }).await.unwrap();
+    let mut cluster =
+        Cluster::start(Plan { level: 1, timers: Some([100, 1_000, 2_000]), ..Plan::new(3) }).await.unwrap();
     let leader = cluster.leader().await.unwrap();
     let (asked, other) = ((leader + 1) % 3, (leader + 2) % 3);
     let ctl = cluster.ctl(asked);
@@ -29,10 +30,19 @@ async fn a_cluster_is_finalized_once_and_stays_so() {
         |status: &Value| status["members"].as_array().unwrap().iter().all(|member| member["reachable"] == true);
     eventually("all answer", || all_answer(&ctl.json(&["upgrade"]).unwrap()));
     let status = ctl.json(&["upgrade"]).unwrap();
-    assert_eq!((&status["level"], &status["supported"]), (&json!(1), &json!(2)), "{status}");
+    assert_eq!((&status["level"], &status["supported"]), (&json!(1), &json!(3)), "{status}");
     assert_eq!(status["members"][other]["software"], concat!("raftbankd/", env!("CARGO_PKG_VERSION")));
     assert_eq!(status["relays"][0]["software"], concat!("raftbank-relayd/", env!("CARGO_PKG_VERSION")));
     assert_eq!(ctl.fails(3, &["put", "raftbank/level", "2"]).unwrap(), "reserved_key");
+
+    let blinded = || {
+        let (_, doctor) = ctl.object(&["doctor"]).unwrap();
+        let findings = doctor["findings"].as_array().unwrap();
+        findings.iter().find(|finding| finding["check"] == "proofs.blinded").map(|finding| finding["level"].clone())
+    };
+    let format = |cluster: &Cluster| fs::read(cluster.data(asked).join("meta")).unwrap()[11];
+    eventually("doctor warns of unblinded proofs", || blinded() == Some(json!("warning")));
+    assert_eq!(format(&cluster), 9, "0.3.0 can still open the directory");
 
     cluster.kill_node(other).unwrap();
     assert_eq!(ctl.fails(3, &["upgrade", "finalize", "--force"]).unwrap(), "upgrade_required");
@@ -52,7 +62,9 @@ async fn a_cluster_is_finalized_once_and_stays_so() {
 
     assert_eq!(ctl.json(&["upgrade", "finalize", "--force"]).unwrap()["changed"], true);
     assert_eq!(ctl.json(&["upgrade", "finalize"]).unwrap()["changed"], false);
+    eventually("the backfill ends without a write", || blinded() == Some(json!("ok")));
     cluster.converged().await.unwrap();
+    assert_eq!(format(&cluster), 10);
 
     cluster.kill_node(other).unwrap();
     cluster.start_node(other).unwrap();
@@ -60,8 +72,8 @@ async fn a_cluster_is_finalized_once_and_stays_so() {
     ctl.json(&["transfer", "a0", "a1", "5"]).unwrap();
     cluster.converged().await.unwrap();
     for node in [other, new] {
-        assert_eq!(cluster.ctl(node).json(&["upgrade"]).unwrap()["level"], 2);
+        assert_eq!(cluster.ctl(node).json(&["upgrade"]).unwrap()["level"], 3);
         cluster.ctl(node).json(&["verify"]).unwrap();
     }
-    assert!(fs::read_to_string(cluster.data(new).join("join")).unwrap().starts_with("raftbank join v2\nlevel 2\n"));
+    assert!(fs::read_to_string(cluster.data(new).join("join")).unwrap().starts_with("raftbank join v2\nlevel 3\n"));
 }

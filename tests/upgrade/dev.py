@@ -44,10 +44,10 @@ def fields(value: Any, path: str = "") -> set[str]:
 
 def finalize(cluster: Cluster) -> None:
     """With only new programs connected, the gateway among them, nothing stands in the way."""
-    wait_for("every member to support level 2", lambda: cluster.ctl("upgrade")["supported"] == 2)
+    wait_for("every member to support level 3", lambda: cluster.ctl("upgrade")["supported"] == 3)
     expect(cluster.ctl("upgrade")["level"], 1, "the level before finalize")
     cluster.ctl("upgrade", "finalize")
-    wait_for("level 2", lambda: cluster.ctl("upgrade")["level"] == 2)
+    wait_for("level 3", lambda: cluster.ctl("upgrade")["level"] == 3)
 
 
 def released_directory(old: Path, new: Path, directory: Path) -> None:
@@ -64,7 +64,7 @@ def released_directory(old: Path, new: Path, directory: Path) -> None:
             bank.transfer("alice", "bob", 1)
     with dev_up(new, directory) as cluster:
         expect(cluster.ctl("balance", "bob")["balance"], "31", "the balance of bob")
-        expect(cluster.ctl("upgrade")["level"], 2, "the level after a restart")
+        expect(cluster.ctl("upgrade")["level"], 3, "the level after a restart")
     passed("a released dev cluster carries on at level 1, and finalizes without --force")
 
 

@@ -94,7 +94,7 @@ class Upgrade:
         self.replace(GATEWAY, self.new)
         self.wait_for_levels()
 
-        # The others have now seen n2 support level 2, and must not rely on that.
+        # The others have now seen n2 support level 3, and must not rely on that.
         # Whichever of them leads, the released n2 has to catch up from sealed ranges.
         for node in ("n1", "n3"):
             wait_for_sealed_files(self.cluster, node)
@@ -115,14 +115,22 @@ class Upgrade:
             expect(event.id, self.event_after_cursor.id, f"the event after a released cursor on {gateway}")
         passed("blocks, ids, receipts and cursors from before the conversion are valid")
 
-    def old_clients_use_new_nodes(self, stage: str) -> None:
-        """`stage` also keeps the ids of two calls apart."""
-        use_bankctl(self.cluster, self.old, f"old-ctl-{stage}")
-        use_gateway(self.cluster, OLD_GATEWAY, self.token, f"old-http-{stage}")
-        use_gateway(self.cluster, GATEWAY, self.token, f"old-python-{stage}")
+    def old_clients_use_new_nodes(self) -> None:
+        """Until finalize, nothing changes for them."""
+        use_bankctl(self.cluster, self.old, "old-ctl")
+        use_gateway(self.cluster, OLD_GATEWAY, self.token, "old-http")
+        use_gateway(self.cluster, GATEWAY, self.token, "old-python")
         self.listener.expect_whole_chain()
-        passed(f"the released bankctl, gateway and Python client work {stage} finalize, and no event is missing")
+        exported = chain_ids(self.cluster, self.old)
+        expect(exported, chain_ids(self.cluster)[: len(exported)], "the export of the released bankctl")
+        passed("the released bankctl, gateway and Python client work before finalize, and no event is missing")
         run_example(self.cluster, self.old)
+
+    def python_client_outlives_finalize(self) -> None:
+        """The released programs cannot decode blinded blocks, but an HTTP client never sees one."""
+        use_gateway(self.cluster, GATEWAY, self.token, "finalized-python")
+        self.listener = Listener(self.cluster, GATEWAY, self.token)
+        passed("the released Python client works after finalize")
 
     def silent_member_blocks_finalize(self) -> None:
         """A member that is down may come back with the release."""
@@ -151,7 +159,7 @@ class Upgrade:
 
         self.cluster.ctl("upgrade", "finalize", "--force", at="n1")
         for node in self.cluster.nodes:
-            self.wait_for_level_2(node)
+            self.wait_for_level_3(node)
         self.cluster.ctl("upgrade", "finalize", at="n2")
         expect(self.cluster.processes["watch"].poll(), None, "the exit code of the released `watch`")
         self.cluster.kill("watch")
@@ -173,7 +181,7 @@ class Upgrade:
         expect(refusal.returncode, 2, f"the released raftbankd with a new join file: {refusal.stderr}")
         self.cluster.output("raftbankd", *join)
         self.cluster.start_nodes(["n5"])
-        self.wait_for_level_2("n5")
+        self.wait_for_level_3("n5")
         self.load.progress()
         passed("the released raftbankd cannot join, and the new one can")
 
@@ -181,7 +189,6 @@ class Upgrade:
         """Stops the load and checks the books."""
         transfers = self.load.finish()
         self.listener.expect_whole_chain()
-        expect(chain_ids(self.cluster, self.old), chain_ids(self.cluster), "the export of the released bankctl")
         heads = {self.cluster.ctl("verify", at=node)["head"] for node in self.cluster.nodes}
         expect(len(heads), 1, "the number of different heads")
         passed(f"{transfers} transfers: none failed, each is in the chain once, and every node verifies")
@@ -238,7 +245,7 @@ class Upgrade:
 
     def wait_for_levels(self, *released: str) -> None:
         """Waits until `bankctl upgrade` shows level 1 for exactly these members."""
-        expected = {node: (True, 1 if node in released else 2) for node in self.cluster.nodes}
+        expected = {node: (True, 1 if node in released else 3) for node in self.cluster.nodes}
 
         def seen() -> dict[str, tuple[bool, int]]:
             return {node: (member["reachable"], member["supported"]) for node, member in self.members().items()}
@@ -248,7 +255,7 @@ class Upgrade:
         except Failure as failure:
             raise Failure(f"expected (reachable, supported) {expected}, got {seen()}") from failure
         report = self.cluster.ctl("upgrade", at="n1")
-        expect((report["level"], report["supported"]), (1, 1 if released else 2), "the level and the supported level")
+        expect((report["level"], report["supported"]), (1, 1 if released else 3), "the level and the supported level")
         for member in report["members"]:
             programs = self.old if member["id"] in released else self.new
             version = self.cluster.output("raftbankd", "--version", programs=programs).split()[1]
@@ -268,9 +275,9 @@ class Upgrade:
             result = self.cluster.bankctl("-o", "json", "upgrade", "finalize", *flags, at=at)
             expect_error(result, 3, "upgrade_required")
 
-    def wait_for_level_2(self, node: str) -> None:
+    def wait_for_level_3(self, node: str) -> None:
         """Waits until the node has applied the block that raises the level."""
-        wait_for(f"level 2 on {node}", lambda: self.cluster.ctl("upgrade", at=node)["level"] == 2)
+        wait_for(f"level 3 on {node}", lambda: self.cluster.ctl("upgrade", at=node)["level"] == 3)
 
 
 def main(old: Path, new: Path, engine: str) -> None:
@@ -283,10 +290,10 @@ def main(old: Path, new: Path, engine: str) -> None:
         upgrade.new_clients_use_old_nodes()
         upgrade.roll()
         upgrade.history_is_kept()
-        upgrade.old_clients_use_new_nodes("before")
+        upgrade.old_clients_use_new_nodes()
         upgrade.silent_member_blocks_finalize()
         upgrade.finalize()
-        upgrade.old_clients_use_new_nodes("after")
+        upgrade.python_client_outlives_finalize()
         upgrade.old_node_is_locked_out()
         upgrade.audit()
 

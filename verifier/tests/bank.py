@@ -126,12 +126,32 @@ def bit(key, depth):
     return key[depth // 8] >> (7 - depth % 8) & 1
 
 
+class Blinded(bytes):
+    """A value whose leaf has a salt."""
+
+    def __new__(cls, value, key, seed):
+        self = super().__new__(cls, value)
+        self.salt = H(b"state" + seed + key)[:16]
+        return self
+
+    def __deepcopy__(self, _):
+        return self
+
+
+def value_hash(value):
+    return H(b"blinded" + value.salt + H(value)) if isinstance(value, Blinded) else H(value)
+
+
+def salt_line(salt):
+    return f"salt {b64(salt)}\n" if salt else ""
+
+
 def state_root(leaves, depth=0):
     if not leaves:
         return bytes(32)
     if len(leaves) == 1:
         (key, value), = leaves.items()
-        return leaf(key + H(value))
+        return leaf(key + value_hash(value))
     return H(b"\x01" + b"".join(state_root(side, depth + 1) for side in sides(leaves, depth)))
 
 
@@ -318,22 +338,25 @@ class Bank:
     """A chain. `requests` of a block: (outcome, verb, id, arguments...). Outcomes are given, not computed: if they are
     wrong, verify.py has to notice."""
 
-    def __init__(self, name="test", salt="pepper", nodes=NODES, assets=()):
+    def __init__(self, name="test", salt="pepper", nodes=NODES, assets=(), level=1):
         """assets: codes and decimals, in order. With them, alice and bob have the first one."""
+        self.first_seed, self.cursor = None, bytes(32)
         self.balances, self.values, self.blocks, self.members = {}, {}, [], Members(nodes)
         self.terms, self.pendings, self.returned = {}, {}, {}
         parameters = text8(name) + text8(salt) + u(1, 4) + u(8, 1000)
         self.block([("committed", "put", "genesis:0", b"raftbank/genesis", parameters),
                     ("committed", "put", "genesis:1", b"raftbank/members", self.members.encode()),
-                    *self.first(assets)],
+                    *self.first(assets, level)],
                    term=0, proposer="genesis", time=1000)
         self.cluster = self.blocks[0]["hash"]
 
-    def first(self, assets):
+    def first(self, assets, level):
         requests, terms, behind = [], (), ""
         if assets:
             requests = [("put", b"raftbank/assets", b"".join(asset(*each) for each in assets))]
             terms, behind = (*assets[0], 0), "." + "0" * assets[0][1] + " " + assets[0][0]
+        if level > 1:
+            requests.append(("put", b"raftbank/level", b"%d" % level))
         requests += [("open", "alice", *terms), ("open", "bob", *terms), ("credit", "alice", f"100{behind}"),
                      ("transfer", "alice", "bob", f"40{behind}")]
         return [("committed", verb, f"genesis:{n}", *rest) for n, (verb, *rest) in enumerate(requests, 2)]
@@ -406,9 +429,31 @@ class Bank:
             leaves[H(b"raftbank/returned/1\n" + id.encode())] = u(8, part) + text8(by)
         return leaves
 
+    def ended(self):
+        return {H(b"raftbank/pending/1\n" + id.encode()) for id, held in self.pendings.items() if held[0]}
+
+    def blind(self, seed, ended_before):
+        """The leaves after a blinded block. Moves the cursor."""
+        leaves, self.first_seed = dict(self.blocks[-1]["state"]), self.first_seed or seed
+        if self.cursor is not None:
+            ahead = sorted(key for key in leaves if key >= self.cursor)
+            self.cursor = ahead[1024] if ahead[1024:] else None
+            for key in ahead[:1024]:
+                if key in ended_before:
+                    del leaves[key]
+                elif not isinstance(leaves[key], Blinded):
+                    leaves[key] = Blinded(leaves[key], key, self.first_seed)
+        ended = self.ended()
+        for key in ended - ended_before:
+            leaves.pop(key, None)
+        return leaves | {key: Blinded(value, key, seed) for key, value in self.state().items()
+                         if key not in ended and value != leaves.get(key)}
+
     def block(self, requests, **changes):
-        """Appends a block; `changes` are header fields that are not to be what they should be."""
-        entries, objects = [], []
+        """Appends a block; `changes` are header fields that are not to be what they should be, or `blinded`, `seed`
+        and `cursor`."""
+        entries, objects, ended = [], [], self.ended()
+        blinded = changes.pop("blinded", int(self.values.get(b"raftbank/level", 1)) >= 3)
         self.now = changes.get("time", 1000 + 1000 * len(self.blocks))
         for held in self.pendings.values():
             if held[0] == 0 and held[1] <= self.now:
@@ -420,15 +465,23 @@ class Bank:
             if outcome == "committed":
                 self.apply(*rest)
         height, zero = len(self.blocks), bytes(32)
-        state = self.state()
-        fields = {"version": 1, "cluster_id": self.cluster if height else zero, "height": height,
+        state, salts, blinding_hash, more = self.state(), [b""] * len(entries), b"", {}
+        if blinded:
+            seed = changes.pop("seed", H(b"a seed for tests only" + u(8, height))[:16])
+            state = self.blind(seed, ended)
+            salts = [H(b"entry" + seed + u(4, i // 2))[i % 2 * 16:][:16] for i in range(len(entries))]
+            cursor = changes.pop("cursor", self.cursor)
+            blinding_hash = H(b"raftbank/blinding/1\n" + seed + (b"\x01" + cursor if cursor else b"\x00"))
+            more = {"seed": b64(seed)} | ({"backfill_cursor": cursor} if cursor else {})
+        leaves = [leaf(salt + entry) for salt, entry in zip(salts, entries)]
+        fields = {"version": 2 if blinded else 1, "cluster_id": self.cluster if height else zero, "height": height,
                   "previous": self.blocks[-1]["hash"] if height else zero, "term": 3, "proposer": "n2",
-                  "time_ms": 1000 + 1000 * height, "transaction_root": tree([leaf(entry) for entry in entries]),
-                  "state_root": state_root(state), "difficulty": 4}
+                  "time_ms": 1000 + 1000 * height, "transaction_root": tree(leaves),
+                  "state_root": state_root(state), "difficulty": 4} | more
         fields |= {{"time": "time_ms"}.get(key, key): value for key, value in changes.items()}
         start = (u(4, fields["version"]) + fields["cluster_id"] + u(8, fields["height"]) + fields["previous"]
                  + u(8, fields["term"]) + text8(fields["proposer"]) + u(8, fields["time_ms"]) + u(4, len(entries))
-                 + fields["transaction_root"] + fields["state_root"] + u(1, fields["difficulty"]))
+                 + fields["transaction_root"] + fields["state_root"] + blinding_hash + u(1, fields["difficulty"]))
         nonce = fields.get("nonce", 0)
         while height and "nonce" not in changes and H(b"raftbank/block/1\n" + start + u(8, nonce))[0] >> 4:
             nonce += 1
@@ -437,7 +490,7 @@ class Bank:
         line = spell({key: value.hex() if isinstance(value, bytes) else value for key, value in fields.items()})
         self.blocks.append({"hash": fields["hash"], "header": header, "entries": entries, "objects": objects,
                             "line": line.encode() + b"\n", "state": state, "balances": dict(self.balances),
-                            "terms": dict(self.terms)})
+                            "terms": dict(self.terms), "salts": salts, "leaves": leaves})
 
     # What others get to see
 
@@ -471,6 +524,7 @@ class Bank:
         """That others vote since a change that is not signed yet after the block at this height."""
         block, key = self.blocks[height], value_key(b"raftbank/members")
         return (f"raftbank voters v1\nmembers {b64(block['state'][key])}\nblock {b64(block['header'])}\n"
+                f"{salt_line(getattr(block['state'][key], 'salt', None))}"
                 f"{hash_lines(state_proof(block['state'], key)[1])}").encode() + self.block_proof(
                     height, size or height + 1, checkpoint)
 
@@ -481,9 +535,9 @@ class Bank:
     def receipt(self, height, index, size, checkpoint):
         block = self.blocks[height]
         object_line = "request " + spell(block["objects"][index])
-        if len(object_line.encode()) > 700:
-            object_line = "request-leaf " + b64(leaf(block["entries"][index]))
-        hashes = hash_lines(path(index, [leaf(entry) for entry in block["entries"]]))
+        if len(object_line.encode()) > (640 if block["salts"][index] else 700):
+            object_line = "request-leaf " + b64(block["leaves"][index])
+        hashes = salt_line(block["salts"][index]) + hash_lines(path(index, block["leaves"]))
         return (f"raftbank receipt v1\n{object_line}\nindex {index}\nblock {b64(block['header'])}\n{hashes}".encode()
                 + self.block_proof(height, size, checkpoint))
 
@@ -491,7 +545,7 @@ class Bank:
         block, key, other = self.blocks[height], account_key(account), ""
         found, siblings = state_proof(block["state"], key)
         if key not in found:
-            other = "".join(f"other {b64(k + H(value))}\n" for k, value in found.items())
+            other = "".join(f"other {b64(k + value_hash(value))}\n" for k, value in found.items())
         balance = block["balances"].get(account, "none")
         if balance != "none":
             counts, overdraft = block["terms"][account]
@@ -505,7 +559,7 @@ class Bank:
             limit = {2**64 - 1: "closed", 2**63 - 1: "unlimited"}.get(overdraft) or number(overdraft)
             balance = f"{number(balance)}{' ' * bool(code)}{code}\noverdraft {limit}"
         return (f"raftbank balance v1\naccount {account}\nkey {b64(key)}\nbalance {balance}\n"
-                f"block {b64(block['header'])}\n{other}"
+                f"block {b64(block['header'])}\n{salt_line(getattr(found.get(key), 'salt', None))}{other}"
                 f"{hash_lines(siblings)}").encode() + self.block_proof(height, size, checkpoint)
 
     def consistency(self, old, new, checkpoint):

@@ -114,7 +114,7 @@ class Receipts(Case):
         for length in range(len(header)):
             self.refused("", verify.header_decode, header[:length])
         self.assertEqual(header[84:87], b"\x02n2")
-        self.assertRaises(verify.Newer, verify.header_decode, b"\x00\x00\x00\x02" + header[4:])
+        self.assertRaises(verify.Newer, verify.header_decode, b"\x00\x00\x00\x03" + header[4:])
         for changed in [header + b"\x00", bytes(4) + header[4:], header[:84] + b"\x01" + header[85:],
                         header[:84] + b"\x03" + header[85:], header[:84] + b"\x00" + header[87:], header[:85] + b"n:" + header[87:]]:
             self.refused("", verify.header_decode, changed)

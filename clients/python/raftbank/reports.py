@@ -120,9 +120,9 @@ class Reports(Client):
         """Returns the text of a receipt: proof that the request is in the chain, verifiable offline."""
         return str(self._ask(f"requests/{segment(id)}/receipt")["receipt"])
 
-    def proof(self, account: str) -> str:
-        """Returns the text of a proof of an account's balance, verifiable offline."""
-        return str(self._ask(f"accounts/{segment(account)}/proof")["proof"])
+    def proof(self, account: str, *, at: Optional[int] = None) -> str:
+        """Returns the text of a proof of an account's balance, now or after the block `at`, verifiable offline."""
+        return str(self._ask(f"accounts/{segment(account)}/proof", {"at": at})["proof"])
 
     def status(self) -> Status:
         """Returns the status of the responding node, including its current leader."""

@@ -45,7 +45,7 @@ ABILITIES = [
     ("period close", "POST /period/close", "close_period", f"{WRITE}, - day day"),
     ("period reopen", "POST /period/reopen", "reopen_period", f"{WRITE}, - day day"),
     ("balance", "GET /accounts/{account}", "balance", f"{ACCOUNT}, at at at"),
-    ("balance", "GET /accounts/{account}/proof", "proof", f"{ACCOUNT}, proof - -"),
+    ("balance", "GET /accounts/{account}/proof", "proof", f"{ACCOUNT}, proof - -, at at at"),
     ("accounts", "GET /accounts", "accounts", "prefix prefix prefix, at at at"),
     ("accounts", "GET /accounts", "trial_balance", "at at at"),
     ("asset list", "GET /assets", "assets", ""),

@@ -2,8 +2,10 @@
 
 use clap::{Args, Subcommand};
 use raftbank_api::{MemberPart, MemberVersion, RelayVersion, UpgradeReply};
+use raftbank_ledger::LEVEL_BLINDED;
 use serde_json::{Value, json};
 
+use super::doctor::blinding::Blinded;
 use super::submit::random_id;
 use crate::context::Context;
 use crate::failure::Failure;
@@ -39,7 +41,14 @@ enum Action {
 pub async fn run(context: &mut Context, args: UpgradeArgs) -> Result<(), Failure> {
     let mut status = context.node.upgrade().await?;
     let Some(Action::Finalize { force }) = args.action else {
-        context.out.result(status_json(&status), || status_text(&status));
+        let (mut object, mut text) = (status_json(&status), status_text(&status));
+        if status.level >= LEVEL_BLINDED
+            && let Blinded::Percent(percent) = Blinded::ask(&context.node).await?
+        {
+            object["blinded_percent"] = json!(percent);
+            text += &format!("\n{percent}% of the state is blinded; the leader blinds the rest by itself");
+        }
+        context.out.result(object, || text);
         return Ok(());
     };
     let target = newest(&status);

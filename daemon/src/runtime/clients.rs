@@ -199,7 +199,13 @@ impl Clients {
                 }
                 return None;
             }
-            NodeRequest::BalanceAt { .. } | NodeRequest::Voters => &self.replays,
+            NodeRequest::SaltedBalanceAt { account, height } if *height == head => {
+                if let Some(reply) = Answer::from(raftbank_query::salted_balance_now(account, node.state())).last {
+                    responder.finish(&reply);
+                }
+                return None;
+            }
+            NodeRequest::BalanceAt { .. } | NodeRequest::SaltedBalanceAt { .. } | NodeRequest::Voters => &self.replays,
             NodeRequest::Movements { .. }
             | NodeRequest::History { .. }
             | NodeRequest::Refunds { .. }

@@ -80,6 +80,7 @@ mod tests {
     fn header(difficulty: u8) -> Header {
         Header {
             version: 1,
+            blinding_hash: None,
             cluster_id: Hash([7; 32]),
             height: 1,
             previous: Hash([8; 32]),

@@ -68,6 +68,7 @@ fn reserved(request: &NodeRequest) -> Option<(Privilege, String)> {
         | NodeRequest::Accounts { .. }
         | NodeRequest::Get { .. }
         | NodeRequest::BalanceAt { .. }
+        | NodeRequest::SaltedBalanceAt { .. }
         | NodeRequest::Held { .. }
         | NodeRequest::HeldById { .. }
         | NodeRequest::Status

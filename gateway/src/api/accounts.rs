@@ -18,10 +18,11 @@ use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
+use super::chain::reach;
 use super::input::{Body, Checked, Key, Segment, moment, span};
 use super::json::json;
 use super::paging::limit;
-use super::query::{At, Mode, NoQuery};
+use super::query::{At, Mode};
 use super::responses::{Lookups, Problems, WriteParams, Writes};
 use super::write::{Done, Write};
 use crate::app::App;
@@ -321,18 +322,41 @@ pub async fn report(caller: &Caller, account: Account, span: Span) -> Result<(Re
     Ok((report, place))
 }
 
+/// Which balance to prove.
+#[derive(Clone, Copy, Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct ProofAt {
+    /// A block height. Default: a block that covers all acknowledged writes.
+    at: Option<u64>,
+}
+
 /// Get a balance proof.
 ///
-/// Proves the balance, or that the account does not exist. Verifying it requires only the cluster's public keys. A
-/// `spend` token gets 403.
+/// Proves the balance, or that the account does not exist. Verifying it requires only the cluster's public keys. At a
+/// height whose state is not fully blinded, a `spend` token gets 403, and with `at` so does any token that is
+/// restricted to accounts.
 #[utoipa::path(get, path = "/v1/accounts/{account}/proof", tag = "proofs",
-    params(("account" = String, Path, description = "Account name. Write `.` as `~.` and `..` as `~..`.")),
-    responses((status = 200, description = "Covers all acknowledged writes.", body = BalanceProofBody), Problems))]
-async fn proof(caller: Caller, _: NoQuery, Segment(name): Segment) -> Result<Json<BalanceProofBody>, Problem> {
-    let account = account(&name)?;
+    params(("account" = String, Path, description = "Account name. Write `.` as `~.` and `..` as `~..`."), ProofAt),
+    responses((status = 200, description = "The proof.", body = BalanceProofBody), Lookups))]
+async fn proof(
+    caller: Caller,
+    Checked(Query(ProofAt { at })): Checked<Query<ProofAt>>,
+    Segment(name): Segment,
+) -> Result<Json<BalanceProofBody>, Problem> {
+    let (account, bank, rights) = (account(&name)?, caller.bank(), &caller.token.rights);
     caller.see(&account)?;
-    caller.may_prove()?;
     let _place = caller.report()?;
-    let proof = caller.bank().balance_proof(account, None, None, |_, _| {}).await?;
+    if let Some(height) = at {
+        reach(&bank, height).await?;
+        let block = bank.block(height).await.map_err(|error| Problem::from(error).of_lookup())?;
+        if !rights.sees_all() && !rights.covers_all() {
+            caller.see_blinded(&block)?;
+        }
+    }
+    let proof = bank.balance_proof(account, at, None, |_, _| {}).await?;
+    if at.is_none() && rights.is_confined() {
+        caller.see_blinded(&bank.block(proof.header.height).await?)?;
+    }
     Ok(Json(BalanceProofBody::from(&proof)))
 }

@@ -108,7 +108,7 @@ async fn block(caller: Caller, _: NoQuery, Checked(Path(height)): Checked<Path<u
 }
 
 /// The node's height. If that is less than `wanted`, so is the bank's: a node that is behind does not say where the chain ends.
-async fn reach(bank: &NodeClient, wanted: u64) -> Result<u64, Problem> {
+pub(super) async fn reach(bank: &NodeClient, wanted: u64) -> Result<u64, Problem> {
     if bank.status().await?.height < wanted {
         bank.catch_up().await?;
     }
@@ -130,13 +130,14 @@ async fn request(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Jso
 
 /// Get a receipt.
 ///
-/// A receipt never expires, and can be verified offline with only the cluster's public keys. A `spend` token gets 403.
+/// A receipt never expires, and can be verified offline with only the cluster's public keys. A `spend` token gets 403
+/// if the block is not blinded, or if the request has parts that are hidden from it.
 #[utoipa::path(get, path = "/v1/requests/{id}/receipt", tag = "proofs",
     params(("id" = String, Path, description = "Request id. Write `.` as `~.` and `..` as `~..`.")),
     responses((status = 200, description = "Proof of the request and its outcome.", body = ReceiptBody), Lookups))]
 async fn receipt(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Json<ReceiptBody>, Problem> {
-    caller.may_prove()?;
     let found = found(&caller, &request_id(&id)?).await?;
+    caller.see_receipt(&found)?;
     let receipt = caller.bank().receipt(&found, None).await?;
     Ok(Json(ReceiptBody::new(&found, &receipt)))
 }

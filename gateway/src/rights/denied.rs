@@ -36,6 +36,11 @@ pub enum Denied {
     /// A rule of the `spend` role.
     #[error("a token with the spend role {0}")]
     Spend(&'static str),
+    /// A balance proof whose hashes could be matched against guesses.
+    #[error(
+        "a balance proof at height {0} is not fully blinded, so it could reveal accounts that your token has no access to"
+    )]
+    Unblinded(u64),
     /// An id that is meant for somebody else.
     #[error("{0}")]
     Id(String),
@@ -51,7 +56,7 @@ impl Denied {
     /// For programs.
     pub fn code(&self) -> &'static str {
         match self {
-            Self::Role(_) | Self::Spend(_) | Self::Never(_) => "not_permitted",
+            Self::Role(_) | Self::Spend(_) | Self::Unblinded(_) | Self::Never(_) => "not_permitted",
             Self::Account(_) | Self::Foreign | Self::Restricted => "account_not_permitted",
             Self::Limit(_) | Self::RefundOrPostLimit(_) | Self::LinkedLimit(_) | Self::StepsLimit(_) => "above_limit",
             Self::Id(_) => "id_not_permitted",

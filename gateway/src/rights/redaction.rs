@@ -2,7 +2,7 @@
 
 use raftbank_client::Posting;
 use raftbank_client::bodies::{EntryBody, LegBody, OperationBody, PostingBody, RequestBody};
-use raftbank_client::ledger::{Metadata, Request};
+use raftbank_client::ledger::{Entry, Metadata, Request};
 
 use super::Rights;
 
@@ -70,6 +70,15 @@ impl Rights {
         if !is_own {
             self.redact_steps(operation);
         }
+    }
+
+    /// Whether [`Rights::redact_entry`] removes anything from this request.
+    pub(super) fn redacts(&self, entry: &Entry, is_own: bool) -> bool {
+        let whole = EntryBody::from(entry);
+        let mut shown = whole.clone();
+        self.redact_entry(&mut shown, is_own);
+        shown.operation.steps.iter_mut().flatten().for_each(|step| step.index = None);
+        serde_json::to_vec(&shown).ok() != serde_json::to_vec(&whole).ok()
     }
 
     /// Redacts a request and what became of it.

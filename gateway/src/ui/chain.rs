@@ -146,8 +146,8 @@ async fn block(visitor: Visitor, Query(OfBlock { height, from }): Query<OfBlock>
 
 /// The receipt as a file, or on the way to the page that checks it. What follows a `#` never leaves the browser.
 async fn receipt(visitor: Visitor, Query(Wanted { id, file }): Query<Wanted>) -> Result<Response, ErrorPage> {
-    visitor.caller.may_prove()?;
     let found = shown(&visitor.caller, &id).await?.found;
+    visitor.caller.see_receipt(&found)?;
     let named = |kind: &str, text: String| download(&format!("{id}.{kind}"), text);
     // Keys in the order in which they are hashed.
     let request =

@@ -109,7 +109,7 @@ async fn payment(visitor: Visitor, Query(Which { id, refund }): Query<Which>) ->
                 @if !own.metadata.is_empty() { h2 { "Metadata" } dl { (metadata(&own.metadata)) } }
             }
         }
-        @if rights.check_proofs().is_ok() { section.card {
+        @if rights.check_receipt(&shown.found, visitor.caller.wrote(&shown.found)).is_ok() { section.card {
             h2 { "Receipt" }
             p { "The receipt proves that this request is in the ledger. Anyone can verify it offline." }
             div.row {

@@ -153,6 +153,13 @@ pub enum NodeReply {
     },
     /// The last verification of a backup. `None` if the node knows of neither a backup nor a verification.
     BackupVerification(Option<crate::BackupVerification>),
+    /// A balance with its proof, at feature level 3.
+    SaltedBalanceAt {
+        /// As in `BalanceAt`.
+        balance: BalanceAtReply,
+        /// `None` if the account does not exist, or its leaf is not blinded yet.
+        salt: Option<[u8; 16]>,
+    },
 }
 
 impl NodeReply {

@@ -289,6 +289,13 @@ pub enum NodeRequest {
         /// Whether the backup was intact.
         passed: bool,
     },
+    /// As `BalanceAt`, with the salt of a blinded leaf. Response: `SaltedBalanceAt`, after any number of `Progress`.
+    SaltedBalanceAt {
+        /// The account's name.
+        account: String,
+        /// The block's height.
+        height: u64,
+    },
 }
 
 impl Question for NodeRequest {
@@ -355,6 +362,7 @@ impl Question for NodeRequest {
             | Self::DryRun { .. }
             | Self::Search(_)
             | Self::RefundTotals { .. } => 2,
+            Self::SaltedBalanceAt { .. } => 3,
         }
     }
 

@@ -598,6 +598,7 @@ fn dry_runs_searches_and_refund_totals() {
     let end = SearchEnd { next: Some((4, 5)), time_ms: 6, examined: 7 };
     check(NodeReply::Searched(end), variant(33).byte(1).long(4).short(5).long(6).long(7));
 
+    check(NodeRequest::SaltedBalanceAt { account: "a".into(), height: 7 }, variant(43).text("a").long(7));
     check(NodeRequest::RefundTotals { ids: vec!["p".into()] }, variant(40).long(1).text("p"));
     check(
         NodeReply::RefundTotals { rows: vec![None, Some(b"x".to_vec())] },

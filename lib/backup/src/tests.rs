@@ -40,7 +40,7 @@ impl Ledger {
             let request = Request::new(id, Operation::Credit { account, amount, memo: memo.to_owned() }).unwrap();
             let executed = self.state.execute([request], self.blocks.len() as u64);
             let header = executed.seal(&self.state, 1, NodeName::parse("n1").unwrap());
-            self.blocks.push(Block { header: header.clone(), entries: executed.entries() });
+            self.blocks.push(executed.block(header.clone()));
             self.state.commit(executed, &header).unwrap();
         }
         self

@@ -6,7 +6,7 @@ use raftbank_api::{
 };
 use raftbank_ledger::{
     Account, AccountState, Asset, Assets, Balance, DecodeError, Entry, Hash, NameError, OVERDRAFT_UNLIMITED, Pending,
-    RequestId,
+    RequestId, Salt,
 };
 
 use crate::client::{answer, newer, unexpected};
@@ -79,6 +79,23 @@ pub struct AccountProven {
     pub other: Option<(Hash, Hash)>,
     /// Sibling subtrees from the account's place up to the root.
     pub siblings: Vec<Hash>,
+    /// The salt of a blinded leaf, from [`NodeClient::salted_balance_at`].
+    pub salt: Option<Salt>,
+}
+
+impl AccountProven {
+    fn of(
+        BalanceAtReply { state, height, other, siblings, .. }: BalanceAtReply,
+        salt: Option<Salt>,
+    ) -> Result<Self, ApiError> {
+        Ok(Self {
+            state: state.map(|state| account_state(&state)).transpose()?,
+            height,
+            other: other.map(|(key, value)| (Hash(key), Hash(value))),
+            siblings: siblings.into_iter().map(Hash).collect(),
+            salt,
+        })
+    }
 }
 
 /// All accounts, `world` included; the balances of each asset add up to 0.
@@ -132,14 +149,19 @@ impl NodeClient {
         progress: impl FnMut(u64, u64),
     ) -> Result<AccountProven, ApiError> {
         let reply = self.last(NodeRequest::BalanceAt { account: account.into(), height }, progress).await?;
-        let BalanceAtReply { state, height, other, siblings, .. } =
-            answer!(reply, NodeReply::BalanceAt(balance) => balance)?;
-        Ok(AccountProven {
-            state: state.map(|state| account_state(&state)).transpose()?,
-            height,
-            other: other.map(|(key, value)| (Hash(key), Hash(value))),
-            siblings: siblings.into_iter().map(Hash).collect(),
-        })
+        AccountProven::of(answer!(reply, NodeReply::BalanceAt(balance) => balance)?, None)
+    }
+
+    /// [`NodeClient::balance_at`] with the salt that a proof needs from feature level 3 on.
+    pub async fn salted_balance_at(
+        &self,
+        account: impl Into<String>,
+        height: u64,
+        progress: impl FnMut(u64, u64),
+    ) -> Result<AccountProven, ApiError> {
+        let reply = self.last(NodeRequest::SaltedBalanceAt { account: account.into(), height }, progress).await?;
+        let (balance, salt) = answer!(reply, NodeReply::SaltedBalanceAt { balance, salt } => (balance, salt))?;
+        AccountProven::of(balance, salt.map(Salt))
     }
 
     /// The pending transfers that are open, behind the place where the answer before ended.

@@ -1,7 +1,7 @@
 //! Proofs put together from a node's answers, none of which is believed: each proof is checked before it is handed on.
 
 use raftbank_api::{ApiError, FailKind, MemberPart, StatusReply};
-use raftbank_ledger::{Account, Hash, NodeName, merkle};
+use raftbank_ledger::{Account, Hash, NodeName};
 use raftbank_proofs::{
     BalanceProof, Checkpoint, ConsistencyProof, Head, KeyKind, Keys, LogProof, ProofError, Receipt, VerifierKey,
     node_key_name,
@@ -69,11 +69,7 @@ impl NodeClient {
             Some(checkpoint) => checkpoint,
             None => self.covering_checkpoint(height).await?,
         };
-        let leaves: Vec<Hash> = block.entries.iter().map(|entry| merkle::leaf_hash(&entry.encode())).collect();
-        // The index is one of an entry, so it fits.
-        let hashes = merkle::inclusion_of(*index as usize, &leaves);
-        let log = self.log_proof(height, checkpoint).await?;
-        let receipt = Receipt::new(entry.clone(), *index, block.header.clone(), hashes, log);
+        let receipt = Receipt::of(block, *index, self.log_proof(height, checkpoint).await?);
         receipt.check(Some(entry), None).map_err(|error| contradicted(&error))?;
         Ok(receipt)
     }
@@ -101,10 +97,12 @@ impl NodeClient {
         };
         let height = height.unwrap_or(checkpoint.head.size - 1);
         let header = self.block(height).await?.header;
-        let AccountProven { state, other, siblings, .. } =
-            self.balance_at(account.as_str(), Some(height), progress).await?;
+        let AccountProven { state, other, siblings, salt, .. } = match header.blinding_hash {
+            Some(_) => self.salted_balance_at(account.as_str(), height, progress).await?,
+            None => self.balance_at(account.as_str(), Some(height), progress).await?,
+        };
         let log = self.log_proof(height, checkpoint).await?;
-        let proof = BalanceProof { account, state, header, other, siblings, log };
+        let proof = BalanceProof { account, state, header, salt, other, siblings, log };
         proof.check(None).map_err(|error| contradicted(&error))?;
         Ok(proof)
     }

@@ -1,9 +1,9 @@
-//! Checks of the whole index: the scrub compares checksums, and the audit compares the ids with the blocks.
+//! Checks of the whole index: the scrub compares checksums, and the audit compares the ids and finished holds with the blocks.
 
-use raftbank_ledger::Violation;
+use raftbank_ledger::{Replay, RequestId, Violation};
 use raftbank_query::Position;
 
-use crate::snapshot::Snapshot;
+use crate::snapshot::{Snapshot, broken};
 use crate::view::Scan;
 use crate::{Error, Index, View, keys};
 
@@ -37,7 +37,8 @@ impl Index {
 }
 
 impl View {
-    /// Checks that the index finds every request id of its blocks, and that none occurs twice. `go_on` is called now and
+    /// Checks that the index finds every request id of its blocks, that none occurs twice, and that its finished holds are
+    /// those of the blocks. `go_on` is called now and
     /// then, and returns false to give up, which this then returns too.
     ///
     /// # Errors
@@ -49,12 +50,28 @@ impl View {
         };
         let part_of = |height| self.segments.partition_point(|segment| segment.span.last < height);
         let mut sums = vec![0_u64; self.segments.len() + 1];
+        // From feature level 3 on, no state root covers finished holds.
+        let hold_print = |id: &RequestId, height: u64, hold: &[u8]| {
+            keys::hash(self.salt, &[&keys::with(&keys::named(keys::HOLD, id.as_str()), height), hold].concat())
+        };
+        let mut holds = sums.clone();
+        let (mut replay, _) = Replay::new(&self.decoded_block(0)?, self.salt).map_err(broken(0))?;
         for height in 0..self.blocks {
             if !go_on() {
                 return Ok(false);
             }
             let part = part_of(height);
             let block = self.decoded_block(height)?;
+            if height > 0 {
+                let (_, touched) = replay.apply(&block, &self.references(&replay, &block)?).map_err(broken(height))?;
+                for id in &touched.finished_holds {
+                    let hold = replay.state().pendings().get(id).expect("not evicted yet").encode();
+                    holds[part] = holds[part].wrapping_add(hold_print(id, height, &hold));
+                }
+            }
+            if part_of(height + 1) > part {
+                replay.evict();
+            }
             for (index, id) in
                 (0..).zip(&block.entries).flat_map(|(index, entry)| entry.ids().map(move |id| (index, id)))
             {
@@ -65,6 +82,10 @@ impl View {
                 sums[part] = sums[part].wrapping_add(fingerprint(hash, Position::new(height, index).0));
             }
         }
+        self.each_version(keys::HOLD, self.height(), |id, height, row| {
+            holds[part_of(height)] = holds[part_of(height)].wrapping_sub(hold_print(&id, height, row));
+            Ok(())
+        })?;
         // In slices of the buckets, so that memory stays small however many ids there are.
         let step = 32;
         for first in (0..keys::BUCKETS).step_by(step) {
@@ -88,13 +109,13 @@ impl View {
                 .filter(|same| same.len() > 1)
                 .try_for_each(|same| self.check_distinct(same))?;
         }
-        match sums.iter().position(|sum| *sum != 0) {
-            Some(part) => Err(self.corrupt(
-                self.segments.get(part).map_or(self.height(), |segment| segment.span.first),
-                "or of a later one lacks a request id",
-            )),
-            None => Ok(true),
+        for (sums, what) in [(sums, "lacks a request id"), (holds, "has other finished holds than the blocks")] {
+            if let Some(part) = sums.iter().position(|sum| *sum != 0) {
+                let first = self.segments.get(part).map_or(self.height(), |segment| segment.span.first);
+                return Err(self.corrupt(first, &format!("or of a later one {what}")));
+            }
         }
+        Ok(true)
     }
 
     fn check_distinct(&self, same_hash: &[(u64, u64)]) -> Result<(), Error> {

@@ -70,13 +70,10 @@ impl View {
     /// `Io`, `Corrupt`.
     pub fn block(&self, height: u64) -> Result<Vec<u8>, Error> {
         let bytes = self.unchecked_block(height)?;
-        let malformed = |_| self.corrupt(height, "is malformed");
-        let (header, (_, entries)) =
-            (Header::of_block(&bytes).map_err(malformed)?, Block::split(&bytes).map_err(malformed)?);
-        let leaves: Vec<Hash> = entries.iter().map(|entry| merkle::leaf_hash(&entry[4..])).collect();
-        let is_linked = height >= self.height() || self.header(height + 1)?.previous == header.hash();
-        if header.height != height || merkle::root(&leaves) != header.transaction_root || !is_linked {
-            return Err(self.corrupt(height, "does not match the block's hash"));
+        let mismatch = || self.corrupt(height, "does not match the block's hash");
+        let header = Block::header_if_intact(&bytes).filter(|header| header.height == height).ok_or_else(mismatch)?;
+        if height < self.height() && self.header(height + 1)?.previous != header.hash() {
+            return Err(mismatch());
         }
         Ok(bytes)
     }
@@ -87,7 +84,7 @@ impl View {
         let read = || {
             let (header, entries) = Block::split(&chunk).ok()?;
             let entry = entries.get((position.index() % CHUNK_ENTRIES) as usize)?;
-            Some((Header::decode(header).ok()?.time_ms, Entry::decode(&entry[4..]).ok()?))
+            Some((Header::of_block(header).ok()?.time_ms, Entry::decode(&entry[4..]).ok()?))
         };
         read().ok_or_else(|| self.corrupt(position.height(), "lacks an entry"))
     }

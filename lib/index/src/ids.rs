@@ -2,9 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_ledger::{
-    Archived, Entry, Fetched, Hash, IdRecord, Operation, Pending, RequestId, Returned, pending_key, returned_key,
-};
+use raftbank_ledger::{Archived, Entry, Fetched, IdRecord, Leaf, Operation, Pending, Replay, RequestId};
 use raftbank_query::Position;
 
 use crate::progress::{OnProgress, Progress};
@@ -60,14 +58,15 @@ impl View {
         } else {
             None
         };
-        let refund = latest(keys::REFUNDED)?.map(|(_, row)| Returned::decode(&row));
+        let refund =
+            latest(keys::REFUNDED)?.map(|(_, row)| keys::refund_in(&row).ok_or_else(|| Error::malformed("refund")));
         Ok(Archived {
             record: match is_hold_step {
                 true => IdRecord::of_hold_step(height, index),
                 false => IdRecord { height, index, digest: request.digest(), outcome: *outcome },
             },
             hold: hold.map(|(_, row)| Pending::decode(&row)).transpose().map_err(|_| Error::malformed("hold"))?,
-            refund: refund.transpose().map_err(|_| Error::malformed("refund"))?,
+            refund: refund.transpose()?.map(|(total, _)| total),
         })
     }
 
@@ -103,23 +102,45 @@ impl View {
         Ok(found)
     }
 
-    /// The state tree's leaves for the holds that finished and the refunds that were made up to block `as_of`, with
-    /// older versions before newer ones.
-    pub(crate) fn evicted_leaves(&self, as_of: u64, on_progress: OnProgress<'_>) -> Result<Vec<(Hash, Hash)>, Error> {
+    /// The state tree's leaves for the holds and refund totals that `replay` has evicted, with older versions before
+    /// newer ones.
+    pub(crate) fn evicted_leaves(&self, replay: &Replay, on_progress: OnProgress<'_>) -> Result<Vec<Leaf>, Error> {
         let mut leaves = Vec::new();
-        for (kind, key_of) in [(keys::HOLD, pending_key as fn(&RequestId) -> Hash), (keys::REFUNDED, returned_key)] {
-            self.scan_prefix(&[kind], as_of, |(key, value)| {
-                if keys::suffix(&key) <= as_of {
-                    leaves.push((key_of(&id_in(key.get(1..key.len().saturating_sub(9)))?), Hash::of(&[&value])));
-                    if leaves.len().is_multiple_of(4_096) {
-                        let done = leaves.len() as u64;
-                        on_progress(Progress::Reading { what: "finished holds and refunds", done, total: None });
-                    }
-                }
+        let Some(as_of) = replay.state().archived() else { return Ok(leaves) };
+        let mut done = 0_u64;
+        let mut count = || {
+            done += 1;
+            if done.is_multiple_of(4_096) {
+                on_progress(Progress::Reading { what: "finished holds and refunds", done, total: None });
+            }
+        };
+        if let Some(last) = replay.finished_holds_until() {
+            self.each_version(keys::HOLD, last.min(as_of), |id, _, row| {
+                leaves.extend(replay.hold_leaf(&id, &Pending::decode(row).map_err(|_| Error::malformed("hold"))?));
+                count();
                 Ok(())
             })?;
         }
+        self.each_version(keys::REFUNDED, as_of, |id, _, row| {
+            let (total, seed) = keys::refund_in(row).ok_or_else(|| Error::malformed("refund"))?;
+            leaves.push(replay.refund_leaf(&id, &total, seed));
+            count();
+            Ok(())
+        })?;
         Ok(leaves)
+    }
+
+    /// Visits id, height and value of the rows of holds or of refund totals that the blocks up to `last` wrote.
+    pub(crate) fn each_version(
+        &self,
+        kind: u8,
+        last: u64,
+        mut each: impl FnMut(RequestId, u64, &[u8]) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        self.scan_prefix(&[kind], last, |(key, row)| match keys::suffix(&key) {
+            height if height <= last => each(id_in(key.get(1..key.len().saturating_sub(9)))?, height, &row),
+            _ => Ok(()),
+        })
     }
 
     /// Up to `limit` holds that expired in the blocks up to `last`, in order of expiry: after the place `after`, and no

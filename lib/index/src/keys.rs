@@ -11,13 +11,14 @@
 //! | `m` hash, position | nothing: the request may have this metadata pair, or this value under any key |
 //! | `n` level, index | a node of the log tree, from level 4 up |
 //! | `p` account, position | the account's postings from that position on; see [`crate::postings`] |
-//! | `r` id, height | the payment's refund total as of that height |
+//! | `r` id, height | the payment's refund total as of that height; in a blinded block, after 0xff and the block's seed |
 //! | `s` height | nothing: the block holds a signed voter change |
 //! | `t` height | the caller's note on the block |
 //! | `u` id, position | nothing: a refund of the payment |
 //!
 //! Every key belongs to one block or starts at one, so no key is ever rewritten and merging is a plain union.
 
+use raftbank_ledger::{Returned, Seed};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 pub const BLOCK: u8 = b'b';
@@ -76,6 +77,23 @@ pub fn bucket_of(hash: u64) -> usize {
 
 pub fn bucket(number: usize) -> [u8; 3] {
     [IDS, (number >> 8) as u8, number as u8]
+}
+
+/// No total begins with this byte, because amounts are below 2^63.
+const SEEDED: u8 = 0xff;
+
+/// The row of a refund total that a block with this seed wrote.
+pub fn refund_row(total: &Returned, seed: Option<Seed>) -> Vec<u8> {
+    seed.into_iter().flat_map(|seed| [SEEDED].into_iter().chain(seed.0)).chain(total.encode()).collect()
+}
+
+/// Reads a [`refund_row`].
+pub fn refund_in(row: &[u8]) -> Option<(Returned, Option<Seed>)> {
+    let (seed, total) = match row.strip_prefix(&[SEEDED]) {
+        Some(rest) => rest.split_first_chunk().map(|(seed, total)| (Some(Seed(*seed)), total))?,
+        None => (None, row),
+    };
+    Some((Returned::decode(total).ok()?, seed))
 }
 
 /// The hashes and positions in a row of ids.

@@ -223,6 +223,9 @@ fn write_finished(memtable: &mut Memtable, Replayed { block, replay, touched, ..
         }
     }
     for (id, refund) in touched.refunded.iter().filter_map(|id| Some((id, state.returned(id)?))) {
-        memtable.insert(keys::with(&keys::named(keys::REFUNDED, id.as_str()), height), refund.encode());
+        memtable.insert(
+            keys::with(&keys::named(keys::REFUNDED, id.as_str()), height),
+            keys::refund_row(refund, block.seed()),
+        );
     }
 }

@@ -170,8 +170,7 @@ impl View {
 
     /// Builds the state tree, and compares its root with the block's.
     pub(crate) fn finish(&self, replay: Replay, on_progress: OnProgress<'_>) -> Result<State, Error> {
-        let evicted = replay.state().archived().map(|as_of| self.evicted_leaves(as_of, on_progress));
-        let (evicted, height) = (evicted.transpose()?.unwrap_or_default(), replay.state().tip().height);
+        let (evicted, height) = (self.evicted_leaves(&replay, on_progress)?, replay.state().tip().height);
         on_progress(Progress::Hashing { leaves: replay.leaves() + evicted.len() as u64 });
         replay.finish_with(evicted).map_err(broken(height))
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use crate::amount::{Amount, Balance};
 use crate::asset::Asset;
+use crate::blinding::Seed;
 use crate::bytes::{DecodeError, Reader};
 use crate::hash::Hash;
 use crate::index::{Index, Short};
@@ -108,6 +109,8 @@ struct Row {
     balance: Balance,
     asset: Asset,
     overdraft: u64,
+    /// Of the last block that changed it, if that was blinded.
+    seed: Option<Seed>,
 }
 
 impl Row {
@@ -233,17 +236,32 @@ impl Accounts {
     pub fn set(&mut self, account: &Account, state: AccountState) {
         match self.find(account) {
             Some(number) => self.put(number, state),
-            None => self.open(account, state),
+            None => _ = self.open(account, state),
         }
     }
 
-    /// Adds an account that is not there yet.
-    pub fn open(&mut self, account: &Account, AccountState { balance, asset, overdraft }: AccountState) {
+    /// Adds an account that is not there yet, and returns its number.
+    pub fn open(&mut self, account: &Account, AccountState { balance, asset, overdraft }: AccountState) -> u32 {
         let number = u32::try_from(self.rows.len()).expect("memory ends before numbers do");
         let sum = self.sums.entry(asset).or_default();
         *sum = sum.wrapping_add(balance);
-        self.rows.push(Row { name: account.clone(), balance, asset, overdraft });
+        self.rows.push(Row { name: account.clone(), balance, asset, overdraft, seed: None });
         self.index.insert(self.hash(account), number);
+        number
+    }
+
+    /// The seed of the last block that changed the account with this number, if that block was blinded.
+    pub fn seed(&self, number: u32) -> Option<Seed> {
+        self.rows.at(number).seed
+    }
+
+    pub fn set_seed(&mut self, number: u32, seed: Option<Seed>) {
+        self.rows.at_mut(number).seed = seed;
+    }
+
+    /// All accounts with their seeds, in order of their numbers.
+    pub fn with_seeds(&self) -> impl Iterator<Item = (&Account, AccountState, Option<Seed>)> {
+        self.rows.0.iter().flat_map(|piece| piece.iter()).map(|row| (&row.name, row.state(), row.seed))
     }
 
     /// All accounts in order of their names. Costs in all of them.

@@ -10,9 +10,9 @@ use std::collections::{BTreeMap, VecDeque};
 
 use crate::ledger::{IdRecord, Ledger};
 use crate::names::RequestId;
-use crate::pending::Pending;
+use crate::pending::{Pending, pending_key};
 use crate::request::{Operation, Request};
-use crate::returned::Returned;
+use crate::returned::{Returned, returned_key};
 
 /// What the archive holds under one request id.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -106,7 +106,7 @@ impl Ledger {
         }
     }
 
-    /// Drops up to `limit` finished holds and refund totals that the archive holds. Their leaves stay in the state tree.
+    /// Drops up to `limit` finished holds and refund totals that the archive holds. The state tree does not change.
     pub fn evict_rows(&mut self, limit: usize) {
         let Evictable { changes, latest } = &mut self.evictable;
         for _ in 0..limit {
@@ -118,6 +118,10 @@ impl Ledger {
                 latest.remove(&id);
                 self.registry.pendings.evict(&id);
                 self.registry.returned.remove(&id);
+                if self.backfill.is_some() {
+                    self.seeds.remove(&pending_key(&id));
+                    self.seeds.remove(&returned_key(&id));
+                }
             }
         }
     }

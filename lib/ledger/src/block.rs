@@ -1,5 +1,6 @@
 //! Blocks: header, entries, and their canonical bytes. What is stored, sent and hashed are the same bytes.
 
+use crate::blinding::{Blinding, Salt, Seed};
 use crate::bytes::{DecodeError, Reader, put_prefixed32, put_text8};
 use crate::hash::Hash;
 use crate::merkle;
@@ -11,8 +12,10 @@ use crate::request::{Request, TRANSACTION_BYTES_MAX};
 pub const BLOCK_BYTES_MAX: usize = 4 << 20;
 /// Most requests in a block.
 pub const BLOCK_REQUESTS_MAX: usize = 16_384;
-/// The version of the header's layout.
+/// The version of the header's layout in block 0 and below feature level 3.
 pub const HEADER_VERSION: u32 = 1;
+/// The version from feature level 3 on. It adds [`Header::blinding_hash`].
+pub const HEADER_VERSION_BLINDED: u32 = 2;
 /// The highest header or schema version that is taken for a newer one rather than for damage.
 pub const VERSION_PLAUSIBLE_MAX: u32 = 255;
 /// Longest entry, in bytes: a transaction, with room for the prefixes. The fields of other requests bound them lower.
@@ -23,10 +26,10 @@ const ENTRY_BYTES_LEAST: usize = 4 + 4 + 1 + 2 + 2 + 1;
 
 const BLOCK_DOMAIN: &[u8] = b"raftbank/block/1\n";
 
-/// A block's header. Its layout is final for version 1.
+/// A block's header. It is public: every receipt and proof contains one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Header {
-    /// [`HEADER_VERSION`].
+    /// [`HEADER_VERSION`] or [`HEADER_VERSION_BLINDED`].
     pub version: u32,
     /// Hash of block 0; zero in block 0 itself.
     pub cluster_id: Hash,
@@ -42,10 +45,12 @@ pub struct Header {
     pub time_ms: u64,
     /// Number of entries.
     pub request_count: u32,
-    /// RFC 6962 tree hash over the entries' bytes.
+    /// RFC 6962 tree hash over [`Block::entry_leaves`].
     pub transaction_root: Hash,
     /// Root of the sparse Merkle tree over all accounts and values after this block.
     pub state_root: Hash,
+    /// The hash of [`Block::blinding`].
+    pub blinding_hash: Option<Hash>,
     /// Leading zero bits that the hash must have.
     pub difficulty: u8,
     /// Found by trying.
@@ -55,7 +60,7 @@ pub struct Header {
 impl Header {
     /// Canonical bytes, field by field in the order of the struct.
     pub fn encode(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(220);
+        let mut out = Vec::with_capacity(240);
         out.extend_from_slice(&self.version.to_be_bytes());
         out.extend_from_slice(&self.cluster_id.0);
         out.extend_from_slice(&self.height.to_be_bytes());
@@ -66,6 +71,7 @@ impl Header {
         out.extend_from_slice(&self.request_count.to_be_bytes());
         out.extend_from_slice(&self.transaction_root.0);
         out.extend_from_slice(&self.state_root.0);
+        out.extend(self.blinding_hash.iter().flat_map(|hash| hash.0));
         out.push(self.difficulty);
         out.extend_from_slice(&self.nonce.to_be_bytes());
         out
@@ -114,13 +120,13 @@ impl Header {
     fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let version = reader.u32("version")?;
         // Versions count up by one: a large number is damage.
-        if (HEADER_VERSION + 1..=VERSION_PLAUSIBLE_MAX).contains(&version) {
+        if (HEADER_VERSION_BLINDED + 1..=VERSION_PLAUSIBLE_MAX).contains(&version) {
             return Err(DecodeError::newer("block version", version));
         }
-        if version != HEADER_VERSION {
+        if !(HEADER_VERSION..=HEADER_VERSION_BLINDED).contains(&version) {
             return Err(DecodeError::field(
                 "version",
-                format!("found {version}, but this program supports {HEADER_VERSION}"),
+                format!("found {version}, but this program supports {HEADER_VERSION} and {HEADER_VERSION_BLINDED}"),
             ));
         }
         Ok(Self {
@@ -135,6 +141,9 @@ impl Header {
             request_count: reader.u32("request count")?,
             transaction_root: Hash(reader.array("transaction root")?),
             state_root: Hash(reader.array("state root")?),
+            blinding_hash: (version == HEADER_VERSION_BLINDED)
+                .then(|| reader.array("blinding hash").map(Hash))
+                .transpose()?,
             difficulty: reader.u8("difficulty")?,
             nonce: reader.u64("nonce")?,
         })
@@ -192,14 +201,17 @@ impl Entry {
 pub struct Block {
     /// What is hashed.
     pub header: Header,
+    /// From feature level 3 on, except in block 0. It must stay as secret as the entries.
+    pub blinding: Option<Blinding>,
     /// In order of execution.
     pub entries: Vec<Entry>,
 }
 
 impl Block {
-    /// Canonical bytes: the header, then each entry after its length.
+    /// Canonical bytes: the header, the blinding if it has one, then each entry after its length.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = self.header.encode();
+        self.blinding.iter().for_each(|blinding| blinding.encode_into(&mut out));
         for entry in &self.entries {
             put_prefixed32(&mut out, |out| entry.encode_into(out));
         }
@@ -221,18 +233,26 @@ impl Block {
     pub(crate) fn decode_hashed(bytes: &[u8]) -> Result<(Self, Hash), DecodeError> {
         let mut entries = Vec::new();
         let block = Self::read(bytes, |entry| entries.push(entry))?;
-        let mut leaves = Vec::with_capacity(entries.len());
-        merkle::leaf_hashes(entries, &mut leaves);
-        Ok((block, merkle::root(&leaves)))
+        let root = merkle::root(&entry_leaves(block.seed(), entries.into_iter()));
+        Ok((block, root))
     }
 
-    /// Splits an encoded block into its header and its entries, each with its length prefix, without decoding them.
+    /// The header of an encoded block, if it commits to the rest of the bytes. The entries are not decoded.
+    pub fn header_if_intact(bytes: &[u8]) -> Option<Header> {
+        let (prefix, entries) = Self::split(bytes).ok()?;
+        let (header, blinding) = read_prefix(&mut Reader(prefix)).ok()?;
+        let leaves = entry_leaves(blinding.map(|blinding| blinding.seed), entries.iter().map(|entry| &entry[4..]));
+        let is_bound = header.blinding_hash == blinding.as_ref().map(Blinding::hash);
+        (is_bound && merkle::root(&leaves) == header.transaction_root).then_some(header)
+    }
+
+    /// Splits an encoded block into its header with the blinding, and its entries with their length prefixes.
     ///
     /// # Errors
     /// The bytes do not have the shape of a block.
     pub fn split(bytes: &[u8]) -> Result<(&[u8], Vec<&[u8]>), DecodeError> {
         let mut reader = Reader(bytes);
-        Header::read(&mut reader)?;
+        read_prefix(&mut reader)?;
         let (header, mut entries) = (&bytes[..bytes.len() - reader.0.len()], Vec::new());
         while !reader.0.is_empty() {
             let rest = reader.0;
@@ -248,7 +268,7 @@ impl Block {
             return Err(DecodeError::field("block", why));
         }
         let mut reader = Reader(bytes);
-        let header = Header::read(&mut reader)?;
+        let (header, blinding) = read_prefix(&mut reader)?;
         let count = usize::try_from(header.request_count).unwrap_or(usize::MAX);
         if count > BLOCK_REQUESTS_MAX {
             let why = format!("{count}; at most {BLOCK_REQUESTS_MAX} are allowed");
@@ -261,13 +281,60 @@ impl Block {
             each(entry);
         }
         reader.end()?;
-        Ok(Self { header, entries })
+        Ok(Self { header, blinding, entries })
     }
 
     /// The block's hash, which is its header's.
     pub fn hash(&self) -> Hash {
         self.header.hash()
     }
+
+    /// The seed of a blinded block.
+    pub fn seed(&self) -> Option<Seed> {
+        self.blinding.map(|blinding| blinding.seed)
+    }
+
+    /// Whether the state tree has only blinded leaves after this block, so that a balance proof discloses no other.
+    pub fn is_state_blinded(&self) -> bool {
+        self.blinding.is_some_and(|blinding| blinding.cursor.is_none())
+    }
+
+    /// The leaves of the transaction tree.
+    pub fn entry_leaves(&self) -> Vec<Hash> {
+        let salts = self.seed().map_or_else(Vec::new, |seed| seed.entry_salts(self.entries.len()));
+        let mut bytes = Vec::new();
+        let leaf = |(index, entry): (usize, &Entry)| {
+            bytes.clear();
+            entry.encode_into(&mut bytes);
+            entry_leaf(salts.get(index), &bytes)
+        };
+        self.entries.iter().enumerate().map(leaf).collect()
+    }
+}
+
+/// Reads what precedes a block's entries.
+fn read_prefix(reader: &mut Reader<'_>) -> Result<(Header, Option<Blinding>), DecodeError> {
+    let header = Header::read(reader)?;
+    let blinding = header.blinding_hash.map(|_| Blinding::read(reader)).transpose()?;
+    Ok((header, blinding))
+}
+
+/// The leaf of an encoded entry in the transaction tree.
+pub fn entry_leaf(salt: Option<&Salt>, entry: &[u8]) -> Hash {
+    Hash::of(&[&[0], salt.map_or(&[], |salt| &salt.0), entry])
+}
+
+/// [`entry_leaf`] of all entries of a block, hashed side by side.
+pub(crate) fn entry_leaves<'a>(seed: Option<Seed>, entries: impl ExactSizeIterator<Item = &'a [u8]>) -> Vec<Hash> {
+    let mut leaves = Vec::with_capacity(entries.len());
+    match seed {
+        Some(seed) => {
+            let salts = seed.entry_salts(entries.len());
+            Hash::of_each(salts.iter().zip(entries).map(|(salt, entry)| [&[0][..], &salt.0, entry]), &mut leaves);
+        }
+        None => merkle::leaf_hashes(entries, &mut leaves),
+    }
+    leaves
 }
 
 /// Appends an entry after its length. Returns where the entry begins.
@@ -293,7 +360,7 @@ pub(crate) fn entries_of(bytes: &[u8]) -> Result<Vec<Entry>, DecodeError> {
 /// The bytes of an encoded block's first entry.
 pub(crate) fn first_entry(block: &[u8]) -> Option<&[u8]> {
     let mut reader = Reader(block);
-    Header::read(&mut reader).ok()?;
+    read_prefix(&mut reader).ok()?;
     reader.bytes32(ENTRY_BYTES_MAX, "entry").ok()
 }
 
@@ -308,7 +375,7 @@ pub fn header_hash_of(bytes: &[u8]) -> Result<Hash, DecodeError> {
     Ok(Hash::of(&[BLOCK_DOMAIN, &bytes[..bytes.len() - reader.0.len()]]))
 }
 
-/// The transaction root of these entries.
+/// The transaction root of these entries in a block that is not blinded.
 pub fn transaction_root(entries: &[Entry]) -> Hash {
     let mut bytes = Vec::new();
     let leaf = |entry: &Entry| {

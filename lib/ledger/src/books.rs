@@ -4,6 +4,7 @@
 use crate::accounts::AccountState;
 use crate::archive::Fetched;
 use crate::asset::Assets;
+use crate::blinding::Salt;
 use crate::block::Block;
 use crate::ledger::{Ledger, value_key};
 use crate::members::{MEMBERS_KEY, Members};
@@ -54,6 +55,11 @@ impl Books {
     /// All accounts in order of their names.
     pub fn accounts(&self) -> impl Iterator<Item = (&Account, AccountState)> {
         self.ledger.registry.accounts.sorted()
+    }
+
+    /// The salt of an account's leaf, if it is blinded.
+    pub fn account_salt(&self, account: &Account) -> Option<Salt> {
+        self.ledger.account_salt(account)
     }
 
     /// The state tree, to be compared with the last block's state root and to prove balances. Costs in all keys.

@@ -322,7 +322,7 @@ impl Genesis {
             labels.push(label);
         }
         let executed = Ledger::default().run(
-            Place { height: 0, time_ms: self.time_ms, seed: 0 },
+            Place { height: 0, time_ms: self.time_ms, seed: 0, blinding_seed: None },
             crate::Fetched::none(),
             &[],
             batch,
@@ -345,10 +345,11 @@ impl Genesis {
             request_count: u32::try_from(entries.len()).unwrap_or(u32::MAX),
             transaction_root: executed.transaction_root,
             state_root: executed.state_root,
+            blinding_hash: None,
             difficulty: self.difficulty,
             nonce: 0,
         };
-        let block = Block { header, entries };
+        let block = Block { header, blinding: None, entries };
         // What cannot be read back must not be written.
         Block::decode(&block.encode()).map_err(|error| GenesisError::TooLarge(error.to_string()))?;
         Ok(block)
@@ -428,6 +429,9 @@ impl Genesis {
             if entry.request.by.is_some() || entry.request.date.is_some() || no_assets || is_of_later_level {
                 return Err(wrong(&format!("request {index} cannot be expressed in a genesis file")));
             }
+        }
+        if header.version != HEADER_VERSION || header.blinding_hash.is_some() || block.blinding.is_some() {
+            return Err(wrong("it is blinded"));
         }
         let count_fits = usize::try_from(header.request_count).ok() == Some(block.entries.len());
         if !count_fits || transaction_root(&block.entries) != header.transaction_root {

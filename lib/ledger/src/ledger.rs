@@ -4,6 +4,7 @@
 mod accounts;
 mod controls;
 mod executed;
+mod leaves;
 mod moves;
 mod prefetch;
 mod run;
@@ -11,29 +12,28 @@ mod transaction;
 
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
-use std::ops::Range;
 
 use arrayvec::ArrayVec;
 
 pub use self::executed::{Decision, Executed, IdRecord, Touched};
 pub(crate) use self::executed::{Effects, Place, Slot, TransactionResult};
+pub use self::leaves::BACKFILL_PER_BLOCK;
+pub(crate) use self::leaves::{Backfill, Seeds};
 use self::run::{Mode, Run};
 use crate::accounts::AccountState;
 use crate::amount::Balance;
 use crate::archive::{Evictable, Fetched};
 use crate::asset::{ASSETS_MAX, Asset};
-use crate::block::{BLOCK_REQUESTS_MAX, Block, put_entry};
+use crate::block::{BLOCK_REQUESTS_MAX, Block, entry_leaves, put_entry};
 use crate::hash::Hash;
 use crate::ids::Ids;
 use crate::level::LEVEL_MIN;
 use crate::merkle;
 use crate::names::{Account, RequestId};
 use crate::outcome::Outcome;
-use crate::pending;
 use crate::registry::{Registry, account_key};
 use crate::request::{Operation, Request, Transaction};
-use crate::returned;
-use crate::smt::{Smt, StateProof, TreeUpdate};
+use crate::smt::{Smt, StateProof};
 use crate::violation::Violation;
 
 const VALUE_DOMAIN: &[u8] = b"raftbank/value/1\n";
@@ -45,6 +45,9 @@ pub(crate) struct Ledger {
     pub values: BTreeMap<Vec<u8>, Vec<u8>>,
     pub ids: Ids,
     pub tree: Smt,
+    pub seeds: Seeds,
+    /// `None` before the first blinded block.
+    pub backfill: Option<Backfill>,
     /// Ids, finished holds and refunds of the blocks up to this height may be missing from memory.
     pub archived: Option<u64>,
     pub evictable: Evictable,
@@ -59,15 +62,6 @@ impl Ledger {
     /// What is kept of a request, in memory or in the archive.
     pub fn record<'a>(&'a self, fetched: &'a Fetched, id: &RequestId) -> Option<&'a IdRecord> {
         self.ids.get(id).or_else(|| fetched.found.get(id).map(|archived| &archived.record))
-    }
-
-    /// A state tree over the current contents and the leaves of the evicted ones. Hashes all of them.
-    pub fn build_tree(&self, mut leaves: Vec<(Hash, Hash)>) -> Smt {
-        let mut tree = Smt::default();
-        // Of a key that occurs twice the last counts, and memory is newer than the archive.
-        leaves.extend(self.registry.leaves().chain(value_leaves(&self.values)));
-        tree.set(leaves);
-        tree
     }
 
     /// The account in the state tree, or that it is not there, with the hashes that lead to the root.
@@ -100,7 +94,7 @@ impl Ledger {
         batch: impl IntoIterator<Item = R>,
         root: Option<Hash>,
     ) -> Executed {
-        let Place { height, time_ms, .. } = place;
+        let Place { height, time_ms, blinding_seed, .. } = place;
         let batch: Vec<R> = batch.into_iter().collect();
         assert!(self.is_covered(fetched, batch.iter().map(Borrow::borrow)), "the batch was looked up first");
         let capacity = batch.len().min(BLOCK_REQUESTS_MAX);
@@ -136,20 +130,12 @@ impl Ledger {
             run.ids.push(request.id.clone(), IdRecord { height, index, digest, outcome });
             decisions.push(Decision::Included { index, outcome });
         }
-        let (effects, ids) = run.finish();
-        let mut state = Vec::with_capacity(AccountState::BYTES_MAX);
-        let leaf = |(account, _, after): (&Account, &Slot, AccountState)| {
-            state.clear();
-            after.encode_into(&mut state);
-            (account_key(account), Hash::of(&[&state]))
-        };
-        let mut changed: Vec<(Hash, Hash)> = effects.changed().map(leaf).collect();
-        changed.extend(value_leaves(&effects.values));
-        changed.extend(pending::leaves(&effects.pendings.rows).chain(returned::leaves(&effects.returned)));
-        let below: Vec<&TreeUpdate> = under.iter().map(|below| &below.tree).collect();
-        let tree = self.tree.plan(&below, changed);
+        let (mut effects, ids) = run.finish();
+        let backfills = blinding_seed.is_some() && self.backfill(under).is_none_or(|before| before.cursor.is_some());
+        let tree = self.plan_tree(&mut effects, under, height, blinding_seed);
+        let entries = places.into_iter().map(|place| &body[place]);
         Executed {
-            transaction_root: root.unwrap_or_else(|| root_of(&body, places)),
+            transaction_root: root.unwrap_or_else(|| merkle::root(&entry_leaves(blinding_seed, entries))),
             state_root: tree.root(),
             body,
             decisions,
@@ -159,6 +145,7 @@ impl Ledger {
             ids,
             tree,
             results,
+            backfills,
         }
     }
 
@@ -194,7 +181,10 @@ impl Ledger {
         for entry in block.entries.iter().filter(|entry| entry.outcome == Outcome::Committed) {
             let _ = run.apply(&entry.request);
         }
-        let (effects, _) = run.finish();
+        let (mut effects, _) = run.finish();
+        if let Some(blinding) = block.blinding {
+            self.blind(&mut effects, &[], block.header.height, blinding);
+        }
         let before = |slot: &Slot| slot.number.map(|number| self.registry.accounts.at(number));
         let touched = Touched {
             accounts: effects.changed().map(|(account, slot, _)| (account.clone(), before(slot))).collect(),
@@ -207,11 +197,14 @@ impl Ledger {
 
     fn apply(&mut self, height: u64, effects: Effects) {
         effects.finished_holds().chain(effects.returned.keys()).for_each(|id| self.evictable.push(height, id));
+        self.adopt_seeds(&effects);
         let registry = &mut self.registry;
         for (account, slot, after) in effects.changed() {
-            match registry.number(account, slot.number) {
-                Some(number) => registry.accounts.put(number, after),
-                None => registry.accounts.open(account, after),
+            let number = registry.number(account, slot.number);
+            let number = number.inspect(|number| registry.accounts.put(*number, after));
+            let number = number.unwrap_or_else(|| registry.accounts.open(account, after));
+            if let Some((seed, _)) = effects.blinded.filter(|_| !slot.keeps_salt) {
+                registry.accounts.set_seed(number, Some(seed));
             }
         }
         registry.members = effects.members.unwrap_or(std::mem::take(&mut registry.members));
@@ -260,13 +253,6 @@ fn with_result(request: &Request, transaction: &Transaction, result: &Transactio
     Request { operation, ..request.clone() }
 }
 
-/// The transaction root of the entries that are at these places.
-fn root_of(body: &[u8], places: Vec<Range<usize>>) -> Hash {
-    let mut leaves = Vec::with_capacity(places.len());
-    merkle::leaf_hashes(places.into_iter().map(|place| &body[place]), &mut leaves);
-    merkle::root(&leaves)
-}
-
 fn repeat(record: &IdRecord, digest: Hash) -> Decision {
     if record.digest == digest {
         let outcome = if planted!(DuplicateSaysCommitted) { Outcome::Committed } else { record.outcome };
@@ -274,11 +260,6 @@ fn repeat(record: &IdRecord, digest: Hash) -> Decision {
     } else {
         Decision::IdReused
     }
-}
-
-/// The leaves of the state tree for these values.
-fn value_leaves(values: &BTreeMap<Vec<u8>, Vec<u8>>) -> impl Iterator<Item = (Hash, Hash)> {
-    values.iter().map(|(key, value)| (value_key(key), Hash::of(&[value])))
 }
 
 /// The key in the state tree of a key of the key-value store.

@@ -5,6 +5,7 @@
 //! every client's request an author, so a user's `put` of that key is refused as `reserved_key` at every level, and old
 //! chains that contain one replay unchanged. Being first lets a node recognise the block without decoding all of it.
 
+use crate::blinding::LEVEL_BLINDED;
 use crate::block::{Block, Entry, first_entry};
 use crate::bytes::DecodeError;
 use crate::names::RequestId;
@@ -16,7 +17,7 @@ use crate::violation::Violation;
 /// The level of a chain that records none.
 pub const LEVEL_MIN: u32 = 1;
 /// The highest level that this build supports.
-pub const LEVEL_MAX: u32 = 2;
+pub const LEVEL_MAX: u32 = 3;
 /// Key of the value that holds the level, in decimal. Absent at level 1.
 pub const LEVEL_KEY: &[u8] = b"raftbank/level";
 
@@ -36,9 +37,12 @@ pub(crate) fn supported(level: u32) -> Result<u32, DecodeError> {
     if level > LEVEL_MAX { Err(DecodeError::newer("feature level", level)) } else { Ok(level) }
 }
 
-/// Checks that a block uses only verbs of `level`, and raises it no further than this build can follow.
+/// Checks that a block uses only the header version and the verbs of `level`, and raises it no further than this build can follow.
 pub(crate) fn check(block: &Block, level: u32) -> Result<(), Violation> {
     block.entries.first().and_then(Entry::raised_level).map(supported).transpose()?;
+    if block.blinding.is_some() != (level >= LEVEL_BLINDED) {
+        return Err(Violation::Version { found: block.header.version, level });
+    }
     if level >= LEVEL_MAX {
         return Ok(());
     }

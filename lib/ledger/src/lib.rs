@@ -13,6 +13,7 @@ mod accounts;
 mod amount;
 mod archive;
 mod asset;
+mod blinding;
 mod block;
 mod books;
 mod bytes;
@@ -51,9 +52,10 @@ pub use accounts::{AccountSnapshot, AccountState, OVERDRAFT_UNLIMITED};
 pub use amount::{Amount, AmountError, BALANCE_MAX, Balance};
 pub use archive::{Archived, Fetched};
 pub use asset::{ASSETS_KEY, ASSETS_MAX, Asset, AssetError, Assets, Money};
+pub use blinding::{Blinding, LEVEL_BLINDED, Salt, Seed};
 pub use block::{
-    BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, Block, Entry, HEADER_VERSION, Header, VERSION_PLAUSIBLE_MAX, header_hash_of,
-    transaction_root,
+    BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, Block, Entry, HEADER_VERSION, HEADER_VERSION_BLINDED, Header,
+    VERSION_PLAUSIBLE_MAX, entry_leaf, header_hash_of, transaction_root,
 };
 pub use books::Books;
 pub use bytes::DecodeError;
@@ -62,7 +64,7 @@ pub use day::Day;
 pub use genesis::{Engine, GENESIS_KEY, Genesis, GenesisAccount, GenesisError, GenesisInfo, GenesisTransfer, Number};
 pub use hash::{Hash, HashError};
 pub use ids::Ids;
-pub use ledger::{Decision, Executed, IdRecord, Touched, value_key};
+pub use ledger::{BACKFILL_PER_BLOCK, Decision, Executed, IdRecord, Touched, value_key};
 pub use level::{LEVEL_KEY, LEVEL_MAX, LEVEL_MIN, level_raised_by};
 pub use log_tree::{LogNode, LogTree};
 pub use members::{
@@ -82,7 +84,7 @@ pub use request::{
     TIMEOUT_MS_MAX, TRANSACTION_BYTES_MAX, Transaction, VALUE_BYTES_MAX,
 };
 pub use returned::{Returned, returned_key};
-pub use smt::{PlaceInTree, Smt, StateProof, StateProofError, TreeUpdate};
+pub use smt::{Leaf, LeafKind, PlaceInTree, Smt, StateProof, StateProofError, TreeUpdate};
 pub use state::{Delta, Replay, State, Tip};
 pub use verb::{Privilege, Verb};
 pub use verify::Verifier;

@@ -1,6 +1,6 @@
 //! Pending transfers: money that an account reserves until the transfer is posted, voided, or its time is over.
 //!
-//! The state tree has a leaf for each, which changes once at most and is never removed. What an account holds, and which
+//! The state tree has a leaf for each, until it finishes; below feature level 3, for ever. What an account holds, and which
 //! transfers are due next, is derived from them. Time is that of the chain: the time in the block's header.
 
 mod run;
@@ -152,11 +152,6 @@ fn optional<T>(
 /// The key in the state tree of a pending transfer.
 pub fn pending_key(id: &RequestId) -> Hash {
     Hash::of(&[PENDING_DOMAIN, id.as_str().as_bytes()])
-}
-
-/// The leaves of the state tree for these pending transfers.
-pub(crate) fn leaves(rows: &BTreeMap<RequestId, Pending>) -> impl Iterator<Item = (Hash, Hash)> {
-    rows.iter().map(|(id, pending)| (pending_key(id), Hash::of(&[&pending.encode()])))
 }
 
 /// The open holds, the finished ones that are not evicted yet, and what is derived from them.

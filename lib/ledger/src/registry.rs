@@ -8,8 +8,8 @@ use crate::controls::Controls;
 use crate::hash::Hash;
 use crate::members::Members;
 use crate::names::{Account, RequestId};
-use crate::pending::{self, Pendings};
-use crate::returned::{self, Returned};
+use crate::pending::Pendings;
+use crate::returned::Returned;
 
 const ACCOUNT_DOMAIN: &[u8] = b"raftbank/account/1\n";
 
@@ -51,11 +51,5 @@ impl Registry {
         let asset = assets.get(account.world_code()?)?;
         // `world:` without a code is none, though it has the code of whole units.
         (Account::world(asset) == *account).then(|| AccountState::new(asset, 0))
-    }
-
-    /// The leaves of the state tree for all of it that is no value.
-    pub fn leaves(&self) -> impl Iterator<Item = (Hash, Hash)> {
-        let accounts = self.accounts.rows().map(|(account, state)| (account_key(account), state.hash()));
-        accounts.chain(pending::leaves(self.pendings.rows())).chain(returned::leaves(&self.returned))
     }
 }

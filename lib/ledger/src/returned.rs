@@ -1,7 +1,5 @@
 //! What was given back of payments. The state tree has a leaf for each payment of which something was.
 
-use std::collections::BTreeMap;
-
 use crate::asset::Money;
 use crate::bytes::{DecodeError, Reader, put_text8};
 use crate::hash::Hash;
@@ -76,11 +74,6 @@ impl Returned {
 /// The key in the state tree of what was given back of a payment.
 pub fn returned_key(id: &RequestId) -> Hash {
     Hash::of(&[RETURNED_DOMAIN, id.as_str().as_bytes()])
-}
-
-/// The leaves of the state tree for these.
-pub(crate) fn leaves(rows: &BTreeMap<RequestId, Returned>) -> impl Iterator<Item = (Hash, Hash)> {
-    rows.iter().map(|(id, returned)| (returned_key(id), Hash::of(&[&returned.encode()])))
 }
 
 /// What a reversal counts for: the amount, or all transfers of a linked one.

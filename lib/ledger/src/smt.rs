@@ -6,11 +6,49 @@
 //!
 //! An update costs in the keys that it changes.
 
+mod plan;
 mod tree;
 
 pub use tree::{Smt, TreeUpdate};
 
 use crate::hash::Hash;
+
+/// A leaf, or a change of one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Leaf {
+    /// Its key.
+    pub key: Hash,
+    /// The hash of its value.
+    pub value: Hash,
+    /// Not hashed.
+    pub kind: LeafKind,
+}
+
+/// What the backfill must know of a leaf whose value may have been evicted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LeafKind {
+    /// To be blinded.
+    Plain,
+    /// To be removed.
+    FinishedHold,
+    /// To be left alone.
+    Blinded,
+    /// Only in a change: the key leaves the tree, if it is there.
+    Removed,
+}
+
+impl Leaf {
+    /// The change that removes a key.
+    pub fn removed(key: Hash) -> Self {
+        Self { key, value: Hash::ZERO, kind: LeafKind::Removed }
+    }
+}
+
+impl From<(Hash, Hash)> for Leaf {
+    fn from((key, value): (Hash, Hash)) -> Self {
+        Self { key, value, kind: LeafKind::Plain }
+    }
+}
 
 /// What stands where a key leads to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,7 +140,7 @@ fn bit(key: &Hash, depth: usize) -> bool {
 mod tests {
     use proptest::prelude::*;
 
-    use super::{PlaceInTree, Smt, TreeUpdate, bit};
+    use super::{Leaf, PlaceInTree, Smt, TreeUpdate, bit};
     use crate::hash::Hash;
 
     type Change = (Hash, Hash);
@@ -160,6 +198,39 @@ mod tests {
                 prop_assert_eq!(proof.end, PlaceInTree::Value(*value));
                 prop_assert_eq!(proof.root(key), Ok(tree.root()));
             }
+        }
+
+        #[test]
+        fn removals_give_the_root_of_the_remaining_keys_and_free_their_nodes(
+            groups in prop::collection::vec((prop::collection::vec((key(), 0_u8..2), 0..12), 0_u8..3), 0..12),
+            from in key(),
+        ) {
+            let (mut tree, mut content) = (Smt::default(), std::collections::BTreeMap::new());
+            let mut waiting: Vec<TreeUpdate> = Vec::new();
+            for (group, applied) in groups {
+                let change = |(key, keep): (Hash, u8)| match keep {
+                    0 => {
+                        content.remove(&key);
+                        Leaf::removed(key)
+                    }
+                    _ => (key, *content.entry(key).or_insert(key)).into(),
+                };
+                let update = tree.plan(&Vec::from_iter(&waiting), group.into_iter().map(change).collect::<Vec<Leaf>>());
+                prop_assert_eq!(update.root(), naive(&Vec::from_iter(content.clone()), 0));
+                waiting.push(update);
+                let listed = tree.leaves_from(&Vec::from_iter(&waiting), &from, 5);
+                prop_assert!(listed.iter().map(|leaf| &leaf.key).eq(content.range(from..).take(5).map(|(key, _)| key)));
+                waiting.drain(..waiting.len().min(applied.into())).for_each(|update| tree.apply(update));
+            }
+            waiting.into_iter().for_each(|update| tree.apply(update));
+            for (key, value) in &content {
+                prop_assert_eq!(tree.prove(key).end, PlaceInTree::Value(*value));
+            }
+            let nodes = tree.allocated();
+            tree.set(content.keys().copied().map(Leaf::removed).collect());
+            prop_assert_eq!(tree.root(), Hash::ZERO);
+            tree.set(Vec::from_iter(content));
+            prop_assert_eq!(tree.allocated(), nodes, "freed nodes are used again");
         }
 
         #[test]

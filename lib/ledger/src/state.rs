@@ -10,7 +10,8 @@ use crate::accounts::AccountState;
 use crate::amount::Balance;
 use crate::archive::Fetched;
 use crate::asset::{Asset, Assets};
-use crate::block::{Block, HEADER_VERSION, Header, transaction_root};
+use crate::blinding::{Blinding, Seed};
+use crate::block::{Block, HEADER_VERSION, HEADER_VERSION_BLINDED, Header};
 use crate::genesis::{Engine, Genesis};
 use crate::hash::Hash;
 use crate::ids::Ids;
@@ -18,6 +19,7 @@ use crate::ledger::{Decision, Executed, IdRecord, Ledger, Place};
 use crate::level;
 use crate::log_tree::{LogNode, LogTree};
 use crate::members::{MEMBERS_KEY, Members};
+use crate::merkle;
 use crate::names::{Account, NodeName, RequestId};
 use crate::pending::Pendings;
 use crate::pow;
@@ -26,6 +28,7 @@ use crate::returned::Returned;
 use crate::smt::StateProof;
 use crate::violation::Violation;
 
+mod blinding;
 mod fetching;
 mod replay;
 mod snapshot;
@@ -71,8 +74,9 @@ impl Executed {
 
     /// The same for a block behind one with this hash, which is not committed yet.
     pub fn seal_behind(&self, previous: Hash, state: &State, term: u64, proposer: NodeName) -> Header {
+        let blinding_hash = self.blinding().as_ref().map(Blinding::hash);
         Header {
-            version: HEADER_VERSION,
+            version: if blinding_hash.is_some() { HEADER_VERSION_BLINDED } else { HEADER_VERSION },
             cluster_id: state.cluster_id,
             height: self.height,
             previous,
@@ -82,6 +86,7 @@ impl Executed {
             request_count: u32::try_from(self.requests()).expect("batches are bounded"),
             transaction_root: self.transaction_root,
             state_root: self.state_root,
+            blinding_hash,
             difficulty: state.difficulty,
             nonce: 0,
         }
@@ -99,6 +104,8 @@ pub struct State {
     engine: Engine,
     /// Mixed into the seeds of the tables of a block; decides nothing.
     salt: u64,
+    /// See [`State::set_secret`].
+    secret: Option<Seed>,
 }
 
 impl State {
@@ -109,7 +116,7 @@ impl State {
     pub fn new(genesis: &Block) -> Result<(Self, Delta), Violation> {
         let info = Genesis::from_block(genesis)?;
         let mut ledger = Ledger::default();
-        let place = Place { height: 0, time_ms: info.time_ms, seed: 0 };
+        let place = Place { height: 0, time_ms: info.time_ms, seed: 0, blinding_seed: None };
         let requests = genesis.entries.iter().map(|entry| &entry.request);
         let executed = ledger.run(place, Fetched::none(), &[], requests, Some(genesis.header.transaction_root));
         compare(genesis, &executed)?;
@@ -126,6 +133,7 @@ impl State {
             difficulty: info.difficulty,
             engine: info.engine,
             salt: 0,
+            secret: None,
         };
         Ok((state, Delta { log, tip }))
     }
@@ -293,6 +301,7 @@ impl State {
         let time_ms = if planted!(TimeGoesBack) { clock_ms } else { clock_ms.max(self.tip.time_ms) };
         let expiry_ms = if planted!(ExpiryByClock) { clock_ms } else { time_ms };
         let place = Place::behind(&self.tip.hash, self.tip.height + 1, expiry_ms, self.salt);
+        let place = Place { blinding_seed: self.next_seed(&[], &self.tip.hash), ..place };
         let mut executed = self.ledger.run(place, fetched, &[], batch, None);
         executed.time_ms = time_ms;
         executed
@@ -320,7 +329,9 @@ impl State {
         time_ms: u64,
     ) -> Executed {
         let time_ms = if planted!(TimeGoesBack) { time_ms } else { time_ms.max(header.time_ms) };
-        let place = Place::behind(&header.hash(), header.height + 1, time_ms, self.salt);
+        let previous = header.hash();
+        let place = Place::behind(&previous, header.height + 1, time_ms, self.salt);
+        let place = Place { blinding_seed: self.next_seed(&[executed], &previous), ..place };
         self.ledger.run(place, fetched, &[executed], batch, None)
     }
 
@@ -379,6 +390,7 @@ impl State {
         let under: Vec<&Executed> = under.iter().map(|(_, executed)| *executed).collect();
         level::check(block, self.ledger.level(&under))?;
         let place = Place::behind(&tip.hash, tip.height + 1, header.time_ms, self.salt);
+        let place = Place { blinding_seed: block.seed(), ..place };
         let requests = block.entries.iter().map(|entry| &entry.request);
         let executed = self.ledger.run(place, fetched, &under, requests, Some(header.transaction_root));
         compare(block, &executed)?;
@@ -449,7 +461,7 @@ impl Block {
     /// # Errors
     /// The first thing that is wrong.
     pub fn check_static(&self, difficulty: u8, cluster_id: Hash) -> Result<(), Violation> {
-        self.check_static_with(difficulty, cluster_id, transaction_root(&self.entries))
+        self.check_static_with(difficulty, cluster_id, merkle::root(&self.entry_leaves()))
     }
 
     /// Checks the term against that of the consensus record that carries the block.
@@ -475,6 +487,11 @@ impl Block {
         }
         if usize::try_from(header.request_count).ok() != Some(self.entries.len()) {
             return Err(Violation::Count { expected: header.request_count, found: self.entries.len() });
+        }
+        let version = if self.blinding.is_some() { HEADER_VERSION_BLINDED } else { HEADER_VERSION };
+        let is_bound = header.blinding_hash == self.blinding.as_ref().map(Blinding::hash);
+        if header.version != version || !(is_bound || planted!(SeedNotBound)) {
+            return Err(Violation::Blinding);
         }
         if header.transaction_root != root {
             return Err(Violation::TransactionRoot { expected: root, found: header.transaction_root });
@@ -504,6 +521,9 @@ fn compare(block: &Block, executed: &Executed) -> Result<(), Violation> {
     }
     if executed.is_empty() {
         return Err(Violation::Empty);
+    }
+    if executed.blinding() != block.blinding && !planted!(CursorNotChecked) {
+        return Err(Violation::Cursor);
     }
     if executed.state_root != block.header.state_root {
         return Err(Violation::StateRoot { expected: executed.state_root, found: block.header.state_root });

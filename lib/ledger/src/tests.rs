@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod archive;
+mod blinding;
 mod chain;
 mod controls;
 mod format;
@@ -83,7 +84,9 @@ fn genesis() -> Genesis {
 }
 
 fn fresh() -> State {
-    State::new(&genesis().block().unwrap()).unwrap().0
+    let (mut state, _) = State::new(&genesis().block().unwrap()).unwrap();
+    state.set_secret(Seed([7; 16]));
+    state
 }
 
 fn leg(from: &str, to: &str, value: u64) -> Leg {
@@ -118,7 +121,7 @@ fn push_at(state: &mut State, time_ms: u64, batch: Vec<Request>) -> (Block, Vec<
     let executed = state.execute(batch, time_ms);
     let header = executed.seal(state, 3, NodeName::parse("n2").unwrap());
     let nonce = pow::mine(&header, 0, 1 << 20).unwrap();
-    let block = Block { header: Header { nonce, ..header }, entries: executed.entries() };
+    let block = executed.block(Header { nonce, ..header });
     let decisions = executed.decisions.clone();
     state.commit(executed, &block.header).unwrap();
     (block, decisions)

@@ -18,6 +18,20 @@ pub enum Violation {
         /// The chain's level before the block.
         level: u32,
     },
+    /// It is blinded below feature level 3, or not blinded from there on.
+    #[error("header version {found} is not allowed at feature level {level}")]
+    Version {
+        /// The header's version.
+        found: u32,
+        /// The chain's level before the block.
+        level: u32,
+    },
+    /// The seed and cursor are not those that the header commits to.
+    #[error("the block's seed and backfill cursor do not match its header")]
+    Blinding,
+    /// Executing the block takes the backfill to another key.
+    #[error("the backfill cursor is not the one that execution gives")]
+    Cursor,
     /// It belongs to another cluster.
     #[error("the block belongs to cluster {found}, not {expected}")]
     Cluster {
@@ -162,7 +176,7 @@ pub enum Violation {
     #[error("invalid membership change: {0}")]
     Members(&'static str),
     /// A block that does nothing.
-    #[error("the block has no requests and expires no holds")]
+    #[error("the block has no requests, expires no holds and backfills no leaves")]
     Empty,
     /// Block 0 is not one that a genesis file makes.
     #[error("block 0 is not a valid genesis block: {0}")]

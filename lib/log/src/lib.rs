@@ -16,5 +16,5 @@ pub use chain::Chain;
 pub use error::StoreError;
 #[cfg(feature = "testing")]
 pub use memory::{MemoryDisk, MemoryImage, MemoryReader, MemoryStore};
-pub use meta::{FORMAT, FORMAT_MIN, Meta};
+pub use meta::{FORMAT, FORMAT_MIN, FORMAT_UNBLINDED, Meta};
 pub use types::{Batch, Expected, Opened, Reader, StateWrite, Store, Walk};

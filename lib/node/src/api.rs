@@ -2,7 +2,7 @@
 
 use raftbank_api::{NodeReply, NodeRequest, OldClient, RelayConnection};
 use raftbank_consensus::{NodeId, Record, Role, Term, Timers};
-use raftbank_ledger::{Account, AccountState, Balance, Fetched, Hash, Header, Members, NodeName, RequestId};
+use raftbank_ledger::{Account, AccountState, Balance, Fetched, Hash, Header, Members, NodeName, RequestId, Seed};
 use raftbank_log::Batch;
 use raftbank_proofs::SignerKey;
 
@@ -27,6 +27,8 @@ pub struct NodeConfig {
     pub joined: Option<Members>,
     /// Random, another one at each start: seeds the election time-outs, and names this process in calls to peers.
     pub seed: u64,
+    /// Random, another one at each start, and never disclosed: the seeds that blind this node's blocks derive from it.
+    pub secret: Seed,
     /// Length of one [`Event::Tick`], in milliseconds.
     pub tick_ms: u64,
     /// Consensus timers, in ticks.

@@ -46,16 +46,19 @@ impl Node {
         }
     }
 
-    /// Makes a block without requests if nothing else is to be written, and held money is due: so it is free in time. Asked
-    /// once each tick.
-    pub(super) fn let_expire(&mut self) {
+    /// Makes a block without requests if nothing else is to be written, and a hold is due to expire or the backfill is
+    /// unfinished. Called once each tick.
+    pub(super) fn build_empty_block(&mut self) {
         if !self.office.proposes() || !self.batcher.is_idle() {
             return;
         }
         let state = self.chain.state();
-        let Some((_, first)) = state.pendings().open().next() else { return };
+        let expires_ms = state.pendings().open().next().map(|(_, first)| first.expires_ms);
+        if expires_ms.is_none() && !state.needs_backfill() {
+            return;
+        }
         let time_ms = self.peers.block_time_ms(&self.cx);
-        if first.expires_ms > time_ms.max(state.tip().time_ms) {
+        if expires_ms > Some(time_ms.max(state.tip().time_ms)) && !state.needs_backfill() {
             return;
         }
         let executed = state.execute(None::<&Request>, time_ms);

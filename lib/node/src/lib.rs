@@ -161,6 +161,7 @@ impl Node {
     ) -> (Self, Vec<Action>) {
         assert_eq!(durable.committed, applied, "the engine hands out exactly the records that are not applied yet");
         state.salt_tables(config.seed);
+        state.set_secret(config.secret);
         durable.members = roster(state.members());
         let (genesis, behind) = (state.cluster_id(), durable.tail.clone());
         let chain = Chain::new(state, applied, behind);
@@ -260,7 +261,7 @@ impl Node {
         if self.cx.has_stopped() {
             return;
         }
-        self.let_expire();
+        self.build_empty_block();
         self.expire_calls();
         self.retry_calls();
         self.peers.beacon(self.chain.height(), &mut self.cx);

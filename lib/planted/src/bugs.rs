@@ -231,6 +231,16 @@ bugs! {
     LevelNotAnnounced "level-not-announced"
         "A member that was rolled back is sent blocks of a level that it does not support."
 
+    // Blinding.
+    SeedReused "seed-reused"
+        "A leader gives all its blocks one seed, so a receipt's salt opens an entry of another block."
+    SeedNotBound "seed-not-bound"
+        "A block is accepted with another seed or cursor than its header commits to."
+    CursorNotChecked "cursor-not-checked"
+        "A follower does not compare a block's backfill cursor, which a later replay trusts."
+    BackfillSkipsLeaf "backfill-skips-leaf"
+        "The backfill moves its cursor past a leaf that it leaves unblinded."
+
     // Verification.
     CutTailVerifies "cut-tail-verifies"
         "A chain whose tail was cut off still verifies (found in several ledgers)."

@@ -2,12 +2,12 @@
 
 use std::fmt;
 
-use raftbank_ledger::{Account, AccountState, Asset, Hash, Header, PlaceInTree, StateProof, account_key};
+use raftbank_ledger::{Account, AccountState, Asset, Hash, Header, PlaceInTree, Salt, StateProof, account_key};
 
 use crate::error::ProofError;
 use crate::keys::Keys;
 use crate::log_proof::LogProof;
-use crate::receipt::{PROOF_BYTES_MAX, read_header};
+use crate::receipt::{PROOF_BYTES_MAX, blinded, read_header, read_salt, write_header};
 use crate::text::{self, Lines};
 
 const WHAT: &str = "the balance proof";
@@ -24,6 +24,8 @@ pub struct BalanceProof {
     pub state: Option<AccountState>,
     /// The block's header.
     pub header: Header,
+    /// The salt of the account's leaf, if it has a blinded one.
+    pub salt: Option<Salt>,
     /// If there was no such account: key and value's hash of the leaf that stands in its place.
     pub other: Option<(Hash, Hash)>,
     /// Leads from the account's place to the state root, the sibling first.
@@ -56,9 +58,10 @@ impl BalanceProof {
             balance => Some(state(balance, lines.field("overdraft")?)?),
         };
         let header = read_header(WHAT, &mut lines)?;
+        let salt = if state.is_some() { read_salt(WHAT, &header, &mut lines)? } else { None };
         let other = lines.optional_field("other")?.map(other_leaf).transpose()?;
         let siblings = lines.hashes(256)?;
-        let proof = Self { account, state, header, other, siblings, log: LogProof::read(lines)? };
+        let proof = Self { account, state, header, salt, other, siblings, log: LogProof::read(lines)? };
         text::same(WHAT, text, &proof.to_string())?;
         Ok(proof)
     }
@@ -78,7 +81,7 @@ impl BalanceProof {
         keys: Option<&'a Keys>,
     ) -> Result<ProvenBalance<'a>, ProofError> {
         let end = match (self.state, self.other) {
-            (Some(state), None) => PlaceInTree::Value(hash(&state)),
+            (Some(state), None) => PlaceInTree::Value(blinded(hash(&state), self.salt.as_ref())),
             (None, Some((key, value))) => PlaceInTree::Other { key, value },
             (None, None) => PlaceInTree::Empty,
             (Some(_), Some(_)) => {
@@ -117,7 +120,7 @@ fn other_leaf(text: &str) -> Result<(Hash, Hash), ProofError> {
 
 impl fmt::Display for BalanceProof {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { account, state, header, other, siblings, log } = self;
+        let Self { account, state, header, salt, other, siblings, log } = self;
         // Without the key an altered name might be that of another account that does not exist: true, and not asked for.
         writeln!(f, "{FIRST_LINE}\naccount {account}\nkey {}", text::base64(&account_key(account).0))?;
         match state {
@@ -130,7 +133,7 @@ impl fmt::Display for BalanceProof {
             }
             None => writeln!(f, "balance none")?,
         }
-        writeln!(f, "block {}", text::base64(&header.encode()))?;
+        write_header(f, header, salt.as_ref())?;
         if let Some((key, value)) = other {
             writeln!(f, "other {}", text::base64(&[key.0, value.0].concat()))?;
         }

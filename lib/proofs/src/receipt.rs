@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use raftbank_ledger::{Entry, Hash, Header, merkle};
+use raftbank_ledger::{Block, Entry, Hash, Header, Salt, entry_leaf, merkle};
 
 use crate::error::ProofError;
 use crate::json::{entry_json, parse_entry};
@@ -18,6 +18,8 @@ pub const RECEIPT_BYTES_MAX: usize = 4 << 10;
 pub const PROOF_BYTES_MAX: usize = 64 << 10;
 /// Longest line with a request in a receipt, the word in front of it included.
 pub(crate) const REQUEST_LINE_MAX: usize = 700;
+/// The same in a blinded block, whose salt and longer header take the difference.
+const REQUEST_LINE_MAX_BLINDED: usize = 640;
 
 /// What a receipt says of the request itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,6 +40,8 @@ pub struct Receipt {
     pub index: u32,
     /// The block's header.
     pub header: Header,
+    /// The request's salt, if the block is blinded.
+    pub salt: Option<Salt>,
     /// Leads from the request to the header's transaction root, the sibling first.
     pub hashes: Vec<Hash>,
     /// Leads from the block to a checkpoint.
@@ -54,13 +58,38 @@ pub struct ProvenReceipt<'a> {
 }
 
 impl Receipt {
-    /// A receipt for `entry`, which is written out if it is short enough.
+    /// A receipt for `entry` of a block that is not blinded. It is written out if it is short enough.
     pub fn new(entry: Entry, index: u32, header: Header, hashes: Vec<Hash>, log: LogProof) -> Self {
-        let leaf = merkle::leaf_hash(&entry.encode());
+        Self::salted(entry, index, header, None, hashes, log)
+    }
+
+    /// The receipt for an entry of a block, blinded or not.
+    ///
+    /// # Panics
+    /// If the block has no such entry.
+    pub fn of(block: &Block, index: u32, log: LogProof) -> Self {
+        let place = index as usize;
+        let salt = block.seed().and_then(|seed| seed.entry_salts(place + 1).pop());
+        let hashes = merkle::inclusion_of(place, &block.entry_leaves());
+        Self::salted(block.entries[place].clone(), index, block.header.clone(), salt, hashes, log)
+    }
+
+    pub(crate) fn salted(
+        entry: Entry,
+        index: u32,
+        header: Header,
+        salt: Option<Salt>,
+        hashes: Vec<Hash>,
+        log: LogProof,
+    ) -> Self {
+        let leaf = entry_leaf(salt.as_ref(), &entry.encode());
         let line = request_line(&ReceiptRequest::Whole(entry.clone()));
-        let request =
-            if line.len() <= REQUEST_LINE_MAX { ReceiptRequest::Whole(entry) } else { ReceiptRequest::Leaf(leaf) };
-        Self { request, index, header, hashes, log }
+        let request = if line.len() <= request_line_max(&header) {
+            ReceiptRequest::Whole(entry)
+        } else {
+            ReceiptRequest::Leaf(leaf)
+        };
+        Self { request, index, header, salt, hashes, log }
     }
 
     /// Reads a receipt.
@@ -74,14 +103,18 @@ impl Receipt {
             Some(leaf) => ReceiptRequest::Leaf(text::hash(WHAT, leaf)?),
             None => ReceiptRequest::Whole(parse_entry(lines.field("request")?)?),
         };
-        if matches!(request, ReceiptRequest::Whole(_)) && request_line(&request).len() > REQUEST_LINE_MAX {
-            return Err(ProofError::malformed(WHAT, "its request is too long to be inlined in a receipt"));
-        }
         let index = text::decimal(WHAT, lines.field("index")?)?;
         let index = u32::try_from(index).map_err(|_| ProofError::malformed(WHAT, "its index is out of range"))?;
         let header = read_header(WHAT, &mut lines)?;
+        if matches!(request, ReceiptRequest::Whole(_)) && request_line(&request).len() > request_line_max(&header) {
+            return Err(ProofError::malformed(WHAT, "its request is too long to be inlined in a receipt"));
+        }
+        let salt = read_salt(WHAT, &header, &mut lines)?;
+        if salt.is_none() && header.blinding_hash.is_some() {
+            return Err(ProofError::malformed(WHAT, "its block is blinded, but it has no salt"));
+        }
         let hashes = lines.hashes(32)?;
-        let receipt = Self { request, index, header, hashes, log: LogProof::read(lines)? };
+        let receipt = Self { request, index, header, salt, hashes, log: LogProof::read(lines)? };
         text::same(WHAT, text, &receipt.to_string())?;
         Ok(receipt)
     }
@@ -91,17 +124,18 @@ impl Receipt {
     /// # Errors
     /// Why it proves nothing.
     pub fn check<'a>(&self, apart: Option<&Entry>, keys: Option<&'a Keys>) -> Result<ProvenReceipt<'a>, ProofError> {
+        let leaf_of = |entry: &Entry| entry_leaf(self.salt.as_ref(), &entry.encode());
         let entry = match (&self.request, apart) {
             (ReceiptRequest::Whole(entry), None) => entry,
             (ReceiptRequest::Whole(entry), Some(other)) if entry == other => entry,
-            (ReceiptRequest::Leaf(leaf), Some(entry)) if merkle::leaf_hash(&entry.encode()) == *leaf => entry,
+            (ReceiptRequest::Leaf(leaf), Some(entry)) if leaf_of(entry) == *leaf => entry,
             (_, Some(_)) => return Err(ProofError::NotProven("the receipt is for another request".to_owned())),
             (ReceiptRequest::Leaf(_), None) => {
                 let why = "the request is too long for a receipt and must be supplied separately";
                 return Err(ProofError::NotProven(why.to_owned()));
             }
         };
-        let signers = self.check_leaf(merkle::leaf_hash(&entry.encode()), keys)?;
+        let signers = self.check_leaf(leaf_of(entry), keys)?;
         Ok(ProvenReceipt { entry: entry.clone(), signers })
     }
 
@@ -118,6 +152,10 @@ impl Receipt {
     }
 }
 
+fn request_line_max(header: &Header) -> usize {
+    if header.blinding_hash.is_some() { REQUEST_LINE_MAX_BLINDED } else { REQUEST_LINE_MAX }
+}
+
 fn request_line(request: &ReceiptRequest) -> String {
     match request {
         ReceiptRequest::Whole(entry) => format!("request {}", entry_json(entry)),
@@ -131,11 +169,34 @@ pub(crate) fn read_header(what: &'static str, lines: &mut Lines<'_>) -> Result<H
     Header::decode(&bytes).map_err(|error| ProofError::undecodable(what, error))
 }
 
+/// Reads the optional line with a salt. It follows the header, so that older verifiers meet the header's version first
+/// and report a newer version instead of a forgery.
+pub(crate) fn read_salt(
+    what: &'static str,
+    header: &Header,
+    lines: &mut Lines<'_>,
+) -> Result<Option<Salt>, ProofError> {
+    let Some(text) = lines.optional_field("salt")? else { return Ok(None) };
+    let salt = text::unbase64(what, text)?.try_into().ok().filter(|_| header.blinding_hash.is_some());
+    salt.map(|salt| Some(Salt(salt))).ok_or_else(|| ProofError::malformed(what, "its salt is invalid"))
+}
+
+/// Writes what [`read_header`] and [`read_salt`] read.
+pub(crate) fn write_header(f: &mut fmt::Formatter<'_>, header: &Header, salt: Option<&Salt>) -> fmt::Result {
+    writeln!(f, "block {}", text::base64(&header.encode()))?;
+    salt.map_or(Ok(()), |salt| writeln!(f, "salt {}", text::base64(&salt.0)))
+}
+
+/// What the state tree holds for a value with this hash.
+pub(crate) fn blinded(value: Hash, salt: Option<&Salt>) -> Hash {
+    salt.map_or(value, |salt| salt.blind(&value))
+}
+
 impl fmt::Display for Receipt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { request, index, header, hashes, log } = self;
+        let Self { request, index, header, salt, hashes, log } = self;
         writeln!(f, "{FIRST_LINE}\n{}\nindex {index}", request_line(request))?;
-        writeln!(f, "block {}", text::base64(&header.encode()))?;
+        write_header(f, header, salt.as_ref())?;
         hashes.iter().try_for_each(|hash| writeln!(f, "{}", text::base64(&hash.0)))?;
         write!(f, "\n{log}")
     }

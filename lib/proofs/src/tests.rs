@@ -1,6 +1,8 @@
 //! Keys and notes against known answers from outside, and the bounds that docs/reference/formats.md promises.
 
-use raftbank_ledger::{Account, Amount, Entry, Hash, Header, NodeName, Operation, Outcome, Request, RequestId, merkle};
+use raftbank_ledger::{
+    Account, Amount, Entry, Hash, Header, NodeName, Operation, Outcome, Request, RequestId, Salt, entry_leaf,
+};
 
 use crate::{
     Checkpoint, Head, KeyKind, Keys, LogProof, Receipt, ReceiptRequest, SignerKey, VerifierKey, node_key_name,
@@ -106,6 +108,7 @@ fn no_receipt_is_longer_than_promised() {
     let hashes = |count: u8| (0..count).map(|number| Hash([number; 32])).collect::<Vec<_>>();
     let header = Header {
         version: 1,
+        blinding_hash: None,
         cluster_id: cluster,
         height: u64::from(u32::MAX),
         previous: cluster,
@@ -118,19 +121,24 @@ fn no_receipt_is_longer_than_promised() {
         difficulty: 24,
         nonce: u64::MAX,
     };
-    for memo in ["", &"m".repeat(256), &"\"".repeat(256), &"\u{1}".repeat(256), &"\u{20ac}".repeat(85)] {
-        let mut checkpoint = Checkpoint::new(Head { cluster_id: cluster, size: 1 << 32, root: cluster });
-        signers.iter().take(4).for_each(|signer| checkpoint.sign(signer, 0));
-        let log = LogProof { height: header.height, hashes: hashes(32), checkpoint };
-        let entry = transfer(memo);
-        let receipt = Receipt::new(entry.clone(), 16_383, header.clone(), hashes(14), log);
+    let blinded = (Header { version: 2, blinding_hash: Some(cluster), ..header.clone() }, Some(Salt([1; 16])));
+    // Quotes take two bytes each, so with one letter more or less these reach every length around the limits.
+    let memos = (0..256).flat_map(|quotes| ["", "m"].map(|letter| "\"".repeat(quotes) + letter));
+    let memos = memos.chain(["m".repeat(256), "\u{1}".repeat(256), "\u{20ac}".repeat(85)]);
+    let mut checkpoint = Checkpoint::new(Head { cluster_id: cluster, size: 1 << 32, root: cluster });
+    signers.iter().take(4).for_each(|signer| checkpoint.sign(signer, 0));
+    for (memo, (header, salt)) in
+        memos.flat_map(|memo| [(memo.clone(), (header.clone(), None)), (memo, blinded.clone())])
+    {
+        let log = LogProof { height: header.height, hashes: hashes(32), checkpoint: checkpoint.clone() };
+        let entry = transfer(&memo);
+        let receipt = Receipt::salted(entry.clone(), 16_383, header, salt, hashes(14), log);
         let text = receipt.to_string();
-        println!("{} bytes", text.len());
         assert!(text.len() <= crate::RECEIPT_BYTES_MAX, "{} bytes with the memo {memo:?}", text.len());
         assert_eq!(Receipt::parse(&text).expect("what was printed"), receipt);
         match &receipt.request {
             ReceiptRequest::Whole(whole) => assert_eq!(*whole, entry),
-            ReceiptRequest::Leaf(leaf) => assert_eq!(*leaf, merkle::leaf_hash(&entry.encode())),
+            ReceiptRequest::Leaf(leaf) => assert_eq!(*leaf, entry_leaf(salt.as_ref(), &entry.encode())),
         }
     }
 }

@@ -2,12 +2,12 @@
 
 use std::fmt;
 
-use raftbank_ledger::{Hash, Header, MEMBERS_KEY, Members, PlaceInTree, StateProof, value_key};
+use raftbank_ledger::{Hash, Header, MEMBERS_KEY, Members, PlaceInTree, Salt, StateProof, value_key};
 
 use crate::error::ProofError;
 use crate::key::{KeyKind, VerifierKey, node_key_name};
 use crate::log_proof::LogProof;
-use crate::receipt::{PROOF_BYTES_MAX, read_header};
+use crate::receipt::{PROOF_BYTES_MAX, blinded, read_header, read_salt, write_header};
 use crate::text::{self, Lines, base64, unbase64};
 
 const WHAT: &str = "the voter change proof";
@@ -20,6 +20,8 @@ pub struct VotersProof {
     pub members: Members,
     /// The block's header.
     pub header: Header,
+    /// The salt of the list's leaf, if it is blinded.
+    pub salt: Option<Salt>,
     /// Leads from the list's place to the state root, the sibling first.
     pub siblings: Vec<Hash>,
     /// Leads from the block to the checkpoint that the voters before the change have signed.
@@ -37,8 +39,9 @@ impl VotersProof {
         let members = Members::decode(&unbase64(WHAT, lines.field("members")?)?);
         let members = members.map_err(|error| ProofError::malformed(WHAT, error))?;
         let header = read_header(WHAT, &mut lines)?;
+        let salt = read_salt(WHAT, &header, &mut lines)?;
         let siblings = lines.hashes(256)?;
-        let proof = Self { members, header, siblings, log: LogProof::read(lines)? };
+        let proof = Self { members, header, salt, siblings, log: LogProof::read(lines)? };
         text::same(WHAT, text, &proof.to_string())?;
         Ok(proof)
     }
@@ -49,7 +52,7 @@ impl VotersProof {
     /// # Errors
     /// Why it proves nothing.
     pub(crate) fn check(&self, before: &[VerifierKey]) -> Result<(u64, Vec<VerifierKey>), ProofError> {
-        let value = Hash::of(&[&self.members.encode()]);
+        let value = blinded(Hash::of(&[&self.members.encode()]), self.salt.as_ref());
         let proof = StateProof { end: PlaceInTree::Value(value), siblings: self.siblings.clone() };
         if proof.root(&value_key(MEMBERS_KEY))? != self.header.state_root {
             return Err(ProofError::NotProven("the member list does not match the block's state root".to_owned()));
@@ -73,8 +76,9 @@ impl VotersProof {
 
 impl fmt::Display for VotersProof {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { members, header, siblings, log } = self;
-        writeln!(f, "{FIRST_LINE}\nmembers {}\nblock {}", base64(&members.encode()), base64(&header.encode()))?;
+        let Self { members, header, salt, siblings, log } = self;
+        writeln!(f, "{FIRST_LINE}\nmembers {}", base64(&members.encode()))?;
+        write_header(f, header, salt.as_ref())?;
         siblings.iter().try_for_each(|hash| writeln!(f, "{}", base64(&hash.0)))?;
         write!(f, "\n{log}")
     }

@@ -28,7 +28,7 @@ pub use self::holds::expired;
 pub use self::mistaken::{check_height, mistaken_height};
 pub use self::payment::{Part, Payment, Search};
 pub use self::posting::{Posting, Report, add_up, post};
-pub use self::proofs::balance_now;
+pub use self::proofs::{balance_now, salted_balance_now};
 pub use self::row::{Around, Moved};
 pub use self::search::indexed_pairs;
 pub use self::source::{Mention, Position, Sink, Source};
@@ -47,7 +47,12 @@ pub fn answer(request: &NodeRequest, source: &impl Source, sink: &impl Sink) -> 
         NodeRequest::Inclusion { height, size } => proofs::inclusion(source, *height, *size, head),
         NodeRequest::Consistency { old, new } => proofs::consistency(source, *old, *new, head),
         NodeRequest::BalanceAt { account, height } => {
-            proofs::balance_at(source, &Account::parse(account)?, height.unwrap_or(head), head, sink)
+            Account::parse(account)?;
+            balance_now(account, &proofs::state_at(source, height.unwrap_or(head), head, sink)?)
+        }
+        NodeRequest::SaltedBalanceAt { account, height } => {
+            Account::parse(account)?;
+            salted_balance_now(account, &proofs::state_at(source, *height, head, sink)?)
         }
         NodeRequest::Voters => proofs::voters(source, sink),
         NodeRequest::Movements { account, from, to, after } => {

@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use raftbank_api::{BalanceAtReply, FailKind, NodeReply};
-use raftbank_ledger::{
-    Account, AccountState, Hash, MemberChange, Operation, Outcome, PlaceInTree, State, StateProof, merkle,
-};
+use raftbank_ledger::{Account, Hash, MemberChange, Operation, Outcome, PlaceInTree, State, merkle};
 use raftbank_proofs::{Checkpoint, LogProof, VotersProof};
 
 use crate::blocks::decoded;
@@ -41,18 +39,11 @@ fn hashes(hashes: Vec<Hash>) -> NodeReply {
     NodeReply::Hashes { hashes: hashes.into_iter().map(|hash| hash.0).collect() }
 }
 
-pub fn balance_at(
-    source: &impl Source,
-    account: &Account,
-    height: u64,
-    head: u64,
-    sink: &impl Sink,
-) -> Result<NodeReply, Error> {
+pub fn state_at(source: &impl Source, height: u64, head: u64, sink: &impl Sink) -> Result<State, Error> {
     if height > head {
         return Err(Error::unknown_block(height, head));
     }
-    let (found, proof) = source.state_at(height, &mut |done, total| step(sink, done, total))?.prove(account);
-    Ok(balance_reply(account, found, height, proof))
+    source.state_at(height, &mut |done, total| step(sink, done, total))
 }
 
 /// Each change of the voters, proven by a checkpoint that the previous voters signed.
@@ -75,6 +66,7 @@ pub fn voters(source: &impl Source, sink: &impl Sink) -> Result<NodeReply, Error
         let proof = VotersProof {
             members: state.members().clone(),
             header: source.header(height)?,
+            salt: state.members_salt(),
             siblings: state.prove_members().siblings,
             log: LogProof { height, hashes, checkpoint },
         };
@@ -83,23 +75,31 @@ pub fn voters(source: &impl Source, sink: &impl Sink) -> Result<NodeReply, Error
     Ok(NodeReply::End { count })
 }
 
-/// An account's current balance with its proof, from the node's state.
+/// An account's balance in this state, with its proof.
 ///
 /// # Errors
 /// The name is invalid.
 pub fn balance_now(account: &str, state: &State) -> Result<NodeReply, Error> {
-    let account = Account::parse(account)?;
-    let (found, proof) = state.prove(&account);
-    Ok(balance_reply(&account, found, state.tip().height, proof))
+    Ok(NodeReply::BalanceAt(proven(&Account::parse(account)?, state)))
 }
 
-/// An account's balance with its proof.
-fn balance_reply(account: &Account, state: Option<AccountState>, height: u64, proof: StateProof) -> NodeReply {
+/// [`balance_now`] with the salt of a blinded leaf.
+///
+/// # Errors
+/// The name is invalid.
+pub fn salted_balance_now(account: &str, state: &State) -> Result<NodeReply, Error> {
+    let account = Account::parse(account)?;
+    let salt = state.account_salt(&account).map(|salt| salt.0);
+    Ok(NodeReply::SaltedBalanceAt { balance: proven(&account, state), salt })
+}
+
+fn proven(account: &Account, state: &State) -> BalanceAtReply {
+    let (height, (state, proof)) = (state.tip().height, state.prove(account));
     let other = match proof.end {
         PlaceInTree::Other { key, value } => Some((key.0, value.0)),
         PlaceInTree::Value(_) | PlaceInTree::Empty => None,
     };
     let siblings = proof.siblings.into_iter().map(|hash| hash.0).collect();
     let state = state.map(|state| state.encode());
-    NodeReply::BalanceAt(BalanceAtReply { account: account.as_str().to_owned(), state, height, other, siblings })
+    BalanceAtReply { account: account.as_str().to_owned(), state, height, other, siblings }
 }

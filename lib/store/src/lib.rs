@@ -26,7 +26,7 @@ mod sled_store;
 
 pub use progress::Progress;
 pub use raftbank_log::{
-    Batch, Expected, FORMAT, FORMAT_MIN, Meta, Opened, Reader, StateWrite, Store, StoreError, Walk,
+    Batch, Expected, FORMAT, FORMAT_MIN, FORMAT_UNBLINDED, Meta, Opened, Reader, StateWrite, Store, StoreError, Walk,
 };
 #[cfg(feature = "testing")]
 pub use raftbank_log::{MemoryDisk, MemoryImage, MemoryReader, MemoryStore};

@@ -156,7 +156,7 @@ impl Chain {
         let mut state = self.links.last().unwrap().state.clone();
         let executed = state.execute(requests, 2000 + self.last_index());
         let header = executed.seal(&state, term, node());
-        let block = Block { header, entries: executed.entries() };
+        let block = executed.block(header);
         let delta = state.commit(executed, &block.header).unwrap();
         let record =
             Record { index: self.last_index() + 1, term, entry: Some(Entry::from(block.encode())), members: None };

@@ -2,7 +2,7 @@
 
 use crate::aged;
 use crate::common;
-use raftbank_store::{FORMAT, SledStore};
+use raftbank_store::{FORMAT_UNBLINDED, SledStore};
 use std::{fs, path::Path};
 
 fn format_of(dir: &Path) -> u32 {
@@ -19,7 +19,7 @@ fn the_old_log_becomes_the_first_range() {
     assert!(format_of(dir.path()) == 7 && !copy.opened.notes.iter().any(is_about_it), "reading converts nothing");
 
     assert!(aged::assert_recovers(dir.path(), &chain, 20, "converting").notes.iter().any(is_about_it));
-    assert_eq!((format_of(dir.path()), aged::list(&dir.path().join("ranges")).len()), (FORMAT, 1));
+    assert_eq!((format_of(dir.path()), aged::list(&dir.path().join("ranges")).len()), (FORMAT_UNBLINDED, 1));
     assert!(!aged::assert_recovers(dir.path(), &chain, 20, "converted").notes.iter().any(is_about_it));
 }
 

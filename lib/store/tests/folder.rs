@@ -41,7 +41,7 @@ fn a_level_that_this_build_does_not_know_is_refused_as_newer() {
         store.close().unwrap();
         drop(reader);
         SledStore::renumber(base.path(), 5).unwrap();
-        assert_eq!(u32::from(format_of(base.path())), raftbank_store::FORMAT);
+        assert_eq!(u32::from(format_of(base.path())), raftbank_store::FORMAT_UNBLINDED);
         match SledStore::open(base.path(), &common::expected()) {
             Ok((_, _, opened)) => assert_eq!((opened.state.level(), level), (2, 2)),
             Err(error) => {

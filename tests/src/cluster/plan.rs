@@ -45,7 +45,7 @@ impl Plan {
             nodes,
             relays: 1,
             engine: Engine::Raft,
-            level: 1,
+            level: raftbank_ledger::LEVEL_MAX,
             difficulty: 8,
             accounts: 4,
             assets: &[],

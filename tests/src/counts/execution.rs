@@ -64,7 +64,7 @@ fn measured_execution(leader: &mut State, follower: &mut State, requests: Vec<Re
     let executed = leader.execute(requests, 2);
     let mut header = executed.seal(leader, 1, NodeName::parse("n1")?);
     header.nonce = pow::mine(&header, 0, 1).context("difficulty 0 takes any nonce")?;
-    let block = Block { header, entries: executed.entries() };
+    let block = executed.block(header);
     let bytes = block.encode();
     leader.commit(executed, &block.header)?;
 

@@ -353,6 +353,7 @@ fn member(dir: &Path, charter: &Charter, at: usize, now: Now) -> Result<Member> 
     let expected = Expected { cluster_id: genesis.hash(), node: name.clone() };
     let (store, reader, opened) = SledStore::open(&data, &expected)?;
     let config = NodeConfig {
+        secret: raftbank_ledger::Seed([1; 16]),
         id,
         name,
         joined: None,

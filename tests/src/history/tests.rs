@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use raftbank_ledger::{
-    Account, Amount, Asset, Block, Engine, Genesis, GenesisAccount, Header, NodeName, Operation, Request, RequestId,
-    State, pow,
+    Account, Amount, Asset, Engine, Genesis, GenesisAccount, Header, NodeName, Operation, Request, RequestId, State,
+    pow,
 };
 
 use super::*;
@@ -46,7 +46,7 @@ fn chain_of(blocks: Vec<Vec<Request>>) -> Vec<Vec<u8>> {
         let executed = state.execute(requests, 5);
         let header = executed.seal(&state, 1, NodeName::parse("n1").unwrap());
         let header = Header { nonce: pow::mine(&header, 0, 1 << 20).unwrap(), ..header };
-        let block = Block { header: header.clone(), entries: executed.entries() };
+        let block = executed.block(header.clone());
         chain.push(block.encode());
         state.commit(executed, &header).unwrap();
     }

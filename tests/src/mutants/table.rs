@@ -44,6 +44,7 @@ pub fn hunters(bug: Bug) -> &'static [Hunter] {
         // Rare in the simulators, and seen at once by hand.
         Bug::OlderTermCommit | Bug::TermUnbounded => &[CONSENSUS, Bank],
         Bug::ForgottenId | Bug::StaleFilter | Bug::DroppedPosting | Bug::SnapshotOfAnotherHeight => &[INDEX],
+        Bug::SeedReused | Bug::SeedNotBound | Bug::CursorNotChecked | Bug::BackfillSkipsLeaf => &[LEDGER],
         Bug::StaleLookup => &[LEDGER, Bank],
         Bug::RecordsNotChecked => &[NODE, Bank],
         Bug::NoCheckQuorum | Bug::NoPreVote | Bug::FollowersOneBehind => &[Scenes, Bank],

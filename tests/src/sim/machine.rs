@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use raftbank_api::{NodeReply, NodeRequest};
 use raftbank_consensus::{NodeId, Timers, Write};
-use raftbank_ledger::{Block, Hash, Header, LEVEL_MAX, Members, NodeName, RequestId};
+use raftbank_ledger::{Block, Hash, Header, LEVEL_MAX, Members, NodeName, RequestId, Seed};
 use raftbank_node::driver::{Driver, Load, Ports};
 use raftbank_node::fuzzing::Archive;
 use raftbank_node::{Event, Lookup, Node, NodeConfig, Notice, Now};
@@ -324,6 +324,7 @@ impl Machine {
             name: self.name.clone(),
             joined: self.joined.clone(),
             seed,
+            secret: Seed(u128::from(seed).to_be_bytes()),
             tick_ms: TICK_MS,
             timers: TIMERS,
             batch_requests_max: charter.batch_requests_max,

@@ -43,11 +43,12 @@ fn those_that_once_found_something_hold() {
 
 /// The ledger, the history model and `verify.py` share no execution code.
 #[test]
-fn three_implementations_agree_on_random_requests_of_level_2() -> anyhow::Result<()> {
+fn three_implementations_agree_on_random_requests_of_the_newest_level() -> anyhow::Result<()> {
     for seed in 0..if crate::long() { 20 } else { 3 } {
         let (mut dice, mut sent) = (Dice::new(seed), Vec::<Request>::new());
         let mut blocks = vec![Genesis { level: LEVEL_MAX, ..requests::genesis(1, 0) }.block()?];
         let (mut state, _) = State::new(&blocks[0])?;
+        state.set_secret(raftbank_ledger::Seed([1; 16]));
         for round in 0..100 {
             let first = sent.len();
             for _ in 0..dice.range(1, 8) {
@@ -55,7 +56,7 @@ fn three_implementations_agree_on_random_requests_of_level_2() -> anyhow::Result
                 sent.push(level2::write(&mut dice, "c", sent.len() as u64, &recent));
             }
             let executed = state.execute(&sent[first..], BIRTH_MS + 300 * round);
-            let block = Block { header: executed.seal(&state, 1, NodeName::parse("n1")?), entries: executed.entries() };
+            let block = executed.block(executed.seal(&state, 1, NodeName::parse("n1")?));
             state.commit(executed, &block.header)?;
             blocks.push(block);
         }

@@ -97,6 +97,7 @@ fn all() -> Result<(Vec<File>, Vec<Case>)> {
     super::money::all(&mut made)?;
     super::members::all(&mut made)?;
     super::levels::all(&mut made)?;
+    super::blinding::all(&mut made)?;
     super::market::all(&mut made)?;
     Ok((made.files, made.cases))
 }

@@ -9,11 +9,11 @@ use raftbank_proofs::block_json;
 use super::Bank;
 use super::files::Made;
 
-fn raise(id: &str, level: u32) -> Result<Request> {
+pub(super) fn raise(id: &str, level: u32) -> Result<Request> {
     Ok(Request::raise_level(RequestId::parse(id)?, level))
 }
 
-fn export(blocks: &[Block]) -> String {
+pub(super) fn export(blocks: &[Block]) -> String {
     blocks.iter().map(|block| format!("{}\n", block_json(block))).collect()
 }
 
@@ -23,7 +23,7 @@ fn ending_with(bank: &Bank, entries: Vec<Entry>) -> Result<String> {
     let request_count = u32::try_from(entries.len())?;
     let header = Header { request_count, transaction_root: transaction_root(&entries), ..last.header.clone() };
     let nonce = pow::mine(&header, 0, 1 << 20).context("a nonce")?;
-    Ok(export(before) + &export(&[Block { header: Header { nonce, ..header }, entries }]))
+    Ok(export(before) + &export(&[Block { header: Header { nonce, ..header }, blinding: None, entries }]))
 }
 
 pub(super) fn all(made: &mut Made) -> Result<()> {
@@ -54,7 +54,7 @@ pub(super) fn all(made: &mut Made) -> Result<()> {
     let first = export(&bank.blocks[..1]);
     for (name, why, old, new) in [
         ("schema", "an export of a newer version", "\"schema\":1", "\"schema\":2"),
-        ("header", "a block of a newer version", "\"version\":1", "\"version\":2"),
+        ("header", "a block of a newer version", "\"version\":1", "\"version\":3"),
         ("verb", "a verb of a newer version", "\"verb\":\"open\"", "\"verb\":\"future\""),
     ] {
         let newer = made.file(&format!("newer-chain-{name}.jsonl"), first.replacen(old, new, 1));

@@ -68,6 +68,7 @@ impl Bank {
         Ok(VotersProof {
             members: state.members().clone(),
             header: block.header.clone(),
+            salt: state.members_salt(),
             siblings: state.prove_members().siblings,
             log: self.log_proof(self.blocks.len() - 1, checkpoint),
         })

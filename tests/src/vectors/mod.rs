@@ -2,6 +2,7 @@
 //! `docs/reference/formats.md`, and the files whose every bit the tests flip. Made without chance: the same files each
 //! time.
 
+mod blinding;
 mod files;
 mod levels;
 mod market;
@@ -14,7 +15,7 @@ use std::collections::BTreeMap;
 use anyhow::{Context, Result};
 use raftbank_ledger::{
     Account, Amount, Asset, Block, Engine, Entry, Genesis, GenesisAccount, GenesisTransfer, Hash, Header, LogTree,
-    MemberKey, NodeName, Operation, PlaceInTree, Request, RequestId, State, StateProof, merkle, pow,
+    MemberKey, NodeName, Operation, PlaceInTree, Request, RequestId, Seed, State, StateProof, merkle, pow,
 };
 use raftbank_proofs::{
     BalanceProof, Checkpoint, ConsistencyProof, Head, KeyKind, Keys, LogProof, Receipt, SignerKey, node_key_name,
@@ -57,7 +58,8 @@ impl Bank {
 
     fn begin(genesis: &Genesis) -> Result<Self> {
         let block = genesis.block()?;
-        let (state, _) = State::new(&block)?;
+        let (mut state, _) = State::new(&block)?;
+        state.set_secret(Seed([7; 16]));
         let cluster = state.cluster_id();
         let signer = |name: &str, seed: u8| -> Result<SignerKey> {
             Ok(SignerKey::new(&node_key_name(&cluster, &NodeName::parse(name)?), KeyKind::Node, &[seed; 32])?)
@@ -78,7 +80,7 @@ impl Bank {
         let header = executed.seal(&state, 3 + number / 4, proposer);
         let nonce = pow::mine(&header, 0, 1 << 20).context("a nonce")?;
         let header = Header { nonce, ..header };
-        let block = Block { header, entries: executed.entries() };
+        let block = executed.block(header);
         state.commit(executed, &block.header)?;
         self.blocks.push(block);
         self.states.push(state);
@@ -167,11 +169,7 @@ impl Bank {
 
     /// The receipt of a request.
     pub fn receipt(&self, height: usize, index: usize, size: usize) -> Receipt {
-        let block = &self.blocks[height];
-        let leaves: Vec<Hash> = block.entries.iter().map(|entry| merkle::leaf_hash(&entry.encode())).collect();
-        let path = merkle::inclusion_of(index, &leaves);
-        let log = self.log_proof(height, self.checkpoint(size));
-        Receipt::new(block.entries[index].clone(), index as u32, block.header.clone(), path, log)
+        Receipt::of(&self.blocks[height], index as u32, self.log_proof(height, self.checkpoint(size)))
     }
 
     /// What an account held after a block.
@@ -185,9 +183,9 @@ impl Bank {
             PlaceInTree::Other { key, value } => Some((key, value)),
             PlaceInTree::Value(_) | PlaceInTree::Empty => None,
         };
-        let header = self.blocks[height].header.clone();
+        let (header, salt) = (self.blocks[height].header.clone(), self.states[height].account_salt(&account));
         let log = self.log_proof(height, self.checkpoint(size));
-        Ok(BalanceProof { account, state, header, other, siblings, log })
+        Ok(BalanceProof { account, state, header, salt, other, siblings, log })
     }
 
     /// That one head extends another.

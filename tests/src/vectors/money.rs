@@ -3,9 +3,9 @@
 
 use anyhow::{Context, Result};
 use raftbank_ledger::{
-    Account, Asset, Author, Block, Day, Genesis, GenesisAccount, GenesisTransfer, Hash, Header, LEVEL_MAX, Leg,
-    MemberChange, Money, NodeName, Number, OVERDRAFT_UNLIMITED, Operation, Original, Request, RequestId, Step,
-    Transaction, Verb, merkle, pow,
+    Account, Asset, Author, Block, Day, Genesis, GenesisAccount, GenesisTransfer, Header, LEVEL_MAX, Leg, MemberChange,
+    Money, NodeName, Number, OVERDRAFT_UNLIMITED, Operation, Original, Request, RequestId, Step, Transaction, Verb,
+    merkle, pow,
 };
 use raftbank_proofs::{Keys, block_json};
 
@@ -222,10 +222,9 @@ impl Bank {
         let mut block = self.blocks.last().context("a block")?.clone();
         let entry = block.entries.iter_mut().find(|entry| entry.request.id.as_str() == id).context("a request")?;
         alter(&mut entry.request);
-        let leaves: Vec<Hash> = block.entries.iter().map(|entry| merkle::leaf_hash(&entry.encode())).collect();
-        let header = Header { transaction_root: merkle::root(&leaves), ..block.header };
+        let header = Header { transaction_root: merkle::root(&block.entry_leaves()), ..block.header.clone() };
         let nonce = pow::mine(&header, 0, 1 << 20).context("a nonce")?;
-        Ok(Block { header: Header { nonce, ..header }, entries: block.entries })
+        Ok(Block { header: Header { nonce, ..header }, ..block })
     }
 }
 

@@ -99,7 +99,7 @@ impl Bank {
         let executed = state.execute(last()?, executed_ms);
         let header = Header { time_ms: LAST_MS, ..executed.seal(state, 5, NodeName::parse("n3")?) };
         let nonce = pow::mine(&header, 0, 1 << 20).context("a nonce")?;
-        Ok(Block { header: Header { nonce, ..header }, entries: executed.entries() })
+        Ok(executed.block(Header { nonce, ..header }))
     }
 }
 

@@ -1,6 +1,7 @@
 //! The HTTP API drops nothing that a caller says, explains refusals, is safe to retry, and streams events without gaps.
 #![allow(clippy::unwrap_used)]
 
+mod blinding;
 mod controls;
 mod description;
 mod events;
@@ -33,9 +34,9 @@ impl Api {
         Self { cluster, gateway, token }
     }
 
-    /// A cluster at feature level 2.
+    /// A cluster at feature level 3.
     async fn upgraded(plan: Plan) -> Self {
-        Self::start(Plan { level: 2, ..plan }).await
+        Self::start(Plan { level: 3, ..plan }).await
     }
 
     /// `a0` and `a2` hold EUR, `a1` and `a3` USD.

@@ -251,7 +251,7 @@ async fn a_spend_token_sees_its_own_steps_and_nothing_of_the_others_or_of_contro
     let part = json!({ "step": 1, "from": "a0", "to": "ada", "amount": "20.00", "refunded": "2.00", "asset": "EUR" });
     assert_eq!(mixed["refundable"], json!([part]));
     for path in
-        ["/v1/requests/last-ada/receipt", "/v1/accounts/ada/proof", "/v1/requests/other-hold", "/v1/requests/unused"]
+        ["/v1/requests/mixed/receipt", "/v1/requests/freeze/receipt", "/v1/requests/other-hold", "/v1/requests/unused"]
     {
         assert_eq!(api.get_as(&ada, path).status, 403, "{path}");
     }

@@ -20,10 +20,12 @@ pub(super) fn of(before: &Books, block: &Block) -> Option<String> {
     for account in touched(&after, block) {
         let Some(state) = after.account(&account) else { continue };
         let was = before.account(&account).map_or(0, |state| state.balance);
+        let salt = after.account_salt(&account);
         let moved = state.balance.wrapping_sub(was);
         for bit in 0..i128::BITS {
             let flipped = was ^ (1_i128 << bit);
-            let leaf: (Hash, Hash) = (account_key(&account), state.with_balance(flipped.wrapping_add(moved)).hash());
+            let value = state.with_balance(flipped.wrapping_add(moved)).hash();
+            let leaf: (Hash, Hash) = (account_key(&account), salt.map_or(value, |salt| salt.blind(&value)));
             if tree.plan(&[], vec![leaf]).root() == wanted {
                 return Some(format!(
                     "its state root implies account {account} with {flipped} before this block, but the earlier \

@@ -4,6 +4,7 @@
 //! not see is a note, not a failure. Nothing is changed.
 
 pub mod backup;
+pub mod blinding;
 mod clock;
 mod cluster;
 mod config;
@@ -71,7 +72,8 @@ pub async fn examine(view: Arc<View>) -> Vec<Finding> {
     let cluster = cluster::check(&view, cluster_id.as_deref());
     let scrub = Vec::from_iter(scrub::check(&view, scrub::now_ms()));
     let backup = Vec::from_iter(backup::check(&view, scrub::now_ms()).into_iter().chain(verification));
-    [config, scrub, backup, folder, disk, clock, relay, cluster, units].concat()
+    let proofs = Vec::from_iter(view.blinded.map(blinding::Blinded::finding));
+    [config, scrub, backup, folder, disk, clock, relay, cluster, proofs, units].concat()
 }
 
 /// What there is to say of files; that their disk hangs, if it does.

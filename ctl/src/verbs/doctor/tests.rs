@@ -30,6 +30,7 @@ fn view(dir: &Path) -> View {
         genesis: None,
         diagnosis: Err("nobody".to_owned()),
         storage: None,
+        blinded: None,
         why: None,
         relay_config: dir.join("relayd.toml"),
         relay_socket: dir.join("relay.sock"),

@@ -7,6 +7,7 @@ use clap::Args;
 use raftbank_api::{Diagnosis, Finding, RelayDiagnosis, StorageReply};
 use raftbank_client::{ApiError, NodeClient, RelayClient};
 
+use super::blinding::Blinded;
 use crate::context::Context;
 use crate::local::absent::{self, Why};
 use crate::local::files::{self, GenesisFile, NodeFile, Unseen};
@@ -45,6 +46,8 @@ pub struct View {
     pub diagnosis: Result<Diagnosis, String>,
     /// What it says of its data directory, once it was asked.
     pub storage: Option<Result<StorageReply, ApiError>>,
+    /// How far its state is blinded, if it answers.
+    pub blinded: Option<Blinded>,
     /// Why it does not answer.
     pub why: Option<Why>,
     /// The relay's configuration.
@@ -75,7 +78,9 @@ impl View {
         view.storage = Some(storage);
         let told = |error: ApiError| error.message;
         (view.diagnosis, view.relay_diagnosis) = (diagnosis.map_err(told), relay_diagnosis.map_err(told));
-        if view.diagnosis.is_err() {
+        if view.diagnosis.is_ok() {
+            view.blinded = tokio::time::timeout(total / 4, Blinded::ask(&node)).await.ok().and_then(Result::ok);
+        } else {
             let left = total.saturating_sub(begun.elapsed());
             let place = args.config.as_ref().map(|_| view.place.clone());
             view.why = Some(absent::look_at(&view.place.socket, place, Path::new("/"), left).await);
@@ -118,6 +123,7 @@ impl View {
             genesis: None,
             diagnosis: Err(String::new()),
             storage: None,
+            blinded: None,
             why: None,
             relay: Err(unseen(&relay_config)),
             relay_asked: args.relay_config.is_some(),

@@ -44,6 +44,8 @@ const shown = text => JSON.stringify(text.length > 80 ? text.slice(0, 80) + "…
 const I63 = 2n ** 63n - 1n, U64 = 2n ** 64n - 1n;
 const NAME = /^[a-zA-Z0-9._:-]{1,64}$/, NODE = /^[a-zA-Z0-9._-]{1,32}$/, CODE = /^[A-Z][A-Z0-9]{1,14}$/;
 const FILE_MAX = 4 << 20;
+/** The header version of a blinded block, and the highest that is known here. */
+const BLINDED = 2n;
 
 const utf8 = text => new TextEncoder().encode(text);
 const ascii = bytes => Array.from(bytes, byte => String.fromCharCode(byte)).join("");
@@ -184,16 +186,33 @@ async function rootBy(path, hash, index, size) {
 async function headerOf(text) {
   const bytes = base64(text, "the block header"), from = new Bytes(bytes, "the block header");
   const version = from.number(4);
-  if (version > 1n && version <= 255n) throw new Newer(`block version ${version}`);
-  need(version === 1n, `invalid block version ${version}`);
+  if (version > BLINDED && version <= 255n) throw new Newer(`block version ${version}`);
+  const isBlinded = version === BLINDED;
+  need(version === 1n || isBlinded, `invalid block version ${version}`);
   from.take(32);
   const height = from.number(8);
   from.take(32 + 8);
   const proposer = from.node(), time = from.number(8), count = from.number(4);
   const [transactions, state] = [from.take(32), from.take(32)];
+  if (isBlinded) from.take(32);
   from.take(1 + 8);
   from.end();
-  return { height, proposer, time, count, transactions, state, hash: await sha256(utf8("raftbank/block/1\n"), bytes) };
+  const hash = await sha256(utf8("raftbank/block/1\n"), bytes);
+  return { isBlinded, height, proposer, time, count, transactions, state, hash };
+}
+
+// ---- Blinding
+
+/** Takes a proof's salt line from the front, if it has one. */
+function saltOf(lines, header) {
+  if (!lines[0]?.startsWith("salt ")) return undefined;
+  need(header.isBlinded, "a salt is given, but the block is not blinded");
+  return base64(field(lines, "salt"), "the salt", 16);
+}
+
+async function valueHash(value, salt) {
+  const plain = await sha256(value);
+  return salt ? sha256(utf8("blinded"), salt, plain) : plain;
 }
 
 // ---- Keys file
@@ -246,9 +265,10 @@ async function changeOf(data, origin, before) {
   const [lines, ...proof] = partsOf(textOf(data), 4, "a voter change");
   need(lines.shift() === "raftbank voters v1", "a voter change has an invalid first line");
   const list = base64(field(lines, "members"), "the members"), header = await headerOf(field(lines, "block"));
-  const place = await sha256(utf8("raftbank/value/1\nraftbank/members")), path = hashes(lines);
+  const place = await sha256(utf8("raftbank/value/1\nraftbank/members"));
+  const salt = saltOf(lines, header), path = hashes(lines);
   need(path.length <= 256, "a proof has too many hashes");
-  let root = await leaf(joined([place, await sha256(list)]));
+  let root = await leaf(joined([place, await valueHash(list, salt)]));
   for (const [at, other] of path.entries()) {
     const depth = path.length - 1 - at;
     root = await (place[depth >> 3] >> 7 - (depth & 7) & 1 ? join(other, root) : join(root, other));
@@ -338,12 +358,14 @@ async function receipt(...files) {
   need(!apart || line, "this receipt holds only the hash of its long request: provide the request too");
   const spelled = apart ? line : field(lines, "request");
   need(apart || !line || line === spelled, "the receipt does not match the given request");
-  need(apart === utf8(`request ${spelled}`).length > 700, "a request must be inline exactly if it fits 700 bytes");
-  const request = requestOf(spelled), ofRequest = await leaf(request.entry);
-  need(!apart || same(hash, ofRequest), "the receipt does not match the given request");
-
   const index = decimal(field(lines, "index"), 2n ** 32n - 1n, "the index");
-  const header = await headerOf(field(lines, "block"));
+  const header = await headerOf(field(lines, "block")), salt = saltOf(lines, header);
+  need(salt || !header.isBlinded, "the block is blinded, but the receipt has no salt");
+
+  const most = salt ? 640 : 700;
+  need(apart === utf8(`request ${spelled}`).length > most, `a request must be inline exactly if it fits ${most} bytes`);
+  const request = requestOf(spelled, header), ofRequest = await leaf(joined([salt ?? [], request.entry]));
+  need(!apart || same(hash, ofRequest), "the receipt does not match the given request");
   const root = await rootBy(hashes(lines), ofRequest, index, header.count);
   need(same(root, header.transactions), "the request is not in the block, or was altered");
   const { size, signers } = await checkBlock(header, proof, keys);

@@ -239,8 +239,8 @@ function operation(of) {
   return of.has("metadata") ? [[code | HAS_METADATA], date, ...metadata(of), ...body] : [[code], date, ...body];
 }
 
-/** The entry that a JSON object says. Each entry has one spelling. */
-function requestOf(text) {
+/** The entry that a JSON object says, in a block with this header. Each entry has one spelling. */
+function requestOf(text, header) {
   let source, spelled;
   try {
     source = JSON.parse(text);
@@ -251,6 +251,7 @@ function requestOf(text) {
   need(spelled === text, "the request is not in canonical form");
   const of = new Members(source), id = of.name("id");
   if (!of.has("by") && !Object.keys(source).some(key => key.length === 2 && !["id", "to"].includes(key))) {
+    need(!header.isBlinded, "a request of format 3 cannot be in a blinded block");
     throw new Older();
   }
   const by = of.take("by") ? of.name("by") : [0];

@@ -45,7 +45,7 @@ fn respond(request: &NodeRequest) -> Vec<NodeReply> {
     let chain = chain();
     let rows = |heights: &[usize]| {
         let of_block = |height: &usize| {
-            let Block { header, entries } = &chain[*height];
+            let Block { header, entries, .. } = &chain[*height];
             (0..).zip(entries).map(|(index, entry)| MovementRow {
                 height: header.height,
                 index,

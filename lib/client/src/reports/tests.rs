@@ -52,7 +52,7 @@ pub(super) fn blocks() -> Vec<Block> {
     });
     let executed = state.execute(requests, 2);
     let header = executed.seal(&state, 1, NodeName::parse("n1").expect("a name"));
-    vec![first, Block { header, entries: executed.entries() }]
+    vec![first, executed.block(header)]
 }
 
 /// The pending transfers that are open, with their memos.
@@ -144,7 +144,7 @@ pub(super) fn push(state: &mut State, time_ms: u64, operations: Vec<(String, Ope
     };
     let executed = state.execute(operations.into_iter().map(request), time_ms);
     let header = executed.seal(state, 1, NodeName::parse("n1").expect("a name"));
-    let block = Block { header, entries: executed.entries() };
+    let block = executed.block(header);
     state.commit(executed, &block.header).expect("its own block");
     block
 }

@@ -107,6 +107,8 @@ pub fn genesis() -> Genesis {
     }
 }
 
+pub const SECRET: raftbank_ledger::Seed = raftbank_ledger::Seed([1; 16]);
+
 /// The blocks, the state after each, which never evicts, and their index.
 pub struct Chain {
     pub blocks: Vec<Block>,
@@ -123,7 +125,8 @@ impl Chain {
 
     pub fn with(genesis: &Genesis, limits: Limits) -> Self {
         let (block, dir) = (genesis.block().unwrap(), scratch());
-        let states = vec![State::new(&block).unwrap().0];
+        let mut states = vec![State::new(&block).unwrap().0];
+        states[0].set_secret(SECRET);
         let mut chain = Self { blocks: vec![block], states, limits, indexer: None, dir };
         chain.reopen();
         chain
@@ -140,7 +143,7 @@ impl Chain {
     pub fn push(&mut self, time_ms: u64, requests: Vec<Request>) {
         let mut state = self.state().clone();
         let executed = state.execute(requests, time_ms);
-        let block = Block { header: executed.seal(&state, 1, node("n1")), entries: executed.entries() };
+        let block = executed.block(executed.seal(&state, 1, node("n1")));
         state.commit(executed, &block.header).unwrap();
         self.indexer().push(&block.encode(), None).unwrap();
         self.blocks.push(block);

@@ -24,7 +24,7 @@ pub struct Random {
 }
 
 impl Random {
-    /// Odd seeds have several assets. Seeds from 2 on use feature level 2.
+    /// Odd seeds have several assets. Seeds 0 and 1 use feature level 1, seeds 2 and 3 level 2, later ones level 3.
     pub fn new(seed: u64) -> Self {
         let assets = match seed % 2 {
             0 => vec![Asset::NONE],
@@ -35,7 +35,7 @@ impl Random {
             time_ms: NOON,
             assets,
             sent: Vec::new(),
-            level: if seed < 2 { 1 } else { 2 },
+            level: 1 + (seed / 2).min(2) as u32,
         }
     }
 

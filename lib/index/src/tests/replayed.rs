@@ -138,8 +138,8 @@ impl<'a> Comparison<'a> {
 
     pub fn proof(&self, random: &mut Random) -> Result<(), QueryError> {
         let (account, height) = (random.pick(&random.accounts()).to_string(), random.below(self.model.head() + 1));
-        let expected = raftbank_query::balance_now(&account, &self.model.states[height as usize])?;
-        assert_eq!(self.ask(&NodeRequest::BalanceAt { account, height: Some(height) })?.1, expected);
+        let expected = raftbank_query::salted_balance_now(&account, &self.model.states[height as usize])?;
+        assert_eq!(self.ask(&NodeRequest::SaltedBalanceAt { account, height })?.1, expected);
         Ok(())
     }
 
@@ -187,6 +187,7 @@ pub fn assert_same(restored: &State, expected: &State) {
 /// Executes the next batch on both states, and notes what became of the requests that needed the archive.
 fn step(chain: &mut Chain, evicting: &mut State, random: &mut Random, seen: &mut BTreeSet<String>) {
     let batch = random.batch();
+    evicting.set_secret(super::chain::SECRET);
     let fetch = |as_of| chain.view().fetch(evicting.lookup(batch.iter()), as_of).unwrap();
     // The index may be ahead of the last eviction.
     let fetched = chain.view().archived().map(fetch).unwrap_or_default();
@@ -299,7 +300,7 @@ fn the_audit_finds_an_id_that_was_paid_again_after_its_eviction() {
     let state = chain.indexer().state().unwrap();
     let forgetful = Fetched { as_of: 1, asked: vec![id("twice")], ..Fetched::default() };
     let executed = state.execute_with(&forgetful, &batch, 2);
-    let block = Block { header: executed.seal(&state, 1, super::chain::node("n1")), entries: executed.entries() };
+    let block = executed.block(executed.seal(&state, 1, super::chain::node("n1")));
     chain.indexer().push(&block.encode(), None).unwrap();
     assert!(matches!(chain.view().audit(&mut || true), Err(crate::Error::Chain { height: 2, .. })));
 }

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use super::Backfill;
 use crate::accounts::AccountState;
 use crate::amount::Balance;
 use crate::asset::Assets;
-use crate::block::{Entry, Header, entries_of};
+use crate::blinding::{Blinding, Seed};
+use crate::block::{Block, Entry, Header, entries_of};
 use crate::controls::ControlChanges;
 use crate::hash::Hash;
 use crate::members::Members;
@@ -72,6 +74,8 @@ pub struct Executed {
     pub(super) tree: TreeUpdate,
     /// The result of each transaction, by its position in the block.
     pub(crate) results: Vec<(u32, TransactionResult)>,
+    /// The block advances the backfill.
+    pub(super) backfills: bool,
 }
 
 /// Everything that a block changes in the ledger, apart from its request ids.
@@ -87,6 +91,8 @@ pub(crate) struct Effects {
     pub controls: ControlChanges,
     /// The ids that the holds of transactions take.
     pub hold_ids: BTreeMap<RequestId, IdRecord>,
+    /// Of a blinded block: its seed, and the backfill after it.
+    pub blinded: Option<(Seed, Backfill)>,
 }
 
 /// See [`Transaction::effects`](crate::Transaction::effects) and [`Transaction::failure`](crate::Transaction::failure).
@@ -129,6 +135,8 @@ pub(crate) struct Slot {
     pub is_changed: bool,
     /// The block has changed its overdraft. So it may owe more than that, by payments that came before.
     pub has_new_terms: bool,
+    /// The block is blinded, and leaves the account as it found it.
+    pub keeps_salt: bool,
 }
 
 /// Where and when a batch is executed.
@@ -140,6 +148,8 @@ pub(crate) struct Place {
     pub time_ms: u64,
     /// Of the hash tables. Clients can't predict it.
     pub seed: u64,
+    /// Of a blinded block.
+    pub blinding_seed: Option<Seed>,
 }
 
 impl Place {
@@ -147,7 +157,7 @@ impl Place {
     pub fn behind(hash: &Hash, height: u64, time_ms: u64, salt: u64) -> Self {
         // Its first bits are zero, by its difficulty.
         let [.., a, b, c, d, e, f, g, h] = hash.0;
-        Self { height, time_ms, seed: u64::from_le_bytes([a, b, c, d, e, f, g, h]) ^ salt }
+        Self { height, time_ms, seed: u64::from_le_bytes([a, b, c, d, e, f, g, h]) ^ salt, blinding_seed: None }
     }
 }
 
@@ -167,9 +177,19 @@ impl Executed {
         self.ids.rows().len()
     }
 
-    /// True if the block does nothing: it has no requests, and nothing expires in it.
+    /// True if the block does nothing: it has no requests, nothing expires in it, and the backfill is done.
     pub fn is_empty(&self) -> bool {
-        self.requests() == 0 && self.effects.pendings.rows.is_empty()
+        self.requests() == 0 && self.effects.pendings.rows.is_empty() && !self.backfills
+    }
+
+    /// See [`Block::blinding`].
+    pub fn blinding(&self) -> Option<Blinding> {
+        self.effects.blinded.map(|(seed, backfill)| Blinding { seed, cursor: backfill.cursor })
+    }
+
+    /// The block with this header, if it was made here.
+    pub fn block(&self, header: Header) -> Block {
+        Block { header, blinding: self.blinding(), entries: self.entries() }
     }
 
     /// All members after the block, if it changes any.
@@ -189,6 +209,7 @@ impl Executed {
     pub fn block_bytes(&self, header: &Header) -> Vec<u8> {
         assert!(self.requests() == 0 || !self.body.is_empty(), "a block that was made here");
         let mut bytes = header.encode();
+        self.blinding().iter().for_each(|blinding| blinding.encode_into(&mut bytes));
         bytes.extend_from_slice(&self.body);
         bytes
     }

@@ -65,7 +65,7 @@ impl<'a> Run<'a> {
         requests: usize,
         mode: Mode,
     ) -> Self {
-        let Place { height, time_ms, seed } = place;
+        let Place { height, time_ms, seed, .. } = place;
         Self {
             ledger,
             fetched,
@@ -103,6 +103,7 @@ impl<'a> Run<'a> {
                 returned,
                 controls,
                 hold_ids,
+                blinded: None,
             },
             ids,
         )
@@ -132,7 +133,10 @@ impl Run<'_> {
         let there = || number.map(|number| registry.accounts.at(number));
         let now = below.or_else(there).or_else(|| registry.unused_world(account, self.assets()));
         let before = now.map(|state| state.balance);
-        self.accounts.push(account.clone(), Slot { number, before, now, is_changed: false, has_new_terms: false })
+        self.accounts.push(
+            account.clone(),
+            Slot { number, before, now, is_changed: false, has_new_terms: false, keeps_salt: false },
+        )
     }
 
     pub(super) fn at(&self, slot: usize) -> Option<AccountState> {

@@ -4,14 +4,17 @@
 use super::{Delta, State, Tip};
 use crate::accounts::AccountState;
 use crate::archive::Fetched;
+use crate::blinding::Seed;
 use crate::block::Block;
-use crate::hash::Hash;
 use crate::ids::Ids;
 use crate::ledger::{IdRecord, Touched};
 use crate::level;
-use crate::names::Account;
+use crate::names::{Account, RequestId};
+use crate::pending::Pending;
 use crate::registry::Registry;
 use crate::request::Request;
+use crate::returned::Returned;
+use crate::smt::Leaf;
 use crate::violation::Violation;
 
 /// A state that is being made again.
@@ -102,11 +105,29 @@ impl Replay {
         self.finish_with(Vec::new())
     }
 
+    /// The last block whose finished holds may still have leaves. `None` once the backfill has removed them all.
+    pub fn finished_holds_until(&self) -> Option<u64> {
+        match self.0.ledger.backfill {
+            Some(backfill) => backfill.cursor.map(|_| backfill.height - 1),
+            None => Some(self.0.tip.height),
+        }
+    }
+
+    /// The leaf of an evicted hold that finished no later than [`Replay::finished_holds_until`], if it still has one.
+    pub fn hold_leaf(&self, id: &RequestId, hold: &Pending) -> Option<Leaf> {
+        self.0.ledger.finished_hold_leaf(id, hold)
+    }
+
+    /// The leaf of an evicted refund total. `seed` is that of the block that wrote it.
+    pub fn refund_leaf(&self, id: &RequestId, total: &Returned, seed: Option<Seed>) -> Leaf {
+        self.0.ledger.refund_leaf(id, total, seed)
+    }
+
     /// [`Replay::finish`] after evictions. `evicted` are the leaves of the archived holds and refunds, the oldest first.
     ///
     /// # Errors
     /// The state root is not that of the last block.
-    pub fn finish_with(self, evicted: Vec<(Hash, Hash)>) -> Result<State, Violation> {
+    pub fn finish_with(self, evicted: Vec<Leaf>) -> Result<State, Violation> {
         let Self(mut state) = self;
         state.ledger.tree = state.ledger.build_tree(evicted);
         let (expected, found) = (state.ledger.root(), state.tip.state_root);

@@ -2,16 +2,21 @@
 //!
 //! Big-endian, each list after a `u64` count: the log tree's peaks · accounts (name, state) · values (key, value) ·
 //! open holds (id, hold) · earlier voters. Members, assets, the feature level and the controls are among the values.
+//!
+//! From the first blinded block on, there follow: the backfill (height, seed, cursor) · each account's optional seed ·
+//! the other seeds (key, seed).
 
 use std::collections::BTreeMap;
 
 use super::{Replay, State, Tip};
 use crate::accounts::AccountState;
 use crate::asset::{ASSETS_KEY, Assets};
+use crate::blinding::{Blinding, Seed, put_optional, read_optional};
 use crate::block::{Block, Header};
 use crate::bytes::{DecodeError, Reader, put_bytes16, put_bytes32, put_text8};
 use crate::controls::Controls;
-use crate::ledger::Ledger;
+use crate::hash::Hash;
+use crate::ledger::{Backfill, Ledger};
 use crate::level::{self, LEVEL_KEY};
 use crate::log_tree::LogTree;
 use crate::members::{MEMBERS_KEY, Members};
@@ -60,7 +65,17 @@ impl Replay {
                 put_bytes16(out, &hold.encode());
             })?;
         }
-        put(&|out| ledger.registry.members.encode_past(out))
+        put(&|out| ledger.registry.members.encode_past(out))?;
+        let Some(Backfill { height, seed, cursor }) = ledger.backfill else { return Ok(()) };
+        put(&|out| {
+            out.extend_from_slice(&height.to_be_bytes());
+            Blinding { seed, cursor }.encode_into(out);
+        })?;
+        for (_, _, seed) in ledger.registry.accounts.with_seeds() {
+            put(&|out| put_optional(out, seed.map(|seed| seed.0)))?;
+        }
+        put(&count(ledger.seeds.len()))?;
+        ledger.seeds.iter().try_for_each(|(key, seed)| put(&|out| out.extend(key.0.iter().chain(&seed.0))))
     }
 
     /// Resumes after the block with this header. Nothing is trusted until [`Replay::finish_with`] has compared the root.
@@ -74,12 +89,16 @@ impl Replay {
         state.log = LogTree::read_peaks(header.height + 1, &mut reader)?;
         state.ledger = Ledger { archived: Some(header.height), ..Ledger::default() };
         state.salt_tables(salt);
-        read_ledger(&mut state.ledger, reader)?;
+        read_ledger(&mut state.ledger, &mut reader)?;
+        if header.blinding_hash.is_some() {
+            read_seeds(&mut state.ledger, &mut reader)?;
+        }
+        reader.end()?;
         Ok(Self(state))
     }
 }
 
-fn read_ledger(ledger: &mut Ledger, mut reader: Reader<'_>) -> Result<(), DecodeError> {
+fn read_ledger(ledger: &mut Ledger, reader: &mut Reader<'_>) -> Result<(), DecodeError> {
     let Ledger { registry, values, .. } = ledger;
     for _ in 0..reader.u64("accounts")? {
         let account = Account::parse(reader.text8("account")?).map_err(|error| DecodeError::field("account", error))?;
@@ -96,9 +115,24 @@ fn read_ledger(ledger: &mut Ledger, mut reader: Reader<'_>) -> Result<(), Decode
     }
     registry.pendings = Pendings::new(holds);
     registry.members = Members::decode(values.get(MEMBERS_KEY).map_or(&[], Vec::as_slice))?;
-    registry.members.read_past(&mut reader)?;
+    registry.members.read_past(reader)?;
     registry.assets = values.get(ASSETS_KEY).map(|bytes| Assets::decode(bytes)).transpose()?.unwrap_or_default();
     registry.level = values.get(LEVEL_KEY).and_then(|bytes| level::parse(bytes));
     registry.controls = if planted!(ControlsLostInSnapshot) { Controls::default() } else { Controls::of(values) };
-    reader.end()
+    Ok(())
+}
+
+fn read_seeds(ledger: &mut Ledger, reader: &mut Reader<'_>) -> Result<(), DecodeError> {
+    let (height, Blinding { seed, cursor }) = (reader.u64("backfill")?, Blinding::read(reader)?);
+    if height == 0 {
+        return Err(DecodeError::field("backfill", "block 0 is never blinded"));
+    }
+    ledger.backfill = Some(Backfill { height, seed, cursor });
+    for number in (0..).take(ledger.registry.accounts.len()) {
+        ledger.registry.accounts.set_seed(number, read_optional(reader, "seed")?.map(Seed));
+    }
+    for _ in 0..reader.u64("seeds")? {
+        ledger.seeds.insert(Hash(reader.array("key")?), Seed(reader.array("seed")?));
+    }
+    Ok(())
 }

@@ -20,7 +20,8 @@ pub(super) fn fetch(archive: &State, asked: Vec<RequestId>) -> Fetched {
 pub(super) fn restored(blocks: &[Block], archived: usize) -> State {
     let (genesis, archive) = (genesis().block().unwrap(), replayed(&blocks[..archived]).unwrap());
     let (mut replay, _) = Replay::new(&genesis, 7).unwrap();
-    blocks[..archived].iter().for_each(|block| drop(replay.push(block).unwrap()));
+    let touched =
+        Vec::from_iter(blocks[..archived].iter().map(|block| replay.apply(block, Fetched::none()).unwrap().1));
     replay.evict();
     let mut bytes = Vec::new();
     replay.write_snapshot(|piece| std::io::Write::write_all(&mut bytes, piece)).unwrap();
@@ -31,13 +32,22 @@ pub(super) fn restored(blocks: &[Block], archived: usize) -> State {
     }
     let mut leaves = Vec::new();
     for (id, row) in fetch(&archive, archive.ids().sorted().into_iter().map(|(id, _)| id).collect()).found {
-        leaves.extend(row.hold.map(|hold| (pending_key(&id), Hash::of(&[&hold.encode()]))));
-        leaves.extend(row.refund.map(|refund| (returned_key(&id), Hash::of(&[&refund.encode()]))));
+        let last_to = |is_meant: fn(&Touched) -> &Vec<RequestId>| {
+            blocks.iter().zip(&touched).rfind(|(_, touched)| is_meant(touched).contains(&id)).unwrap().0
+        };
+        if let Some(hold) = row.hold
+            && Some(last_to(|touched| &touched.finished_holds).header.height) <= replay.finished_holds_until()
+        {
+            leaves.extend(replay.hold_leaf(&id, &hold));
+        }
+        leaves.extend(
+            row.refund.map(|total| replay.refund_leaf(&id, &total, last_to(|touched| &touched.refunded).seed())),
+        );
     }
     replay.finish_with(leaves).unwrap()
 }
 
-fn refund(id: &str, operation: Operation, value: u64) -> Operation {
+pub(super) fn refund(id: &str, operation: Operation, value: u64) -> Operation {
     let original =
         Box::new(Original { metadata: Default::default(), id: RequestId::parse(id).unwrap(), date: None, operation });
     Operation::Reverse { original, amount: Some(amount(value)), memo: String::new() }
@@ -145,7 +155,8 @@ fn a_snapshot_restores_the_state_and_a_wrong_one_is_refused() {
         (returned_key(&rent), Hash::of(&[&full.returned(&rent).unwrap().encode()])),
     ];
     let restore = |height: usize, bytes: &[u8], evicted: &[(Hash, Hash)]| {
-        Replay::from_snapshot(&genesis, &blocks[height - 1].header, bytes, 9)?.finish_with(evicted.to_vec())
+        Replay::from_snapshot(&genesis, &blocks[height - 1].header, bytes, 9)?
+            .finish_with(evicted.iter().copied().map(Leaf::from).collect())
     };
     let state = restore(3, &bytes, &evicted).unwrap();
     assert_eq!((state.tip(), state.log(), state.members()), (full.tip(), full.log(), full.members()));

@@ -190,7 +190,7 @@ fn an_id_that_is_in_the_chain_already_makes_a_block_invalid() {
         }
         header.transaction_root = transaction_root(&entries);
         header.nonce = pow::mine(&header, 0, 1 << 20).unwrap();
-        let block = Block { header, entries };
+        let block = Block { header, blinding: None, entries };
         block.check_static(state.difficulty(), state.cluster_id()).unwrap();
         state.check(&block).map(|executed| executed.requests())
     };
@@ -214,7 +214,7 @@ fn a_block_that_does_not_follow_is_refused() {
         let mut header = block.header.clone();
         change(&mut header);
         header.nonce = pow::mine(&header, 0, 1 << 20).unwrap();
-        let changed = Block { header, entries: block.entries.clone() };
+        let changed = Block { header, ..block.clone() };
         changed.check_static(before.difficulty(), before.cluster_id()).and_then(|()| before.check(&changed).map(|_| ()))
     };
     assert_eq!(change(|_| ()), Ok(()));
@@ -246,7 +246,7 @@ fn neither_time_nor_term_ever_falls() {
     let check = |term: u64, time_ms: u64| {
         let mut header = executed.seal(&state, term, NodeName::parse("n3").unwrap());
         header.time_ms = time_ms;
-        let block = Block { header, entries: executed.entries() };
+        let block = executed.block(header);
         state.check(&block).map(|_| ())
     };
     assert_eq!(check(3, 2_000), Ok(()));
@@ -374,7 +374,7 @@ fn blocks_are_checked_on_top_of_blocks_that_are_not_committed_yet() {
         let executed = ahead.execute(batch, 2_000);
         let header = executed.seal(&ahead, 1, NodeName::parse("n1").unwrap());
         let header = Header { nonce: pow::mine(&header, 0, 1 << 24).unwrap(), ..header };
-        blocks.push(Block { header: header.clone(), entries: executed.entries() });
+        blocks.push(executed.block(header.clone()));
         ahead.commit(executed, &header).unwrap();
     }
     let mut behind = fresh();

@@ -134,6 +134,7 @@ fn any_block() -> impl Strategy<Value = Block> {
         )| {
             let header = Header {
                 version: HEADER_VERSION,
+                blinding_hash: None,
                 cluster_id,
                 height,
                 previous,
@@ -146,7 +147,7 @@ fn any_block() -> impl Strategy<Value = Block> {
                 difficulty: bits,
                 nonce,
             };
-            Block { header, entries }
+            Block { header, blinding: None, entries }
         },
     )
 }

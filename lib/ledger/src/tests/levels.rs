@@ -67,7 +67,7 @@ fn what_a_later_version_may_add_is_newer_and_not_corrupt() {
     let (block, _) = push(&mut fresh(), vec![request("a", open("carol"))]);
     let (bytes, verb) = (block.encode(), block.header.encode().len() + 8);
     for (place, byte, is_newer) in
-        [(3, 2, true), (3, 0, false), (verb, 200, true), (verb, 0, false), (bytes.len() - 1, 200, true)]
+        [(3, 3, true), (3, 0, false), (verb, 200, true), (verb, 0, false), (bytes.len() - 1, 200, true)]
     {
         let mut bytes = bytes.clone();
         bytes[place] = byte;

@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 
-use raftbank_ledger::{
-    Archived, Block, Fetched, Hash, Header, IdRecord, Replay, RequestId, State, Violation, pending_key, returned_key,
-};
+use raftbank_ledger::{Archived, Block, Fetched, Header, IdRecord, Replay, RequestId, Seed, State, Violation};
 use raftbank_log::{MemoryReader, Reader};
 
 /// The ids, finished holds and refunds of a chain up to some height, and the ledger that remains without them.
@@ -15,6 +13,10 @@ pub struct Archive {
     last: Header,
     replay: Replay,
     rows: BTreeMap<RequestId, Archived>,
+    /// The height at which each hold finished.
+    finished: BTreeMap<RequestId, u64>,
+    /// The seed of the block that last changed each refund total.
+    seeds: BTreeMap<RequestId, Option<Seed>>,
 }
 
 impl Archive {
@@ -25,8 +27,14 @@ impl Archive {
     pub fn new(genesis: &Block) -> Result<Self, Violation> {
         let (mut replay, _) = Replay::new(genesis, 0)?;
         replay.evict();
-        let mut archive =
-            Self { genesis: genesis.clone(), last: genesis.header.clone(), replay, rows: BTreeMap::new() };
+        let mut archive = Self {
+            genesis: genesis.clone(),
+            last: genesis.header.clone(),
+            replay,
+            rows: BTreeMap::new(),
+            finished: BTreeMap::new(),
+            seeds: BTreeMap::new(),
+        };
         archive.add_ids(genesis)?;
         Ok(archive)
     }
@@ -46,9 +54,11 @@ impl Archive {
         let state = self.replay.state();
         for id in &touched.finished_holds {
             self.rows.get_mut(id).expect("a request placed the hold").hold = state.pendings().get(id).cloned();
+            self.finished.insert(id.clone(), block.header.height);
         }
         for id in &touched.refunded {
             self.rows.get_mut(id).expect("a request made the payment").refund = state.returned(id).cloned();
+            self.seeds.insert(id.clone(), block.seed());
         }
         self.replay.evict();
         self.last = block.header.clone();
@@ -93,8 +103,12 @@ impl Archive {
         }
         let mut leaves = Vec::new();
         for (id, Archived { hold, refund, .. }) in &self.rows {
-            leaves.extend(hold.as_ref().map(|hold| (pending_key(id), Hash::of(&[&hold.encode()]))));
-            leaves.extend(refund.as_ref().map(|refund| (returned_key(id), Hash::of(&[&refund.encode()]))));
+            leaves.extend(
+                hold.as_ref()
+                    .filter(|_| Some(self.finished[id]) <= replay.finished_holds_until())
+                    .and_then(|hold| replay.hold_leaf(id, hold)),
+            );
+            leaves.extend(refund.as_ref().map(|refund| replay.refund_leaf(id, refund, self.seeds[id])));
         }
         replay.finish_with(leaves)
     }

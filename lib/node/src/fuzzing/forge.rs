@@ -4,7 +4,7 @@
 
 use raftbank_api::{ApiError, BalanceReply, FailKind, NodeReply, ValueReply, WriteOutcome, Written};
 use raftbank_consensus::{Members, NodeId};
-use raftbank_ledger::{AccountState, Asset, Block, Fetched, Hash, Header, NodeName, State, pow};
+use raftbank_ledger::{AccountState, Asset, Fetched, Hash, Header, NodeName, State, pow};
 use raftbank_log::{MemoryReader, Reader};
 use raftbank_proofs::{Checkpoint, Head};
 
@@ -222,7 +222,7 @@ fn forge_block(
     let executed = state.execute_with(&fetched, batch, time_ms);
     let header = executed.seal(state, term, proposer);
     let nonce = pow::mine(&header, 0, 1 << 10).unwrap_or(0);
-    let block = Block { header: Header { nonce, ..header }, entries: executed.entries() };
+    let block = executed.block(Header { nonce, ..header });
     let (bytes, members) = (block.encode(), executed.members().map(roster));
     // One that the state refuses changes nothing; the next one will not fit either.
     let _ = state.commit(executed, &block.header);

@@ -76,6 +76,7 @@ pub(crate) fn config(id: u8, cluster: &Hash, incarnation: u64) -> NodeConfig {
         name: name(id),
         joined: None,
         seed: u64::from(id) + 7,
+        secret: raftbank_ledger::Seed([id; 16]),
         tick_ms: TICK_MS,
         timers: Timers { heartbeat_ticks: 5, election_ticks_min: 15, election_ticks_max: 30 },
         batch_requests_max: 100,

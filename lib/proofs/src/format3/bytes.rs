@@ -19,7 +19,11 @@ pub fn decode_block(bytes: &[u8]) -> Result<Block, ProofError> {
     let decode = |(index, entry): (usize, &[u8])| {
         decode_entry(&entry[4..]).ok_or_else(|| malformed(format!("request {index} is not one of format 3")))
     };
-    Ok(Block { header, entries: entries.into_iter().enumerate().map(decode).collect::<Result<_, _>>()? })
+    Ok(Block {
+        header,
+        blinding: None,
+        entries: entries.into_iter().enumerate().map(decode).collect::<Result<_, _>>()?,
+    })
 }
 
 /// The leaf of the transaction tree for an entry that this module has read.

@@ -38,7 +38,7 @@ pub fn parse_receipt(text: &str) -> Result<(Receipt, Option<Entry>), ProofError>
 pub fn check_request<'a>(receipt: &Receipt, entry: &Entry, keys: Option<&'a Keys>) -> Result<Vec<&'a str>, ProofError> {
     let bytes = encode_entry(entry);
     let leaf = merkle::leaf_hash(&bytes);
-    if receipt.request != ReceiptRequest::Leaf(leaf) {
+    if receipt.request != ReceiptRequest::Leaf(leaf) || receipt.salt.is_some() {
         return Err(ProofError::NotProven("the receipt is for another request".to_owned()));
     }
     // Nothing in a receipt says which format its chain has, and crafted bytes can be valid in both. Otherwise a client
@@ -65,7 +65,7 @@ pub fn is_balance(text: &str) -> bool {
 pub fn check_balance<'a>(text: &str, keys: Option<&'a Keys>) -> Result<(BalanceProof, Vec<&'a str>), ProofError> {
     let proof = BalanceProof::parse(&text.replacen("\nblock ", "\noverdraft 0\nblock ", 1))?;
     // The leaf has no asset, so a proof that names one would claim more than it proves.
-    if proof.state.is_none_or(|state| !state.asset.is_none()) {
+    if proof.state.is_none_or(|state| !state.asset.is_none()) || proof.header.blinding_hash.is_some() {
         return Err(ProofError::malformed("the balance proof", "a line that begins with \"overdraft\" is missing"));
     }
     let signers = proof.check_with(|state| Hash::of(&[&state.balance.to_be_bytes()]), keys)?.signers;

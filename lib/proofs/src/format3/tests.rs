@@ -11,6 +11,7 @@ use crate::{Checkpoint, Head, LogProof, Receipt};
 fn receipt(entry: &Entry) -> Receipt {
     let header = Header {
         version: 1,
+        blinding_hash: None,
         cluster_id: Hash::ZERO,
         height: 0,
         previous: Hash::ZERO,

@@ -4,7 +4,8 @@
 //! into its header and its requests, and only one of them is a tree at a time.
 
 use raftbank_ledger::{
-    BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, Block, Entry, HEADER_VERSION, Header, VERSION_PLAUSIBLE_MAX,
+    BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, Blinding, Block, Entry, HEADER_VERSION, HEADER_VERSION_BLINDED, Header, Seed,
+    VERSION_PLAUSIBLE_MAX,
 };
 use serde::de::IgnoredAny;
 use serde_json::{Deserializer, Value, json};
@@ -19,7 +20,7 @@ const REQUESTS: &str = "\"requests\":[";
 
 /// A block with everything that is hashed.
 pub fn block_json(block: &Block) -> Value {
-    header_json(&block.header, block.entries.iter().map(entry_json).collect())
+    header_json(&block.header, block.blinding, block.entries.iter().map(entry_json).collect())
 }
 
 /// Reads one line of [`block_json`], without its line feed. The block's hash is compared; nothing else is checked here.
@@ -40,7 +41,7 @@ pub(crate) fn parse_block_with(
 ) -> Result<Block, ProofError> {
     let (without_requests, requests) = split(line)?;
     let value = parse_value(WHAT, &without_requests)?;
-    let header = Fields::of(WHAT, &value)?.header(requests.len())?;
+    let (header, blinding) = Fields::of(WHAT, &value)?.header(requests.len())?;
     let (mut entries, mut bytes) = (Vec::with_capacity(requests.len()), 0);
     for request in requests {
         let (size, entry) = parse(request)?;
@@ -50,8 +51,8 @@ pub(crate) fn parse_block_with(
         }
         entries.push(entry);
     }
-    text::same(WHAT, &without_requests, &header_json(&header, Vec::new()).to_string())?;
-    Ok(Block { header, entries })
+    text::same(WHAT, &without_requests, &header_json(&header, blinding, Vec::new()).to_string())?;
+    Ok(Block { header, blinding, entries })
 }
 
 /// The line with an empty list of requests, and the text of each request.
@@ -75,7 +76,7 @@ fn split(line: &str) -> Result<(String, Vec<&str>), ProofError> {
     Ok(([before, REQUESTS, rest].concat(), requests))
 }
 
-fn header_json(header: &Header, requests: Vec<Value>) -> Value {
+fn header_json(header: &Header, blinding: Option<Blinding>, requests: Vec<Value>) -> Value {
     let mut object = json!({
         "schema": 1, "height": header.height, "hash": header.hash().to_string(),
         "previous": header.previous.to_string(), "term": header.term, "proposer": header.proposer.as_str(),
@@ -83,13 +84,17 @@ fn header_json(header: &Header, requests: Vec<Value>) -> Value {
         "transaction_root": header.transaction_root.to_string(), "state_root": header.state_root.to_string(),
         "version": header.version, "cluster_id": header.cluster_id.to_string(),
     });
+    if let Some(Blinding { seed, cursor }) = blinding {
+        object["seed"] = json!(text::base64(&seed.0));
+        cursor.iter().for_each(|cursor| object["backfill_cursor"] = json!(cursor.to_string()));
+    }
     object["requests"] = Value::Array(requests);
     object
 }
 
 impl Fields<'_> {
-    fn header(&self, request_count: usize) -> Result<Header, ProofError> {
-        for (field, known) in [("schema", 1), ("version", HEADER_VERSION)] {
+    fn header(&self, request_count: usize) -> Result<(Header, Option<Blinding>), ProofError> {
+        for (field, known) in [("schema", 1), ("version", HEADER_VERSION_BLINDED)] {
             let newer = u64::from(known) + 1..=VERSION_PLAUSIBLE_MAX.into();
             if let Some(found) = self.number(field).ok().filter(|found| newer.contains(found)) {
                 return Err(ProofError::Newer(format!("block {field} {found}")));
@@ -98,8 +103,13 @@ impl Fields<'_> {
         if !self.object.get("requests").is_some_and(Value::is_array) {
             return Err(self.wrong("requests"));
         }
-        Ok(Header {
-            version: u32::try_from(self.number("version")?).map_err(|_| self.wrong("version"))?,
+        let (version, blinding) = match u32::try_from(self.number("version")?) {
+            Ok(HEADER_VERSION) => (HEADER_VERSION, None),
+            Ok(HEADER_VERSION_BLINDED) => (HEADER_VERSION_BLINDED, Some(self.blinding()?)),
+            _ => return Err(self.wrong("version")),
+        };
+        let header = Header {
+            version,
             cluster_id: self.hash("cluster_id")?,
             height: self.number("height")?,
             previous: self.hash("previous")?,
@@ -109,8 +119,16 @@ impl Fields<'_> {
             request_count: u32::try_from(request_count).map_err(|_| self.wrong("requests"))?,
             transaction_root: self.hash("transaction_root")?,
             state_root: self.hash("state_root")?,
+            blinding_hash: blinding.as_ref().map(Blinding::hash),
             difficulty: u8::try_from(self.number("difficulty")?).map_err(|_| self.wrong("difficulty"))?,
             nonce: self.number("nonce")?,
-        })
+        };
+        Ok((header, blinding))
+    }
+
+    fn blinding(&self) -> Result<Blinding, ProofError> {
+        let seed = Seed(self.bytes("seed")?.try_into().map_err(|_| self.wrong("seed"))?);
+        let cursor = self.object.contains_key("backfill_cursor").then(|| self.hash("backfill_cursor")).transpose()?;
+        Ok(Blinding { seed, cursor })
     }
 }

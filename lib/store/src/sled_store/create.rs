@@ -51,7 +51,7 @@ pub(super) fn create(dir: &Path, meta: &Meta, genesis: &Block) -> Result<(), Sto
         closed: true,
     };
     MarkFile::create(&layout.mark(), mark)?;
-    meta::write(&layout.meta(), meta, crate::FORMAT)?;
+    meta::write(&layout.meta(), meta, crate::FORMAT_UNBLINDED)?;
     remove_file(&layout.creating())?;
     crashsafe::sync_dir(dir)
 }

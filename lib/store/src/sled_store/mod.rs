@@ -32,7 +32,7 @@ use crate::{
 use layout::{Layout, Standing};
 use raftbank_consensus::{HardState, Index, Record, Write};
 use raftbank_index::Worker;
-use raftbank_ledger::{Block, MemberNumber};
+use raftbank_ledger::{Block, Header, LEVEL_BLINDED, MemberNumber, level_raised_by};
 use raftbank_log::{
     Batch, Expected, Meta, Opened, Reader, Store, StoreError,
     shape::{Peers, Shape, check_hard},
@@ -63,6 +63,8 @@ pub struct SledStore {
     /// vote, or what is known of the other members.
     promise_pending: bool,
     failed: bool,
+    /// `meta` is known to have the newest format.
+    is_format_raised: bool,
     /// Last, so that the directory stays locked until everything else is closed.
     reader: SledReader,
 }
@@ -179,7 +181,10 @@ impl SledStore {
         for write in &batch.writes {
             match write {
                 Write::Hard(hard) => self.write_hard(*hard)?,
-                Write::Splice { from, records } => self.splice(*from, records, &mut contents.shape)?,
+                Write::Splice { from, records } => {
+                    self.raise_format(records)?;
+                    self.splice(*from, records, &mut contents.shape)?;
+                }
             }
         }
         if self.members.take(batch) {
@@ -202,6 +207,21 @@ impl SledStore {
         blocks.into_iter().try_for_each(|(entry, note)| self.worker.push(entry, note)).map_err(of_index)?;
         // After a commit nobody waits for this thread, at least at low load.
         if batch.state.is_empty() { Ok(()) } else { self.seal_if_full() }
+    }
+
+    /// Locks older programs out before the log gets a block of feature level 3, which they would take for corruption.
+    fn raise_format(&mut self, records: &[Record]) -> Result<(), StoreError> {
+        let is_level_3 = |block: &[u8]| {
+            level_raised_by(block) >= Some(LEVEL_BLINDED)
+                || Header::of_block(block).is_ok_and(|header| header.blinding_hash.is_some())
+        };
+        if !self.is_format_raised && records.iter().filter_map(|record| record.entry.as_deref()).any(is_level_3) {
+            if open::identify(&self.layout, None)?.1 < crate::FORMAT {
+                meta::write(&self.layout.meta(), &self.meta, crate::FORMAT)?;
+            }
+            self.is_format_raised = true;
+        }
+        Ok(())
     }
 
     fn sled(&mut self) -> Result<&mut SledDb, StoreError> {

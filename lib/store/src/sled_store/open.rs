@@ -7,7 +7,7 @@ use std::time::Duration;
 use raftbank_consensus::{Durable, HardState, Index, Record, Term};
 use raftbank_index::Worker;
 use raftbank_log::shape::Peers;
-use raftbank_log::{Expected, FORMAT, Meta, Opened, Store, StoreError};
+use raftbank_log::{Expected, FORMAT_UNBLINDED, Meta, Opened, Store, StoreError};
 use rustix::time::{ClockId, clock_gettime};
 
 use super::derived::{Committed, Derived, of_index};
@@ -32,11 +32,11 @@ pub(super) fn open(
     active::roll_back(&layout)?;
     layout.check_sled()?;
     let mut notes = Vec::new();
-    if format < FORMAT && !layout.is_copy() {
+    if format < FORMAT_UNBLINDED && !layout.is_copy() {
         // The old log becomes the first range as it is. From here on older programs refuse the directory.
         active::check_room_to_convert(&layout)?;
-        meta::write(&layout.meta(), &meta, FORMAT)?;
-        notes.push(format!("converted the data directory from format {format} to {FORMAT}"));
+        meta::write(&layout.meta(), &meta, FORMAT_UNBLINDED)?;
+        notes.push(format!("converted the data directory from format {format} to {FORMAT_UNBLINDED}"));
     }
     on_progress(Progress::Opening { bytes: active::bytes(&layout) });
     let found_before = if may_lag(&layout)? { first_opinion(&layout, on_progress)? } else { 0 };
@@ -377,6 +377,7 @@ fn hand_over(
         recent: active.recent,
         promise_pending: false,
         failed: false,
+        is_format_raised: false,
         reader: reader.clone(),
     };
     // All of this is durable by now. From here on the watermark vouches for it.

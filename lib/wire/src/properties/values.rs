@@ -152,6 +152,7 @@ pub fn request() -> impl Strategy<Value = NodeRequest> {
         vec(text(), 0..4).prop_map(|ids| NodeRequest::RefundTotals { ids }),
         any::<u64>().prop_map(|height| NodeRequest::RecordBackup { height }),
         Just(NodeRequest::BackupVerification),
+        (text(), any::<u64>()).prop_map(|(account, height)| NodeRequest::SaltedBalanceAt { account, height }),
         any::<bool>().prop_map(|passed| NodeRequest::RecordVerification { passed }),
     ]
 }
@@ -251,6 +252,11 @@ pub fn reply() -> impl Strategy<Value = NodeReply> {
     let of_nodes =
         prop_oneof![
             storage().prop_map(NodeReply::Storage),
+            (text(), any::<(u64, Option<[u8; 16]>)>()).prop_map(|(account, (height, salt))| {
+                let balance =
+                    raftbank_api::BalanceAtReply { account, state: None, height, other: None, siblings: Vec::new() };
+                NodeReply::SaltedBalanceAt { balance, salt }
+            }),
             any::<Option<(u64, Option<bool>)>>().prop_map(|last| NodeReply::BackupVerification(
                 last.map(|(time_ms, passed)| raftbank_api::BackupVerification { time_ms, passed })
             )),

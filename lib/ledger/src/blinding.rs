@@ -1,0 +1,114 @@
+//! Salts that keep a Merkle proof from disclosing its neighbours (feature level 3).
+//!
+//! Entries and state leaves hold guessable values, so an unsalted sibling hash can be matched by trying names and
+//! amounts. Each block therefore has a secret [`Seed`] in its body. The salts of its entries, and of the state leaves
+//! that it changes, derive from that seed, and a proof carries only its own salt. A header holds just a hash of the seed.
+
+use std::fmt;
+
+use crate::bytes::{DecodeError, Reader};
+use crate::hash::Hash;
+
+/// The feature level from which blocks are blinded.
+pub const LEVEL_BLINDED: u32 = 3;
+
+const BLINDING_DOMAIN: &[u8] = b"raftbank/blinding/1\n";
+const SEED_DOMAIN: &[u8] = b"raftbank/seed/1\n";
+// These are short so that each message fits one SHA-256 block.
+const ENTRY_TAG: &[u8] = b"entry";
+const STATE_TAG: &[u8] = b"state";
+const BLINDED_TAG: &[u8] = b"blinded";
+
+/// A secret from which salts derive. Only those who may read whole blocks may learn it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct Seed(pub [u8; 16]);
+
+/// What blinds one entry or one state leaf.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Salt(pub [u8; 16]);
+
+/// What a blinded block has between its header and its entries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Blinding {
+    /// Chosen by the proposer.
+    pub seed: Seed,
+    /// The first key that the [backfill](crate::BACKFILL_PER_BLOCK) has not reached after this block. `None` once every
+    /// leaf of the state is blinded.
+    pub cursor: Option<Hash>,
+}
+
+impl Seed {
+    /// The seed of the block after `previous`, where this is the proposer's own secret.
+    pub(crate) fn of_block_after(self, previous: &Hash) -> Self {
+        Self(halves(Hash::of(&[SEED_DOMAIN, &self.0, &previous.0]))[0])
+    }
+
+    /// The salts of a block's entries, in order.
+    pub fn entry_salts(self, count: usize) -> Vec<Salt> {
+        let pairs: Vec<[u8; 4]> = (0_u32..).take(count.div_ceil(2)).map(u32::to_be_bytes).collect();
+        let mut hashes = Vec::with_capacity(pairs.len());
+        Hash::of_each(pairs.iter().map(|pair| [ENTRY_TAG, &self.0, pair]), &mut hashes);
+        let mut salts = Vec::with_capacity(2 * hashes.len());
+        salts.extend(hashes.into_iter().flat_map(halves).map(Salt).take(count));
+        salts
+    }
+
+    /// The salt of the state leaf with this key.
+    pub fn leaf_salt(self, key: &Hash) -> Salt {
+        Salt(halves(Hash::of(&[STATE_TAG, &self.0, &key.0]))[0])
+    }
+}
+
+impl fmt::Debug for Seed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Seed(..)")
+    }
+}
+
+impl Salt {
+    /// What the state tree holds in place of a value's hash. Blinding the hash instead of the value lets the backfill
+    /// work on the tree alone, without the values that a node has evicted.
+    pub fn blind(&self, value: &Hash) -> Hash {
+        Hash::of(&[BLINDED_TAG, &self.0, &value.0])
+    }
+}
+
+impl Blinding {
+    /// Canonical bytes: the seed, then 0, or 1 and the cursor.
+    pub(crate) fn encode_into(&self, out: &mut Vec<u8>) {
+        out.extend_from_slice(&self.seed.0);
+        put_optional(out, self.cursor.map(|cursor| cursor.0));
+    }
+
+    pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(Self { seed: Seed(reader.array("seed")?), cursor: read_optional(reader, "backfill cursor")?.map(Hash) })
+    }
+
+    /// What the header holds of it.
+    pub fn hash(&self) -> Hash {
+        let mut bytes = Vec::new();
+        self.encode_into(&mut bytes);
+        Hash::of(&[BLINDING_DOMAIN, &bytes])
+    }
+}
+
+fn halves(hash: Hash) -> [[u8; 16]; 2] {
+    let (halves, _) = hash.0.as_chunks();
+    [halves[0], halves[1]]
+}
+
+pub(crate) fn put_optional<const N: usize>(out: &mut Vec<u8>, bytes: Option<[u8; N]>) {
+    out.push(bytes.is_some().into());
+    out.extend(bytes.into_iter().flatten());
+}
+
+pub(crate) fn read_optional<const N: usize>(
+    reader: &mut Reader<'_>,
+    field: &'static str,
+) -> Result<Option<[u8; N]>, DecodeError> {
+    match reader.u8(field)? {
+        0 => Ok(None),
+        1 => reader.array(field).map(Some),
+        other => Err(DecodeError::field(field, format!("expected 0 or 1, not {other}"))),
+    }
+}

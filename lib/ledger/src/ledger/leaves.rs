@@ -1,0 +1,208 @@
+//! Which leaves the state tree has, and which seed blinds each.
+//!
+//! From level 3 on, a leaf is blinded with the seed of the last block that changed its value, and a hold's leaf is
+//! removed when the hold finishes. The **backfill** does the same for older leaves. Millions of them in one block would
+//! outlast an election timeout, so each block handles a fixed number, in key order.
+//!
+//! The backfill blinds all of them with one seed. Its cursor then tells what became of any older leaf, so a replay needs
+//! no tree.
+
+use std::collections::BTreeMap;
+
+use super::{Effects, Executed, Ledger, Slot, value_key};
+use crate::accounts::AccountState;
+use crate::blinding::{Blinding, Salt, Seed};
+use crate::hash::Hash;
+use crate::names::{Account, RequestId};
+use crate::pending::{Pending, pending_key};
+use crate::registry::account_key;
+use crate::returned::{Returned, returned_key};
+use crate::smt::{Leaf, LeafKind, Smt, TreeUpdate};
+
+/// How many leaves of the state tree one block's backfill visits.
+pub const BACKFILL_PER_BLOCK: usize = 1_024;
+
+/// How far the leaves from before level 3 are blinded or removed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Backfill {
+    /// The height of the first blinded block.
+    pub height: u64,
+    /// That block's seed.
+    pub seed: Seed,
+    /// As [`Blinding::cursor`].
+    pub cursor: Option<Hash>,
+}
+
+impl Backfill {
+    /// Where it stands before the block at `height`, which may be the first blinded one.
+    fn before(earlier: Option<Self>, height: u64, seed: Seed) -> Self {
+        earlier.unwrap_or(Self { height, seed, cursor: Some(Hash::ZERO) })
+    }
+
+    fn has_passed(&self, key: &Hash) -> bool {
+        self.cursor.is_none_or(|cursor| *key < cursor)
+    }
+}
+
+/// The seeds of the leaves other than accounts, which keep theirs in their rows. A finished hold has no leaf, but keeps
+/// its seed until it is evicted: that tells it from one that finished before level 3.
+pub(crate) type Seeds = BTreeMap<Hash, Seed>;
+
+impl Ledger {
+    /// The backfill after these blocks, which are executed and not yet adopted.
+    pub fn backfill(&self, under: &[&Executed]) -> Option<Backfill> {
+        under.last().and_then(|below| below.effects.blinded).map(|(_, backfill)| backfill).or(self.backfill)
+    }
+
+    /// Notes in a block's effects that it is blinded, and which of its writes change nothing. Those keep their salts,
+    /// so that salts depend on the state alone and not on how a block arrived at it.
+    pub(super) fn blind(&self, effects: &mut Effects, under: &[&Executed], height: u64, blinding: Blinding) {
+        let before = Backfill::before(self.backfill(under), height, blinding.seed);
+        effects.blinded = Some((blinding.seed, Backfill { cursor: blinding.cursor, ..before }));
+        effects.values.retain(|key, value| {
+            let below = under.iter().rev().find_map(|below| below.effects.values.get(key));
+            below.or_else(|| self.values.get(key)) != Some(value)
+        });
+        for place in 0..effects.accounts.rows().len() {
+            let (account, slot) = &effects.accounts.rows()[place];
+            if slot.is_changed && slot.now.map(|now| now.balance) == slot.before {
+                let below = under.iter().rev().find_map(|below| {
+                    below.effects.accounts.get(account).filter(|slot| slot.is_changed).and_then(|slot| slot.now)
+                });
+                effects.accounts.at_mut(place).keeps_salt =
+                    below.or_else(|| self.registry.accounts.get(account)) == slot.now;
+            }
+        }
+    }
+
+    /// Plans what a block does to the tree, and blinds its effects if it has a seed.
+    pub(super) fn plan_tree(
+        &self,
+        effects: &mut Effects,
+        under: &[&Executed],
+        height: u64,
+        seed: Option<Seed>,
+    ) -> TreeUpdate {
+        let below: Vec<&TreeUpdate> = under.iter().map(|below| &below.tree).collect();
+        let mut changes = Vec::new();
+        if let Some(seed) = seed {
+            let backfill = Backfill::before(self.backfill(under), height, seed);
+            if let Some(cursor) = backfill.cursor {
+                changes = self.tree.leaves_from(&below, &cursor, BACKFILL_PER_BLOCK + 1);
+            }
+            let cursor = changes.get(BACKFILL_PER_BLOCK).map(|next| next.key);
+            changes.truncate(BACKFILL_PER_BLOCK);
+            changes.retain(|leaf| leaf.kind != LeafKind::Blinded);
+            if planted!(BackfillSkipsLeaf) {
+                changes.pop();
+            }
+            for old in &mut changes {
+                *old = match old.kind {
+                    LeafKind::FinishedHold => Leaf::removed(old.key),
+                    _ => leaf(old.key, old.value, Some(backfill.seed)),
+                };
+            }
+            self.blind(effects, under, height, Blinding { seed, cursor });
+        }
+        // Of a key that occurs twice the last counts, so these override the backfill.
+        let mut bytes = Vec::with_capacity(AccountState::BYTES_MAX);
+        changes.extend(effects.rewritten().map(|(account, _, after)| {
+            bytes.clear();
+            after.encode_into(&mut bytes);
+            leaf(account_key(account), Hash::of(&[&bytes]), seed)
+        }));
+        changes.extend(effects.values.iter().map(|(key, value)| leaf(value_key(key), Hash::of(&[value]), seed)));
+        changes.extend(effects.pendings.rows.iter().map(|(id, hold)| match seed {
+            Some(_) if !hold.is_open() => Leaf::removed(pending_key(id)),
+            _ => hold_leaf(pending_key(id), hold, seed),
+        }));
+        let refunds = effects.returned.iter();
+        changes.extend(refunds.map(|(id, total)| leaf(returned_key(id), Hash::of(&[&total.encode()]), seed)));
+        self.tree.plan(&below, changes)
+    }
+
+    /// Records the seed of every leaf but the accounts' that a block changes.
+    pub(super) fn adopt_seeds(&mut self, effects: &Effects) {
+        let Some((seed, backfill)) = effects.blinded else { return };
+        self.backfill = Some(backfill);
+        let (values, holds) = (effects.values.keys().map(|key| value_key(key)), effects.pendings.rows.keys());
+        let keys = values.chain(holds.map(pending_key)).chain(effects.returned.keys().map(returned_key));
+        self.seeds.extend(keys.map(|key| (key, seed)));
+    }
+
+    /// A state tree over the contents in memory and the `evicted` leaves. Hashes all of them.
+    pub fn build_tree(&self, evicted: Vec<Leaf>) -> Smt {
+        // Of a key that occurs twice the last counts, and memory is newer than the archive.
+        let (mut leaves, registry) = (evicted, &self.registry);
+        leaves.extend(registry.accounts.with_seeds().map(|(account, state, seed)| {
+            let key = account_key(account);
+            leaf(key, state.hash(), self.seed_of(&key, seed))
+        }));
+        leaves.extend(self.values.iter().map(|(key, value)| {
+            let key = value_key(key);
+            leaf(key, Hash::of(&[value]), self.seed_of(&key, self.seeds.get(&key).copied()))
+        }));
+        leaves.extend(registry.pendings.rows().iter().filter_map(|(id, hold)| {
+            let key = pending_key(id);
+            let seed = self.seed_of(&key, self.seeds.get(&key).copied());
+            (hold.is_open() || seed.is_none()).then(|| hold_leaf(key, hold, seed))
+        }));
+        leaves.extend(
+            registry
+                .returned
+                .iter()
+                .map(|(id, total)| self.refund_leaf(id, total, self.seeds.get(&returned_key(id)).copied())),
+        );
+        let mut tree = Smt::default();
+        tree.set(leaves);
+        tree
+    }
+
+    /// The leaf of a refund total that a block with this seed wrote.
+    pub fn refund_leaf(&self, id: &RequestId, total: &Returned, seed: Option<Seed>) -> Leaf {
+        let key = returned_key(id);
+        leaf(key, Hash::of(&[&total.encode()]), self.seed_of(&key, seed))
+    }
+
+    /// The leaf of a hold that finished before level 3, unless the backfill has removed it.
+    pub fn finished_hold_leaf(&self, id: &RequestId, hold: &Pending) -> Option<Leaf> {
+        let key = pending_key(id);
+        self.seed_of(&key, None).is_none().then(|| hold_leaf(key, hold, None))
+    }
+
+    /// The salt of an account's leaf, if it has a blinded one.
+    pub fn account_salt(&self, account: &Account) -> Option<Salt> {
+        let (accounts, key) = (&self.registry.accounts, account_key(account));
+        Some(self.seed_of(&key, accounts.seed(accounts.find(account)?))?.leaf_salt(&key))
+    }
+
+    /// The salt of an existing value's leaf, if it is blinded.
+    pub fn value_salt(&self, key: &[u8]) -> Option<Salt> {
+        let key = value_key(key);
+        Some(self.seed_of(&key, self.seeds.get(&key).copied())?.leaf_salt(&key))
+    }
+
+    /// `own` is the seed of the last block that changed the leaf.
+    fn seed_of(&self, key: &Hash, own: Option<Seed>) -> Option<Seed> {
+        own.or_else(|| self.backfill.filter(|backfill| backfill.has_passed(key)).map(|backfill| backfill.seed))
+    }
+}
+
+impl Effects {
+    /// The accounts whose leaves the block replaces.
+    fn rewritten(&self) -> impl Iterator<Item = (&Account, &Slot, AccountState)> {
+        self.changed().filter(|(_, slot, _)| !slot.keeps_salt)
+    }
+}
+
+fn leaf(key: Hash, value: Hash, seed: Option<Seed>) -> Leaf {
+    match seed {
+        Some(seed) => Leaf { key, value: seed.leaf_salt(&key).blind(&value), kind: LeafKind::Blinded },
+        None => Leaf { key, value, kind: LeafKind::Plain },
+    }
+}
+
+fn hold_leaf(key: Hash, hold: &Pending, seed: Option<Seed>) -> Leaf {
+    let leaf = leaf(key, Hash::of(&[&hold.encode()]), seed);
+    if hold.is_open() { leaf } else { Leaf { kind: LeafKind::FinishedHold, ..leaf } }
+}

@@ -1,0 +1,43 @@
+//! The seeds of the blocks that a state executes, and the salts of its leaves: see [`crate::blinding`].
+
+use super::State;
+use crate::blinding::{LEVEL_BLINDED, Salt, Seed};
+use crate::hash::Hash;
+use crate::ledger::{BACKFILL_PER_BLOCK, Executed};
+use crate::members::MEMBERS_KEY;
+use crate::names::Account;
+
+impl State {
+    /// Sets the secret from which the seeds of blocks made on this state derive. It must be random and is never stored.
+    /// From feature level 3 on, [`State::execute`] panics without one, because a default would make salts guessable.
+    pub fn set_secret(&mut self, secret: Seed) {
+        self.secret = Some(secret);
+    }
+
+    /// The salt of an account's leaf, if it has a blinded one.
+    pub fn account_salt(&self, account: &Account) -> Option<Salt> {
+        self.ledger.account_salt(account)
+    }
+
+    /// The salt of the member list's leaf, if it is blinded.
+    pub fn members_salt(&self) -> Option<Salt> {
+        self.ledger.value_salt(MEMBERS_KEY)
+    }
+
+    /// Whether a leader should make empty blocks to finish the backfill. A new cluster whose first block will finish
+    /// it makes none, so that it writes nothing by itself.
+    pub fn needs_backfill(&self) -> bool {
+        match self.ledger.backfill {
+            Some(backfill) => backfill.cursor.is_some(),
+            None if self.level() < LEVEL_BLINDED => false,
+            None => self.tip.height > 0 || self.account_count() + self.ledger.values.len() > BACKFILL_PER_BLOCK,
+        }
+    }
+
+    /// The seed of a block made on top of the unadopted blocks `under`, after the block with the hash `previous`.
+    pub(super) fn next_seed(&self, under: &[&Executed], previous: &Hash) -> Option<Seed> {
+        let previous = if planted!(SeedReused) { &Hash::ZERO } else { previous };
+        let secret = || self.secret.expect("State::set_secret precedes the first blinded block");
+        (self.ledger.level(under) >= LEVEL_BLINDED).then(|| secret().of_block_after(previous))
+    }
+}

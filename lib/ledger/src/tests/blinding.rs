@@ -1,0 +1,202 @@
+//! Feature level 3: what a proof discloses, the backfill, and finished holds.
+
+use super::archive::{fetch, refund, restored};
+use super::*;
+
+fn raise(level: u32) -> Vec<Request> {
+    vec![Request::raise_level(RequestId::parse("finalize").unwrap(), level)]
+}
+
+/// A chain at this level with the blocks that `before` makes at level 1.
+fn finalized(level: u32, before: Vec<Vec<Request>>) -> (State, Vec<Block>) {
+    let mut state = fresh();
+    let blocks = before.into_iter().chain([raise(level)]).map(|batch| push(&mut state, batch).0).collect();
+    (state, blocks)
+}
+
+fn numbered(prefix: &str, count: usize, operation: impl Fn(usize) -> Operation) -> Vec<Request> {
+    (0..count).map(|n| request(&format!("{prefix}{n}"), operation(n))).collect()
+}
+
+/// More leaves of every kind than two blocks backfill.
+fn large_ledger() -> (State, Vec<Block>) {
+    let count = BACKFILL_PER_BLOCK / 2;
+    let before = vec![
+        numbered("open", count, |n| open(&format!("c{n}"))),
+        numbered("put", count, |n| put(&format!("k{n}"), "v")),
+        numbered("hold", 2 * count, |_| pending("world", "bob", 2, 1_000_000)),
+        numbered("post", count, |n| post(&format!("hold{n}"), 0)),
+        numbered("back", count, |n| refund(&format!("hold{n}"), pending("world", "bob", 2, 1_000_000), 1)),
+    ];
+    finalized(LEVEL_BLINDED, before)
+}
+
+/// What a customer who asks for proofs of absence learns of bob, by trying balances with every salt in hand.
+fn guess_balance(state: &State, salts: &[Salt]) -> Option<Balance> {
+    let bob = account_key(&account("bob"));
+    let leaf = (0..).find_map(|n| match state.prove(&account(&format!("alice:{n}"))).1.end {
+        PlaceInTree::Other { key, value } if key == bob => Some(value),
+        _ => None,
+    })?;
+    (0..500).find(|balance| {
+        let hash = AccountState::new(Asset::NONE, 0).with_balance(*balance).hash();
+        hash == leaf || salts.iter().any(|salt| salt.blind(&hash) == leaf)
+    })
+}
+
+/// What the first hash in the receipt of a block's first entry tells about the second.
+fn guess_wage(block: &Block, salts: &[Salt]) -> Option<u64> {
+    let sibling = merkle::inclusion_of(0, &block.entry_leaves())[0];
+    (1..500).find(|wage| {
+        let entry = Entry { request: request("wage1", credit("bob", *wage)), outcome: Outcome::Committed }.encode();
+        salts.iter().map(Some).chain([None]).any(|salt| entry_leaf(salt, &entry) == sibling)
+    })
+}
+
+#[test]
+fn guessing_a_neighbour_succeeds_at_level_2_and_fails_at_level_3() {
+    for (level, untouched, balance, wage) in [(2, Some(40), Some(361), Some(321)), (3, None, None, None)] {
+        let (mut state, _) = finalized(level, Vec::new());
+        let own_salt = |state: &State| state.account_salt(&account("alice"));
+        // Both entries are alice's, so she holds the salts of both positions.
+        let (own, _) = push(&mut state, numbered("own", 2, |_| credit("alice", 1)));
+        let mut salts = own.seed().map_or_else(Vec::new, |seed| seed.entry_salts(2));
+        salts.extend(own_salt(&state));
+        assert_eq!(guess_balance(&state, &salts), untouched, "a leaf of block 0, at level {level}");
+
+        let wages = vec![request("wage0", credit("alice", 5)), request("wage1", credit("bob", 321))];
+        let (payroll, _) = push(&mut state, wages);
+        salts.extend(payroll.seed().map(|seed| seed.entry_salts(1)[0]).into_iter().chain(own_salt(&state)));
+        assert_eq!((guess_balance(&state, &salts), guess_wage(&payroll, &salts)), (balance, wage), "level {level}");
+    }
+}
+
+#[test]
+fn a_leaf_gets_a_new_salt_exactly_when_its_value_changes() {
+    let (mut state, _) = finalized(LEVEL_BLINDED, Vec::new());
+    let mut leaf_after = |batch| {
+        push(&mut state, batch);
+        (state.prove(&account("bob")).1.end, state.tip().state_root)
+    };
+    let first = leaf_after(vec![request("a", credit("bob", 1)), request("b", put("k", "v"))]);
+    let same = [("c", credit("bob", 1)), ("d", debit("bob", 1)), ("e", put("k", "v"))];
+    assert_eq!(leaf_after(same.map(|(id, operation)| request(id, operation)).into()), first);
+    leaf_after(vec![request("f", credit("bob", 1))]);
+    assert_ne!(leaf_after(vec![request("g", debit("bob", 1))]).0, first.0, "the balance is back, but must not show it");
+}
+
+#[test]
+fn the_backfill_blinds_every_old_leaf_and_drops_finished_holds() {
+    let (mut state, mut blocks) = large_ledger();
+    let (first, mut evicting) = (blocks.len(), state.clone());
+    while state.needs_backfill() {
+        let n = blocks.len();
+        let held = pending("world", "bob", 2, 1_000_000);
+        let batch = [
+            request(&format!("a{n}"), credit(&format!("c{n}"), 1)),
+            request(&format!("b{n}"), post(&format!("hold{}", 600 + n), 0)),
+            request(&format!("c{n}"), refund(&format!("hold{n}"), held, 1)),
+            request(&format!("d{n}"), void(&format!("hold{n}"))),
+        ];
+        let before = state.clone();
+        let (block, decisions) = push(&mut state, batch.to_vec());
+        assert_eq!(outcomes(&decisions), ["committed", "committed", "committed", "already_posted"]);
+        evicting.evict(before.tip().height);
+        let executed = evicting.check_with(&fetch(&before, evicting.lookup(batch.iter())), &[], &block).unwrap();
+        evicting.commit(executed, &block.header).unwrap();
+        blocks.push(block);
+        assert_same(&replayed(&blocks).unwrap(), &state);
+        for archived in [first - 1, blocks.len() - 1, blocks.len()] {
+            let restored = restored(&blocks, archived);
+            assert_eq!(restored.needs_backfill(), state.needs_backfill());
+            assert_eq!(restored.account_salt(&account("c500")), state.account_salt(&account("c500")));
+        }
+    }
+    assert_eq!(Vec::from_iter(blocks[first..].iter().map(Block::is_state_blinded)), [false, false, true]);
+    let mut books = Books::default();
+    [genesis().block().unwrap()].iter().chain(&blocks).for_each(|block| books.apply(block));
+    let (tree, refunds) = (books.tree(), BACKFILL_PER_BLOCK / 2);
+    let leaves = tree.leaves_from(&[], &Hash::ZERO, usize::MAX);
+    assert_eq!(tree.root(), state.tip().state_root);
+    assert!(leaves.iter().all(|leaf| leaf.kind == LeafKind::Blinded));
+    assert_eq!(
+        leaves.len(),
+        state.account_count() + state.values().count() + state.pendings().open().count() + refunds
+    );
+}
+
+#[test]
+fn an_empty_block_is_valid_until_the_backfill_is_done() {
+    let (mut state, _) = large_ledger();
+    let mut follower = state.clone();
+    while state.needs_backfill() {
+        let (block, _) = push(&mut state, Vec::new());
+        let executed = follower.check(&follower.read_block(&block.encode()).unwrap()).unwrap();
+        follower.commit(executed, &block.header).unwrap();
+    }
+    assert_eq!(follower.check(&push(&mut state, Vec::new()).0).unwrap_err(), Violation::Empty);
+}
+
+#[test]
+fn only_a_large_genesis_needs_blocks_of_its_own() {
+    for (level, count, needs) in [(3, 10, false), (3, BACKFILL_PER_BLOCK, true), (2, BACKFILL_PER_BLOCK, false)] {
+        let accounts = (0..count).map(|n| GenesisAccount::new(account(&format!("c{n}")), 0)).collect();
+        let block = Genesis { level, accounts, transfers: Vec::new(), ..genesis() }.block().unwrap();
+        assert_eq!((block.header.version, State::new(&block).unwrap().0.needs_backfill()), (HEADER_VERSION, needs));
+    }
+}
+
+#[test]
+fn a_changed_seed_or_cursor_is_refused() {
+    let (before, _) = large_ledger();
+    let (block, _) = push(&mut before.clone(), Vec::new());
+    let blinding = block.blinding.unwrap();
+    let mined = |header: Header| Header { nonce: pow::mine(&header, 0, 1 << 20).unwrap(), ..header };
+    let (seed, cursor) = (Blinding { seed: Seed([0; 16]), ..blinding }, Blinding { cursor: None, ..blinding });
+    for changed in [seed, cursor] {
+        let unbound = Block { blinding: Some(changed), ..block.clone() };
+        assert_eq!(before.read_block(&unbound.encode()), Err(Violation::Blinding));
+        assert_eq!(Block::header_if_intact(&unbound.encode()), None);
+        let header = mined(Header { blinding_hash: Some(changed.hash()), ..block.header.clone() });
+        let refused = before.check(&Block { header, ..unbound }).unwrap_err();
+        assert!(matches!(refused, Violation::Cursor) == (changed == cursor), "{refused}");
+    }
+    let header = mined(Header { version: HEADER_VERSION, blinding_hash: None, ..block.header.clone() });
+    let plain = Block { header, blinding: None, entries: Vec::new() };
+    assert_eq!(before.check(&plain).unwrap_err(), Violation::Version { found: 1, level: 3 });
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(256)))]
+
+    #[test]
+    fn level_3_changes_no_outcome_and_every_way_to_a_state_agrees(
+        batches in prop::collection::vec(prop::collection::vec(any_operation(), 1..8), 2..10),
+        raised_after in 0_usize..5,
+    ) {
+        let (mut plain, mut blinded, mut blocks) = (fresh(), fresh(), Vec::new());
+        let mut ids = 0..;
+        for (number, operations) in batches.into_iter().enumerate() {
+            let time_ms = 2_000 + 15 * number as u64;
+            if number == raised_after {
+                push_at(&mut plain, time_ms, raise(2));
+                blocks.push(push_at(&mut blinded, time_ms, raise(3)).0);
+            }
+            let batch = Vec::from_iter(operations.into_iter().zip(&mut ids).map(|(it, n)| request(&format!("id{n}"), it)));
+            let (block, decisions) = push_at(&mut blinded, time_ms, batch.clone());
+            prop_assert_eq!(decisions, push_at(&mut plain, time_ms, batch).1);
+            prop_assert_eq!(block.blinding.is_some(), number >= raised_after);
+            prop_assert_eq!(&Block::decode(&block.encode()).unwrap(), &block);
+            blocks.push(block);
+        }
+        assert_same(&replayed(&blocks).unwrap(), &blinded);
+        prop_assert_eq!(restored(&blocks, blocks.len() / 2).tip().clone(), blinded.tip().clone());
+        // A follower that checks all blocks before it commits any.
+        let (follower, mut checked) = (fresh(), Vec::<Executed>::new());
+        for block in &blocks {
+            let under = Vec::from_iter(blocks.iter().map(|block| &block.header).zip(&checked));
+            let executed = follower.check_after(&under, block).unwrap();
+            checked.push(executed);
+        }
+    }
+}
