@@ -93,7 +93,9 @@ impl Rights {
     /// # Errors
     /// It is confined, and the receipt would show what is redacted elsewhere, or let it guess the block's other requests.
     pub fn check_receipt(&self, found: &Found, is_own: bool) -> Result<(), Denied> {
-        if self.is_confined() && (found.block.blinding.is_none() || self.redacts(&found.entry, is_own)) {
+        // `found.entry` may be redacted already; a receipt has the entry as it is in the block.
+        let entry = &found.block.entries[found.index as usize];
+        if self.is_confined() && (found.block.blinding.is_none() || self.redacts(entry, is_own)) {
             return Err(Denied::Spend(
                 "gets no receipt of this request, because it would reveal more than the request",
             ));

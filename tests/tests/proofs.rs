@@ -97,14 +97,13 @@ async fn proven(cluster: &Cluster, node: usize, checkpoint: &Checkpoint, old: &H
         let leaf = merkle::leaf_hash(&block(cluster, node, height).await.hash().0);
         assert_eq!(merkle::root_by_inclusion(leaf, height, size, &proof).unwrap(), root);
         for account in ["a0", "nobody", "world"] {
-            let asked = NodeRequest::BalanceAt { account: account.to_owned(), height: Some(height) };
+            let asked = NodeRequest::SaltedBalanceAt { account: account.to_owned(), height };
             let last = stream(cluster, node, asked).await.pop();
-            let Some(NodeReply::BalanceAt(BalanceAtReply { account, state, height, other, siblings })) = last else {
-                panic!("{last:?}")
-            };
+            let Some(NodeReply::SaltedBalanceAt { balance, salt }) = last else { panic!("{last:?}") };
+            let BalanceAtReply { account, state, height, other, siblings } = balance;
             let state = state.map(|state| AccountState::decode(&state).unwrap());
             let proof = BalanceProof {
-                salt: None,
+                salt: salt.map(raftbank_ledger::Salt),
                 account: raftbank_ledger::Account::parse(&account).unwrap(),
                 state,
                 header: block(cluster, node, height).await.header,

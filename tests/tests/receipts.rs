@@ -152,7 +152,7 @@ async fn a_chain_is_verified_alone_and_a_checkpoint_shows_that_its_end_is_missin
     let history = bank.ctl.json(&["history", "a0"]).unwrap();
     let postings = history["postings"].as_array().unwrap();
     let ids: Vec<&str> = postings.iter().filter_map(|posting| posting["id"].as_str()).collect();
-    assert_eq!(ids, ["genesis:2", "genesis:6", "pay-0", "pay-1", "pay-2", "pay-3", "pay-4", "too-much"]);
+    assert_eq!(ids, ["genesis:3", "genesis:7", "pay-0", "pay-1", "pay-2", "pay-3", "pay-4", "too-much"]);
 
     bank.keep("keys.txt", &["keys"]);
     bank.keep("head.txt", &["checkpoint", "--min-height", "6"]);

@@ -142,7 +142,7 @@ fn listen(log: &str, said: &mut Said) {
     let line = |line: &str| {
         let field = |name: &str| Some(hex(line.split(name).nth(1)?.split(' ').next()?));
         match Envelope::decode(&field(" content=")?).unwrap().body {
-            Body::Consensus(message) => Some((field(" frame=")?, message)),
+            Body::Consensus(message) | Body::ConsensusAt { message, .. } => Some((field(" frame=")?, message)),
             _ => None,
         }
     };

@@ -224,7 +224,7 @@ fn a_manifest_cannot_name_other_paths_and_may_be_newer() {
 fn what_root_writes_belongs_to_the_owner_of_the_directory() {
     let (dir, mut ledger) = (TempDir::new().unwrap(), Ledger::new("s"));
     if chown(dir.path(), Some(4_242), Some(4_243)).is_err() {
-        return println!("SKIPPED: only root can write for another user");
+        return raftbank_codec::skipped("only root can write for another user");
     }
     fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o2750)).unwrap();
     let all_are_handed_over = || {

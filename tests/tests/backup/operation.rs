@@ -44,7 +44,7 @@ fn documented(text: &str) -> String {
 #[tokio::test]
 async fn the_guides_commands_keep_every_off_site_backup() {
     if Command::new("rsync").arg("--version").output().is_err() {
-        return println!("skipped: rsync is not installed");
+        return raftbank_codec::skipped("rsync is not installed");
     }
     let (mut cluster, ctl) = single_node().await;
     let (mut heads, mut copied) = (BTreeMap::<PathBuf, Value>::new(), Vec::new());
@@ -143,7 +143,7 @@ async fn slips_are_refused_and_a_failed_verification_is_reported() {
 async fn root_does_not_block_the_owner_of_the_directory() {
     const USER: u32 = 4_242;
     if !rustix::process::geteuid().is_root() {
-        return println!("SKIPPED: only root can act as another user");
+        return raftbank_codec::skipped("only root can act as another user");
     }
     let (cluster, ctl) = single_node().await;
     let (dir, bankctl) = (ctl.file("bk"), ctl.file("bankctl"));

@@ -119,7 +119,7 @@ async fn a_freeze_and_a_closed_period_refuse_payments_until_they_are_lifted() {
 
 #[tokio::test]
 async fn before_the_upgrade_new_requests_are_refused_and_dry_runs_work() {
-    let api = Api::start(Plan::new(1)).await;
+    let api = Api::start(Plan { level: 1, ..Plan::new(1) }).await;
     let mut body = transfer("a0", "a1", "1");
     assert_eq!(api.post("/v1/transactions", "key", &steps([op("transfer", body.clone())])).code(), "upgrade_required");
     body["metadata"] = json!({ "order": "17" });

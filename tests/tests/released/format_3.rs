@@ -58,7 +58,7 @@ fn its_sample_configuration_leads_to_each_missing_step() -> Result<()> {
 
 #[tokio::test]
 async fn rejoin_works_after_the_command_that_it_names() -> Result<()> {
-    let mut cluster = Cluster::start(Plan::new(3)).await?;
+    let mut cluster = Cluster::start(Plan { level: 1, ..Plan::new(3) }).await?;
     cluster.leader().await?;
     cluster.ctl(0).json(&["open", "before"])?;
     cluster.kill_node(2)?;

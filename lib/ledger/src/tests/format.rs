@@ -220,8 +220,8 @@ fn a_block_is_bounded_before_it_is_read() {
     let error = Block::decode(&vec![0; BLOCK_BYTES_MAX + 1]).unwrap_err().to_string();
     assert!(error.contains("at most 4194304"), "{error}");
     let mut bytes = block.encode();
-    bytes[3] = 2;
-    assert!(Block::decode(&bytes).unwrap_err().to_string().contains("does not support block version 2"));
+    bytes[3] = 3;
+    assert!(Block::decode(&bytes).unwrap_err().to_string().contains("does not support block version 3"));
 }
 
 #[test]

@@ -50,13 +50,13 @@ fn finalize_waits_for_the_last_member_and_happens_once() {
     bank.run_ms(600);
     let status = upgrade(&mut bank, follower);
     assert_eq!((status.level, status.supported, status.members[old].supported), (1, 1, Some(1)));
-    assert_eq!(status.members[leader].supported, Some(2));
+    assert_eq!(status.members[leader].supported, Some(3));
     assert_refused(finalize(&mut bank, follower, true), "upgrade_required", &format!("{} runs", name(old as u8)));
     assert_eq!(finalize(&mut bank, old, true).unwrap_err().code, "unsupported");
 
     bank.restart(old, |_| ());
     bank.run_ms(600);
-    assert_eq!((upgrade(&mut bank, follower).supported, levels(&bank)), (2, vec![1; 3]));
+    assert_eq!((upgrade(&mut bank, follower).supported, levels(&bank)), (3, vec![1; 3]));
     finalize(&mut bank, follower, false).unwrap();
     assert_eq!(levels(&bank), [2; 3]);
     let height = bank.nodes[leader].state().tip().height;

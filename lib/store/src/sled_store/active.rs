@@ -15,6 +15,8 @@ use crate::{crashsafe, sled_db};
 
 /// What sled needs beyond its files in order to open.
 const SPARE_BYTES: u64 = 32 << 20;
+/// In `sled/`: the index of the first record.
+const FIRST: &str = "first";
 
 /// Undoes a replacement that was not committed.
 pub(super) fn roll_back(layout: &Layout) -> Result<(), StoreError> {
@@ -47,12 +49,21 @@ pub(super) fn begin_copy(layout: &Layout, reads_back: bool) -> Result<(), StoreE
 pub(super) fn commit(layout: &Layout, first: Index, to: &Path) -> Result<(), StoreError> {
     // For `bankctl doctor`, which cannot open sled and must know where the sealed ranges end. The store never reads it.
     if first > 0 {
-        let path = layout.sled().join("first");
+        let path = layout.sled().join(FIRST);
         std::fs::write(&path, format!("{first}\n")).map_err(|error| StoreError::io("writing", &path, error))?;
     }
     crashsafe::sync_tree(&layout.sled())?;
     crashsafe::sync_dir(layout.root())?;
     crashsafe::rename(&layout.previous(), to)
+}
+
+/// Keeps the file for `bankctl doctor` out of a range that is about to be sealed, whose name says the same.
+pub(super) fn remove_first(layout: &Layout) -> Result<(), StoreError> {
+    let path = layout.previous().join(FIRST);
+    match std::fs::remove_file(&path) {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(StoreError::io("removing", &path, error)),
+        _ => Ok(()),
+    }
 }
 
 /// The size of sled's main file.

@@ -34,6 +34,7 @@ impl SledStore {
         drop(self.sled.take().ok_or_else(stopped)?);
         lock::wait_until_closed(&self.layout)?;
         active::begin(&self.layout)?;
+        active::remove_first(&self.layout)?;
         let range = Range::seal(&self.layout, self.meta.incarnation, first, last)?;
         let mut sled = SledDb::open(&self.layout.sled(), &self.layout.shown)?;
         sled.insert(&[rows::OWNER], rows::seal_owner(self.meta.incarnation))?;
