@@ -24,7 +24,7 @@ fn format_of(dir: &Path) -> u8 {
 
 #[test]
 fn a_level_that_this_build_does_not_know_is_refused_as_newer() {
-    for level in [2, 3] {
+    for (level, format) in [(2, 9), (3, 10), (4, 10)] {
         let base = tempfile::tempdir().unwrap();
         create(base.path());
         let (mut store, reader, _) = SledStore::open(base.path(), &common::expected()).unwrap();
@@ -41,11 +41,11 @@ fn a_level_that_this_build_does_not_know_is_refused_as_newer() {
         store.close().unwrap();
         drop(reader);
         SledStore::renumber(base.path(), 5).unwrap();
-        assert_eq!(u32::from(format_of(base.path())), raftbank_store::FORMAT_UNBLINDED);
+        assert_eq!(format_of(base.path()), format, "0.3.0 is locked out from level 3 on, and no earlier");
         match SledStore::open(base.path(), &common::expected()) {
-            Ok((_, _, opened)) => assert_eq!((opened.state.level(), level), (2, 2)),
+            Ok((_, _, opened)) => assert!(opened.state.level() == level && level < 4),
             Err(error) => {
-                assert_eq!((error.exit_code(), level), (2, 3), "{error}");
+                assert_eq!((error.exit_code(), level), (2, 4), "{error}");
                 assert!(error.to_string().contains("written by a newer version"), "{error}");
             }
         }
