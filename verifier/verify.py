@@ -1562,8 +1562,9 @@ def check_genesis(header, entries):
 
 Key = namedtuple("Key", "name id kind public")  # kind 1 is a node, 4 a witness
 
-class Keys(namedtuple("Keys", "origin first witnesses changes", defaults=[(), ()])):
-    """first: the keys of those who vote at first. changes: a height, and the keys of those who vote since."""
+class Keys(namedtuple("Keys", "origin first witnesses changes threshold", defaults=[(), (), None])):
+    """first: the keys of those who vote at first. changes: a height, and the keys of those who vote since.
+    threshold: how many witnesses must sign, or None for all."""
 
     def voters_of(self, size):
         """The keys of those who voted before the last block of a head of this size."""
@@ -1606,7 +1607,11 @@ def check_checkpoint(text, signatures, keys):
     hint = (". Other signatures are from keys that are not valid for this head. If the membership has changed, "
             "update the keys file with: bankctl keys --since FILE") if len(seen) < len(signatures) else ""
     need(len(signers) >= nodes // 2 + 1, f"signed by {len(signers)} of {nodes} nodes: no quorum{hint}")
-    need(not missing, f"the cosignature of {show(missing[0] if missing else '')} is missing")
+    if keys.threshold is None:
+        need(not missing, f"the cosignature of {show(missing[0] if missing else '')} is missing")
+    else:
+        need(len(witnesses) >= keys.threshold,
+             f"cosigned by {len(witnesses)} of {len(keys.witnesses)} witnesses: the keys file requires {keys.threshold}")
     return Checkpoint(keys.origin, size, root, signers, witnesses, spelled)
 
 def checkpoint_file(data, keys):
@@ -1628,10 +1633,13 @@ def key_of(key_name, kind, public):
     return Key(key_name, H(key_name.encode() + b"\n" + bytes([kind]) + public)[:4], kind, public)
 
 def check_keys(data):
-    nodes, witnesses, changes = [], [], []
+    nodes, witnesses, changes, threshold = [], [], [], None
     for line in parts_of(data, "the keys file")[0]:
         if line.startswith("change "):
             changes.append(unb64(line.removeprefix("change "), "a voter change"))
+        elif line.startswith("witnesses "):
+            need(threshold is None, "the keys file has more than one line `witnesses N`")
+            threshold = decimal(line.removeprefix("witnesses "), 0, U64, "the number of witnesses")
         elif line and not line.startswith("#"):
             need(line.count("+") >= 2, f"the line {show(line)} of the keys file is not a verifier key")
             key_name, id_, public = line.split("+", 2)
@@ -1644,12 +1652,13 @@ def check_keys(data):
             (nodes if kind == 1 else witnesses).append(key)
     need(1 <= len(nodes) <= 7, f"the keys file has {len(nodes)} nodes, not 1 to 7")
     need(len(witnesses) <= 16, f"the keys file has {len(witnesses)} witnesses, more than 16")
+    need((threshold or 0) <= len(witnesses), f"the keys file requires {threshold} witnesses, but lists {len(witnesses)}")
     origin = nodes[0].name.rpartition("/")[0]
     need(re.fullmatch("raftbank/[0-9a-f]{64}", origin), f"{show(nodes[0].name)} is not the key name of a node")
     for key in nodes:
         need(key.name.startswith(origin + "/"), "the nodes of the keys file belong to different clusters")
         name(NODE, key.name.removeprefix(origin + "/"), "node name")
-    keys = Keys(origin, tuple(nodes), tuple(witnesses))
+    keys = Keys(origin, tuple(nodes), tuple(witnesses), threshold=threshold)
     for change in changes:
         keys = keys._replace(changes=(*keys.changes, check_change(change, keys)))
     return keys

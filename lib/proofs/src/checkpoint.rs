@@ -102,7 +102,7 @@ impl Checkpoint {
         Ok(checkpoint)
     }
 
-    /// Checks that it is of this bank, that a majority of the nodes and every witness in the file has signed it.
+    /// Checks that it is of this bank, that a majority of the nodes and the required witnesses have signed it.
     /// Signatures of unknown keys are ignored, as C2SP requires. Returns the names of the known signers.
     ///
     /// # Errors
@@ -115,14 +115,15 @@ impl Checkpoint {
                 keys.origin()
             )));
         }
-        self.signed_by(keys.voters_of(self.head.size), keys.witnesses())
+        self.signed_by(keys.voters_of(self.head.size), keys.witnesses(), keys.witnesses_required())
     }
 
-    /// Checks that a majority of these nodes and every witness has signed it.
+    /// Checks that a majority of these nodes and `required` of the witnesses have signed it.
     pub(crate) fn signed_by<'a>(
         &self,
         voters: &'a [VerifierKey],
         all_witnesses: &'a [VerifierKey],
+        required: usize,
     ) -> Result<Vec<&'a str>, ProofError> {
         let text = self.head.text();
         let (mut names, mut nodes, mut witnesses) = (Vec::new(), 0, 0);
@@ -155,8 +156,10 @@ impl Checkpoint {
             return Err(ProofError::Signature(why));
         }
         let of = all_witnesses.len();
-        if witnesses < of {
-            return Err(ProofError::Signature(format!("{witnesses} of {of} witnesses in the keys file have signed")));
+        if witnesses < required {
+            let needed = if required < of { format!("; it requires {required}") } else { String::new() };
+            let why = format!("{witnesses} of {of} witnesses in the keys file have signed{needed}");
+            return Err(ProofError::Signature(why));
         }
         Ok(names)
     }

@@ -17,6 +17,8 @@ const WHAT: &str = "the keys file";
 pub const KEYS_BYTES_MAX: usize = 4 << 20;
 /// In front of a change.
 const CHANGE: &str = "change ";
+/// In front of the number of witnesses that must sign.
+const THRESHOLD: &str = "witnesses ";
 /// Most witnesses in one.
 const WITNESSES_MAX: usize = 16;
 
@@ -29,6 +31,8 @@ pub struct Keys {
     /// Who votes since then, the newest last.
     changes: Vec<Change>,
     witnesses: Vec<VerifierKey>,
+    /// How many witnesses must sign; `None`: all.
+    threshold: Option<usize>,
 }
 
 /// Other members vote.
@@ -64,26 +68,36 @@ impl Keys {
         }
         // There is a node, and it has set this.
         let cluster_id = cluster_id.unwrap_or(Hash::ZERO);
-        Ok(Self { cluster_id, first: nodes, changes: Vec::new(), witnesses })
+        Ok(Self { cluster_id, first: nodes, changes: Vec::new(), witnesses, threshold: None })
     }
 
-    /// Reads a keys file: a key a line, then a change a line; lines that begin with `#` and empty ones are comments.
+    /// Reads a keys file: a key, a change or `witnesses N` on each line; empty lines and those with `#` are comments.
     ///
     /// # Errors
-    /// A line that is neither, keys that cannot stand together, or a change that is not proven.
+    /// Any other line, keys that cannot stand together, or a change that is not proven.
     pub fn parse(text: &str) -> Result<Self, ProofError> {
         let mut lines = Lines::new(WHAT, text, KEYS_BYTES_MAX)?;
-        let (mut keys, mut changes) = (Vec::new(), Vec::new());
+        let (mut keys, mut changes, mut threshold) = (Vec::new(), Vec::new(), None);
         while !lines.clone().rest().is_empty() {
             let line = lines.next()?;
             if let Some(change) = line.strip_prefix(CHANGE) {
                 let text = String::from_utf8(text::unbase64(WHAT, change)?);
                 changes.push(VotersProof::parse(&text.map_err(|error| ProofError::malformed(WHAT, error))?)?);
+            } else if let Some(number) = line.strip_prefix(THRESHOLD) {
+                if threshold.replace(text::decimal(WHAT, number)?).is_some() {
+                    return Err(ProofError::malformed(WHAT, "it has more than one line `witnesses N`"));
+                }
             } else if !line.is_empty() && !line.starts_with('#') {
                 keys.push(VerifierKey::parse(line)?);
             }
         }
         let mut all = Self::new(keys)?;
+        if let Some(required) = threshold {
+            let listed = all.witnesses.len();
+            let why = || format!("the keys file is not usable: it requires {required} witnesses, but lists {listed}");
+            let required = usize::try_from(required).ok().filter(|required| *required <= listed);
+            all.threshold = Some(required.ok_or_else(|| ProofError::Keys(why()))?);
+        }
         changes.into_iter().try_for_each(|change| all.follow(change))?;
         Ok(all)
     }
@@ -135,10 +149,15 @@ impl Keys {
         &self.witnesses
     }
 
+    /// How many of the witnesses must have signed.
+    pub fn witnesses_required(&self) -> usize {
+        self.threshold.unwrap_or(self.witnesses.len())
+    }
+
     /// The members' keys alone: for a witness, which looks at a head before it has signed it.
     #[must_use]
     pub fn without_witnesses(self) -> Self {
-        Self { witnesses: Vec::new(), ..self }
+        Self { witnesses: Vec::new(), threshold: None, ..self }
     }
 
     /// How many nodes must have signed.
@@ -159,6 +178,7 @@ impl fmt::Display for Keys {
         let (count, majority) = (self.first.len(), self.first.len() / 2 + 1);
         writeln!(f, "# the {count} members of {}: a head counts if {majority} of them signed it", self.origin())?;
         self.first.iter().chain(&self.witnesses).try_for_each(|key| writeln!(f, "{key}"))?;
+        self.threshold.iter().try_for_each(|required| writeln!(f, "{THRESHOLD}{required}"))?;
         self.changes.iter().try_for_each(|Change { height, voters, proof }| {
             let names: Vec<&str> = voters.iter().filter_map(|key| key.name().rsplit('/').next()).collect();
             writeln!(

@@ -59,7 +59,7 @@ impl VotersProof {
         }
         self.log.check(&self.header, None)?;
         // Here an unknown signer is not ignored: it shows that the keys file lacks an earlier change.
-        if self.log.checkpoint.signed_by(before, &[])?.len() < self.log.checkpoint.signatures.len() {
+        if self.log.checkpoint.signed_by(before, &[], 0)?.len() < self.log.checkpoint.signatures.len() {
             return Err(ProofError::Signature(
                 "a voter change is signed by a key that was not a voter before the change".into(),
             ));

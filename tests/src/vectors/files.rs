@@ -96,6 +96,7 @@ fn all() -> Result<(Vec<File>, Vec<Case>)> {
     super::two_phase::all(&mut made)?;
     super::money::all(&mut made)?;
     super::members::all(&mut made)?;
+    super::witnesses::all(&bank, &mut made)?;
     super::levels::all(&mut made)?;
     super::blinding::all(&mut made)?;
     super::market::all(&mut made)?;

@@ -9,6 +9,7 @@ mod market;
 mod members;
 mod money;
 mod two_phase;
+mod witnesses;
 
 use std::collections::BTreeMap;
 

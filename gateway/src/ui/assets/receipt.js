@@ -231,12 +231,14 @@ async function keyOf(name, kind, key) {
   return { name, kind, key, id: (await sha256(utf8(`${name}\n`), [kind], key)).subarray(0, 4) };
 }
 
-/** Who may sign: { origin, witnesses, voters: [{ since, keys }] }. The newest voters come last. */
+/** Who may sign: { origin, witnesses, required, voters: [{ since, keys }] }. The newest voters come last. */
 async function keysOf(text) {
-  const all = [], changes = [];
+  const all = [], changes = [], thresholds = [];
   for (const line of partsOf(text, 1, "the keys file")[0]) {
     if (line.startsWith("change ")) {
       changes.push(base64(line.slice(7), "a voter change"));
+    } else if (line.startsWith("witnesses ")) {
+      thresholds.push(decimal(line.slice(10), U64, "the number of witnesses"));
     } else if (line && !line.startsWith("#")) {
       const [, name, id, data] = /^([^+]*)\+([^+]*)\+(.*)$/.exec(line) ?? [];
       need(name, `${shown(line)} is not a valid line in a keys file`);
@@ -250,13 +252,16 @@ async function keysOf(text) {
   const distinct = new Set(all.flatMap(({ name, key }) => [name, hex(key)])).size === 2 * all.length;
   need(distinct, "the keys file contains a duplicate name or key");
   need(nodes.length >= 1 && nodes.length <= 7 && witnesses.length <= 16, "the keys file has too few or too many keys");
+  need(thresholds.length <= 1, "the keys file has more than one line `witnesses N`");
+  const required = Number(thresholds[0] ?? witnesses.length);
+  need(required <= witnesses.length, `the keys file requires ${required} witnesses, but lists ${witnesses.length}`);
   const origin = nodes[0].name.replace(/\/[^/]*$/, "");
   const fits = ({ name }) => name.startsWith(`${origin}/`) && NODE.test(name.slice(origin.length + 1));
   const isOne = /^raftbank\/[0-9a-f]{64}$/.test(origin) && nodes.every(fits);
   need(isOne, "the nodes in the keys file do not belong to a single cluster");
   const voters = [{ since: -1n, keys: nodes }];
   for (const change of changes) voters.push(await changeOf(change, origin, voters.at(-1)));
-  return { origin, witnesses, voters };
+  return { origin, witnesses, required, voters };
 }
 
 /** Who votes after a change, which those before it have signed. */
@@ -275,7 +280,7 @@ async function changeOf(data, origin, before) {
   }
   need(same(root, header.state), "the members in a voter change do not match its block");
   const voters = [{ since: -1n, keys: before.keys }];
-  const { signers } = await checkBlock(header, proof, { origin, witnesses: [], voters });
+  const { signers } = await checkBlock(header, proof, { origin, witnesses: [], required: 0, voters });
   // Here an unknown signer is not ignored: it shows that the keys file lacks an earlier change.
   need(signers.length === proof[2].length, "a voter change is signed by a key that was not a voter before it");
 
@@ -303,8 +308,8 @@ function textOf(bytes) {
 
 // ---- Checkpoints
 
-/** The checkpoint with these lines counts: a majority of the voters and all witnesses have signed it. */
-async function checkpointOf(text, signatures, { origin, witnesses, voters }) {
+/** The checkpoint with these lines counts: a majority of the voters and the required witnesses have signed it. */
+async function checkpointOf(text, signatures, { origin, witnesses, required, voters }) {
   need(text.length === 3, `a checkpoint must have 3 lines, found ${text.length}`);
   need(text[0] === origin, "the checkpoint and the keys belong to different clusters");
   const size = decimal(text[1], U64, "the size"), root = base64(text[2], "the root", 32);
@@ -329,7 +334,8 @@ async function checkpointOf(text, signatures, { origin, witnesses, voters }) {
   const votes = signers.filter(({ kind }) => kind === 1).length;
   const hint = signers.length < signatures.length ? ". The other signers are not in the keys file: is it outdated?" : "";
   need(2 * votes > keys.length, `${votes} of ${keys.length} nodes have signed, which is not a quorum${hint}`);
-  need(signers.length - votes === witnesses.length, "a witness listed in the keys file has not signed");
+  const cosigned = signers.length - votes;
+  need(cosigned >= required, `${cosigned} of ${witnesses.length} witnesses have signed; the keys file requires ${required}`);
   return { size, root, signers: signers.map(({ name }) => name.replace(`${origin}/`, "")) };
 }
 
