@@ -17,6 +17,7 @@ use crate::metrics::Metrics;
 use crate::rights::Rights;
 use crate::tokens::Tokens;
 use crate::tokens_file::TokensFile;
+use crate::witness::Witnesses;
 
 /// How long the bank may take for an answer. It may say itself that it takes longer.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -48,6 +49,8 @@ pub struct App {
     pub events: Arc<Feed>,
     /// What accounts count.
     pub assets: KnownAssets,
+    /// Who cosigns checkpoints.
+    pub witnesses: Witnesses,
     /// Pages of accounts in flight. Further ones wait here, where they cost a node nothing.
     pages: Semaphore,
 }
@@ -68,6 +71,7 @@ impl App {
             metrics: Metrics::new(),
             events: Feed::new(&bank, &config.bank.nodes),
             assets: KnownAssets::new(bank.clone()),
+            witnesses: Witnesses::default(),
             pages: Semaphore::new(PAGES_MAX),
             bank,
             config,

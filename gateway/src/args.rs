@@ -20,7 +20,14 @@ Exit codes:
   0  clean shutdown    1  internal error or port in use    2  usage or configuration error
   7  disk full or failed
 
-Signals: SIGTERM and SIGINT shut down cleanly; SIGHUP reloads the tokens, certificate and [log].";
+Signals: SIGTERM and SIGINT shut down cleanly; SIGHUP reloads the tokens, certificate, [witness] and [log].";
+
+const SUBMISSION_KEY: &str = "\
+Set witness.keys to the cluster's keys file first. The private key is stored in witness.submission_key; copy that file to
+every gateway that submits. The key stays valid when members change, but not after a restore or --refound.
+
+Example:
+  raftbank-httpd submission-key > registration.txt     send this to each witness's operator";
 
 const ROLES: &str = "\
 A token can have several roles. Every role except `metrics` can also read the token's accounts (default: all).
@@ -65,6 +72,9 @@ pub enum Command {
     /// Create, list, renew and revoke API tokens.
     #[command(subcommand)]
     Token(TokenCommand),
+    /// Print the origin and the public key to register with witnesses. Creates the key if it does not exist.
+    #[command(after_help = SUBMISSION_KEY)]
+    SubmissionKey,
 }
 
 /// `token`.

@@ -155,6 +155,15 @@ impl Caller {
         self.told(if block.is_state_blinded() { Ok(()) } else { Err(Denied::Unblinded(block.header.height)) })
     }
 
+    /// The hashes of this block and later ones cannot be matched against guesses.
+    ///
+    /// # Errors
+    /// They could.
+    pub fn see_block_hashes(&self, block: &Block) -> Result<(), Problem> {
+        let denied = Denied::Spend("gets no consistency proof over blocks that are not blinded");
+        self.told(if block.blinding.is_some() { Ok(()) } else { Err(denied) })
+    }
+
     /// Looks up any request, without checking access. Handlers use [`lookup`](crate::api::lookup).
     ///
     /// # Errors

@@ -7,6 +7,8 @@ use raftbank_service::config::{Settings, check_socket, list};
 use raftbank_service::log::Level;
 use serde::{Deserialize, Deserializer};
 
+use crate::witness::Endpoint;
+
 /// Most nodes, and most relays.
 const SOCKETS_MAX: usize = 16;
 
@@ -23,6 +25,9 @@ pub struct Config {
     /// What people see.
     #[serde(default)]
     pub page: Page,
+    /// Who cosigns checkpoints.
+    #[serde(default)]
+    pub witness: Witness,
     /// Logging.
     #[serde(default)]
     pub log: Log,
@@ -66,6 +71,25 @@ pub struct Page {
     pub switchboard: bool,
 }
 
+/// `[witness]`
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Witness {
+    /// `NAME URL` for each witness; empty: nothing is submitted.
+    #[serde(deserialize_with = "list")]
+    pub urls: Vec<String>,
+    /// The keys file with the members, the witnesses, and how many of those must cosign.
+    pub keys: PathBuf,
+    /// The private key that `raftbank-httpd submission-key` writes.
+    pub submission_key: PathBuf,
+    /// The certificate authorities of HTTPS witnesses, in PEM.
+    pub ca_file: PathBuf,
+    /// Pause between submissions, unless a request waits for one.
+    pub interval_ms: u64,
+    /// How long one witness may take.
+    pub timeout_ms: u64,
+}
+
 /// `[log]`
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -92,6 +116,51 @@ impl Default for Http {
 impl Default for Bank {
     fn default() -> Self {
         Self { nodes: vec![PathBuf::from("/run/raftbank/raftbankd.sock")], relays: Vec::new() }
+    }
+}
+
+impl Default for Witness {
+    fn default() -> Self {
+        Self {
+            urls: Vec::new(),
+            keys: PathBuf::new(),
+            submission_key: PathBuf::from("/var/lib/raftbank-httpd/submission.key"),
+            ca_file: PathBuf::from("/etc/ssl/certs/ca-certificates.crt"),
+            interval_ms: 60_000,
+            timeout_ms: 10_000,
+        }
+    }
+}
+
+impl Witness {
+    /// The names and endpoints in `urls`.
+    ///
+    /// # Errors
+    /// An entry is malformed, or a name repeated.
+    pub fn endpoints(&self) -> Result<Vec<(&str, Endpoint)>, String> {
+        let mut endpoints: Vec<(&str, Endpoint)> = Vec::new();
+        for (at, entry) in self.urls.iter().enumerate() {
+            // By its number, because a URL may contain a password.
+            let wrong = |why: &str| format!("witness.urls, entry {}: {why}", at + 1);
+            let [name, url] = Vec::from_iter(entry.split_whitespace())[..] else {
+                return Err(wrong("write the name of the witness's key, a space, and its URL"));
+            };
+            if endpoints.iter().any(|(other, _)| *other == name) {
+                return Err(wrong("this witness is listed twice"));
+            }
+            endpoints.push((name, Endpoint::parse(url).map_err(|why| wrong(&why))?));
+        }
+        Ok(endpoints)
+    }
+
+    fn check(&self) -> Result<(), String> {
+        for (key, value, most) in [("interval_ms", self.interval_ms, 300_000), ("timeout_ms", self.timeout_ms, 60_000)]
+        {
+            if !(100..=most).contains(&value) {
+                return Err(format!("witness.{key} = {value}: it must be from 100 to {most}"));
+            }
+        }
+        self.endpoints().map(drop)
     }
 }
 
@@ -132,7 +201,7 @@ impl Settings for Config {
             }
             sockets.iter().try_for_each(|socket| check_socket(key, socket))?;
         }
-        Ok(())
+        self.witness.check()
     }
 }
 
@@ -165,6 +234,10 @@ mod tests {
             ("[http]\ncertificate = \"a.pem\"", "must be set together"),
             ("[http]\ntokens = \"\"", "http.tokens"),
             ("[http]\nport = 1", "port"),
+            ("[witness]\nurls = [\"https://w.example\"]", "a space"),
+            ("[witness]\nurls = [\"w w.example\"]", "https://"),
+            ("[witness]\nurls = [\"w http://a\", \"w http://b\"]", "entry 2"),
+            ("[witness]\ninterval_ms = 0", "witness.interval_ms"),
             ("[bank]\nnodes = []", "bank.nodes"),
             ("[bank]\nrelays = [\"\"]", "bank.relays"),
         ] {

@@ -6,10 +6,10 @@
 //! 2. [`router`] mounts the handlers and adds middleware.
 //! 3. Handlers: [`api`] (`/v1`), [`ui`] and [`monitoring`]. [`caller`] authenticates their requests.
 //! 4. Shared state: [`app`] holds [`tokens`], [`tokens_file`], [`limits`], [`assets`], [`events`] and [`metrics`];
-//!    [`leader`] tracks which node to send requests to.
+//!    [`leader`] tracks which node to send requests to, and [`witness`] gets checkpoints cosigned.
 //! 5. Types and rules: [`args`], [`config`], [`tls`], [`proxy`], [`rights`], [`problem`] and [`position`].
 //!
-//! The tokens file is the gateway's only persistent state. Like `bankctl`, it talks to nodes over their Unix sockets
+//! The gateway stores only its tokens and submission key. Like `bankctl`, it talks to nodes over their Unix sockets
 //! through `raftbank-client`, so instances can be killed, restarted and added at any time.
 #![forbid(unsafe_code)]
 // These macros panic on a closed pipe: use `raftbank_service::output`.
@@ -30,6 +30,7 @@ pub mod listen;
 pub mod metrics;
 pub mod monitoring;
 pub mod position;
+mod private_file;
 pub mod problem;
 pub mod program;
 pub mod proxy;
@@ -39,3 +40,4 @@ pub mod tls;
 pub mod tokens;
 pub mod tokens_file;
 pub mod ui;
+pub mod witness;

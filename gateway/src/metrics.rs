@@ -14,6 +14,8 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::{Registry, Unit};
 
+use crate::witness::WitnessMetrics;
+
 /// Latency buckets in seconds, from a local read to a write that waits for an election.
 const BUCKETS: [f64; 14] = [0.0005, 0.001, 0.002, 0.004, 0.008, 0.016, 0.032, 0.064, 0.125, 0.25, 0.5, 1.0, 2.5, 5.0];
 /// Values of the `outcome` label.
@@ -23,6 +25,8 @@ const OUTCOMES: [&str; 10] =
 /// The gateway's counters, gauges and histograms.
 #[derive(Debug)]
 pub struct Metrics {
+    /// Those of the witnesses.
+    pub witnesses: WitnessMetrics,
     registry: Registry,
     times: Family<RequestLabels, Histogram, fn() -> Histogram>,
     answers: Family<Outcome, Counter>,
@@ -77,7 +81,8 @@ impl Metrics {
         let started = Gauge::<i64>::default();
         started.set(SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_secs().cast_signed()));
         registry.register("process_start_time_seconds", "Start of the gateway in Unix time", started);
-        Self { registry, times, answers, batched, connections, streams, certificate, tokens_file_ok }
+        let witnesses = WitnessMetrics::new(&mut registry);
+        Self { witnesses, registry, times, answers, batched, connections, streams, certificate, tokens_file_ok }
     }
 
     /// Records one response. `verb` is the operation id of its route, if it has one.

@@ -15,13 +15,14 @@ use tokio::time::{interval, timeout};
 
 use crate::app::App;
 use crate::args::{Args, Command, TokenCommand};
-use crate::config::Config;
+use crate::config::{self, Config};
 use crate::leader;
 use crate::listen::{self, Tls};
 use crate::router::router;
 use crate::tls::Identity;
 use crate::tokens::Tokens;
 use crate::tokens::commands::{self, Issued};
+use crate::witness::{self, Setup};
 
 /// Name and version.
 pub const SOFTWARE: &str = concat!("raftbank-httpd/", env!("CARGO_PKG_VERSION"));
@@ -45,13 +46,21 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         }
         return token(&config.http.tokens, command);
     }
+    if let Some(Command::SubmissionKey) = &args.command {
+        if args.check_config {
+            let why = "--check-config changes nothing, so it cannot be combined with submission-key";
+            return Err(Failure::Usage(why.to_owned()));
+        }
+        return submission_key(&config.witness);
+    }
     let tokens = Tokens::load(&config.http.tokens)?;
+    let witnesses = Setup::load(&config.witness)?;
     let identity = config.http.tls().map(Identity::load).transpose()?;
     let dates = identity.as_ref().map_or(Ok(()), Identity::check_dates);
     if args.check_config {
         dates?;
         tokens.check(&config.http.tokens)?;
-        output::text(report(&config, &tokens))?;
+        output::text(report(&config, &tokens, witnesses.as_ref()))?;
         return Ok(0);
     }
     let logging = log::init("raftbank-httpd", &[], config.log.level, &config.log.dir)?;
@@ -69,10 +78,21 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     let (tls, tls_now) = watch::channel(None);
     let gateway = Gateway { path: args.config.clone(), app: App::new(config, tokens), tls, logging: logging.clone() };
     gateway.present(identity);
+    gateway.app.witnesses.configure(witnesses);
     Ok(match runtime.block_on(gateway.live(tls_now)) {
         Ok(()) => logging.end(0, "stopped on request"),
         Err(failure) => logging.end(failure.exit_code(), &failure.to_string()),
     })
+}
+
+fn submission_key(config: &config::Witness) -> Result<u8, Failure> {
+    let (key, is_new) = witness::submission_key(config)?;
+    if is_new {
+        let path = config.submission_key.display();
+        output::note(format_args!("Created {path}; keep it private. Have each witness register these two values:"));
+    }
+    output::text(format!("origin {}\nkey {key}\n", key.name()))?;
+    Ok(0)
 }
 
 fn token(path: &Path, command: &TokenCommand) -> Result<u8, Failure> {
@@ -126,7 +146,7 @@ fn warn(warnings: &[String]) {
 }
 
 /// What the configuration says, a line each.
-fn report(config: &Config, tokens: &Tokens) -> String {
+fn report(config: &Config, tokens: &Tokens, witnesses: Option<&Setup>) -> String {
     let list = |paths: &[std::path::PathBuf]| {
         paths.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(", ")
     };
@@ -141,7 +161,8 @@ fn report(config: &Config, tokens: &Tokens) -> String {
         ("nodes", list(&config.bank.nodes)),
         ("relays", list(&config.bank.relays)),
     ];
-    lines.iter().map(|(name, value)| format!("{name:<14}{value}").trim_end().to_owned() + "\n").collect()
+    let lines = lines.into_iter().chain(witnesses.map(|setup| ("witnesses", setup.summary())));
+    lines.map(|(name, value)| format!("{name:<14}{value}").trim_end().to_owned() + "\n").collect()
 }
 
 struct Gateway {
@@ -171,6 +192,7 @@ impl Gateway {
             () = listen::serve(Arc::clone(&self.app), listener, tls, router(&self.app)) => {}
             () = self.look_at_tokens() => {}
             () = self.app.events.follow() => {}
+            () = self.app.witnesses.submit(&self.app.bank, &self.app.metrics.witnesses) => {}
             () = leader::follow(&self.app.bank, &self.app.config.bank.nodes) => {}
         }
         notify::stopping();
@@ -184,13 +206,13 @@ impl Gateway {
     async fn until_stopped(&self, signals: &mut mpsc::Receiver<Signal>) {
         while let Some(Signal::Reload) = signals.recv().await {
             match self.reload() {
-                Ok(()) => tracing::info!("reloaded the tokens, the certificate and [log]"),
+                Ok(()) => tracing::info!("reloaded the tokens, the certificate, [witness] and [log]"),
                 Err(error) => tracing::error!("not reloaded: {error}"),
             }
         }
     }
 
-    /// Takes over tokens, certificate and `[log]`. If one of them is wrong, nothing changes.
+    /// Takes over tokens, certificate, `[witness]` and `[log]`. If one of them is wrong, nothing changes.
     fn reload(&self) -> Result<(), Failure> {
         let config = Config::load(&self.path)?;
         Tokens::load(&self.app.config.http.tokens)?;
@@ -199,9 +221,11 @@ impl Gateway {
         if identity.is_some() != self.tls.borrow().is_some() {
             return Err(Failure::Usage("enabling or disabling TLS requires a restart".to_owned()));
         }
+        let witnesses = Setup::load(&config.witness)?;
         self.logging.reload(config.log.level, &config.log.dir)?;
         self.app.tokens_file.read(&self.app.tokens);
         self.present(identity);
+        self.app.witnesses.configure(witnesses);
         Ok(())
     }
 

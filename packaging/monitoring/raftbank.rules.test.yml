@@ -34,6 +34,56 @@ tests:
     promql_expr_test:
       - { expr: &firing 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 30m }
       - { expr: *firing, eval_time: 1d }
+  # At once, and without a second alert for the same witness.
+  - name: RaftbankWitnessInconsistent
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_http_witnesses_required', values: "1x30" }
+      - { series: 'raftbank_http_witness_up{witness="w1"}', values: "1x4 0x25" }
+      - { series: 'raftbank_http_witness_inconsistent{witness="w1"}', values: "0x4 1x25" }
+      - { series: 'raftbank_http_witness_up{witness="w2"}', values: "1x30" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 4m }
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="RaftbankWitnessInconsistent"}', value: 1 }
+      - expr: *firing
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="RaftbankWitnessInconsistent"}', value: 1 }
+  # w1 restarts, then dies. w2 is slow, but still cosigns.
+  - name: RaftbankWitnessFails
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_http_witnesses_required', values: "1x30" }
+      - { series: 'raftbank_http_witness_up{witness="w1"}', values: "1 0x3 1x4 0x20" }
+      - { series: 'raftbank_http_witness_up{witness="w2"}', values: "1x30" }
+      - { series: 'raftbank_http_witness_latency_seconds{witness="w2"}', values: "0.1x14 7x15" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 15m }
+      - expr: *firing
+        eval_time: 21m
+        exp_samples:
+          - { labels: '{alertname="RaftbankWitnessFails"}', value: 1 }
+      - expr: *firing
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="RaftbankWitnessFails"}', value: 2 }
+  # Both witnesses are required.
+  - name: RaftbankWitnessesTooFew
+    interval: 1m
+    input_series:
+      - { series: 'raftbank_http_witnesses_required', values: "2x30" }
+      - { series: 'raftbank_http_witness_up{witness="w1"}', values: "1x4 0x25" }
+      - { series: 'raftbank_http_witness_up{witness="w2"}', values: "1x30" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 10m }
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="RaftbankWitnessFails"}', value: 1 }
+          - { labels: '{alertname="RaftbankWitnessesTooFew"}', value: 1 }
   # An election is over sooner.
   - name: RaftbankNoLeader
     interval: 1m

@@ -64,6 +64,14 @@ groups:
             `rm /var/lib/raftbank-relay/members && systemctl restart raftbank-relayd`
           runbook: docs/guide/alerts.md#raftbankclustersplit
 
+      - alert: RaftbankWitnessInconsistent
+        expr: raftbank_http_witness_inconsistent == 1
+        labels: { severity: critical }
+        annotations:
+          summary: The witness {{ $labels.witness }} refuses the chain as inconsistent
+          description: The ledger was rolled back or rewritten, the submission key was misused, or the witness is faulty.
+          runbook: docs/guide/alerts.md#raftbankwitnessinconsistent
+
       - alert: RaftbankDiskFull
         expr: raftbank_node_disk_free_bytes < 1e9 or raftbank_node_disk_free_bytes / raftbank_node_disk_size_bytes < 0.05
         for: 5m
@@ -309,6 +317,26 @@ groups:
           summary: Leader elections are frequent
           description: There were {{ $value }} elections within 15 minutes. Each one briefly delays payments.
           runbook: docs/guide/alerts.md#raftbankelections
+
+      - alert: RaftbankWitnessFails
+        expr: |
+          (raftbank_http_witness_up == 0 or raftbank_http_witness_latency_seconds > 4)
+          unless raftbank_http_witness_inconsistent == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The witness {{ $labels.witness }} is slow or does not cosign
+          description: The log of the gateway on {{ $labels.instance }} has the cause. Payments are not affected.
+          runbook: docs/guide/alerts.md#raftbankwitnessfails
+
+      - alert: RaftbankWitnessesTooFew
+        expr: sum without (witness) (raftbank_http_witness_up) < raftbank_http_witnesses_required
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Too few witnesses cosign
+          description: The gateway on {{ $labels.instance }} cannot issue witnessed receipts for new payments.
+          runbook: docs/guide/alerts.md#raftbankwitnessestoofew
 
       - alert: RaftbankFramesDamaged
         expr: sum by (job, member) (increase(raftbank_node_frames_damaged_total[1h])) > 0

@@ -44,3 +44,4 @@ mod typing;
 mod upgrade;
 mod vectors;
 mod verbs;
+mod witnesses;

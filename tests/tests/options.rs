@@ -96,6 +96,7 @@ raftbankd --dump data:
 raftbank-relayd --check-config:
 raftbank-relayd --new-secret:
 raftbank-httpd: check-config
+raftbank-httpd submission-key:
 raftbank-httpd token add till --role pay: account up-to ids expires
 raftbank-httpd token renew till: end-old expires
 raftbank-httpd token renew till --end-old:

@@ -8,7 +8,7 @@ use axum::extract::{Query, State};
 use axum::response::Response;
 use raftbank_client::api::{AccountQuery, When};
 use raftbank_client::bodies::{
-    AccountBody, AccountsBody, BalanceBody, BalanceProofBody, BalanceThenBody, NewMetadata, PostingBody, StatementBody,
+    AccountBody, AccountsBody, BalanceBody, BalanceThenBody, NewMetadata, PostingBody, StatementBody,
 };
 use raftbank_client::ledger::{Account, Asset, Author, Operation, RequestId};
 use raftbank_client::{AccountPage, ApiError, NodeClient, Posting, Report, Span, TrialBalance, account, money, when};
@@ -18,7 +18,6 @@ use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::chain::reach;
 use super::input::{Body, Checked, Key, Segment, moment, span};
 use super::json::json;
 use super::paging::limit;
@@ -43,7 +42,6 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(balance))
         .routes(routes!(history))
         .routes(routes!(statement))
-        .routes(routes!(proof))
 }
 
 /// An account to open.
@@ -320,43 +318,4 @@ pub async fn report(caller: &Caller, account: Account, span: Span) -> Result<(Re
     let mut report = bank.report(account, span, |_, _| {}).await.map_err(|error| Problem::from(error).of_lookup())?;
     caller.token.rights.redact_postings(&mut report.postings);
     Ok((report, place))
-}
-
-/// Which balance to prove.
-#[derive(Clone, Copy, Debug, Deserialize, IntoParams)]
-#[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
-struct ProofAt {
-    /// A block height. Default: a block that covers all acknowledged writes.
-    at: Option<u64>,
-}
-
-/// Get a balance proof.
-///
-/// Proves the balance, or that the account does not exist. Verifying it requires only the cluster's public keys. At a
-/// height whose state is not fully blinded, a `spend` token gets 403, and with `at` so does any token that is
-/// restricted to accounts.
-#[utoipa::path(get, path = "/v1/accounts/{account}/proof", tag = "proofs",
-    params(("account" = String, Path, description = "Account name. Write `.` as `~.` and `..` as `~..`."), ProofAt),
-    responses((status = 200, description = "The proof.", body = BalanceProofBody), Lookups))]
-async fn proof(
-    caller: Caller,
-    Checked(Query(ProofAt { at })): Checked<Query<ProofAt>>,
-    Segment(name): Segment,
-) -> Result<Json<BalanceProofBody>, Problem> {
-    let (account, bank, rights) = (account(&name)?, caller.bank(), &caller.token.rights);
-    caller.see(&account)?;
-    let _place = caller.report()?;
-    if let Some(height) = at {
-        reach(&bank, height).await?;
-        let block = bank.block(height).await.map_err(|error| Problem::from(error).of_lookup())?;
-        if !rights.sees_all() && !rights.covers_all() {
-            caller.see_blinded(&block)?;
-        }
-    }
-    let proof = bank.balance_proof(account, at, None, |_, _| {}).await?;
-    if at.is_none() && rights.is_confined() {
-        caller.see_blinded(&bank.block(proof.header.height).await?)?;
-    }
-    Ok(Json(BalanceProofBody::from(&proof)))
 }

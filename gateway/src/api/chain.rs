@@ -1,4 +1,4 @@
-//! The chain, and what proves that something stands in it.
+//! The chain's blocks and requests, its assets, and the cluster's status.
 
 use std::sync::Arc;
 
@@ -6,8 +6,8 @@ use axum::Json;
 use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use raftbank_client::api::When;
-use raftbank_client::bodies::{AssetsBody, BlockBody, CheckpointBody, KeysBody, ReceiptBody, RequestBody, StatusBody};
-use raftbank_client::{NodeClient, check_height, keys_of, request_id};
+use raftbank_client::bodies::{AssetsBody, BlockBody, RequestBody, StatusBody};
+use raftbank_client::{NodeClient, check_height};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
@@ -15,7 +15,7 @@ use utoipa_axum::routes;
 
 use super::input::{Checked, Segment};
 use super::json::json;
-use super::lookup::{found, shown};
+use super::lookup::shown;
 use super::paging::limit;
 use super::query::NoQuery;
 use super::responses::{Lookups, Problems};
@@ -35,9 +35,6 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(blocks))
         .routes(routes!(block))
         .routes(routes!(request))
-        .routes(routes!(receipt))
-        .routes(routes!(checkpoint))
-        .routes(routes!(keys))
         .routes(routes!(assets))
         .routes(routes!(status))
 }
@@ -126,40 +123,6 @@ async fn request(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Jso
     let mut body = RequestBody::from(&shown);
     caller.token.rights.redact_request(&mut body, caller.wrote(&shown.found));
     Ok(Json(body))
-}
-
-/// Get a receipt.
-///
-/// A receipt never expires, and can be verified offline with only the cluster's public keys. A `spend` token gets 403
-/// if the block is not blinded, or if the request has parts that are hidden from it.
-#[utoipa::path(get, path = "/v1/requests/{id}/receipt", tag = "proofs",
-    params(("id" = String, Path, description = "Request id. Write `.` as `~.` and `..` as `~..`.")),
-    responses((status = 200, description = "Proof of the request and its outcome.", body = ReceiptBody), Lookups))]
-async fn receipt(caller: Caller, _: NoQuery, Segment(id): Segment) -> Result<Json<ReceiptBody>, Problem> {
-    let found = found(&caller, &request_id(&id)?).await?;
-    caller.see_receipt(&found)?;
-    let receipt = caller.bank().receipt(&found, None).await?;
-    Ok(Json(ReceiptBody::new(&found, &receipt)))
-}
-
-/// Get the latest checkpoint.
-///
-/// A checkpoint is a head of the chain signed by a quorum. Store one periodically to prove later that history was not
-/// rewritten.
-#[utoipa::path(get, path = "/v1/checkpoint", tag = "proofs",
-    responses((status = 200, description = "The checkpoint.", body = CheckpointBody), Problems))]
-async fn checkpoint(caller: Caller, _: NoQuery) -> Result<Json<CheckpointBody>, Problem> {
-    let (checkpoint, is_current) = caller.bank().current_checkpoint(0).await?;
-    Ok(Json(CheckpointBody { stale: (!is_current).then_some(true), ..CheckpointBody::from(&checkpoint) }))
-}
-
-/// Get the voters' public keys.
-///
-/// These keys are the trust anchor for receipts and proofs, so confirm them over a channel that you trust.
-#[utoipa::path(get, path = "/v1/keys", tag = "proofs",
-    responses((status = 200, description = "The keys, also as a keys file.", body = KeysBody), Problems))]
-async fn keys(caller: Caller, _: NoQuery) -> Result<Json<KeysBody>, Problem> {
-    Ok(Json(KeysBody::from(&keys_of(&caller.bank().status().await?)?)))
 }
 
 /// List assets.

@@ -17,6 +17,7 @@ mod json;
 pub mod lookup;
 pub mod paging;
 pub mod payments;
+mod proofs;
 pub mod query;
 mod responses;
 pub mod search;
@@ -44,6 +45,7 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
         .merge(search::routes())
         .merge(export::routes())
         .merge(chain::routes())
+        .merge(proofs::routes())
         .merge(events::routes().layer(proxy::unbuffered()))
 }
 

@@ -1,4 +1,4 @@
-//! Query strings on routes that take no parameter, or only one.
+//! Query strings on routes that take no parameter, or only a few.
 //!
 //! Ignoring `?amount=1` on a refund would refund everything. So a parameter that names a field or an option is refused. Others,
 //! such as cache busters and tracking tags, have always been ignored here and still are.
@@ -14,7 +14,7 @@ const MEANINGFUL: &str = "\
     account accounts after amount amounts asof asset assets at batch before by check checkpoint currency cursor date day \
     decimals dry dryrun expires expiresin expiresins force format foureyes from height hold id idempotencykey idprefix \
     lasteventid leg limit local memo meta metadata minheight offset output overdraft page pending prefix preview proof reverses \
-    simulate since stale step steps test timeout timeoutms to transfers until validate validateonly valuedate";
+    simulate since stale step steps test timeout timeoutms to transfers until validate validateonly valuedate witnessed";
 
 /// The query string says nothing that the route would have to honour.
 pub struct NoQuery;
@@ -23,7 +23,7 @@ impl<S: Send + Sync> FromRequestParts<S> for NoQuery {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
-        only(parts, None).map(|_| Self)
+        only(parts, []).map(|_| Self)
     }
 }
 
@@ -40,14 +40,8 @@ impl<S: Send + Sync> FromRequestParts<S> for Mode {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
-        match only(parts, Some("dry_run"))?.as_deref() {
-            None | Some("false") => Ok(Self::Commit),
-            Some("true") => Ok(Self::DryRun),
-            Some(other) => Err(Problem::usage(
-                "bad_request",
-                format!("dry_run must be true or false, but is {other:?}. Nothing was executed"),
-            )),
-        }
+        let [dry_run] = only(parts, ["dry_run"])?;
+        Ok(if flag("dry_run", dry_run)? { Self::DryRun } else { Self::Commit })
     }
 }
 
@@ -58,25 +52,37 @@ impl<S: Send + Sync> FromRequestParts<S> for At {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
-        only(parts, Some("at")).map(Self)
+        only(parts, ["at"]).map(|[at]| Self(at))
     }
 }
 
-/// The value of the one parameter that a route takes, if any.
-fn only(parts: &Parts, taken: Option<&str>) -> Result<Option<String>, Problem> {
-    let mut found = None;
+/// A parameter that is `true` or `false`, and false by default.
+pub(super) fn flag(name: &str, value: Option<String>) -> Result<bool, Problem> {
+    match value.as_deref() {
+        None | Some("false") => Ok(false),
+        Some("true") => Ok(true),
+        Some(other) => Err(Problem::usage(
+            "bad_request",
+            format!("{name} must be true or false, but is {other:?}. Nothing was executed"),
+        )),
+    }
+}
+
+/// The values of the parameters that a route takes.
+pub(super) fn only<const N: usize>(parts: &Parts, taken: [&str; N]) -> Result<[Option<String>; N], Problem> {
+    let mut found: [Option<String>; N] = [const { None }; N];
     for (name, value) in parts.uri.query().map(meaningful).unwrap_or_default() {
-        let why = match (Some(name.as_str()) == taken, parts.method.as_str()) {
-            (true, _) if found.is_none() => {
-                found = Some(value);
+        let why = match (taken.iter().position(|taken| *taken == name), parts.method.as_str()) {
+            (Some(at), _) if found[at].is_none() => {
+                found[at] = Some(value);
                 continue;
             }
-            (true, _) => format!("the query parameter {name:?} is repeated"),
-            (false, "POST") => format!(
+            (Some(_), _) => format!("the query parameter {name:?} is repeated"),
+            (None, "POST") => format!(
                 "this route does not take the query parameter {name:?}. Nothing was executed. The fields of a write go \
                  into its JSON body, and its only parameter is dry_run=true"
             ),
-            (false, _) => format!("this route does not take the query parameter {name:?}. See /openapi.json"),
+            (None, _) => format!("this route does not take the query parameter {name:?}. See /openapi.json"),
         };
         return Err(Problem::usage("bad_request", why));
     }

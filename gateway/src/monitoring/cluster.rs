@@ -351,6 +351,7 @@ mod tests {
     fn all_metrics() -> String {
         let (metrics, mut text) = (Metrics::new(), String::new());
         metrics.response(None, 200, Duration::ZERO);
+        metrics.witnesses.record("w", 1, None, Duration::ZERO);
         encode(&mut text, metrics.registry()).unwrap();
         text + &exposition()
     }

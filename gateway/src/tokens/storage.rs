@@ -1,13 +1,13 @@
 //! Reads, locks and replaces the tokens file.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
+use std::fs::{File, OpenOptions};
+use std::io::{self, Read};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
-use atomic_write_file::AtomicWriteFile;
-use atomic_write_file::unix::OpenOptionsExt as _;
 use raftbank_service::Failure;
+
+use crate::private_file;
 
 /// The size that no command grows the file beyond. Gateways up to 0.3.0 refuse a larger one.
 pub const WRITE_BYTES_MAX: usize = 4 << 20;
@@ -49,21 +49,9 @@ pub fn lock(path: &Path) -> Result<File, Failure> {
     Ok(file)
 }
 
-/// Replaces the file atomically and durably. If root writes it, it is handed to the directory's owner, so that the
-/// gateway's user can still read it.
+/// Replaces the file atomically and durably.
 pub fn write(path: &Path, text: &str) -> Result<(), Failure> {
-    let directory = path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let replace = || {
-        // By default the crate copies mode and owner from the old file, which a restore may have left wrong.
-        let mut file = AtomicWriteFile::options().mode(0o600).preserve_mode(false).preserve_owner(false).open(path)?;
-        let (owner, created) = (fs::metadata(directory)?, file.metadata()?);
-        if (owner.uid(), owner.gid()) != (created.uid(), created.gid()) && created.uid() == 0 {
-            fchown(file.as_file(), Some(owner.uid()), Some(owner.gid()))?;
-        }
-        file.write_all(text.as_bytes())?;
-        file.commit()
-    };
-    replace().map_err(unusable(path))
+    private_file::replace(path, text).map_err(unusable(path))
 }
 
 fn unusable(path: &Path) -> impl FnOnce(io::Error) -> Failure {

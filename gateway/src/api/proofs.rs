@@ -1,0 +1,254 @@
+//! What can be verified offline: receipts, balance proofs, checkpoints, consistency proofs and the keys.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{FromRequestParts, Query, State};
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use raftbank_client::bodies::{BalanceProofBody, CheckpointBody, KeysBody, ReceiptBody};
+use raftbank_client::{account, keys_of, request_id};
+use raftbank_proofs::{Checkpoint, ConsistencyProof};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use super::chain::reach;
+use super::input::{Checked, Segment};
+use super::lookup::found;
+use super::query::{NoQuery, flag, only};
+use super::responses::{Lookups, Problems};
+use crate::app::App;
+use crate::caller::Caller;
+use crate::problem::Problem;
+
+/// All of this file.
+pub fn routes() -> OpenApiRouter<Arc<App>> {
+    OpenApiRouter::new()
+        .routes(routes!(proof))
+        .routes(routes!(receipt))
+        .routes(routes!(checkpoint))
+        .routes(routes!(consistency))
+        .routes(routes!(keys))
+}
+
+/// Which checkpoint a proof leads to.
+#[derive(Clone, Copy, Debug, IntoParams)]
+#[into_params(parameter_in = Query)]
+struct Anchor {
+    /// If true, use a checkpoint that enough witnesses have cosigned. Waits up to 5 seconds for one that is new enough.
+    #[param(required = false)]
+    witnessed: bool,
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for Anchor {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
+        let [witnessed] = only(parts, ["witnessed"])?;
+        Ok(Self { witnessed: flag("witnessed", witnessed)? })
+    }
+}
+
+/// Which balance to prove.
+#[derive(Clone, Copy, Debug, IntoParams)]
+#[into_params(parameter_in = Query)]
+struct ProofAt {
+    /// A block height. Default: a block that covers all acknowledged writes.
+    at: Option<u64>,
+    /// If true, use a checkpoint that enough witnesses have cosigned. Waits up to 5 seconds for one that is new enough.
+    #[param(required = false)]
+    witnessed: bool,
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for ProofAt {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
+        let [at, witnessed] = only(parts, ["at", "witnessed"])?;
+        let bad = |at: &str| Problem::usage("bad_request", format!("at must be a block height, but is {at:?}"));
+        let at = at.map(|at| at.parse::<u64>().map_err(|_| bad(&at))).transpose()?;
+        Ok(Self { at, witnessed: flag("witnessed", witnessed)? })
+    }
+}
+
+/// Get a balance proof.
+///
+/// Proves the balance, or that the account does not exist. Verifying it requires only the cluster's public keys. At a
+/// height whose state is not fully blinded, a `spend` token gets 403, and with `at` so does any token that is
+/// restricted to accounts.
+#[utoipa::path(get, path = "/v1/accounts/{account}/proof", tag = "proofs",
+    params(("account" = String, Path, description = "Account name. Write `.` as `~.` and `..` as `~..`."), ProofAt),
+    responses((status = 200, description = "The proof.", body = BalanceProofBody), Lookups))]
+async fn proof(
+    State(app): State<Arc<App>>,
+    caller: Caller,
+    query: ProofAt,
+    Segment(name): Segment,
+) -> Result<Json<BalanceProofBody>, Problem> {
+    let ProofAt { at, witnessed } = query;
+    let (account, bank, rights) = (account(&name)?, caller.bank(), &caller.token.rights);
+    caller.see(&account)?;
+    let _place = caller.report()?;
+    if let Some(height) = at {
+        reach(&bank, height).await?;
+        let block = bank.block(height).await.map_err(|error| Problem::from(error).of_lookup())?;
+        if !rights.sees_all() && !rights.covers_all() {
+            caller.see_blinded(&block)?;
+        }
+    }
+    let checkpoint = match (witnessed, at) {
+        (false, _) => None,
+        (true, Some(height)) => Some(witnessed_checkpoint(&app, height).await?),
+        (true, None) => Some(witnessed_checkpoint(&app, bank.newest_height().await?).await?),
+    };
+    let proof = bank.balance_proof(account, at, checkpoint, |_, _| {}).await?;
+    if at.is_none() && rights.is_confined() {
+        caller.see_blinded(&bank.block(proof.header.height).await?)?;
+    }
+    Ok(Json(BalanceProofBody::from(&proof)))
+}
+
+/// Get a receipt.
+///
+/// A receipt never expires, and can be verified offline with only the cluster's public keys. A `spend` token gets 403
+/// if the block is not blinded, or if the request has parts that are hidden from it.
+#[utoipa::path(get, path = "/v1/requests/{id}/receipt", tag = "proofs",
+    params(("id" = String, Path, description = "Request id. Write `.` as `~.` and `..` as `~..`."), Anchor),
+    responses((status = 200, description = "Proof of the request and its outcome.", body = ReceiptBody), Lookups))]
+async fn receipt(
+    State(app): State<Arc<App>>,
+    caller: Caller,
+    anchor: Anchor,
+    Segment(id): Segment,
+) -> Result<Json<ReceiptBody>, Problem> {
+    let (found, bank) = (found(&caller, &request_id(&id)?).await?, caller.bank());
+    caller.see_receipt(&found)?;
+    let receipt = if anchor.witnessed {
+        let witnessed = app.witnesses.covering(found.block.header.height).await?;
+        reach(&bank, witnessed.checkpoint.head.size - 1).await?;
+        let mut receipt = bank.receipt(&found, Some(witnessed.checkpoint.clone())).await?;
+        witnessed.trim(&mut receipt);
+        receipt
+    } else {
+        bank.receipt(&found, None).await?
+    };
+    Ok(Json(ReceiptBody::new(&found, &receipt)))
+}
+
+/// Get the latest checkpoint.
+///
+/// A checkpoint is a head of the chain signed by a quorum. Store one periodically to prove later that history was not
+/// rewritten. With `witnessed`, it is also `stale` if too few witnesses have cosigned the newest blocks.
+#[utoipa::path(get, path = "/v1/checkpoint", tag = "proofs", params(Anchor),
+    responses((status = 200, description = "The checkpoint.", body = CheckpointBody), Problems))]
+async fn checkpoint(
+    State(app): State<Arc<App>>,
+    caller: Caller,
+    anchor: Anchor,
+) -> Result<Json<CheckpointBody>, Problem> {
+    let (checkpoint, is_current) = newest_checkpoint(&app, &caller, anchor.witnessed, 0).await?;
+    Ok(Json(CheckpointBody { stale: (!is_current).then_some(true), ..CheckpointBody::from(&checkpoint) }))
+}
+
+/// Between which checkpoints.
+#[derive(Clone, Copy, Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct Since {
+    /// Size of the older checkpoint.
+    #[param(minimum = 1)]
+    old: u64,
+    /// If true, lead to a checkpoint that enough witnesses have cosigned.
+    witnessed: Option<bool>,
+}
+
+/// Proof that a checkpoint extends an older one.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+pub struct ConsistencyBody {
+    /// Number of blocks covered by the older checkpoint.
+    pub old_size: u64,
+    /// Number of blocks covered by the newer checkpoint.
+    pub size: u64,
+    /// Merkle root of the newer checkpoint.
+    pub root: String,
+    /// The proof in its file format, which includes the newer checkpoint.
+    pub proof: String,
+    /// Present if newer blocks may exist.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stale: Option<bool>,
+}
+
+/// Get a consistency proof.
+///
+/// Proves that the latest checkpoint extends one that you have stored. Verify it against that checkpoint: the gateway
+/// knows only its size. A `spend` token gets 403 if the blocks that follow the older checkpoint are not blinded.
+#[utoipa::path(get, path = "/v1/consistency", tag = "proofs", params(Since),
+    responses((status = 200, description = "The proof.", body = ConsistencyBody), Lookups))]
+async fn consistency(
+    State(app): State<Arc<App>>,
+    caller: Caller,
+    Checked(Query(Since { old, witnessed })): Checked<Query<Since>>,
+) -> Result<Json<ConsistencyBody>, Problem> {
+    if old == 0 {
+        return Err(Problem::usage("bad_range", "old is the size of a checkpoint, which is at least 1"));
+    }
+    let bank = caller.bank();
+    let blocks = reach(&bank, old - 1).await? + 1;
+    if blocks < old {
+        let why = format!(
+            "the chain has only {blocks} blocks. If you hold a valid checkpoint of {old}, the ledger was rolled back: \
+             keep it as evidence"
+        );
+        return Err(Problem::new(StatusCode::NOT_FOUND, "unknown_block", why));
+    }
+    let (new, is_current) = newest_checkpoint(&app, &caller, witnessed == Some(true), old).await?;
+    let (size, root) = (new.head.size, new.head.root.to_string());
+    let mut proof = ConsistencyProof { old_size: old, hashes: Vec::new(), new };
+    if old < size {
+        reach(&bank, size - 1).await?;
+        if caller.token.rights.is_confined() {
+            caller.see_block_hashes(&bank.block(old).await?)?;
+        }
+        proof.hashes = bank.consistency(old, size).await?;
+    }
+    let stale = (!is_current).then_some(true);
+    Ok(Json(ConsistencyBody { old_size: old, size, root, proof: proof.to_string(), stale }))
+}
+
+/// Get the voters' public keys.
+///
+/// These keys are the trust anchor for receipts and proofs, so confirm them over a channel that you trust.
+#[utoipa::path(get, path = "/v1/keys", tag = "proofs",
+    responses((status = 200, description = "The keys, also as a keys file.", body = KeysBody), Problems))]
+async fn keys(caller: Caller, _: NoQuery) -> Result<Json<KeysBody>, Problem> {
+    Ok(Json(KeysBody::from(&keys_of(&caller.bank().status().await?)?)))
+}
+
+/// A witnessed checkpoint that covers this block, and whose blocks the node has.
+async fn witnessed_checkpoint(app: &App, height: u64) -> Result<Checkpoint, Problem> {
+    let checkpoint = app.witnesses.covering(height).await?.checkpoint;
+    reach(&app.bank, checkpoint.head.size - 1).await?;
+    Ok(checkpoint)
+}
+
+/// A checkpoint of at least `size_min` blocks, and whether it covers every write acknowledged before the call.
+async fn newest_checkpoint(
+    app: &App,
+    caller: &Caller,
+    witnessed: bool,
+    size_min: u64,
+) -> Result<(Checkpoint, bool), Problem> {
+    if !witnessed {
+        return Ok(caller.bank().current_checkpoint(size_min).await?);
+    }
+    let height = caller.bank().newest_height().await.ok();
+    match app.witnesses.covering(height.unwrap_or(0).max(size_min.saturating_sub(1))).await {
+        Ok(witnessed) => Ok((witnessed.checkpoint, height.is_some())),
+        Err(problem) => {
+            let older = app.witnesses.newest().filter(|older| older.head.size >= size_min);
+            older.map(|older| (older, false)).ok_or(problem)
+        }
+    }
+}

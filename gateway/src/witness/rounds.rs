@@ -1,0 +1,154 @@
+//! Schedules the submissions. A round offers one checkpoint to all witnesses, because their cosignatures count together
+//! only if they are on the same head. Each witness has its own loop, so a slow one skips rounds instead of stalling them.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use raftbank_client::{NodeClient, keys_of};
+use raftbank_proofs::{Checkpoint, Head, Keys, SignatureLine, VotersProof};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::protocol::{NotCosigned, add_checkpoint};
+use super::{Setup, WitnessMetrics, Witnessed, Witnesses};
+
+/// How long a round that has enough cosignatures waits for the rest.
+const GRACE: Duration = Duration::from_secs(1);
+/// Least pause between rounds, however many requests wait: witnesses are other people's servers.
+const PAUSE_MIN: Duration = Duration::from_millis(500);
+
+/// The current round.
+#[derive(Clone, Debug, Default)]
+struct Round {
+    number: u64,
+    /// `None` if there is nothing to submit.
+    head: Option<Head>,
+    /// In order of arrival: the witness's position in the configuration, and its cosignature if it gave one.
+    answers: Vec<(usize, Option<SignatureLine>)>,
+}
+
+impl Round {
+    fn cosigned(&self) -> usize {
+        self.answers.iter().filter(|(_, line)| line.is_some()).count()
+    }
+}
+
+struct Rounds<'a> {
+    setup: &'a Setup,
+    bank: &'a NodeClient,
+    metrics: &'a WitnessMetrics,
+    current: watch::Sender<Round>,
+}
+
+/// Never returns.
+pub async fn run(shared: &Witnesses, setup: &Setup, bank: &NodeClient, metrics: &WitnessMetrics) {
+    let rounds = Rounds { setup, bank, metrics, current: watch::Sender::default() };
+    tokio::join!(rounds.lead(shared), join_all((0..setup.witnesses.len()).map(|position| rounds.serve(position))));
+}
+
+impl Rounds<'_> {
+    async fn lead(&self, shared: &Witnesses) {
+        let (mut keys, mut last_error) = (self.setup.keys.clone().without_witnesses(), None);
+        loop {
+            let checkpoint = verified_checkpoint(self.bank, &mut keys).await;
+            let head = checkpoint.as_ref().ok().map(|checkpoint| checkpoint.head.clone());
+            self.current.send_modify(|round| *round = Round { number: round.number + 1, head, answers: Vec::new() });
+            let witnessed = match checkpoint {
+                Ok(checkpoint) => {
+                    last_error = None;
+                    self.collect(checkpoint).await
+                }
+                Err(why) => {
+                    if last_error.replace(why.clone()).as_ref() != Some(&why) {
+                        tracing::warn!("no checkpoint is submitted to the witnesses: {why}");
+                    }
+                    self.setup.witnesses.iter().for_each(|witness| self.metrics.record_skipped(witness.key.name()));
+                    None
+                }
+            };
+            shared.newest.send_modify(|newest| *newest = witnessed.or_else(|| newest.take()));
+            let pause = PAUSE_MIN.min(self.setup.interval);
+            sleep(pause).await;
+            let _ = timeout(self.setup.interval - pause, shared.wanted.notified()).await;
+        }
+    }
+
+    /// Waits for the current round's answers.
+    async fn collect(&self, mut checkpoint: Checkpoint) -> Option<Witnessed> {
+        let (count, required) = (self.setup.witnesses.len(), self.setup.required());
+        let mut current = self.current.subscribe();
+        // Each witness answers within two timeouts: one for an earlier round, and one for this.
+        let _ = current.wait_for(|round| round.answers.len() == count || round.cosigned() >= required).await;
+        let _ = timeout(GRACE, current.wait_for(|round| round.answers.len() == count)).await;
+        let mut round = current.borrow().clone();
+        let surplus = round.cosigned().checked_sub(required)?;
+        round.answers.sort_by_key(|(position, _)| *position);
+        checkpoint.signatures.extend(round.answers.into_iter().filter_map(|(_, line)| line));
+        Some(Witnessed { checkpoint, surplus })
+    }
+
+    /// Submits each round's head to one witness.
+    async fn serve(&self, position: usize) {
+        let (witness, limit) = (&self.setup.witnesses[position], self.setup.timeout);
+        let (name, mut current) = (witness.key.name(), self.current.subscribe());
+        let (mut served, mut known, mut last_failure) = (0, 0, None);
+        loop {
+            let next = current.wait_for(|round| round.number > served).await.map(|round| round.clone());
+            let Ok(Round { number, head, .. }) = next else { return };
+            served = number;
+            let Some(head) = head else { continue };
+            let start = Instant::now();
+            let answer = timeout(limit, add_checkpoint(self.setup, witness, self.bank, &head, &mut known)).await;
+            let answer = answer.unwrap_or_else(|_| Err(NotCosigned::Failed(format!("no answer within {limit:?}"))));
+            let failure = answer.as_ref().err();
+            self.metrics.record(name, head.size, failure, start.elapsed());
+            if failure != last_failure.as_ref() && failure != Some(&NotCosigned::Overtaken) {
+                log(name, &head, failure);
+                last_failure = failure.cloned();
+            }
+            self.current.send_modify(|round| {
+                if round.number == number {
+                    round.answers.push((position, answer.ok()));
+                }
+            });
+        }
+    }
+}
+
+fn log(name: &str, Head { size, root, .. }: &Head, failure: Option<&NotCosigned>) {
+    match failure {
+        None => tracing::info!("witness {name} cosigns again"),
+        Some(NotCosigned::Inconsistent(why)) => {
+            tracing::error!(
+                "witness {name} refuses the chain of {size} blocks with root {root} as inconsistent: {why}"
+            );
+        }
+        Some(why) => tracing::warn!("witness {name} did not cosign: {why}"),
+    }
+}
+
+/// The newest checkpoint, if a quorum has signed it. `keys` follow only the voter changes that their own quorum has
+/// signed, so no single node can commit the witnesses to a history of its making.
+async fn verified_checkpoint(bank: &NodeClient, keys: &mut Keys) -> Result<Checkpoint, String> {
+    let (mut checkpoint, _) = bank.current_checkpoint(0).await.map_err(|error| error.message)?;
+    let voters = bank.status().await.and_then(|status| keys_of(&status)).map_err(|error| error.message)?;
+    if voters.cluster_id() != keys.cluster_id() {
+        return Err(format!(
+            "witness.keys is for {}, but the cluster is {}. After a restore or --refound, register anew (audit.md, \
+             Add witnesses)",
+            keys.origin(),
+            voters.origin()
+        ));
+    }
+    if voters.nodes().len() != keys.nodes().len() || voters.nodes().iter().any(|key| !keys.nodes().contains(key)) {
+        for proof in bank.voters(|_, _| {}).await.map_err(|error| error.message)? {
+            // The list begins with changes that are older than the keys.
+            let _ = VotersProof::parse(&proof).and_then(|change| keys.follow(change));
+        }
+    }
+    let signers = checkpoint.check(keys).map_err(|error| format!("it is not valid under witness.keys: {error}"))?;
+    // A line in a witness's name would make the cosigned checkpoint invalid.
+    let is_known = |line: &SignatureLine| signers.contains(&line.name.as_str());
+    checkpoint.signatures.retain(is_known);
+    Ok(checkpoint)
+}
