@@ -13,8 +13,9 @@ use crate::problem::Problem;
 const MEANINGFUL: &str = "\
     account accounts after amount amounts asof asset assets at batch before by check checkpoint currency cursor date day \
     decimals dry dryrun expires expiresin expiresins force format foureyes from height hold id idempotencykey idprefix \
-    lasteventid leg limit local memo meta metadata minheight offset output overdraft page pending prefix preview proof reverses \
-    simulate since stale step steps test timeout timeoutms to transfers until validate validateonly valuedate witnessed";
+    lasteventid leg limit local memo meta metadata minheight offset old output overdraft page pending prefix preview proof \
+    reverses simulate since stale step steps test timeout timeoutms to transfers until validate validateonly valuedate \
+    witnessed";
 
 /// The query string says nothing that the route would have to honour.
 pub struct NoQuery;

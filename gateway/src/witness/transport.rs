@@ -121,6 +121,7 @@ pub(super) fn client_config(authorities: Option<&Path>) -> Result<Arc<ClientConf
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
+    use std::io::Write;
     use std::process::Command;
 
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -136,7 +137,8 @@ mod tests {
         let arguments = "req -x509 -newkey ed25519 -nodes -subj /CN=w -keyout key -out certificate \
                          -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE";
         if Command::new("openssl").args(arguments.split(' ')).current_dir(&dir).output().is_err() {
-            return println!("skipped: openssl is not installed");
+            // Not `eprintln`, which the test harness would hide.
+            return std::io::stderr().write_all(b"\nskipped: openssl is not installed\n").unwrap();
         }
         let (certificate, key) = (dir.path().join("certificate"), dir.path().join("key"));
         let acceptor = TlsAcceptor::from(Identity::load((&certificate, &key)).unwrap().config);
