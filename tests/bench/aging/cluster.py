@@ -26,8 +26,9 @@ POLL_S = 0.01
 class Cluster:
     """`bankctl dev up` on a directory, as a context manager."""
 
-    def __init__(self, programs: Path, directory: Path) -> None:
+    def __init__(self, programs: Path, directory: Path, level: int | None = None) -> None:
         self.programs, self.directory = programs, directory
+        self.flags = ["--relays", "1", *([] if level is None else ["--level", str(level)])]
         self.log = directory.with_suffix(".log")
         self.first_start_s = 0.0
 
@@ -35,7 +36,7 @@ class Cluster:
         up = [self.programs / "bankctl", "dev", "up", "--no-restart", "-n", "1", "--dir", self.directory]
         begun = time.monotonic()
         with self.log.open("wb") as log:
-            self.process = subprocess.Popen([*up, "--relays", "1"], stdout=log, stderr=log)
+            self.process = subprocess.Popen([*up, *self.flags], stdout=log, stderr=log)
         try:
             self.wait_until_serving()
             self.first_start_s = time.monotonic() - begun

@@ -21,6 +21,7 @@ from .cluster import Cluster
 from .load import Loader
 from .results import Json, Results
 
+BACKFILL_TIMEOUT_S = 1_800
 # A generous estimate for a block of one transfer.
 DISK_BYTES_PER_BLOCK = 2_000
 BACKGROUND_PAYMENTS_PER_S = 500
@@ -36,11 +37,13 @@ class Bench:
     directory: Path
     results: Results
 
-    def cluster(self, name: str | None = None, old: bool = False, fresh: bool = False) -> Cluster:
+    def cluster(
+        self, name: str | None = None, old: bool = False, fresh: bool = False, level: int | None = None
+    ) -> Cluster:
         directory = self.directory / (name or self.part)
         if fresh and directory.exists():
             shutil.rmtree(directory)
-        return Cluster(self.options.old.resolve() if old else self.programs, directory)
+        return Cluster(self.options.old.resolve() if old else self.programs, directory, level)
 
     def begin(self) -> None:
         """Replaces the part's earlier results."""
@@ -144,16 +147,44 @@ def singles(bench: Bench) -> None:
         survey(bench, cluster, transfers, range(1, transfers), figures)
 
 
+def compare_rates(bench: Bench, new: Cluster, old: Cluster) -> None:
+    loaders = {"new": Loader(new, bench.options), "old": Loader(old, bench.options)}
+    rates: dict[str, list[float]] = {"new": [], "old": []}
+    for number in range(bench.options.runs):
+        for name in ("old", "new") if number % 2 else ("new", "old"):
+            rates[name].append(loaders[name].round(bench.options.seconds))
+        ratios = [ours / theirs for ours, theirs in zip(rates["new"], rates["old"])]
+        bench.note("rounds", {name: spread(values) for name, values in (rates | {"ratio": ratios}).items()})
+
+
 def rate(bench: Bench) -> None:
     bench.begin()
     with bench.cluster("new", fresh=True) as new, bench.cluster("old", old=True, fresh=True) as old:
-        loaders = {"new": Loader(new, bench.options), "old": Loader(old, bench.options)}
-        rates: dict[str, list[float]] = {"new": [], "old": []}
-        for number in range(bench.options.runs):
-            for name in ("old", "new") if number % 2 else ("new", "old"):
-                rates[name].append(loaders[name].round(bench.options.seconds))
-            ratios = [ours / theirs for ours, theirs in zip(rates["new"], rates["old"])]
-            bench.note("rounds", {name: spread(values) for name, values in (rates | {"ratio": ratios}).items()})
+        compare_rates(bench, new, old)
+
+
+def blinding(bench: Bench) -> None:
+    bench.begin()
+    with bench.cluster("new", fresh=True, level=3) as new, bench.cluster("old", fresh=True, level=2) as old:
+        compare_rates(bench, new, old)
+    count, members = bench.options.many_accounts[0], bench.options.members
+    with bench.cluster(fresh=True, level=2) as cluster:
+        open_accounts(cluster, count)
+        # A single node cannot lose an election.
+        for number in range(2, members + 1):
+            say(f"  n{number} joins")
+            cluster.add(f"n{number}")
+        term = cluster.ctl("status")["term"]
+        with cluster.payments(min(count, bench.options.accounts), BACKGROUND_PAYMENTS_PER_S) as payments:
+            begun = time.monotonic()
+            cluster.ctl("upgrade", "finalize")
+            # A follower may not have applied the new level yet.
+            while (status := cluster.ctl("upgrade"))["level"] < 3 or "blinded_percent" in status:
+                if time.monotonic() > begun + BACKFILL_TIMEOUT_S:
+                    raise RuntimeError(f"the backfill has not ended after {BACKFILL_TIMEOUT_S} s")
+                time.sleep(0.2)
+            figures = {"accounts": count, "members": members, "seconds": time.monotonic() - begun}
+        bench.note("backfill", figures | {"payments": payments, "elections": cluster.ctl("status")["term"] - term})
 
 
 def small(bench: Bench) -> None:
@@ -283,6 +314,7 @@ def convert(bench: Bench) -> None:
 ALL: dict[str, Callable[[Bench], None]] = {
     "small": small,
     "rate": rate,
+    "blinding": blinding,
     "batches": batches,
     "hot": hot,
     "join": join,

@@ -100,11 +100,20 @@ def small(part: Json) -> Iterator[tuple[str, str]]:
     yield label, f"{mib(idle['resident_bytes'])}; {mib(idle['started_bytes'])} after a start"
 
 
-def rate(part: Json) -> Iterator[tuple[str, str]]:
-    ratio, new, old = (part["rounds"][name] for name in ("ratio", "new", "old"))
+def relative_rate(rounds: Json) -> str:
+    ratio, new, old = (rounds[name] for name in ("ratio", "new", "old"))
     rates = f"{round(new['median'], -3):,.0f} against {round(old['median'], -3):,.0f} transfers/s"
-    relative = f"{ratio['median']:.2f} ({ratio['min']:.2f}–{ratio['max']:.2f})"
-    yield "Batch throughput relative to the older build", f"{relative}; {rates}"
+    return f"{ratio['median']:.2f} ({ratio['min']:.2f}–{ratio['max']:.2f}); {rates}"
+
+
+def rate(part: Json) -> Iterator[tuple[str, str]]:
+    yield "Batch throughput relative to the older build", relative_rate(part["rounds"])
+
+
+def blinding(part: Json) -> Iterator[tuple[str, str]]:
+    yield "Batch throughput of one node at feature level 3, relative to level 2", relative_rate(part["rounds"])
+    stage = part["backfill"]
+    yield f"Blinding {amount(stage['accounts'])} accounts on {stage['members']} nodes under load", disturbance(stage)
 
 
 def holds(part: Json) -> Iterator[tuple[str, str]]:
