@@ -490,7 +490,8 @@ class Operation(namedtuple("Operation", "verb arguments encoded json")):
     amount; of put key, value; of linked the number of transfers and these; of pending from, to, amount, timeout, and
     whether it takes four eyes; of post id, amount or None; of void id; of member the kind of change and its arguments;
     of close account; of asset the asset; of reverse the payment's id, the payment, amount or None; of transaction the
-    number of steps and a Transaction; of freeze, unfreeze account; of close_period, reopen_period the day."""
+    number of steps and a Transaction; of freeze, unfreeze account; of close_period, reopen_period the day; of
+    attest the prefix, the height and the totals."""
 
     def digest(self):
         return H(b"raftbank/request/1\n" + self.encoded)
@@ -513,6 +514,7 @@ class Entry(namedtuple("Entry", "id by operation outcome encoded json")):
         words["overdraft"] = f"of {{}} to {self.operation.json.get('overdraft')}"
         words["reverse"] = "of {0} by {2}" if self.arguments[-1] else "of {}"
         words |= {"transaction": "of {} steps", "close_period": "through {}", "reopen_period": "from {}"}
+        words["attest"] = "of {}* as of block {}"
         words = words.get(self.verb, "of {}")
         arguments = [show(a.decode("utf-8", "replace")) if isinstance(a, bytes) else a for a in self.arguments]
         by = f" by {self.by}" if self.by else ""
@@ -678,6 +680,25 @@ def period_of(source: dict) -> tuple:
     day = item(source, "day")
     return (day,), struct.pack(">I", day_of({"date": day})[0]), {"day": day}
 
+def total_of(source: dict) -> tuple[int, Money, Money]:
+    """How many accounts of an asset an attestation counts, and their positive and negative sums."""
+    count, code = item(source, "accounts", int), item(source, "asset") if "asset" in source else ""
+    need(1 <= count <= U32, f"a total of {count} accounts")
+    positive = money_of(item(source, "positive"), code, 0, 2**96 - 1, "the positive sum")
+    negative = money_of(item(source, "negative"), code, 1 - 2**96, 0, "the negative sum")
+    need(positive.asset == negative.asset, "the sums of an asset have different decimals")
+    return count, positive, negative
+
+def attestation_of(source: dict) -> tuple:
+    prefix, as_of = item(source, "prefix"), item(source, "as_of", int)
+    need(not prefix or ACCOUNT.fullmatch(prefix), f"{show(prefix)} is not a valid prefix")
+    totals = [total_of(total) for total in item(source, "totals", list)]
+    codes = [positive.asset.code for _, positive, _ in totals]
+    need(len(codes) <= MAX_ASSETS and codes == sorted(set(codes)), "the totals are not in order of asset code")
+    spelled = [{"accounts": count, "positive": positive.json()["amount"], "negative": negative.json()["amount"]}
+               | ({"asset": code} if code else {}) for code, (count, positive, negative) in zip(codes, totals)]
+    return (prefix, as_of, totals), sized("B", prefix), {"prefix": prefix, "as_of": as_of, "totals": spelled}
+
 def metadata_of(source: dict) -> tuple[bytes, dict]:
     """The metadata's canonical bytes, and its key in the object; neither if there is none."""
     if "metadata" not in source:
@@ -793,6 +814,11 @@ def transaction_of(source: dict) -> tuple:
 
 def trailer_of(id_: str, operation: Operation) -> bytes:
     """What follows the arguments in a request, and is not in its digest."""
+    if operation.verb == "attest":
+        _, as_of, totals = operation.arguments
+        return struct.pack(">QH", as_of, len(totals)) + b"".join(
+            sums[0].asset.encode() + struct.pack(">Q", count)
+            + b"".join(each.units.to_bytes(16, "big", signed=True) for each in sums) for count, *sums in totals)
     if operation.verb != "transaction":
         return b""
     transaction = operation.arguments[1]
@@ -806,7 +832,7 @@ READ = {"open": terms_of, "transfer": transfer_of, "credit": cash_of, "debit": c
         "linked": linked_of, "pending": pending_of, "post": post_of, "void": void_of, "member": change_of,
         "overdraft": terms_of, "close": close_of, "asset": new_asset_of, "reverse": reverse_of,
         "transaction": transaction_of, "freeze": close_of, "unfreeze": close_of, "close_period": period_of,
-        "reopen_period": period_of}
+        "reopen_period": period_of, "attest": attestation_of}
 
 def operation_of(source):
     verb = item(source, "verb")
@@ -1061,6 +1087,8 @@ def need_level(entry: Entry) -> None:
 def level_needed(entry: Entry) -> int:
     """The lowest level at which a chain may contain the request."""
     has_metadata = "metadata" in entry.json or "metadata" in entry.json.get("original", {})
+    if entry.verb == "attest":
+        return 3
     return 2 if has_metadata or entry.operation.encoded[0] > 14 else 1
 
 # ---- What a request does
@@ -1306,6 +1334,23 @@ class Bank:
         self.closed_through = max(self.closed_through, day) if closes else min(self.closed_through, before)
         return self.put(b"raftbank/period", self.closed_through.encode())
 
+    def totals(self, prefix: str) -> list[tuple[int, Money, Money]]:
+        balances = {}
+        for account, state in self.accounts.items():
+            if account.startswith(prefix):
+                balances.setdefault(state.asset, []).append(state.balance)
+        return [(len(each), Money(sum(units for units in each if units > 0), asset),
+                 Money(sum(units for units in each if units < 0), asset)) for asset, each in sorted(balances.items())]
+
+    def check_attestation(self, entries: list[Entry], height: int) -> None:
+        """An attestation describes the state before its block."""
+        attestations = [entry for entry in entries if entry.verb == "attest"]
+        need(len(attestations) <= 1, "the block has more than one attestation")
+        for entry in attestations:
+            prefix, as_of, totals = entry.arguments
+            is_true = (as_of, totals) == (height - 1, self.totals(prefix))
+            need(is_true, f"the totals that {entry.id} attests are not those of the state before the block")
+
     def save(self, table: dict, *keys: str) -> None:
         self.saved += [(table, key, copy(table.get(key))) for key in keys]
 
@@ -1409,6 +1454,8 @@ class Bank:
             refusal = "period_closed"
         elif verb == "transaction":
             refusal, result = self.transaction(entry, time)
+        elif verb == "attest":
+            pass  # see check_attestation
         elif verb in ("freeze", "unfreeze"):
             refusal = self.freeze(*arguments, verb == "freeze")
         elif verb in ("close_period", "reopen_period"):
@@ -1456,6 +1503,7 @@ class Bank:
         if backfills:
             self.state.backfill(blinding.seed)
         need(not blinding or blinding.cursor == self.state.cursor, "the backfill cursor does not match the state")
+        self.check_attestation(entries, height)
         self.expire(time)
         need(entries or self.touched or backfills, "the block has no requests, and nothing expires in it")
         for index, entry in enumerate(entries):
@@ -1745,6 +1793,9 @@ def action_of(operation: Operation) -> str:
         if amount is None:
             return f"refund all of {id_}"
         return f"refund {movement(payment.arguments[1], payment.arguments[0], amount)} for {id_}"
+    if verb == "attest":
+        named = f' whose names start with "{arguments[0]}"' if arguments[0] else ""
+        return f"sum the balances of all accounts{named}"
     if verb == "put":
         return f"set key {quoted(arguments[0])} to {quoted(arguments[1])}"
     named = f"account {fields.get('account')}" + (f" in {fields['asset']}" if "asset" in fields else "")
@@ -1783,6 +1834,10 @@ def operation_facts(operation: Operation, prefix: str = "", executed: int | None
         for number, step in enumerate(arguments[1].steps):
             facts += action_facts(f"step {number}", prefix + action_of(step), step.json, executed)
             facts += [effect_fact(step, effect) for effect in fields.get("effects", []) if effect["step"] == number]
+    elif verb == "attest":
+        facts += [("as of", f"block {arguments[1]}; a balance proof at that height shows what was counted")]
+        facts += [("total", f"{count} account{'s' * (count != 1)}: {positive} positive, {negative} negative")
+                  for count, positive, negative in arguments[2]] or [("total", "no such accounts")]
     pairs = sorted(fields.get("metadata", {}).items())
     return facts + [("metadata", f"{quoted(key)} = {quoted(value)}") for key, value in pairs]
 
@@ -1821,6 +1876,8 @@ def entry_facts(entry: Entry, time: int) -> Facts:
         facts += [("not shown", "whether it was refunded later")]
     if is_committed and "pending" in verbs:
         facts += [("not shown", "whether a hold was later captured, voided or expired")]
+    if verb == "attest":
+        facts += [("not shown", "accounts under other names, and whether reserves back these balances")]
     if originals and not is_committed:
         facts += [("not shown", "whether the original is in the ledger as quoted")]
     return facts

@@ -12,7 +12,7 @@ use crate::failure::Failure;
 use crate::verbs::{
     accounts, asset, backup, balance, blocks, checkpoint, consistency, controls, debug, diff, doctor, export, faults,
     find, get, history, import, keys, lead, linked, member, pending, queue, receipt, restore, reverse, show, statement,
-    status, transaction, transfer, upgrade, verify, verify_consistency, verify_receipt, watch, witness, writes,
+    status, totals, transaction, transfer, upgrade, verify, verify_consistency, verify_receipt, watch, witness, writes,
 };
 use crate::{bench, demo, dev};
 
@@ -81,6 +81,8 @@ pub enum Verb {
     Balance(balance::BalanceArgs),
     /// List all accounts (the trial balance; it sums to 0)
     Accounts(accounts::AccountsArgs),
+    /// Sum the positive and negative balances under a prefix
+    Totals(totals::TotalsArgs),
     /// Set an account's overdraft limit
     Overdraft(writes::OverdraftArgs),
     /// Close an account, keeping its history
@@ -168,6 +170,8 @@ pub enum Verb {
     Keys(keys::KeysArgs),
     /// Print the latest checkpoint signed by a quorum
     Checkpoint(checkpoint::CheckpointArgs),
+    /// Record the totals under a prefix in the chain
+    Attest(totals::AttestArgs),
     /// Print a proof that a request is in the chain
     Receipt(receipt::ReceiptArgs),
     /// Verify a receipt, balance proof or checkpoint offline
@@ -260,6 +264,8 @@ async fn run(context: &mut Context, verb: Verb) -> Result<(), Failure> {
         Verb::Find(args) => find::run(context, args).await,
         Verb::Balance(args) => balance::run(context, args).await,
         Verb::Accounts(args) => accounts::run(context, args).await,
+        Verb::Totals(args) => totals::totals(context, args).await,
+        Verb::Attest(args) => totals::attest(context, args).await,
         Verb::Put(args) => writes::put(context, args).await,
         Verb::Get(args) => get::run(context, args).await,
         // It stands above all others, which it runs.

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use raftbank_client::text::visible;
 use raftbank_ledger::{
-    Effect, Entry, Leg, Line, MemberChange, Metadata, Movement, Operation, Original, Request, Step, Transaction,
-    movements,
+    Attestation, Effect, Entry, Leg, Line, MemberChange, Metadata, Movement, Operation, Original, Request, Step, Total,
+    Transaction, movements,
 };
 
 /// A time span, in words.
@@ -34,6 +34,11 @@ pub fn about(operation: &Operation) -> Vec<String> {
         Operation::ClosePeriod { through } => format!("through {through}"),
         Operation::ReopenPeriod { from } => format!("from {from}"),
         Operation::Transaction(transaction) => return steps(transaction),
+        Operation::Attest(attestation) => {
+            let Attestation { prefix, as_of, totals } = &**attestation;
+            let sums = totals.rows().iter().map(total);
+            return [format!("{prefix}*  as of height {as_of}")].into_iter().chain(sums).collect();
+        }
         Operation::Asset(asset) => format!("{asset}, {} decimals", asset.decimals()),
         Operation::Reverse { original, memo, .. } => {
             let mut lines = Vec::new();
@@ -61,6 +66,12 @@ pub fn about(operation: &Operation) -> Vec<String> {
         Operation::Member(change) => member(change),
         Operation::Put { key, value } => format!("{:?}  {} bytes", String::from_utf8_lossy(key), value.len()),
     }]
+}
+
+/// The sums of one asset.
+pub fn total(Total { asset, accounts, positive, negative }: &Total) -> String {
+    let noun = if *accounts == 1 { "account" } else { "accounts" };
+    format!("{accounts} {noun}: {} positive, {} negative", asset.tell(*positive), asset.tell(*negative))
 }
 
 /// A line for each step, and one more for each movement that it caused.

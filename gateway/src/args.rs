@@ -40,7 +40,8 @@ A token can have several roles. Every role except `metrics` can also read the to
   cash     deposit and withdraw money, through the `world` account
   approve  post or void four-eyes holds created by another token, including payouts and top-ups
   audit    read everything, regardless of --account
-  operate  set overdrafts, freeze and close accounts, close and reopen periods; use a development cluster's fault controls
+  operate  set overdrafts, freeze and close accounts, close and reopen periods, attest totals; use a development
+           cluster's fault controls
 
 Examples:
   raftbank-httpd token add shop --role pay --account shop --account 'shop:*' --up-to 500 --ids shop:

@@ -14,7 +14,7 @@ mod tests;
 mod transaction;
 
 use raftbank_client::Found;
-use raftbank_client::ledger::Account;
+use raftbank_client::ledger::{Account, Prefix};
 
 pub use self::denied::Denied;
 pub use self::limit::Limit;
@@ -82,6 +82,11 @@ impl Rights {
         self.has(Role::Audit) || self.accounts.is_empty()
     }
 
+    /// It may read every account with this prefix, and so their totals and attestations.
+    pub fn sees_prefix(&self, prefix: &Prefix) -> bool {
+        self.sees_all() || self.covers_prefix(prefix)
+    }
+
     /// It sees only its own steps of a request, and neither metadata nor author of control requests. Other restricted
     /// tokens see the whole of any request that touches their accounts.
     pub fn is_confined(&self) -> bool {
@@ -118,6 +123,10 @@ impl Rights {
 
     fn sees_name(&self, account: &str) -> bool {
         self.sees_all() || self.accounts.iter().any(|scope| scope.covers(account))
+    }
+
+    fn covers_prefix(&self, prefix: &Prefix) -> bool {
+        self.accounts.is_empty() || self.accounts.iter().any(|scope| scope.covers_prefix(prefix))
     }
 
     fn covers(&self, account: &Account) -> bool {

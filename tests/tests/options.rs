@@ -31,6 +31,7 @@ bankctl transfer --batch rows.csv: id-prefix meta dry-run FILE
 *bankctl unfreeze a3: WRITE
 *bankctl period close 2020-01-31: WRITE
 *bankctl period reopen 2020-01-01: WRITE
+*bankctl attest a: WRITE
 *bankctl put key value: id dry-run
 *bankctl asset add GBP --decimals 2: id dry-run
 bankctl balance a0: local at proof
@@ -39,6 +40,7 @@ bankctl balance a0 --proof: at checkpoint
 bankctl balance a0 --at 1: proof
 bankctl accounts --local: prefix
 bankctl accounts --at 1: prefix
+bankctl totals a: at
 bankctl get key: local list
 bankctl get --list: local limit
 bankctl history a0: from to limit
@@ -193,7 +195,7 @@ async fn ready(plan: Plan) -> Cluster {
 
 #[tokio::test]
 async fn every_option_takes_effect_or_is_refused() {
-    let cluster = ready(Plan { assets: &["EUR"], level: 2, ..Plan::new(1) }).await;
+    let cluster = ready(Plan { assets: &["EUR"], level: 3, ..Plan::new(1) }).await;
     let (ctl, mut definitions) = (cluster.ctl(0), Definitions::new());
     let dir = ctl.file("");
     std::fs::write(ctl.file("rows.csv"), "a0,a1,1\na1,a0,2\n").unwrap();

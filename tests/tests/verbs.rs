@@ -76,9 +76,9 @@ fn all_three_verifiers_tell_a_newer_receipt_from_a_forged_one() -> Result<()> {
 }
 
 #[test]
-fn python_and_javascript_judge_the_receipts_of_level_2_as_the_manifest_says() -> Result<()> {
+fn python_and_javascript_judge_the_receipts_of_transactions_and_attestations_as_the_manifest_says() -> Result<()> {
     let mut cases = vectors::cases()?;
-    cases.retain(|case| case.args[1].contains("market-receipt"));
+    cases.retain(|case| case.args[1].contains("market-receipt") || case.args[1].contains("attested-receipt"));
     ensure!(cases.len() > 15);
     for case in cases {
         let arguments = Vec::from_iter(case.args.iter().map(String::as_str));

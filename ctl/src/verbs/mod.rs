@@ -34,6 +34,7 @@ pub mod show;
 pub mod statement;
 pub mod status;
 pub mod submit;
+pub mod totals;
 pub mod transaction;
 pub mod transfer;
 pub mod upgrade;

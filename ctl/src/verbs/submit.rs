@@ -6,6 +6,7 @@ use raftbank_client::{AccountAfter, Culprit, Decided, request, request_id, with_
 use raftbank_ledger::{Entry, Operation, Request, RequestId};
 
 use super::accounts::terms;
+use super::totals::attested;
 use crate::args::{DateArg, Format, WriteArgs};
 use crate::context::Context;
 use crate::describe;
@@ -60,7 +61,11 @@ pub async fn submit(
         Err(failure) => return Err(explained(context, &request.operation, &reply, failure).await),
     };
     // The write has committed, so a failure to read its entry must not look like a failure of the write.
-    let entry = if request.transaction().is_some() { node.recorded(&reply).await.ok() } else { None };
+    let entry = match request.operation {
+        Operation::Transaction(_) => node.recorded(&reply).await.ok(),
+        Operation::Attest(_) => Some(node.attested(&reply).await.map_err(|error| failed(&id, error))?),
+        _ => None,
+    };
     let body = if let Some(entry) = &entry { body.with_effects(entry) } else { body };
     print(context, &request, body, text, entry.as_ref(), balances).await;
     Ok(())
@@ -87,7 +92,7 @@ async fn dry_run(context: &Context, request: &Request) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Prints a write that commits, with its warnings, the effects of its steps, and the balances.
+/// Prints a write that commits, with its warnings, the effects of its steps or its totals, and the balances.
 async fn print(
     context: &Context,
     request: &Request,
@@ -98,7 +103,11 @@ async fn print(
 ) {
     let warnings = context.node.warnings(request).await;
     warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
-    let effects = entry.and_then(|entry| entry.request.transaction()).map(describe::effects).unwrap_or_default();
+    let effects = match entry.map(|entry| &entry.request.operation) {
+        Some(Operation::Transaction(transaction)) => describe::effects(transaction),
+        Some(Operation::Attest(attestation)) => attested(attestation),
+        _ => Vec::new(),
+    };
     context
         .out
         .result(body.with_warnings(warnings), || [vec![text], effects, balances_text(balances)].concat().join("\n"));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, OldClient};
-use raftbank_ledger::{Block, NodeName, State};
+use raftbank_ledger::{Account, Block, NodeName, Prefix, State};
 use raftbank_proofs::Join;
 use raftbank_query::listing::{self, NameOrder};
 use raftbank_store::{SledReader, StoreError};
@@ -17,6 +17,7 @@ use super::Report;
 use super::background::{self, Caller};
 use super::direct::{self, Answer, failed};
 use super::last_backup;
+use super::past_state::PastState;
 use super::rights::Rights;
 use super::scrub::Scrubber;
 use raftbank_node::{Event, Node};
@@ -34,6 +35,9 @@ pub const LISTS_MAX: usize = 2;
 /// Accounts in all snapshots that are being read or wait for it. Each may keep a copy of its rows alive.
 const SNAPSHOT_ROWS_MAX: u32 = 16 << 20;
 
+/// Makes the reply to a request for a balance proof.
+type Proof = fn(&str, &State) -> Result<NodeReply, raftbank_query::Error>;
+
 /// Everybody who waits for an answer.
 pub struct Clients {
     waiting: BTreeMap<u64, Responder<NodeReply>>,
@@ -44,6 +48,7 @@ pub struct Clients {
     replays: Arc<Semaphore>,
     queries: Arc<Semaphore>,
     name_order: Arc<NameOrder>,
+    past_state: Arc<PastState<State>>,
     scrubber: Scrubber,
     lists: Arc<Semaphore>,
     pages: Arc<Semaphore>,
@@ -88,6 +93,7 @@ impl Clients {
             replays: Arc::new(Semaphore::new(REPLAYS_MAX)),
             queries: Arc::new(Semaphore::new(QUERIES_MAX)),
             name_order,
+            past_state: PastState::start(),
             scrubber,
             lists: Arc::new(Semaphore::new(LISTS_MAX)),
             pages: Arc::new(Semaphore::new(LISTS_MAX)),
@@ -137,7 +143,9 @@ impl Clients {
             return None;
         }
         let head = node.state().tip().height;
-        if let NodeRequest::AllAccounts { height_min, .. } | NodeRequest::AccountPage { height_min, .. } = &request
+        if let NodeRequest::AllAccounts { height_min, .. }
+        | NodeRequest::AccountPage { height_min, .. }
+        | NodeRequest::Totals { height_min, .. } = &request
             && let Err(error) = ApiError::unless_reached(head, *height_min)
         {
             responder.finish(&error.into());
@@ -146,6 +154,7 @@ impl Clients {
         let turn = match &request {
             NodeRequest::AllAccounts { .. }
             | NodeRequest::AccountPage { .. }
+            | NodeRequest::Totals { .. }
             | NodeRequest::AccountsAt { account: None, .. } => {
                 self.list(request, responder, node.state());
                 return None;
@@ -193,19 +202,15 @@ impl Clients {
             | NodeRequest::Inclusion { .. }
             | NodeRequest::Consistency { .. } => &self.reads,
             NodeRequest::Verify { .. } => &self.verifications,
-            NodeRequest::BalanceAt { account, height } if height.is_none_or(|height| height == head) => {
-                if let Some(reply) = Answer::from(raftbank_query::balance_now(account, node.state())).last {
-                    responder.finish(&reply);
-                }
+            NodeRequest::BalanceAt { account, height } => {
+                self.prove(account, height.unwrap_or(head), raftbank_query::balance_now, responder, node.state());
                 return None;
             }
-            NodeRequest::SaltedBalanceAt { account, height } if *height == head => {
-                if let Some(reply) = Answer::from(raftbank_query::salted_balance_now(account, node.state())).last {
-                    responder.finish(&reply);
-                }
+            NodeRequest::SaltedBalanceAt { account, height } => {
+                self.prove(account, *height, raftbank_query::salted_balance_now, responder, node.state());
                 return None;
             }
-            NodeRequest::BalanceAt { .. } | NodeRequest::SaltedBalanceAt { .. } | NodeRequest::Voters => &self.replays,
+            NodeRequest::Voters => &self.replays,
             NodeRequest::Movements { .. }
             | NodeRequest::History { .. }
             | NodeRequest::Refunds { .. }
@@ -234,7 +239,33 @@ impl Clients {
         tokio::spawn(background::run(Arc::clone(turn), responder, sends_progress, self.reports.clone(), work));
     }
 
-    /// Answers a request for a page of the accounts, or for all of them.
+    /// Answers a request for a balance proof: at once if that state is at hand, or else once it is rebuilt.
+    fn prove(&self, account: &str, height: u64, proof: Proof, responder: Responder<NodeReply>, now: &State) {
+        let head = now.tip().height;
+        let at_hand = match Account::parse(account) {
+            Err(error) => Some(Err(error.into())),
+            Ok(_) if height == head => Some(proof(account, now)),
+            Ok(_) => self.past_state.read(height, |state| proof(account, state)),
+        };
+        if let Some(result) = at_hand {
+            if let Some(reply) = Answer::from(result).last {
+                responder.finish(&reply);
+            }
+            return;
+        }
+        let (account, reader, past_state) = (account.to_owned(), self.reader.clone(), Arc::clone(&self.past_state));
+        self.spawn(&self.replays, responder, true, move |caller| {
+            let build = || raftbank_query::state_at(&direct::view(&reader, head)?, height, head, caller);
+            let prove = |state: &State| proof(&account, state);
+            // A height that does not exist is refused, and must not cost the kept state.
+            if height > head {
+                return build().and_then(|state| prove(&state)).into();
+            }
+            past_state.read_or_build(height, build, prove).into()
+        });
+    }
+
+    /// Answers a request for a page of the accounts, for all of them, or for their totals.
     fn list(&self, request: NodeRequest, responder: Responder<NodeReply>, state: &State) {
         let rows = u32::try_from(state.account_count()).unwrap_or(u32::MAX).clamp(1_024, SNAPSHOT_ROWS_MAX / 4);
         let Ok(pinned) = Arc::clone(&self.snapshot_rows).try_acquire_many_owned(rows) else {
@@ -242,13 +273,24 @@ impl Clients {
             responder.finish(&failed(FailKind::NotExecuted, "overloaded", message));
             return;
         };
-        let (snapshot, is_page) = (state.account_snapshot(), matches!(request, NodeRequest::AccountPage { .. }));
+        let is_page = matches!(request, NodeRequest::AccountPage { .. } | NodeRequest::Totals { at: None, .. });
+        let snapshot = state.account_snapshot();
         let (reader, order) = (self.reader.clone(), Arc::clone(&self.name_order));
         self.spawn(if is_page { &self.pages } else { &self.lists }, responder, !is_page, move |caller| {
             let past = |at, is_stream| {
                 raftbank_query::accounts_at(&direct::view(&reader, snapshot.height)?, &snapshot, at, is_stream, caller)
             };
+            let totals = |prefix: &str, at| {
+                let (prefix, height) = (Prefix::parse(prefix)?, snapshot.height);
+                match at {
+                    Some(at) => {
+                        raftbank_query::totals_at(&direct::view(&reader, height)?, &snapshot, &prefix, at, caller)
+                    }
+                    None => Ok(NodeReply::Totals { height, totals: snapshot.totals(&prefix).encode() }),
+                }
+            };
             let last = match request {
+                NodeRequest::Totals { prefix, at, .. } => totals(&prefix, at),
                 NodeRequest::AccountPage { query, .. } => Ok(listing::page(&snapshot, &order, &query)),
                 NodeRequest::AllAccounts { at: Some(at), .. } => past(at, true),
                 NodeRequest::AccountsAt { at, .. } => past(at, false),

@@ -14,6 +14,7 @@ mod last_backup;
 pub mod lookups;
 pub mod miner;
 pub mod notices;
+mod past_state;
 pub mod rights;
 pub mod scrub;
 pub mod sync_times;

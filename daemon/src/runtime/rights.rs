@@ -69,6 +69,7 @@ fn reserved(request: &NodeRequest) -> Option<(Privilege, String)> {
         | NodeRequest::Get { .. }
         | NodeRequest::BalanceAt { .. }
         | NodeRequest::SaltedBalanceAt { .. }
+        | NodeRequest::Totals { .. }
         | NodeRequest::Held { .. }
         | NodeRequest::HeldById { .. }
         | NodeRequest::Status

@@ -41,6 +41,7 @@ pub async fn has_access(caller: &Caller, id: &RequestId, found: &Found) -> Resul
         return Ok(true);
     }
     let hold = match &request.operation {
+        Operation::Attest(attestation) => return Ok(rights.sees_prefix(&attestation.prefix)),
         Operation::Post { pending, .. } | Operation::Void { pending } => any_hold(caller, pending).await?,
         _ => None,
     };

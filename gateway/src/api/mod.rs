@@ -22,6 +22,7 @@ pub mod query;
 mod responses;
 pub mod search;
 mod search_match;
+pub mod totals;
 mod transactions;
 pub mod write;
 
@@ -43,6 +44,7 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
         .merge(holds::routes())
         .merge(controls::routes())
         .merge(search::routes())
+        .merge(totals::routes())
         .merge(export::routes())
         .merge(chain::routes())
         .merge(proofs::routes())

@@ -178,6 +178,9 @@ impl<'a> Write<'a> {
             {
                 body = body.with_effects(&entry);
             }
+            if request.attestation().is_some() {
+                body = body.with_effects(&Box::pin(bank.attested(&written)).await?);
+            }
             // A plain transfer has no warnings, and should not pay for the box.
             if !matches!(operation, Operation::Transfer { .. }) {
                 body = body.with_warnings(Box::pin(bank.warnings(request)).await);

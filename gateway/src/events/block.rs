@@ -8,7 +8,8 @@ use std::sync::Arc;
 use raftbank_client::api::{FailKind, HELD_ROWS_MAX, When};
 use raftbank_client::bodies::{EntryBody, HoldBody, LegBody, pairs};
 use raftbank_client::ledger::{
-    Account, Block, Entry, Hash, Operation, Outcome, Pending, PendingStatus, RequestId, Step, accounts_named, movements,
+    Account, Block, Entry, Hash, Operation, Outcome, Pending, PendingStatus, Prefix, RequestId, Step, accounts_named,
+    movements,
 };
 use raftbank_client::{ApiError, NodeClient};
 use serde::{Deserialize, Serialize};
@@ -72,6 +73,8 @@ struct Event {
     /// The JSON of a transaction's metadata, which belongs into `data`. Its steps share one copy.
     metadata: Option<Arc<str>>,
     accounts: Vec<Account>,
+    /// Of an attestation, which is for the tokens that cover it.
+    prefix: Option<Box<Prefix>>,
 }
 
 impl Event {
@@ -146,7 +149,9 @@ impl Events {
             if part.len() >= PART_BYTES {
                 return (part, Position { height: self.height, index });
             }
-            let sees = rights.sees_all() || event.accounts.iter().any(|account| rights.sees(account));
+            let sees = rights.sees_all()
+                || event.accounts.iter().any(|account| rights.sees(account))
+                || event.prefix.as_ref().is_some_and(|prefix| rights.sees_prefix(prefix));
             if sees && only.is_none_or(|only| event.accounts.contains(only)) {
                 let cursor =
                     Cursor { place: Position { height: self.height, index }, hash: with_hash.then_some(self.hash) };
@@ -178,7 +183,7 @@ impl Events {
             time_ms: 0,
             hash,
             previous,
-            all: vec![Event { data: "x".repeat(bytes), metadata: None, accounts: Vec::new() }],
+            all: vec![Event { data: "x".repeat(bytes), metadata: None, accounts: Vec::new(), prefix: None }],
         }
     }
 }
@@ -257,7 +262,8 @@ fn events(block: &Block, expired: &[(RequestId, Pending)], holds: &Holds) -> Eve
     let (height, time_ms) = (block.header.height, block.header.time_ms);
     let mut events = Vec::with_capacity(expired.len() + block.entries.len());
     let mut push = |body: EventBody, metadata, accounts| {
-        events.push(Event { data: serde_json::to_string(&body).unwrap_or_default(), metadata, accounts });
+        let prefix = body.entry.operation.prefix.as_deref().and_then(|text| Prefix::parse(text).ok()).map(Box::new);
+        events.push(Event { data: serde_json::to_string(&body).unwrap_or_default(), metadata, accounts, prefix });
     };
     for (id, hold) in expired {
         let entry = json!({ "id": id.as_str(), "by": "", "outcome": "committed", "verb": "expire" });

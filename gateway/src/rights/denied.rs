@@ -1,6 +1,6 @@
 //! Why a token may not do something.
 
-use raftbank_client::ledger::{Account, Money};
+use raftbank_client::ledger::{Account, Money, Prefix};
 use thiserror::Error;
 
 use super::Role;
@@ -14,6 +14,9 @@ pub enum Denied {
     /// The account is somebody else's business.
     #[error("your token has no access to account {0}")]
     Account(Account),
+    /// Some names with this prefix are somebody else's business.
+    #[error("totals require a token that covers all of {0}*")]
+    Prefix(Prefix),
     /// The same, of an account that the request does not name.
     #[error("this request would move money in an account that your token has no access to")]
     Foreign,
@@ -57,7 +60,7 @@ impl Denied {
     pub fn code(&self) -> &'static str {
         match self {
             Self::Role(_) | Self::Spend(_) | Self::Unblinded(_) | Self::Never(_) => "not_permitted",
-            Self::Account(_) | Self::Foreign | Self::Restricted => "account_not_permitted",
+            Self::Account(_) | Self::Prefix(_) | Self::Foreign | Self::Restricted => "account_not_permitted",
             Self::Limit(_) | Self::RefundOrPostLimit(_) | Self::LinkedLimit(_) | Self::StepsLimit(_) => "above_limit",
             Self::Id(_) => "id_not_permitted",
             Self::Revoked => "unauthorized",

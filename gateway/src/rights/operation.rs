@@ -3,7 +3,7 @@
 //! What counts is whose money a request moves in the end. So a post, a void and a refund are judged by the payment that
 //! they are about, and a linked transfer by all of its legs together.
 
-use raftbank_client::ledger::{Account, Amount, Day, Money, Movement, Operation, Pending, movements};
+use raftbank_client::ledger::{Account, Amount, Day, Money, Movement, Operation, Pending, Prefix, movements};
 
 use super::{Denied, Rights, Role, limit};
 
@@ -45,6 +45,15 @@ impl Rights {
     /// It may close and reopen the accounting period.
     pub fn may_change_period(&self) -> bool {
         self.has(Role::Operate) && self.covers_all()
+    }
+
+    /// It may attest the totals under this prefix.
+    ///
+    /// # Errors
+    /// Why not.
+    pub fn check_attest(&self, prefix: &Prefix) -> Result<(), Denied> {
+        self.need(Role::Operate)?;
+        if self.covers_prefix(prefix) { Ok(()) } else { Err(Denied::Prefix(prefix.clone())) }
     }
 
     /// It may refund money that went from `from` to `to`, up to its limit.
@@ -107,6 +116,7 @@ impl Rights {
                 self.need(Role::Operate)?;
                 if self.covers_all() { Ok(()) } else { Err(Denied::Restricted) }
             }
+            Operation::Attest(attestation) => self.check_attest(&attestation.prefix),
             // Its steps cannot be judged without their holds: see `check_transaction`.
             Operation::Transaction(_) => Err(Denied::Never(operation.verb())),
             Operation::Put { .. } | Operation::Member(_) | Operation::Asset(_) => Err(Denied::Never(operation.verb())),

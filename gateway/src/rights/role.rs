@@ -21,8 +21,8 @@ pub enum Role {
     Approve,
     /// Read everything, regardless of the token's account restrictions.
     Audit,
-    /// Grant overdrafts, freeze and close accounts, close and reopen periods, and inject faults in a development
-    /// cluster.
+    /// Grant overdrafts, freeze and close accounts, close and reopen periods, attest totals, and inject faults in a
+    /// development cluster.
     Operate,
     /// Read `/metrics` and nothing else. Every other role includes it.
     Metrics,

@@ -1,6 +1,6 @@
 //! The accounts that a token is restricted to.
 
-use raftbank_client::ledger::Account;
+use raftbank_client::ledger::{Account, Prefix};
 use serde::{Deserialize, Serialize};
 
 /// An account name, or a prefix followed by `*`.
@@ -14,6 +14,11 @@ impl Scope {
             Some(prefix) => account.starts_with(prefix),
             None => account == self.0,
         }
+    }
+
+    /// Whether it covers every name that could have this prefix, not just the accounts that exist today.
+    pub(super) fn covers_prefix(&self, prefix: &Prefix) -> bool {
+        self.0.ends_with('*') && self.covers(prefix.as_str())
     }
 }
 

@@ -111,6 +111,7 @@ pub fn kind(operation: &Operation) -> &'static str {
         Operation::Unfreeze { .. } => "Unfreeze",
         Operation::ClosePeriod { .. } => "Close period",
         Operation::ReopenPeriod { .. } => "Reopen period",
+        Operation::Attest(_) => "Attestation",
         Operation::Asset(_) => "Add asset",
         Operation::Member(_) => "Membership change",
         Operation::Put { .. } => "Set key",
@@ -137,6 +138,7 @@ pub fn subject(visitor: &Visitor, entry: &Entry) -> Markup {
         | Operation::Unfreeze { account: name } => (account(visitor, name)),
         Operation::ClosePeriod { through } => { "through " (through) },
         Operation::ReopenPeriod { from } => { "from " (from) },
+        Operation::Attest(attestation) => (super::totals::subject(&attestation.prefix)),
         Operation::Transaction(all) => (count(all.steps.len() as u64, "step")),
         _ => {
             @if let Some(id) = related(operation) { (request(id.as_str())) } @else {

@@ -9,7 +9,7 @@
 //! - `check`: the receipt verifier.
 //! - `accounts`, `account`, `statement`, `balance_chart`, `month`: accounts and their statements.
 //! - `pay`, `refund`, `review`, `holds`: moving money. `form_id`: the idempotency keys of forms.
-//! - `month_end`, `period`: trial balance, exports, and closing the books.
+//! - `month_end`, `period`, `totals`: trial balance, exports, closing the books, and attestations.
 
 mod account;
 mod accounts;
@@ -40,6 +40,7 @@ mod statement;
 mod status_poller;
 mod timeline;
 mod topology;
+mod totals;
 
 use std::sync::Arc;
 
@@ -74,6 +75,7 @@ pub fn router() -> Router<Arc<App>> {
         .merge(refund::router())
         .merge(month_end::router())
         .merge(period::router())
+        .merge(totals::router())
         .merge(pay::router())
         .merge(holds::router())
         .merge(check::router())

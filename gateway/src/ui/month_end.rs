@@ -88,6 +88,7 @@ async fn show(visitor: Visitor, Query(At { at, after }): Query<At>) -> Result<Ma
                 }
             }
         }
+        (super::totals::section(&visitor, day))
         section.card #trial-balance {
             div.row {
                 h2 { "Trial balance at the end of " time { (day) } }

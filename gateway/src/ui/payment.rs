@@ -18,7 +18,7 @@ use super::layout::{badge, count, metadata, page, request, text, time, url};
 use super::payment_state::PaymentState;
 use super::session::Visitor;
 use super::timeline::timeline;
-use super::{holds, refund};
+use super::{holds, refund, totals};
 use crate::api::lookup::shown;
 use crate::app::App;
 use crate::rights::{Denied, Hold};
@@ -90,6 +90,7 @@ async fn payment(visitor: Visitor, Query(Which { id, refund }): Query<Which>) ->
                 }
             }
         }
+        @if let Some(attestation) = own.attestation() { (totals::attested(attestation)) }
         div.two {
             (timeline)
             section.card {

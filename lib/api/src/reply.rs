@@ -160,6 +160,14 @@ pub enum NodeReply {
         /// `None` if the account does not exist, or its leaf is not blinded yet.
         salt: Option<[u8; 16]>,
     },
+    /// The sums of the balances under a prefix.
+    Totals {
+        /// Height of the last block that counts.
+        height: u64,
+        /// Canonically encoded, as in an attestation.
+        #[serde(with = "serde_bytes")]
+        totals: Vec<u8>,
+    },
 }
 
 impl NodeReply {

@@ -296,6 +296,15 @@ pub enum NodeRequest {
         /// The block's height.
         height: u64,
     },
+    /// The sums of the balances under a prefix, from this node. Response: `Totals`, after any number of `Progress`.
+    Totals {
+        /// The start of the accounts' names.
+        prefix: String,
+        /// The point in the chain; `None` for the current state.
+        at: Option<When>,
+        /// The request fails with `lagging` if the node has not applied this block.
+        height_min: u64,
+    },
 }
 
 impl Question for NodeRequest {
@@ -362,7 +371,7 @@ impl Question for NodeRequest {
             | Self::DryRun { .. }
             | Self::Search(_)
             | Self::RefundTotals { .. } => 2,
-            Self::SaltedBalanceAt { .. } => 3,
+            Self::SaltedBalanceAt { .. } | Self::Totals { .. } => 3,
         }
     }
 

@@ -599,6 +599,8 @@ fn dry_runs_searches_and_refund_totals() {
     check(NodeReply::Searched(end), variant(33).byte(1).long(4).short(5).long(6).long(7));
 
     check(NodeRequest::SaltedBalanceAt { account: "a".into(), height: 7 }, variant(43).text("a").long(7));
+    check(NodeRequest::Totals { prefix: "c:".into(), at: None, height_min: 7 }, variant(44).text("c:").byte(0).long(7));
+    check(NodeReply::Totals { height: 7, totals: b"x".to_vec() }, variant(37).long(7).text("x"));
     check(NodeRequest::RefundTotals { ids: vec!["p".into()] }, variant(40).long(1).text("p"));
     check(
         NodeReply::RefundTotals { rows: vec![None, Some(b"x".to_vec())] },

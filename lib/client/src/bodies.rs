@@ -24,6 +24,7 @@ mod input;
 mod payments;
 mod proofs;
 mod storage;
+mod totals;
 
 pub use accounts::{AccountBody, AccountsBody, AssetBody, AssetsBody, BalanceBody, BalanceThenBody, PeriodBody};
 pub use chain::{
@@ -35,6 +36,7 @@ pub use input::{Amount, NewMetadata, NewStep, NewTransaction, null_as_default};
 pub use payments::{HistoryBody, HoldBody, HoldsBody, PaymentBody, PaymentsBody, PostingBody, StatementBody};
 pub use proofs::{BalanceProofBody, CheckpointBody, KeyBody, KeysBody, ReceiptBody};
 pub use storage::{BackupBody, ScrubBody, StorageBody};
+pub use totals::{TotalBody, TotalsBody};
 
 pub use crate::text::cell;
 

@@ -46,6 +46,7 @@ mod search;
 mod shown;
 mod submit;
 pub mod text;
+mod totals;
 mod transactions;
 mod upgrade;
 pub mod when;
@@ -68,6 +69,7 @@ pub use refusals::{Culprit, Decided};
 pub use requests::{Found, account, request, request_id, with_metadata};
 pub use search::SearchPage;
 pub use shown::{Hold, RefundablePart, Returned, Shown};
+pub use totals::{TotalsAt, attest, prefix};
 pub use transactions::{Prepared, StepError};
 pub use when::Span;
 

@@ -11,6 +11,7 @@ use crate::bytes::{DecodeError, Reader};
 use crate::hash::Hash;
 use crate::index::{Index, Short};
 use crate::names::Account;
+use crate::totals::{Prefix, Totals};
 
 /// An overdraft without a bound of its own: no balance falls below −(2^63 − 1).
 pub const OVERDRAFT_UNLIMITED: u64 = Amount::MAX;
@@ -111,6 +112,23 @@ struct Row {
     overdraft: u64,
     /// Of the last block that changed it, if that was blinded.
     seed: Option<Seed>,
+    /// A long name is on the heap. With its start here, in what would be padding, a scan by prefix reads only the rows.
+    start: [u8; START_BYTES],
+}
+
+const START_BYTES: usize = 15;
+
+/// The first bytes of a text, filled up with zeros.
+fn start_of(text: &[u8]) -> [u8; START_BYTES] {
+    std::array::from_fn(|at| text.get(at).copied().unwrap_or(0))
+}
+
+/// Such a start as a number, to compare it in one step.
+#[inline]
+fn word(start: [u8; START_BYTES]) -> u128 {
+    let mut bytes = [0; 16];
+    bytes[..START_BYTES].copy_from_slice(&start);
+    u128::from_le_bytes(bytes)
 }
 
 impl Row {
@@ -149,6 +167,22 @@ impl Rows {
     fn iter(&self) -> impl Iterator<Item = (&Account, AccountState)> {
         self.0.iter().flat_map(|piece| piece.iter()).map(|row| (&row.name, row.state()))
     }
+
+    /// An attestation runs this on the node's own thread.
+    fn totals(&self, prefix: &Prefix) -> Totals {
+        let text = prefix.as_str().as_bytes();
+        let start = start_of(text);
+        let (wanted, mask) = (word(start), word(start.map(|byte| if byte == 0 { 0 } else { u8::MAX })));
+        let mut totals = Totals::default();
+        for piece in &self.0 {
+            for row in piece.iter() {
+                if word(row.start) & mask == wanted && (text.len() <= START_BYTES || prefix.matches(&row.name)) {
+                    totals.add(row.state());
+                }
+            }
+        }
+        totals
+    }
 }
 
 /// All accounts at one height. It shares memory with the state until later blocks change the accounts.
@@ -176,6 +210,11 @@ impl AccountSnapshot {
     pub fn row(&self, number: u32) -> (&Account, AccountState) {
         let row = self.rows.at(number);
         (&row.name, row.state())
+    }
+
+    /// The sums under a prefix. Costs in all accounts.
+    pub fn totals(&self, prefix: &Prefix) -> Totals {
+        self.rows.totals(prefix)
     }
 
     /// The accounts in the order in which they were opened.
@@ -245,7 +284,8 @@ impl Accounts {
         let number = u32::try_from(self.rows.len()).expect("memory ends before numbers do");
         let sum = self.sums.entry(asset).or_default();
         *sum = sum.wrapping_add(balance);
-        self.rows.push(Row { name: account.clone(), balance, asset, overdraft, seed: None });
+        let start = start_of(account.as_str().as_bytes());
+        self.rows.push(Row { name: account.clone(), balance, asset, overdraft, seed: None, start });
         self.index.insert(self.hash(account), number);
         number
     }
@@ -274,6 +314,11 @@ impl Accounts {
     /// All accounts, in order of their numbers.
     pub fn rows(&self) -> impl Iterator<Item = (&Account, AccountState)> {
         self.rows.iter()
+    }
+
+    /// The sums under a prefix. Costs in all accounts.
+    pub fn totals(&self, prefix: &Prefix) -> Totals {
+        self.rows.totals(prefix)
     }
 
     /// The accounts as they are now, at `height`, in a ledger with these assets.

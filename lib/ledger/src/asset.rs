@@ -86,6 +86,14 @@ impl Asset {
         &self.code[..length]
     }
 
+    /// Orders assets as `Ord` does, in one comparison.
+    #[inline]
+    pub(crate) fn sort_key(&self) -> u128 {
+        let mut bytes = [self.decimals; 16];
+        bytes[..Self::CODE_BYTES_MAX].copy_from_slice(&self.code);
+        u128::from_be_bytes(bytes)
+    }
+
     /// How many decimals an amount has.
     pub fn decimals(&self) -> u8 {
         self.decimals

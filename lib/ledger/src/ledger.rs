@@ -2,6 +2,7 @@
 //! effects are adopted once the block is committed.
 
 mod accounts;
+mod attestation;
 mod controls;
 mod executed;
 mod leaves;
@@ -103,7 +104,7 @@ impl Ledger {
         let mut run = Run::new(self, fetched, under, place, capacity, Mode::Execute);
         let mut decisions = Vec::with_capacity(capacity);
         let mut places = Vec::new();
-        let (mut body, mut results) = (Vec::new(), Vec::new());
+        let (mut body, mut results, mut attestation) = (Vec::new(), Vec::new(), None);
         for (request, digest) in batch.iter().zip(digests) {
             let request = request.borrow();
             if let Some(record) = run.record(&request.id) {
@@ -118,10 +119,17 @@ impl Ledger {
             if request.transaction().is_some() {
                 results.push((index, std::mem::take(&mut run.result)));
             }
+            if let Some(asked) = request.attestation() {
+                attestation = Some((index, Box::new(self.attest(&asked.prefix, under, height))));
+            }
             if root.is_none() {
-                let begin = match (request.transaction(), results.last()) {
-                    (Some(transaction), Some((_, result))) => {
+                let begin = match (&request.operation, results.last(), &attestation) {
+                    (Operation::Transaction(transaction), Some((_, result)), _) => {
                         put_entry(&mut body, &with_result(request, transaction, result), outcome)
+                    }
+                    (Operation::Attest(_), _, Some((_, attested))) => {
+                        let operation = Operation::Attest(attested.clone());
+                        put_entry(&mut body, &Request { operation, ..request.clone() }, outcome)
                     }
                     _ => put_entry(&mut body, request, outcome),
                 };
@@ -145,6 +153,7 @@ impl Ledger {
             ids,
             tree,
             results,
+            attestation,
             backfills,
         }
     }

@@ -44,6 +44,7 @@ mod state;
 mod table;
 #[cfg(test)]
 mod tests;
+mod totals;
 mod verb;
 mod verify;
 mod violation;
@@ -86,6 +87,7 @@ pub use request::{
 pub use returned::{Returned, returned_key};
 pub use smt::{Leaf, LeafKind, PlaceInTree, Smt, StateProof, StateProofError, TreeUpdate};
 pub use state::{Delta, Replay, State, Tip};
+pub use totals::{Attestation, Prefix, Total, Totals};
 pub use verb::{Privilege, Verb};
 pub use verify::Verifier;
 pub use violation::Violation;

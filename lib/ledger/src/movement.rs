@@ -66,6 +66,7 @@ pub fn movements(operation: &Operation, pending: Option<&Pending>, mut each: imp
         | Operation::Unfreeze { .. }
         | Operation::ClosePeriod { .. }
         | Operation::ReopenPeriod { .. }
+        | Operation::Attest(_)
         | Operation::Put { .. }
         | Operation::Pending { .. }
         | Operation::Void { .. }

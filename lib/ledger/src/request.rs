@@ -18,6 +18,7 @@ use crate::bytes::{DecodeError, Reader, put_text8};
 use crate::day::Day;
 use crate::hash::Hash;
 use crate::names::{Author, RequestId};
+use crate::totals::{Attestation, Totals};
 use crate::verb::METADATA_LEVEL;
 
 const DIGEST_DOMAIN: &[u8] = b"raftbank/request/1\n";
@@ -88,6 +89,21 @@ impl Request {
         if let Operation::Transaction(transaction) = &self.operation { Some(transaction) } else { None }
     }
 
+    /// The attestation, if it is one.
+    pub fn attestation(&self) -> Option<&Attestation> {
+        if let Operation::Attest(attestation) = &self.operation { Some(attestation) } else { None }
+    }
+
+    /// The most bytes that execution adds to its encoding. Such a request cannot be batched, because a block is sized
+    /// by the bytes of its batches.
+    pub fn result_bytes_max(&self) -> usize {
+        match &self.operation {
+            Operation::Transaction(transaction) => transaction.result_bytes_max(),
+            Operation::Attest(_) => Totals::BYTES_MAX,
+            _ => 0,
+        }
+    }
+
     /// The hold with this id that it places, as the single request that would place it.
     pub fn placed_hold(&self, id: &RequestId) -> Option<Operation> {
         match &self.operation {
@@ -120,8 +136,10 @@ impl Request {
         Day::put(self.date, out);
         self.metadata.encode_into(out);
         self.operation.put_arguments(out);
-        if let Operation::Transaction(transaction) = &self.operation {
-            transaction.put_trailer(out);
+        match &self.operation {
+            Operation::Transaction(transaction) => transaction.put_trailer(out),
+            Operation::Attest(attestation) => attestation.put_result(out),
+            _ => {}
         }
     }
 
@@ -166,8 +184,10 @@ impl Request {
         // Built in place: moving the operation costs as much as decoding it.
         let mut request =
             Self { id, by, date, metadata: metadata(reader, has_metadata)?, operation: Operation::read(verb, reader)? };
-        if let Operation::Transaction(transaction) = &mut request.operation {
-            transaction.read_trailer(reader)?;
+        match &mut request.operation {
+            Operation::Transaction(transaction) => transaction.read_trailer(reader)?,
+            Operation::Attest(attestation) => attestation.read_result(reader)?,
+            _ => {}
         }
         request.operation.check()?;
         request.operation.check_metadata(&request.metadata)?;

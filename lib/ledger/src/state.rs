@@ -389,6 +389,10 @@ impl State {
         self.check_follows(tip, header)?;
         let under: Vec<&Executed> = under.iter().map(|(_, executed)| *executed).collect();
         level::check(block, self.ledger.level(&under))?;
+        // Before executing, because each one scans all accounts.
+        if block.entries.iter().filter(|entry| entry.request.attestation().is_some()).count() > 1 {
+            return Err(Violation::Attestations);
+        }
         let place = Place::behind(&tip.hash, tip.height + 1, header.time_ms, self.salt);
         let place = Place { blinding_seed: block.seed(), ..place };
         let requests = block.entries.iter().map(|entry| &entry.request);
@@ -517,6 +521,12 @@ fn compare(block: &Block, executed: &Executed) -> Result<(), Violation> {
         let (index, request) = (*index as usize, &block.entries[*index as usize].request);
         if request.transaction().is_none_or(|found| (&found.effects, &found.failure) != (&result.0, &result.1)) {
             return Err(Violation::Effects { index, id: request.id.to_string() });
+        }
+    }
+    if let Some((index, expected)) = &executed.attestation {
+        let (index, request) = (*index as usize, &block.entries[*index as usize].request);
+        if request.attestation() != Some(&**expected) && !planted!(TotalsNotChecked) {
+            return Err(Violation::Totals { index, id: request.id.to_string() });
         }
     }
     if executed.is_empty() {

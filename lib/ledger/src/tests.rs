@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod archive;
+mod attestations;
 mod blinding;
 mod chain;
 mod controls;

@@ -103,6 +103,8 @@ verbs! {
     ClosePeriod = 18, "close_period", User, level 2;
     /// Reopens the days from a past one on.
     ReopenPeriod = 19, "reopen_period", Gateway, level 2;
+    /// Records the sums of the balances under a prefix.
+    Attest = 20, "attest", User, level 3;
 }
 
 impl Verb {

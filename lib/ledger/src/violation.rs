@@ -123,6 +123,17 @@ pub enum Violation {
         /// The request's id.
         id: String,
     },
+    /// An attestation's recorded totals or height differ from those of the execution.
+    #[error("request {index} ({}): the attested totals are not those of the state before the block", Private(.id))]
+    Totals {
+        /// Position in the block.
+        index: usize,
+        /// The request's id.
+        id: String,
+    },
+    /// A block may have only one attestation.
+    #[error("the block has more than one attestation")]
+    Attestations,
     /// A recorded outcome differs from that of the execution.
     #[error("request {index} ({}): recorded outcome is {found}, but execution gives {expected}", Private(.id))]
     Outcome {

@@ -12,6 +12,7 @@ use super::calls::{CallId, Calls};
 use super::context::Context;
 use super::gather::Gathering;
 use super::kind::Kind;
+use super::scans::Scans;
 
 /// What [`NodeConfig::nonces_inline`](super::NodeConfig) should be: enough for difficulties up to about 10.
 pub const NONCES_INLINE: u64 = 4_096;
@@ -98,6 +99,8 @@ struct Prefetch {
 pub(super) struct Batcher {
     prefetch: Option<Prefetch>,
     queue: VecDeque<CallId>,
+    /// Attestations wait here for their turn in the queue.
+    pub scans: Scans,
     /// What the next block waits for.
     gathering: Gathering,
     in_flight: Option<Proposal>,
@@ -294,7 +297,7 @@ impl Batcher {
         }
         let mining = self.mining.take().map(|(_, built)| built);
         let built = mining.into_iter().chain(self.ahead.take()).flat_map(|built| built.waiters.calls);
-        built.map(|(id, _)| id).chain(self.queue.drain(..)).collect()
+        built.map(|(id, _)| id).chain(self.queue.drain(..)).chain(self.scans.give_up()).collect()
     }
 
     /// A block was committed, and so many of this node's clients were answered: the next one may wait for them a moment.

@@ -12,6 +12,7 @@ use super::members::roster;
 impl Node {
     /// Makes the next block, if this node leads, something waits and no block is in flight.
     pub(super) fn build_block(&mut self) {
+        self.queue_attestation();
         while self.office.proposes() && !self.batcher.is_mining() {
             if self.batcher.has_block_in_flight() {
                 return self.build_ahead();
@@ -43,6 +44,14 @@ impl Node {
         {
             // It never will be proposed here.
             self.route_again(&ahead.waiters);
+        }
+    }
+
+    /// Lets the next attestation into the queue, if its turn has come.
+    pub(super) fn queue_attestation(&mut self) {
+        let (now_ms, accounts) = (self.cx.now_ms(), self.chain.state().account_count());
+        if let Some(id) = self.batcher.scans.next(now_ms, accounts, |id| self.calls.get(id).is_some()) {
+            self.batcher.queue(id);
         }
     }
 

@@ -24,6 +24,11 @@ impl Node {
                         super::upgrade::too_low(needed, level),
                     ));
                 }
+                let accounts = self.chain.state().account_count();
+                if kind.attests() && !self.batcher.scans.admits_dry_run(self.cx.now_ms(), accounts) {
+                    let message = "this node has just summed all accounts for another dry run; retry shortly";
+                    return Err(ApiError::new(FailKind::NotExecuted, "overloaded", message));
+                }
                 Ok(kind)
             });
         match checked {

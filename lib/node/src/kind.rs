@@ -6,7 +6,7 @@ use std::slice;
 use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED, UPGRADE_REQUIRED};
 use raftbank_ledger::{
     Account, Author, Decision, DecodeError, Fetched, LEVEL_MIN, MemberChange, NodeName, Operation, Request, RequestId,
-    State, Transaction,
+    State,
 };
 use raftbank_proofs::is_key;
 
@@ -67,7 +67,7 @@ impl Asked {
                     return Err(usage("bad_request", &why));
                 }
                 // A block must have room for what execution adds.
-                let bytes = bytes.len() + request.transaction().map_or(0, Transaction::result_bytes_max);
+                let bytes = bytes.len() + request.result_bytes_max();
                 (Kind::Write { request, force: false }, bytes, false, timeout_ms)
             }
             NodeRequest::ChangeMembers { request: bytes, by, force, timeout_ms } => {
@@ -199,6 +199,10 @@ impl Kind {
 
     pub fn changes_members(&self) -> bool {
         matches!(self, Self::Write { request: Request { operation: Operation::Member(_), .. }, .. })
+    }
+
+    pub fn attests(&self) -> bool {
+        matches!(self, Self::Write { request, .. } if request.attestation().is_some())
     }
 
     pub fn is_rekey(&self) -> bool {

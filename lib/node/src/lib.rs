@@ -72,6 +72,7 @@ mod queue;
 mod reads;
 mod rekey;
 mod requests;
+mod scans;
 mod status;
 mod survey;
 #[cfg(test)]

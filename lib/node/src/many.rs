@@ -88,8 +88,8 @@ impl Many {
                 return Err(wrong(&why));
             }
             // The daemon checks rights without reading a batch, and a block is sized by a batch's bytes, which a
-            // transaction outgrows.
-            if request.operation.kind().privilege() != Privilege::User || request.transaction().is_some() {
+            // transaction or an attestation outgrows.
+            if request.operation.kind().privilege() != Privilege::User || request.result_bytes_max() > 0 {
                 return Err(wrong(&format!("`{}` requests cannot be batched", request.verb())));
             }
             requests.push(request);

@@ -119,6 +119,10 @@ impl Node {
                 self.begin_survey(Asker::Finalize(id));
             }
             Some(Served::Block) => match (self.key_check(id), self.objection(id)) {
+                (None, None) if self.calls.get(id).is_some_and(|call| call.kind.attests()) => {
+                    self.batcher.scans.add(id);
+                    self.queue_attestation();
+                }
                 (None, None) => self.batcher.queue(id),
                 // A repeat of a recorded request gets its first outcome instead.
                 _ if self.waits_for_archive(id) => {}

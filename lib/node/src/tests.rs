@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod answers;
+mod attestations;
 mod balances;
 mod bank;
 mod clocks;

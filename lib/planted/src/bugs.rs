@@ -241,6 +241,14 @@ bugs! {
     BackfillSkipsLeaf "backfill-skips-leaf"
         "The backfill moves its cursor past a leaf that it leaves unblinded."
 
+    // Attestations.
+    AttestationNets "attestation-nets"
+        "An attestation lets negative balances offset positive ones, and so understates what is owed."
+    AttestationIgnoresUncommitted "attestation-ignores-uncommitted"
+        "An attestation misses the blocks below it that are not committed yet."
+    TotalsNotChecked "totals-not-checked"
+        "A follower takes the leader's attested totals without comparing them."
+
     // Verification.
     CutTailVerifies "cut-tail-verifies"
         "A chain whose tail was cut off still verifies (found in several ledgers)."

@@ -1,5 +1,6 @@
 //! Requests and blocks as JSON lines that contain all that is hashed.
 
+mod attestation;
 mod block;
 mod transaction;
 
@@ -78,6 +79,7 @@ fn operation_json(date: Option<Day>, metadata: &Metadata, operation: &Operation)
             object["day"] = json!(day.to_string())
         }
         Operation::Transaction(all) => transaction::put(&mut object, all),
+        Operation::Attest(attested) => attestation::put(&mut object, attested),
         Operation::Asset(asset) => {
             object["asset"] = json!(asset.code());
             object["decimals"] = json!(asset.decimals());
@@ -391,6 +393,7 @@ impl<'v> Fields<'v> {
                 Verb::Unfreeze => Operation::Unfreeze { account: self.account("account")? },
                 Verb::ClosePeriod => Operation::ClosePeriod { through: self.day("day")? },
                 Verb::ReopenPeriod => Operation::ReopenPeriod { from: self.day("day")? },
+                Verb::Attest => Operation::Attest(Box::new(self.attestation()?)),
             },
         )
     }

@@ -1,7 +1,7 @@
 //! Past balances, by height, time or value date.
 
 use raftbank_api::{AccountsReply, NodeReply, When};
-use raftbank_ledger::{Account, AccountSnapshot, AccountState, Balance, Day, accounts_named};
+use raftbank_ledger::{Account, AccountSnapshot, AccountState, Balance, Day, Prefix, Totals, accounts_named};
 
 use crate::blocks::decoded;
 use crate::source::step;
@@ -38,7 +38,7 @@ fn resolve(source: &impl Source, at: When) -> Result<(Bounds, u64), Error> {
 }
 
 /// An account at a moment. On a day it includes every payment with that value date or an earlier one, whenever booked.
-fn row(source: &impl Source, account: &Account, bounds: Bounds) -> Result<Option<(String, Vec<u8>)>, Error> {
+fn state(source: &impl Source, account: &Account, bounds: Bounds) -> Result<Option<AccountState>, Error> {
     let mut state = booked(source, account, bounds.end)?;
     if let Some((_, Some(day))) = bounds.days {
         let balance = state.map_or(0, |state| state.balance) + source.date_correction(account, day)?;
@@ -49,7 +49,11 @@ fn row(source: &impl Source, account: &Account, bounds: Bounds) -> Result<Option
         // Overdrafts and closures have no value date.
         state = state.map(|state| state.with_overdraft(0).with_balance(balance));
     }
-    Ok(state.map(|state| (account.as_str().to_owned(), state.encode())))
+    Ok(state)
+}
+
+fn row(source: &impl Source, account: &Account, bounds: Bounds) -> Result<Option<(String, Vec<u8>)>, Error> {
+    Ok(state(source, account, bounds)?.map(|state| (account.as_str().to_owned(), state.encode())))
 }
 
 pub fn account_at(source: &impl Source, account: &Account, at: When) -> Result<NodeReply, Error> {
@@ -69,6 +73,41 @@ pub fn accounts_at(
     sink: &impl Sink,
 ) -> Result<NodeReply, Error> {
     let (bounds, height) = resolve(source, at)?;
+    let newer = newer_names(source, known, height)?;
+    let names = sorted(known, &newer, &Prefix::default());
+    let rows = (0..)
+        .zip(&names)
+        .map(|(done, account)| step(sink, done, names.len() as u64).and_then(|()| row(source, account, bounds)));
+    let rows = rows.filter_map(Result::transpose);
+    if is_stream {
+        return listing::stream(height, rows, sink);
+    }
+    Ok(NodeReply::Accounts(AccountsReply { height, accounts: rows.collect::<Result<_, _>>()? }))
+}
+
+/// The sums under a prefix at a moment. `known` supplies the names.
+///
+/// # Errors
+/// See [`Error`].
+pub fn totals_at(
+    source: &impl Source,
+    known: &AccountSnapshot,
+    prefix: &Prefix,
+    at: When,
+    sink: &impl Sink,
+) -> Result<NodeReply, Error> {
+    let (bounds, height) = resolve(source, at)?;
+    let (newer, mut totals) = (newer_names(source, known, height)?, Totals::default());
+    let names = sorted(known, &newer, prefix);
+    for (done, account) in (0..).zip(&names) {
+        step(sink, done, names.len() as u64)?;
+        state(source, account, bounds)?.into_iter().for_each(|state| totals.add(state));
+    }
+    Ok(NodeReply::Totals { height, totals: totals.encode() })
+}
+
+/// The names that may be accounts at this height without being in the snapshot.
+fn newer_names(source: &impl Source, known: &AccountSnapshot, height: u64) -> Result<Vec<Account>, Error> {
     let mut newer = Vec::new();
     for height in known.height + 1..=height {
         for entry in decoded(source, height)?.entries {
@@ -79,15 +118,13 @@ pub fn accounts_at(
     }
     // A post does not name its accounts, and may be the first use of a `world`.
     newer.extend(known.unused_worlds.iter().map(|(world, _)| world.clone()));
-    let mut names: Vec<&Account> = known.rows().map(|(account, _)| account).chain(&newer).collect();
+    Ok(newer)
+}
+
+fn sorted<'a>(known: &'a AccountSnapshot, newer: &'a [Account], prefix: &Prefix) -> Vec<&'a Account> {
+    let all = known.rows().map(|(account, _)| account).chain(newer);
+    let mut names: Vec<&Account> = all.filter(|account| prefix.matches(account)).collect();
     names.sort_unstable();
     names.dedup();
-    let rows = (0..)
-        .zip(&names)
-        .map(|(done, account)| step(sink, done, names.len() as u64).and_then(|()| row(source, account, bounds)));
-    let rows = rows.filter_map(Result::transpose);
-    if is_stream {
-        return listing::stream(height, rows, sink);
-    }
-    Ok(NodeReply::Accounts(AccountsReply { height, accounts: rows.collect::<Result<_, _>>()? }))
+    names
 }

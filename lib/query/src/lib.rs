@@ -22,13 +22,13 @@ mod span;
 use raftbank_api::{FailKind, NodeReply, NodeRequest};
 use raftbank_ledger::{Account, RequestId};
 
-pub use self::balances::accounts_at;
+pub use self::balances::{accounts_at, totals_at};
 pub use self::error::Error;
 pub use self::holds::expired;
 pub use self::mistaken::{check_height, mistaken_height};
 pub use self::payment::{Part, Payment, Search};
 pub use self::posting::{Posting, Report, add_up, post};
-pub use self::proofs::{balance_now, salted_balance_now};
+pub use self::proofs::{balance_now, salted_balance_now, state_at};
 pub use self::row::{Around, Moved};
 pub use self::search::indexed_pairs;
 pub use self::source::{Mention, Position, Sink, Source};
@@ -48,11 +48,11 @@ pub fn answer(request: &NodeRequest, source: &impl Source, sink: &impl Sink) -> 
         NodeRequest::Consistency { old, new } => proofs::consistency(source, *old, *new, head),
         NodeRequest::BalanceAt { account, height } => {
             Account::parse(account)?;
-            balance_now(account, &proofs::state_at(source, height.unwrap_or(head), head, sink)?)
+            balance_now(account, &state_at(source, height.unwrap_or(head), head, sink)?)
         }
         NodeRequest::SaltedBalanceAt { account, height } => {
             Account::parse(account)?;
-            salted_balance_now(account, &proofs::state_at(source, *height, head, sink)?)
+            salted_balance_now(account, &state_at(source, *height, head, sink)?)
         }
         NodeRequest::Voters => proofs::voters(source, sink),
         NodeRequest::Movements { account, from, to, after } => {

@@ -39,6 +39,10 @@ fn hashes(hashes: Vec<Hash>) -> NodeReply {
     NodeReply::Hashes { hashes: hashes.into_iter().map(|hash| hash.0).collect() }
 }
 
+/// The state after a block, rebuilt. Costs in all accounts.
+///
+/// # Errors
+/// See [`Error`].
 pub fn state_at(source: &impl Source, height: u64, head: u64, sink: &impl Sink) -> Result<State, Error> {
     if height > head {
         return Err(Error::unknown_block(height, head));

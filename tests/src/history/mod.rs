@@ -239,6 +239,13 @@ fn replay(chain: &[Vec<u8>]) -> Result<Replay, Violation> {
             if expected != entry.outcome.code() {
                 violated!("block {height}: {id} is {}, and should be {expected}", entry.outcome.code());
             }
+            if let Some(attestation) = entry.request.attestation() {
+                let as_of = height as u64 - 1;
+                let expected = model.totals_at(as_of, attestation.prefix.as_str());
+                if (attestation.as_of, attestation.totals.rows()) != (as_of, &expected[..]) {
+                    violated!("block {height}: {id} records {attestation:?}, and should record {expected:?}");
+                }
+            }
             if let Some(Transaction { effects, failure, .. }) = entry.request.transaction() {
                 let (recorded, expected) =
                     ((&effects[..], failure.as_ref().map(|failure| failure.step)), model.result());

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_ledger::{
     ASSETS_KEY, ASSETS_MAX, Account, AccountState, Asset, Assets, Author, Day, Effect, Leg, Money, Operation, Original,
-    Request,
+    Request, Total,
 };
 
 /// The most that an account may have.
@@ -165,6 +165,7 @@ impl Model {
                 self.counts(account, *amount)?;
                 self.pay(&[(account.as_str(), &world(amount.asset), *amount)])
             }
+            Operation::Attest(_) => Ok(()),
             Operation::Member(_) => unreachable!("nobody asks about members"),
             Operation::Put { key, value } => {
                 // Nodes see to it that a level record is the first request of its block.
@@ -423,6 +424,18 @@ impl Model {
             .iter()
             .filter_map(|(account, times)| at(times, height).map(|state| (account.clone(), state)))
             .collect()
+    }
+
+    /// What an attestation of this height and prefix must record.
+    pub fn totals_at(&self, height: u64, prefix: &str) -> Vec<Total> {
+        let mut totals = BTreeMap::new();
+        for (_, state) in self.accounts_at(height).into_iter().filter(|(name, _)| name.starts_with(prefix)) {
+            let none = Total { asset: state.asset, accounts: 0, positive: 0, negative: 0 };
+            let total = totals.entry(state.asset.code().to_owned()).or_insert(none);
+            total.accounts += 1;
+            *if state.balance > 0 { &mut total.positive } else { &mut total.negative } += state.balance;
+        }
+        totals.into_values().collect()
     }
 
     /// A value at a height.

@@ -45,6 +45,7 @@ pub fn hunters(bug: Bug) -> &'static [Hunter] {
         Bug::OlderTermCommit | Bug::TermUnbounded => &[CONSENSUS, Bank],
         Bug::ForgottenId | Bug::StaleFilter | Bug::DroppedPosting | Bug::SnapshotOfAnotherHeight => &[INDEX],
         Bug::SeedReused | Bug::SeedNotBound | Bug::CursorNotChecked | Bug::BackfillSkipsLeaf => &[LEDGER],
+        Bug::AttestationNets | Bug::AttestationIgnoresUncommitted | Bug::TotalsNotChecked => &[LEDGER],
         Bug::StaleLookup => &[LEDGER, Bank],
         Bug::RecordsNotChecked => &[NODE, Bank],
         Bug::NoCheckQuorum | Bug::NoPreVote | Bug::FollowersOneBehind => &[Scenes, Bank],

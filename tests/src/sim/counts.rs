@@ -17,6 +17,7 @@ crate::kernel::counts! {
     frozen: "requests refused for a frozen account",
     period_closed: "requests refused for the closed period",
     hold_id_taken: "transactions refused for the id of a hold",
+    attested: "attestations",
     too_early: "requests refused before the finalize",
     duplicates: "answers to requests asked again",
     not_executed: "commands not executed",

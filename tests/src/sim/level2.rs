@@ -1,7 +1,9 @@
-//! What simulated clients ask for at feature level 2: transactions, freezes, period closes and metadata.
+//! What simulated clients ask for from feature level 2 on: transactions, freezes, period closes, attestations and
+//! metadata.
 
 use raftbank_ledger::{
-    Amount, Leg, Metadata, Money, Operation, Original, Refundable, Request, RequestId, Step, Transaction,
+    Amount, Attestation, Leg, Metadata, Money, Operation, Original, Prefix, Refundable, Request, RequestId, Step,
+    Transaction,
 };
 
 use super::requests::{self, affordable, any_account, any_day, author, id, payment};
@@ -19,6 +21,12 @@ pub(super) fn write(dice: &mut Dice, prefix: &str, number: u64, old: &[&Request]
             let old = pick(dice, old);
             let plain = requests::write(dice, prefix, number, old);
             return plain.clone().with_metadata(metadata(dice)).unwrap_or(plain);
+        }
+        14..17 => {
+            let name = any_account(dice);
+            let length = dice.below(name.as_str().len() as u64 + 1) as usize;
+            let prefix = Prefix::parse(&name.as_str()[..length]).expect("the start of a name");
+            Operation::Attest(Box::new(Attestation::new(prefix)))
         }
         _ => Operation::Transaction(Box::new(transaction(dice, &id, old))),
     };

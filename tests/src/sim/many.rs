@@ -15,9 +15,9 @@ pub(super) fn pack(request: &Request, old: Option<&Request>, timeout_ms: u32) ->
     NodeRequest::WriteMany { requests: many.into_bytes(), by: by(request), timeout_ms }
 }
 
-/// Transactions and privileged requests are sent one by one.
+/// Transactions, attestations and privileged requests are sent one by one.
 pub(super) fn may_have(request: &Request) -> bool {
-    request.operation.kind().privilege() == Privilege::User && request.transaction().is_none()
+    request.operation.kind().privilege() == Privilege::User && request.result_bytes_max() == 0
 }
 
 /// Who asks for it.

@@ -176,6 +176,9 @@ impl World {
             if let Operation::Transaction(transaction) = &mut request.operation {
                 (transaction.effects, transaction.failure) = (Vec::new(), None);
             }
+            if let Operation::Attest(attestation) = &mut request.operation {
+                **attestation = raftbank_ledger::Attestation::new(attestation.prefix.clone());
+            }
             if !self.asked.contains(&request.encode()) {
                 violated!("block {} has a request that nobody made: {:?}", block.header.height, entry.request);
             }
@@ -196,6 +199,7 @@ impl World {
                 (Operation::Reverse { .. }, Outcome::Committed) => &mut self.counts.reversed,
                 (Operation::Close { .. }, Outcome::Committed) => &mut self.counts.closed,
                 (Operation::Transaction(_), Outcome::Committed) => &mut self.counts.transactions,
+                (Operation::Attest(_), _) => &mut self.counts.attested,
                 (_, Outcome::Refused(Refusal::AccountFrozen)) => &mut self.counts.frozen,
                 (_, Outcome::Refused(Refusal::PeriodClosed)) => &mut self.counts.period_closed,
                 (_, Outcome::Refused(Refusal::HoldIdTaken)) => &mut self.counts.hold_id_taken,

@@ -53,7 +53,11 @@ fn three_implementations_agree_on_random_requests_of_the_newest_level() -> anyho
             let first = sent.len();
             for _ in 0..dice.range(1, 8) {
                 let recent = Vec::from_iter(sent.iter().rev().take(8));
-                sent.push(level2::write(&mut dice, "c", sent.len() as u64, &recent));
+                let request = level2::write(&mut dice, "c", sent.len() as u64, &recent);
+                let attests = |request: &Request| request.attestation().is_some();
+                if !(attests(&request) && sent[first..].iter().any(attests)) {
+                    sent.push(request);
+                }
             }
             let executed = state.execute(&sent[first..], BIRTH_MS + 300 * round);
             let block = executed.block(executed.seal(&state, 1, NodeName::parse("n1")?));

@@ -98,6 +98,7 @@ fn all() -> Result<(Vec<File>, Vec<Case>)> {
     super::members::all(&mut made)?;
     super::witnesses::all(&bank, &mut made)?;
     super::levels::all(&mut made)?;
+    super::attestations::all(&mut made)?;
     super::blinding::all(&mut made)?;
     super::market::all(&mut made)?;
     Ok((made.files, made.cases))

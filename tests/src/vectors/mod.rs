@@ -2,6 +2,7 @@
 //! `docs/reference/formats.md`, and the files whose every bit the tests flip. Made without chance: the same files each
 //! time.
 
+mod attestations;
 mod blinding;
 mod files;
 mod levels;

@@ -145,6 +145,7 @@ fn example(verb: Verb, rent: &Request) -> Result<Operation> {
         Verb::Unfreeze => Ok(Operation::Unfreeze { account: alice }),
         Verb::ClosePeriod => Ok(Operation::ClosePeriod { through: Day::of(0) }),
         Verb::ReopenPeriod => Ok(Operation::ReopenPeriod { from: Day::of(0) }),
+        Verb::Attest => super::attestations::attest("a"),
     }
 }
 

@@ -13,6 +13,7 @@ mod retries;
 mod spend;
 mod strangers;
 mod tokens_file;
+mod totals;
 mod transactions;
 
 use raftbank_tests::cluster::{Cluster, Plan};

@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 use super::{Api, hold, linked, op, steps, transfer, with};
 
 /// Requests and holds that concern only other people.
-const FOREIGN: [&str; 10] =
-    ["paid", "paid:refund", "refused", "cash", "held", "eyes", "ended", "theirs", "other-hold", "other-freeze"];
+const FOREIGN: [&str; 11] =
+    ["sums", "paid", "paid:refund", "refused", "cash", "held", "eyes", "ended", "theirs", "other-hold", "other-freeze"];
 /// Requests with a step or leg of `ada`, and control requests for that account.
 const SHARED: [&str; 10] =
     ["mixed", "mixed:refund", "mixed:part", "cart", "cart:refund", "failed", "own-hold", "ada", "freeze", "unfreeze"];
@@ -81,6 +81,7 @@ async fn planted() -> Api {
     {
         control(&format!("/v1/accounts/{account}/{verb}"), id, json!({}));
     }
+    control("/v1/attestations", "sums", json!({ "prefix": "" }));
     api.commit("/v1/transfers", "last", &transfer("a0", "eve", "4"));
     api.commit("/v1/transfers", "last-ada", &transfer("a0", "ada", "4"));
     api
@@ -100,6 +101,7 @@ fn bodies(path: &str, id: &str, account: &str) -> Vec<Value> {
         "credits" | "debits" => each(&|amount| json!({ "account": account, "amount": amount })),
         "accounts" => vec![json!({ "account": account }), json!({ "account": account, "overdraft": "0.001" })],
         "overdraft" => vec![json!({ "overdraft": "0.001" })],
+        "attestations" => vec![json!({ "prefix": account }), json!({ "prefix": "" })],
         "post" => by_id(),
         "reverse" => refunds(),
         "transactions" => {
@@ -128,6 +130,7 @@ fn api_calls(description: &Value, id: &str, account: &str) -> Vec<(String, Optio
             "/v1/search" => vec![String::new(), format!("?q={id}"), format!("?account={account}")],
             "/v1/holds" => vec![String::new(), format!("?account={account}")],
             "/v1/accounts" => vec![String::new(), "?at=9".to_owned(), format!("?prefix={account}")],
+            "/v1/totals" => vec![String::new(), format!("?prefix={account}"), "?prefix=s&at=9".to_owned()],
             _ if path.ends_with("history") => vec![String::new(), "?order=desc".to_owned()],
             _ => vec![String::new()],
         };
@@ -222,11 +225,12 @@ async fn no_route_tells_a_stranger_of_any_role_about_foreign_requests() {
             let calls = calls.filter(|(what, body)| format!("{what} {body:?}").contains(id) || body.is_some());
             Vec::from_iter(calls.filter(|(what, _)| !what.contains("search")).map(|(what, body)| {
                 let answer = api.gateway.ask(&token, &what, &[("idempotency-key", "paid:refund")], body.as_ref());
-                answer.unwrap().text.replace(&format!("request {id} "), "").replace(&format!("account {account}"), "")
+                let text = answer.unwrap().text.replace(&format!("request {id} "), "");
+                text.replace(&format!("account {account}"), "").replace(&format!("{account}*"), "")
             }))
         };
         let usual = answers("paid", "other");
-        for id in ["refused", "cash", "theirs", "eyes", "voided"] {
+        for id in ["refused", "cash", "theirs", "sums", "eyes", "voided"] {
             let found = answers(id, "missing");
             assert_eq!(found.len(), usual.len());
             found.iter().zip(&usual).for_each(|(found, usual)| assert_eq!(found, usual, "{roles}: {id}"));

@@ -8,6 +8,8 @@ use raftbank_ledger::{
     Step, movements,
 };
 
+use crate::describe;
+
 /// A label and its text. Neither has a line break or a control character.
 pub type Fact = (String, String);
 
@@ -53,6 +55,7 @@ pub fn of_entry(entry: &Entry, time_ms: u64) -> Vec<Fact> {
         (is_committed && pays).then(|| "whether it was refunded later".to_owned()),
         (is_committed && has(&["pending", "hold"]))
             .then(|| "whether a hold was later captured, voided or expired".to_owned()),
+        has(&["attest"]).then(|| "accounts under other names, and whether reserves back these balances".to_owned()),
         (!is_committed && !originals.is_empty()).then(|| "whether the original is in the ledger as quoted".to_owned()),
     ];
     rows.facts.extend(not_shown.into_iter().flatten().map(|text| fact("not shown", text)));
@@ -155,6 +158,12 @@ impl Rows {
                     self.facts.extend(effects.map(|effect| of_effect(step, effect)));
                 }
             }
+            Operation::Attest(attestation) => {
+                let (as_of, totals) = (attestation.as_of, attestation.totals.rows());
+                self.push("as of", format!("block {as_of}; a balance proof at that height shows what was counted"));
+                self.facts.extend(totals.iter().map(|total| fact("total", describe::total(total))));
+                self.facts.extend(totals.is_empty().then(|| fact("total", "no such accounts")));
+            }
             _ => {}
         }
         for (key, value) in metadata.iter() {
@@ -250,6 +259,10 @@ fn action(operation: &Operation) -> String {
         Operation::Unfreeze { account } => format!("unfreeze account {account}"),
         Operation::ClosePeriod { through } => format!("close the books through {through}"),
         Operation::ReopenPeriod { from } => format!("reopen the books from {from}"),
+        Operation::Attest(attestation) => match attestation.prefix.as_str() {
+            "" => "sum the balances of all accounts".to_owned(),
+            prefix => format!("sum the balances of all accounts whose names start with \"{prefix}\""),
+        },
         Operation::Asset(asset) => format!("add asset {asset} with {} decimals", asset.decimals()),
         Operation::Put { key, value } => format!("set key {} to {}", quoted_bytes(key), quoted_bytes(value)),
         Operation::Member(change) => member_action(change),

@@ -79,6 +79,7 @@ const ACTIONS = {
   unfreeze: of => `unfreeze account ${of.account}`,
   close_period: of => `close the books through ${of.day}`,
   reopen_period: of => `reopen the books from ${of.day}`,
+  attest: of => `sum the balances of all accounts${of.prefix && ` whose names start with "${of.prefix}"`}`,
 };
 
 /** The rows of a request, leg or step, without its parts. `time` is given if it was executed then. */
@@ -100,6 +101,15 @@ function effectRow(step, effect) {
   return ["captured", text];
 }
 
+function attestedRows({ as_of, totals }) {
+  const text = ({ accounts, asset, positive, negative }) => `${accounts} ${accounts === 1 ? "account" : "accounts"}: `
+    + `${money({ amount: positive, asset })} positive, ${money({ amount: negative, asset })} negative`;
+  return [
+    ["as of", `block ${as_of}; a balance proof at that height shows what was counted`],
+    ...(totals.length ? totals.map(text) : ["no such accounts"]).map(total => ["total", total]),
+  ];
+}
+
 /** The rows of a request or an original, with its legs, steps and metadata. */
 function operationRows(of, how) {
   const refundedLegs = of.original?.transfers?.map((leg, number) =>
@@ -112,6 +122,7 @@ function operationRows(of, how) {
       ...actionRows(`step ${number}`, step, how),
       ...(of.effects ?? []).filter(effect => effect.step === number).map(effect => effectRow(step, effect)),
     ]),
+    ...of.verb === "attest" ? attestedRows(of) : [],
     ...sortedKeys(of.metadata ?? {}).map(key => ["metadata", `${quoted(key)} = ${quoted(of.metadata[key])}`]),
   ];
 }
@@ -140,6 +151,7 @@ function notShown(request, kinds, originals) {
     request.pending && `${request.amount ? "the accounts" : "the amount and the accounts"}: ${where}`,
     isCommitted && has("transfer", "credit", "debit", "linked", "post") && "whether it was refunded later",
     isCommitted && has("pending", "hold") && "whether a hold was later captured, voided or expired",
+    has("attest") && "accounts under other names, and whether reserves back these balances",
     !isCommitted && originals.length && "whether the original is in the ledger as quoted",
   ].filter(Boolean);
 }

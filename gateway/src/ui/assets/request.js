@@ -184,7 +184,31 @@ const VERBS = {
   unfreeze: of => [of.name("account")],
   close_period: of => [of.day("day")],
   reopen_period: of => [of.day("day")],
+  attest: of => [of.take("prefix") ? of.name("prefix") : [0]],
 };
+
+/** The sums of one asset in an attestation. They can exceed any amount. */
+function total(of) {
+  const [positive, negative] = [["positive", ""], ["negative", "-"]].map(([key, minus]) => {
+    const [, sign, whole, part = ""] = /^(-?)(0|[1-9][0-9]{0,28})(?:\.([0-9]{1,18}))?$/.exec(of.take(key)) ?? [];
+    need(whole, `the ${key} sum is not a valid number`);
+    const units = BigInt(whole + part);
+    need(units < 1n << 96n && sign === (units ? minus : ""), `the ${key} sum is out of range`);
+    return { decimals: part.length, bytes: number(16, BigInt.asUintN(128, sign ? -units : units)) };
+  });
+  need(positive.decimals === negative.decimals, "the sums of an asset have different decimals");
+  need(of.source.accounts !== 0, "a total of no accounts");
+  return [of.asset(positive.decimals), of.integer("accounts", 8, 2 ** 32 - 1), positive.bytes, negative.bytes];
+}
+
+/** What follows an attestation's prefix: its height and its totals. */
+function attested(of) {
+  const totals = of.take("totals", "object");
+  need(Array.isArray(totals) && totals.length <= 256, '"totals" must have at most 256 items');
+  const rows = totals.flatMap(each => allOf(new Members(each), total)), codes = totals.map(each => each.asset ?? "");
+  need(codes.every((code, at) => !at || codes[at - 1] < code), "the totals are not in order of asset code");
+  return [of.integer("as_of", 8, Number.MAX_SAFE_INTEGER), number(2, totals.length), ...rows];
+}
 
 /** What follows a transaction's steps: the payments that it refunds, its effects, and its failure. */
 function trailer(of) {
@@ -257,6 +281,7 @@ function requestOf(text, header) {
   const by = of.take("by") ? of.name("by") : [0];
   const outcome = positionIn(OUTCOMES, of.take("outcome"), "outcome"), [verb, ...rest] = operation(of);
   if (source.verb === "transaction") rest.push(...trailer(of));
+  if (source.verb === "attest") rest.push(...attested(of));
   of.end();
   return { source, entry: joined([sized(4, joined([verb, id, by, ...rest])), [outcome]]) };
 }

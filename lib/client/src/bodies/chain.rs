@@ -6,6 +6,7 @@ use raftbank_api::Written;
 use raftbank_ledger::{Balance, Block, Entry, Leg, Operation, RequestId};
 use raftbank_proofs::{block_json, entry_json};
 
+use super::TotalBody;
 use crate::{AccountAfter, DryRun, Hold, RefundablePart, Returned, Shown};
 
 bodies! {
@@ -30,6 +31,12 @@ bodies! {
         effects: Vec<EffectBody>,
         /// Things that are allowed, but are probably mistakes.
         warnings: Vec<String>,
+        /// For an attestation: the start of the names of the accounts that were summed.
+        prefix: String,
+        /// For an attestation: the height whose state was summed.
+        as_of: u64,
+        /// For an attestation: the recorded sums.
+        totals: Vec<TotalBody>,
     }
 
     /// The operation of a request. Which fields are present depends on the verb.
@@ -99,6 +106,12 @@ bodies! {
         effects: Vec<EffectBody>,
         /// Where a transaction was refused.
         failure: FailureBody,
+        /// The start of the names of the accounts that an attestation sums.
+        prefix: String,
+        /// The height whose state an attestation describes.
+        as_of: u64,
+        /// The attested sums.
+        totals: Vec<TotalBody>,
     }
 
     /// One step of a transaction. Which fields are present depends on `op`.
@@ -325,13 +338,17 @@ impl WrittenBody {
             dry_run: None,
             effects: None,
             warnings: None,
+            prefix: None,
+            as_of: None,
+            totals: None,
         }
     }
 
-    /// Adds what the steps of a transaction did, from its entry.
+    /// Adds what the steps of a transaction did, or the totals of an attestation, from its entry.
     #[must_use]
     pub fn with_effects(self, entry: &Entry) -> Self {
-        Self { effects: entry.request.transaction().and_then(|_| EntryBody::from(entry).operation.effects), ..self }
+        let OperationBody { effects, prefix, as_of, totals, .. } = EntryBody::from(entry).operation;
+        Self { effects, prefix, as_of, totals, ..self }
     }
 
     /// Adds warnings, if there are any.

@@ -18,6 +18,7 @@ use crate::request::{Effect, Failure};
 use crate::returned::Returned;
 use crate::smt::TreeUpdate;
 use crate::table::Table;
+use crate::totals::Attestation;
 
 /// What is kept of a request for ever.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,6 +75,8 @@ pub struct Executed {
     pub(super) tree: TreeUpdate,
     /// The result of each transaction, by its position in the block.
     pub(crate) results: Vec<(u32, TransactionResult)>,
+    /// The attestation, with its position in the block.
+    pub(crate) attestation: Option<(u32, Box<Attestation>)>,
     /// The block advances the backfill.
     pub(super) backfills: bool,
 }

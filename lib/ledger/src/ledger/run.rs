@@ -198,6 +198,8 @@ impl Run<'_> {
             Operation::Unfreeze { account } => self.freeze(account, false),
             Operation::ClosePeriod { through } => self.close_period(*through),
             Operation::ReopenPeriod { from } => self.reopen_period(*from),
+            // It changes nothing. `Ledger::run` computes its result, which a replay has no need of.
+            Operation::Attest(_) => Ok(()),
         }
     }
 

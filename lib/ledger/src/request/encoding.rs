@@ -9,6 +9,7 @@ use crate::bytes::{DecodeError, Reader, put_bytes16, put_bytes32, put_text8};
 use crate::day::Day;
 use crate::members::MemberChange;
 use crate::names::{Account, RequestId};
+use crate::totals::{Attestation, Prefix};
 use crate::verb::{HAS_METADATA, Verb};
 
 impl Operation {
@@ -24,6 +25,7 @@ impl Operation {
             }
             Self::ClosePeriod { through: day } | Self::ReopenPeriod { from: day } => Day::put(Some(*day), out),
             Self::Transaction(transaction) => transaction.put_steps(out),
+            Self::Attest(attestation) => put_text8(out, attestation.prefix.as_str()),
             Self::Asset(asset) => asset.encode_into(out),
             Self::Reverse { original, amount, memo } => {
                 original.encode_into(out);
@@ -127,6 +129,10 @@ impl Operation {
             Verb::Unfreeze => Self::Unfreeze { account: account(reader, "account")? },
             Verb::ClosePeriod => Self::ClosePeriod { through: day(reader)? },
             Verb::ReopenPeriod => Self::ReopenPeriod { from: day(reader)? },
+            Verb::Attest => {
+                let prefix = Prefix::parse(reader.text8("prefix")?);
+                Self::Attest(Box::new(Attestation::new(prefix.map_err(|error| DecodeError::field("prefix", error))?)))
+            }
         })
     }
 }

@@ -107,6 +107,7 @@ impl Operation {
             | Self::Unfreeze { .. }
             | Self::ClosePeriod { .. }
             | Self::ReopenPeriod { .. }
+            | Self::Attest(_)
             | Self::Void { .. }
             | Self::Member(_)
             | Self::Overdraft { .. }

@@ -6,6 +6,7 @@ use crate::day::Day;
 use crate::hash::Hash;
 use crate::members::MemberChange;
 use crate::names::{Account, RequestId};
+use crate::totals::Attestation;
 use crate::verb::{HAS_METADATA, Verb};
 
 /// One leg of a linked transfer.
@@ -152,6 +153,8 @@ pub enum Operation {
         /// The first open day.
         from: Day,
     },
+    /// Records the sums of the balances under a prefix. A block has at most one.
+    Attest(Box<Attestation>),
 }
 
 /// The payment being refunded. The ledger checks it against the digest stored for its id, so no block has to be read.
@@ -235,7 +238,8 @@ impl Operation {
             | Verb::Freeze
             | Verb::Unfreeze
             | Verb::ClosePeriod
-            | Verb::ReopenPeriod => false,
+            | Verb::ReopenPeriod
+            | Verb::Attest => false,
         }
     }
 
@@ -266,6 +270,7 @@ impl Operation {
             Self::Unfreeze { .. } => Verb::Unfreeze,
             Self::ClosePeriod { .. } => Verb::ClosePeriod,
             Self::ReopenPeriod { .. } => Verb::ReopenPeriod,
+            Self::Attest(_) => Verb::Attest,
         }
     }
 

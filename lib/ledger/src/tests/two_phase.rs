@@ -395,6 +395,7 @@ impl Model {
             | Operation::Freeze { .. }
             | Operation::Unfreeze { .. }
             | Operation::ClosePeriod { .. }
+            | Operation::Attest(_)
             | Operation::ReopenPeriod { .. } => unreachable!("none is made here"),
             Operation::Linked { legs } => {
                 let before = self.balances.clone();

@@ -1,17 +1,23 @@
-//! The grammar of feature level 2: transactions, freezes, period closes, value dates and metadata.
+//! The grammar of feature levels 2 and 3: transactions, freezes, period closes, attestations, value dates and metadata.
 
-use raftbank_ledger::{Day, Metadata, Operation, Original, Request, Step, Transaction};
+use raftbank_ledger::{Attestation, Day, Metadata, Operation, Original, Prefix, Request, Step, Transaction};
 
 use super::Program;
 use super::rules::{account, id, leg, money};
 
-/// A level 2 operation. A transaction may break a limit, which [`Request::new`] reports.
+/// An operation of these levels. A transaction may break a limit, which [`Request::new`] reports.
 pub(super) fn operation(program: &mut Program<'_>) -> Operation {
-    match program.byte() % 8 {
+    match program.byte() % 9 {
         0 => Operation::Freeze { account: account(program) },
         1 => Operation::Unfreeze { account: account(program) },
         2 => Operation::ClosePeriod { through: day(program) },
         3 => Operation::ReopenPeriod { from: day(program) },
+        4 => {
+            let name = account(program);
+            let length = usize::from(program.byte() % 3).min(name.as_str().len());
+            let prefix = Prefix::parse(&name.as_str()[..length]).expect("the start of a name");
+            Operation::Attest(Box::new(Attestation::new(prefix)))
+        }
         _ => transaction(program),
     }
 }

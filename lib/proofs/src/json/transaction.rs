@@ -71,7 +71,7 @@ impl Fields<'_> {
         })
     }
 
-    fn list<T>(&self, field: &str, read: fn(&Self) -> Result<T, ProofError>) -> Result<Vec<T>, ProofError> {
+    pub(super) fn list<T>(&self, field: &str, read: fn(&Self) -> Result<T, ProofError>) -> Result<Vec<T>, ProofError> {
         let Some(items) = self.object.get(field) else { return Ok(Vec::new()) };
         items.as_array().ok_or_else(|| self.wrong(field))?.iter().map(|item| read(&self.nested(field, item)?)).collect()
     }

@@ -153,6 +153,11 @@ pub fn request() -> impl Strategy<Value = NodeRequest> {
         any::<u64>().prop_map(|height| NodeRequest::RecordBackup { height }),
         Just(NodeRequest::BackupVerification),
         (text(), any::<u64>()).prop_map(|(account, height)| NodeRequest::SaltedBalanceAt { account, height }),
+        (text(), any::<(Option<u64>, u64)>()).prop_map(|(prefix, (at, height_min))| NodeRequest::Totals {
+            prefix,
+            at: at.map(raftbank_api::When::Height),
+            height_min
+        }),
         any::<bool>().prop_map(|passed| NodeRequest::RecordVerification { passed }),
     ]
 }
@@ -252,6 +257,7 @@ pub fn reply() -> impl Strategy<Value = NodeReply> {
     let of_nodes =
         prop_oneof![
             storage().prop_map(NodeReply::Storage),
+            any::<(u64, Vec<u8>)>().prop_map(|(height, totals)| NodeReply::Totals { height, totals }),
             (text(), any::<(u64, Option<[u8; 16]>)>()).prop_map(|(account, (height, salt))| {
                 let balance =
                     raftbank_api::BalanceAtReply { account, state: None, height, other: None, siblings: Vec::new() };

@@ -1,0 +1,87 @@
+//! The sums of the balances under a prefix: read, or attested in the chain.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::Query;
+use raftbank_client::api::When;
+use raftbank_client::bodies::{NewMetadata, TotalsBody};
+use raftbank_client::ledger::Prefix;
+use raftbank_client::{TotalsAt, prefix, when};
+use serde::Deserialize;
+use utoipa::{IntoParams, ToSchema};
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use super::input::{Body, Checked, Key, moment};
+use super::query::Mode;
+use super::responses::{Problems, WriteParams, Writes};
+use super::write::{Done, Write};
+use crate::app::App;
+use crate::caller::Caller;
+use crate::problem::Problem;
+use crate::rights::Denied;
+
+/// The routes of totals and attestations.
+pub fn routes() -> OpenApiRouter<Arc<App>> {
+    OpenApiRouter::new().routes(routes!(totals)).routes(routes!(attest))
+}
+
+/// Which accounts to sum, and when.
+#[derive(Clone, Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct Summed {
+    /// Sum the accounts whose names start with this. Default: all accounts.
+    prefix: Option<String>,
+    /// Sum the balances as they were then: a value date such as `2026-11-30`, a time, or a block height.
+    at: Option<String>,
+}
+
+/// The accounts whose totals are to be attested.
+#[derive(Clone, Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewAttestation {
+    /// The start of their names; empty for all accounts.
+    #[schema(pattern = "^[A-Za-z0-9._:-]{0,64}$")]
+    pub prefix: String,
+    /// Up to 16 pairs of text.
+    #[serde(default)]
+    pub metadata: NewMetadata,
+}
+
+/// The totals under a prefix, now or at a past point.
+///
+/// # Errors
+/// The caller may not read every account that could have the prefix, or no node answers.
+pub async fn read(caller: &Caller, prefix: &Prefix, at: Option<When>) -> Result<TotalsAt, Problem> {
+    if !caller.token.rights.sees_prefix(prefix) {
+        return Err(caller.deny(Denied::Prefix(prefix.clone())));
+    }
+    let _place = caller.report()?;
+    Ok(caller.bank().totals(prefix, at.map(when::until_now), |_, _| {}).await?)
+}
+
+/// Sum the balances under a prefix.
+///
+/// Positive and negative balances are summed apart, for each asset. Nothing is recorded. Requires a token that can read
+/// every name with the prefix: `customer:*` covers `customer:` and `customer:eu:`, but not `cust`.
+#[utoipa::path(get, path = "/v1/totals", tag = "reports", params(Summed),
+    responses((status = 200, description = "The totals.", body = TotalsBody), Problems))]
+async fn totals(caller: Caller, Checked(Query(query)): Checked<Query<Summed>>) -> Result<Json<TotalsBody>, Problem> {
+    let (prefix, at) = (prefix(&query.prefix.unwrap_or_default())?, moment(query.at.as_deref())?);
+    Ok(Json(TotalsBody::new(&prefix, &read(&caller, &prefix, at).await?)))
+}
+
+/// Attest the totals under a prefix.
+///
+/// Every node sums the balances and the result is recorded, so the request's receipt is the quorum's statement of the
+/// `totals`. They describe the state at height `as_of`, and a balance proof at that height shows what was counted for
+/// an account. A retry returns the recorded totals. Requires the `operate` role on every name with the prefix, and
+/// feature level 3.
+#[utoipa::path(post, path = "/v1/attestations", tag = "proofs", request_body = NewAttestation, params(WriteParams),
+    responses(Writes))]
+async fn attest(caller: Caller, mode: Mode, Key(id): Key, Body(body): Body<NewAttestation>) -> Result<Done, Problem> {
+    let operation = raftbank_client::attest(prefix(&body.prefix)?);
+    Write::new(&caller, id, None, operation, None)?.with_metadata(body.metadata)?.run(mode).await
+}

@@ -1,0 +1,43 @@
+//! Sums of the balances under a prefix.
+
+use raftbank_ledger::{Prefix, Total};
+
+use crate::TotalsAt;
+
+bodies! {
+    /// The accounts of one asset whose names start with a prefix.
+    struct TotalBody {
+        /// How many there are, including empty and closed ones.
+        accounts: u64,
+        /// The sum of the balances above zero.
+        positive: String,
+        /// The sum of the balances below zero.
+        negative: String,
+        ;
+        /// Asset code; absent if the ledger has no assets.
+        asset: String,
+    }
+
+    /// The sums of the balances under a prefix.
+    struct TotalsBody {
+        /// The prefix.
+        prefix: String,
+        /// Height of the last block that counts.
+        height: u64,
+        /// One for each asset that has such an account, sorted by asset code.
+        totals: Vec<TotalBody>,
+    }
+}
+
+impl From<&Total> for TotalBody {
+    fn from(&Total { asset, accounts, positive, negative }: &Total) -> Self {
+        Self { accounts, positive: asset.show(positive), negative: asset.show(negative), asset: super::code(asset) }
+    }
+}
+
+impl TotalsBody {
+    /// Of a read.
+    pub fn new(prefix: &Prefix, TotalsAt { height, totals }: &TotalsAt) -> Self {
+        Self { prefix: prefix.to_string(), height: *height, totals: totals.rows().iter().map(Into::into).collect() }
+    }
+}

@@ -1,0 +1,110 @@
+//! Vectors of attested totals, and forgeries whose hashes all fit.
+
+use anyhow::{Context, Result};
+use raftbank_ledger::{
+    Attestation, Genesis, LEVEL_MAX, OVERDRAFT_UNLIMITED, Operation, Prefix, Request, Total, Totals,
+};
+use raftbank_proofs::{ReceiptRequest, entry_json};
+
+use super::Bank;
+use super::files::Made;
+use super::levels::export;
+use super::money::{close, eur, genesis, money, open, pay, request};
+
+const KEYS: &str = "attested-keys.txt";
+
+pub(super) fn attest(prefix: &str) -> Result<Operation> {
+    Ok(Operation::Attest(Box::new(Attestation::new(Prefix::parse(prefix)?))))
+}
+
+pub(super) fn all(made: &mut Made) -> Result<()> {
+    let mut bank = Bank::begin(&Genesis { level: LEVEL_MAX, ..genesis()? })?;
+    bank.push(customers()?, 0)?;
+    let prefixes = [("none", "nobody"), ("all", ""), ("large", "large:"), ("owed", "customer:")];
+    for (number, (id, prefix)) in (1..).zip(prefixes) {
+        // It precedes the attestation in the block, and is not counted.
+        let payment = request(&format!("pay-{id}"), "kim", pay("customer:1", "shop", "1.00 EUR", ""))?;
+        bank.push(vec![payment, request(id, "kim", attest(prefix))?], number)?;
+    }
+    let size = bank.blocks.len();
+    made.file(KEYS, bank.keys()?);
+    let chain = made.file("attested-chain.jsonl", export(&bank.blocks));
+    made.case(0, "attestations of a prefix, of nothing, of everything, and above 64 bits", &["export", &chain]);
+    for (height, (id, _)) in (2..).zip(prefixes) {
+        let receipt = bank.receipt(height, 1, size);
+        let name = made.file(&format!("attested-receipt-{id}.txt"), &receipt);
+        let apart = matches!(receipt.request, ReceiptRequest::Leaf(_)).then(|| {
+            let entry = entry_json(&bank.blocks[height].entries[1]);
+            made.file(&format!("attested-request-{id}.json"), format!("{entry}\n"))
+        });
+        let apart = apart.iter().flat_map(|file| ["--request", file]);
+        made.case(0, "an attestation", &Vec::from_iter(["receipt", &name, "--keys", KEYS].into_iter().chain(apart)));
+    }
+    let counted = made.file("attested-balance.txt", bank.balance("customer:1", size - 2, size)?);
+    made.case(0, "a balance that the last attestation counted", &["balance", &counted, "--keys", KEYS]);
+
+    // Those after the first three would give the bytes of the genuine entry to a lenient reader.
+    for (name, why, height, old, new) in [
+        ("total", "a changed total", 5, r#""positive":"70.00""#, r#""positive":"69.00""#),
+        ("count", "a changed count", 5, r#""accounts":3"#, r#""accounts":2"#),
+        ("height", "a changed height", 5, r#""as_of":4"#, r#""as_of":3"#),
+        ("decimals", "a sum with other decimals", 5, r#""negative":"-5.00""#, r#""negative":"-50.0""#),
+        ("sign", "a negative sum without its sign", 5, r#""negative":"-5.00""#, r#""negative":"5.00""#),
+        ("zero", "minus zero", 5, r#""negative":"0.00""#, r#""negative":"-0.00""#),
+        ("no-totals", "no list of totals", 2, r#""totals":[],"#, ""),
+    ] {
+        let text = bank.receipt(height, 1, size).to_string();
+        anyhow::ensure!(text.contains(old), "{old} is not in {text}");
+        let name = made.file(&format!("bad-attested-receipt-{name}.txt"), text.replacen(old, new, 1));
+        made.case(6, why, &["receipt", &name, "--keys", KEYS]);
+    }
+    forged_chains(bank, made)
+}
+
+/// Before the last attestation, the customers have 70.00 EUR and 2.50 USD, and owe 5.00 EUR.
+fn customers() -> Result<Vec<Request>> {
+    let (usd, most) = (money("0.01 USD")?.asset, "92233720368547758.07 EUR");
+    let mut operations = vec![
+        open("customer:1", eur()?, 0),
+        open("customer:2", eur()?, 1_000),
+        open("customer:3", eur()?, 0),
+        open("customer:4", usd, 0),
+        close("customer:3"),
+        pay("world:EUR", "customer:1", "73.00 EUR", ""),
+        pay("customer:2", "shop", "5.00 EUR", ""),
+        pay("world:USD", "customer:4", "2.50 USD", ""),
+    ];
+    for number in 0..3 {
+        let (creditor, debtor) = (format!("large:{number}"), format!("large:{number}:debt"));
+        operations.extend([open(&creditor, eur()?, 0), open(&debtor, eur()?, OVERDRAFT_UNLIMITED)]);
+        operations.push(pay(&debtor, &creditor, most, ""));
+    }
+    (0..).zip(operations).map(|(number, operation)| request(&format!("r{number}"), "kim", operation)).collect()
+}
+
+/// Only summing the accounts shows these lies.
+fn forged_chains(mut bank: Bank, made: &mut Made) -> Result<()> {
+    let (last, before) = bank.blocks.split_last().context("a block")?;
+    let genuine = last.entries[1].request.attestation().context("an attestation")?;
+    let &[euros, dollars] = genuine.totals.rows() else { anyhow::bail!("{genuine:?}") };
+    let with = |rows| Totals::new(rows).map(|totals| Attestation { totals, ..genuine.clone() });
+    let netted = Total { positive: euros.positive + euros.negative, negative: 0, ..euros };
+    for (name, why, lie) in [
+        ("total", "a cent less is attested", with(vec![Total { positive: euros.positive - 1, ..euros }, dollars])?),
+        ("netted", "an overdraft offsets what is owed", with(vec![netted, dollars])?),
+        ("asset", "an asset is left out", with(vec![euros])?),
+        ("height", "the totals claim another height", Attestation { as_of: genuine.as_of + 1, ..genuine.clone() }),
+    ] {
+        let forged = bank.altered("owed", |request| request.operation = Operation::Attest(Box::new(lie.clone())))?;
+        let file = made.file(&format!("bad-attested-{name}.jsonl"), export(before) + &export(&[forged]));
+        made.case(6, why, &["export", &file]);
+    }
+    let mut early = Bank::begin(&Genesis { level: 2, ..genesis()? })?;
+    early.push(vec![request("early", "kim", attest(""))?], 0)?;
+    bank.push(vec![request("one", "kim", attest(""))?, request("two", "kim", attest(""))?], 5)?;
+    for (name, why, bank) in [("level", "an attestation at level 2", early), ("twice", "two in a block", bank)] {
+        let file = made.file(&format!("bad-attested-{name}.jsonl"), export(&bank.blocks));
+        made.case(6, why, &["export", &file]);
+    }
+    Ok(())
+}
