@@ -15,6 +15,7 @@ from .answers import (
     Request,
     Statement,
     Status,
+    Total,
     TrialBalance,
 )
 from .bank import Bank
@@ -24,5 +25,5 @@ from .inputs import Amount, NewHold, Post, Refund, Step, Transfer, Void
 __all__ = [
     "Account", "Amount", "Balance", "Bank", "BankError", "Committed", "Effect", "Event", "Hold", "IdReused", "Match",
     "Movement", "NewHold", "NotExecuted", "Page", "Post", "Posting", "RecordedStep", "Refund", "Refundable", "Refused",
-    "Request", "Statement", "Status", "Step", "Transfer", "TrialBalance", "Unknown", "Void", "WrongUsage",
+    "Request", "Statement", "Status", "Step", "Total", "Transfer", "TrialBalance", "Unknown", "Void", "WrongUsage",
 ]

@@ -23,6 +23,16 @@ class Effect:
 
 
 @dataclass(frozen=True)
+class Total:
+    """The accounts of one asset whose names start with a prefix."""
+
+    accounts: int  # how many there are, including empty and closed ones
+    positive: Decimal  # the sum of the balances above zero
+    negative: Decimal  # the sum of the balances below zero
+    asset: Optional[str] = None
+
+
+@dataclass(frozen=True)
 class Committed:
     """A durably committed request or, if `dry_run` is true, what a request would do."""
 
@@ -34,6 +44,8 @@ class Committed:
     dry_run: bool = False  # nothing was recorded
     effects: list[Effect] = field(default_factory=list)  # of a transaction's posts, voids and refunds
     warnings: list[str] = field(default_factory=list)  # allowed, but probably mistakes
+    as_of: Optional[int] = None  # of an attestation: the height whose state was summed
+    totals: list[Total] = field(default_factory=list)  # of an attestation
 
 
 @dataclass(frozen=True)
@@ -143,6 +155,9 @@ class Request:
     steps: list[RecordedStep] = field(default_factory=list)  # of a transaction
     effects: list[Effect] = field(default_factory=list)  # of its posts, voids and refunds
     refundable: list[Refundable] = field(default_factory=list)  # set by `Bank.request`
+    prefix: Optional[str] = None  # of an attestation: the start of the names of the accounts that it sums
+    as_of: Optional[int] = None  # the height whose state it describes
+    totals: list[Total] = field(default_factory=list)  # its sums
 
     @property
     def returned_amount(self) -> Optional[Decimal]:

@@ -164,6 +164,16 @@ class Bank(Reports):
         body = {"day": when_text(day)}
         return self._write("period/reopen", body, id, metadata, dry_run)
 
+    # Attestations
+
+    def attest(self, prefix: str, *, id: Optional[str] = None, metadata: Optional[Metadata] = None,
+               dry_run: bool = False) -> Committed:
+        """Records the totals of the accounts whose names start with `prefix`. The result has `totals` and `as_of`.
+
+        The receipt of its id is the quorum's statement of them, and `proof(account, at=as_of)` shows what was counted.
+        """
+        return self._write("attestations", {"prefix": prefix}, id, metadata, dry_run)
+
 
 def _parts(rows: Sequence[dict[str, Any]]) -> Iterator[list[dict[str, Any]]]:
     """Splits a batch into requests that the gateway accepts."""

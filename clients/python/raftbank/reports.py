@@ -4,7 +4,21 @@ from collections.abc import Callable, Iterator, Mapping
 from decimal import Context, Decimal
 from typing import Any, Literal, Optional, TypeVar, overload
 
-from .answers import Account, Balance, Event, Hold, Match, Page, Posting, Request, Statement, Status, TrialBalance, read
+from .answers import (
+    Account,
+    Balance,
+    Event,
+    Hold,
+    Match,
+    Page,
+    Posting,
+    Request,
+    Statement,
+    Status,
+    Total,
+    TrialBalance,
+    read,
+)
 from .client import Client, segment, target
 from .errors import WrongUsage
 from .events import follow
@@ -50,6 +64,10 @@ class Reports(Client):
         for each in accounts:
             sums[each.asset] = _EXACT.add(sums.get(each.asset, Decimal(0)), each.balance)
         return TrialBalance(height, accounts, sums)
+
+    def totals(self, prefix: str, *, at: Optional[When] = None) -> list[Total]:
+        """Sums the positive and the negative balances of the accounts whose names start with `prefix`, by asset."""
+        return [read(Total, each) for each in self._ask("totals", {"prefix": prefix, "at": when_text(at)})["totals"]]
 
     def assets(self) -> dict[str, int]:
         """Returns the number of decimals of each asset. Empty if the ledger counts whole units."""

@@ -5,7 +5,7 @@ import unittest
 from decimal import Decimal
 
 from cluster import Cluster, needs_programs
-from raftbank import Bank, NewHold, Post, Refused, Transfer, Void, WrongUsage
+from raftbank import Bank, NewHold, Post, Refused, Total, Transfer, Void, WrongUsage
 
 
 @needs_programs
@@ -58,6 +58,18 @@ class Reports(unittest.TestCase):
         self.assertEqual(bank.period(), "2025-10-31")
         self.assertRaises(TypeError, bank.credit, "alice", 1, metadata={"order": 17})
         self.assertRaises(WrongUsage, bank.credit, "alice", 1, metadata={"a=b": ""})
+
+    def test_totals_and_attestations(self):
+        bank = self.bank
+        owed = [Total(1, Decimal(100), Decimal(0), "EUR")]
+        first = bank.attest("al", id="owed")
+        self.assertEqual((first.totals, first.as_of), (owed, first.height - 1))
+        bank.debit("alice", 30)
+        for again in (bank.attest("al", id="owed"), bank.request("owed")):
+            self.assertEqual((again.totals, again.as_of), (owed, first.as_of))
+        self.assertEqual(bank.totals("al", at=first.as_of), owed)
+        self.assertEqual((bank.totals("al")[0].positive, bank.totals("nobody")), (70, []))
+        self.assertRaises(WrongUsage, bank.attest, "al*")
 
     def test_reports_span_pages_and_match_bankctl(self):
         bank, ids = self.bank, [f"sale-{number}" for number in range(1_100)]
