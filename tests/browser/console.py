@@ -20,6 +20,7 @@ PAGES = {
     "pay": ("/pay", "Value date"),
     "pay-review": (f"/pay/review?id=p&from={BUYER}&to={SELLER}&amount=1200&memo=Deposit&date={day(3)}", "Confirm"),
     "month-end": ("/month-end", "Trial balance"),
+    "totals": ("/totals?prefix=seller:", "Positive"),
     "period": (f"/period?how=close&day={day(-30)}", "will be declined"),
 }
 
@@ -87,6 +88,28 @@ class Console(Case):
         # The top-up on the 10th of these 20 days is the first step of the line.
         line = browser.run("return document.querySelector('.plot path').getAttribute('d')")
         self.assertRegex(line, r"^M0 100.0H475V")
+
+    def test_totals_are_attested_and_their_receipt_verifies(self) -> None:
+        browser = self.browser
+        self.go("/month-end")
+        self.shoot("market-attest-form")
+        browser.fill(prefix="seller:")
+        browser.click("#totals button[name=at]")
+        browser.says("Totals of seller:* at the end of")
+        self.go("/month-end")
+        browser.fill(prefix="seller:")
+        browser.click("#totals button:not([name])")
+        browser.says("Totals of seller:* now")
+        self.shoot("market-attest-review")
+        row = browser.text("table.totals tbody")
+        browser.click("form[method=post] button.main")
+        browser.says(row, "#attested")
+        self.shoot("market-attested")
+        browser.click("a.button[href^='/receipt']")
+        browser.until(lambda: browser.run("return document.getElementById('receipt').value"))
+        browser.run("document.getElementById('keys').value = arguments[0]", self.bank.ctl("keys"))
+        browser.click("#check button.main")
+        browser.says(f"{len(market.SELLERS)} accounts: ", "#result")
 
     def test_a_month_is_closed_and_reopened(self) -> None:
         browser = self.browser

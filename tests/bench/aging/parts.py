@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import time
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -25,6 +26,8 @@ BACKFILL_TIMEOUT_S = 1_800
 # A generous estimate for a block of one transfer.
 DISK_BYTES_PER_BLOCK = 2_000
 BACKGROUND_PAYMENTS_PER_S = 500
+# Clients that attest back to back.
+ATTESTERS = 4
 
 
 @dataclass
@@ -262,6 +265,37 @@ def many_accounts(bench: Bench) -> None:
         bench.note("listing", listing | {"payments": payments, "elections": cluster.ctl("status")["term"] - term})
 
 
+def attest(bench: Bench) -> None:
+    bench.begin()
+    count, members = bench.options.many_accounts[-1], bench.options.members
+    with bench.cluster(fresh=True) as cluster:
+        open_accounts(cluster, count)
+        for number in range(2, members + 1):
+            say(f"  n{number} joins")
+            cluster.add(f"n{number}")
+        cluster.wait_for_gateway()
+        term, times, proofs = cluster.ctl("status")["term"], [], []
+        with cluster.payments(min(count, bench.options.accounts), BACKGROUND_PAYMENTS_PER_S) as payments:
+            for _ in range(bench.options.runs):
+                # Outlasts the leader's pause, which would otherwise be measured.
+                time.sleep(0.1 + count / 3e6)
+                begun = time.monotonic()
+                attested = cluster.ctl("attest", "bench:")
+                times.append(time.monotonic() - begun)
+            with ThreadPoolExecutor(ATTESTERS) as pool:
+                list(pool.map(lambda _: cluster.ctl("attest", "bench:"), range(2 * ATTESTERS)))
+            for number in range(1 + bench.options.runs):
+                name, begun = f"bench:{count * number // (1 + bench.options.runs):07}", time.monotonic()
+                with cluster.get(f"/v1/accounts/{name}/proof?at={attested['as_of']}") as response:
+                    response.read()
+                proofs.append(time.monotonic() - begun)
+        if (counted := attested["totals"][0]["accounts"]) != count:
+            raise RuntimeError(f"{counted:,} of {count:,} accounts were attested")
+        figures = {"accounts": count, "members": members, "attest_s": spread(times), "payments": payments}
+        figures |= {"first_proof_s": proofs[0], "further_proof_s": spread(proofs[1:])}
+        bench.note("load", figures | {"elections": cluster.ctl("status")["term"] - term})
+
+
 def join(bench: Bench) -> None:
     bench.begin()
     with bench.cluster("hot") as cluster:
@@ -323,6 +357,7 @@ ALL: dict[str, Callable[[Bench], None]] = {
     "holds": holds,
     "metadata": metadata,
     "accounts": many_accounts,
+    "attest": attest,
     "convert": convert,
 }
 NEED_OLD = {"rate", "convert"}

@@ -149,6 +149,15 @@ def disturbance(stage: Json) -> str:
     return f"{duration(stage['seconds'])}; elections: {stage['elections']}; {payments}"
 
 
+def attest(part: Json) -> Iterator[tuple[str, str]]:
+    stage = part["load"]
+    yield f"Attesting {amount(stage['accounts'])} accounts on {stage['members']} nodes", with_worst(stage["attest_s"])
+    payments = f"elections: {stage['elections']}; payment p50 / p99 {latency(stage['payments'])}"
+    yield "Load during back-to-back attestations and proofs", payments
+    yield "First balance proof at the attested height", duration(stage["first_proof_s"])
+    yield "Further proofs at that height", with_worst(stage["further_proof_s"])
+
+
 def join(part: Json) -> Iterator[tuple[str, str]]:
     for stage in part.values():
         label = f"Member {stage['voters'] + 1} joins at {amount(stage['transfers'])} transfers under load"
@@ -179,7 +188,7 @@ def convert(part: Json) -> Iterator[tuple[str, str]]:
     yield f"Converting {amount(first['transfers'])} transfers from the older build", f"{cost}; {disk}"
 
 
-OTHERS = {part.__name__: part for part in (small, rate, holds, metadata, accounts, join, backup, convert)}
+OTHERS = {part.__name__: part for part in (small, rate, holds, metadata, accounts, attest, join, backup, convert)}
 
 
 def cell(of: Callable[[Json], str], stage: Json) -> str:
