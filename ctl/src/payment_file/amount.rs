@@ -123,6 +123,8 @@ pub struct Ambiguous {
     pub text: String,
     /// It is the ledger's own spelling in the ledger's own dialect: a point, in a comma-separated file.
     is_plain: bool,
+    /// Its mark is the usual group separator of the dialect: a comma beside commas, a point beside semicolons.
+    pub is_usual_grouping: bool,
 }
 
 impl Ambiguous {
@@ -130,7 +132,11 @@ impl Ambiguous {
         let (number, _) = split_unit(cell);
         let is_ambiguous =
             number.contains(['.', ',']) && plain(number, Mark::Point).is_some() && plain(number, Mark::Comma).is_some();
-        is_ambiguous.then(|| Self { text: number.to_owned(), is_plain: delimiter == ',' && number.contains('.') })
+        is_ambiguous.then(|| Self {
+            text: number.to_owned(),
+            is_plain: delimiter == ',' && number.contains('.'),
+            is_usual_grouping: delimiter == if number.contains('.') { ';' } else { ',' },
+        })
     }
 
     /// It is how the ledger writes an amount of this asset, and is read so.
@@ -140,8 +146,8 @@ impl Ambiguous {
 
     /// The decimal mark and the amount, if the asset has too few decimals for the other reading.
     pub fn only_reading(&self, asset: Asset) -> Option<(Mark, Money)> {
-        // A program that writes 1.234 for euros has failed to round; it does not mean a thousand times as much.
-        if self.is_plain && asset.decimals() > 0 {
+        // A program that writes 1.234 for euros or yen has failed to round; it does not mean a thousand times as much.
+        if self.is_plain {
             return None;
         }
         let read = |mark| Some((mark, money::read(&plain(&self.text, mark)?, asset).ok()?));
@@ -152,7 +158,6 @@ impl Ambiguous {
         let number = &self.text;
         let [point, comma] = [Mark::Point, Mark::Comma].map(|mark| plain(number, mark).unwrap_or_default());
         if self.is_plain
-            && asset.decimals() > 0
             && let Err(error) = money::read(&point, asset)
         {
             return Failure::from(error).hint(format!("round it; for {comma}: --decimal-mark comma"));

@@ -15,7 +15,7 @@ const MARKS_HINT: &str =
     "every row is paid from `from` to `to`; to ignore the marks: --columns NAMES, with skip in their place";
 
 /// Debit and credit, as bank statements mark them.
-const MARKS: [(&str, &str); 19] = [
+const MARKS: [(&str, &str); 22] = [
     ("d", "c"),
     ("d", "h"),
     ("d", "k"),
@@ -35,9 +35,15 @@ const MARKS: [(&str, &str); 19] = [
     ("af", "bij"),
     ("debe", "haber"),
     ("dare", "avere"),
+    ("out", "in"),
+    ("outgoing", "incoming"),
+    ("withdrawal", "deposit"),
 ];
 /// Words by which a heading says that its currency is that of another amount.
 const OTHER_AMOUNTS: [&str; 8] = ["orig", "fee", "invoice", "order", "foreign", "local", "source", "home"];
+/// Headings under which any value names a currency, in whatever spelling.
+const CURRENCY_TITLES: [&str; 11] =
+    ["cur", "curr", "währung", "waehrung", "valuta", "waluta", "devise", "monnaie", "moneda", "divisa", "moeda"];
 /// Distinct values that are kept of a column.
 const VALUES_MAX: usize = 4;
 
@@ -49,6 +55,7 @@ pub struct Ignored(Vec<Contents>);
 struct Contents {
     at: usize,
     heading: String,
+    has_currency_title: bool,
     filled: usize,
     /// Cells that are well-known currencies, those that are no ordinary words too, and those that could be any asset.
     currencies: usize,
@@ -65,14 +72,19 @@ pub struct Code {
     column: String,
     /// Most of its column are well-known currencies.
     is_currency: bool,
+    has_currency_title: bool,
     /// The column may mean something else than the currency of the payment.
     is_doubtful: bool,
 }
 
 impl Ignored {
     pub fn new(layout: &Layout) -> Self {
-        let contents =
-            |(at, heading): &(usize, String)| Contents { at: *at, heading: heading.clone(), ..Contents::default() };
+        let contents = |(at, heading): &(usize, String)| Contents {
+            at: *at,
+            heading: heading.clone(),
+            has_currency_title: CURRENCY_TITLES.contains(&heading.to_lowercase().trim_end_matches('.')),
+            ..Contents::default()
+        };
         Self(layout.ignored.iter().map(contents).collect())
     }
 
@@ -108,13 +120,15 @@ impl Ignored {
 
     pub fn codes(&self, record: &Record) -> Vec<Code> {
         let columns = self.0.iter().take_while(|column| column.at < record.cells.len());
-        let columns = columns.filter(|column| column.codes > 0 && 2 * column.codes >= column.filled);
+        let columns = columns
+            .filter(|column| column.has_currency_title || (column.codes > 0 && 2 * column.codes >= column.filled));
         let code = |column: &Contents| {
             let (text, heading) = (record.cells[column.at].value(), column.heading.to_lowercase());
             Code {
                 text: text.to_owned(),
                 column: column.name(),
                 is_currency: currency::is_currency(text) && 2 * column.currencies >= column.filled,
+                has_currency_title: column.has_currency_title,
                 is_doubtful: (currency::is_also_a_word(text) && column.unmistakable == 0)
                     || OTHER_AMOUNTS.iter().any(|word| heading.contains(word)),
             }
@@ -168,13 +182,16 @@ impl Code {
     /// Compares it with the asset that the row is paid in.
     pub fn check(&self, line: u64, asset: Asset, assets: &Assets, doubts: &mut Doubts) -> Result<(), Failure> {
         let Self { text, column, .. } = self;
+        let is_code = self.is_currency || assets.get(text).is_some();
+        // `Euro` agrees with EUR. Of `Dollar` or `840` we cannot tell.
+        let is_name = self.has_currency_title && !text.is_empty() && !text.to_uppercase().starts_with(asset.code());
         // Whole units may stand for any currency.
-        if asset.is_none() || currency::denotes(text, asset) || !(self.is_currency || assets.get(text).is_some()) {
+        if asset.is_none() || currency::denotes(text, asset) || !(is_code || is_name) {
             return Ok(());
         }
         let message =
             || format!("the row would be paid in {asset}, but the ignored column {column} has {}", quoted(text));
-        if !self.is_doubtful {
+        if is_code && !self.is_doubtful {
             return Err(Failure::usage("asset_mismatch", message()).hint(CURRENCY_HINT));
         }
         doubts.note(CURRENCY_HINT, line, message);

@@ -22,6 +22,7 @@ mod pricing;
 mod properties;
 mod records;
 mod row;
+mod shift;
 mod split;
 mod survey;
 #[cfg(test)]
@@ -43,6 +44,9 @@ pub use self::row::Row;
 use self::survey::Conventions;
 use self::text::Text;
 use crate::failure::Failure;
+
+/// The digits that a spreadsheet keeps of a number.
+const SPREADSHEET_DIGITS: usize = 15;
 
 /// What a command expects of its file.
 #[derive(Debug)]
@@ -127,7 +131,7 @@ impl PaymentFile {
         // 128 random bits stand for an id: a million of them take a third of the memory, and do not collide.
         let keys = [RandomState::new(), RandomState::new()];
         let mut ids = Vec::with_capacity(self.row_count());
-        let (mut numeric_ids, mut padded) = (0, None);
+        let (mut numeric_ids, mut padded, mut long) = (0, None, None);
         for row in self.rows()? {
             let row = row?;
             numeric_ids += usize::from(row.numeric_id().is_some());
@@ -140,10 +144,19 @@ impl PaymentFile {
                     row.line
                 ));
             }
+            if long.is_none()
+                && let Some(id) = row.numeric_id().filter(|id| id.len() > SPREADSHEET_DIGITS)
+            {
+                long = Some(format!(
+                    "line {}: a spreadsheet would round ids such as {id} to {SPREADSHEET_DIGITS} digits, which makes \
+                     them new ids; keep the column as text",
+                    row.line
+                ));
+            }
             ids.extend(row.id.map(|id| (keys.each_ref().map(|key| key.hash_one(&id)), row.line)));
         }
         self.numeric_ids = numeric_ids;
-        self.warnings.extend(padded);
+        self.warnings.extend(padded.into_iter().chain(long));
         ids.sort_unstable();
         let pairs = || ids.windows(2).filter(|pair| pair[0].0 == pair[1].0).map(|pair| (pair[1].1, pair[0].1));
         if let Some((line, first)) = pairs().min().filter(|_| !self.reading.args.allows(Allow::RepeatedIds)) {

@@ -109,8 +109,8 @@ async fn possible_mark(
         if !marks.contains(&mark) {
             marks.push(mark);
         }
-        // In an asset with decimals, a third one may be a result that nobody rounded.
-        if asset.decimals() > 0 {
+        // Three decimals may be a result that nobody rounded.
+        if asset.decimals() > 0 || !amount.is_usual_grouping {
             doubts.note(GROUPED_HINT, row.line, || {
                 let (text, decimals) = (&amount.text, asset.decimals());
                 format!("{text} is read as {whole}, because {asset} has {decimals} decimals, but may be unrounded")

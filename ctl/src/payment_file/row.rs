@@ -12,7 +12,7 @@ use super::pricing::Parties;
 use super::records::{Cell, Record};
 use super::split::Split;
 use super::survey::Conventions;
-use super::{Reading, at_line, currency, date, quoted};
+use super::{Reading, at_line, currency, date, quoted, shift};
 use crate::failure::Failure;
 
 const ROUNDED_HINT: &str = "export the file again from its source, with the column formatted as text";
@@ -41,6 +41,8 @@ pub struct Row {
     pub(super) split: Option<Box<Split>>,
     pub(super) ambiguous: Option<Ambiguous>,
     ignored: Vec<Code>,
+    /// The other reading, if an earlier cell may have moved the amount.
+    shifted: Option<String>,
     /// With `--from` and no header, `100,200,5` may also be a payment of 5 from the account 100 to this one.
     pub(super) other_payee: Option<Account>,
     /// The cell after the amount, if no header names it: exports often have the currency there.
@@ -98,6 +100,7 @@ impl Row {
             split: None,
             ambiguous,
             ignored: conventions.ignored.codes(record),
+            shifted: shift::doubt(record, layout).filter(|_| !reading.args.allows(Allow::NumberAfterAmount)),
             other_payee: may_have_payer.then(|| Account::parse(value(Column::Amount)).ok()).flatten(),
             unnamed: unnamed.to_owned(),
         })
@@ -132,6 +135,9 @@ impl Row {
         let amount = money::read(number, asset)?;
         if let Some(split) = &self.split {
             split.weigh(self.line, amount, assets, doubts)?;
+        }
+        if let Some(readings) = &self.shifted {
+            doubts.note(shift::HINT, self.line, || readings.clone());
         }
         if let Some(id) = self.id.as_ref().map(RequestId::as_str).filter(|id| is_rounded(id)) {
             doubts.note(ROUNDED_HINT, self.line, || format!("the id {id} may be a number that a spreadsheet rounded"));

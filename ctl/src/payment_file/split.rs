@@ -155,7 +155,8 @@ impl<'a> Tail<'a> {
         let words = rest.trim_matches(|c: char| c.is_whitespace() || MARKS.contains(&c));
         let has_unit = !rest.is_empty() && (words.is_empty() || currency::is_unit(words));
         let may_be_unit = match words.split_once(char::is_whitespace) {
-            Some((first, _)) => currency::is_unit(first),
+            // `per item`, but not an address or a date.
+            Some((first, _)) => currency::is_unit(first) || first.starts_with(char::is_lowercase),
             // Not the end of a hexadecimal id.
             None => rest.contains(char::is_whitespace) || !rest.is_ascii() || rest.len() <= 3,
         };

@@ -74,6 +74,7 @@ fn otherwise_both_readings_are_shown() {
         "from,to,amount,memo\na,b,12,2 cups\n",
         "from,to,amount,memo\na,b,50,50 EUR voucher\n",
         "from,to,amount,memo\na,b,1,250k\n",
+        "from,to,amount,memo\na,b,12,50 per item\n",
         "from,to,amount,memo\na,b,12,5000\n",
     ] {
         assert!(doubts(file).contains("split at its comma"), "{file}");
@@ -105,12 +106,37 @@ fn a_cell_that_cannot_continue_the_amount_raises_no_doubt() {
 }
 
 #[test]
+fn a_comma_in_an_earlier_cell_may_have_moved_the_amount() {
+    for (file, other) in [
+        ("from,to,Gross,amount,memo\na,b,900.00,700.00,wage\na,c,1,250.00,990.00\n", "990.00"),
+        ("from,to,Gross,amount,Note\na,c,1,250.00,990.00\n", "990.00"),
+        ("from,to,memo,amount,id\na,b,Invoices 17,18,40.00\n", "40.00"),
+    ] {
+        assert!(doubts(file).contains(&format!("but may be \"{other}\", moved by a comma")), "{file}");
+        assert_eq!(doubts_in(asset("EUR", 2), file, &["--allow=number-after-amount"]), "", "{file}");
+    }
+    for file in [
+        "from,to,Gross,amount,Fee\na,b,900.00,700.00,5.00\n",
+        "from,to,memo,amount,id\na,b,Invoice 17,18.00,40\n",
+        "from,to,memo,amount,id\na,b,\"Invoice 17\",18.00,4.1\n",
+        "from;to;memo;amount;id\na;b;Invoice 17;18;4.1\n",
+    ] {
+        assert_eq!(doubts(file), "", "{file}");
+    }
+}
+
+#[test]
 fn a_reading_with_too_many_decimals_is_dropped() {
     let yen = |file: &str| read_as(&batch::SCHEMA, asset("JPY", 0), file.as_bytes(), "").map(|rows| rows.join("; "));
-    for file in ["a,b,\"1,250\"\n", "a,b,1.250\n", "a;b;1.250\n", "a;b;¥1,250\n"] {
+    for file in ["a,b,\"1,250\"\n", "a;b;1.250\n"] {
         assert_eq!(yen(file).as_deref(), Ok("p:1 a b 1250"), "{file}");
         assert_eq!(doubts_in(asset("JPY", 0), file, &[]), "");
     }
+    for file in ["a;b;1,250\n", "a;b;¥1,250\n", "a\tb\t1.250\n"] {
+        assert_eq!(yen(file).as_deref(), Ok("p:1 a b 1250"), "{file}");
+        assert!(doubts_in(asset("JPY", 0), file, &[]).contains("may be unrounded"), "{file}");
+    }
+    assert!(yen("a,b,333.333\n").is_err_and(|why| why.contains("round it")));
     assert_eq!(yen("a;b;3,000\na;b;1,250\n").as_deref(), Ok("p:1 a b 3000; p:2 a b 1250"));
     for file in ["a;b;3,000\n", "a;b;1.250\na;b;1,250\n"] {
         assert!(yen(file).is_err_and(|why| why.contains("--decimal-mark")), "{file}");
@@ -134,17 +160,27 @@ fn an_ignored_column_must_not_contradict_the_payment() {
         ("Type\na;b;10;Debit\na;b;4;Credit", "line 3"),
         ("CdtDbtInd\na;b;10;CRDT", "marks"),
         ("Af Bij\na;b;10;Af\na;b;4;Bij", "marks"),
+        ("Direction\na;b;10;OUT\na;b;4;IN", "marks"),
         ("Sign\na;b;10;+\na;b;4;-", "marks"),
     ] {
         let file = format!("from;to;amount;{column}\n");
         refused(&file, &[cause, "--columns"]);
         assert!(read(&file, skip).is_ok(), "{file}");
     }
-    for column in ["Original currency\na;b;100;USD", "Approver\na;b;100;BOB", "Type\na;b;1;credit", "S/H\na;b;1;S"] {
+    for column in [
+        "Original currency\na;b;100;USD",
+        "Approver\na;b;100;BOB",
+        "Type\na;b;1;credit",
+        "S/H\na;b;1;S",
+        "Währung\na;b;1;US-Dollar",
+        "Valuta\na;b;1;kr",
+        "Cur\na;b;1;840",
+    ] {
         assert!(doubts(&format!("from;to;amount;{column}\n")).contains("ignored column"), "{column}");
     }
     for column in [
         "Währung\na;b;100;EUR\na;b;1;€",
+        "Währung\na;b;100;Euro\na;b;1;",
         "Size\na;b;1;S",
         "Grade\na;b;1;C\na;b;1;D\na;b;1;A",
         "Dept\na;b;1;HR\na;b;1;IT\na;b;1;ALL",
@@ -157,6 +193,8 @@ fn an_ignored_column_must_not_contradict_the_payment() {
 fn ids_that_a_spreadsheet_changes_are_named() {
     assert!(warnings(b"from,to,amount,id\na,b,120.50,000417\n").contains("leading zeros of ids such as 000417"));
     assert_eq!(warnings(b"from,to,amount,id\na,b,120.50,0\na,b,1.50,0a\n"), "");
+    assert!(warnings(b"a,b,120.50,1234567890123456\n").contains("to 15 digits"));
+    assert_eq!(warnings(b"a,b,120.50,123456789012345\n"), "");
     assert!(doubts("a,b,1.50,1.23457E11\n").contains("spreadsheet rounded"));
     assert_eq!(doubts("a,b,1.50,12e45\n"), "");
 }
