@@ -32,12 +32,18 @@ pub fn mistaken_height(height: u64, head: u64) -> Option<String> {
     found
         .or_else(|| unix_time(height).or_else(|| compact_time(height)).map(time))
         .or_else(|| short().map(date))
+        .or_else(|| has_no_such_day(height).then(|| date("it as YYYY-MM-DD; this month has no such day".to_owned())))
         .map(advice)
 }
 
 /// `YYYYMMDD`.
 fn day(number: u64) -> Option<Day> {
     Day::of_number(u32::try_from(number).ok()?).filter(|day| day.parts().0 < 2200)
+}
+
+/// A slip such as `20261131`.
+fn has_no_such_day(number: u64) -> bool {
+    (29..=31).contains(&(number % 100)) && day(number / 100 * 100 + 1).is_some()
 }
 
 /// In seconds, milliseconds, microseconds or nanoseconds.
@@ -85,6 +91,7 @@ mod tests {
             (31_102_026, "such as 2026-10-31"),
             (10_312_026, "such as 2026-10-31"),
             (1_112_026, "such as 2026-11-01"),
+            (20_261_131, "no such day"),
             (202_610, "such as 2026-10-01"),
             (261_031, "such as 2026-10-31"),
         ] {
