@@ -34,7 +34,7 @@ A token can have several roles. Every role except `metrics` can also read the to
   metrics  read /metrics and nothing else; every other role includes it
   read     read balances, statements and events
   spend    for a customer or seller: pay from the accounts and refund payments they received; post its own holds,
-           and void those and incoming ones; see only its own steps of a transaction; get no receipts or proofs
+           and void those and incoming ones; see only its own steps of a transaction; get only blinded proofs
   pay      for your own services: pay from the accounts, refund payments they received, post or void their holds, set
            value dates, and open or reopen accounts
   cash     deposit and withdraw money, through the `world` account

@@ -102,7 +102,7 @@ impl Rights {
         let entry = &found.block.entries[found.index as usize];
         if self.is_confined() && (found.block.blinding.is_none() || self.redacts(entry, is_own)) {
             return Err(Denied::Spend(
-                "gets no receipt of this request, because it would reveal more than the request",
+                "gets no receipt of a request that has hidden parts, or whose block is not blinded",
             ));
         }
         Ok(())
@@ -114,6 +114,14 @@ impl Rights {
             [Scope(name)] if !self.sees_all() && !name.ends_with('*') => Some(name),
             _ => None,
         }
+    }
+
+    /// What the names of all its accounts start with.
+    pub fn common_prefix(&self) -> &str {
+        let names = self.accounts.iter().map(|Scope(name)| name.trim_end_matches('*'));
+        let shared = |one: &str, other: &str| one.bytes().zip(other.bytes()).take_while(|(a, b)| a == b).count();
+        // Account names are ASCII.
+        names.reduce(|one, other| &one[..shared(one, other)]).unwrap_or_default()
     }
 
     /// Its account restriction excludes nothing.

@@ -25,6 +25,8 @@ use crate::problem::Problem;
 use crate::tokens::Token;
 
 const ROWS: usize = 50;
+/// Pages of candidates that one call filters for a `spend` token: about what a node examines in one call.
+const CONFINED_PAGES: usize = 5;
 
 /// The route of the search.
 pub fn routes() -> OpenApiRouter<Arc<App>> {
@@ -123,16 +125,31 @@ pub async fn find(caller: &Caller, mut query: SearchQuery) -> Result<SearchPage,
     if rights.sees_all() {
         return Ok(bank.search(query).await?);
     }
-    // With the caller's own limit, the cursor would point at a foreign match, and so confirm a guess about its text.
     let wanted = query.limit.max(1) as usize;
+    // With the caller's own limit, the cursor would point at a foreign match, and so confirm a guess about its text.
     let limit = if query.account.is_some() && !rights.is_confined() { query.limit } else { SEARCH_ROWS_MAX };
-    let SearchPage { mut rows, mut end } = bank.search(SearchQuery { limit, ..query.clone() }).await?;
-    rows.retain_mut(|row| {
-        let mut sees = false;
-        let hold = row.hold.as_ref().map(|(hold, _)| hold);
-        accounts_named(&row.entry.request.operation, hold, |account| sees |= rights.sees(account));
-        sees && redact_and_match(row, &query, rights)
-    });
+    let (mut asked, mut pages_left) = (SearchQuery { limit, ..query.clone() }, 1);
+    if rights.is_confined() {
+        // The node's cursor also shows where its work ran out, so it gets none of the criteria that could be guesses.
+        let text = if query.account.is_some() { "" } else { rights.common_prefix() }.to_owned();
+        asked = SearchQuery { text, amount: None, author: None, metadata: Vec::new(), ..asked };
+        pages_left = CONFINED_PAGES;
+    }
+    let mut rows = Vec::new();
+    let mut end = loop {
+        let mut page = bank.search(asked.clone()).await?;
+        page.rows.retain_mut(|row| {
+            let mut sees = false;
+            let hold = row.hold.as_ref().map(|(hold, _)| hold);
+            accounts_named(&row.entry.request.operation, hold, |account| sees |= rights.sees(account));
+            sees && redact_and_match(row, &query, rights)
+        });
+        rows.append(&mut page.rows);
+        (asked.before, pages_left) = (page.end.next, pages_left - 1);
+        if page.end.next.is_none() || rows.len() >= wanted || pages_left == 0 {
+            break page.end;
+        }
+    };
     if rows.len() > wanted {
         rows.truncate(wanted);
         let last = &rows[wanted - 1];

@@ -1,18 +1,21 @@
-//! Matches a search again, against only what a confined token may see. The node matches the whole request, so a hit
-//! would otherwise confirm a guess about a foreign step, or about the reason for a freeze.
+//! Matches a search against only what a confined token may see. A node would match the whole request, so a hit would
+//! confirm a guess about a foreign step, or about the reason for a freeze.
 
-use raftbank_client::Moved;
 use raftbank_client::api::SearchQuery;
 use raftbank_client::ledger::{Account, Money, Step, accounts_named, movements};
+use raftbank_client::{Moved, matches_search};
 
 use crate::rights::Rights;
 
-/// Redacts a row that the node has found, and returns whether it still matches.
+/// Redacts a row that the node has found, and returns whether what is left matches.
 pub fn redact_and_match(row: &mut Moved, query: &SearchQuery, rights: &Rights) -> bool {
     if !rights.is_confined() {
         return true;
     }
     let is_control = rights.redact_control(&mut row.entry.request);
+    if !matches_search(row, query) {
+        return false;
+    }
     let (request, hold) = (&row.entry.request, row.hold.as_ref().map(|(hold, _)| hold));
     let mut texts = vec![request.id.to_string()];
     texts.extend(request.metadata.iter().map(|(_, value)| value.to_owned()));
@@ -35,9 +38,6 @@ pub fn redact_and_match(row: &mut Moved, query: &SearchQuery, rights: &Rights) -
         None => movements(&request.operation, hold, |leg| add(leg.from, leg.to, leg.amount, [leg.memo, ""])),
     }
     if is_control {
-        if query.author.is_some() || !query.metadata.is_empty() {
-            return false;
-        }
         accounts_named(&request.operation, None, |account| texts.push(account.to_string()));
     } else if !is_partial {
         return true;

@@ -285,7 +285,7 @@ fn describe(text: &str, first: usize, error: &toml::de::Error) -> String {
     let message =
         error.message().replacen("unknown field", "unknown key", 1).replacen("missing field", "missing key", 1);
     // An error in a value does not name its key, which is the last one before it.
-    let key = strings(before).last().filter(|_| !message.contains(" key")).map(|(key, _)| format!("`{key}`: "));
+    let key = strings(before).last().filter(|_| !message.contains("key")).map(|(key, _)| format!("`{key}`: "));
     let line = first + before.matches('\n').count();
     format!("line {line}: {}", visible(&(key.unwrap_or_default() + &message)))
 }

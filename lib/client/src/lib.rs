@@ -64,7 +64,9 @@ pub use proving::{keys_of, signer, voter_keys};
 pub use raftbank_api as api;
 pub use raftbank_api::ApiError;
 pub use raftbank_ledger as ledger;
-pub use raftbank_query::{Around, Moved, Part, Payment, Posting, Report, Search, check_height, mistaken_height};
+pub use raftbank_query::{
+    Around, Moved, Part, Payment, Posting, Report, Search, check_height, matches_search, mistaken_height,
+};
 pub use refusals::{Culprit, Decided};
 pub use requests::{Found, account, request, request_id, with_metadata};
 pub use search::SearchPage;

@@ -30,7 +30,7 @@ pub use self::payment::{Part, Payment, Search};
 pub use self::posting::{Posting, Report, add_up, post};
 pub use self::proofs::{balance_now, salted_balance_now, state_at};
 pub use self::row::{Around, Moved};
-pub use self::search::indexed_pairs;
+pub use self::search::{indexed_pairs, matches_search};
 pub use self::source::{Mention, Position, Sink, Source};
 
 use self::span::Span;

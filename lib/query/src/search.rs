@@ -11,7 +11,7 @@ use raftbank_ledger::{
 use crate::blocks::decoded;
 use crate::movements::{Rows, ended_hold};
 use crate::span::{Bounds, Span};
-use crate::{Error, Position, Sink, Source};
+use crate::{Error, Moved, Position, Sink, Source};
 
 /// The work of one call, in requests that are read in sequence: about a fifth of a second.
 const BUDGET: u64 = 200_000;
@@ -149,51 +149,64 @@ impl<S: Source, K: Sink> Search<'_, S, K> {
     }
 
     fn matches(&mut self, position: Position, time_ms: u64, entry: &Entry) -> Result<bool, Error> {
-        let (request, query) = (&entry.request, self.query);
-        let has_pair = |(key, value): &(String, String)| match key.as_str() {
-            "" => request.metadata.iter().any(|(_, found)| found.to_lowercase() == value.to_lowercase()),
-            ACCOUNT_METADATA_KEY => described_account(entry).is_some_and(|account| account.as_str() == value),
-            key => request.metadata.get(key) == Some(value),
-        };
-        if !self.bounds.admits(Some(request.date.unwrap_or_else(|| Day::of(time_ms))))
-            || !query.metadata.iter().all(has_pair)
-            || query.author.as_ref().is_some_and(|author| request.by.as_ref().is_none_or(|by| by.as_str() != author))
+        if !self.bounds.admits(Some(entry.request.date.unwrap_or_else(|| Day::of(time_ms))))
+            || !has_labels(entry, self.query)
         {
             return Ok(false);
         }
-        if self.text.is_empty() && query.amount.is_none() && self.account.is_none() {
+        if self.text.is_empty() && self.query.amount.is_none() && self.account.is_none() {
             return Ok(true);
         }
         let hold = ended_hold(self.source, entry, position)?;
         self.spent += if hold.is_some() { READ_COST } else { 0 };
-        let (pending, memo) = hold.as_ref().map(|(pending, memo)| (pending, memo.as_str())).unzip();
-
-        let contains = |text: &str| contains_ignoring_case(text, &self.text);
-        let mut has_text = entry.ids().any(|id| contains(id.as_str()))
-            || request.metadata.iter().any(|(_, value)| contains(value))
-            || memo.is_some_and(contains);
-        let (mut has_account, mut has_amount) = (self.account.is_none(), query.amount.is_none());
-        accounts_named(&request.operation, pending, |account| {
-            has_account |= Some(account) == self.account;
-            has_text = has_text || contains(account.as_str());
-        });
-        let may_be_amount = self.text.starts_with(|c: char| c.is_ascii_digit());
-        amounts(&request.operation, pending, |money, memo| {
-            let is_amount = |text: &str| money.asset.amount(text).is_ok_and(|amount| amount == money.amount);
-            has_amount = has_amount || query.amount.as_deref().is_some_and(is_amount);
-            has_text = has_text || contains(memo) || may_be_amount && is_amount(&self.text);
-        });
-        has_text = has_text
-            || match &request.operation {
-                Operation::Post { pending, .. } | Operation::Void { pending } => contains(pending.as_str()),
-                Operation::Reverse { original, .. } => contains(original.id.as_str()),
-                Operation::Transaction(all) => {
-                    all.ended_holds().chain(all.refunded_ids()).any(|id| contains(id.as_str()))
-                }
-                _ => false,
-            };
-        Ok(has_text && has_account && has_amount)
+        Ok(has_content(entry, hold.as_ref(), &self.text, self.query))
     }
+}
+
+/// Whether a request meets every criterion of a search, apart from its period.
+pub fn matches_search(row: &Moved, query: &SearchQuery) -> bool {
+    has_labels(&row.entry, query) && has_content(&row.entry, row.hold.as_ref(), &query.text.to_lowercase(), query)
+}
+
+/// The criteria that need no further read: metadata and author.
+fn has_labels(entry: &Entry, query: &SearchQuery) -> bool {
+    let request = &entry.request;
+    let has_pair = |(key, value): &(String, String)| match key.as_str() {
+        "" => request.metadata.iter().any(|(_, found)| found.to_lowercase() == value.to_lowercase()),
+        ACCOUNT_METADATA_KEY => described_account(entry).is_some_and(|account| account.as_str() == value),
+        key => request.metadata.get(key) == Some(value),
+    };
+    query.metadata.iter().all(has_pair)
+        && query.author.as_ref().is_none_or(|author| request.by.as_ref().is_some_and(|by| by.as_str() == author))
+}
+
+/// Text, account and amount. `hold` is the one that the request ends, with its memo; `text` is in lower case.
+fn has_content(entry: &Entry, hold: Option<&(Pending, String)>, text: &str, query: &SearchQuery) -> bool {
+    let request = &entry.request;
+    let (pending, memo) = hold.map(|(pending, memo)| (pending, memo.as_str())).unzip();
+    let contains = |found: &str| contains_ignoring_case(found, text);
+    let mut has_text = entry.ids().any(|id| contains(id.as_str()))
+        || request.metadata.iter().any(|(_, value)| contains(value))
+        || memo.is_some_and(contains);
+    let (mut has_account, mut has_amount) = (query.account.is_none(), query.amount.is_none());
+    accounts_named(&request.operation, pending, |account| {
+        has_account |= Some(account.as_str()) == query.account.as_deref();
+        has_text = has_text || contains(account.as_str());
+    });
+    let may_be_amount = text.starts_with(|c: char| c.is_ascii_digit());
+    amounts(&request.operation, pending, |money, memo| {
+        let is_amount = |text: &str| money.asset.amount(text).is_ok_and(|amount| amount == money.amount);
+        has_amount = has_amount || query.amount.as_deref().is_some_and(is_amount);
+        has_text = has_text || contains(memo) || may_be_amount && is_amount(text);
+    });
+    has_text = has_text
+        || match &request.operation {
+            Operation::Post { pending, .. } | Operation::Void { pending } => contains(pending.as_str()),
+            Operation::Reverse { original, .. } => contains(original.id.as_str()),
+            Operation::Transaction(all) => all.ended_holds().chain(all.refunded_ids()).any(|id| contains(id.as_str())),
+            _ => false,
+        };
+    has_text && has_account && has_amount
 }
 
 /// The account that an entry opens with metadata.

@@ -280,3 +280,23 @@ async fn a_spend_token_sees_its_own_steps_and_nothing_of_the_others_or_of_contro
     assert!(leaks(&api.get_as(&whole, "/v1/requests/mixed").text), "pay keeps its rights");
     assert_eq!(api.get_as(&whole, "/v1/requests/mixed/receipt").status, 200);
 }
+
+#[tokio::test]
+async fn the_cursor_of_a_search_confirms_no_guess() {
+    let api = planted().await;
+    // More than a node examines in one call.
+    let row = |number| {
+        let mut row = with(transfer("a0", "a1", "0.01"), "id", &format!("row-{number}"));
+        row["metadata"] = json!({ "case": "aml" });
+        row
+    };
+    let (payroll, rows) = (api.add_token("payroll --role pay"), Vec::from_iter((0..5_000).map(row)));
+    let batch = api.gateway.write(&payroll, "/v1/transfers/batch", "rows", &json!({ "transfers": rows })).unwrap();
+    assert_eq!(batch.status, 200, "{}", batch.text);
+    for token in ["one --role spend --account ada", "two --role spend --account ada --account eve"] {
+        let token = api.add_token(token);
+        let search = |query: &str| api.get_as(&token, &format!("/v1/search?{query}")).json;
+        assert_eq!(search("meta=case:aml"), search("meta=case:none"));
+        assert_eq!(search("q=aml"), search("q=none"));
+    }
+}
