@@ -155,7 +155,7 @@ pub fn request() -> impl Strategy<Value = NodeRequest> {
         (text(), any::<u64>()).prop_map(|(account, height)| NodeRequest::SaltedBalanceAt { account, height }),
         (text(), any::<(Option<u64>, u64)>()).prop_map(|(prefix, (at, height_min))| NodeRequest::Totals {
             prefix,
-            at: at.map(raftbank_api::When::Height),
+            at: at.map(When::Height),
             height_min
         }),
         any::<bool>().prop_map(|passed| NodeRequest::RecordVerification { passed }),
