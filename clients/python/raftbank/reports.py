@@ -26,6 +26,8 @@ from .inputs import Amount, Metadata, When, amount_text, metadata_json, when_tex
 
 T = TypeVar("T")
 PAGE_MAX = 1_000
+# A key ID, a time and an Ed25519 signature, in base64.
+_COSIGNATURE_CHARS = 104
 # Sums must not be rounded to the caller's precision.
 _EXACT = Context(prec=80)
 
@@ -134,13 +136,24 @@ class Reports(Client):
         """Looks up a request and its outcome. To resolve an `Unknown`, retry the payment with the same id instead."""
         return read(Request, self._ask(f"requests/{segment(id)}"))
 
-    def receipt(self, id: str) -> str:
-        """Returns the text of a receipt: proof that the request is in the chain, verifiable offline."""
-        return str(self._ask(f"requests/{segment(id)}/receipt")["receipt"])
+    def receipt(self, id: str, *, witnessed: bool = False) -> str:
+        """Returns the text of a receipt: proof that the request is in the chain, verifiable offline.
 
-    def proof(self, account: str, *, at: Optional[int] = None) -> str:
+        With `witnessed`, here and in the other proofs, its checkpoint is cosigned by the gateway's witnesses.
+        """
+        return self._proof(f"requests/{segment(id)}/receipt", "receipt", {}, witnessed)
+
+    def proof(self, account: str, *, at: Optional[int] = None, witnessed: bool = False) -> str:
         """Returns the text of a proof of an account's balance, now or after the block `at`, verifiable offline."""
-        return str(self._ask(f"accounts/{segment(account)}/proof", {"at": at})["proof"])
+        return self._proof(f"accounts/{segment(account)}/proof", "proof", {"at": at}, witnessed)
+
+    def checkpoint(self, *, witnessed: bool = False) -> str:
+        """Returns the text of the latest checkpoint. Its second line is its size."""
+        return self._proof("checkpoint", "note", {}, witnessed)
+
+    def consistency(self, old_size: int, *, witnessed: bool = False) -> str:
+        """Returns the text of a proof that the latest checkpoint extends the one of size `old_size`."""
+        return self._proof("consistency", "proof", {"old": old_size}, witnessed)
 
     def status(self) -> Status:
         """Returns the status of the responding node, including its current leader."""
@@ -162,9 +175,20 @@ class Reports(Client):
         events = follow(self._gateways, target("events", {"from": from_, "account": account}), after, silence)
         return (read(Event, {"date": _day(body), **body, "cursor": cursor}) for cursor, body in events)
 
+    def _proof(self, path: str, field: str, query: Mapping[str, Any], witnessed: bool) -> str:
+        text = str(self._ask(path, {**query, "witnessed": "true" if witnessed else None})[field])
+        if witnessed and not _is_cosigned(text):  # a gateway up to 0.3.0 ignores the parameter
+            raise WrongUsage("this gateway is too old to issue witnessed proofs", "unsupported")
+        return text
+
     def _page(self, kind: type[T], path: str, rows: str, query: Mapping[str, Any]) -> Page[T]:
         page = self._ask(path, query)
         return Page([read(kind, row) for row in page[rows]], page["next"])
+
+
+def _is_cosigned(proof: str) -> bool:
+    """Whether a proof's last signature is a witness's, whose time makes it longer than a member's."""
+    return len(proof.rstrip("\n").rpartition(" ")[2]) == _COSIGNATURE_CHARS
 
 
 def _day(event: Mapping[str, Any]) -> str:

@@ -20,6 +20,7 @@ MONEY = f"{WRITE}, date date date, memo memo memo, asset asset asset"
 SPAN = "from from from_, to to to"
 PARTIES = "- from from_, - to to, - amount amount"
 ACCOUNT = "- account account"
+WITNESSED = "- witnessed witnessed"  # the gateway has the cosignatures; bankctl takes them with --checkpoint
 
 # (bankctl command, route, Python method, options)
 ABILITIES = [
@@ -47,14 +48,16 @@ ABILITIES = [
     ("period close", "POST /period/close", "close_period", f"{WRITE}, - day day"),
     ("period reopen", "POST /period/reopen", "reopen_period", f"{WRITE}, - day day"),
     ("balance", "GET /accounts/{account}", "balance", f"{ACCOUNT}, at at at"),
-    ("balance", "GET /accounts/{account}/proof", "proof", f"{ACCOUNT}, proof - -, at at at"),
+    ("balance", "GET /accounts/{account}/proof", "proof", f"{ACCOUNT}, proof - -, at at at, {WITNESSED}"),
     ("accounts", "GET /accounts", "accounts", "prefix prefix prefix, at at at"),
     ("accounts", "GET /accounts", "trial_balance", "at at at"),
     ("totals", "GET /totals", "totals", "- prefix prefix, at at at"),
     ("attest", "POST /attestations", "attest", f"{WRITE}, - prefix prefix"),
     ("asset list", "GET /assets", "assets", ""),
     ("show", "GET /requests/{id}", "request", "- id id"),
-    ("receipt", "GET /requests/{id}/receipt", "receipt", "- id id"),
+    ("receipt", "GET /requests/{id}/receipt", "receipt", f"- id id, {WITNESSED}"),
+    ("checkpoint", "GET /checkpoint", "checkpoint", f"min-height - -, {WITNESSED}"),
+    ("consistency", "GET /consistency", "consistency", f"- old old_size, keys - -, {WITNESSED}"),
     # HTTP pages through a history with a cursor; for a range of dates, it has the statement and the search.
     ("history", "GET /accounts/{account}/history", "history", f"{ACCOUNT}, - order newest_first, from - -, to - -"),
     ("history", "GET /accounts/{account}/history", "history_page",
@@ -71,9 +74,9 @@ ABILITIES = [
 # What is neither a payment nor a report: operating the cluster, the chain and its proofs, and the key-value store.
 OTHER_COMMANDS = set("""
     put get shell block blocks member asset lead upgrade queue doctor debug verify diff backup restore import keys
-    checkpoint verify-receipt consistency verify-consistency witness partition link dev demo bench help
+    verify-receipt verify-consistency witness partition link dev demo bench help
 """.split()) | {"asset add"}
-OTHER_ROUTES = {"GET /blocks", "GET /blocks/{height}", "GET /checkpoint", "GET /keys"}
+OTHER_ROUTES = {"GET /blocks", "GET /blocks/{height}", "GET /keys"}
 OTHER_METHODS = {"close", "reverse"}  # the connections; an alias of refund
 # Options of the medium: local files and the local node; cursors and the event stream's protocol.
 OTHER_OPTIONS = (

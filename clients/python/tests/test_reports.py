@@ -94,5 +94,9 @@ class Reports(unittest.TestCase):
             self.assertEqual(bank.export(format, start), expected)
         self.assertEqual(bank.assets(), {"EUR": 2})
         self.assertTrue(bank.proof("shop").startswith("raftbank balance"))
+        size = int(bank.checkpoint().splitlines()[1])
+        self.assertTrue(bank.consistency(size).startswith(f"old {size}\n"))
+        with self.assertRaisesRegex(Exception, "has no witnesses"):
+            bank.proof("shop", witnessed=True)
         today = next(each for each in bank.events(account="fees") if each.id == "today")
         self.assertEqual(today.date, bank.request("today").date)
