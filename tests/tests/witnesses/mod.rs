@@ -1,6 +1,7 @@
 //! The gateway gets checkpoints cosigned, serves proofs that lead to them, and survives witnesses that misbehave.
 #![allow(clippy::unwrap_used)]
 
+mod guide;
 mod server;
 mod threshold;
 

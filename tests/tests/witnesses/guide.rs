@@ -1,0 +1,51 @@
+//! Runs the auditor's commands in `docs/guide/audit.md` as they are written.
+
+use std::fs;
+use std::process::Command;
+
+use raftbank_tests::binaries::{program, workspace};
+use raftbank_tests::cluster::Plan;
+
+use super::Bank;
+
+#[tokio::test]
+async fn the_guide_leads_from_a_keys_file_to_a_witnessed_total() {
+    if let Some(tool) =
+        ["curl", "jq", "python3"].iter().find(|tool| Command::new(tool).arg("--version").output().is_err())
+    {
+        return raftbank_codec::skipped(format!("{tool} is not installed"));
+    }
+    let bank = Bank::witnessed(Plan { level: 3, assets: &["EUR"], ..Plan::stable(1) }).await;
+    let ctl = bank.cluster.ctl(0);
+    for line in [
+        "open customer:ada",
+        "open customer:bob --overdraft 5",
+        "transfer a0 customer:ada 70",
+        "transfer customer:bob a0 5",
+    ] {
+        ctl.text(&Vec::from_iter(line.split(' '))).unwrap();
+    }
+    fs::copy(workspace().join("verifier/verify.py"), ctl.file("verify.py")).unwrap();
+    let token = bank.gateway.token(&["add", "auditor", "--role", "read", "--account", "customer:*"]).unwrap();
+
+    let guide = fs::read_to_string(workspace().join("docs/guide/audit.md")).unwrap();
+    let script = Vec::from_iter(guide.lines().filter_map(|line| line.strip_prefix("    $ "))).join("\n");
+    let programs = program("bankctl").unwrap().with_file_name("");
+    let output = Command::new("bash")
+        .args(["-euo", "pipefail", "-c", &script])
+        .env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap()))
+        .env("BANKCTL_SOCKET", bank.cluster.socket(0))
+        .env("URL", format!("http://{}", bank.gateway.address))
+        .env("TOKEN", token)
+        .env("no_proxy", "127.0.0.1")
+        .current_dir(ctl.file(""))
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let said = String::from_utf8(output.stdout).unwrap();
+    assert_eq!(said.lines().filter(|line| line.contains("witnessed by witness.example/")).count(), 4, "{said}");
+    assert!(said.contains("2 accounts: 70.00 EUR positive, -5.00 EUR negative"), "{said}");
+    let [total, ada] =
+        ["owed.txt", "ada.txt"].map(|file| ctl.json(&["verify-receipt", file, "--keys", "keys.txt"]).unwrap());
+    assert_eq!((&ada["height"], ada["balance"].as_str()), (&total["request"]["as_of"], Some("70.00")));
+}
