@@ -188,7 +188,9 @@ def convert(part: Json) -> Iterator[tuple[str, str]]:
     yield f"Converting {amount(first['transfers'])} transfers from the older build", f"{cost}; {disk}"
 
 
-OTHERS = {part.__name__: part for part in (small, rate, holds, metadata, accounts, attest, join, backup, convert)}
+OTHERS = {
+    part.__name__: part for part in (small, rate, blinding, holds, metadata, accounts, attest, join, backup, convert)
+}
 
 
 def cell(of: Callable[[Json], str], stage: Json) -> str:
