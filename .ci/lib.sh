@@ -129,7 +129,8 @@ install_packages() {
 
 # Optional for `cargo test`: the tests that need one of these return early without it.
 # shellcheck disable=SC2034 # used by the scripts that source this file
-TEST_PACKAGES=(python3:python3 node:nodejs strace e2fsprogs hledger beancount nginx libnss-wrapper curl openssl tzdata rsync)
+TEST_PACKAGES=(python3:python3 node:nodejs strace e2fsprogs hledger beancount nginx libnss-wrapper curl jq openssl
+  tzdata rsync)
 # shellcheck disable=SC2034
 SYSTEMD_PACKAGES=(debootstrap systemd-container iproute2 procps e2fsprogs debhelper lintian libfaketime curl openssl)
 
