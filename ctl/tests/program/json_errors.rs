@@ -57,7 +57,7 @@ fn every_command_that_finds_nobody_or_no_file() {
         verify --data-dir d;verify --export e;export;import f --config c;diff x y;witness --state s --keys k;keys;checkpoint;\
         receipt r;verify-receipt f --keys k;verify-consistency a b --keys k;consistency f;show r;history a;statement a;\
         dev start n1;bench --yes;member;member remove n1;lead n1;queue;get --list;\
-        reverse r;refund r 1;overdraft a 1;close a;find x;asset;upgrade;upgrade finalize;\
+        reverse r;refund r 1;overdraft a 1;close a;find x;totals a;attest a;asset;upgrade;upgrade finalize;\
         transaction -;freeze a;unfreeze a;period;period close 2024-01-31;backup b;restore b --config c";
     for line in lines.split(';').map(str::trim) {
         let words: Vec<&str> = ["-o", "json"].into_iter().chain(line.split(' ')).collect();

@@ -137,6 +137,10 @@ fn follow_11ab487(arguments: &[&str], released: &mut Value) {
         if object.get("verb") == Some(&json!("post")) && object.get("amount") == Some(&json!("0")) {
             object.remove("amount");
         }
+        // A new cluster starts at feature level 3, whose blocks have header version 2.
+        if object.contains_key("nonce") {
+            object.remove("version");
+        }
         // Block 0 also has the member list, and `dev up` adds the feature level.
         if let Some(count) = object.get_mut("transactions") {
             *count = json!(count.as_u64().map(|count| count + 2));
