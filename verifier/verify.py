@@ -1877,7 +1877,8 @@ def entry_facts(entry: Entry, time: int) -> Facts:
     if is_committed and "pending" in verbs:
         facts += [("not shown", "whether a hold was later captured, voided or expired")]
     if verb == "attest":
-        facts += [("not shown", "accounts under other names, and whether reserves back these balances")]
+        facts += [("not shown", "accounts under other names, and whether reserves back these balances"),
+                  ("not shown", "totals by value date: a payment counts from when it is recorded")]
     if originals and not is_committed:
         facts += [("not shown", "whether the original is in the ledger as quoted")]
     return facts
@@ -1890,7 +1891,8 @@ def balance_facts(account: str, balance: str, overdraft: str, time: int) -> Fact
     if overdraft == "closed":
         return [("state", "closed"), named, ("balance", balance), as_of]
     return [("state", "open"), named, ("balance", balance), ("overdraft", overdraft), as_of,
-            ("not shown", "holds and freezes, which reduce what can be spent")]
+            ("not shown", "holds and freezes, which reduce what can be spent"),
+            ("not shown", "the balance by value date: a payment counts from when it is recorded")]
 
 def with_facts(result: str, facts: Facts) -> str:
     """A refusal stands even before the result line, whose "ok" says only that the proof is valid."""

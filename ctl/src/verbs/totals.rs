@@ -38,7 +38,8 @@ pub async fn totals(context: &mut Context, args: TotalsArgs) -> Result<(), Failu
         None => context.answer(context.node.totals(&prefix, None, |_, _| {})).await?,
     };
     let columns = ["asset", "accounts", "positive", "negative"];
-    context.out.rows(&columns, TotalsBody::new(&prefix, &read), || text(&prefix, &read.totals));
+    let title = read.date.map(|day| format!("by value date, at the end of {day}:\n")).unwrap_or_default();
+    context.out.rows(&columns, TotalsBody::new(&prefix, &read), || title + &text(&prefix, &read.totals));
     Ok(())
 }
 

@@ -139,7 +139,7 @@ pub async fn find(caller: &Caller, mut query: SearchQuery) -> Result<SearchPage,
     let mut end = loop {
         let mut page = bank.search(asked.clone()).await?;
         page.rows.retain_mut(|row| {
-            let mut sees = false;
+            let mut sees = row.entry.request.attestation().is_some_and(|attested| rights.sees_prefix(&attested.prefix));
             let hold = row.hold.as_ref().map(|(hold, _)| hold);
             accounts_named(&row.entry.request.operation, hold, |account| sees |= rights.sees(account));
             sees && redact_and_match(row, &query, rights)

@@ -84,13 +84,13 @@ async fn show(visitor: Visitor, Query(form): Query<Form>) -> Result<Markup, Erro
         section.card {
             h2 {
                 "Totals of " (subject(&prefix))
-                @if let Some(day) = day { " at the end of " time { (day) } } @else { " now" }
+                @if let Some(day) = sums.date { " at the end of " time { (day) } } @else { " now" }
             }
             (table(&sums.totals))
         }
         @if may_attest && day.is_none() { form.card method="post" action="/attest" {
             p { "Attesting has every node sum these accounts again, and records the result permanently under your "
-                "token's name. Its receipt shows the totals, and no single account." }
+                "token's name. Its receipt shows these rows, so a row with few accounts discloses their balances." }
             (guard(&visitor))
             (hidden(&[("id", &fresh_id(&visitor)), ("prefix", prefix.as_str())]))
             div.row { button.main { "Attest" } a href="/month-end" { "Cancel" } }

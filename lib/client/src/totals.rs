@@ -1,7 +1,7 @@
 //! Sums of the balances under a prefix: read, or attested in the chain.
 
 use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, When, Written};
-use raftbank_ledger::{Attestation, Entry, NameError, Operation, Prefix, Totals};
+use raftbank_ledger::{Attestation, Day, Entry, NameError, Operation, Prefix, Totals};
 
 use crate::NodeClient;
 use crate::accounts::damaged;
@@ -13,6 +13,8 @@ use crate::requests::misused;
 pub struct TotalsAt {
     /// Height of the last block that counts.
     pub height: u64,
+    /// The value date of the balances, if they were asked for by date.
+    pub date: Option<Day>,
     /// The sums.
     pub totals: Totals,
 }
@@ -57,7 +59,8 @@ impl NodeClient {
     ) -> Result<TotalsAt, ApiError> {
         let reply = self.last(NodeRequest::Totals { prefix: prefix.to_string(), at, height_min }, progress).await?;
         let (height, totals) = answer!(reply, NodeReply::Totals { height, totals } => (height, totals))?;
-        Ok(TotalsAt { height, totals: Totals::decode(&totals).map_err(damaged)? })
+        let date = if let Some(When::Day(number)) = at { Day::of_number(number) } else { None };
+        Ok(TotalsAt { height, date, totals: Totals::decode(&totals).map_err(damaged)? })
     }
 
     /// The entry of a committed attestation. Its totals are what the caller asked for, so a failure to read them counts

@@ -203,6 +203,7 @@ fn has_content(entry: &Entry, hold: Option<&(Pending, String)>, text: &str, quer
         || match &request.operation {
             Operation::Post { pending, .. } | Operation::Void { pending } => contains(pending.as_str()),
             Operation::Reverse { original, .. } => contains(original.id.as_str()),
+            Operation::Attest(attestation) => contains(attestation.prefix.as_str()),
             Operation::Transaction(all) => all.ended_holds().chain(all.refunded_ids()).any(|id| contains(id.as_str())),
             _ => false,
         };

@@ -80,6 +80,8 @@ async fn totals_are_read_at_any_point_and_before_level_3() {
         let words = Vec::from_iter(["totals", prefix].into_iter().chain(at.iter().flat_map(|at| ["--at", at])));
         assert_eq!(ctl.json(&words).unwrap()["totals"], expected, "{words:?}");
     }
+    let dates = ["2020-01-31", "2199-01-01"].map(|at| api.get(&format!("/v1/totals?at={at}")).json["date"].clone());
+    assert!(dates[0] == "2020-01-31" && dates[1].as_str().unwrap() < "2199", "{dates:?}");
     let all = &api.get("/v1/totals").json["totals"][0];
     assert_eq!(all["negative"], format!("-{}", all["positive"].as_str().unwrap()));
     let csv = ctl.text(&["-o", "csv", "totals", "customer:"]).unwrap();
@@ -122,6 +124,8 @@ async fn only_a_token_that_covers_the_whole_prefix_learns_its_totals() {
             heard += &listener.hear().unwrap().unwrap().to_string();
         }
         assert_eq!(heard.contains("\"positive\":\"70.00\""), reads, "{rights}");
+        let found = api.get_as(&token, "/v1/search?q=customer:").text;
+        assert_eq!(found.contains("\"id\":\"owed\""), reads, "{rights}: {found}");
     }
 
     // As with any control request, a `spend` token does not learn the author, and so gets no receipt.

@@ -56,6 +56,7 @@ pub fn of_entry(entry: &Entry, time_ms: u64) -> Vec<Fact> {
         (is_committed && has(&["pending", "hold"]))
             .then(|| "whether a hold was later captured, voided or expired".to_owned()),
         has(&["attest"]).then(|| "accounts under other names, and whether reserves back these balances".to_owned()),
+        has(&["attest"]).then(|| "totals by value date: a payment counts from when it is recorded".to_owned()),
         (!is_committed && !originals.is_empty()).then(|| "whether the original is in the ledger as quoted".to_owned()),
     ];
     rows.facts.extend(not_shown.into_iter().flatten().map(|text| fact("not shown", text)));
@@ -71,6 +72,9 @@ pub fn of_balance(account: &Account, state: Option<&AccountState>, time_ms: u64)
     facts.extend(open.map(|state| fact("overdraft", state.asset.show_overdraft(state.overdraft()))));
     facts.push(fact("as of", utc(time_ms)));
     facts.extend(open.map(|_| fact("not shown", "holds and freezes, which reduce what can be spent")));
+    facts.extend(
+        open.map(|_| fact("not shown", "the balance by value date: a payment counts from when it is recorded")),
+    );
     facts
 }
 

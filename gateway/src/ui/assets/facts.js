@@ -152,6 +152,7 @@ function notShown(request, kinds, originals) {
     isCommitted && has("transfer", "credit", "debit", "linked", "post") && "whether it was refunded later",
     isCommitted && has("pending", "hold") && "whether a hold was later captured, voided or expired",
     has("attest") && "accounts under other names, and whether reserves back these balances",
+    has("attest") && "totals by value date: a payment counts from when it is recorded",
     !isCommitted && originals.length && "whether the original is in the ledger as quoted",
   ].filter(Boolean);
 }

@@ -356,6 +356,7 @@ async function checkBlock(header, [proof, text, signatures], keys) {
 async function receipt(...files) {
   const [text, keysText, requestText] = files.map(file => file && normalized(file));
   checkVersion(text, "receipt");
+  need(!text.startsWith("raftbank balance "), "this is a balance proof; check it with verify.py or bankctl verify-receipt");
   const keys = await keysOf(keysText), [lines, ...proof] = partsOf(text, 4, "the receipt");
   need(lines.shift() === "raftbank receipt v1", "the first line is not a receipt header");
   const apart = lines[0]?.startsWith("request-leaf ");

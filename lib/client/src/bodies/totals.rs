@@ -26,6 +26,9 @@ bodies! {
         height: u64,
         /// One for each asset that has such an account, sorted by asset code.
         totals: Vec<TotalBody>,
+        ;
+        /// The value date of the balances, if one was asked for. A future date is replaced by today.
+        date: String,
     }
 }
 
@@ -37,7 +40,8 @@ impl From<&Total> for TotalBody {
 
 impl TotalsBody {
     /// Of a read.
-    pub fn new(prefix: &Prefix, TotalsAt { height, totals }: &TotalsAt) -> Self {
-        Self { prefix: prefix.to_string(), height: *height, totals: totals.rows().iter().map(Into::into).collect() }
+    pub fn new(prefix: &Prefix, TotalsAt { height, date, totals }: &TotalsAt) -> Self {
+        let (totals, date) = (totals.rows().iter().map(Into::into).collect(), date.map(|day| day.to_string()));
+        Self { prefix: prefix.to_string(), height: *height, totals, date }
     }
 }
