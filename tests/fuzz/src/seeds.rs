@@ -1,6 +1,9 @@
 //! Writes inputs to begin with into the folder of corpora that is named on the command line. The other targets find all
 //! that they need by themselves.
 
+// The instrumented crates call into libFuzzer, so this program must link it too.
+extern crate libfuzzer_sys;
+
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
