@@ -169,8 +169,9 @@ impl Model {
             Operation::Member(_) => unreachable!("nobody asks about members"),
             Operation::Put { key, value } => {
                 // Nodes see to it that a level record is the first request of its block.
-                let is_level = request.by.is_none() && key == b"raftbank/level" && value == b"2";
-                let raises = is_level && !self.values.contains_key(key);
+                let is_level = request.by.is_none() && key == b"raftbank/level" && matches!(value[..], [b'2' | b'3']);
+                let raises = is_level
+                    && self.values.get(key).and_then(|times| times.last()).is_none_or(|(_, level)| level < value);
                 if self.height > 0 && key.starts_with(b"raftbank/") && !raises {
                     return Err("reserved_key");
                 }

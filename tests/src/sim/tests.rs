@@ -34,6 +34,13 @@ fn the_same_seed_is_the_same_run_with_archives() {
     assert!(first == run(), "twice the same");
 }
 
+/// Few seeds finalize, and none of the default ones.
+#[test]
+fn a_run_that_finalizes_holds_every_rule() {
+    let run = run_seed::<World>(Engine::Raft, 7_010, false).unwrap_or_else(|failure| panic!("{failure}"));
+    assert!(run.counts.finalized > 0, "{:?}", run.counts);
+}
+
 #[test]
 fn those_that_once_found_something_hold() {
     for seed in SEEDS_WITHOUT_ARCHIVE {
