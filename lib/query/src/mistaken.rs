@@ -66,7 +66,7 @@ fn compact_time(number: u64) -> Option<String> {
 /// `DDMMYYYY`, `MMDDYYYY`, `YYYYMM` or `YYMMDD`, in this century.
 fn short_date(number: u64) -> Option<String> {
     let number = u32::try_from(number).ok()?;
-    let new = |year, month, day| Day::new(year, month, day).filter(|_| (2000..2100).contains(&year));
+    let new = |year, month, day| (2000..2100).contains(&year).then(|| Day::new(year, month, day)).flatten();
     let (first, second, year) = (number / 1_000_000, number / 10_000 % 100, number % 10_000);
     let found = (new(year, second, first).or_else(|| new(year, first, second)))
         .or_else(|| new(number / 100, number % 100, 1))
@@ -99,6 +99,13 @@ mod tests {
             assert!(advice.ends_with(meant), "{height}: {advice}");
             assert_eq!([mistaken_height(height, height), mistaken_height(height, height - 1)], [None, None]);
         }
+    }
+
+    #[test]
+    fn a_number_of_any_size_can_be_examined() {
+        assert_eq!(mistaken_height(744_744_311, 50), None);
+        let heights = std::iter::successors(Some(52_u64), |height| height.checked_add(height / 997 + 1));
+        assert!(heights.filter_map(|height| mistaken_height(height, 50)).all(|advice| advice.starts_with("if you")));
     }
 
     #[test]
