@@ -20,7 +20,7 @@ pub fn check(data_dir: &Path) -> Result<(), Failure> {
         Some(reason) if reason.contains("LsmTreeError: Io(Custom") => Err(Failure::Corrupt(format!(
             "release 0.3.0 flagged this node as corrupt because it could not write the index, probably on a full \
              disk. The log should be intact: free space, run `raftbankd --verify {}`, and if that passes, delete {} \
-             and start the node (runbook.md, Flagged as corrupt after a full disk)",
+             and start the node (compatibility.md, Flagged as corrupt after a full disk)",
             data_dir.display(),
             file(data_dir).display(),
         ))),

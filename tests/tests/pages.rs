@@ -116,8 +116,8 @@ fn a_page_that_the_code_names_is_there() -> Result<()> {
         }
         for (name, heading) in citations(&text) {
             cited += 1;
-            let guide = page(&format!("guide/{name}")).unwrap_or_default();
-            if !prose(&guide).any(|line| line.strip_prefix("## ") == Some(&heading)) {
+            let text = page(&format!("guide/{name}")).or_else(|_| page(&format!("reference/{name}")));
+            if !prose(&text.unwrap_or_default()).any(|line| line.ends_with(&format!("## {heading}"))) {
                 wrong.push(format!("{}: ({name}, {heading})", path.display()));
             }
         }

@@ -18,7 +18,7 @@ use super::{command, in_time};
 pub const LOOK_AT_DISK: &str = "check the disk or network file system: dmesg | tail";
 /// The exception to the advice for a corruption flag.
 pub const AFTER_FULL_DISK: &str = "if release 0.3.0 set the flag while the disk was full, the data may be intact \
-                                   (runbook.md, Flagged as corrupt after a full disk)";
+                                   (compatibility.md, Flagged as corrupt after a full disk)";
 /// The code where other nodes of this machine are meant.
 pub const OTHER_NODES: &str = "other_nodes";
 /// So many of them are named.
