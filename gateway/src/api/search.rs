@@ -194,7 +194,7 @@ impl Criteria {
 
 impl SearchHit {
     fn new(moved: &Moved, token: &Token) -> Self {
-        let (Moved { height, index, time_ms, entry, hold }, rights) = (moved, &token.rights);
+        let (Moved { height, index, time_ms, entry, hold, .. }, rights) = (moved, &token.rights);
         let (request, mut body) = (&entry.request, EntryBody::from(entry));
         body.operation.date = Some(request.date.unwrap_or_else(|| Day::of(*time_ms)).to_string());
         let (mut legs, mut hides) = (Vec::new(), false);

@@ -161,7 +161,14 @@ pub async fn with_hold(bank: &NodeClient, found: &Found) -> Result<Moved, ApiErr
         hold = Some((pending, hold_memo(&bank.look_up(id).await?.entry, id)));
     }
     let header = &found.block.header;
-    Ok(Moved { height: header.height, index: found.index, time_ms: header.time_ms, entry: found.entry.clone(), hold })
+    Ok(Moved {
+        height: header.height,
+        index: found.index,
+        time_ms: header.time_ms,
+        entry: found.entry.clone(),
+        hold,
+        related: Vec::new(),
+    })
 }
 
 /// The memo of a hold that this entry has placed.

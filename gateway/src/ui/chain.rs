@@ -103,7 +103,14 @@ fn link(height: u64, text: &str) -> Markup {
 fn requests(block: &Block) -> impl DoubleEndedIterator<Item = Moved> + ExactSizeIterator {
     let Header { height, time_ms, request_count, .. } = block.header;
     let rows = (0..request_count).zip(&block.entries);
-    rows.map(move |(index, entry)| Moved { height, index, time_ms, entry: entry.clone(), hold: None })
+    rows.map(move |(index, entry)| Moved {
+        height,
+        index,
+        time_ms,
+        entry: entry.clone(),
+        hold: None,
+        related: Vec::new(),
+    })
 }
 
 /// A capture or a void names no accounts, so its hold has to be read.

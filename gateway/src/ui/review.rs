@@ -41,7 +41,7 @@ pub async fn review(visitor: &Visitor, write: &Write<'_>, reviewed: Reviewed<'_>
         true => format!("this is back-dated: it changes statements from {date} on"),
         false => format!("the money moves now, but statements show it on {date}"),
     }));
-    let moved = Moved { height: 0, index: 0, time_ms: 0, entry, hold: None };
+    let moved = Moved { height: 0, index: 0, time_ms: 0, entry, hold: None, related: Vec::new() };
     let (flows, operation) = (flows(&moved), &moved.entry.request.operation);
     let pays = |after: &&AccountAfter| flows.iter().any(|flow| flow.from == after.name) && !after.name.is_world();
     let overdrawn = balances.iter().filter(pays).filter(|after| after.available() < 0);

@@ -26,6 +26,7 @@ mod ids;
 mod index;
 mod ledger;
 mod level;
+mod lines;
 pub mod log_tree;
 mod members;
 pub mod merkle;
@@ -67,6 +68,7 @@ pub use hash::{Hash, HashError};
 pub use ids::Ids;
 pub use ledger::{BACKFILL_PER_BLOCK, Decision, Executed, IdRecord, Touched, value_key};
 pub use level::{LEVEL_KEY, LEVEL_MAX, LEVEL_MIN, level_raised_by};
+pub use lines::{EntryLine, HoldRef, LineKind, RelatedHold, StepSummary};
 pub use log_tree::{LogNode, LogTree};
 pub use members::{
     LEARNERS_MAX, MEMBERS_KEY, Member, MemberChange, MemberKey, MemberKeyError, MemberNumber, MemberRole, Members,

@@ -34,7 +34,7 @@ pub struct Payment {
 impl Payment {
     /// The payment in a row; `None` if it moved no money.
     pub fn of(moved: &Moved) -> Option<Self> {
-        let Moved { height, index, time_ms, entry, hold } = moved;
+        let Moved { height, index, time_ms, entry, hold, .. } = moved;
         let request = &entry.request;
         let (pending, kept) = hold.as_ref().map(|(pending, memo)| (pending, memo.as_str())).unzip();
         let mut parts = Vec::new();

@@ -118,7 +118,7 @@ pub fn post(account: &Account, moved: &Moved, mut each: impl FnMut(Posting)) {
         _ if account == to => Some(from.clone()),
         _ => None,
     };
-    let Moved { height, index, time_ms, entry, hold } = moved;
+    let Moved { height, index, time_ms, entry, hold, .. } = moved;
     let Request { id, by, date, metadata, operation } = &entry.request;
     let committed = entry.outcome == Outcome::Committed;
     let blank = Posting {

@@ -1,6 +1,6 @@
 //! The decoded rows of a history.
 
-use raftbank_ledger::{AccountState, Balance, Entry, Line, Pending, Step};
+use raftbank_ledger::{AccountState, Balance, Entry, EntryLine, HoldRef, Line, Pending, RelatedHold, RequestId};
 
 /// A request that involves an account or moves money.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,20 +15,28 @@ pub struct Moved {
     pub entry: Entry,
     /// The hold that it posts or voids, as it was created, and the hold's memo. Of a transaction, the first such hold.
     pub hold: Option<(Pending, String)>,
+    /// Every hold that its lines depend on. Empty if the node sent only [`Moved::hold`].
+    pub related: Vec<RelatedHold>,
 }
 
 impl Moved {
-    /// The memo of a line of its transaction. A post or void of [`Moved::hold`] without one inherits the hold's.
+    /// The entry's lines.
+    pub fn lines(&self) -> Vec<EntryLine<'_>> {
+        let mut lines = Vec::new();
+        self.entry.for_each_line(|id| self.related_hold(id), |line| lines.push(line));
+        lines
+    }
+
+    /// The memo of a line of its transaction, which may be inherited from a hold.
     pub fn memo_of<'a>(&'a self, line: &Line<'a>) -> &'a str {
-        let first = self.entry.request.operation.ended_hold();
-        match (line.step, &self.hold) {
-            (Step::Post { hold, .. } | Step::Void { hold }, Some((_, memo)))
-                if line.memo.is_empty() && first == Some(hold) =>
-            {
-                memo
-            }
-            _ => line.memo,
-        }
+        let is_same =
+            |other: &EntryLine<'_>| (other.step, other.refunded_step.unwrap_or(0)) == (line.number, line.part);
+        self.lines().into_iter().find(is_same).map_or(line.memo, |line| line.memo)
+    }
+
+    pub(crate) fn related_hold(&self, id: &RequestId) -> Option<HoldRef<'_>> {
+        let first = || self.hold.as_ref().filter(|_| self.entry.request.operation.ended_hold() == Some(id));
+        RelatedHold::find(&self.related, id).or_else(|| first().map(HoldRef::from))
     }
 }
 

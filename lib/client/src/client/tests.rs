@@ -243,9 +243,9 @@ async fn movements_come_one_by_one_and_then_what_lies_around_them() {
         let operation = Operation::Void { pending: id(0) };
         let entry = Entry { request: Request::new(id(number), operation).unwrap(), outcome: Outcome::Committed };
         let hold = (number == 2).then(|| (pending.clone(), "memo".to_owned()));
-        Moved { height: 1, index: number, time_ms: 3, entry, hold }
+        Moved { height: 1, index: number, time_ms: 3, entry, hold, related: Vec::new() }
     };
-    let row = |Moved { height, index, time_ms, entry, hold }| {
+    let row = |Moved { height, index, time_ms, entry, hold, .. }| {
         let hold = hold.map(|(pending, memo): (Pending, String)| (pending.encode(), memo));
         MovementRow { height, index, time_ms, entry: entry.encode(), hold }
     };

@@ -77,7 +77,7 @@ fn moved(account: &Account, block: &Block, held: &mut Held) -> Vec<Moved> {
         accounts_named(&entry.request.operation, pending, |other| is_named |= other == account);
         if is_named {
             let (height, time_ms) = (block.header.height, block.header.time_ms);
-            found.push(Moved { height, index, time_ms, entry: entry.clone(), hold });
+            found.push(Moved { height, index, time_ms, entry: entry.clone(), hold, related: Vec::new() });
         }
     }
     found

@@ -34,7 +34,7 @@ impl Booked {
     }
 
     fn row(&self) -> MovementRow {
-        let Moved { height, index, time_ms, entry, hold } = self.moved.clone();
+        let Moved { height, index, time_ms, entry, hold, .. } = self.moved.clone();
         MovementRow {
             height,
             index,
@@ -92,7 +92,7 @@ impl<'a> Model<'a> {
                         *changes.entry(account.clone()).or_default() += change;
                     });
                 }
-                let moved = Moved { height, index, time_ms, entry: entry.clone(), hold };
+                let moved = Moved { height, index, time_ms, entry: entry.clone(), hold, related: Vec::new() };
                 requests.push(Booked { moved, day: request.date.unwrap_or(Day::of(time_ms)), named, changes });
             }
         }

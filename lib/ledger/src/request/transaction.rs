@@ -7,8 +7,11 @@
 //! - The **result** is filled in by execution. It says which money the posts, voids and refunds moved, which depends on
 //!   the state, so that a block or a receipt can be read on its own.
 
+use std::borrow::Cow;
+
 use super::{Leg, Operation, Original};
 use crate::asset::Money;
+use crate::lines::{self, EntryLine};
 use crate::names::{Account, RequestId};
 
 /// Maximum number of steps. The minimum is 1.
@@ -25,7 +28,7 @@ pub struct Transaction {
     pub steps: Vec<Step>,
     /// The payments that steps refund, sorted by id. A hold needs none.
     pub originals: Vec<Original>,
-    /// In a committed entry: what the posts, voids and refunds did, in order. Ignored in a request.
+    /// In a committed entry: the results of the posts, voids and refunds, in order. Ignored in a request.
     pub effects: Vec<Effect>,
     /// In a refused entry: the step to blame, unless the transaction was refused as a whole. Ignored in a request.
     pub failure: Option<Failure>,
@@ -111,7 +114,7 @@ pub struct Line<'a> {
     pub from: &'a Account,
     /// The payee.
     pub to: &'a Account,
-    /// What is moved, or else held or released.
+    /// The amount moved, reserved or released.
     pub amount: Money,
     /// The step's memo. A refund without one has the original's, if the transaction carries that.
     pub memo: &'a str,
@@ -149,7 +152,7 @@ impl Step {
 
     /// Whether it changes balances.
     pub fn moves_money(&self) -> bool {
-        !matches!(self, Self::Hold { .. } | Self::Void { .. })
+        self.summary().kind.moves_money()
     }
 
     /// Its memo; empty for a void.
@@ -190,7 +193,7 @@ impl Transaction {
         self.originals.binary_search_by(|original| original.id.cmp(id)).ok().map(|at| &self.originals[at])
     }
 
-    /// What a refund step refunds, in order, each with its number in the original. Without an original, `request` is
+    /// The parts that a refund step refunds, in order, each with its number in the original. Without an original, `request` is
     /// taken for a hold.
     pub fn refunded<'a>(&'a self, request: &'a RequestId, step: Option<u8>) -> Vec<(u8, Refundable<'a>)> {
         match self.original(request) {
@@ -204,12 +207,14 @@ impl Transaction {
         self.steps.iter().filter_map(|step| if let Step::Hold { id, .. } = step { Some(id) } else { None })
     }
 
+    /// The step that creates this hold.
+    pub(crate) fn hold_step(&self, hold: &RequestId) -> Option<&Step> {
+        self.steps.iter().find(|step| matches!(step, Step::Hold { id, .. } if id == hold))
+    }
+
     /// The holds that its steps post or void.
     pub fn ended_holds(&self) -> impl Iterator<Item = &RequestId> {
-        self.steps.iter().filter_map(|step| match step {
-            Step::Post { hold, .. } | Step::Void { hold } => Some(hold),
-            _ => None,
-        })
+        self.steps.iter().map(Step::summary).filter(|step| step.kind.ends_hold()).filter_map(|step| step.related)
     }
 
     /// The payments that its steps refund, and the holds behind the posts among them. Ids may repeat.
@@ -227,33 +232,17 @@ impl Transaction {
     }
 
     /// Its lines, in order. Posts, voids and refunds have lines only in a committed entry.
+    /// [`Entry::lines`](crate::Entry::lines) says more, and covers every verb.
     pub fn lines(&self) -> Vec<Line<'_>> {
-        let (mut lines, mut effects) = (Vec::new(), self.effects.iter().peekable());
-        for (number, step) in self.steps.iter().enumerate() {
-            if let Step::Transfer(leg) | Step::Hold { leg, .. } = step {
-                lines.push(Line {
-                    number,
-                    step,
-                    part: 0,
-                    from: &leg.from,
-                    to: &leg.to,
-                    amount: leg.amount,
-                    memo: &leg.memo,
-                });
-            }
-            while let Some(Effect { part, from, to, amount, .. }) =
-                effects.next_if(|effect| usize::from(effect.step) == number)
-            {
-                let memo = match step {
-                    Step::Refund { request, memo, .. } if memo.is_empty() => {
-                        self.original(request).map_or("", |original| original.memo_of(*part))
-                    }
-                    _ => step.memo(),
-                };
-                lines.push(Line { number, step, part: (*part).into(), from, to, amount: *amount, memo });
-            }
-        }
-        lines
+        let mut all = Vec::new();
+        lines::of_transaction(self, |EntryLine { step, from, to, amount, memo, refunded_step, .. }| {
+            let (Cow::Borrowed(from), Cow::Borrowed(to)) = (from, to) else {
+                unreachable!("steps name their accounts")
+            };
+            let part = refunded_step.unwrap_or(0);
+            all.push(Line { number: step, step: &self.steps[step], part, from, to, amount, memo });
+        });
+        all
     }
 
     /// The most bytes that execution adds to its encoding.
@@ -300,14 +289,5 @@ impl Original {
         };
         let numbered = (0..=u8::MAX).zip(parts).filter(|(number, _)| only.is_none_or(|only| only == *number));
         numbered.filter_map(|(number, part)| Some((number, part?))).rev().collect()
-    }
-
-    fn memo_of(&self, part: u8) -> &str {
-        match &self.operation {
-            Operation::Linked { legs } => legs.get(usize::from(part)).map_or("", |leg| &leg.memo),
-            Operation::Transaction(transaction) => transaction.steps.get(usize::from(part)).map_or("", Step::memo),
-            Operation::Post { memo, .. } => memo,
-            single => single.memo(),
-        }
     }
 }

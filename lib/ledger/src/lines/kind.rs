@@ -1,0 +1,147 @@
+//! The kinds of step, and what a request says about its steps before it is executed.
+
+use crate::names::{Account, RequestId};
+use crate::pending::PendingStatus;
+use crate::request::{Operation, Step};
+
+/// What a step does, whether it is a single verb or part of a transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LineKind {
+    /// Moves money between two accounts.
+    Transfer,
+    /// Moves money from `world`.
+    Deposit,
+    /// Moves money to `world`.
+    Withdrawal,
+    /// Reserves money.
+    Hold,
+    /// Moves reserved money.
+    Capture,
+    /// Releases reserved money.
+    Void,
+    /// Moves money back along a payment.
+    Refund,
+}
+
+impl LineKind {
+    /// Its name for people, capitalized.
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Transfer => "Transfer",
+            Self::Deposit => "Deposit",
+            Self::Withdrawal => "Withdrawal",
+            Self::Hold => "Hold",
+            Self::Capture => "Capture",
+            Self::Void => "Void",
+            Self::Refund => "Refund",
+        }
+    }
+
+    /// What it did to its amount, as in "released 5.00".
+    pub fn participle(self) -> &'static str {
+        match self {
+            Self::Transfer | Self::Deposit | Self::Withdrawal => "moved",
+            Self::Hold => "reserved",
+            Self::Capture => "posted",
+            Self::Void => "released",
+            Self::Refund => "refunded",
+        }
+    }
+
+    /// Whether it changes balances if it commits.
+    #[inline]
+    pub fn moves_money(self) -> bool {
+        !matches!(self, Self::Hold | Self::Void)
+    }
+
+    /// The status in which it leaves the hold that it places or ends.
+    pub fn hold_status(self) -> Option<PendingStatus> {
+        match self {
+            Self::Hold => Some(PendingStatus::Pending),
+            Self::Capture => Some(PendingStatus::Posted),
+            Self::Void => Some(PendingStatus::Voided),
+            Self::Transfer | Self::Deposit | Self::Withdrawal | Self::Refund => None,
+        }
+    }
+
+    /// Whether it captures or voids a hold.
+    pub fn ends_hold(self) -> bool {
+        self.hold_status().is_some_and(|status| status != PendingStatus::Pending)
+    }
+}
+
+/// A step without its amounts. Unlike a line, it exists whatever the outcome and needs no lookup.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StepSummary<'a> {
+    /// The kind of step.
+    pub kind: LineKind,
+    /// The hold that it ends, the payment that it refunds, or the hold that a step of a transaction places.
+    pub related: Option<&'a RequestId>,
+}
+
+impl Step {
+    /// Its kind and the id that it names.
+    pub fn summary(&self) -> StepSummary<'_> {
+        let (kind, related) = match self {
+            Self::Transfer(_) => (LineKind::Transfer, None),
+            Self::Hold { id, .. } => (LineKind::Hold, Some(id)),
+            Self::Post { hold, .. } => (LineKind::Capture, Some(hold)),
+            Self::Void { hold } => (LineKind::Void, Some(hold)),
+            Self::Refund { request, .. } => (LineKind::Refund, Some(request)),
+        };
+        StepSummary { kind, related }
+    }
+}
+
+impl Operation {
+    /// Its steps, numbered as in [`EntryLine::step`](super::EntryLine::step). None if it is not about money.
+    pub fn steps(&self) -> impl Iterator<Item = StepSummary<'_>> {
+        let (legs, steps) = match self {
+            Self::Linked { legs } => (&legs[..], &[][..]),
+            Self::Transaction(transaction) => (&[][..], &transaction.steps[..]),
+            _ => (&[][..], &[][..]),
+        };
+        let legs = legs.iter().map(|_| StepSummary { kind: LineKind::Transfer, related: None });
+        self.single_step().into_iter().chain(legs).chain(steps.iter().map(Step::summary))
+    }
+
+    /// Whether its steps are numbered: it is a transaction or a linked transfer.
+    pub fn has_steps(&self) -> bool {
+        matches!(self, Self::Linked { .. } | Self::Transaction(_))
+    }
+
+    /// The only step of a single verb that is about money.
+    pub fn single_step(&self) -> Option<StepSummary<'_>> {
+        let (kind, related) = match self {
+            Self::Transfer { .. } => (LineKind::Transfer, None),
+            Self::Credit { .. } => (LineKind::Deposit, None),
+            Self::Debit { .. } => (LineKind::Withdrawal, None),
+            Self::Pending { .. } => (LineKind::Hold, None),
+            Self::Post { pending, .. } => (LineKind::Capture, Some(pending)),
+            Self::Void { pending } => (LineKind::Void, Some(pending)),
+            Self::Reverse { original, .. } => (LineKind::Refund, Some(&original.id)),
+            _ => return None,
+        };
+        Some(StepSummary { kind, related })
+    }
+
+    /// The hold of a single post or void, without which it has no line.
+    #[inline]
+    pub fn ended_hold_of_single_verb(&self) -> Option<&RequestId> {
+        if let Self::Post { pending, .. } | Self::Void { pending } = self { Some(pending) } else { None }
+    }
+
+    /// The account that it opens, closes, freezes, unfreezes or gives an overdraft limit. Such a request has no line,
+    /// but belongs to the account's history.
+    #[inline]
+    pub fn managed_account(&self) -> Option<&Account> {
+        match self {
+            Self::Open { account, .. }
+            | Self::Overdraft { account, .. }
+            | Self::Close { account }
+            | Self::Freeze { account }
+            | Self::Unfreeze { account } => Some(account),
+            _ => None,
+        }
+    }
+}
