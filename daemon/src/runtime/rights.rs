@@ -58,13 +58,18 @@ fn reserved(request: &NodeRequest) -> Option<(Privilege, String)> {
         // The node refuses an unknown verb.
         NodeRequest::Write { request, .. }
         | NodeRequest::WriteWithBalances { request, .. }
-        | NodeRequest::DryRun { request, .. } => {
+        | NodeRequest::WriteRemainder { request, .. }
+        | NodeRequest::DryRun { request, .. }
+        | NodeRequest::ExplainedDryRun { request, .. } => {
             let verb = Verb::of(request).filter(|verb| verb.privilege() != Privilege::User)?;
             Some((verb.privilege(), format!("send `{}` requests", verb.name())))
         }
         // The node refuses a batch with a privileged verb, whoever sends it.
         NodeRequest::WriteMany { .. }
         | NodeRequest::Balance { .. }
+        | NodeRequest::Account { .. }
+        | NodeRequest::ResolveRefund { .. }
+        | NodeRequest::Explain { .. }
         | NodeRequest::Accounts { .. }
         | NodeRequest::Get { .. }
         | NodeRequest::BalanceAt { .. }

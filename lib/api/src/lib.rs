@@ -13,6 +13,7 @@ mod held;
 mod history;
 mod many;
 mod queue;
+mod refund;
 mod relay;
 pub mod relay_problem;
 mod reply;
@@ -42,6 +43,7 @@ pub use held::{HELD_ROWS_MAX, HeldReply, HeldRow};
 pub use history::{BalanceAtReply, HistoryReply, HistoryWindow, MovedReply, MovementRow, VerifiedReply, When};
 pub use many::{MANY_BYTES_MAX, MANY_REQUESTS_MAX, Many, ManyError, unpack};
 pub use queue::{QUEUE_ROWS_MAX, QueuePlace, QueueReply, QueueRow};
+pub use refund::{RefundQuery, RefundReply};
 pub use relay::{
     LinkCommand, LinkCut, LinkReply, PartitionCommand, PartitionReply, RefusedNode, RelayCounters, RelayDiagnosis,
     RelayMember, RelayReply, RelayRequest, RelayStatusReply,
@@ -49,7 +51,7 @@ pub use relay::{
 pub use reply::NodeReply;
 pub use request::{ASSETS_ASKED_MAX, NodeRequest};
 pub use search::{ACCOUNT_METADATA_KEY, SEARCH_ROWS_MAX, SearchEnd, SearchQuery};
-pub use state::{AccountsReply, BalanceReply, KEYS_ROWS_MAX, KeysReply, ValueReply};
+pub use state::{AccountReply, AccountsReply, BalanceReply, KEYS_ROWS_MAX, KeysReply, ValueReply};
 pub use status::{MemberPart, MemberStatus, NodeRole, StatusReply};
 pub use storage::{BackupVerification, LastBackup, Scrub, StorageReply};
 pub use upgrade::{
@@ -57,7 +59,7 @@ pub use upgrade::{
     UNSUPPORTED, UPGRADE_REQUIRED, UpgradeReply,
 };
 pub use watch::{Interest, WatchEvent};
-pub use write::{BalanceAfter, WriteOutcome, WriteResult, Written};
+pub use write::{BalanceAfter, RefusalCause, WriteOutcome, WriteResult, Written};
 
 /// Size limit of a client's request frame, in bytes after the length prefix.
 pub const REQUEST_BYTES_MAX: u32 = 1 << 20;
@@ -88,6 +90,11 @@ pub trait Question: Serialize + DeserializeOwned + Clone + Debug + Send + Sync +
     /// Whether this is a write, whose outcome is unknown if no response arrives.
     fn writes(&self) -> bool {
         false
+    }
+
+    /// Whether the daemon needs the name of the caller, as the author of a write or of its dry run.
+    fn has_author(&self) -> bool {
+        self.writes()
     }
 
     /// The lowest feature level that supports this request. A level 1 daemon closes the connection on an unknown

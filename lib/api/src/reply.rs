@@ -168,13 +168,39 @@ pub enum NodeReply {
         #[serde(with = "serde_bytes")]
         totals: Vec<u8>,
     },
+    /// An account's balance, freeze and metadata.
+    Account(crate::AccountReply),
+    /// Sent by a leader to a follower, in place of `Written`, if it has reduced a forwarded `WriteRemainder`.
+    RemainderWritten {
+        /// As in `Written`.
+        written: Written,
+        /// The amount that it recorded, in minor units. `None`: the remaining legs of a linked transfer.
+        amount: Option<u64>,
+    },
+    /// A refund that is ready to be sent.
+    Refund(crate::RefundReply),
+    /// The causes of refusals.
+    Explained {
+        /// One per position, in order. Empty for an entry that committed.
+        causes: Vec<crate::RefusalCause>,
+    },
+    /// The result of a dry run, with the cause of its refusal.
+    ExplainedDryRun {
+        /// As in `DryRun`.
+        written: Written,
+        /// As in `DryRun`.
+        #[serde(with = "serde_bytes")]
+        entry: Vec<u8>,
+        /// As in `DryRun`.
+        balances: Vec<BalanceAfter>,
+        /// Empty if the request would commit, for a duplicate, and for a transaction, whose entry has it.
+        cause: crate::RefusalCause,
+    },
 }
 
 impl NodeReply {
-    /// Clears `duplicate` where an internal retry may have caused it. The client submitted the request once, but any of
-    /// the copies sent on its behalf may be the one in the chain. The flag is kept only for certain duplicates: those
-    /// at or below `height`, the chain's height before the submission, and rows that repeat an earlier row of their
-    /// batch.
+    /// Clears `duplicate` for the results above `height`, for a caller that knows that no earlier call wrote them. A row
+    /// that repeats an earlier row of its batch remains a duplicate.
     #[must_use]
     pub fn without_own_copies(mut self, height: u64) -> Self {
         let mut rows = BTreeSet::new();

@@ -305,6 +305,51 @@ pub enum NodeRequest {
         /// The request fails with `lagging` if the node has not applied this block.
         height_min: u64,
     },
+    /// An account's balance, freeze and metadata, all from one state. Response: `Account`.
+    Account {
+        /// The account's name.
+        account: String,
+        /// Read this node's state immediately, instead of once it includes every acknowledged write.
+        local: bool,
+        /// Request timeout in milliseconds.
+        timeout_ms: u32,
+    },
+    /// Like `WriteWithBalances`, for a refund of whatever is left of a payment. If other refunds commit first, the
+    /// leader reduces this one to what they leave. A retry of a reduced request gets `id_reused`; `ResolveRefund` then
+    /// returns the recorded one.
+    WriteRemainder {
+        /// The canonically encoded refund, including its id. Its author field is ignored.
+        #[serde(with = "serde_bytes")]
+        request: Vec<u8>,
+        /// The author, if the caller may act on behalf of others. Empty means the caller.
+        by: String,
+        /// Request timeout in milliseconds.
+        timeout_ms: u32,
+    },
+    /// Build the request that refunds what is left of a payment, from this node's state. Response: `Refund`.
+    ResolveRefund {
+        /// The payment, and the form of the refund.
+        query: crate::RefundQuery,
+        /// The request fails with `lagging` if the node has not applied this block.
+        height_min: u64,
+    },
+    /// The causes of recorded refusals. Response: `Explained`, after any number of `Progress`.
+    Explain {
+        /// Height and index of each entry, at most [`crate::MANY_REQUESTS_MAX`].
+        positions: Vec<(u64, u32)>,
+    },
+    /// Like `DryRun`, but also returns the cause of a refusal. Response: `ExplainedDryRun`.
+    ExplainedDryRun {
+        /// The canonically encoded request, including its id. Its author field is ignored.
+        #[serde(with = "serde_bytes")]
+        request: Vec<u8>,
+        /// The author, if the caller may act on behalf of others. Empty means the caller.
+        by: String,
+        /// The request fails with `lagging` if the node has not applied this block.
+        height_min: u64,
+        /// Treat it as `WriteRemainder` would.
+        is_remainder: bool,
+    },
 }
 
 impl Question for NodeRequest {
@@ -320,10 +365,15 @@ impl Question for NodeRequest {
             self,
             Self::Write { .. }
                 | Self::WriteWithBalances { .. }
+                | Self::WriteRemainder { .. }
                 | Self::WriteMany { .. }
                 | Self::ChangeMembers { .. }
                 | Self::Finalize { .. }
         )
+    }
+
+    fn has_author(&self) -> bool {
+        self.writes() || matches!(self, Self::DryRun { .. } | Self::ExplainedDryRun { .. })
     }
 
     fn level(&self) -> u32 {
@@ -371,7 +421,13 @@ impl Question for NodeRequest {
             | Self::DryRun { .. }
             | Self::Search(_)
             | Self::RefundTotals { .. } => 2,
-            Self::SaltedBalanceAt { .. } | Self::Totals { .. } => 3,
+            Self::SaltedBalanceAt { .. }
+            | Self::Totals { .. }
+            | Self::Account { .. }
+            | Self::WriteRemainder { .. }
+            | Self::ResolveRefund { .. }
+            | Self::Explain { .. }
+            | Self::ExplainedDryRun { .. } => 3,
         }
     }
 
@@ -384,7 +440,9 @@ impl Question for NodeRequest {
     fn set_timeout_ms(&mut self, ms: u32) {
         if let Self::Write { timeout_ms, .. }
         | Self::WriteWithBalances { timeout_ms, .. }
+        | Self::WriteRemainder { timeout_ms, .. }
         | Self::WriteMany { timeout_ms, .. }
+        | Self::Account { timeout_ms, .. }
         | Self::ChangeMembers { timeout_ms, .. }
         | Self::Balance { timeout_ms, .. }
         | Self::Accounts { timeout_ms, .. }
@@ -406,7 +464,9 @@ impl NodeRequest {
             Self::Write { by, .. }
             | Self::WriteWithBalances { by, .. }
             | Self::WriteMany { by, .. }
+            | Self::WriteRemainder { by, .. }
             | Self::DryRun { by, .. }
+            | Self::ExplainedDryRun { by, .. }
             | Self::ChangeMembers { by, .. } => Some(by),
             _ => None,
         }

@@ -23,6 +23,17 @@ pub struct BalanceReply {
     pub local: bool,
 }
 
+/// An account at one height.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AccountReply {
+    /// Its balance, with the height.
+    pub balance: BalanceReply,
+    /// Whether money may not leave it.
+    pub is_frozen: bool,
+    /// The metadata that it was opened with, sorted by key.
+    pub metadata: Vec<(String, String)>,
+}
+
 /// All accounts, `world` included; the sum for each asset is 0.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AccountsReply {

@@ -607,3 +607,65 @@ fn dry_runs_searches_and_refund_totals() {
         variant(34).long(2).byte(0).byte(1).text("x"),
     );
 }
+
+#[test]
+fn accounts_refunds_and_refusal_causes() {
+    let variant = Golden::variant;
+    let (request, by) = (b"ab".to_vec(), "u".to_owned());
+    check(
+        NodeRequest::Account { account: "a".into(), local: true, timeout_ms: 7 },
+        variant(45).text("a").byte(1).short(7),
+    );
+    check(
+        NodeRequest::WriteRemainder { request: request.clone(), by: by.clone(), timeout_ms: 7 },
+        variant(46).text("ab").text("u").short(7),
+    );
+    let query = RefundQuery { payment: "p".into(), step: Some(2), as_step: false, id: Some("r".into()) };
+    check(
+        NodeRequest::ResolveRefund { query, height_min: 7 },
+        variant(47).text("p").byte(1).byte(2).byte(0).byte(1).text("r").long(7),
+    );
+    check(NodeRequest::Explain { positions: vec![(3, 4)] }, variant(48).long(1).long(3).short(4));
+    let dry_run = NodeRequest::ExplainedDryRun { request: request.clone(), by, height_min: 7, is_remainder: true };
+    assert!(dry_run.has_author() && !dry_run.writes());
+    check(dry_run, variant(49).text("ab").text("u").long(7).byte(1));
+
+    let balance =
+        BalanceReply { account: "a".into(), state: b"st".to_vec(), held: 1, pending: 2, height: 3, local: false };
+    check(
+        NodeReply::Account(AccountReply { balance, is_frozen: true, metadata: vec![("k".into(), "v".into())] }),
+        variant(38).text("a").text("st").huge(1).huge(2).long(3).byte(0).byte(1).long(1).text("k").text("v"),
+    );
+    let written = Written { outcome: WriteOutcome::Committed, height: 3, index: 4, duplicate: false };
+    check(
+        NodeReply::RemainderWritten { written: written.clone(), amount: Some(5) },
+        variant(39).short(0).long(3).short(4).byte(0).byte(1).long(5),
+    );
+    let holds = vec![HeldRow { id: "h".into(), pending: b"p".to_vec() }];
+    check(
+        NodeReply::Refund(RefundReply { request, holds, is_recorded: true }),
+        variant(40).text("ab").long(1).text("h").text("p").byte(1),
+    );
+    let funds = Some(BalanceAfter { account: "a".into(), state: b"st".to_vec(), held: 3 });
+    check(
+        NodeReply::Explained { causes: vec![RefusalCause { leg: Some(2), step: None, account: None, funds }] },
+        variant(41).long(1).byte(1).byte(2).byte(0).byte(0).byte(1).text("a").text("st").huge(3),
+    );
+    let cause = RefusalCause { step: Some(2), account: Some("a".into()), ..RefusalCause::default() };
+    check(
+        NodeReply::ExplainedDryRun { written, entry: b"e".to_vec(), balances: Vec::new(), cause },
+        variant(42)
+            .short(0)
+            .long(3)
+            .short(4)
+            .byte(0)
+            .text("e")
+            .long(0)
+            .byte(0)
+            .byte(1)
+            .byte(2)
+            .byte(1)
+            .text("a")
+            .byte(0),
+    );
+}

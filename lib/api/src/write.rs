@@ -16,8 +16,8 @@ pub struct Written {
     pub height: u64,
     /// Zero-based index in the block.
     pub index: u32,
-    /// The client had already submitted this request, possibly earlier in the same batch. `height` and `index` refer to
-    /// the original.
+    /// The request was recorded by an earlier submission, or earlier in the same batch. `height` and `index` refer to
+    /// the original. Always set if the request was acknowledged before this submission began.
     pub duplicate: bool,
 }
 
@@ -45,4 +45,17 @@ pub struct BalanceAfter {
     pub state: Vec<u8>,
     /// The amount on hold, in minor units.
     pub held: i128,
+}
+
+/// Where a request was refused. Whatever does not apply, or cannot be established, is absent.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RefusalCause {
+    /// The zero-based leg of a linked transfer, or of the one that a refund reverses.
+    pub leg: Option<u8>,
+    /// The zero-based step of a transaction.
+    pub step: Option<u8>,
+    /// The account that lacked the funds, did not exist, was closed, and so on.
+    pub account: Option<String>,
+    /// That account at the moment of the refusal, if it lacked the funds for a single payment.
+    pub funds: Option<BalanceAfter>,
 }

@@ -526,7 +526,7 @@ async fn read<Q: Question>(
             Err(error) => return Some(("bad_request", error.to_string())),
         };
         let name = match &mut user {
-            Some(user) if request.as_ref().is_some_and(Q::writes) => author(user).await.map(Some),
+            Some(user) if request.as_ref().is_some_and(Q::has_author) => author(user).await.map(Some),
             _ => Ok(None),
         };
         let permit = Arc::clone(permits).acquire_owned().await.ok()?;
