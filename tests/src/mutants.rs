@@ -126,7 +126,7 @@ fn build(used: &[Hunter]) -> Result<BTreeMap<String, Vec<PathBuf>>> {
         }
         let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
         command.current_dir(workspace()).args(["test", "--quiet", "--no-run", "--message-format=json", kind]);
-        command.args(["--features", "raftbank-planted/planted-bugs", "-p", "raftbank-planted"]);
+        command.args(["--features", "raftbank-ledger/planted-bugs", "-p", "raftbank-ledger"]);
         command.args(crates.iter().flat_map(|name| ["-p", name]));
         if !cfg!(debug_assertions) {
             command.arg("--release");

@@ -1,133 +1,41 @@
-//! The accounts of a bank with their balances. An account keeps its number for ever, so what was found once is not looked for
-//! again.
+//! The table of accounts. An account's row number never changes, so one lookup by name serves a whole block.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::amount::{Amount, Balance};
+use crate::account_state::AccountState;
+use crate::amount::Balance;
 use crate::asset::Asset;
 use crate::blinding::Seed;
-use crate::bytes::{DecodeError, Reader};
-use crate::hash::Hash;
-use crate::index::{Index, Short};
+use crate::index::{Index, ShortHash};
 use crate::names::Account;
 use crate::totals::{Prefix, Totals};
 
-/// An overdraft without a bound of its own: no balance falls below −(2^63 − 1).
-pub const OVERDRAFT_UNLIMITED: u64 = Amount::MAX;
-/// In the place of the overdraft of a closed account.
-const CLOSED: u64 = u64::MAX;
-
-/// All that the bank keeps of an account, beside its name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct AccountState {
-    /// In the smallest unit.
-    pub balance: Balance,
-    /// What is counted; it never changes.
-    pub asset: Asset,
-    /// How far below 0 payments may take it.
-    overdraft: u64,
-}
-
-impl AccountState {
-    /// Most canonical bytes.
-    pub(crate) const BYTES_MAX: usize = 16 + 1 + Asset::CODE_BYTES_MAX + 1 + 8;
-
-    /// A new account.
-    pub fn new(asset: Asset, overdraft: u64) -> Self {
-        Self { balance: 0, asset, overdraft }
-    }
-
-    /// The same with another balance.
-    #[must_use]
-    pub fn with_balance(self, balance: Balance) -> Self {
-        Self { balance, ..self }
-    }
-
-    /// How far below 0 payments may take it, up to [`OVERDRAFT_UNLIMITED`].
-    pub fn overdraft(&self) -> u64 {
-        if self.is_closed() { 0 } else { self.overdraft }
-    }
-
-    /// It takes and gives no money.
-    pub fn is_closed(&self) -> bool {
-        self.overdraft == CLOSED
-    }
-
-    /// The same with another overdraft; an account that was closed is open again.
-    #[must_use]
-    pub fn with_overdraft(self, overdraft: u64) -> Self {
-        Self { overdraft, ..self }
-    }
-
-    /// The same, closed.
-    #[must_use]
-    pub fn closed(self) -> Self {
-        Self { overdraft: CLOSED, ..self }
-    }
-
-    /// Canonical bytes: balance, asset, overdraft.
-    pub fn encode(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(Self::BYTES_MAX);
-        self.encode_into(&mut out);
-        out
-    }
-
-    pub(crate) fn encode_into(&self, out: &mut Vec<u8>) {
-        out.extend_from_slice(&self.balance.to_be_bytes());
-        self.asset.encode_into(out);
-        out.extend_from_slice(&self.overdraft.to_be_bytes());
-    }
-
-    /// Reads canonical bytes.
-    ///
-    /// # Errors
-    /// Anything that [`AccountState::encode`] would not have written.
-    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut reader = Reader(bytes);
-        let balance = Balance::from_be_bytes(reader.array("balance")?);
-        let (asset, overdraft) = (Asset::read(&mut reader)?, reader.u64("overdraft")?);
-        reader.end()?;
-        match overdraft {
-            0..=OVERDRAFT_UNLIMITED | CLOSED => Ok(Self { balance, asset, overdraft }),
-            _ => Err(DecodeError::field(
-                "overdraft",
-                format!("{overdraft} exceeds the maximum of {OVERDRAFT_UNLIMITED}"),
-            )),
-        }
-    }
-
-    /// What the state tree has of it.
-    pub fn hash(&self) -> Hash {
-        Hash::of(&[&self.encode()])
-    }
-}
-
-/// An account, its state in one piece with its name: that saves a quarter of the memory.
+/// An account's name and state. Flattening the state saves a quarter of the memory.
 #[derive(Clone, Debug)]
 struct Row {
     name: Account,
     balance: Balance,
     asset: Asset,
     overdraft: u64,
-    /// Of the last block that changed it, if that was blinded.
+    /// The seed of the last block that changed the account, if that block was blinded.
     seed: Option<Seed>,
-    /// A long name is on the heap. With its start here, in what would be padding, a scan by prefix reads only the rows.
-    start: [u8; START_BYTES],
+    /// A long name is on the heap. With its first bytes here, in what would be padding, a prefix scan reads only rows.
+    name_prefix: [u8; NAME_PREFIX_BYTES],
 }
 
-const START_BYTES: usize = 15;
+const NAME_PREFIX_BYTES: usize = 15;
 
-/// The first bytes of a text, filled up with zeros.
-fn start_of(text: &[u8]) -> [u8; START_BYTES] {
+/// Returns the first bytes of a name, padded with zeros.
+fn name_prefix_of(text: &[u8]) -> [u8; NAME_PREFIX_BYTES] {
     std::array::from_fn(|at| text.get(at).copied().unwrap_or(0))
 }
 
-/// Such a start as a number, to compare it in one step.
+/// Packs a name prefix into an integer, to compare it in one step.
 #[inline]
-fn word(start: [u8; START_BYTES]) -> u128 {
+fn word(name_prefix: [u8; NAME_PREFIX_BYTES]) -> u128 {
     let mut bytes = [0; 16];
-    bytes[..START_BYTES].copy_from_slice(&start);
+    bytes[..NAME_PREFIX_BYTES].copy_from_slice(&name_prefix);
     u128::from_le_bytes(bytes)
 }
 
@@ -137,46 +45,48 @@ impl Row {
     }
 }
 
-/// Rows in one piece of memory.
-const PIECE: usize = 1 << 10;
+/// Rows per chunk.
+const CHUNK: usize = 1 << 10;
 
-/// Rows by number, in copy-on-write pieces: a clone costs one pointer per piece, and growing moves no row.
+/// Rows by number, in copy-on-write chunks: a clone costs one pointer per chunk, and growing moves no row.
 #[derive(Clone, Debug, Default)]
 struct Rows(Vec<Arc<Vec<Row>>>);
 
 impl Rows {
     fn len(&self) -> usize {
-        self.0.last().map_or(0, |last| (self.0.len() - 1) * PIECE + last.len())
+        self.0.last().map_or(0, |last| (self.0.len() - 1) * CHUNK + last.len())
     }
 
     fn at(&self, number: u32) -> &Row {
-        &self.0[number as usize / PIECE][number as usize % PIECE]
+        &self.0[number as usize / CHUNK][number as usize % CHUNK]
     }
 
     fn at_mut(&mut self, number: u32) -> &mut Row {
-        &mut Arc::make_mut(&mut self.0[number as usize / PIECE])[number as usize % PIECE]
+        &mut Arc::make_mut(&mut self.0[number as usize / CHUNK])[number as usize % CHUNK]
     }
 
     fn push(&mut self, row: Row) {
         match self.0.last_mut() {
-            Some(last) if last.len() < PIECE => Arc::make_mut(last).push(row),
+            Some(last) if last.len() < CHUNK => Arc::make_mut(last).push(row),
             _ => self.0.push(Arc::new(vec![row])),
         }
     }
 
     fn iter(&self) -> impl Iterator<Item = (&Account, AccountState)> {
-        self.0.iter().flat_map(|piece| piece.iter()).map(|row| (&row.name, row.state()))
+        self.0.iter().flat_map(|chunk| chunk.iter()).map(|row| (&row.name, row.state()))
     }
 
     /// An attestation runs this on the node's own thread.
     fn totals(&self, prefix: &Prefix) -> Totals {
         let text = prefix.as_str().as_bytes();
-        let start = start_of(text);
-        let (wanted, mask) = (word(start), word(start.map(|byte| if byte == 0 { 0 } else { u8::MAX })));
+        let name_prefix = name_prefix_of(text);
+        let (wanted, mask) = (word(name_prefix), word(name_prefix.map(|byte| if byte == 0 { 0 } else { u8::MAX })));
         let mut totals = Totals::default();
-        for piece in &self.0 {
-            for row in piece.iter() {
-                if word(row.start) & mask == wanted && (text.len() <= START_BYTES || prefix.matches(&row.name)) {
+        for chunk in &self.0 {
+            for row in chunk.iter() {
+                if word(row.name_prefix) & mask == wanted
+                    && (text.len() <= NAME_PREFIX_BYTES || prefix.matches(&row.name))
+                {
                     totals.add(row.state());
                 }
             }
@@ -198,12 +108,12 @@ pub struct AccountSnapshot {
 }
 
 impl AccountSnapshot {
-    /// How many rows there are.
+    /// The number of rows.
     pub fn count(&self) -> u32 {
-        u32::try_from(self.rows.len()).expect("memory ends before numbers do")
+        u32::try_from(self.rows.len()).expect("fewer than 2^32 accounts fit in memory")
     }
 
-    /// The account that was opened as this number, counting from 0.
+    /// Returns an account by its number in opening order, from 0.
     ///
     /// # Panics
     /// If there is none.
@@ -212,7 +122,7 @@ impl AccountSnapshot {
         (&row.name, row.state())
     }
 
-    /// The sums under a prefix. Costs in all accounts.
+    /// Sums the balances under a prefix. Scans all accounts.
     pub fn totals(&self, prefix: &Prefix) -> Totals {
         self.rows.totals(prefix)
     }
@@ -233,18 +143,16 @@ pub(crate) struct Accounts {
 }
 
 impl Accounts {
-    /// How many there are.
     pub fn len(&self) -> usize {
         self.rows.len()
     }
 
-    /// The hash that an account is found by.
-    pub fn hash(&self, account: &Account) -> Short {
+    pub fn hash(&self, account: &Account) -> ShortHash {
         self.index.hash(account.as_str())
     }
 
-    /// The number of an account with this hash; most often there is only one.
-    pub fn number(&self, hash: Short) -> Option<u32> {
+    /// Returns the number of some account with this hash, without comparing names.
+    pub fn number(&self, hash: ShortHash) -> Option<u32> {
         self.index.find(hash, |_| true)
     }
 
@@ -258,7 +166,6 @@ impl Accounts {
         self.rows.at(number).state()
     }
 
-    /// An account.
     pub fn get(&self, account: &Account) -> Option<AccountState> {
         self.find(account).map(|number| self.at(number))
     }
@@ -271,7 +178,7 @@ impl Accounts {
         (row.balance, row.asset, row.overdraft) = (balance, asset, overdraft);
     }
 
-    /// Sets an account, and adds it if it is not there.
+    /// Updates or inserts an account.
     pub fn set(&mut self, account: &Account, state: AccountState) {
         match self.find(account) {
             Some(number) => self.put(number, state),
@@ -279,13 +186,13 @@ impl Accounts {
         }
     }
 
-    /// Adds an account that is not there yet, and returns its number.
+    /// Inserts a new account, and returns its number.
     pub fn open(&mut self, account: &Account, AccountState { balance, asset, overdraft }: AccountState) -> u32 {
-        let number = u32::try_from(self.rows.len()).expect("memory ends before numbers do");
+        let number = u32::try_from(self.rows.len()).expect("fewer than 2^32 accounts fit in memory");
         let sum = self.sums.entry(asset).or_default();
         *sum = sum.wrapping_add(balance);
-        let start = start_of(account.as_str().as_bytes());
-        self.rows.push(Row { name: account.clone(), balance, asset, overdraft, seed: None, start });
+        let name_prefix = name_prefix_of(account.as_str().as_bytes());
+        self.rows.push(Row { name: account.clone(), balance, asset, overdraft, seed: None, name_prefix });
         self.index.insert(self.hash(account), number);
         number
     }
@@ -301,10 +208,10 @@ impl Accounts {
 
     /// All accounts with their seeds, in order of their numbers.
     pub fn with_seeds(&self) -> impl Iterator<Item = (&Account, AccountState, Option<Seed>)> {
-        self.rows.0.iter().flat_map(|piece| piece.iter()).map(|row| (&row.name, row.state(), row.seed))
+        self.rows.0.iter().flat_map(|chunk| chunk.iter()).map(|row| (&row.name, row.state(), row.seed))
     }
 
-    /// All accounts in order of their names. Costs in all of them.
+    /// Sorts all accounts by name.
     pub fn sorted(&self) -> impl Iterator<Item = (&Account, AccountState)> {
         let mut rows: Vec<_> = self.rows().collect();
         rows.sort_unstable_by_key(|(account, _)| *account);
@@ -316,19 +223,19 @@ impl Accounts {
         self.rows.iter()
     }
 
-    /// The sums under a prefix. Costs in all accounts.
+    /// Sums the balances under a prefix. Scans all accounts.
     pub fn totals(&self, prefix: &Prefix) -> Totals {
         self.rows.totals(prefix)
     }
 
-    /// The accounts as they are now, at `height`, in a ledger with these assets.
+    /// Takes a snapshot at `height`, for a ledger with these assets.
     pub fn snapshot(&self, height: u64, assets: impl Iterator<Item = Asset>) -> AccountSnapshot {
         let worlds = assets.map(|asset| (Account::world(asset), AccountState::new(asset, 0)));
         let unused_worlds = worlds.filter(|(world, _)| self.find(world).is_none()).collect();
         AccountSnapshot { height, unused_worlds, sums: self.sums.clone(), rows: self.rows.clone() }
     }
 
-    /// Mixes a number that nobody else knows into the hashes of the names. Costs in all accounts.
+    /// Rebuilds the index with a secret seed.
     pub fn salt(&mut self, salt: u64) {
         self.index = Index::seeded(salt);
         for number in (0..).take(self.rows.len()) {
@@ -345,27 +252,15 @@ mod tests {
 
     use proptest::prelude::*;
 
-    use super::{AccountState, Accounts, OVERDRAFT_UNLIMITED};
+    use super::{AccountState, Accounts};
     use crate::asset::Asset;
     use crate::names::Account;
-
-    #[test]
-    fn a_closed_account_has_no_overdraft_until_it_is_opened_again() {
-        let open = AccountState::new(Asset::new("EUR", 2).unwrap(), 500);
-        let closed = open.closed();
-        assert_eq!((open.overdraft(), closed.overdraft(), closed.is_closed()), (500, 0, true));
-        assert_eq!(closed.with_overdraft(500), open);
-        for state in [open, closed, open.with_overdraft(OVERDRAFT_UNLIMITED)] {
-            assert_eq!(AccountState::decode(&state.encode()), Ok(state));
-        }
-        assert!(AccountState::decode(&open.with_overdraft(OVERDRAFT_UNLIMITED + 1).encode()).is_err());
-    }
 
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(256)))]
 
         #[test]
-        fn it_knows_what_a_map_knows_whatever_the_salt(
+        fn matches_btree_map_for_any_salt(
             names in prop::collection::vec("[a-c]{1,3}|[a-z0-9:._-]{64}", 0..300), salt in any::<u64>(), salted_at in 0_usize..300,
         ) {
             let (mut accounts, mut map) = (Accounts::default(), BTreeMap::new());
@@ -385,11 +280,11 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_does_not_see_later_changes() {
+    fn snapshot_does_not_see_later_changes() {
         let (mut accounts, empty) = (Accounts::default(), AccountState::new(Asset::NONE, 0));
         let names: Vec<_> =
-            (0..3 * super::PIECE).map(|number| Account::parse(&format!("a{number}")).unwrap()).collect();
-        let before = &names[..2 * super::PIECE + 7];
+            (0..3 * super::CHUNK).map(|number| Account::parse(&format!("a{number}")).unwrap()).collect();
+        let before = &names[..2 * super::CHUNK + 7];
         for name in before {
             accounts.open(name, empty);
         }

@@ -1,24 +1,25 @@
-//! Amounts of money: whole numbers of the smallest unit.
+//! Amounts of money, as integers in minor units.
 
 use serde::{Deserialize, Serialize};
 
 use crate::asset::Asset;
+use crate::rules;
 
-/// A balance, in the smallest unit. Only `world` and accounts with an overdraft go below zero.
+/// A balance in minor units. Only `world` and accounts with an overdraft go below zero.
 pub type Balance = i128;
 
 /// The highest balance an account may have: 2^63 − 1.
 pub const BALANCE_MAX: Balance = i64::MAX as Balance;
 
-/// An amount: 1 to 2^63 − 1 of the smallest unit.
+/// An amount in minor units, from 1 to 2^63 − 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "u64", into = "u64")]
 pub struct Amount(u64);
 
-/// Why an amount is refused.
+/// The reason why an amount is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AmountError {
-    /// Nothing at all.
+    /// The text is empty.
     #[error("the amount is missing")]
     Empty,
     /// Zero.
@@ -27,23 +28,23 @@ pub enum AmountError {
     /// Below zero.
     #[error("the amount must be positive, not {0}; swap the accounts to move money the other way")]
     Negative(String),
-    /// Decimals in a bank that counts whole units, or of an asset that has none.
+    /// A fraction in a ledger of whole units, or of an asset without decimals.
     #[error("the amount must be a whole number, not {0}")]
     Fraction(String),
     /// More decimals than the asset has.
     #[error("{text} has too many decimals: {code} has {decimals}")]
     Decimals {
-        /// What was written.
+        /// The input.
         text: String,
         /// The asset's code.
         code: String,
-        /// How many it has.
+        /// The asset's number of decimals.
         decimals: u8,
     },
-    /// No number.
+    /// Not a number.
     #[error("{0:?} is not an amount; use digits and an optional decimal point, such as {1}")]
     NotANumber(String, &'static str),
-    /// Above 2^63 − 1 of the smallest unit.
+    /// Above 2^63 − 1 minor units.
     #[error("{0} is too large; the largest amount is {1}")]
     TooLarge(String, String),
 }
@@ -58,9 +59,8 @@ impl Amount {
     /// Zero, or above [`Amount::MAX`].
     pub fn new(value: u64) -> Result<Self, AmountError> {
         match value {
-            0 if planted!(ZeroAccepted) => Ok(Self(0)),
-            0 => Err(AmountError::Zero),
-            1..=Self::MAX => Ok(Self(value)),
+            _ if !rules::is_payable(value) => Err(AmountError::Zero),
+            ..=Self::MAX => Ok(Self(value)),
             _ => Err(AmountError::TooLarge(value.to_string(), Self::MAX.to_string())),
         }
     }
@@ -93,7 +93,7 @@ impl Amount {
         }
     }
 
-    /// The number.
+    /// The amount in minor units.
     pub fn get(self) -> u64 {
         self.0
     }
@@ -126,7 +126,7 @@ mod tests {
     use crate::asset::Asset;
 
     #[test]
-    fn an_amount_is_positive_and_has_no_more_decimals_than_its_asset() {
+    fn amount_is_positive_and_within_its_assets_decimals() {
         let eur = Asset::new("EUR", 2).unwrap();
         for (text, units) in [("1", 100), ("12.5", 1_250), ("12.50", 1_250), ("0.01", 1), ("007", 700)] {
             assert_eq!(eur.amount(text).map(Amount::get), Ok(units), "{text}");

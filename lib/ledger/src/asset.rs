@@ -1,61 +1,61 @@
-//! Assets: what a bank counts, and how amounts of it are written.
+//! Assets, and the parsing and formatting of their amounts.
 //!
-//! An amount is a whole number of the smallest unit. People write it with the decimals of its asset: `12.50`. A bank has
-//! assets from its genesis file on, or never; without them it counts whole units, which is [`Asset::NONE`].
+//! An amount is an integer in minor units, written with its asset's decimals: `12.50`. A ledger either has assets from
+//! its genesis file on, or uses whole units ([`Asset::NONE`]) permanently.
 
 use std::fmt;
 
-use crate::accounts::OVERDRAFT_UNLIMITED;
+use crate::account_state::OVERDRAFT_UNLIMITED;
 use crate::amount::{Amount, AmountError, Balance};
 use crate::bytes::{DecodeError, Reader, put_bytes8};
 use crate::outcome::Refusal;
 
-/// Most assets of a bank.
+/// The maximum number of assets in a ledger.
 pub const ASSETS_MAX: usize = 256;
 /// Key of the value that holds the list.
 pub const ASSETS_KEY: &[u8] = b"raftbank/assets";
 
-/// How people write [`OVERDRAFT_UNLIMITED`].
+/// The text for [`OVERDRAFT_UNLIMITED`].
 const UNLIMITED: &str = "unlimited";
 
-/// What is counted: a code such as `EUR`, and how many decimals an amount has. Neither ever changes.
+/// A currency or other unit: a code such as `EUR`, and a number of decimals. Neither ever changes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Asset {
-    /// Filled up with zeros.
+    /// Padded with zeros.
     code: [u8; Self::CODE_BYTES_MAX],
     decimals: u8,
 }
 
-/// Why an asset is refused.
+/// The reason why an asset is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AssetError {
-    /// Its code.
+    /// An invalid code.
     #[error(
         "{0:?} is not a valid asset code; use 2 to 15 characters from A-Z and 0-9, starting with a letter, such as EUR"
     )]
     Code(String),
-    /// Too many.
+    /// Too many decimals.
     #[error("{0} decimals; at most 18 are allowed")]
     Decimals(u8),
 }
 
 impl Asset {
-    /// Whole units, for a bank without assets.
+    /// Whole units, for a ledger without assets.
     pub const NONE: Self = Self { code: [0; Self::CODE_BYTES_MAX], decimals: 0 };
-    /// Longest code.
+    /// The maximum length of a code.
     pub const CODE_BYTES_MAX: usize = 15;
-    /// Most decimals.
+    /// The maximum number of decimals.
     pub const DECIMALS_MAX: u8 = 18;
 
     /// Checks an asset.
     ///
     /// # Errors
-    /// A code of other characters, or too many decimals.
+    /// The code is invalid, or there are too many decimals.
     pub fn new(code: &str, decimals: u8) -> Result<Self, AssetError> {
-        let fine = (2..=Self::CODE_BYTES_MAX).contains(&code.len())
+        let is_valid = (2..=Self::CODE_BYTES_MAX).contains(&code.len())
             && code.starts_with(|first: char| first.is_ascii_uppercase())
             && code.bytes().all(|byte| byte.is_ascii_uppercase() || byte.is_ascii_digit());
-        if !fine {
+        if !is_valid {
             return Err(AssetError::Code(code.chars().take(40).collect()));
         }
         if decimals > Self::DECIMALS_MAX {
@@ -66,8 +66,7 @@ impl Asset {
         Ok(Self { code: padded, decimals })
     }
 
-    /// The asset of a number that [`Asset::show`] has written: it shows how many decimals there are. Without a code they are
-    /// whole units.
+    /// Infers the decimals from a number that [`Asset::show`] formatted. An empty code means whole units.
     ///
     /// # Errors
     /// As [`Asset::new`].
@@ -76,9 +75,9 @@ impl Asset {
         if code.is_empty() { Ok(Self::NONE) } else { Self::new(code, u8::try_from(decimals).unwrap_or(u8::MAX)) }
     }
 
-    /// Its code; empty for [`Asset::NONE`].
+    /// The code; empty for [`Asset::NONE`].
     pub fn code(&self) -> &str {
-        std::str::from_utf8(self.code_bytes()).expect("it is ASCII")
+        std::str::from_utf8(self.code_bytes()).expect("codes are ASCII")
     }
 
     fn code_bytes(&self) -> &[u8] {
@@ -94,7 +93,7 @@ impl Asset {
         u128::from_be_bytes(bytes)
     }
 
-    /// How many decimals an amount has.
+    /// The number of decimals.
     pub fn decimals(&self) -> u8 {
         self.decimals
     }
@@ -104,7 +103,7 @@ impl Asset {
         *self == Self::NONE
     }
 
-    /// Reads an amount as people write it: `12.50`, `12.5` or `12`.
+    /// Parses an amount such as `12.50`, `12.5` or `12`.
     ///
     /// # Errors
     /// Anything but a positive decimal number with no more decimals than the asset has.
@@ -115,7 +114,7 @@ impl Asset {
     /// Reads an overdraft: an amount, 0, or `unlimited`.
     ///
     /// # Errors
-    /// As [`Asset::amount`], but 0 is fine.
+    /// As [`Asset::amount`], except that 0 is valid.
     pub fn overdraft(&self, text: &str) -> Result<u64, AmountError> {
         match self.amount(text) {
             _ if text == UNLIMITED => Ok(OVERDRAFT_UNLIMITED),
@@ -124,12 +123,12 @@ impl Asset {
         }
     }
 
-    /// Writes an overdraft.
+    /// Formats an overdraft limit.
     pub fn show_overdraft(&self, overdraft: u64) -> String {
         if overdraft == OVERDRAFT_UNLIMITED { UNLIMITED.to_owned() } else { self.show(overdraft.into()) }
     }
 
-    /// Writes a balance or an amount with all decimals.
+    /// Formats a balance or an amount with all decimals.
     pub fn show(&self, units: Balance) -> String {
         let decimals = usize::from(self.decimals);
         let sign = if units < 0 { "-" } else { "" };
@@ -140,7 +139,7 @@ impl Asset {
         }
     }
 
-    /// The same with the code behind it, for people.
+    /// [`Asset::show`], followed by the code.
     pub fn tell(&self, units: Balance) -> String {
         if self.is_none() { self.show(units) } else { format!("{} {self}", self.show(units)) }
     }
@@ -171,20 +170,20 @@ impl fmt::Debug for Asset {
     }
 }
 
-/// So much of an asset.
+/// An amount of an asset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Money {
-    /// How much.
+    /// The amount in minor units.
     pub amount: Amount,
-    /// Of what.
+    /// The asset.
     pub asset: Asset,
 }
 
 impl Money {
-    /// Reads what [`Money::number`] has written.
+    /// Parses the output of [`Money::number`].
     ///
     /// # Errors
-    /// Number or code cannot be read.
+    /// The number or the code is invalid.
     pub fn parse(number: &str, code: &str) -> Result<Self, String> {
         let asset = Asset::with_decimals_of(number, code).map_err(|error| error.to_string())?;
         Ok(Self { amount: asset.amount(number).map_err(|error| error.to_string())?, asset })
@@ -195,7 +194,7 @@ impl Money {
         self.asset.show(self.amount.into())
     }
 
-    /// Canonical bytes: the asset, then the amount in its smallest unit.
+    /// Canonical bytes: the asset, then the amount in minor units.
     pub(crate) fn encode_into(&self, out: &mut Vec<u8>) {
         self.asset.encode_into(out);
         out.extend_from_slice(&self.amount.get().to_be_bytes());
@@ -208,7 +207,7 @@ impl Money {
     }
 }
 
-/// Whole units, for a bank without assets.
+/// Whole units, for a ledger without assets.
 impl From<Amount> for Money {
     fn from(amount: Amount) -> Self {
         Self { amount, asset: Asset::NONE }
@@ -221,53 +220,53 @@ impl From<Money> for Balance {
     }
 }
 
-/// For people: `12.50 EUR`.
+/// Formats as `12.50 EUR`.
 impl fmt::Display for Money {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.asset.tell(self.amount.into()))
     }
 }
 
-/// The assets of a bank, in order of their codes. None: it counts whole units.
+/// A ledger's assets in order of code. Empty if it uses whole units.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Assets(Vec<Asset>);
 
 impl Assets {
-    /// All of them.
+    /// Iterates in order of code.
     pub fn iter(&self) -> impl Iterator<Item = Asset> {
         self.0.iter().copied()
     }
 
-    /// The asset with this code; in a bank without assets, whole units for the empty one.
+    /// Returns the asset with this code. In a ledger without assets, the empty code means whole units.
     pub fn get(&self, code: &str) -> Option<Asset> {
         match self.0.binary_search_by(|asset| asset.code().cmp(code)) {
-            Ok(place) => Some(self.0[place]),
+            Ok(position) => Some(self.0[position]),
             Err(_) => (code.is_empty() && self.0.is_empty()).then_some(Asset::NONE),
         }
     }
 
-    /// True for an asset of this bank with these decimals.
+    /// True if the ledger has this asset, with the same decimals.
     pub(crate) fn has(&self, asset: Asset) -> bool {
         self.get(asset.code()) == Some(asset)
     }
 
-    /// Adds one.
+    /// Adds an asset.
     ///
     /// # Errors
-    /// It is there, or the bank has none, or too many.
+    /// The asset exists, the ledger uses whole units, or it has too many assets.
     pub(crate) fn add(&mut self, asset: Asset) -> Result<(), Refusal> {
         match self.0.binary_search_by(|other| other.code().cmp(asset.code())) {
             _ if self.0.is_empty() => Err(Refusal::NoAssets),
             Ok(_) => Err(Refusal::AssetExists),
             Err(_) if self.0.len() == ASSETS_MAX => Err(Refusal::TooManyAssets),
-            Err(place) => {
-                self.0.insert(place, asset);
+            Err(position) => {
+                self.0.insert(position, asset);
                 Ok(())
             }
         }
     }
 
-    /// Canonical bytes, the value under [`ASSETS_KEY`]: one after the other.
+    /// Canonical bytes, the value under [`ASSETS_KEY`]: the concatenated assets.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();
         self.0.iter().for_each(|asset| asset.encode_into(&mut out));
@@ -287,7 +286,7 @@ impl Assets {
         Self::new(assets).ok_or_else(|| DecodeError::field("assets", "expected at most 256, sorted by code"))
     }
 
-    /// From those that a bank begins with, in order of their codes.
+    /// Returns `None` unless the assets are sorted by code, distinct and within the limit.
     pub(crate) fn new(assets: Vec<Asset>) -> Option<Self> {
         let in_order = assets.windows(2).all(|pair| pair[0].code() < pair[1].code());
         (in_order && assets.len() <= ASSETS_MAX && !assets.contains(&Asset::NONE)).then_some(Self(assets))
@@ -308,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn a_balance_has_the_decimals_of_its_asset() {
+    fn balance_is_formatted_with_its_assets_decimals() {
         let [eur, gold, wei] = [asset("EUR", 2), asset("GOLD", 0), asset("WEI", 18)];
         for (text, shown) in [
             (eur.show(1_250), "12.50"),
@@ -327,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn codes_are_what_ledgers_of_others_take_as_well() {
+    fn codes_are_limited_to_what_accounting_tools_accept() {
         for code in ["", "E", "eur", "1INCH", "EU R", "ÉUR", "ABCDEFGHIJKLMNOP"] {
             assert!(Asset::new(code, 2).is_err(), "{code}");
         }
@@ -336,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bank_has_assets_from_the_beginning_or_never() {
+    fn assets_can_be_added_only_if_genesis_has_some() {
         let eur = asset("EUR", 2);
         let mut assets = Assets::default();
         assert_eq!((assets.get(""), assets.get("EUR")), (Some(Asset::NONE), None));
@@ -354,7 +353,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_shown_can_be_read(units in 1..=Amount::MAX, decimals in 0_u8..=18) {
+        fn formatted_amount_parses_back(units in 1..=Amount::MAX, decimals in 0_u8..=18) {
             let asset = asset("XYZ", decimals);
             let money = Money { amount: Amount::new(units).unwrap(), asset };
             prop_assert_eq!(asset.amount(&money.number()), Ok(money.amount));

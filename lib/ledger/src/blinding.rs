@@ -2,7 +2,8 @@
 //!
 //! Entries and state leaves hold guessable values, so an unsalted sibling hash can be matched by trying names and
 //! amounts. Each block therefore has a secret [`Seed`] in its body. The salts of its entries, and of the state leaves
-//! that it changes, derive from that seed, and a proof carries only its own salt. A header holds just a hash of the seed.
+//! that it changes, derive from that seed, and a proof carries only its own salt. A header holds just a hash of the
+//! seed.
 
 use std::fmt;
 
@@ -23,11 +24,11 @@ const BLINDED_TAG: &[u8] = b"blinded";
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Seed(pub [u8; 16]);
 
-/// What blinds one entry or one state leaf.
+/// The salt of one entry or state leaf.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Salt(pub [u8; 16]);
 
-/// What a blinded block has between its header and its entries.
+/// The part of a blinded block between its header and its entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Blinding {
     /// Chosen by the proposer.
@@ -38,7 +39,7 @@ pub struct Blinding {
 }
 
 impl Seed {
-    /// The seed of the block after `previous`, where this is the proposer's own secret.
+    /// Derives the seed of the block after `previous` from the proposer's secret.
     pub(crate) fn of_block_after(self, previous: &Hash) -> Self {
         Self(halves(Hash::of(&[SEED_DOMAIN, &self.0, &previous.0]))[0])
     }
@@ -66,8 +67,8 @@ impl fmt::Debug for Seed {
 }
 
 impl Salt {
-    /// What the state tree holds in place of a value's hash. Blinding the hash instead of the value lets the backfill
-    /// work on the tree alone, without the values that a node has evicted.
+    /// Returns the blinded hash that the state tree stores for a value. Blinding the hash instead of the value lets the
+    /// backfill work on the tree alone, without the values that a node has evicted.
     pub fn blind(&self, value: &Hash) -> Hash {
         Hash::of(&[BLINDED_TAG, &self.0, &value.0])
     }
@@ -84,7 +85,7 @@ impl Blinding {
         Ok(Self { seed: Seed(reader.array("seed")?), cursor: read_optional(reader, "backfill cursor")?.map(Hash) })
     }
 
-    /// What the header holds of it.
+    /// The commitment in [`Header::blinding_hash`](crate::Header::blinding_hash).
     pub fn hash(&self) -> Hash {
         let mut bytes = Vec::new();
         self.encode_into(&mut bytes);

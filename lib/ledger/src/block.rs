@@ -1,4 +1,4 @@
-//! Blocks: header, entries, and their canonical bytes. What is stored, sent and hashed are the same bytes.
+//! Blocks: header, entries, and their canonical bytes. The same bytes are stored, sent and hashed.
 
 use crate::blinding::{Blinding, Salt, Seed};
 use crate::bytes::{DecodeError, Reader, put_prefixed32, put_text8};
@@ -7,22 +7,23 @@ use crate::merkle;
 use crate::names::{NodeName, RequestId};
 use crate::outcome::Outcome;
 use crate::request::{Request, TRANSACTION_BYTES_MAX};
+use crate::rules;
 
-/// Longest block, in bytes.
+/// The maximum size of a block.
 pub const BLOCK_BYTES_MAX: usize = 4 << 20;
-/// Most requests in a block.
+/// The maximum number of requests in a block.
 pub const BLOCK_REQUESTS_MAX: usize = 16_384;
 /// The version of the header's layout in block 0 and below feature level 3.
 pub const HEADER_VERSION: u32 = 1;
 /// The version from feature level 3 on. It adds [`Header::blinding_hash`].
 pub const HEADER_VERSION_BLINDED: u32 = 2;
-/// The highest header or schema version that is taken for a newer one rather than for damage.
+/// The highest header or schema version that is treated as newer rather than as corruption.
 pub const VERSION_PLAUSIBLE_MAX: u32 = 255;
-/// Longest entry, in bytes: a transaction, with room for the prefixes. The fields of other requests bound them lower.
+/// The maximum size of an entry: a transaction plus its prefixes. Other requests have lower field limits.
 const ENTRY_BYTES_MAX: usize = TRANSACTION_BYTES_MAX + 64;
 
-/// Shortest entry with its lengths, in bytes: an `open` with the shortest id and name.
-const ENTRY_BYTES_LEAST: usize = 4 + 4 + 1 + 2 + 2 + 1;
+/// The minimum size of an entry with its length prefixes: an `open` with the shortest id and name.
+const ENTRY_BYTES_MIN: usize = 4 + 4 + 1 + 2 + 2 + 1;
 
 const BLOCK_DOMAIN: &[u8] = b"raftbank/block/1\n";
 
@@ -35,13 +36,13 @@ pub struct Header {
     pub cluster_id: Hash,
     /// Position in the chain, from 0.
     pub height: u64,
-    /// Hash of the block before; zero in block 0.
+    /// Hash of the previous block; zero in block 0.
     pub previous: Hash,
     /// Term of the consensus record that carries the block.
     pub term: u64,
     /// The node that proposed it.
     pub proposer: NodeName,
-    /// Unix time in milliseconds; never less than in the block before.
+    /// Unix time in milliseconds; never less than the previous block's.
     pub time_ms: u64,
     /// Number of entries.
     pub request_count: u32,
@@ -53,19 +54,23 @@ pub struct Header {
     pub blinding_hash: Option<Hash>,
     /// Leading zero bits that the hash must have.
     pub difficulty: u8,
-    /// Found by trying.
+    /// The proof of work.
     pub nonce: u64,
 }
 
 impl Header {
     /// Canonical bytes, field by field in the order of the struct.
     pub fn encode(&self) -> Vec<u8> {
+        self.encode_with_link(self.previous, self.term)
+    }
+
+    fn encode_with_link(&self, previous: Hash, term: u64) -> Vec<u8> {
         let mut out = Vec::with_capacity(240);
         out.extend_from_slice(&self.version.to_be_bytes());
         out.extend_from_slice(&self.cluster_id.0);
         out.extend_from_slice(&self.height.to_be_bytes());
-        out.extend_from_slice(&self.previous.0);
-        out.extend_from_slice(&self.term.to_be_bytes());
+        out.extend_from_slice(&previous.0);
+        out.extend_from_slice(&term.to_be_bytes());
         put_text8(&mut out, self.proposer.as_str());
         out.extend_from_slice(&self.time_ms.to_be_bytes());
         out.extend_from_slice(&self.request_count.to_be_bytes());
@@ -88,7 +93,7 @@ impl Header {
         Ok(header)
     }
 
-    /// Reads the header in front of a block's bytes, and nothing behind it.
+    /// Decodes the header at the start of an encoded block, ignoring the rest.
     ///
     /// # Errors
     /// As [`Header::decode`].
@@ -101,12 +106,10 @@ impl Header {
         Hash::of(&[BLOCK_DOMAIN, &self.hashed()])
     }
 
-    /// The bytes that are hashed: all of them.
+    /// The hashed bytes, which equal the canonical bytes.
     fn hashed(&self) -> Vec<u8> {
-        if planted!(HashOmitsPrevious) {
-            return Self { previous: Hash::ZERO, term: 0, ..self.clone() }.encode();
-        }
-        self.encode()
+        let (previous, term) = rules::hashed_link(self.previous, self.term);
+        self.encode_with_link(previous, term)
     }
 
     /// The hashed bytes before the nonce, which is last.
@@ -119,7 +122,7 @@ impl Header {
 
     fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let version = reader.u32("version")?;
-        // Versions count up by one: a large number is damage.
+        // Versions increase by one, so a large number is corruption.
         if (HEADER_VERSION_BLINDED + 1..=VERSION_PLAUSIBLE_MAX).contains(&version) {
             return Err(DecodeError::newer("block version", version));
         }
@@ -153,25 +156,25 @@ impl Header {
 /// A request with its outcome.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// What was asked.
+    /// The request.
     pub request: Request,
-    /// What became of it.
+    /// Its outcome.
     pub outcome: Outcome,
 }
 
 impl Entry {
-    /// The ids that it takes beside its own: those of the holds that a committed transaction creates.
+    /// The ids that the entry uses besides its own: those of the holds that a committed transaction creates.
     pub fn hold_ids(&self) -> impl Iterator<Item = &RequestId> {
         let transaction = self.request.transaction().filter(|_| self.outcome == Outcome::Committed);
         transaction.into_iter().flat_map(|transaction| transaction.hold_ids())
     }
 
-    /// All ids that lead to this entry.
+    /// All ids that resolve to this entry.
     pub fn ids(&self) -> impl Iterator<Item = &RequestId> {
         std::iter::once(&self.request.id).chain(self.hold_ids())
     }
 
-    /// Canonical bytes: the request after its length, then the outcome. These are a leaf of the transaction tree.
+    /// Canonical bytes, a leaf of the transaction tree: the length-prefixed request, then the outcome.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();
         self.encode_into(&mut out);
@@ -199,7 +202,7 @@ impl Entry {
 /// A block.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Block {
-    /// What is hashed.
+    /// The header, whose hash identifies the block.
     pub header: Header,
     /// From feature level 3 on, except in block 0. It must stay as secret as the entries.
     pub blinding: Option<Blinding>,
@@ -208,7 +211,7 @@ pub struct Block {
 }
 
 impl Block {
-    /// Canonical bytes: the header, the blinding if it has one, then each entry after its length.
+    /// Canonical bytes: the header, the blinding if any, then the length-prefixed entries.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = self.header.encode();
         self.blinding.iter().for_each(|blinding| blinding.encode_into(&mut out));
@@ -218,7 +221,7 @@ impl Block {
         out
     }
 
-    /// Reads canonical bytes. Nothing is allocated on the word of a count or a length.
+    /// Decodes canonical bytes. Counts and lengths are not trusted for allocation.
     ///
     /// # Errors
     /// Anything that [`Block::encode`] would not have written, or that exceeds the bounds.
@@ -226,7 +229,7 @@ impl Block {
         Self::read(bytes, |_| ())
     }
 
-    /// The same, with the transaction root of the entries, hashed as they stand in the bytes.
+    /// [`Block::decode`] that also computes the transaction root from the received bytes.
     ///
     /// # Errors
     /// As [`Block::decode`].
@@ -264,17 +267,17 @@ impl Block {
 
     fn read<'a>(bytes: &'a [u8], mut each: impl FnMut(&'a [u8])) -> Result<Self, DecodeError> {
         if bytes.len() > BLOCK_BYTES_MAX {
-            let why = format!("{} bytes; at most {BLOCK_BYTES_MAX} are allowed", bytes.len());
-            return Err(DecodeError::field("block", why));
+            let reason = format!("{} bytes; at most {BLOCK_BYTES_MAX} are allowed", bytes.len());
+            return Err(DecodeError::field("block", reason));
         }
         let mut reader = Reader(bytes);
         let (header, blinding) = read_prefix(&mut reader)?;
         let count = usize::try_from(header.request_count).unwrap_or(usize::MAX);
         if count > BLOCK_REQUESTS_MAX {
-            let why = format!("{count}; at most {BLOCK_REQUESTS_MAX} are allowed");
-            return Err(DecodeError::field("request count", why));
+            let reason = format!("{count}; at most {BLOCK_REQUESTS_MAX} are allowed");
+            return Err(DecodeError::field("request count", reason));
         }
-        let mut entries = Vec::with_capacity(count.min(reader.0.len() / ENTRY_BYTES_LEAST));
+        let mut entries = Vec::with_capacity(count.min(reader.0.len() / ENTRY_BYTES_MIN));
         for _ in 0..count {
             let entry = reader.bytes32(ENTRY_BYTES_MAX, "entry")?;
             entries.push(Entry::decode(entry)?);
@@ -312,7 +315,7 @@ impl Block {
     }
 }
 
-/// Reads what precedes a block's entries.
+/// Reads the header and the blinding.
 fn read_prefix(reader: &mut Reader<'_>) -> Result<(Header, Option<Blinding>), DecodeError> {
     let header = Header::read(reader)?;
     let blinding = header.blinding_hash.map(|_| Blinding::read(reader)).transpose()?;
@@ -324,7 +327,7 @@ pub fn entry_leaf(salt: Option<&Salt>, entry: &[u8]) -> Hash {
     Hash::of(&[&[0], salt.map_or(&[], |salt| &salt.0), entry])
 }
 
-/// [`entry_leaf`] of all entries of a block, hashed side by side.
+/// [`entry_leaf`] for all entries of a block, hashed as a batch.
 pub(crate) fn entry_leaves<'a>(seed: Option<Seed>, entries: impl ExactSizeIterator<Item = &'a [u8]>) -> Vec<Hash> {
     let mut leaves = Vec::with_capacity(entries.len());
     match seed {
@@ -337,7 +340,7 @@ pub(crate) fn entry_leaves<'a>(seed: Option<Seed>, entries: impl ExactSizeIterat
     leaves
 }
 
-/// Appends an entry after its length. Returns where the entry begins.
+/// Appends a length-prefixed entry, and returns the offset after the prefix.
 pub(crate) fn put_entry(out: &mut Vec<u8>, request: &Request, outcome: Outcome) -> usize {
     let start = out.len() + 4;
     put_prefixed32(out, |out| {
@@ -347,7 +350,7 @@ pub(crate) fn put_entry(out: &mut Vec<u8>, request: &Request, outcome: Outcome) 
     start
 }
 
-/// The entries behind a block's header, each after its length.
+/// Decodes a sequence of length-prefixed entries.
 pub(crate) fn entries_of(bytes: &[u8]) -> Result<Vec<Entry>, DecodeError> {
     let mut reader = Reader(bytes);
     let mut entries = Vec::new();
@@ -364,8 +367,7 @@ pub(crate) fn first_entry(block: &[u8]) -> Option<&[u8]> {
     reader.bytes32(ENTRY_BYTES_MAX, "entry").ok()
 }
 
-/// The hash of an encoded block, without reading more of it than its header. For bytes that are known to be a block:
-/// the entries are not looked at.
+/// Returns the hash of an encoded block from its header alone. The entries are not validated.
 ///
 /// # Errors
 /// The bytes do not begin with a header.

@@ -1,17 +1,17 @@
-//! The ledger as a sequence of trusted blocks leaves it. Outcomes are taken from the blocks; to check them, use
+//! The ledger state after a sequence of trusted blocks. Outcomes are taken from the blocks; to check them, use
 //! [`Verifier`](crate::Verifier).
 
-use crate::accounts::AccountState;
+use crate::account_state::AccountState;
 use crate::archive::Fetched;
 use crate::asset::Assets;
 use crate::blinding::Salt;
 use crate::block::Block;
+use crate::holds::Pendings;
 use crate::ledger::{Ledger, value_key};
 use crate::members::{MEMBERS_KEY, Members};
 use crate::names::{Account, RequestId};
-use crate::pending::Pendings;
+use crate::refunds::Returned;
 use crate::registry::account_key;
-use crate::returned::Returned;
 use crate::smt::{Smt, StateProof};
 
 /// Accounts and values after the blocks that were applied, from block 0 on without a gap.
@@ -27,24 +27,24 @@ impl Books {
         self.ledger.replay(block, Fetched::none(), 0);
     }
 
-    /// All pending transfers.
+    /// All holds.
     pub fn pendings(&self) -> &Pendings {
-        &self.ledger.registry.pendings
+        &self.ledger.registry.holds
     }
 
-    /// Who is in the bank.
+    /// The cluster's members.
     pub fn members(&self) -> &Members {
         &self.ledger.registry.members
     }
 
-    /// What is counted.
+    /// The ledger's assets.
     pub fn assets(&self) -> &Assets {
         &self.ledger.registry.assets
     }
 
-    /// What was given back of a payment.
+    /// Returns a payment's refund total.
     pub fn returned(&self, id: &RequestId) -> Option<&Returned> {
-        self.ledger.registry.returned.get(id)
+        self.ledger.registry.refunds.get(id)
     }
 
     /// An account; `None` if it does not exist yet. `world` exists from its first use on.
@@ -62,17 +62,17 @@ impl Books {
         self.ledger.account_salt(account)
     }
 
-    /// The state tree, to be compared with the last block's state root and to prove balances. Costs in all keys.
+    /// Builds the state tree, to compare with the last block's state root and to prove balances. Hashes every leaf.
     pub fn tree(&self) -> Smt {
         self.ledger.build_tree(Vec::new())
     }
 
-    /// What proves an account's state, or that there is none, in such a tree.
+    /// Proves an account's state or absence in a tree from [`Books::tree`].
     pub fn prove(tree: &Smt, account: &Account) -> StateProof {
         tree.prove(&account_key(account))
     }
 
-    /// What proves the list of members in such a tree.
+    /// Proves the member list in a tree from [`Books::tree`].
     pub fn prove_members(tree: &Smt) -> StateProof {
         tree.prove(&value_key(MEMBERS_KEY))
     }

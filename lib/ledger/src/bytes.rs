@@ -1,6 +1,6 @@
-//! Canonical bytes: big-endian integers and length-prefixed fields, one spelling for every value.
+//! Canonical bytes: big-endian integers and length-prefixed fields, with exactly one encoding per value.
 
-/// Why bytes are refused.
+/// The reason why bytes cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// The bytes end too early.
@@ -9,12 +9,12 @@ pub enum DecodeError {
     /// Bytes are left over.
     #[error("{0} trailing bytes")]
     Trailing(usize),
-    /// A field has a value that it cannot have.
+    /// A field has an invalid value.
     #[error("{field}: {why}")]
     Field {
         /// The field.
         field: &'static str,
-        /// Why its value is refused.
+        /// The reason.
         why: String,
     },
     /// A verb, outcome, version or feature level beyond those that this build knows.
@@ -37,7 +37,7 @@ impl DecodeError {
     }
 }
 
-/// Reads canonical bytes from the front. Borrows: a length prefix that lies allocates nothing.
+/// A cursor over canonical bytes. It borrows, so a forged length prefix allocates nothing.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Reader<'a>(pub &'a [u8]);
 
@@ -108,7 +108,7 @@ pub(crate) fn utf8<'a>(bytes: &'a [u8], field: &'static str) -> Result<&'a str, 
     std::str::from_utf8(bytes).map_err(|_| DecodeError::field(field, "not UTF-8"))
 }
 
-/// Writes a length that was checked when its value was made.
+/// Writes text after a one-byte length. The length was checked when the value was constructed.
 pub(crate) fn put_text8(out: &mut Vec<u8>, text: &str) {
     put_bytes8(out, text.as_bytes());
 }
@@ -119,20 +119,20 @@ pub(crate) fn put_bytes8(out: &mut Vec<u8>, bytes: &[u8]) {
 }
 
 pub(crate) fn put_bytes16(out: &mut Vec<u8>, bytes: &[u8]) {
-    out.extend_from_slice(&u16::try_from(bytes.len()).expect("bounded when it was made").to_be_bytes());
+    out.extend_from_slice(&u16::try_from(bytes.len()).expect("the length was checked on construction").to_be_bytes());
     out.extend_from_slice(bytes);
 }
 
 pub(crate) fn put_bytes32(out: &mut Vec<u8>, bytes: &[u8]) {
-    out.extend_from_slice(&u32::try_from(bytes.len()).expect("bounded when it was made").to_be_bytes());
+    out.extend_from_slice(&u32::try_from(bytes.len()).expect("the length was checked on construction").to_be_bytes());
     out.extend_from_slice(bytes);
 }
 
-/// Writes what `write` writes, after its length in four bytes.
+/// Prefixes the output of `write` with its four-byte length.
 pub(crate) fn put_prefixed32(out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
     let start = out.len();
     out.extend_from_slice(&[0; 4]);
     write(out);
-    let length = u32::try_from(out.len() - start - 4).expect("bounded when it was made");
+    let length = u32::try_from(out.len() - start - 4).expect("the length was checked on construction");
     out[start..start + 4].copy_from_slice(&length.to_be_bytes());
 }

@@ -7,8 +7,8 @@ use std::ops::Bound;
 use crate::day::Day;
 use crate::names::Account;
 
-/// Followed by an account's name: the key whose value is [`FROZEN`] while that account is frozen. The state tree removes
-/// nothing, so unfreezing leaves an empty value.
+/// Followed by an account's name, the key whose value is [`FROZEN`] while the account is frozen. Values are never
+/// removed, so unfreezing leaves an empty one.
 pub const FROZEN_PREFIX: &[u8] = b"raftbank/frozen/";
 /// The value for a frozen account.
 pub const FROZEN: &[u8] = b"1";
@@ -25,14 +25,14 @@ pub fn closed_through(value: &[u8]) -> Option<Day> {
     Day::parse(std::str::from_utf8(value).ok()?)
 }
 
-/// Those values in the form that execution needs.
+/// The frozen accounts and the closed period, decoded for execution.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Controls {
     pub frozen: BTreeSet<Account>,
     pub closed_through: Option<Day>,
 }
 
-/// What a block changes in them.
+/// A block's changes to the [`Controls`].
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ControlChanges {
     pub frozen: BTreeMap<Account, bool>,

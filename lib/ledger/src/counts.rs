@@ -1,37 +1,37 @@
-//! How much was hashed, for the counts in `tests/src/counts`. Nothing is counted, and nothing is left of the calls, without
-//! the feature `counts`, which nothing that ships has.
+//! Hashing counters for `tests/src/counts`. Without the feature `counts`, which no release build has, the calls compile
+//! to nothing.
 
-/// Work of SHA-256 on this thread so far; all zero without the feature `counts`.
+/// The SHA-256 work on this thread so far; zero without the feature `counts`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Hashed {
-    /// Messages that were hashed.
+    /// The number of messages.
     pub calls: u64,
-    /// Their bytes.
+    /// Their total length.
     pub bytes: u64,
-    /// Blocks of 64 bytes that the compression function took, padding included.
+    /// Calls of the compression function, including padding blocks.
     pub compressions: u64,
 }
 
-/// Bytes that one call of the compression function takes.
+/// The input size of the compression function.
 #[cfg(feature = "counts")]
 const BLOCK_BYTES: u64 = 64;
-/// What SHA-256 appends at least: one bit in a byte of its own, and the length.
+/// The minimum padding: the byte 0x80 and the length.
 #[cfg(feature = "counts")]
 const PADDING_BYTES: u64 = 9;
 
 #[cfg(feature = "counts")]
 thread_local! {
-    /// By thread, because the indexer's thread hashes at times that differ from run to run.
+    /// Per thread, because the indexer's thread hashes at times that differ between runs.
     static HASHED: std::cell::Cell<Hashed> = std::cell::Cell::default();
 }
 
-/// One message of so many bytes is hashed.
+/// Counts one message of this length.
 #[inline]
 pub fn hashed(bytes: usize) {
     hashed_after(0, bytes);
 }
 
-/// One message is hashed whose first `known` bytes were hashed once for many such messages.
+/// Counts one message whose first `known` bytes are a shared, precomputed prefix.
 #[inline]
 pub fn hashed_after(known: usize, bytes: usize) {
     #[cfg(feature = "counts")]
@@ -45,7 +45,7 @@ pub fn hashed_after(known: usize, bytes: usize) {
     let _ = (known, bytes);
 }
 
-/// What was counted so far.
+/// Returns the current counts.
 pub fn now() -> Hashed {
     #[cfg(feature = "counts")]
     return HASHED.get();

@@ -6,12 +6,12 @@ use crate::bytes::{DecodeError, Reader};
 
 const DAY_MS: u64 = 86_400_000;
 
-/// A day of the years 1970 to 9999: the number that its digits make, such as 20261130.
+/// A date in the years 1970 to 9999, stored as a decimal number such as 20261130.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Day(u32);
 
 impl Day {
-    /// Checks a day.
+    /// Returns the date, or `None` if it does not exist or is out of range.
     pub fn new(year: u32, month: u32, day: u32) -> Option<Self> {
         let leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
         let length = match month {
@@ -20,8 +20,7 @@ impl Day {
             1..=12 => 31,
             _ => return None,
         };
-        ((1970..=9999).contains(&year) && (1..=length).contains(&day))
-            .then_some(Self(year * 10_000 + month * 100 + day))
+        ((1970..=9999).contains(&year) && (1..=length).contains(&day)).then(|| Self(year * 10_000 + month * 100 + day))
     }
 
     /// Reads `2026-11-30`.
@@ -33,7 +32,7 @@ impl Day {
         Self::new(parts.next()??, parts.next()??, parts.next()??)
     }
 
-    /// The day in UTC of a Unix time in milliseconds. After the year 9999 it is the last day.
+    /// Returns the UTC date of a Unix time in milliseconds, saturating at the end of 9999.
     pub fn of(time_ms: u64) -> Self {
         // Howard Hinnant's `civil_from_days`: eras of 400 years, and years that begin in March.
         let days = (time_ms / DAY_MS).min(2_932_896) + 719_468;
@@ -51,17 +50,17 @@ impl Day {
         (self.0 / 10_000, self.0 / 100 % 100, self.0 % 100)
     }
 
-    /// The number that its digits make, such as 20261130.
+    /// The date as a decimal number, such as 20261130.
     pub fn number(self) -> u32 {
         self.0
     }
 
-    /// The day of such a number.
+    /// The inverse of [`Day::number`].
     pub fn of_number(number: u32) -> Option<Self> {
         Self::new(number / 10_000, number / 100 % 100, number % 100)
     }
 
-    /// The day before; `None` for the first day that a ledger knows.
+    /// The previous day; `None` for 1970-01-01.
     pub fn previous(self) -> Option<Self> {
         let (year, month, day) = self.parts();
         let (year, month) = match (month, day) {
@@ -102,7 +101,7 @@ mod tests {
     use super::{DAY_MS, Day};
 
     #[test]
-    fn each_day_follows_the_one_before() {
+    fn consecutive_days_follow_the_calendar() {
         let mut expected = (1970, 1, 1);
         for number in 0..=2_932_896 {
             let day = Day::of(number * DAY_MS + 7);
@@ -117,7 +116,19 @@ mod tests {
     }
 
     #[test]
-    fn a_day_is_written_in_one_way() {
+    fn out_of_range_parts_do_not_overflow() {
+        for year in [10_000, 429_496, 429_497, u32::MAX] {
+            assert_eq!(Day::new(year, 12, 31), None, "{year}");
+        }
+        assert_eq!(Day::new(2026, 1, u32::MAX), None);
+        assert_eq!(Day::new(2026, u32::MAX, 1), None);
+        for number in [4_294_961_231, 4_294_960_199, u32::MAX] {
+            assert_eq!(Day::of_number(number), None, "{number}");
+        }
+    }
+
+    #[test]
+    fn only_the_canonical_spelling_parses() {
         assert_eq!(Day::parse("2028-02-29").map(|day| day.to_string()).as_deref(), Some("2028-02-29"));
         for text in ["2026-02-29", "2026-2-1", "26-02-01", "2026-13-01", "2026-00-10", "1969-12-31", "2026-01-01-", "x"]
         {

@@ -1,5 +1,5 @@
-//! The genesis file, and block 0 that is made from it. The cluster id is the hash of block 0, so nodes with different
-//! genesis files are in different clusters.
+//! The genesis file, and block 0, which is built from it. The cluster id is the hash of block 0, so nodes with
+//! different genesis files are in different clusters.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,7 +11,7 @@ use crate::asset::{ASSETS_KEY, ASSETS_MAX, Asset, AssetError, Assets, Money};
 use crate::block::{Block, Entry, HEADER_VERSION, Header, transaction_root};
 use crate::bytes::{DecodeError, Reader, put_text8};
 use crate::hash::Hash;
-use crate::ledger::{Ledger, Place};
+use crate::ledger::{BlockContext, Ledger};
 use crate::level::{self, LEVEL_MAX, LEVEL_MIN};
 use crate::members::{MEMBERS_KEY, MemberKey, Members, VOTERS_MAX};
 use crate::names::{Account, NameError, NodeName, RequestId};
@@ -26,7 +26,7 @@ pub const GENESIS_KEY: &[u8] = b"raftbank/genesis";
 const PROPOSER: &str = "genesis";
 const TEXT_BYTES_MAX: usize = 128;
 
-/// How the members agree on the chain.
+/// The consensus engine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Engine {
@@ -66,14 +66,14 @@ impl FromStr for Engine {
 pub struct Genesis {
     /// The cluster's name, 1–128 bytes without control characters.
     pub name: String,
-    /// Anything that no other cluster has, 1–128 bytes without control characters.
+    /// Any text that is unique to this cluster, 1–128 bytes without control characters.
     pub salt: String,
     /// The voting members with their keys, 1 to 7. They are numbered in the order of their names.
     pub members: BTreeMap<NodeName, MemberKey>,
     /// Leading zero bits of every block's hash, 0 to 24.
     #[serde(default = "default_difficulty")]
     pub difficulty: u8,
-    /// How the members agree.
+    /// The consensus engine.
     #[serde(default)]
     pub engine: Engine,
     /// The feature level that the chain starts at.
@@ -81,13 +81,13 @@ pub struct Genesis {
     pub level: u32,
     /// Time of block 0, in Unix milliseconds.
     pub time_ms: u64,
-    /// What is counted: codes with their decimals. None: whole units, for ever.
+    /// Asset codes with their decimals. If empty, the ledger uses whole units permanently.
     #[serde(default)]
     pub assets: BTreeMap<String, u8>,
-    /// Accounts that are there from the start.
+    /// The initial accounts.
     #[serde(default)]
     pub accounts: Vec<GenesisAccount>,
-    /// The first transfers; may be none.
+    /// The initial transfers, if any.
     #[serde(default)]
     pub transfers: Vec<GenesisTransfer>,
 }
@@ -104,33 +104,33 @@ fn default_difficulty() -> u8 {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GenesisAccount {
-    /// Its name.
+    /// The account's name.
     pub name: Account,
-    /// What it counts; may be missing if the bank has one asset, or none.
+    /// Its asset; optional if the ledger has at most one.
     #[serde(default)]
     pub asset: Option<String>,
     /// Its balance, credited from `world`.
     #[serde(default)]
     pub balance: Number,
-    /// How far below 0 payments may take it, or `unlimited`.
+    /// Its overdraft limit, or `unlimited`.
     #[serde(default)]
     pub overdraft: Number,
 }
 
 impl GenesisAccount {
-    /// One with this balance, in a bank with one asset or none.
+    /// Creates an account with this balance, for a ledger with at most one asset.
     pub fn new(name: Account, balance: impl Into<Number>) -> Self {
         Self { name, asset: None, balance: balance.into(), overdraft: Number::default() }
     }
 }
 
-/// An amount in a genesis file, as people write it: a whole number, or a text such as `"12.50"`.
+/// An amount in a genesis file: an integer, or a string such as `"12.50"`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged, expecting = "expected an amount: an integer, or a string such as \"12.50\"")]
 pub enum Number {
-    /// A whole number.
+    /// An integer.
     Whole(u64),
-    /// A text.
+    /// A string.
     Text(String),
 }
 
@@ -161,8 +161,8 @@ impl Number {
         amount.map(|amount| Money { amount, asset }).map_err(|error| GenesisError::refused(what, error))
     }
 
-    /// The same, but 0 is fine: then it is nothing.
-    fn or_nothing(&self, asset: Asset, what: &str) -> Result<Option<Money>, GenesisError> {
+    /// Parses an amount, where 0 gives `None`.
+    fn optional_money(&self, asset: Asset, what: &str) -> Result<Option<Money>, GenesisError> {
         match asset.overdraft(&self.to_string()) {
             Ok(0) => Ok(None),
             _ => self.of(asset, what).map(Some),
@@ -174,26 +174,26 @@ impl Number {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GenesisTransfer {
-    /// Who pays.
+    /// The payer.
     pub from: Account,
-    /// Who is paid.
+    /// The payee.
     pub to: Account,
-    /// How much, in the asset of both.
+    /// The amount, in the asset of both accounts.
     pub amount: Number,
 }
 
-/// What block 0 says of the cluster.
+/// The cluster parameters recorded in block 0.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GenesisInfo {
     /// The cluster's name.
     pub name: String,
     /// Its salt.
     pub salt: String,
-    /// Its first members.
+    /// The initial members.
     pub members: BTreeMap<NodeName, MemberKey>,
     /// The difficulty of every block.
     pub difficulty: u8,
-    /// How the members agree.
+    /// The consensus engine.
     pub engine: Engine,
     /// The feature level that the chain starts at.
     pub level: u32,
@@ -201,10 +201,10 @@ pub struct GenesisInfo {
     pub time_ms: u64,
 }
 
-/// Why a genesis file is refused.
+/// The reason why a genesis file is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum GenesisError {
-    /// Name or salt.
+    /// An invalid name or salt.
     #[error("{0} must have 1 to 128 bytes and no control characters")]
     Text(&'static str),
     /// Too few or too many members.
@@ -213,7 +213,7 @@ pub enum GenesisError {
     /// Two members with one key.
     #[error("member {0} has the same key as another member")]
     KeyTwice(String),
-    /// Out of range.
+    /// The difficulty is out of range.
     #[error("difficulty {0}; 0 to 24 are allowed")]
     Difficulty(u8),
     /// Below the first level.
@@ -224,24 +224,24 @@ pub enum GenesisError {
         "written by a newer version of raftbank: feature level {0}, but this version supports {LEVEL_MIN} to {LEVEL_MAX}"
     )]
     LevelNewer(u32),
-    /// An asset.
+    /// An invalid asset.
     #[error("assets: {0}")]
     Asset(#[from] AssetError),
     /// Too many assets.
     #[error("{0} assets; at most {ASSETS_MAX} are allowed")]
     Assets(usize),
-    /// A name.
+    /// An invalid name.
     #[error(transparent)]
     Name(#[from] NameError),
-    /// An account or a transfer that cannot be, or that the bank would refuse.
+    /// An account or transfer that is invalid, or that the ledger would refuse.
     #[error("{what}: {why}")]
     Refused {
-        /// Which.
+        /// The account or transfer.
         what: String,
-        /// Why.
+        /// The reason.
         why: String,
     },
-    /// Too much for one block.
+    /// The contents exceed one block.
     #[error("the genesis file does not fit in one block: {0}")]
     TooLarge(String),
 }
@@ -253,15 +253,15 @@ impl GenesisError {
 }
 
 impl Genesis {
-    /// Checks everything.
+    /// Validates the file by building its block.
     ///
     /// # Errors
-    /// The first thing that is wrong.
+    /// The first error found.
     pub fn validate(&self) -> Result<(), GenesisError> {
         self.block().map(|_| ())
     }
 
-    /// Block 0.
+    /// Builds block 0.
     ///
     /// # Errors
     /// As [`Genesis::validate`].
@@ -279,17 +279,17 @@ impl Genesis {
         if self.level > LEVEL_MIN {
             operations.push(("level".to_owned(), level::record(self.level)));
         }
-        let mut counts = BTreeMap::new();
+        let mut account_assets = BTreeMap::new();
         let mut credits = Vec::new();
         for GenesisAccount { name, asset, balance, overdraft } in &self.accounts {
             let what = format!("account {name}");
             let asset = asset_of(&assets, asset.as_deref()).map_err(|why| GenesisError::refused(&what, why))?;
             let overdraft = asset.overdraft(&overdraft.to_string());
             let overdraft = overdraft.map_err(|why| GenesisError::refused(&format!("overdraft of {name}"), why))?;
-            counts.insert(name, asset);
+            account_assets.insert(name, asset);
             operations.push((what, Operation::Open { account: name.clone(), asset, overdraft }));
             let what = format!("balance of {name}");
-            if let Some(amount) = balance.or_nothing(asset, &what)? {
+            if let Some(amount) = balance.optional_money(asset, &what)? {
                 credits.push((what, Operation::Credit { account: name.clone(), amount, memo: String::new() }));
             }
         }
@@ -298,7 +298,7 @@ impl Genesis {
             let what = format!("transfer from {from} to {to}");
             let (account, role) = if from.is_world() { (to, "payee") } else { (from, "payer") };
             let unknown = || GenesisError::refused(&what, format!("the {role} is not an account in the genesis file"));
-            let asset = counts.get(account).ok_or_else(unknown)?;
+            let asset = account_assets.get(account).ok_or_else(unknown)?;
             let amount = amount.of(*asset, &what)?;
             let operation = Operation::Transfer { from: from.clone(), to: to.clone(), amount, memo: String::new() };
             operations.push((what, operation));
@@ -321,8 +321,8 @@ impl Genesis {
             batch.push(request);
             labels.push(label);
         }
-        let executed = Ledger::default().run(
-            Place { height: 0, time_ms: self.time_ms, seed: 0, blinding_seed: None },
+        let executed = Ledger::default().execute(
+            BlockContext { height: 0, time_ms: self.time_ms, seed: 0, blinding_seed: None },
             crate::Fetched::none(),
             &[],
             batch,
@@ -350,21 +350,21 @@ impl Genesis {
             nonce: 0,
         };
         let block = Block { header, blinding: None, entries };
-        // What cannot be read back must not be written.
+        // Decoding enforces the block limits.
         Block::decode(&block.encode()).map_err(|error| GenesisError::TooLarge(error.to_string()))?;
         Ok(block)
     }
 
     fn check_parameters(&self) -> Result<(), GenesisError> {
         for (text, what) in [(&self.name, "name"), (&self.salt, "salt")] {
-            if !text_fine(text) {
+            if !is_valid_text(text) {
                 return Err(GenesisError::Text(what));
             }
         }
         if self.members.is_empty() || self.members.len() > VOTERS_MAX {
             return Err(GenesisError::Members(self.members.len()));
         }
-        if let Some(member) = with_a_key_of_another(&self.members) {
+        if let Some(member) = duplicate_key_owner(&self.members) {
             return Err(GenesisError::KeyTwice(member.to_string()));
         }
         if self.difficulty > DIFFICULTY_MAX {
@@ -393,15 +393,15 @@ impl Genesis {
     /// Reads the cluster's parameters from block 0.
     ///
     /// # Errors
-    /// The block is none that a genesis file makes.
+    /// No genesis file produces this block.
     pub fn from_block(block: &Block) -> Result<GenesisInfo, Violation> {
-        let wrong = |why: &str| Violation::Genesis(why.to_owned());
+        let invalid = |why: &str| Violation::Genesis(why.to_owned());
         let header = &block.header;
         let blank = (header.height, header.term, header.nonce) == (0, 0, 0)
             && (header.cluster_id, header.previous) == (Hash::ZERO, Hash::ZERO)
             && header.proposer.as_str() == PROPOSER;
         if !blank {
-            return Err(wrong("its header has values that are invalid for block 0"));
+            return Err(invalid("its header has values that are invalid for block 0"));
         }
         // First, because the rest of the block follows the rules of that level.
         let level = level::supported(block.entries.iter().filter_map(Entry::raised_level).max().unwrap_or(LEVEL_MIN))?;
@@ -410,32 +410,32 @@ impl Genesis {
             _ => None,
         };
         let (Some(parameters), Some(members)) = (value_of(0, GENESIS_KEY), value_of(1, MEMBERS_KEY)) else {
-            return Err(wrong("its first requests do not set the parameters and the members"));
+            return Err(invalid("its first requests do not set the parameters and the members"));
         };
-        let members = read_founders(members).map_err(|error| wrong(&error.to_string()))?;
-        let info = read_parameters(parameters, members, level).map_err(|error| wrong(&error.to_string()))?;
+        let members = read_founders(members).map_err(|error| invalid(&error.to_string()))?;
+        let info = read_parameters(parameters, members, level).map_err(|error| invalid(&error.to_string()))?;
         if (info.difficulty, info.time_ms) != (header.difficulty, header.time_ms) {
-            return Err(wrong("its header does not match its parameters"));
+            return Err(invalid("its header does not match its parameters"));
         }
         for (index, entry) in block.entries.iter().enumerate() {
             if entry.request.id.as_str() != format!("genesis:{index}") {
-                return Err(wrong(&format!("request {index} has the unexpected id {}", entry.request.id)));
+                return Err(invalid(&format!("request {index} has the unexpected id {}", entry.request.id)));
             }
             if entry.outcome != Outcome::Committed {
-                return Err(wrong(&format!("request {index} was refused")));
+                return Err(invalid(&format!("request {index} was refused")));
             }
             let no_assets = matches!(&entry.request.operation, Operation::Put { key, value } if key == ASSETS_KEY && value.is_empty());
             let is_of_later_level = entry.request.level() > LEVEL_MIN;
             if entry.request.by.is_some() || entry.request.date.is_some() || no_assets || is_of_later_level {
-                return Err(wrong(&format!("request {index} cannot be expressed in a genesis file")));
+                return Err(invalid(&format!("request {index} cannot be expressed in a genesis file")));
             }
         }
         if header.version != HEADER_VERSION || header.blinding_hash.is_some() || block.blinding.is_some() {
-            return Err(wrong("it is blinded"));
+            return Err(invalid("it is blinded"));
         }
         let count_fits = usize::try_from(header.request_count).ok() == Some(block.entries.len());
         if !count_fits || transaction_root(&block.entries) != header.transaction_root {
-            return Err(wrong("its requests do not match its header"));
+            return Err(invalid("its requests do not match its header"));
         }
         Ok(info)
     }
@@ -458,7 +458,7 @@ fn read_parameters(
     let mut reader = Reader(bytes);
     let name = reader.text8("name")?.to_owned();
     let salt = reader.text8("salt")?.to_owned();
-    if !text_fine(&name) || !text_fine(&salt) {
+    if !is_valid_text(&name) || !is_valid_text(&salt) {
         return Err(DecodeError::field("name or salt", "must have 1 to 128 bytes and no control characters"));
     }
     let difficulty = reader.u8("difficulty")?;
@@ -474,19 +474,20 @@ fn read_parameters(
     Ok(GenesisInfo { name, salt, members, difficulty, engine, level, time_ms })
 }
 
-/// The first member whose key another one has as well.
-fn with_a_key_of_another(members: &BTreeMap<NodeName, MemberKey>) -> Option<&NodeName> {
-    let twice = |(place, key): &(usize, &MemberKey)| members.values().take(*place).any(|other| other == *key);
-    let (place, _) = members.values().enumerate().find(twice)?;
-    members.keys().nth(place)
+/// Returns the first member whose key an earlier member has.
+fn duplicate_key_owner(members: &BTreeMap<NodeName, MemberKey>) -> Option<&NodeName> {
+    let is_duplicate =
+        |(position, key): &(usize, &MemberKey)| members.values().take(*position).any(|other| other == *key);
+    let (position, _) = members.values().enumerate().find(is_duplicate)?;
+    members.keys().nth(position)
 }
 
-/// True for what a name or a salt may be: it is printed on terminals.
-fn text_fine(text: &str) -> bool {
+/// Validates a name or salt. Control characters are excluded because it is printed on terminals.
+fn is_valid_text(text: &str) -> bool {
     (1..=TEXT_BYTES_MAX).contains(&text.len()) && !text.chars().any(char::is_control)
 }
 
-/// The asset that an account counts; without a code, the only one.
+/// Resolves an account's asset. The code is optional if there is at most one.
 fn asset_of(assets: &Assets, code: Option<&str>) -> Result<Asset, &'static str> {
     let mut all = assets.iter();
     match (code, all.next(), all.next()) {

@@ -10,10 +10,10 @@ use sha2::{Digest, Sha256};
 use crate::counts;
 
 const BLOCK_BYTES: usize = 64;
-/// How many messages are hashed side by side. A node of a tree takes 85 ns alone, 64 of two, 59 of four,
-/// 57 of eight.
-pub(crate) const ABREAST: usize = 4;
-/// What fits into two blocks with its padding: a byte 0x80 and the length in eight bytes.
+/// The number of messages hashed in parallel. A tree node takes 85 ns alone, and 64, 59 or 57 ns in groups of two, four
+/// or eight.
+pub(crate) const LANES: usize = 4;
+/// The longest message that fits two blocks with its padding: the byte 0x80 and the eight-byte length.
 const SHORT_BYTES_MAX: usize = 2 * BLOCK_BYTES - 9;
 /// FIPS 180-4 §5.3.3.
 const INITIAL: [u32; 8] =
@@ -27,7 +27,7 @@ impl Hash {
     /// 32 zero bytes.
     pub const ZERO: Self = Self([0; 32]);
 
-    /// The SHA-256 of these parts, one after the other.
+    /// Hashes the concatenation of `parts`.
     pub fn of(parts: &[&[u8]]) -> Self {
         let length = parts.iter().map(|part| part.len()).sum();
         counts::hashed(length);
@@ -41,37 +41,37 @@ impl Hash {
         Self::of_state(&state)
     }
 
-    /// Appends the SHA-256 of each of these messages, which are in parts.
+    /// Appends the hash of each message, which is the concatenation of its parts.
     ///
-    /// Each round of SHA-256 waits for the one before. Those of another message do not: of several messages in turns, block
-    /// by block, the processor computes two at a time, which takes two thirds of the time.
+    /// Each round of SHA-256 depends on the previous one. Interleaving the blocks of several messages lets the CPU
+    /// compute two at once, which takes two thirds of the time.
     pub(crate) fn of_each<'a, const PARTS: usize>(
         messages: impl IntoIterator<Item = [&'a [u8]; PARTS]>,
         hashes: &mut Vec<Self>,
     ) {
-        let mut group = [Message::EMPTY; ABREAST];
+        let mut group = [Message::EMPTY; LANES];
         let mut waiting = 0;
         for parts in messages {
             let length = parts.iter().map(|part| part.len()).sum();
             counts::hashed(length);
             if length > SHORT_BYTES_MAX {
-                Self::abreast(&group[..std::mem::take(&mut waiting)], hashes);
+                Self::hash_group(&group[..std::mem::take(&mut waiting)], hashes);
                 hashes.push(Self::of_long(&parts));
                 continue;
             }
             group[waiting].put(&parts, length);
             waiting += 1;
-            if waiting == ABREAST {
-                Self::abreast(&group, hashes);
+            if waiting == LANES {
+                Self::hash_group(&group, hashes);
                 waiting = 0;
             }
         }
-        Self::abreast(&group[..waiting], hashes);
+        Self::hash_group(&group[..waiting], hashes);
     }
 
-    fn abreast(group: &[Message], hashes: &mut Vec<Self>) {
-        let mut states = [INITIAL; ABREAST];
-        go_on(&mut states, group);
+    fn hash_group(group: &[Message], hashes: &mut Vec<Self>) {
+        let mut states = [INITIAL; LANES];
+        compress_interleaved(&mut states, group);
         hashes.extend(states.iter().zip(group).map(|(state, _)| Self::of_state(state)));
     }
 
@@ -99,8 +99,8 @@ impl Hash {
     }
 }
 
-/// A message of one or two blocks, with its padding (FIPS 180-4 §5.1.1). Nearly all that is hashed is such a one, a node of
-/// a tree: padded in place, it costs a third less than by way of the general interface and its buffer.
+/// A padded message of one or two blocks (FIPS 180-4 §5.1.1). Nearly every message is a tree node of this size, and
+/// padding it in place costs a third less than the buffered general interface.
 #[derive(Clone, Copy)]
 struct Message {
     blocks: [[u8; BLOCK_BYTES]; 2],
@@ -125,8 +125,8 @@ impl Message {
     }
 }
 
-/// Hashes on from each of these states with these messages, side by side.
-fn go_on(states: &mut [[u32; 8]; ABREAST], messages: &[Message]) {
+/// Advances each state by its message, interleaving their blocks.
+fn compress_interleaved(states: &mut [[u32; 8]; LANES], messages: &[Message]) {
     for (state, message) in states.iter_mut().zip(messages) {
         compress256(state, &message.blocks[..1]);
     }
@@ -135,16 +135,16 @@ fn go_on(states: &mut [[u32; 8]; ABREAST], messages: &[Message]) {
     }
 }
 
-/// The beginning of messages that differ in their last eight bytes only: hashed once, and padded once.
-pub(crate) struct Beginning {
+/// The SHA-256 state after a prefix that many messages share. They differ only in their last eight bytes.
+pub(crate) struct Midstate {
     length: usize,
     state: [u32; 8],
-    /// What follows the whole blocks, with room for the eight bytes, and the padding.
+    /// The prefix's last partial block, room for the suffix, and the padding.
     blocks: [[u8; BLOCK_BYTES]; 2],
     used: usize,
 }
 
-impl Beginning {
+impl Midstate {
     pub(crate) fn new(bytes: &[u8]) -> Self {
         let (whole, rest) = bytes.as_chunks();
         let mut state = INITIAL;
@@ -159,17 +159,17 @@ impl Beginning {
         Self { length: bytes.len(), state, blocks, used }
     }
 
-    /// The SHA-256 of this beginning and each of these.
-    pub(crate) fn hashes_with(&self, lasts: [[u8; 8]; ABREAST]) -> [Hash; ABREAST] {
+    /// Hashes the prefix followed by each suffix.
+    pub(crate) fn hashes_with(&self, suffixes: [[u8; 8]; LANES]) -> [Hash; LANES] {
         let at = self.length % BLOCK_BYTES;
-        let messages = lasts.map(|last| {
-            counts::hashed_after(self.length, last.len());
+        let messages = suffixes.map(|suffix| {
+            counts::hashed_after(self.length, suffix.len());
             let mut blocks = self.blocks;
-            blocks.as_flattened_mut()[at..at + last.len()].copy_from_slice(&last);
+            blocks.as_flattened_mut()[at..at + suffix.len()].copy_from_slice(&suffix);
             Message { blocks, used: self.used }
         });
-        let mut states = [self.state; ABREAST];
-        go_on(&mut states, &messages);
+        let mut states = [self.state; LANES];
+        compress_interleaved(&mut states, &messages);
         states.map(|state| Hash::of_state(&state))
     }
 }
@@ -186,7 +186,7 @@ impl fmt::Debug for Hash {
     }
 }
 
-/// Not 64 hexadecimal digits.
+/// The error for text that is not 64 hexadecimal digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a hash must be 64 hexadecimal digits")]
 pub struct HashError;
@@ -212,10 +212,10 @@ mod tests {
     use proptest::prelude::*;
     use sha2::{Digest, Sha256};
 
-    use super::{Beginning, Hash, SHORT_BYTES_MAX};
+    use super::{Hash, Midstate, SHORT_BYTES_MAX};
 
     #[test]
-    fn short_and_long_are_the_librarys_however_they_are_cut() {
+    fn matches_sha2_for_any_length_and_split() {
         let bytes: Vec<u8> = (0..=255).collect();
         for length in 0..SHORT_BYTES_MAX + 70 {
             let wanted: [u8; 32] = Sha256::digest(&bytes[..length]).into();
@@ -229,8 +229,8 @@ mod tests {
 
     proptest! {
         #[test]
-        fn each_of_many_is_as_one_alone(lengths in prop::collection::vec(0_usize..140, 0..20), first in any::<u8>()) {
-            // No two have the same byte at a place.
+        fn batch_hashing_matches_single_hashing(lengths in prop::collection::vec(0_usize..140, 0..20), first in any::<u8>()) {
+            // No two messages share a byte at any position.
             let message = |(number, length): (u8, &usize)| vec![number.wrapping_mul(11) ^ first; *length];
             let all: Vec<Vec<u8>> = (1..).zip(&lengths).map(message).collect();
             let messages = || all.iter().map(|bytes| [&bytes[..bytes.len() / 3], &bytes[bytes.len() / 3..]]);
@@ -241,12 +241,12 @@ mod tests {
     }
 
     #[test]
-    fn a_beginning_goes_on_with_any_eight_bytes() {
+    fn midstate_matches_sha2_for_any_suffix() {
         let bytes: Vec<u8> = (0..=255).collect();
         for length in 0..bytes.len() {
-            let lasts = [[0; 8], [0xff; 8], *b"12345678", [1; 8]];
-            for (hash, last) in Beginning::new(&bytes[..length]).hashes_with(lasts).iter().zip(lasts) {
-                let wanted: [u8; 32] = Sha256::digest([&bytes[..length], &last].concat()).into();
+            let suffixes = [[0; 8], [0xff; 8], *b"12345678", [1; 8]];
+            for (hash, suffix) in Midstate::new(&bytes[..length]).hashes_with(suffixes).iter().zip(suffixes) {
+                let wanted: [u8; 32] = Sha256::digest([&bytes[..length], &suffix].concat()).into();
                 assert_eq!(hash.0, wanted, "after {length} bytes");
             }
         }

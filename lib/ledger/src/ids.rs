@@ -1,18 +1,39 @@
-//! The request ids of a chain, with what became of each. There are as many as there were requests, so they are kept short: an
-//! id takes its own length, its record, and some ten bytes to find it.
+//! The request ids in memory, with their outcomes. There is one per request, so the layout is compact: the id's text,
+//! its record, and about ten bytes of index.
 
-use crate::index::{Index, Short};
-use crate::ledger::IdRecord;
+use crate::hash::Hash;
+use crate::index::{Index, ShortHash};
 use crate::names::RequestId;
+use crate::outcome::Outcome;
 use crate::slab::Slab;
 
-/// Bytes of ids in one piece of memory. No id lies in two.
-const PIECE: usize = 1 << 16;
+/// The permanent record of a request id.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IdRecord {
+    /// Height of the request's block.
+    pub height: u64,
+    /// Position in that block.
+    pub index: u32,
+    /// Digest of the verb and arguments.
+    pub digest: Hash,
+    /// The request's outcome.
+    pub outcome: Outcome,
+}
+
+impl IdRecord {
+    /// Returns the record for the id of a hold that the transaction at this position created.
+    pub fn of_hold_step(height: u64, index: u32) -> Self {
+        Self { height, index, digest: Hash::ZERO, outcome: Outcome::Committed }
+    }
+}
+
+/// Bytes of id text per chunk. No id spans two chunks.
+const CHUNK: usize = 1 << 16;
 
 #[derive(Clone, Debug)]
 struct Row {
-    /// Where the id's text begins.
-    piece: u32,
+    /// The chunk that holds the id's text.
+    chunk: u32,
     offset: u16,
     length: u8,
     record: IdRecord,
@@ -27,33 +48,32 @@ pub struct Ids {
 }
 
 impl Ids {
-    /// The number that it was salted with, 0 before.
-    pub(crate) fn salt_of(&self) -> u64 {
+    /// The salt of the index; 0 until [`Ids::salt`].
+    pub(crate) fn current_salt(&self) -> u64 {
         self.index.seed()
     }
 
-    /// How many there are.
+    /// The number of ids.
     pub fn len(&self) -> usize {
         self.rows.len()
     }
 
-    /// True if there is none.
+    /// True if there are no ids.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// What is kept of a request.
+    /// Looks up an id.
     pub fn get(&self, id: &RequestId) -> Option<&IdRecord> {
         self.record(id.as_str().as_bytes())
     }
 
-    /// The hash that an id is found by.
-    pub(crate) fn hash(&self, id: &RequestId) -> Short {
+    pub(crate) fn hash(&self, id: &RequestId) -> ShortHash {
         self.index.hash(id.as_str().as_bytes())
     }
 
-    /// True if an id with this hash is there.
-    pub(crate) fn is_there(&self, hash: Short) -> bool {
+    /// True if some id has this hash.
+    pub(crate) fn contains_hash(&self, hash: ShortHash) -> bool {
         self.index.find(hash, |_| true).is_some()
     }
 
@@ -62,15 +82,15 @@ impl Ids {
         Some(&self.rows.at(number).record)
     }
 
-    /// Adds an id. Tells whether it is new; if not, nothing is changed.
+    /// Adds an id. Returns false, and changes nothing, if it exists.
     pub fn insert(&mut self, id: &RequestId, record: IdRecord) -> bool {
         self.insert_text(id.as_str().as_bytes(), record)
     }
 
-    /// Forgets the ids of the blocks up to `height`. Costs only in those that stay.
+    /// Drops the ids of the blocks up to `height`, in time linear in those that remain.
     pub(crate) fn retain_above(&mut self, height: u64) {
         let mut kept = Self { index: Index::seeded(self.index.seed()), ..Self::default() };
-        let count = u32::try_from(self.rows.len()).expect("memory ends before numbers do");
+        let count = u32::try_from(self.rows.len()).expect("fewer than 2^32 ids fit in memory");
         // Rows are in the order of the chain.
         let first = (0..count).rev().take_while(|number| self.rows.at(*number).record.height > height).last();
         for number in first.unwrap_or(count)..count {
@@ -84,33 +104,33 @@ impl Ids {
         if self.index.find(hash, |number| self.text(number) == text).is_some() {
             return false;
         }
-        let number = u32::try_from(self.rows.len()).expect("memory ends before numbers do");
-        if self.texts.last().is_none_or(|last| last.len() + text.len() > PIECE) {
-            // Most tests have a few ids; whoever fills one piece fills more.
-            self.texts.push(Vec::with_capacity(if self.texts.is_empty() { 0 } else { PIECE }));
+        let number = u32::try_from(self.rows.len()).expect("fewer than 2^32 ids fit in memory");
+        if self.texts.last().is_none_or(|last| last.len() + text.len() > CHUNK) {
+            // The first chunk grows on demand, because most tests have few ids.
+            self.texts.push(Vec::with_capacity(if self.texts.is_empty() { 0 } else { CHUNK }));
         }
-        let piece = u32::try_from(self.texts.len() - 1).expect("memory ends before numbers do");
-        let last = self.texts.last_mut().expect("one was added");
-        let offset = u16::try_from(last.len()).expect("it begins within a piece");
+        let chunk = u32::try_from(self.texts.len() - 1).expect("fewer than 2^32 chunks fit in memory");
+        let last = self.texts.last_mut().expect("a chunk was just ensured");
+        let offset = u16::try_from(last.len()).expect("the offset is within a chunk");
         last.extend_from_slice(text);
         let length = u8::try_from(text.len()).expect("at most 64 bytes");
-        self.rows.push(Row { piece, offset, length, record });
+        self.rows.push(Row { chunk, offset, length, record });
         self.index.insert(hash, number);
         true
     }
 
-    /// All of them, in order of their ids. Costs in all of them.
+    /// Copies and sorts all ids.
     pub fn sorted(&self) -> Vec<(RequestId, IdRecord)> {
         let mut numbers: Vec<u32> = (0..).take(self.rows.len()).collect();
         numbers.sort_unstable_by_key(|number| self.text(*number));
         let row = |number| {
-            let text = std::str::from_utf8(self.text(number)).expect("it was a text");
-            (RequestId::parse(text).expect("it was an id"), self.rows.at(number).record.clone())
+            let text = std::str::from_utf8(self.text(number)).expect("ids are UTF-8");
+            (RequestId::parse(text).expect("stored ids are valid"), self.rows.at(number).record.clone())
         };
         numbers.into_iter().map(row).collect()
     }
 
-    /// Mixes a number that nobody else knows into its hashes. Costs in all ids.
+    /// Rebuilds the index with a secret seed.
     pub(crate) fn salt(&mut self, salt: u64) {
         self.index = Index::seeded(salt);
         for number in (0..).take(self.rows.len()) {
@@ -122,13 +142,12 @@ impl Ids {
     fn text(&self, number: u32) -> &[u8] {
         let row = self.rows.at(number);
         let from = usize::from(row.offset);
-        &self.texts[row.piece as usize][from..from + usize::from(row.length)]
+        &self.texts[row.chunk as usize][from..from + usize::from(row.length)]
     }
 }
 
 impl PartialEq for Ids {
     fn eq(&self, other: &Self) -> bool {
-        // As many, and each is there.
         let mut numbers = (0..).take(self.len());
         self.len() == other.len()
             && numbers.all(|number| other.record(self.text(number)) == Some(&self.rows.at(number).record))
@@ -136,7 +155,7 @@ impl PartialEq for Ids {
 }
 
 impl FromIterator<(RequestId, IdRecord)> for Ids {
-    /// Of an id that comes twice the first counts.
+    /// The first record of a repeated id wins.
     fn from_iter<I: IntoIterator<Item = (RequestId, IdRecord)>>(rows: I) -> Self {
         let mut ids = Self::default();
         for (id, record) in rows {
@@ -152,9 +171,9 @@ mod tests {
 
     use proptest::prelude::*;
 
-    use super::{Ids, PIECE};
+    use super::IdRecord;
+    use super::{CHUNK, Ids};
     use crate::hash::Hash;
-    use crate::ledger::IdRecord;
     use crate::names::RequestId;
     use crate::outcome::Outcome;
 
@@ -166,7 +185,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(256)))]
 
         #[test]
-        fn it_knows_what_a_map_knows_whatever_the_salt(
+        fn matches_btree_map_for_any_salt(
             names in prop::collection::vec("[a-c]{1,3}|[a-z0-9:._-]{64}", 0..300), salt in any::<u64>(), salted_at in 0_usize..300,
         ) {
             let (mut ids, mut map) = (Ids::default(), BTreeMap::new());
@@ -187,9 +206,9 @@ mod tests {
     }
 
     #[test]
-    fn ids_that_fill_several_pieces_are_all_there() {
+    fn ids_are_found_across_chunks() {
         let name = |number: usize| RequestId::parse(&format!("{number:0>61}")).expect("valid");
-        let count = 3 * PIECE / 61;
+        let count = 3 * CHUNK / 61;
         let mut ids: Ids = (0..count).map(|number| (name(number), record(number as u64))).collect();
         assert!(ids.texts.len() > 3);
         ids.salt(5);

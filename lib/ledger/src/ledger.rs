@@ -1,33 +1,42 @@
-//! The ledger's contents, and how a block changes them. A batch is first executed without touching the ledger, and its
-//! effects are adopted once the block is committed.
+//! The ledger's contents, and how a block changes them. A batch is first executed against an overlay, without touching
+//! the ledger. Its effects are adopted once the block is committed.
+//!
+//! `dispatch` routes each operation to the file that executes it: `transfers`, `holds`, `refunds`, `transaction`,
+//! `accounts` or `controls`. The checks on which the safety of money depends are in `rules/plain.rs`.
 
 mod accounts;
-mod attestation;
 mod controls;
+mod dispatch;
+mod eviction;
 mod executed;
+mod hold_overlay;
+mod holds;
 mod leaves;
-mod moves;
+mod overlay;
 mod prefetch;
-mod run;
+mod refunds;
+mod rules;
 mod transaction;
+mod transfers;
 
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
 
 use arrayvec::ArrayVec;
 
-pub use self::executed::{Decision, Executed, IdRecord, Touched};
-pub(crate) use self::executed::{Effects, Place, Slot, TransactionResult};
+use self::eviction::Evictable;
+pub(crate) use self::executed::{BlockContext, Effects, Slot, TransactionResult};
+pub use self::executed::{Decision, Executed, Touched};
 pub use self::leaves::BACKFILL_PER_BLOCK;
 pub(crate) use self::leaves::{Backfill, Seeds};
-use self::run::{Mode, Run};
-use crate::accounts::AccountState;
+use self::overlay::{Mode, Overlay};
+use crate::account_state::AccountState;
 use crate::amount::Balance;
-use crate::archive::{Evictable, Fetched};
+use crate::archive::Fetched;
 use crate::asset::{ASSETS_MAX, Asset};
 use crate::block::{BLOCK_REQUESTS_MAX, Block, entry_leaves, put_entry};
 use crate::hash::Hash;
-use crate::ids::Ids;
+use crate::ids::{IdRecord, Ids};
 use crate::level::LEVEL_MIN;
 use crate::merkle;
 use crate::names::{Account, RequestId};
@@ -35,6 +44,7 @@ use crate::outcome::Outcome;
 use crate::registry::{Registry, account_key};
 use crate::request::{Operation, Request, Transaction};
 use crate::smt::{Smt, StateProof};
+use crate::totals::{Attestation, Prefix};
 use crate::violation::Violation;
 
 const VALUE_DOMAIN: &[u8] = b"raftbank/value/1\n";
@@ -55,22 +65,22 @@ pub(crate) struct Ledger {
 }
 
 impl Ledger {
-    /// What is known of a request.
+    /// Returns the decision for a request whose id is already used.
     pub fn decide(&self, fetched: &Fetched, request: &Request) -> Option<Decision> {
-        self.record(fetched, &request.id).map(|record| repeat(record, request.digest()))
+        self.record(fetched, &request.id).map(|record| rules::decide_repeat(record, request.digest()))
     }
 
-    /// What is kept of a request, in memory or in the archive.
+    /// Looks up a request id in memory, then among the fetched ids.
     pub fn record<'a>(&'a self, fetched: &'a Fetched, id: &RequestId) -> Option<&'a IdRecord> {
         self.ids.get(id).or_else(|| fetched.found.get(id).map(|archived| &archived.record))
     }
 
-    /// The account in the state tree, or that it is not there, with the hashes that lead to the root.
+    /// Returns an account with its inclusion proof, or `None` with a proof of absence.
     pub fn prove(&self, account: &Account) -> (Option<AccountState>, StateProof) {
         (self.registry.accounts.get(account), self.tree.prove(&account_key(account)))
     }
 
-    /// What proves the value of a key, or that there is none.
+    /// Proves the value of a key, or its absence.
     pub fn prove_value(&self, key: &[u8]) -> StateProof {
         self.tree.prove(&value_key(key))
     }
@@ -80,47 +90,46 @@ impl Ledger {
         under.iter().rev().find_map(|below| below.effects.level).or(self.registry.level).unwrap_or(LEVEL_MIN)
     }
 
-    /// The state root.
     pub fn root(&self) -> Hash {
         self.tree.root()
     }
 
-    /// Executes a batch as the next block, on top of the blocks before it that are executed and not yet adopted (the oldest
-    /// first). `root` is the transaction root of a block that was made elsewhere; without it the block is made here.
-    pub fn run<R: Borrow<Request>>(
+    /// Executes a batch as the next block, on top of the uncommitted blocks `under` it (oldest first). `root` is the
+    /// transaction root of a block that another node proposed; without it, the entries are encoded and hashed here.
+    pub fn execute<R: Borrow<Request>>(
         &self,
-        place: Place,
+        context: BlockContext,
         fetched: &Fetched,
         under: &[&Executed],
         batch: impl IntoIterator<Item = R>,
         root: Option<Hash>,
     ) -> Executed {
-        let Place { height, time_ms, blinding_seed, .. } = place;
+        let BlockContext { height, time_ms, blinding_seed, .. } = context;
         let batch: Vec<R> = batch.into_iter().collect();
         assert!(self.is_covered(fetched, batch.iter().map(Borrow::borrow)), "the batch was looked up first");
         let capacity = batch.len().min(BLOCK_REQUESTS_MAX);
         let digests = Request::digests(batch.iter().map(Borrow::borrow));
-        self.fetch(batch.iter().map(Borrow::borrow));
-        let mut run = Run::new(self, fetched, under, place, capacity, Mode::Execute);
+        self.prefetch(batch.iter().map(Borrow::borrow));
+        let mut overlay = Overlay::new(self, fetched, under, context, capacity, Mode::Execute);
         let mut decisions = Vec::with_capacity(capacity);
-        let mut places = Vec::new();
+        let mut ranges = Vec::new();
         let (mut body, mut results, mut attestation) = (Vec::new(), Vec::new(), None);
         for (request, digest) in batch.iter().zip(digests) {
             let request = request.borrow();
-            if let Some(record) = run.record(&request.id) {
-                decisions.push(repeat(record, digest));
+            if let Some(record) = overlay.record(&request.id) {
+                decisions.push(rules::decide_repeat(record, digest));
                 continue;
             }
-            let outcome = match run.apply(request) {
+            let outcome = match overlay.apply(request) {
                 Ok(()) => Outcome::Committed,
                 Err(refusal) => Outcome::Refused(refusal),
             };
-            let index = u32::try_from(run.ids.rows().len()).expect("batches are bounded");
+            let index = u32::try_from(overlay.ids.rows().len()).expect("batches are bounded");
             if request.transaction().is_some() {
-                results.push((index, std::mem::take(&mut run.result)));
+                results.push((index, std::mem::take(&mut overlay.result)));
             }
-            if let Some(asked) = request.attestation() {
-                attestation = Some((index, Box::new(self.attest(&asked.prefix, under, height))));
+            if let Some(requested) = request.attestation() {
+                attestation = Some((index, Box::new(self.attest(&requested.prefix, under, height))));
             }
             if root.is_none() {
                 let begin = match (&request.operation, results.last(), &attestation) {
@@ -133,15 +142,15 @@ impl Ledger {
                     }
                     _ => put_entry(&mut body, request, outcome),
                 };
-                places.push(begin..body.len());
+                ranges.push(begin..body.len());
             }
-            run.ids.push(request.id.clone(), IdRecord { height, index, digest, outcome });
+            overlay.ids.push(request.id.clone(), IdRecord { height, index, digest, outcome });
             decisions.push(Decision::Included { index, outcome });
         }
-        let (mut effects, ids) = run.finish();
+        let (mut effects, ids) = overlay.finish();
         let backfills = blinding_seed.is_some() && self.backfill(under).is_none_or(|before| before.cursor.is_some());
         let tree = self.plan_tree(&mut effects, under, height, blinding_seed);
-        let entries = places.into_iter().map(|place| &body[place]);
+        let entries = ranges.into_iter().map(|range| &body[range]);
         Executed {
             transaction_root: root.unwrap_or_else(|| merkle::root(&entry_leaves(blinding_seed, entries))),
             state_root: tree.root(),
@@ -161,36 +170,29 @@ impl Ledger {
     /// Applies an executed batch.
     ///
     /// # Errors
-    /// Money came from nowhere: a balance is not the one on which the batch was executed; or an account holds what it
-    /// does not have. Nothing is changed then.
+    /// The batch would create or destroy money, because a balance changed since it was executed, or would overdraw an
+    /// account. The ledger is then unchanged.
     pub fn adopt(&mut self, mut executed: Executed) -> Result<(), Violation> {
         self.check_sums(&executed.effects)?;
         for (id, record) in std::mem::take(&mut executed.effects.hold_ids) {
-            assert!(self.ids.insert(&id, record), "an id stands for one hold");
+            assert!(self.ids.insert(&id, record), "hold ids are unique");
         }
         self.apply(executed.height, executed.effects);
         self.tree.apply(executed.tree);
-        for (id, record) in executed.ids.into_rows() {
-            assert!(self.ids.insert(&id, record), "an id stands for one request");
-        }
-        if planted!(IdExpires) {
-            let mut ids = std::mem::take(&mut self.ids).sorted();
-            ids.retain(|(_, record)| record.height + 8 > executed.height);
-            self.ids = ids.into_iter().collect();
-        }
+        rules::record_ids(&mut self.ids, executed.ids.into_rows());
         Ok(())
     }
 
-    /// Applies the requests that a block records as committed. Ids and the state tree are left to the caller, who learns
-    /// from the state root whether the block told the truth.
+    /// Applies the requests that a block records as committed. The caller maintains the ids and the state tree, and
+    /// validates the result against the state root.
     pub fn replay(&mut self, block: &Block, fetched: &Fetched, salt: u64) -> Touched {
-        let place = Place::behind(&block.header.previous, block.header.height, block.header.time_ms, salt);
-        self.fetch_accounts(block.entries.iter().map(|entry| &entry.request));
-        let mut run = Run::new(self, fetched, &[], place, block.entries.len(), Mode::Replay);
+        let context = BlockContext::after(&block.header.previous, block.header.height, block.header.time_ms, salt);
+        self.prefetch_accounts(block.entries.iter().map(|entry| &entry.request));
+        let mut overlay = Overlay::new(self, fetched, &[], context, block.entries.len(), Mode::Replay);
         for entry in block.entries.iter().filter(|entry| entry.outcome == Outcome::Committed) {
-            let _ = run.apply(&entry.request);
+            let _ = overlay.apply(&entry.request);
         }
-        let (mut effects, _) = run.finish();
+        let (mut effects, _) = overlay.finish();
         if let Some(blinding) = block.blinding {
             self.blind(&mut effects, &[], block.header.height, blinding);
         }
@@ -198,14 +200,22 @@ impl Ledger {
         let touched = Touched {
             accounts: effects.changed().map(|(account, slot, _)| (account.clone(), before(slot))).collect(),
             finished_holds: effects.finished_holds().cloned().collect(),
-            refunded: effects.returned.keys().cloned().collect(),
+            refunded: effects.refunds.keys().cloned().collect(),
         };
         self.apply(block.header.height, effects);
         touched
     }
 
+    /// Returns the attestation for the block at `height`. It describes the state before that block, so its position
+    /// within the block does not matter.
+    #[cold]
+    fn attest(&self, prefix: &Prefix, under: &[&Executed], height: u64) -> Attestation {
+        let totals = rules::attested_totals(&self.registry.accounts, under, prefix);
+        Attestation { prefix: prefix.clone(), as_of: height.saturating_sub(1), totals }
+    }
+
     fn apply(&mut self, height: u64, effects: Effects) {
-        effects.finished_holds().chain(effects.returned.keys()).for_each(|id| self.evictable.push(height, id));
+        effects.finished_holds().chain(effects.refunds.keys()).for_each(|id| self.evictable.push(height, id));
         self.adopt_seeds(&effects);
         let registry = &mut self.registry;
         for (account, slot, after) in effects.changed() {
@@ -220,16 +230,16 @@ impl Ledger {
         registry.assets = effects.assets.unwrap_or(std::mem::take(&mut registry.assets));
         registry.level = effects.level.or(registry.level);
         registry.controls.adopt(effects.controls);
-        registry.returned.extend(effects.returned);
-        registry.pendings.adopt(effects.pendings);
+        registry.refunds.extend(effects.refunds);
+        registry.holds.adopt(effects.holds);
         self.values.extend(effects.values);
     }
 
-    /// Double entry: what one account gains another of the same asset loses. No payment takes an account below what it may
-    /// owe, and what an account holds is the sum of its pending transfers.
+    /// Checks the double-entry invariants: the changes in each asset sum to zero, no payment exceeds an overdraft
+    /// limit, and each account's held amount is the sum of its open holds.
     fn check_sums(&self, effects: &Effects) -> Result<(), Violation> {
-        let (registry, changes) = (&self.registry, &effects.pendings);
-        registry.pendings.check_changes(changes)?;
+        let (registry, changes) = (&self.registry, &effects.holds);
+        registry.holds.check_changes(changes)?;
         let mut moved: ArrayVec<(Asset, Balance), ASSETS_MAX> = ArrayVec::new();
         for (account, slot, after) in effects.changed() {
             let before = registry.number(account, slot.number).map_or(0, |number| registry.accounts.at(number).balance);
@@ -237,12 +247,12 @@ impl Ledger {
                 Some((_, sum)) => *sum += after.balance - before,
                 None => moved.push((after.asset, after.balance - before)),
             }
-            let held = changes.held.get(account).copied().unwrap_or_else(|| registry.pendings.held(account));
+            let held = changes.held.get(account).copied().unwrap_or_else(|| registry.holds.held(account));
             if after.balance - held >= -Balance::from(after.overdraft()) || account.is_world() || slot.has_new_terms {
                 continue;
             }
-            // Its overdraft was lowered once. Then it may owe too much, and never more than before.
-            let before = slot.before.unwrap_or(0) - registry.pendings.held(account);
+            // An account may exceed a limit that was lowered, but its debt must not grow.
+            let before = slot.before.unwrap_or(0) - registry.holds.held(account);
             if after.balance - held < before {
                 return Err(Violation::Overdrawn { account: account.to_string(), balance: after.balance, held });
             }
@@ -254,7 +264,7 @@ impl Ledger {
     }
 }
 
-/// A transaction as its block records it.
+/// Returns a transaction request with its result filled in, as the block records it.
 #[cold]
 fn with_result(request: &Request, transaction: &Transaction, result: &TransactionResult) -> Request {
     let (effects, failure) = result.clone();
@@ -262,16 +272,7 @@ fn with_result(request: &Request, transaction: &Transaction, result: &Transactio
     Request { operation, ..request.clone() }
 }
 
-fn repeat(record: &IdRecord, digest: Hash) -> Decision {
-    if record.digest == digest {
-        let outcome = if planted!(DuplicateSaysCommitted) { Outcome::Committed } else { record.outcome };
-        Decision::Duplicate { height: record.height, index: record.index, outcome }
-    } else {
-        Decision::IdReused
-    }
-}
-
-/// The key in the state tree of a key of the key-value store.
+/// Returns the state tree key for a key of the key-value store.
 pub fn value_key(key: &[u8]) -> Hash {
     Hash::of(&[VALUE_DOMAIN, key])
 }

@@ -1,9 +1,11 @@
-//! The feature level of a chain: which verbs and rules its blocks may use. It starts at 1 and never falls.
+//! The feature level of a chain, which determines the verbs and rules that its blocks may use. It starts at 1 and never
+//! decreases.
 //!
-//! The level is recorded as a `put` of [`LEVEL_KEY`] rather than as a new verb, so that clients of level 1 can still decode
-//! the block. Such a `put` raises the level only if it has no author and is the first request of its block. A node gives
-//! every client's request an author, so a user's `put` of that key is refused as `reserved_key` at every level, and old
-//! chains that contain one replay unchanged. Being first lets a node recognise the block without decoding all of it.
+//! The level is recorded as a `put` of [`LEVEL_KEY`] rather than as a new verb, so that clients of level 1 can still
+//! decode the block. Such a `put` raises the level only if it has no author and is the first request of its block. A
+//! node gives every client's request an author, so a user's `put` of that key is refused as `reserved_key` at every
+//! level, and old chains that contain one replay unchanged. Being first lets a node recognise the block without
+//! decoding all of it.
 
 use crate::blinding::LEVEL_BLINDED;
 use crate::block::{Block, Entry, first_entry};
@@ -37,7 +39,8 @@ pub(crate) fn supported(level: u32) -> Result<u32, DecodeError> {
     if level > LEVEL_MAX { Err(DecodeError::newer("feature level", level)) } else { Ok(level) }
 }
 
-/// Checks that a block uses only the header version and the verbs of `level`, and raises it no further than this build can follow.
+/// Checks that a block uses only the header version and the verbs of `level`, and raises it no further than this build
+/// can follow.
 pub(crate) fn check(block: &Block, level: u32) -> Result<(), Violation> {
     block.entries.first().and_then(Entry::raised_level).map(supported).transpose()?;
     if block.blinding.is_some() != (level >= LEVEL_BLINDED) {

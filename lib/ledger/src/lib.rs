@@ -1,14 +1,12 @@
-//! The ledger of a raftbank: accounts, requests, outcomes and the chain of blocks. Pure: no clock, no I/O, no threads.
+//! The ledger: accounts, requests, outcomes and the chain of blocks. Deterministic, with no clock, I/O or threads.
 //!
-//! `docs/reference/formats.md` describes every hashed byte. [`State`] executes and checks, [`Block`] is what is agreed
-//! on, [`Genesis`] is where a chain begins, [`Verifier`] checks a whole chain.
+//! [`State`] executes requests and validates blocks, [`Block`] is the unit of replication, [`Genesis`] starts a chain,
+//! and [`Verifier`] checks a whole one. `docs/reference/formats.md` specifies every hashed byte.
 #![forbid(unsafe_code)]
-// What `clippy.toml` lists is banned, not frowned upon: every node must compute the same.
+// Every node must compute the same result, so the bans in `clippy.toml` are errors.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types, clippy::float_arithmetic)]
 
-#[macro_use]
-extern crate raftbank_planted;
-
+mod account_state;
 mod accounts;
 mod amount;
 mod archive;
@@ -22,6 +20,7 @@ pub mod counts;
 mod day;
 mod genesis;
 mod hash;
+mod holds;
 mod ids;
 mod index;
 mod ledger;
@@ -33,12 +32,12 @@ pub mod merkle;
 mod movement;
 mod names;
 mod outcome;
-mod pending;
 pub mod pow;
 mod private;
+mod refunds;
 mod registry;
 mod request;
-mod returned;
+mod rules;
 mod slab;
 mod smt;
 mod state;
@@ -50,7 +49,8 @@ mod verb;
 mod verify;
 mod violation;
 
-pub use accounts::{AccountSnapshot, AccountState, OVERDRAFT_UNLIMITED};
+pub use account_state::{AccountState, OVERDRAFT_UNLIMITED};
+pub use accounts::AccountSnapshot;
 pub use amount::{Amount, AmountError, BALANCE_MAX, Balance};
 pub use archive::{Archived, Fetched};
 pub use asset::{ASSETS_KEY, ASSETS_MAX, Asset, AssetError, Assets, Money};
@@ -65,8 +65,10 @@ pub use controls::{FROZEN, FROZEN_PREFIX, PERIOD_KEY, closed_through, frozen_key
 pub use day::Day;
 pub use genesis::{Engine, GENESIS_KEY, Genesis, GenesisAccount, GenesisError, GenesisInfo, GenesisTransfer, Number};
 pub use hash::{Hash, HashError};
-pub use ids::Ids;
-pub use ledger::{BACKFILL_PER_BLOCK, Decision, Executed, IdRecord, Touched, value_key};
+use holds as pending;
+pub use holds::{EXPIRED_PER_BLOCK, Pending, PendingStatus, Pendings, pending_key};
+pub use ids::{IdRecord, Ids};
+pub use ledger::{BACKFILL_PER_BLOCK, Decision, Executed, Touched, value_key};
 pub use level::{LEVEL_KEY, LEVEL_MAX, LEVEL_MIN, level_raised_by};
 pub use lines::{EntryLine, HoldRef, LineKind, RelatedHold, StepSummary};
 pub use log_tree::{LogNode, LogTree};
@@ -78,15 +80,14 @@ pub use merkle::MerkleError;
 pub use movement::{Movement, accounts_named, movements, postings};
 pub use names::{Account, Author, NameError, NodeName, RequestId};
 pub use outcome::{Outcome, Refusal};
-pub use pending::{EXPIRED_PER_BLOCK, Pending, PendingStatus, Pendings, pending_key};
 pub use private::{Private, without_private};
+pub use refunds::{Returned, returned_key};
 pub use registry::account_key;
 pub use request::{
     Effect, Failure, KEY_BYTES_MAX, LEGS_MAX, LEGS_MIN, Leg, Line, MEMO_BYTES_MAX, METADATA_KEY_BYTES_MAX,
     METADATA_PAIRS_MAX, METADATA_VALUE_BYTES_MAX, Metadata, Operation, Original, Refundable, Request, STEPS_MAX, Step,
     TIMEOUT_MS_MAX, TRANSACTION_BYTES_MAX, Transaction, VALUE_BYTES_MAX,
 };
-pub use returned::{Returned, returned_key};
 pub use smt::{Leaf, LeafKind, PlaceInTree, Smt, StateProof, StateProofError, TreeUpdate};
 pub use state::{Delta, Replay, State, Tip};
 pub use totals::{Attestation, Prefix, Total, Totals};

@@ -1,8 +1,7 @@
 //! The log tree: the Merkle tree of RFC 6962 §2.1 over the hashes of all blocks, grown one block at a time.
 //!
-//! In memory there are only the roots of its complete subtrees, one for each set bit of its size. Every node of the tree
-//! that will ever be complete is handed out once, by the [`LogTree::push`] that completes it, so that a store can keep
-//! them all: a block costs two nodes on average, however long the chain is.
+//! Memory holds only the roots of its complete subtrees (peaks), one per set bit of its size. The [`LogTree::push`]
+//! that completes a node returns it once, so that a store can keep them all. A block adds two nodes on average.
 
 use crate::bytes::{DecodeError, Reader};
 use crate::hash::Hash;
@@ -13,13 +12,13 @@ use crate::merkle::{leaf_hash, node_hash};
 pub struct LogNode {
     /// Its height above the leaves; 0 for a leaf.
     pub level: u8,
-    /// Its place among those of its level.
+    /// Its position within its level.
     pub index: u64,
     /// Its hash.
     pub hash: Hash,
 }
 
-/// The growing end of a log tree.
+/// The peaks of a log tree, which suffice to append to it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LogTree {
     size: u64,
@@ -27,11 +26,11 @@ pub struct LogTree {
 }
 
 impl LogTree {
-    /// Appends a block. Returns the nodes that are complete with it: its leaf first, then upward.
+    /// Appends a block. Returns the nodes that it completes, from its leaf upward.
     pub fn push(&mut self, block_hash: Hash) -> Vec<LogNode> {
         let mut node = LogNode { level: 0, index: self.size, hash: leaf_hash(&block_hash.0) };
         let mut completed = vec![node];
-        // As in a binary counter: each trailing one is a subtree of the node's size that stands left of it.
+        // Carries as in a binary counter: each trailing one is a left sibling of the same size.
         for _ in 0..self.size.trailing_ones() {
             let left = self.peaks.pop().expect("a peak for each bit");
             node = LogNode { level: node.level + 1, index: node.index >> 1, hash: node_hash(&left, &node.hash) };
@@ -52,13 +51,13 @@ impl LogTree {
         Ok(Self { size, peaks })
     }
 
-    /// How many blocks it holds.
+    /// The number of blocks.
     #[must_use]
     pub fn size(&self) -> u64 {
         self.size
     }
 
-    /// The hash of the whole tree; SHA-256 of nothing for the empty one.
+    /// The root hash; the SHA-256 of the empty string for an empty tree.
     #[must_use]
     pub fn root(&self) -> Hash {
         let right_to_left = self.peaks.iter().rev().copied();
@@ -83,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn every_size_has_the_root_of_the_whole_list() {
+    fn root_matches_the_full_tree_at_every_size() {
         let mut tree = LogTree::default();
         let all = leaves(0..300);
         for size in 0..=300_u64 {
@@ -94,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn every_node_is_handed_out_once_when_its_last_leaf_comes() {
+    fn each_node_is_returned_once_on_completion() {
         let (mut tree, all) = (LogTree::default(), leaves(0..300));
         let mut nodes = BTreeMap::new();
         for number in 0..300_u64 {
@@ -104,7 +103,7 @@ mod tests {
                 assert_eq!(hash, merkle::root(&all[first as usize..end as usize]), "level {level}, index {index}");
                 assert_eq!(nodes.insert((level, index), hash), None, "twice");
             }
-            // All of them: half as many on each next level.
+            // Each level has half as many nodes as the one below.
             let wanted: u64 = (0..64).map(|level| (number + 1) >> level).sum();
             assert_eq!(nodes.len() as u64, wanted);
         }

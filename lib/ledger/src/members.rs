@@ -1,8 +1,8 @@
-//! Who is in the bank: names, numbers that are never used again, keys, and who votes.
+//! Cluster membership: each member's name, number, key and role.
 //!
-//! The list is a value of the state, under [`MEMBERS_KEY`]. So the state root covers it, and it can be proven like a balance.
-//! It changes by requests. Whoever follows the keys has to see each change of the voters signed by a majority of the voters
-//! before it. So that signature is put on the chain as well, and until then the voters do not change again.
+//! The list is a state value under [`MEMBERS_KEY`], so the state root covers it and it can be proved like a balance.
+//! Requests change it. A verifier that tracks the keys needs each voter change signed by a quorum of the previous
+//! voters. That checkpoint is therefore recorded in the chain too, and until then the voters cannot change again.
 
 mod change;
 mod key;
@@ -16,27 +16,28 @@ use crate::bytes::{DecodeError, Reader, put_text8};
 use crate::hash::Hash;
 use crate::names::NodeName;
 use crate::outcome::Refusal;
+use crate::rules;
 
-/// Most voters.
+/// The maximum number of voters.
 pub const VOTERS_MAX: usize = 7;
-/// Most members that do not vote.
+/// The maximum number of non-voting members.
 pub const LEARNERS_MAX: usize = 32;
 /// Key of the value that holds the list.
 pub const MEMBERS_KEY: &[u8] = b"raftbank/members";
-/// Longest checkpoint that is put on the chain, in bytes.
+/// The maximum size of a checkpoint that is recorded in the chain.
 pub const NOTE_BYTES_MAX: usize = 4_096;
 
-/// A member's number. The first is 1, and none is used again: whoever comes back with an empty disk gets a new one.
+/// A member's number, counted from 1 and never reused: a node that rejoins with an empty disk gets a new one.
 pub type MemberNumber = u16;
 
-/// What a member does.
+/// A member's role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MemberRole {
-    /// It votes, stores what is agreed, and signs.
+    /// Votes, counts towards the quorum, and signs checkpoints.
     Voter,
-    /// It becomes a voter once it has caught up.
+    /// A learner that is promoted once it has caught up.
     Joining,
-    /// It holds a copy and answers reads.
+    /// Replicates the chain and serves reads.
     Learner,
 }
 
@@ -57,35 +58,35 @@ impl MemberRole {
     }
 }
 
-/// A member of the bank.
+/// A member of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
-    /// Its name, unlike that of any other member.
+    /// Its unique name.
     pub name: NodeName,
-    /// Its key, unlike that of any other member.
+    /// Its unique public key.
     pub key: MemberKey,
-    /// What it does.
+    /// Its role.
     pub role: MemberRole,
 }
 
-/// All members, and how their list came about.
+/// The member list, with the history of its voters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Members {
-    /// Counts the changes, signatures included: who has left may go only then.
+    /// Counts the changes, including recorded signatures: a removed member may stop only after those.
     version: u64,
     /// The next new member gets this number.
     next: MemberNumber,
-    /// Height of the last change of voters, as long as its signature is not on the chain.
+    /// Height of the last voter change, until its checkpoint is recorded.
     unsigned: Option<u64>,
-    /// Set when the bank was founded anew.
+    /// The new cluster id after a refounding.
     identity: Option<Hash>,
     all: BTreeMap<MemberNumber, Member>,
-    /// By the height of each change of voters: the voters before it.
+    /// The voters before each voter change, by its height.
     past: BTreeMap<u64, Vec<(MemberNumber, Member)>>,
 }
 
 impl Members {
-    /// The members of a genesis file: all vote.
+    /// Creates the list of a genesis file, in which all members vote.
     pub fn founders(members: &BTreeMap<NodeName, MemberKey>) -> Self {
         let member =
             |(name, key): (&NodeName, &MemberKey)| Member { name: name.clone(), key: *key, role: MemberRole::Voter };
@@ -119,12 +120,12 @@ impl Members {
         self.iter().find(|(_, member)| member.name == *name)
     }
 
-    /// Those that vote, in the order of their numbers.
+    /// The voters, in order of number.
     pub fn voters(&self) -> impl Iterator<Item = (MemberNumber, &Member)> {
         self.iter().filter(|(_, member)| member.role == MemberRole::Voter)
     }
 
-    /// Those whose signatures count for a head that ends with the block at this height: who voted before it.
+    /// The voters before the block at `height`. Their signatures count for a checkpoint that ends with that block.
     pub fn voters_before(&self, height: u64) -> Vec<(MemberNumber, &Member)> {
         match self.past.range(height..).next() {
             Some((_, voters)) => voters.iter().map(|(number, member)| (*number, member)).collect(),
@@ -132,12 +133,12 @@ impl Members {
         }
     }
 
-    /// Height of the last change of voters, as long as its signature is not on the chain.
+    /// Height of the last voter change, until its checkpoint is recorded.
     pub fn unsigned(&self) -> Option<u64> {
         self.unsigned
     }
 
-    /// What the bank is known by: the hash of its block 0, or another one if it was founded anew since.
+    /// The cluster id: the hash of block 0, unless the cluster was refounded.
     pub fn identity(&self, genesis: Hash) -> Hash {
         self.identity.unwrap_or(genesis)
     }
@@ -147,36 +148,36 @@ impl Members {
         self.past.keys().copied()
     }
 
-    /// The list as a change in the next block would make it.
+    /// Returns the list as it would be after `change`.
     ///
     /// # Errors
-    /// The bank would refuse.
+    /// The ledger would refuse the change.
     pub fn with(&self, change: &MemberChange) -> Result<Self, Refusal> {
         let mut after = self.clone();
         after.change(change, u64::MAX)?;
         Ok(after)
     }
 
-    /// Makes a change, in the block at this height.
+    /// Applies a change in the block at `height`.
     ///
     /// # Errors
-    /// The bank refuses; nothing has changed then.
+    /// The change is refused, and the list is unchanged.
     pub fn change(&mut self, change: &MemberChange, height: u64) -> Result<(), Refusal> {
         let before: Vec<_> = self.voters().map(|(number, member)| (number, member.clone())).collect();
         let mut after = self.clone();
         if let MemberChange::Signed { .. } = change {
-            // Nobody can have signed a head that ends with this very block.
+            // A block cannot contain a checkpoint that covers the block itself.
             after.unsigned.take_if(|changed| *changed < height).ok_or(Refusal::NothingToSign)?;
             after.version += 1;
             *self = after;
             return Ok(());
         }
-        after.make(change)?;
+        after.apply(change)?;
         if let MemberChange::Refound { .. } = change {
-            // Those before are lost: who is left signs heads of all that was, under the new identity.
+            // The previous voters are lost. The survivor signs checkpoints for the whole history, under the new id.
             after.past.clear();
         } else if !after.voters().eq(before.iter().map(|(number, member)| (*number, member))) {
-            if self.unsigned.is_some() && !planted!(TwoVotersInABlock) {
+            if !rules::may_change_voters(self.unsigned) {
                 return Err(Refusal::ChangeUnderWay);
             }
             if after.voters().next().is_none() {
@@ -194,7 +195,7 @@ impl Members {
         Ok(())
     }
 
-    fn make(&mut self, change: &MemberChange) -> Result<(), Refusal> {
+    fn apply(&mut self, change: &MemberChange) -> Result<(), Refusal> {
         let number_of = |members: &Self, name| members.named(name).map(|(number, _)| number);
         let is_taken = |members: &Self, key: &MemberKey, name: &NodeName| {
             members.all.values().any(|member| member.key == *key && member.name != *name)
@@ -230,8 +231,8 @@ impl Members {
                 self.all.get_mut(&number).ok_or(Refusal::UnknownMember)?.key = *key;
             }
             MemberChange::Refound { number, identity } => {
-                let left = self.all.remove(number).ok_or(Refusal::UnknownMember)?;
-                self.all = BTreeMap::from([(*number, Member { role: MemberRole::Voter, ..left })]);
+                let survivor = self.all.remove(number).ok_or(Refusal::UnknownMember)?;
+                self.all = BTreeMap::from([(*number, Member { role: MemberRole::Voter, ..survivor })]);
                 (self.identity, self.unsigned) = (Some(*identity), None);
             }
             MemberChange::Signed { .. } => {}
@@ -246,7 +247,7 @@ impl Members {
         // Block 0 changes no voters.
         out.extend_from_slice(&self.unsigned.unwrap_or(0).to_be_bytes());
         out.extend_from_slice(&self.identity.unwrap_or(Hash::ZERO).0);
-        out.push(u8::try_from(self.all.len()).expect("bounded when it was made"));
+        out.push(u8::try_from(self.all.len()).expect("the member count is bounded"));
         for (number, Member { name, key, role }) in &self.all {
             out.extend_from_slice(&number.to_be_bytes());
             put_text8(&mut out, name.as_str());
@@ -283,12 +284,12 @@ impl Members {
         Ok(())
     }
 
-    /// Reads canonical bytes. What was before the last change does not stand in them.
+    /// Decodes canonical bytes, which omit the earlier voters.
     ///
     /// # Errors
     /// Anything that [`Members::encode`] would not have written.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let wrong = |why: &str| DecodeError::field("members", why);
+        let invalid = |reason: &str| DecodeError::field("members", reason);
         let mut reader = Reader(bytes);
         let (version, next) = (reader.u64("version")?, reader.u16("next member number")?);
         let unsigned = Some(reader.u64("unsigned change height")?).filter(|height| *height > 0);
@@ -297,15 +298,15 @@ impl Members {
         for _ in 0..reader.u8("members")? {
             let number = reader.u16("member number")?;
             if all.last_key_value().is_some_and(|(last, _)| *last >= number) || !(1..next).contains(&number) {
-                return Err(wrong("member numbers are out of order or out of range"));
+                return Err(invalid("member numbers are out of order or out of range"));
             }
             let name = NodeName::parse(reader.text8("member")?).map_err(|error| DecodeError::field("member", error))?;
             let key = MemberKey(reader.array("member key")?);
             let role = reader.u8("member role")?;
             let role = MemberRole::ALL.into_iter().find(|known| known.byte() == role);
-            let role = role.ok_or_else(|| wrong("unknown role"))?;
+            let role = role.ok_or_else(|| invalid("unknown role"))?;
             if all.values().any(|other: &Member| other.name == name || other.key == key) {
-                return Err(wrong("duplicate name or key"));
+                return Err(invalid("duplicate name or key"));
             }
             all.insert(number, Member { name, key, role });
         }
@@ -313,7 +314,7 @@ impl Members {
         let members = Self { version, next, unsigned, identity, all, past: BTreeMap::new() };
         let voters = members.voters().count();
         if !(1..=VOTERS_MAX).contains(&voters) || members.all.len() - voters > LEARNERS_MAX {
-            return Err(wrong("the number of voters or learners is out of range"));
+            return Err(invalid("the number of voters or learners is out of range"));
         }
         Ok(members)
     }

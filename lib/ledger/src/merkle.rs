@@ -1,7 +1,7 @@
 //! The Merkle tree of RFC 6962 §2.1 over a list of leaves, with its proofs.
 //!
-//! Proofs are made from the hashes of complete subtrees, which whoever holds the tree reads by their place: level and
-//! index, for the leaves from `index << level` on, `1 << level` of them. They are checked with nothing but hashes.
+//! Proofs are built from the hashes of complete subtrees, which the caller looks up by level and index. Such a subtree
+//! covers `1 << level` leaves from `index << level` on. Verifying a proof needs no tree.
 
 use crate::hash::Hash;
 
@@ -15,13 +15,13 @@ pub fn node_hash(left: &Hash, right: &Hash) -> Hash {
     Hash::of(&[&[1], &left.0, &right.0])
 }
 
-/// The tree hash over leaves that are hashed already; SHA-256 of nothing for none.
+/// Returns the root over leaf hashes; the SHA-256 of the empty string if there are none.
 pub fn root(leaves: &[Hash]) -> Hash {
     match leaves {
         [] => Hash::of(&[]),
         [leaf] => *leaf,
         _ => {
-            // Level by level. One without a partner goes up as it is: the left part of the definition is always complete.
+            // Bottom-up. An unpaired node moves up unchanged, because the left subtree is always complete.
             let (mut level, mut above) = (Vec::new(), Vec::with_capacity(leaves.len().div_ceil(2)));
             put_level(leaves, &mut above);
             while above.len() > 1 {
@@ -45,8 +45,8 @@ pub(crate) fn leaf_hashes<'a>(leaves: impl IntoIterator<Item = &'a [u8]>, hashes
     Hash::of_each(leaves.into_iter().map(|leaf| [&[0_u8][..], leaf]), hashes);
 }
 
-/// The inclusion proof of RFC 6962 §2.1.1 for leaf `index` of `size`, the leaf's sibling first. `read` gives the hash of a
-/// complete subtree by its level and index.
+/// The inclusion proof of RFC 6962 §2.1.1 for leaf `index` of `size`, the leaf's sibling first. `read` gives the hash
+/// of a complete subtree by its level and index.
 ///
 /// # Errors
 /// Those of `read`.
@@ -71,7 +71,7 @@ pub fn inclusion<E>(index: u64, size: u64, mut read: impl FnMut(u8, u64) -> Resu
     Ok(path)
 }
 
-/// The same over leaves at hand, which are hashed already.
+/// [`inclusion`] over a slice of leaf hashes.
 ///
 /// # Panics
 /// If `index` is not below the number of leaves.
@@ -105,8 +105,7 @@ pub fn inclusion_of(index: usize, leaves: &[Hash]) -> Vec<Hash> {
 pub fn consistency<E>(old: u64, new: u64, mut read: impl FnMut(u8, u64) -> Result<Hash, E>) -> Result<Vec<Hash>, E> {
     assert!(0 < old && old <= new, "from {old} to {new}");
     let (mut low, mut high) = (0, new);
-    // True as long as the part that is looked at begins where the whole tree does: its hash is the old root, if it is all
-    // of the old tree, and that is known.
+    // True while the current subtree starts at leaf 0. If it then equals the old tree, the verifier knows its hash.
     let mut whole = true;
     let mut path = Vec::new();
     while old != high {
@@ -132,7 +131,7 @@ fn left_part(size: u64) -> u64 {
     1 << (63 - (size - 1).leading_zeros())
 }
 
-/// Hash of the leaves `low..high`, which are a part that the tree is split into somewhere.
+/// Hashes the leaves `low..high`, which must form a subtree.
 fn subtree<E>(low: u64, high: u64, read: &mut impl FnMut(u8, u64) -> Result<Hash, E>) -> Result<Hash, E> {
     let size = high - low;
     if size.is_power_of_two() {
@@ -144,13 +143,13 @@ fn subtree<E>(low: u64, high: u64, read: &mut impl FnMut(u8, u64) -> Result<Hash
     Ok(node_hash(&subtree(low, middle, read)?, &subtree(middle, high, read)?))
 }
 
-/// A proof that proves nothing.
+/// The reason why a proof is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MerkleError {
     /// The leaf is beyond the tree, or the older tree is empty or larger than the newer one.
     #[error("no such proof: {0} is out of range for a tree of size {1}")]
     OutOfRange(u64, u64),
-    /// A proof for this place has another number of hashes.
+    /// The number of hashes is wrong for this position.
     #[error("the proof has the wrong number of hashes")]
     Length,
     /// The hashes lead to another older root.
@@ -190,10 +189,10 @@ pub fn root_by_inclusion(leaf: Hash, index: u64, size: u64, proof: &[Hash]) -> R
     if last == 0 { Ok(hash) } else { Err(MerkleError::Length) }
 }
 
-/// Checks that the tree of size `new` begins with all of that of size `old` (RFC 9162 §2.1.4.2).
+/// Checks that the tree of size `old` is a prefix of the tree of size `new` (RFC 9162 §2.1.4.2).
 ///
 /// # Errors
-/// What is wrong.
+/// The proof is invalid.
 pub fn check_consistency(
     (old, old_root): (u64, Hash),
     (new, new_root): (u64, Hash),
@@ -210,7 +209,7 @@ pub fn check_consistency(
         };
     }
     let mut hashes = proof.iter().copied();
-    // An old tree that is complete is itself the first hash.
+    // If the old tree is complete, the proof omits its root.
     let first = if old.is_power_of_two() { Some(old_root) } else { hashes.next() };
     let Some(first) = first else { return Err(MerkleError::Length) };
     let shift = (old - 1).trailing_ones();

@@ -1,4 +1,4 @@
-//! Names: accounts, request ids and nodes. Each is checked once, when it is made; its copies do not allocate.
+//! Names of accounts, requests, authors and nodes. Each is validated on construction, and cloning does not allocate.
 
 use std::fmt;
 
@@ -9,33 +9,33 @@ use smol_str::SmolStr;
 
 use crate::asset::Asset;
 
-/// Why a name is refused.
+/// The reason why a name is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NameError {
-    /// Nothing at all.
+    /// The name is empty.
     #[error("{what} must not be empty")]
     Empty {
-        /// What the name is for.
+        /// The kind of name.
         what: &'static str,
     },
     /// Too many characters.
     #[error("{what} has {length} characters; at most {max} are allowed")]
     TooLong {
-        /// What the name is for.
+        /// The kind of name.
         what: &'static str,
         /// Its length.
         length: usize,
-        /// The longest allowed.
+        /// The maximum length.
         max: usize,
     },
     /// A character outside the alphabet.
     #[error("{what} must not contain {found:?}; use letters, digits and {others}")]
     Character {
-        /// What the name is for.
+        /// The kind of name.
         what: &'static str,
         /// The first character that is not allowed.
         found: char,
-        /// The allowed ones beside letters and digits.
+        /// The allowed characters besides letters and digits.
         others: &'static str,
     },
 }
@@ -48,7 +48,7 @@ macro_rules! name {
         pub struct $type($text);
 
         impl $type {
-            /// Longest name, in bytes.
+            /// The maximum length in bytes.
             pub const BYTES_MAX: usize = $max;
 
             /// Checks a name.
@@ -57,12 +57,13 @@ macro_rules! name {
             /// Empty, too long, or a character outside the alphabet.
             pub fn parse(text: &str) -> Result<Self, NameError> {
                 const ALLOWED: [bool; 256] = alphabet($others);
-                // Every node parses three or four names of each transfer twice, so the good case takes no branch per byte.
+                // Every node parses three or four names of each transfer twice, so the good case takes no branch per
+                // byte.
                 let is_allowed = text.bytes().fold(true, |all, byte| all & ALLOWED[usize::from(byte)]);
                 if is_allowed && (1..=$max).contains(&text.len()) {
                     return Ok(Self($make(text)));
                 }
-                Err(fault($what, text, $max, $others))
+                Err(name_error($what, text, $max, $others))
             }
 
             /// The name as text.
@@ -98,12 +99,11 @@ name!(
     Account(SmolStr, SmolStr::new), "an account name", 64, "._:-"
 );
 name!(
-    /// A request's id: 1–64 of `a-z A-Z 0-9 . _ : -`; unique over all verbs, for ever.
-    RequestId(ArrayString<64>, in_place), "a request id", 64, "._:-"
+    /// A request's idempotency key: 1–64 of `a-z A-Z 0-9 . _ : -`. It is unique across all verbs and never expires.
+    RequestId(ArrayString<64>, inline_string), "a request id", 64, "._:-"
 );
 name!(
-    /// Who asked for something: 1–64 of `a-z A-Z 0-9 . _ : -`. A user of the machine, a member, or whoever a gateway
-    /// stands for.
+    /// The sender of a request: 1–64 of `a-z A-Z 0-9 . _ : -`. A local user, a member, or a gateway's caller.
     Author(SmolStr, SmolStr::new), "an author name", 64, "._:-"
 );
 name!(
@@ -112,26 +112,26 @@ name!(
 );
 
 impl RequestId {
-    /// Stands before all ids, and is none: where a range of them begins.
+    /// A lower bound for ranges of ids. It is not a valid id.
     pub const BEFORE_ALL: Self = Self(ArrayString::new_const());
 }
 
 impl Author {
-    /// Begins the name of a user of whom only the number is known.
+    /// The prefix for a user who is known only by uid.
     pub const NUMBER: &'static str = "uid:";
 
-    /// True for a name. One person can have many numbers without one.
+    /// False for a bare uid, because one person can have many of those.
     pub fn is_known(&self) -> bool {
         !self.as_str().starts_with(Self::NUMBER)
     }
 }
 
 impl Account {
-    /// The built-in account that cash comes from and goes to. It may go below zero without end. With assets there is one for
-    /// each: `world:EUR`.
+    /// The built-in counterparty of deposits and withdrawals. It has no overdraft limit. Each asset has its own:
+    /// `world:EUR`.
     pub const WORLD: &'static str = "world";
 
-    /// The account that cash of this asset comes from and goes to.
+    /// Returns an asset's `world` account.
     pub fn world(asset: Asset) -> Self {
         if asset.is_none() {
             return Self(SmolStr::new_static(Self::WORLD));
@@ -139,12 +139,12 @@ impl Account {
         Self(smol_str::format_smolstr!("{}:{asset}", Self::WORLD))
     }
 
-    /// True for `world` and for all names that begin with `world:`. Nobody can open one of these.
+    /// True for `world` and all names that start with `world:`. None of these can be opened.
     pub fn is_world(&self) -> bool {
         self.world_code().is_some()
     }
 
-    /// The code of the asset whose `world` it is; empty for whole units.
+    /// The asset code of a `world` account; empty for whole units.
     pub(crate) fn world_code(&self) -> Option<&str> {
         match self.as_str().strip_prefix(Self::WORLD)? {
             "" => Some(""),
@@ -153,8 +153,8 @@ impl Account {
     }
 }
 
-/// A text that was checked to be short enough.
-fn in_place(text: &str) -> ArrayString<64> {
+/// Stores text whose length was already checked.
+fn inline_string(text: &str) -> ArrayString<64> {
     ArrayString::from(text).expect("at most 64 bytes")
 }
 
@@ -173,13 +173,13 @@ const fn alphabet(others: &str) -> [bool; 256] {
     allowed
 }
 
-/// Why a text is not a name.
+/// Diagnoses an invalid name.
 #[cold]
-fn fault(what: &'static str, text: &str, max: usize, others: &'static str) -> NameError {
+fn name_error(what: &'static str, text: &str, max: usize, others: &'static str) -> NameError {
     match text.chars().find(|c| !c.is_ascii_alphanumeric() && !others.contains(*c)) {
         Some(found) => NameError::Character { what, found, others },
         None if text.is_empty() => NameError::Empty { what },
-        // All of it is ASCII here: bytes are characters.
+        // The text is ASCII here, so bytes are characters.
         None => NameError::TooLong { what, length: text.len(), max },
     }
 }

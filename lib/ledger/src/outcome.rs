@@ -4,77 +4,80 @@ use std::fmt;
 
 use crate::bytes::DecodeError;
 
-/// What became of a request that is in the chain.
+/// The result of a request that is in the chain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It was done.
+    /// The request took effect.
     Committed,
-    /// The bank refused, for a reason that depends on its state. Recorded like a success.
+    /// The ledger refused it for a reason that depends on the state. Refusals are recorded like successes.
     Refused(Refusal),
 }
 
-/// Why the bank refused. A transfer is checked for `SameAccount`, `UnknownAccount`, `AccountClosed`,
-/// `AssetMismatch`, `AccountFrozen`, `InsufficientFunds`, `BalanceOverflow`, in this order; a post for `UnknownPending`, `AlreadyPosted`,
-/// `AlreadyVoided`, `PendingExpired`, `SameAuthor`, `AssetMismatch`, `ExceedsPending`, `AccountClosed`, `AccountFrozen`, `BalanceOverflow`; a
-/// reversal for `UnknownRequest`, `ExceedsOriginal`, and then as a transfer; a change of members for `KeyInUse`, `UnknownMember`, `VotesAlready`,
-/// `ChangeUnderWay`, `LastVoter`, `TooManyMembers`.
+/// The reason for a refusal. The checks run in this order:
+///
+/// - Transfer: `SameAccount`, `UnknownAccount`, `AccountClosed`, `AssetMismatch`, `AccountFrozen`, `InsufficientFunds`,
+///   `BalanceOverflow`.
+/// - Post: `UnknownPending`, `AlreadyPosted`, `AlreadyVoided`, `PendingExpired`, `SameAuthor`, `AssetMismatch`,
+///   `ExceedsPending`, `AccountClosed`, `AccountFrozen`, `BalanceOverflow`.
+/// - Refund: `UnknownRequest`, `ExceedsOriginal`, then as a transfer.
+/// - Membership change: `KeyInUse`, `UnknownMember`, `VotesAlready`, `ChangeUnderWay`, `LastVoter`, `TooManyMembers`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// The account does not hold that much.
+    /// The amount exceeds the payer's available funds.
     InsufficientFunds,
-    /// There is no such account.
+    /// The account does not exist.
     UnknownAccount,
-    /// There is such an account already.
+    /// The account already exists.
     AccountExists,
     /// A transfer from an account to itself.
     SameAccount,
     /// The balance would exceed 2^63 − 1.
     BalanceOverflow,
-    /// No pending transfer has this id.
+    /// No hold has this id.
     UnknownPending,
-    /// The pending transfer was posted before.
+    /// The hold was already posted.
     AlreadyPosted,
-    /// The pending transfer was voided before.
+    /// The hold was already voided.
     AlreadyVoided,
-    /// The pending transfer's time is over.
+    /// The hold has expired.
     PendingExpired,
-    /// More than the pending transfer reserved.
+    /// The amount exceeds the hold.
     ExceedsPending,
     /// There is no such member.
     UnknownMember,
     /// Another member has this key.
     KeyInUse,
-    /// The member has a vote already.
+    /// The member is already a voter.
     VotesAlready,
-    /// The voters have just changed, and a majority of those before has to sign that first.
+    /// A quorum of the previous voters has not yet signed the last voter change.
     ChangeUnderWay,
-    /// Nobody would be left to vote.
+    /// The change would leave no voters.
     LastVoter,
-    /// There are 7 voters, or 32 learners.
+    /// The cluster would exceed 7 voters or 32 learners.
     TooManyMembers,
-    /// No change of voters waits for a signature.
+    /// No voter change is awaiting signatures.
     NothingToSign,
-    /// The bank keeps something of its own under this key.
+    /// Only the ledger itself writes this key.
     ReservedKey,
-    /// The accounts and the amount are not of one asset.
+    /// The accounts and the amount use different assets.
     AssetMismatch,
-    /// The bank has no such asset.
+    /// The asset does not exist.
     UnknownAsset,
-    /// There is such an asset already.
+    /// The asset already exists.
     AssetExists,
-    /// The bank counts whole units.
+    /// The ledger uses whole units, so assets cannot be added.
     NoAssets,
-    /// There are 256 assets.
+    /// The ledger already has 256 assets.
     TooManyAssets,
     /// The account is closed.
     AccountClosed,
-    /// The account has money, owes some, or holds some.
+    /// The account has a nonzero balance or open holds.
     NotEmpty,
     /// No committed request of this kind has this id.
     UnknownRequest,
-    /// More than went, less what was returned already.
+    /// The refund exceeds the unrefunded amount of the payment.
     ExceedsOriginal,
-    /// Another one than whoever made the pending transfer must post it, and both must be known.
+    /// Four-eyes approval needs two different, known authors for the hold and its post.
     SameAuthor,
     /// The value date is more than a year after the block.
     DateAhead,
@@ -265,7 +268,7 @@ impl Outcome {
     /// Reads the canonical byte.
     ///
     /// # Errors
-    /// A byte that stands for no outcome.
+    /// The byte is not a known outcome.
     pub fn from_byte(byte: u8) -> Result<Self, DecodeError> {
         if byte == 0 {
             return Ok(Self::Committed);

@@ -1,7 +1,7 @@
 //! Proof-of-work: a nonce that gives the block's hash enough leading zero bits.
 
 use crate::block::Header;
-use crate::hash::{ABREAST, Beginning, Hash};
+use crate::hash::{Hash, LANES, Midstate};
 
 /// The highest difficulty, in leading zero bits.
 pub const DIFFICULTY_MAX: u8 = 24;
@@ -17,10 +17,10 @@ pub fn mine(header: &Header, start: u64, count: u64) -> Option<u64> {
         return (count > 0).then_some(start);
     }
     // The nonce comes last, so everything before it is hashed once.
-    let beginning = Beginning::new(&header.hashed_prefix());
-    (0..count).step_by(ABREAST).find_map(|step| {
-        let nonces: [u64; ABREAST] = std::array::from_fn(|at| start.wrapping_add(step).wrapping_add(at as u64));
-        let hashes = beginning.hashes_with(nonces.map(u64::to_be_bytes));
+    let midstate = Midstate::new(&header.hashed_prefix());
+    (0..count).step_by(LANES).find_map(|step| {
+        let nonces: [u64; LANES] = std::array::from_fn(|at| start.wrapping_add(step).wrapping_add(at as u64));
+        let hashes = midstate.hashes_with(nonces.map(u64::to_be_bytes));
         let found = hashes.iter().position(|hash| meets(hash, header.difficulty))?;
         (step + (found as u64) < count).then_some(nonces[found])
     })
@@ -34,7 +34,7 @@ mod tests {
     use crate::names::NodeName;
 
     #[test]
-    fn the_first_nonce_that_meets_is_found_and_none_beyond_the_count() {
+    fn mine_finds_the_first_valid_nonce_within_the_count() {
         let node = NodeName::parse("n1").expect("a name");
         let (name, salt) = ("bank".to_owned(), "salt".to_owned());
         let (accounts, transfers) = (Vec::new(), Vec::new());
@@ -53,10 +53,11 @@ mod tests {
         let mut header = genesis.block().expect("a block").header;
         let hard = crate::block::Header { difficulty: 4, ..header.clone() };
         let good = |nonce| meets(&crate::block::Header { nonce, ..hard.clone() }.hash(), 4);
-        assert_eq!((mine(&header, 5, 1), mine(&header, 5, 0)), (Some(5), None), "any nonce does without difficulty");
+        assert_eq!((mine(&header, 5, 1), mine(&header, 5, 0)), (Some(5), None), "any nonce meets difficulty 0");
         header.difficulty = 4;
         for start in [0, 7, 1_000, u64::MAX - 20] {
-            let wanted = (0..300).find(|step| good(u64::wrapping_add(start, *step))).expect("one of sixteen");
+            let wanted =
+                (0..300).find(|step| good(u64::wrapping_add(start, *step))).expect("one nonce in sixteen is valid");
             let nonce = start.wrapping_add(wanted);
             assert_eq!(mine(&header, start, 300), Some(nonce));
             assert_eq!((mine(&header, start, wanted + 1), mine(&header, start, wanted)), (Some(nonce), None));

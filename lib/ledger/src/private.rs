@@ -1,25 +1,25 @@
-//! Words in messages that are nobody else's business: names of accounts, ids, keys, amounts. They stand between `‹` and
-//! `›`, so that a bug report can leave them out without knowing any of them.
+//! Marks sensitive values in messages: account names, ids, keys and amounts. They are enclosed in `‹` and `›`, so that
+//! a bug report can redact them without knowing them.
 
 use std::fmt;
 
-/// Shown between `‹` and `›`.
+/// Displays its value between `‹` and `›`.
 #[derive(Clone, Copy, Debug)]
 pub struct Private<T>(pub T);
 
 impl<T: fmt::Display> fmt::Display for Private<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // What stands inside must not end it.
+        // The value must not contain a delimiter.
         write!(f, "‹{}›", self.0.to_string().replace(['‹', '›', '\n'], " "))
     }
 }
 
-/// The text with nothing left between `‹` and `›`.
+/// Redacts everything between `‹` and `›`.
 pub fn without_private(text: &str) -> String {
     let mut parts = text.split('‹');
     let first = parts.next().unwrap_or_default().to_owned();
     parts.fold(first, |shown, part| {
-        // Of a message that was cut, the end may be missing: then the rest of the line goes.
+        // A truncated message may lack the closing delimiter. Then the rest of the line is redacted.
         let end = part.find(['›', '\n']).unwrap_or(part.len());
         shown + "‹" + &part[end..]
     })
@@ -30,7 +30,7 @@ mod tests {
     use super::{Private, without_private};
 
     #[test]
-    fn what_is_private_is_shown_and_can_be_left_out() {
+    fn private_values_are_delimited_and_can_be_redacted() {
         let text = format!("{} has {}, {}", Private("alice"), Private(5), Private("a ‹sly› name\nof two lines"));
         assert_eq!(text, "‹alice› has ‹5›, ‹a  sly  name of two lines›");
         assert_eq!(without_private(&text), "‹› has ‹›, ‹›");

@@ -32,7 +32,7 @@ pub struct Request {
     pub by: Option<Author>,
     /// The value date; defaults to the date of its block.
     pub date: Option<Day>,
-    /// Pairs of text for the application. Needs feature level 2 unless it is empty.
+    /// Application-defined key-value pairs. Needs feature level 2 unless empty.
     pub metadata: Metadata,
     /// The operation to execute.
     pub operation: Operation,
@@ -94,8 +94,8 @@ impl Request {
         if let Operation::Attest(attestation) = &self.operation { Some(attestation) } else { None }
     }
 
-    /// The most bytes that execution adds to its encoding. Such a request cannot be batched, because a block is sized
-    /// by the bytes of its batches.
+    /// The maximum number of bytes that execution adds to the encoding. A request with a result cannot be batched,
+    /// because a block is sized by the bytes of its batches.
     pub fn result_bytes_max(&self) -> usize {
         match &self.operation {
             Operation::Transaction(transaction) => transaction.result_bytes_max(),
@@ -104,7 +104,7 @@ impl Request {
         }
     }
 
-    /// The hold with this id that it places, as the single request that would place it.
+    /// Returns the hold `id` that this request places, as a standalone operation.
     pub fn placed_hold(&self, id: &RequestId) -> Option<Operation> {
         match &self.operation {
             Operation::Pending { .. } if self.id == *id => Some(self.operation.clone()),
@@ -161,14 +161,14 @@ impl Request {
 
     /// The digests of these requests, in their order.
     pub(crate) fn digests<'a>(requests: impl Iterator<Item = &'a Self>) -> Vec<Hash> {
-        let (mut asked, mut ends) = (Vec::new(), Vec::with_capacity(requests.size_hint().0));
+        let (mut content, mut ends) = (Vec::new(), Vec::with_capacity(requests.size_hint().0));
         for request in requests {
-            request.operation.put_asked(request.date, &request.metadata, &mut asked);
-            ends.push(asked.len());
+            request.operation.put_content(request.date, &request.metadata, &mut content);
+            ends.push(content.len());
         }
         let mut digests = Vec::with_capacity(ends.len());
         let mut begin = 0;
-        let messages = ends.into_iter().map(|end| [DIGEST_DOMAIN, &asked[std::mem::replace(&mut begin, end)..end]]);
+        let messages = ends.into_iter().map(|end| [DIGEST_DOMAIN, &content[std::mem::replace(&mut begin, end)..end]]);
         Hash::of_each(messages, &mut digests);
         digests
     }

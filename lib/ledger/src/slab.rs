@@ -1,25 +1,23 @@
-//! Rows that are found by their number and stay where they are: growing moves none of them, so no request ever waits for
-//! millions of rows to be copied.
+//! A vector in fixed-size chunks. Growing moves no row, so no request waits for millions of rows to be copied.
 
-/// Rows in one piece of memory.
-const PIECE: usize = 1 << 10;
+/// Rows per chunk.
+const CHUNK: usize = 1 << 10;
 
-/// Rows with the numbers 0, 1, 2, …
+/// Rows numbered from 0.
 #[derive(Clone, Debug)]
 pub(crate) struct Slab<T> {
-    pieces: Vec<Vec<T>>,
+    chunks: Vec<Vec<T>>,
 }
 
 impl<T> Default for Slab<T> {
     fn default() -> Self {
-        Self { pieces: Vec::new() }
+        Self { chunks: Vec::new() }
     }
 }
 
 impl<T> Slab<T> {
-    /// How many there are.
     pub fn len(&self) -> usize {
-        self.pieces.last().map_or(0, |last| (self.pieces.len() - 1) * PIECE + last.len())
+        self.chunks.last().map_or(0, |last| (self.chunks.len() - 1) * CHUNK + last.len())
     }
 
     /// The row with this number.
@@ -28,7 +26,7 @@ impl<T> Slab<T> {
     /// If there is none.
     #[inline]
     pub fn at(&self, number: u32) -> &T {
-        &self.pieces[number as usize / PIECE][number as usize % PIECE]
+        &self.chunks[number as usize / CHUNK][number as usize % CHUNK]
     }
 
     /// The row with this number.
@@ -37,19 +35,19 @@ impl<T> Slab<T> {
     /// If there is none.
     #[inline]
     pub fn at_mut(&mut self, number: u32) -> &mut T {
-        &mut self.pieces[number as usize / PIECE][number as usize % PIECE]
+        &mut self.chunks[number as usize / CHUNK][number as usize % CHUNK]
     }
 
     /// Appends a row.
     pub fn push(&mut self, row: T) {
-        match self.pieces.last_mut() {
-            Some(last) if last.len() < PIECE => last.push(row),
-            // The first piece grows as it is filled: most trees of tests have a few rows.
-            None => self.pieces.push(vec![row]),
+        match self.chunks.last_mut() {
+            Some(last) if last.len() < CHUNK => last.push(row),
+            // The first chunk grows on demand, because most trees in tests are tiny.
+            None => self.chunks.push(vec![row]),
             Some(_) => {
-                let mut piece = Vec::with_capacity(PIECE);
-                piece.push(row);
-                self.pieces.push(piece);
+                let mut chunk = Vec::with_capacity(CHUNK);
+                chunk.push(row);
+                self.chunks.push(chunk);
             }
         }
     }
@@ -69,12 +67,12 @@ impl<T> Slab<T> {
 
 #[cfg(test)]
 mod tests {
-    use super::{PIECE, Slab};
+    use super::{CHUNK, Slab};
 
     #[test]
-    fn rows_are_found_by_their_numbers_over_all_pieces() {
+    fn rows_are_addressable_across_chunks() {
         let mut slab = Slab::default();
-        let count = 3 * PIECE as u32 + 7;
+        let count = 3 * CHUNK as u32 + 7;
         for number in 0..count {
             assert_eq!(slab.len(), number as usize);
             slab.put(number, number + 5);
@@ -88,7 +86,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "index out of bounds")]
-    fn a_row_beyond_the_next_one_is_none() {
+    fn put_beyond_the_end_panics() {
         Slab::default().put(1, ());
     }
 }

@@ -1,10 +1,10 @@
 //! The state tree: a compact sparse Merkle tree over 256-bit keys.
 //!
-//! An empty subtree hashes to 32 zero bytes. A subtree with one key is that leaf, wherever it stands: SHA-256(0x00 ‖ key ‖
-//! SHA-256(value)). Any other is SHA-256(0x01 ‖ left ‖ right), split by the key's next bit, most significant first. So
-//! the root depends on the content alone, not on the order in which it came.
+//! An empty subtree hashes to 32 zero bytes. A subtree with one key is that leaf, at any depth: SHA-256(0x00 ‖ key ‖
+//! SHA-256(value)). Any other is SHA-256(0x01 ‖ left ‖ right), split by the key's next bit, most significant first. The
+//! root therefore depends only on the contents, not on the insertion order.
 //!
-//! An update costs in the keys that it changes.
+//! An update touches only the paths of the keys that it changes.
 
 mod plan;
 mod tree;
@@ -24,7 +24,7 @@ pub struct Leaf {
     pub kind: LeafKind,
 }
 
-/// What the backfill must know of a leaf whose value may have been evicted.
+/// Tells the backfill how to treat a leaf whose value may have been evicted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LeafKind {
     /// To be blinded.
@@ -33,7 +33,7 @@ pub enum LeafKind {
     FinishedHold,
     /// To be left alone.
     Blinded,
-    /// Only in a change: the key leaves the tree, if it is there.
+    /// Only in a change: removes the key, if present.
     Removed,
 }
 
@@ -50,38 +50,38 @@ impl From<(Hash, Hash)> for Leaf {
     }
 }
 
-/// What stands where a key leads to.
+/// The node at which a key's path ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PlaceInTree {
     /// The key, with the SHA-256 of its value.
     Value(Hash),
-    /// Another key, alone in the subtree: the one that was looked for is not in the tree.
+    /// A different key, alone in the subtree, which proves the queried key absent.
     Other {
         /// That key.
         key: Hash,
         /// The SHA-256 of its value.
         value: Hash,
     },
-    /// Nothing: the key is not in the tree.
+    /// An empty subtree, which proves the key absent.
     Empty,
 }
 
-/// That a key has a value, or is not in the tree.
+/// A proof of a key's value or absence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StateProof {
-    /// What stands there.
+    /// The node at the end of the key's path.
     pub end: PlaceInTree,
     /// Roots of the sibling subtrees from there up to the root, zero for empty ones.
     pub siblings: Vec<Hash>,
 }
 
-/// A state proof that proves nothing.
+/// The reason why a state proof is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StateProofError {
-    /// More than one for each bit of a key.
+    /// More hashes than a key has bits.
     #[error("a state proof can have at most 256 hashes, but this one has {0}")]
     TooLong(usize),
-    /// The other leaf is the key itself, or does not stand where the key leads to.
+    /// The other leaf has the queried key, or is not on its path.
     #[error("the other leaf is not on this key's path")]
     Elsewhere,
 }
@@ -90,7 +90,7 @@ impl StateProof {
     /// The state root that this proof leads to, for `key`. The caller compares it with one that it trusts.
     ///
     /// # Errors
-    /// It is a proof for no tree.
+    /// The proof is malformed.
     pub fn root(&self, key: &Hash) -> Result<Hash, StateProofError> {
         let depth = self.siblings.len();
         if depth > 256 {
@@ -122,12 +122,10 @@ fn branch_hash(left: &Hash, right: &Hash) -> Hash {
     Hash::of(&branch_parts(left, right))
 }
 
-/// What is hashed for a leaf.
 fn leaf_parts<'a>(key: &'a Hash, value: &'a Hash) -> [&'a [u8]; 3] {
     [&[0], &key.0, &value.0]
 }
 
-/// What is hashed for a branch.
 fn branch_parts<'a>(left: &'a Hash, right: &'a Hash) -> [&'a [u8]; 3] {
     [&[1], &left.0, &right.0]
 }
@@ -145,7 +143,7 @@ mod tests {
 
     type Change = (Hash, Hash);
 
-    /// The definition, word for word.
+    /// A literal implementation of the definition.
     fn naive(changes: &[Change], depth: usize) -> Hash {
         match changes {
             [] => Hash::ZERO,
@@ -170,7 +168,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_order_and_grouping_gives_the_root_of_the_definition(
+        fn root_matches_the_definition_for_any_order_and_batching(
             groups in prop::collection::vec((prop::collection::vec((key(), any::<u8>()), 0..8), 0_u8..3), 0..8)
         ) {
             let mut tree = Smt::default();
@@ -185,7 +183,7 @@ mod tests {
                 let all: Vec<Change> = content.iter().map(|(key, value)| (*key, *value)).collect();
                 prop_assert_eq!(update.root(), naive(&all, 0));
                 waiting.push(update);
-                // Some of what waits, the oldest first, as blocks are committed.
+                // Apply some of the pending updates, oldest first, as commits do.
                 for update in waiting.drain(..waiting.len().min(applied.into())) {
                     let root = update.root();
                     tree.apply(update);
@@ -234,41 +232,41 @@ mod tests {
         }
 
         #[test]
-        fn every_key_is_proven_to_be_there_or_not(
-            changes in prop::collection::vec((key(), any::<u8>()), 0..16), asked in key(), flip in any::<usize>(),
+        fn proofs_show_presence_or_absence_and_resist_tampering(
+            changes in prop::collection::vec((key(), any::<u8>()), 0..16), queried in key(), flip in any::<usize>(),
         ) {
             let changes: Vec<Change> = changes.iter().map(|(key, value)| (*key, Hash::of(&[&[*value]]))).collect();
             let mut tree = Smt::default();
             tree.set(changes.clone());
             let content: std::collections::BTreeMap<_, _> = changes.into_iter().collect();
-            let mut proof = tree.prove(&asked);
-            match (content.get(&asked), proof.end) {
+            let mut proof = tree.prove(&queried);
+            match (content.get(&queried), proof.end) {
                 (Some(value), PlaceInTree::Value(found)) => prop_assert_eq!(*value, found),
                 (None, PlaceInTree::Empty) => {}
                 (None, PlaceInTree::Other { key, value }) => prop_assert_eq!(content.get(&key), Some(&value)),
                 (there, found) => prop_assert!(false, "{:?} is proven to be {:?}", there, found),
             }
-            prop_assert_eq!(proof.root(&asked), Ok(tree.root()));
+            prop_assert_eq!(proof.root(&queried), Ok(tree.root()));
             // Nothing else can be proven with these hashes.
             let end = proof.end;
             let other = Hash::of(&[b"another value"]);
             for lie in [PlaceInTree::Empty, PlaceInTree::Value(other), PlaceInTree::Other { key: other, value: other }] {
                 if lie != end {
                     proof.end = lie;
-                    prop_assert_ne!(proof.root(&asked), Ok(tree.root()));
+                    prop_assert_ne!(proof.root(&queried), Ok(tree.root()));
                 }
             }
             proof.end = end;
             if !proof.siblings.is_empty() {
                 let at = flip % (proof.siblings.len() * 256);
                 proof.siblings[at / 256].0[at % 256 / 8] ^= 1 << (at % 8);
-                prop_assert_ne!(proof.root(&asked), Ok(tree.root()));
+                prop_assert_ne!(proof.root(&queried), Ok(tree.root()));
             }
         }
     }
 
     #[test]
-    fn a_plan_that_is_dropped_leaves_nothing_behind() {
+    fn dropped_plan_leaves_the_tree_unchanged() {
         let mut tree = Smt::default();
         tree.set(vec![(Hash([1; 32]), Hash([2; 32]))]);
         let root = tree.root();
@@ -283,19 +281,19 @@ mod tests {
     }
 
     #[test]
-    fn a_tree_that_is_set_part_by_part_is_the_same() {
+    fn incremental_and_bulk_insertion_agree() {
         let key = |number: u32| Hash::of(&[&number.to_be_bytes()]);
         let all: Vec<Change> = (0..150_000).map(|number| (key(number), key(number + 1))).collect();
-        let (mut at_once, mut by_and_by) = (Smt::default(), Smt::default());
-        at_once.set(all.clone());
-        all.chunks(7_001).for_each(|some| by_and_by.set(some.to_vec()));
-        assert_eq!(at_once.root(), by_and_by.root());
-        assert_eq!(at_once.prove(&key(77)), by_and_by.prove(&key(77)));
+        let (mut bulk, mut incremental) = (Smt::default(), Smt::default());
+        bulk.set(all.clone());
+        all.chunks(7_001).for_each(|some| incremental.set(some.to_vec()));
+        assert_eq!(bulk.root(), incremental.root());
+        assert_eq!(bulk.prove(&key(77)), incremental.prove(&key(77)));
     }
 
     #[test]
     #[should_panic(expected = "planned on this tree")]
-    fn what_was_planned_on_another_tree_is_not_written() {
+    fn update_planned_on_another_tree_panics() {
         let mut tree = Smt::default();
         let update = tree.plan(&[], vec![(Hash([1; 32]), Hash([2; 32]))]);
         tree.set(vec![(Hash([5; 32]), Hash([2; 32]))]);

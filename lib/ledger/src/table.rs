@@ -1,68 +1,66 @@
-//! Rows found by their key, in the order in which they came.
+//! An insertion-ordered hash map for the duration of one block.
 //!
-//! A table lives for one block. Its hashes never decide an order, so a run stays a function of its inputs. They are seeded
-//! with the hash of the block before and a number that only this process knows: no choice of names makes a table slow.
+//! Hashes never determine an order, so execution stays deterministic. They are seeded with the previous block's hash
+//! and a secret of this process, so clients cannot choose colliding names.
 
 use std::hash::{BuildHasher, Hash};
 
 use foldhash::fast::FixedState;
 use hashbrown::HashTable;
 
-/// Rows of one block, at most 2^32.
+/// Holds at most 2^32 rows.
 #[derive(Clone)]
 pub(crate) struct Table<K, V> {
     rows: Vec<(K, V)>,
-    places: HashTable<u32>,
+    positions: HashTable<u32>,
     hasher: FixedState,
 }
 
 impl<K: Hash + Eq, V> Table<K, V> {
-    /// An empty one.
     pub fn new(seed: u64, capacity: usize) -> Self {
         Self {
             rows: Vec::with_capacity(capacity),
-            places: HashTable::with_capacity(capacity),
+            positions: HashTable::with_capacity(capacity),
             hasher: FixedState::with_seed(seed),
         }
     }
 
-    /// Where the key's row is.
-    pub fn place(&self, key: &K) -> Option<usize> {
-        self.places.find(self.hasher.hash_one(key), |place| self.rows[*place as usize].0 == *key).map(|p| *p as usize)
+    /// Returns the position of the key's row.
+    pub fn position(&self, key: &K) -> Option<usize> {
+        self.positions
+            .find(self.hasher.hash_one(key), |position| self.rows[*position as usize].0 == *key)
+            .map(|p| *p as usize)
     }
 
-    /// The key's value.
     pub fn get(&self, key: &K) -> Option<&V> {
-        self.place(key).map(|place| &self.rows[place].1)
+        self.position(key).map(|position| &self.rows[position].1)
     }
 
-    /// The value at a place.
-    pub fn at(&self, place: usize) -> &V {
-        &self.rows[place].1
+    pub fn at(&self, position: usize) -> &V {
+        &self.rows[position].1
     }
 
-    /// The value at a place.
-    pub fn at_mut(&mut self, place: usize) -> &mut V {
-        &mut self.rows[place].1
+    pub fn at_mut(&mut self, position: usize) -> &mut V {
+        &mut self.rows[position].1
     }
 
-    /// Appends a row for a key that has none, and tells its place.
+    /// Appends a row for a new key, and returns its position.
     pub fn push(&mut self, key: K, value: V) -> usize {
-        let place = self.rows.len();
+        let position = self.rows.len();
         let hash = self.hasher.hash_one(&key);
-        let number = u32::try_from(place).expect("blocks are bounded");
+        let number = u32::try_from(position).expect("blocks are bounded");
         self.rows.push((key, value));
-        let Self { rows, places, hasher } = self;
-        places.insert_unique(hash, number, |place| hasher.hash_one(&rows[*place as usize].0));
-        place
+        let Self { rows, positions, hasher } = self;
+        positions.insert_unique(hash, number, |position| hasher.hash_one(&rows[*position as usize].0));
+        position
     }
 
-    /// All rows, in order of their arrival.
+    /// All rows in insertion order.
     pub fn rows(&self) -> &[(K, V)] {
         &self.rows
     }
 
-    /// All rows, in order of their arrival.
+    /// All rows in insertion order.
     pub fn into_rows(self) -> Vec<(K, V)> {
         self.rows
     }
@@ -84,15 +82,15 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_finds_what_a_map_finds_whatever_the_seed(seed in any::<u64>(), keys in prop::collection::vec(0_u16..300, 0..400)) {
+        fn matches_btree_map_for_any_seed(seed in any::<u64>(), keys in prop::collection::vec(0_u16..300, 0..400)) {
             let (mut table, mut map) = (Table::new(seed, 0), BTreeMap::new());
             for (number, key) in keys.iter().enumerate() {
                 prop_assert_eq!(table.get(key), map.get(key));
-                match table.place(key) {
-                    Some(place) => *table.at_mut(place) = number,
+                match table.position(key) {
+                    Some(position) => *table.at_mut(position) = number,
                     None => {
-                        let place = table.push(*key, number);
-                        prop_assert_eq!((place, *table.at(place)), (table.rows().len() - 1, number));
+                        let position = table.push(*key, number);
+                        prop_assert_eq!((position, *table.at(position)), (table.rows().len() - 1, number));
                     }
                 }
                 map.insert(*key, number);

@@ -1,16 +1,18 @@
 //! Sums of the balances under a name prefix, and the attestation that records them in the chain.
 //!
-//! Positive and negative balances are summed apart, so that an overdrawn account cannot offset what others are owed.
+//! Positive and negative balances are summed separately, so that an overdrawn account cannot offset what others are
+//! owed.
 
 use std::fmt;
 
-use crate::accounts::AccountState;
+use crate::account_state::AccountState;
 use crate::amount::Balance;
 use crate::asset::{ASSETS_MAX, Asset};
 use crate::bytes::{DecodeError, Reader};
 use crate::names::{Account, NameError};
+use crate::rules;
 
-/// The start of account names. The empty prefix matches every account.
+/// A prefix of account names. The empty prefix matches every account.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Prefix(Option<Account>);
 
@@ -46,7 +48,7 @@ impl fmt::Display for Prefix {
 pub struct Total {
     /// Their asset.
     pub asset: Asset,
-    /// How many there are, including empty and closed ones.
+    /// The number of accounts, including empty and closed ones.
     pub accounts: u64,
     /// The sum of the balances above zero.
     pub positive: Balance,
@@ -59,7 +61,7 @@ pub struct Total {
 pub struct Totals(Vec<Total>);
 
 impl Totals {
-    /// The most bytes of their encoding.
+    /// The maximum encoded size.
     pub const BYTES_MAX: usize = 2 + ASSETS_MAX * (2 + Asset::CODE_BYTES_MAX + 8 + 2 * 16);
 
     /// Checks totals that were read from elsewhere.
@@ -82,7 +84,7 @@ impl Totals {
         Ok(Self(rows))
     }
 
-    /// All of them.
+    /// The total of each asset.
     pub fn rows(&self) -> &[Total] {
         &self.0
     }
@@ -92,13 +94,12 @@ impl Totals {
     pub fn add(&mut self, state: AccountState) {
         let total = self.of(state.asset);
         total.accounts += 1;
-        let counts_as_positive = state.balance > 0 || planted!(AttestationNets);
-        let positive = if counts_as_positive { state.balance } else { 0 };
+        let (positive, negative) = rules::split_by_sign(state.balance);
         total.positive += positive;
-        total.negative += state.balance - positive;
+        total.negative += negative;
     }
 
-    /// Takes back [`Totals::add`], before the account's newer state is added.
+    /// Reverts [`Totals::add`], before the account's newer state is added.
     pub(crate) fn remove(&mut self, state: AccountState) {
         let total = self.of(state.asset);
         total.accounts -= 1;
@@ -167,7 +168,7 @@ pub struct Attestation {
 }
 
 impl Attestation {
-    /// One that has not been executed.
+    /// Creates an attestation request, with an empty result.
     pub fn new(prefix: Prefix) -> Self {
         Self { prefix, as_of: 0, totals: Totals::default() }
     }

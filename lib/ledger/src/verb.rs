@@ -1,11 +1,11 @@
 //! The table of verbs: every kind of request, with its byte, name, privilege and feature level.
 //!
-//! Decoders and permission checks match on [`Verb`] without a wildcard, so a new row does not compile until each of them
-//! handles it. Released rows never change.
+//! Decoders and permission checks match on [`Verb`] without a wildcard, so a new row does not compile until each of
+//! them handles it. Released rows never change.
 
 /// Set in the verb byte of a request that has metadata. To a program of level 1, such a request has an unknown verb.
 pub(crate) const HAS_METADATA: u8 = 0x80;
-/// The feature level that brings metadata.
+/// The feature level that introduces metadata.
 pub(crate) const METADATA_LEVEL: u32 = 2;
 
 /// Who may send a verb on a node's Unix socket.
@@ -69,13 +69,13 @@ verbs! {
     Open = 1, "open", User, level 1;
     /// Moves money between two accounts.
     Transfer = 2, "transfer", User, level 1;
-    /// Pays cash in.
+    /// Deposits money.
     Credit = 3, "credit", User, level 1;
-    /// Pays cash out.
+    /// Withdraws money.
     Debit = 4, "debit", User, level 1;
     /// Sets a key of the key-value store.
     Put = 5, "put", User, level 1;
-    /// Several transfers, all or none.
+    /// Executes several transfers atomically.
     Linked = 6, "linked", User, level 1;
     /// Places a hold.
     Pending = 7, "pending", User, level 1;
@@ -93,15 +93,15 @@ verbs! {
     Asset = 13, "asset", Admin, level 1;
     /// Refunds a payment.
     Reverse = 14, "reverse", User, level 1;
-    /// Several steps, all or none.
+    /// Executes several steps atomically.
     Transaction = 15, "transaction", User, level 2;
     /// Stops money from leaving an account.
     Freeze = 16, "freeze", User, level 2;
     /// Lifts a freeze.
     Unfreeze = 17, "unfreeze", User, level 2;
-    /// Closes the days up to a past one.
+    /// Closes the accounting period through a past day.
     ClosePeriod = 18, "close_period", User, level 2;
-    /// Reopens the days from a past one on.
+    /// Reopens the accounting period from a past day.
     ReopenPeriod = 19, "reopen_period", Gateway, level 2;
     /// Records the sums of the balances under a prefix.
     Attest = 20, "attest", User, level 3;

@@ -10,7 +10,7 @@ use crate::log_tree::LogNode;
 use crate::state::State;
 use crate::violation::Violation;
 
-/// A chain while it is verified.
+/// Verifies a chain block by block.
 #[derive(Debug)]
 pub struct Verifier {
     state: State,
@@ -20,17 +20,17 @@ pub struct Verifier {
 }
 
 impl Verifier {
-    /// Begins with the bytes of block 0.
+    /// Starts with the encoded block 0.
     ///
     /// # Errors
-    /// It is none that a genesis file makes, or its state root is wrong.
+    /// It is not a valid genesis block, or its state root is wrong.
     pub fn new(genesis: &[u8]) -> Result<Self, Violation> {
         let block = Block::decode(genesis)?;
         let (state, delta) = State::new(&block)?;
         Ok(Self { state, log_nodes: delta.log, blocks: 1, transactions: count(&block) })
     }
 
-    /// As [`State::salt_tables`]; right after [`Verifier::new`].
+    /// See [`State::salt_tables`]. Call it right after [`Verifier::new`].
     pub fn salt_tables(&mut self, salt: u64) {
         self.state.salt_tables(salt);
     }
@@ -38,7 +38,7 @@ impl Verifier {
     /// Checks and executes the next block.
     ///
     /// # Errors
-    /// The first thing that is wrong with it. The verifier stays at the block before.
+    /// The first violation found. The verifier stays at the previous block.
     pub fn push(&mut self, bytes: &[u8]) -> Result<(), Violation> {
         let block = self.state.read_block(bytes)?;
         self.push_with(&block, Fetched::none())
@@ -61,12 +61,12 @@ impl Verifier {
         Ok(())
     }
 
-    /// The state that the chain gives so far.
+    /// The state after the last verified block.
     pub fn state(&self) -> &State {
         &self.state
     }
 
-    /// The nodes of the log tree that are complete with the last block.
+    /// The log tree nodes that the last block completed.
     pub fn log_nodes(&self) -> &[LogNode] {
         &self.log_nodes
     }
@@ -76,15 +76,15 @@ impl Verifier {
         self.blocks
     }
 
-    /// Requests in them.
+    /// The number of requests verified.
     pub fn transactions(&self) -> u64 {
         self.transactions
     }
 
-    /// Adds up the balances of each asset, and all that is held.
+    /// Sums the balances of each asset, and the holds of each account.
     ///
     /// # Errors
-    /// A sum that is not 0, or an account that holds something else than its pending transfers.
+    /// An asset's balances do not sum to 0, or a held amount differs from the account's open holds.
     pub fn check_sums(&self) -> Result<(), Violation> {
         let mut sums: BTreeMap<Asset, Balance> = BTreeMap::new();
         for (_, account) in self.state.accounts() {

@@ -1,10 +1,10 @@
-//! Why a block does not belong into the chain.
+//! The reasons why a block is invalid.
 
 use crate::bytes::DecodeError;
 use crate::hash::Hash;
 use crate::private::Private;
 
-/// What is wrong with a block, or with stored state.
+/// A defect in a block or in stored state.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Violation {
     /// Its bytes are not canonical.
@@ -35,17 +35,17 @@ pub enum Violation {
     /// It belongs to another cluster.
     #[error("the block belongs to cluster {found}, not {expected}")]
     Cluster {
-        /// This cluster.
+        /// This cluster's id.
         expected: Hash,
-        /// The block's.
+        /// The block's cluster id.
         found: Hash,
     },
     /// The difficulty is not that of the genesis file.
     #[error("difficulty is {found}, expected {expected}")]
     Difficulty {
-        /// The genesis file's.
+        /// The difficulty in the genesis file.
         expected: u8,
-        /// The block's.
+        /// The block's difficulty.
         found: u8,
     },
     /// The hash has too few leading zero bits.
@@ -53,66 +53,66 @@ pub enum Violation {
     ProofOfWork {
         /// The block's hash.
         hash: Hash,
-        /// What it has to meet.
+        /// The required difficulty.
         difficulty: u8,
     },
     /// The number of entries is not that of the header, or is out of bounds.
     #[error("the block has {found} requests, but its header declares {expected}")]
     Count {
-        /// The header's.
+        /// The count in the header.
         expected: u32,
-        /// Those there are.
+        /// The actual count.
         found: usize,
     },
-    /// The entries are not those that the header speaks of.
+    /// The entries do not match the header's transaction root.
     #[error("transaction root is {found}, expected {expected}")]
     TransactionRoot {
-        /// Of the entries.
+        /// The root of the entries.
         expected: Hash,
-        /// The header's.
+        /// The root in the header.
         found: Hash,
     },
     /// It is not the next block.
     #[error("height is {found}, expected {expected}")]
     Height {
-        /// The next.
+        /// The next height.
         expected: u64,
-        /// The block's.
+        /// The block's height.
         found: u64,
     },
     /// It extends another chain.
     #[error("the block extends {found}, but the chain head is {expected}")]
     Previous {
-        /// The head.
+        /// The hash of the tip.
         expected: Hash,
-        /// What the block extends.
+        /// The block's previous hash.
         found: Hash,
     },
     /// The term is not that of the record that carries it.
     #[error("the block has term {found}, but its log record has term {expected}")]
     Term {
-        /// The record's.
+        /// The record's term.
         expected: u64,
-        /// The block's.
+        /// The block's term.
         found: u64,
     },
-    /// Terms never fall along the chain.
+    /// Its term is lower than the previous block's.
     #[error("term {found} is lower than the previous block's term {previous}")]
     TermFell {
-        /// Of the block before.
+        /// The previous block's term.
         previous: u64,
-        /// The block's.
+        /// The block's term.
         found: u64,
     },
-    /// It is older than the block before.
+    /// It is older than the previous block.
     #[error("time {found} ms is earlier than the previous block's ({previous} ms)")]
     Time {
-        /// Of the block before.
+        /// The previous block's time.
         previous: u64,
-        /// The block's.
+        /// The block's time.
         found: u64,
     },
-    /// The same id twice.
+    /// A request id occurs twice.
     #[error("request id {} is already in the chain", Private(.0))]
     IdTwice(String),
     /// A transaction's recorded effects or failure differ from those of the execution.
@@ -141,17 +141,17 @@ pub enum Violation {
         index: usize,
         /// The request's id.
         id: String,
-        /// Of our execution.
+        /// The outcome of execution.
         expected: &'static str,
-        /// The block's.
+        /// The recorded outcome.
         found: &'static str,
     },
     /// Executing the block gives another state.
     #[error("state root is {found}, but execution gives {expected}")]
     StateRoot {
-        /// Of our execution.
+        /// The root that execution gives.
         expected: Hash,
-        /// The block's.
+        /// The root in the header.
         found: Hash,
     },
     /// The postings of a block do not add up to zero.
@@ -160,7 +160,7 @@ pub enum Violation {
         Private(.0)
     )]
     Unbalanced(i128),
-    /// What an account holds for pending transfers is not the sum of those.
+    /// An account's held amount is not the sum of its open holds.
     #[error(
         "{} has {} on hold, but its open holds sum to {}",
         Private(.account), Private(.held), Private(.expected)
@@ -168,28 +168,28 @@ pub enum Violation {
     Held {
         /// The account.
         account: String,
-        /// What it holds.
+        /// Its held amount.
         held: i128,
-        /// The sum of its open pending transfers.
+        /// The sum of its open holds.
         expected: i128,
     },
-    /// A payment has taken an account below what it may owe.
+    /// A payment took an account beyond its overdraft limit.
     #[error("{} has a balance of {} with {} on hold, which exceeds its overdraft limit", Private(.account), Private(.balance), Private(.held))]
     Overdrawn {
         /// The account.
         account: String,
         /// Its balance.
         balance: i128,
-        /// What it holds.
+        /// Its held amount.
         held: i128,
     },
-    /// A change of the members that no honest leader puts into a block.
+    /// A membership change that no correct leader proposes.
     #[error("invalid membership change: {0}")]
     Members(&'static str),
     /// A block that does nothing.
     #[error("the block has no requests, expires no holds and backfills no leaves")]
     Empty,
-    /// Block 0 is not one that a genesis file makes.
+    /// Block 0 is not a valid genesis block.
     #[error("block 0 is not a valid genesis block: {0}")]
     Genesis(String),
     /// All balances of an asset do not add up to zero.

@@ -1,13 +1,13 @@
 //! Opening, changing and closing accounts, and adding assets.
 
-use super::Run;
-use crate::accounts::AccountState;
+use super::{Overlay, rules};
+use crate::account_state::AccountState;
 use crate::asset::{ASSETS_KEY, Asset};
 use crate::names::Account;
 use crate::outcome::Refusal;
 
-impl Run<'_> {
-    /// A new account, or one again that was closed.
+impl Overlay<'_> {
+    /// Opens a new account, or reopens a closed one.
     pub(super) fn open(&mut self, account: &Account, asset: Asset, overdraft: u64) -> Result<(), Refusal> {
         let slot = self.slot(account);
         let state = match self.at(slot) {
@@ -21,20 +21,17 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// What is used already stays used.
-    pub(super) fn overdraft(&mut self, account: &Account, asset: Asset, overdraft: u64) -> Result<(), Refusal> {
-        let (slot, state) = self.own(account)?;
-        if state.asset != asset && !planted!(OverdraftOfAnotherAsset) {
-            return Err(Refusal::AssetMismatch);
-        }
-        self.set_terms(slot, state.with_overdraft(overdraft));
+    /// Sets the overdraft limit. Existing debt above a lower limit stays.
+    pub(super) fn set_overdraft(&mut self, account: &Account, asset: Asset, overdraft: u64) -> Result<(), Refusal> {
+        let (slot, state) = self.user_account(account)?;
+        self.set_terms(slot, rules::with_overdraft(state, asset, overdraft)?);
         Ok(())
     }
 
-    /// Its name stays taken, and its history stays in the chain.
+    /// Closes an empty account. Its name stays taken, and its history stays in the chain.
     pub(super) fn close(&mut self, account: &Account) -> Result<(), Refusal> {
-        let (slot, state) = self.own(account)?;
-        if state.balance != 0 || self.pendings.held(account) != 0 {
+        let (slot, state) = self.user_account(account)?;
+        if state.balance != 0 || self.holds.held(account) != 0 {
             return Err(Refusal::NotEmpty);
         }
         self.set_terms(slot, state.closed());
@@ -46,14 +43,14 @@ impl Run<'_> {
         assets.add(asset)?;
         self.values.insert(ASSETS_KEY.to_vec(), assets.encode());
         self.assets = Some(assets);
-        // This block may have looked for its `world` already, and found none.
+        // An earlier request of this block may have cached the asset's `world` account as missing.
         let world = self.slot(&Account::world(asset));
         self.accounts.at_mut(world).now.get_or_insert(AccountState::new(asset, 0));
         Ok(())
     }
 
-    /// An open account that somebody has opened.
-    pub(super) fn own(&mut self, account: &Account) -> Result<(usize, AccountState), Refusal> {
+    /// Looks up an open account other than `world`.
+    pub(super) fn user_account(&mut self, account: &Account) -> Result<(usize, AccountState), Refusal> {
         let slot = self.slot(account);
         match self.at(slot) {
             Some(state) if state.is_closed() => Err(Refusal::AccountClosed),

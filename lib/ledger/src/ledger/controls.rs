@@ -1,12 +1,12 @@
 //! Freezing accounts, and closing and reopening the accounting period.
 
-use super::Run;
+use super::Overlay;
 use crate::controls::{FROZEN, PERIOD_KEY, frozen_key};
 use crate::day::Day;
 use crate::names::Account;
 use crate::outcome::Refusal;
 
-impl Run<'_> {
+impl Overlay<'_> {
     #[inline]
     pub(super) fn is_frozen(&self, account: &Account) -> bool {
         if !self.may_be_frozen {
@@ -17,9 +17,9 @@ impl Run<'_> {
         changed.unwrap_or_else(|| self.ledger.registry.controls.frozen.contains(account))
     }
 
-    /// Repeating either is harmless.
+    /// Freezes or unfreezes an account. Both are idempotent.
     pub(super) fn freeze(&mut self, account: &Account, is_frozen: bool) -> Result<(), Refusal> {
-        self.own(account)?;
+        self.user_account(account)?;
         self.values.insert(frozen_key(account), if is_frozen { FROZEN.to_vec() } else { Vec::new() });
         self.controls.frozen.insert(account.clone(), is_frozen);
         self.may_be_frozen = true;
@@ -31,7 +31,8 @@ impl Run<'_> {
         self.controls.closed_through.or_else(below).unwrap_or(self.ledger.registry.controls.closed_through)
     }
 
-    /// Only past days, so a payment without a value date is never affected. Closing never reopens a day.
+    /// Closes all days up to `through`. Only past days can be closed, so a payment without a value date is never
+    /// affected. Closing never reopens a day.
     pub(super) fn close_period(&mut self, through: Day) -> Result<(), Refusal> {
         if through >= Day::of(self.time_ms) {
             return Err(Refusal::PeriodNotPast);

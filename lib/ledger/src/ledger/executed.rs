@@ -3,70 +3,58 @@
 use std::collections::BTreeMap;
 
 use super::Backfill;
-use crate::accounts::AccountState;
+use crate::account_state::AccountState;
 use crate::amount::Balance;
 use crate::asset::Assets;
 use crate::blinding::{Blinding, Seed};
 use crate::block::{Block, Entry, Header, entries_of};
 use crate::controls::ControlChanges;
 use crate::hash::Hash;
+use crate::holds::HoldChanges;
+use crate::ids::IdRecord;
 use crate::members::Members;
 use crate::names::{Account, RequestId};
 use crate::outcome::Outcome;
-use crate::pending::PendingChanges;
+use crate::refunds::Returned;
 use crate::request::{Effect, Failure};
-use crate::returned::Returned;
 use crate::smt::TreeUpdate;
 use crate::table::Table;
 use crate::totals::Attestation;
 
-/// What is kept of a request for ever.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct IdRecord {
-    /// Height of its block.
-    pub height: u64,
-    /// Position in its block.
-    pub index: u32,
-    /// Digest of its verb and arguments.
-    pub digest: Hash,
-    /// What became of it.
-    pub outcome: Outcome,
-}
-
-/// What became of one request of a batch.
+/// The result of submitting one request of a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Decision {
-    /// It is in the block, at this position.
+    /// The request is in the block.
     Included {
         /// Position in the block.
         index: u32,
-        /// Its outcome.
+        /// The request's outcome.
         outcome: Outcome,
     },
-    /// The same request was there before, in the chain or earlier in the batch.
+    /// The same request occurred before, in the chain or earlier in the batch.
     Duplicate {
-        /// Height of the first one's block.
+        /// Height of the original's block.
         height: u64,
-        /// Its position there.
+        /// The original's position in that block.
         index: u32,
-        /// Its outcome.
+        /// The original's outcome.
         outcome: Outcome,
     },
-    /// Its id stands for another request.
+    /// A different request already has this id.
     IdReused,
 }
 
-/// What a batch does to a state, not yet done.
+/// The effects of a batch, not yet applied to the state.
 #[derive(Clone, Debug)]
 pub struct Executed {
-    /// One for each request of the batch, in its order.
+    /// One decision per request, in batch order.
     pub decisions: Vec<Decision>,
     /// RFC 6962 root of the entries.
     pub transaction_root: Hash,
     /// State root after the block.
     pub state_root: Hash,
     pub(crate) height: u64,
-    /// Time of the block: it decides which pending transfers have expired.
+    /// The block time, which decides which holds have expired.
     pub(crate) time_ms: u64,
     pub(crate) effects: Effects,
     /// Canonical bytes of the block's entries, each after its length. Empty if another node proposed the block.
@@ -89,19 +77,19 @@ pub(crate) struct Effects {
     pub members: Option<Members>,
     pub assets: Option<Assets>,
     pub level: Option<u32>,
-    pub pendings: PendingChanges,
-    pub returned: BTreeMap<RequestId, Returned>,
+    pub holds: HoldChanges,
+    pub refunds: BTreeMap<RequestId, Returned>,
     pub controls: ControlChanges,
-    /// The ids that the holds of transactions take.
+    /// The ids of the holds that transactions create.
     pub hold_ids: BTreeMap<RequestId, IdRecord>,
-    /// Of a blinded block: its seed, and the backfill after it.
+    /// For a blinded block: its seed, and the backfill's position after it.
     pub blinded: Option<(Seed, Backfill)>,
 }
 
 /// See [`Transaction::effects`](crate::Transaction::effects) and [`Transaction::failure`](crate::Transaction::failure).
 pub(crate) type TransactionResult = (Vec<Effect>, Option<Failure>);
 
-/// What a replayed block changed.
+/// The changes made by a replayed block.
 #[derive(Clone, Debug, Default)]
 pub struct Touched {
     /// The accounts that changed, each with its state before the block.
@@ -115,7 +103,7 @@ pub struct Touched {
 impl Effects {
     /// The holds that the block posts, voids or expires.
     pub fn finished_holds(&self) -> impl Iterator<Item = &RequestId> {
-        self.pendings.rows.iter().filter(|(_, hold)| !hold.is_open()).map(|(id, _)| id)
+        self.holds.rows.iter().filter(|(_, hold)| !hold.is_open()).map(|(id, _)| id)
     }
 
     /// The accounts that change, with their new state.
@@ -125,40 +113,38 @@ impl Effects {
     }
 }
 
-/// An account while a block is executed.
+/// An account's entry in the overlay.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Slot {
-    /// The account's number; `None` for one that was not there, or is there by a block that is not adopted yet.
+    /// The account's row number; `None` if it does not exist, or was opened by an uncommitted block.
     pub number: Option<u32>,
-    /// Its balance before the block; `None` for an account that was not there.
+    /// The balance before the block; `None` if the account did not exist.
     pub before: Option<Balance>,
-    /// As it is by now.
+    /// The current state.
     pub now: Option<AccountState>,
-    /// The block has changed it.
+    /// The block wrote to the account.
     pub is_changed: bool,
-    /// The block has changed its overdraft. So it may owe more than that, by payments that came before.
+    /// The block changed the overdraft limit, so earlier debt may exceed it.
     pub has_new_terms: bool,
-    /// The block is blinded, and leaves the account as it found it.
+    /// The block is blinded and has no net effect on the account.
     pub keeps_salt: bool,
 }
 
-/// Where and when a batch is executed.
+/// The inputs to execution other than the batch and the state.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Place {
-    /// Height of its block.
+pub(crate) struct BlockContext {
     pub height: u64,
-    /// Time of its block.
     pub time_ms: u64,
-    /// Of the hash tables. Clients can't predict it.
+    /// Seeds the overlay's hash tables. Clients cannot predict it.
     pub seed: u64,
-    /// Of a blinded block.
+    /// Set for a blinded block.
     pub blinding_seed: Option<Seed>,
 }
 
-impl Place {
-    /// For the block behind the one with this hash.
-    pub fn behind(hash: &Hash, height: u64, time_ms: u64, salt: u64) -> Self {
-        // Its first bits are zero, by its difficulty.
+impl BlockContext {
+    /// Returns the context of the block that follows the one with this hash.
+    pub fn after(hash: &Hash, height: u64, time_ms: u64, salt: u64) -> Self {
+        // Uses the last bytes, because the proof of work zeroes the first.
         let [.., a, b, c, d, e, f, g, h] = hash.0;
         Self { height, time_ms, seed: u64::from_le_bytes([a, b, c, d, e, f, g, h]) ^ salt, blinding_seed: None }
     }
@@ -170,19 +156,19 @@ impl Executed {
         self.effects.changed().map(|(account, slot, after)| (account, slot.before, after))
     }
 
-    /// What an account holds after the block, if the block changes that.
+    /// Returns an account's held amount after the block, if the block changes it.
     pub fn held(&self, account: &Account) -> Option<Balance> {
-        self.effects.pendings.held.get(account).copied()
+        self.effects.holds.held.get(account).copied()
     }
 
-    /// How many requests are in the block: repeats and reused ids are left out.
+    /// Returns the number of requests in the block, which excludes duplicates and reused ids.
     pub fn requests(&self) -> usize {
         self.ids.rows().len()
     }
 
     /// True if the block does nothing: it has no requests, nothing expires in it, and the backfill is done.
     pub fn is_empty(&self) -> bool {
-        self.requests() == 0 && self.effects.pendings.rows.is_empty() && !self.backfills
+        self.requests() == 0 && self.effects.holds.rows.is_empty() && !self.backfills
     }
 
     /// See [`Block::blinding`].
@@ -190,7 +176,7 @@ impl Executed {
         self.effects.blinded.map(|(seed, backfill)| Blinding { seed, cursor: backfill.cursor })
     }
 
-    /// The block with this header, if it was made here.
+    /// Assembles the block. Only for a batch that this node proposed.
     pub fn block(&self, header: Header) -> Block {
         Block { header, blinding: self.blinding(), entries: self.entries() }
     }
@@ -208,17 +194,17 @@ impl Executed {
     /// Canonical bytes of the block with this header.
     ///
     /// # Panics
-    /// If this is what a block does that was made elsewhere.
+    /// If another node proposed the block.
     pub fn block_bytes(&self, header: &Header) -> Vec<u8> {
-        assert!(self.requests() == 0 || !self.body.is_empty(), "a block that was made here");
+        assert!(self.requests() == 0 || !self.body.is_empty(), "only the proposer has the encoded entries");
         let mut bytes = header.encode();
         self.blinding().iter().for_each(|blinding| blinding.encode_into(&mut bytes));
         bytes.extend_from_slice(&self.body);
         bytes
     }
 
-    /// The block's entries. Empty if the block was made elsewhere.
+    /// Decodes the block's entries. Empty if another node proposed the block.
     pub fn entries(&self) -> Vec<Entry> {
-        entries_of(&self.body).expect("what was just written")
+        entries_of(&self.body).expect("execution encoded these entries")
     }
 }

@@ -1,28 +1,28 @@
-//! Which leaves the state tree has, and which seed blinds each.
+//! The leaves of the state tree, and the seed that blinds each.
 //!
 //! From level 3 on, a leaf is blinded with the seed of the last block that changed its value, and a hold's leaf is
 //! removed when the hold finishes. The **backfill** does the same for older leaves. Millions of them in one block would
 //! outlast an election timeout, so each block handles a fixed number, in key order.
 //!
-//! The backfill blinds all of them with one seed. Its cursor then tells what became of any older leaf, so a replay needs
-//! no tree.
+//! The backfill blinds all of them with one seed. The cursor alone then determines the form of any older leaf, so a
+//! replay needs no tree.
 
 use std::collections::BTreeMap;
 
-use super::{Effects, Executed, Ledger, Slot, value_key};
-use crate::accounts::AccountState;
+use super::{Effects, Executed, Ledger, Slot, rules, value_key};
+use crate::account_state::AccountState;
 use crate::blinding::{Blinding, Salt, Seed};
 use crate::hash::Hash;
+use crate::holds::{Pending, pending_key};
 use crate::names::{Account, RequestId};
-use crate::pending::{Pending, pending_key};
+use crate::refunds::{Returned, returned_key};
 use crate::registry::account_key;
-use crate::returned::{Returned, returned_key};
 use crate::smt::{Leaf, LeafKind, Smt, TreeUpdate};
 
-/// How many leaves of the state tree one block's backfill visits.
+/// The number of state tree leaves that the backfill visits per block.
 pub const BACKFILL_PER_BLOCK: usize = 1_024;
 
-/// How far the leaves from before level 3 are blinded or removed.
+/// Progress in blinding or removing the leaves from before level 3.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Backfill {
     /// The height of the first blinded block.
@@ -34,7 +34,7 @@ pub(crate) struct Backfill {
 }
 
 impl Backfill {
-    /// Where it stands before the block at `height`, which may be the first blinded one.
+    /// Returns the position before the block at `height`, which may be the first blinded one.
     fn before(earlier: Option<Self>, height: u64, seed: Seed) -> Self {
         earlier.unwrap_or(Self { height, seed, cursor: Some(Hash::ZERO) })
     }
@@ -44,8 +44,8 @@ impl Backfill {
     }
 }
 
-/// The seeds of the leaves other than accounts, which keep theirs in their rows. A finished hold has no leaf, but keeps
-/// its seed until it is evicted: that tells it from one that finished before level 3.
+/// The seeds of all leaves except accounts, which keep theirs in their rows. A finished hold has no leaf, but keeps its
+/// seed until eviction, to distinguish it from one that finished before level 3.
 pub(crate) type Seeds = BTreeMap<Hash, Seed>;
 
 impl Ledger {
@@ -54,8 +54,8 @@ impl Ledger {
         under.last().and_then(|below| below.effects.blinded).map(|(_, backfill)| backfill).or(self.backfill)
     }
 
-    /// Notes in a block's effects that it is blinded, and which of its writes change nothing. Those keep their salts,
-    /// so that salts depend on the state alone and not on how a block arrived at it.
+    /// Marks a block's effects as blinded, and finds the writes that change nothing. Those keep their salts, so that
+    /// salts depend only on the state and not on how a block reached it.
     pub(super) fn blind(&self, effects: &mut Effects, under: &[&Executed], height: u64, blinding: Blinding) {
         let before = Backfill::before(self.backfill(under), height, blinding.seed);
         effects.blinded = Some((blinding.seed, Backfill { cursor: blinding.cursor, ..before }));
@@ -63,19 +63,19 @@ impl Ledger {
             let below = under.iter().rev().find_map(|below| below.effects.values.get(key));
             below.or_else(|| self.values.get(key)) != Some(value)
         });
-        for place in 0..effects.accounts.rows().len() {
-            let (account, slot) = &effects.accounts.rows()[place];
+        for position in 0..effects.accounts.rows().len() {
+            let (account, slot) = &effects.accounts.rows()[position];
             if slot.is_changed && slot.now.map(|now| now.balance) == slot.before {
                 let below = under.iter().rev().find_map(|below| {
                     below.effects.accounts.get(account).filter(|slot| slot.is_changed).and_then(|slot| slot.now)
                 });
-                effects.accounts.at_mut(place).keeps_salt =
+                effects.accounts.at_mut(position).keeps_salt =
                     below.or_else(|| self.registry.accounts.get(account)) == slot.now;
             }
         }
     }
 
-    /// Plans what a block does to the tree, and blinds its effects if it has a seed.
+    /// Plans a block's tree update, and blinds its effects if it has a seed.
     pub(super) fn plan_tree(
         &self,
         effects: &mut Effects,
@@ -91,11 +91,7 @@ impl Ledger {
                 changes = self.tree.leaves_from(&below, &cursor, BACKFILL_PER_BLOCK + 1);
             }
             let cursor = changes.get(BACKFILL_PER_BLOCK).map(|next| next.key);
-            changes.truncate(BACKFILL_PER_BLOCK);
-            changes.retain(|leaf| leaf.kind != LeafKind::Blinded);
-            if planted!(BackfillSkipsLeaf) {
-                changes.pop();
-            }
+            rules::select_for_backfill(&mut changes);
             for old in &mut changes {
                 *old = match old.kind {
                     LeafKind::FinishedHold => Leaf::removed(old.key),
@@ -104,7 +100,7 @@ impl Ledger {
             }
             self.blind(effects, under, height, Blinding { seed, cursor });
         }
-        // Of a key that occurs twice the last counts, so these override the backfill.
+        // The last change to a key wins, so these override the backfill.
         let mut bytes = Vec::with_capacity(AccountState::BYTES_MAX);
         changes.extend(effects.rewritten().map(|(account, _, after)| {
             bytes.clear();
@@ -112,27 +108,27 @@ impl Ledger {
             leaf(account_key(account), Hash::of(&[&bytes]), seed)
         }));
         changes.extend(effects.values.iter().map(|(key, value)| leaf(value_key(key), Hash::of(&[value]), seed)));
-        changes.extend(effects.pendings.rows.iter().map(|(id, hold)| match seed {
+        changes.extend(effects.holds.rows.iter().map(|(id, hold)| match seed {
             Some(_) if !hold.is_open() => Leaf::removed(pending_key(id)),
             _ => hold_leaf(pending_key(id), hold, seed),
         }));
-        let refunds = effects.returned.iter();
+        let refunds = effects.refunds.iter();
         changes.extend(refunds.map(|(id, total)| leaf(returned_key(id), Hash::of(&[&total.encode()]), seed)));
         self.tree.plan(&below, changes)
     }
 
-    /// Records the seed of every leaf but the accounts' that a block changes.
+    /// Records the seeds of the leaves that a block changes, other than accounts.
     pub(super) fn adopt_seeds(&mut self, effects: &Effects) {
         let Some((seed, backfill)) = effects.blinded else { return };
         self.backfill = Some(backfill);
-        let (values, holds) = (effects.values.keys().map(|key| value_key(key)), effects.pendings.rows.keys());
-        let keys = values.chain(holds.map(pending_key)).chain(effects.returned.keys().map(returned_key));
+        let (values, holds) = (effects.values.keys().map(|key| value_key(key)), effects.holds.rows.keys());
+        let keys = values.chain(holds.map(pending_key)).chain(effects.refunds.keys().map(returned_key));
         self.seeds.extend(keys.map(|key| (key, seed)));
     }
 
-    /// A state tree over the contents in memory and the `evicted` leaves. Hashes all of them.
+    /// Builds the state tree from the contents in memory and the `evicted` leaves. Hashes every leaf.
     pub fn build_tree(&self, evicted: Vec<Leaf>) -> Smt {
-        // Of a key that occurs twice the last counts, and memory is newer than the archive.
+        // The last leaf for a key wins, and memory is newer than the archive.
         let (mut leaves, registry) = (evicted, &self.registry);
         leaves.extend(registry.accounts.with_seeds().map(|(account, state, seed)| {
             let key = account_key(account);
@@ -142,14 +138,14 @@ impl Ledger {
             let key = value_key(key);
             leaf(key, Hash::of(&[value]), self.seed_of(&key, self.seeds.get(&key).copied()))
         }));
-        leaves.extend(registry.pendings.rows().iter().filter_map(|(id, hold)| {
+        leaves.extend(registry.holds.rows().iter().filter_map(|(id, hold)| {
             let key = pending_key(id);
             let seed = self.seed_of(&key, self.seeds.get(&key).copied());
             (hold.is_open() || seed.is_none()).then(|| hold_leaf(key, hold, seed))
         }));
         leaves.extend(
             registry
-                .returned
+                .refunds
                 .iter()
                 .map(|(id, total)| self.refund_leaf(id, total, self.seeds.get(&returned_key(id)).copied())),
         );

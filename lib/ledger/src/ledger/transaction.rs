@@ -1,14 +1,15 @@
 //! Executes a transaction: each step by the rule of its single verb, and all of them undone if one is refused.
 
-use super::{IdRecord, Mode, Run, Slot};
+use super::hold_overlay::HoldUndo;
+use super::{Mode, Overlay, Slot, rules};
 use crate::amount::Amount;
 use crate::asset::Money;
-use crate::hash::Hash;
+use crate::holds::Pending;
+use crate::ids::IdRecord;
 use crate::names::{Account, RequestId};
-use crate::outcome::{Outcome, Refusal};
-use crate::pending::{Pending, PendingUndo};
+use crate::outcome::Refusal;
+use crate::refunds::Returned;
 use crate::request::{Effect, Failure, Leg, Original, Refundable, Request, Step, Transaction};
-use crate::returned::Returned;
 
 /// A transaction in progress.
 #[derive(Default)]
@@ -17,13 +18,14 @@ struct Progress {
     /// Payer, payee and amount of what was attempted last, to name the account in a refusal.
     attempt: Option<(Account, Account, Money)>,
     effects: Vec<Effect>,
-    /// What the block had before each change, oldest first.
+    /// The undo log, oldest change first.
     undo: Vec<Undo>,
 }
 
-enum Undo {
+/// The overlay's content before one change.
+pub(super) enum Undo {
     Account(usize, Slot),
-    Hold(Box<PendingUndo>),
+    Hold(Box<HoldUndo>),
     HoldId(RequestId),
     Refund(RequestId, Option<Returned>),
 }
@@ -34,8 +36,8 @@ impl Progress {
     }
 }
 
-impl Run<'_> {
-    /// Leaves the result in [`Run::result`].
+impl Overlay<'_> {
+    /// Leaves the result in [`Overlay::result`].
     pub(super) fn transaction(&mut self, request: &Request, transaction: &Transaction) -> Result<(), Refusal> {
         let mut progress = Progress::default();
         for (number, step) in (0..).zip(&transaction.steps) {
@@ -43,8 +45,7 @@ impl Run<'_> {
             let Err(refusal) = self.step(request, transaction, step, &mut progress) else { continue };
             let account = progress.attempt.and_then(|(from, to, amount)| self.culprit(refusal, from, to, amount));
             self.result = (Vec::new(), Some(Failure { step: number, account }));
-            let kept = if planted!(TransactionKeepsStep) && number > 0 { 2 } else { 0 };
-            progress.undo.into_iter().skip(kept).rev().for_each(|undo| self.undo(undo));
+            rules::roll_back_transaction(self, progress.undo);
             return Err(refusal);
         }
         self.result = (progress.effects, None);
@@ -66,8 +67,8 @@ impl Run<'_> {
             Step::Hold { id, leg: Leg { from, to, amount, .. }, timeout_ms, four_eyes } => {
                 self.take_hold_id(id, progress)?;
                 self.attempt(from, to, *amount, progress);
-                progress.undo.push(Undo::Hold(Box::new(self.pendings.save(id, from))));
-                self.pending(request, id, Pending::new(from.clone(), to.clone(), *amount, *timeout_ms), *four_eyes)
+                progress.undo.push(Undo::Hold(Box::new(self.holds.save(id, from))));
+                self.place_hold(request, id, Pending::new(from.clone(), to.clone(), *amount, *timeout_ms), *four_eyes)
             }
             Step::Post { hold, amount, .. } => {
                 let Pending { from, to, amount: whole, .. } = self.open_hold(hold, *amount, progress)?;
@@ -90,13 +91,14 @@ impl Run<'_> {
                 for part in parts {
                     self.refund_part(&request.id, original, part, *amount, progress)?;
                 }
-                // Nothing was left.
+                // Already refunded in full.
                 if progress.effects.len() == effects { Err(Refusal::ExceedsOriginal) } else { Ok(()) }
             }
         }
     }
 
-    /// A hold's id leads to its transaction. No request has its digest, so every request with that id is a reuse.
+    /// Reserves a hold's id, pointing at its transaction. No request has the recorded digest, so any request with that
+    /// id is a reuse.
     fn take_hold_id(&mut self, id: &RequestId, progress: &mut Progress) -> Result<(), Refusal> {
         if self.mode == Mode::Replay {
             return Ok(());
@@ -116,13 +118,13 @@ impl Run<'_> {
         amount: Option<Money>,
         progress: &mut Progress,
     ) -> Result<Pending, Refusal> {
-        let hold = self.pendings.find(id)?;
+        let hold = self.holds.find(id)?;
         self.attempt(&hold.from, &hold.to, amount.unwrap_or(hold.amount), progress);
-        progress.undo.push(Undo::Hold(Box::new(self.pendings.save(id, &hold.from))));
+        progress.undo.push(Undo::Hold(Box::new(self.holds.save(id, &hold.from))));
         Ok(hold)
     }
 
-    /// Refunds `amount` of one part, or else whatever is left of it, which may be nothing.
+    /// Refunds `amount` of one part. Without an amount, refunds the remainder, which may be zero.
     fn refund_part(
         &mut self,
         by: &RequestId,
@@ -131,20 +133,20 @@ impl Run<'_> {
         amount: Option<Money>,
         progress: &mut Progress,
     ) -> Result<(), Refusal> {
-        // The total is kept under `id`: as one sum, or at `place` among those of its steps or legs.
-        let (id, place, from, to, asset, whole) = match part {
+        // The total is kept under `id`: as one sum, or at `position` among the totals of its steps or legs.
+        let (id, position, from, to, asset, whole) = match part {
             Refundable::Hold(id) => {
-                let hold = self.pendings.get(id).ok_or(Refusal::UnknownRequest)?;
+                let hold = self.holds.get(id).ok_or(Refusal::UnknownRequest)?;
                 (id, None, hold.from.clone(), hold.to.clone(), hold.amount.asset, hold.posted)
             }
             Refundable::Moved { from, to, amount, .. } => {
                 let original = original.expect("only an original has such a part");
-                let place = original.has_parts().then_some(usize::from(number));
-                (&original.id, place, from, to, amount.asset, amount.amount.get())
+                let position = original.has_parts().then_some(usize::from(number));
+                (&original.id, position, from, to, amount.asset, amount.amount.get())
             }
         };
-        let before = self.refunded(id).cloned().filter(|_| !(planted!(StepRefundNotCounted) && place.is_some()));
-        let left = whole.saturating_sub(before.as_ref().map_or(0, |before| before.of(place, whole)));
+        let before = rules::refunded(self, id).cloned();
+        let left = rules::refundable(before.as_ref(), position, whole);
         let Some(amount) = amount.or(Amount::new(left).ok().map(|amount| Money { amount, asset })) else {
             return Ok(());
         };
@@ -156,8 +158,8 @@ impl Run<'_> {
             return Err(Refusal::ExceedsOriginal);
         }
         self.transfer(&to, &from, amount)?;
-        let after = Returned::after(before, place, amount.amount.get(), by);
-        progress.undo.push(Undo::Refund(id.clone(), self.returned.insert(id.clone(), after)));
+        let after = Returned::after(before, position, amount.amount.get(), by);
+        progress.undo.push(Undo::Refund(id.clone(), self.refunds.insert(id.clone(), after)));
         progress.record(number, to, from, amount);
         Ok(())
     }
@@ -170,7 +172,7 @@ impl Run<'_> {
         progress.attempt = Some((from.clone(), to.clone(), amount));
     }
 
-    /// The account that a refusal is about: the payer, if it is about both.
+    /// Returns the account that caused a refusal: the payer, if both did.
     fn culprit(&mut self, refusal: Refusal, from: Account, to: Account, amount: Money) -> Option<Account> {
         let slot = self.slot(&from);
         let payer = self.at(slot);
@@ -185,21 +187,13 @@ impl Run<'_> {
         Some(if is_payer { from } else { to })
     }
 
-    fn undo(&mut self, undo: Undo) {
+    pub(super) fn undo(&mut self, undo: Undo) {
         match undo {
             Undo::Account(slot, before) => *self.accounts.at_mut(slot) = before,
-            Undo::Hold(before) => self.pendings.restore(*before),
-            Undo::HoldId(_) if planted!(TransactionKeepsHoldId) => {}
+            Undo::Hold(before) => self.holds.restore(*before),
             Undo::HoldId(id) => _ = self.hold_ids.remove(&id),
-            Undo::Refund(id, Some(before)) => _ = self.returned.insert(id, before),
-            Undo::Refund(id, None) => _ = self.returned.remove(&id),
+            Undo::Refund(id, Some(before)) => _ = self.refunds.insert(id, before),
+            Undo::Refund(id, None) => _ = self.refunds.remove(&id),
         }
-    }
-}
-
-impl IdRecord {
-    /// What is kept under the id of a hold that the transaction at this position has created.
-    pub fn of_hold_step(height: u64, index: u32) -> Self {
-        Self { height, index, digest: Hash::ZERO, outcome: Outcome::Committed }
     }
 }

@@ -24,7 +24,7 @@ fn voters(members: &Members) -> Vec<MemberNumber> {
 }
 
 #[test]
-fn a_member_joins_without_a_vote_and_gets_it_later() {
+fn member_joins_as_learner_and_is_promoted() {
     let mut members = three();
     members.change(&add("n4", 4), 5).unwrap();
     assert_eq!((voters(&members), members.unsigned()), (vec![1, 2, 3], None));
@@ -32,13 +32,13 @@ fn a_member_joins_without_a_vote_and_gets_it_later() {
     members.change(&MemberChange::Promote { number: 4 }, 6).unwrap();
     assert_eq!((voters(&members), members.unsigned()), (vec![1, 2, 3, 4], Some(6)));
     assert_eq!(members.change(&MemberChange::Promote { number: 4 }, 7), Err(Refusal::VotesAlready));
-    // Who signs a head is decided by the block before it.
+    // A checkpoint is signed by the voters before its last block.
     let signers = |height| members.voters_before(height).len();
     assert_eq!([5, 6, 7].map(signers), [3, 3, 4]);
 }
 
 #[test]
-fn voters_change_one_by_one_and_each_change_is_signed_first() {
+fn voter_change_waits_until_the_previous_one_is_signed() {
     let mut members = three();
     members.change(&MemberChange::Remove { name: name("n3") }, 5).unwrap();
     let before = members.clone();
@@ -50,7 +50,7 @@ fn voters_change_one_by_one_and_each_change_is_signed_first() {
         assert_eq!(members.change(&change, 5), Err(Refusal::ChangeUnderWay), "{change:?}");
         assert_eq!(members, before, "a refusal changes nothing");
     }
-    // A learner is no voter.
+    // Adding a learner is not a voter change.
     members.change(&add("n3", 3), 6).unwrap();
     signed(&mut members);
     members.change(&MemberChange::Remove { name: name("n2") }, 7).unwrap();
@@ -60,7 +60,7 @@ fn voters_change_one_by_one_and_each_change_is_signed_first() {
 }
 
 #[test]
-fn a_lost_disk_comes_back_under_a_new_number() {
+fn replaced_member_gets_a_new_number() {
     let mut members = three();
     members.change(&add("n2", 2), 5).unwrap();
     assert_eq!(voters(&members), [1, 3]);
@@ -72,7 +72,7 @@ fn a_lost_disk_comes_back_under_a_new_number() {
 }
 
 #[test]
-fn a_bank_that_is_founded_anew_has_one_member_and_another_identity() {
+fn refounding_leaves_one_member_and_a_new_cluster_id() {
     let mut members = three();
     members.change(&MemberChange::Remove { name: name("n1") }, 5).unwrap();
     members.change(&add("n4", 4), 6).unwrap();
@@ -89,7 +89,7 @@ fn a_bank_that_is_founded_anew_has_one_member_and_another_identity() {
 }
 
 #[test]
-fn what_cannot_be_is_refused() {
+fn invalid_changes_are_refused() {
     let mut members = three();
     let refused = |members: &mut Members, change| members.change(&change, 9).unwrap_err();
     assert_eq!(refused(&mut members, add("n4", 1)), Refusal::KeyInUse);
@@ -111,7 +111,7 @@ fn what_cannot_be_is_refused() {
 }
 
 #[test]
-fn the_list_has_one_spelling() {
+fn member_list_encoding_is_canonical() {
     let mut members = three();
     members.change(&MemberChange::Rekey { name: name("n3"), key: MemberKey([7; 32]) }, 5).unwrap();
     members.change(&add("n4", 4), 6).unwrap();
@@ -123,7 +123,7 @@ fn the_list_has_one_spelling() {
 }
 
 #[test]
-fn a_key_has_one_spelling() {
+fn member_key_spelling_is_canonical() {
     let text = "0f".repeat(32);
     assert_eq!(text.parse::<MemberKey>().unwrap().to_string(), text);
     for wrong in [text.to_uppercase(), text[1..].to_owned(), format!("{text}0"), "+f".repeat(32), String::new()] {

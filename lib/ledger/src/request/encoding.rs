@@ -43,7 +43,7 @@ impl Operation {
                 put_bytes32(out, value);
             }
             Self::Linked { legs } => {
-                let count = u16::try_from(legs.len()).expect("bounded when it was made");
+                let count = u16::try_from(legs.len()).expect("the length was checked on construction");
                 out.extend_from_slice(&count.to_be_bytes());
                 for Leg { from, to, amount, memo } in legs {
                     put_transfer(out, from, to, *amount, memo);
@@ -140,7 +140,7 @@ impl Operation {
 impl Original {
     pub(super) fn encode_into(&self, out: &mut Vec<u8>) {
         put_text8(out, self.id.as_str());
-        self.operation.put_asked(self.date, &self.metadata, out);
+        self.operation.put_content(self.date, &self.metadata, out);
     }
 
     /// Restricting the verb bounds the recursion.
@@ -172,7 +172,7 @@ pub(super) fn metadata(reader: &mut Reader<'_>, is_present: bool) -> Result<Meta
     if is_present { Metadata::read(reader) } else { Ok(Metadata::default()) }
 }
 
-/// "All of it" is encoded as no asset and amount 0.
+/// The full amount is encoded as no asset and amount 0.
 pub(super) fn put_money_or_all(out: &mut Vec<u8>, amount: Option<Money>) {
     match amount {
         Some(amount) => amount.encode_into(out),
@@ -181,11 +181,11 @@ pub(super) fn put_money_or_all(out: &mut Vec<u8>, amount: Option<Money>) {
 }
 
 pub(super) fn money_or_all(reader: &mut Reader<'_>) -> Result<Option<Money>, DecodeError> {
-    let mut behind = *reader;
-    if behind.take(10, "amount")? != [0; 10] {
+    let mut rest = *reader;
+    if rest.take(10, "amount")? != [0; 10] {
         return Money::read(reader).map(Some);
     }
-    *reader = behind;
+    *reader = rest;
     Ok(None)
 }
 

@@ -1,7 +1,7 @@
 //! The limits on a request that its types do not enforce.
 
 use super::{Metadata, Operation, Original};
-use crate::accounts::OVERDRAFT_UNLIMITED;
+use crate::account_state::OVERDRAFT_UNLIMITED;
 use crate::asset::{Asset, Money};
 use crate::bytes::DecodeError;
 use crate::day::Day;
@@ -117,7 +117,7 @@ impl Operation {
         Ok(())
     }
 
-    /// Checks that requests which nodes read or make themselves have no metadata.
+    /// Refuses metadata on the requests that nodes create or interpret themselves.
     pub(super) fn check_metadata(&self, metadata: &Metadata) -> Result<(), DecodeError> {
         if !metadata.is_empty() && matches!(self, Self::Member(_) | Self::Asset(_) | Self::Put { .. }) {
             return Err(DecodeError::field("metadata", format!("{} requests cannot have metadata", self.verb())));

@@ -1,4 +1,5 @@
-//! Metadata: pairs of text that an application attaches to a request. They are hashed with it and decide nothing.
+//! Metadata: key-value pairs that an application attaches to a request. They are hashed with it, and never affect its
+//! outcome.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,27 +23,27 @@ impl Metadata {
     /// # Errors
     /// Too many pairs, a key that is invalid or repeated, or a value that is too long.
     pub fn new<K: Into<String>, V: Into<String>>(pairs: impl IntoIterator<Item = (K, V)>) -> Result<Self, DecodeError> {
-        let wrong = |why: String| Err(DecodeError::field("metadata", why));
+        let invalid = |why: String| Err(DecodeError::field("metadata", why));
         let mut all = BTreeMap::new();
         for (key, value) in pairs {
             let (key, value): (String, String) = (key.into(), value.into());
             if all.len() == METADATA_PAIRS_MAX {
-                return wrong(format!("at most {METADATA_PAIRS_MAX} pairs are allowed"));
+                return invalid(format!("at most {METADATA_PAIRS_MAX} pairs are allowed"));
             }
             if !(1..=METADATA_KEY_BYTES_MAX).contains(&key.len()) {
-                return wrong(format!("a key has {} bytes; 1 to {METADATA_KEY_BYTES_MAX} are allowed", key.len()));
+                return invalid(format!("a key has {} bytes; 1 to {METADATA_KEY_BYTES_MAX} are allowed", key.len()));
             }
             if key.contains(|c: char| c.is_control() || c == '=' || c == ':') {
-                return wrong(format!("the key {key:?} contains '=', ':' or a control character"));
+                return invalid(format!("the key {key:?} contains '=', ':' or a control character"));
             }
             if value.len() > METADATA_VALUE_BYTES_MAX {
                 let found = value.len();
-                return wrong(format!(
+                return invalid(format!(
                     "the value of {key:?} has {found} bytes; at most {METADATA_VALUE_BYTES_MAX} are allowed"
                 ));
             }
             if all.contains_key(&key) {
-                return wrong(format!("the key {key:?} is given twice"));
+                return invalid(format!("the key {key:?} is given twice"));
             }
             all.insert(key, value);
         }
@@ -64,11 +65,11 @@ impl Metadata {
         self.0.as_ref()?.get(key).map(String::as_str)
     }
 
-    /// Canonical bytes: nothing at all if there is no pair.
+    /// Canonical bytes; empty if there are no pairs.
     #[inline]
     pub(super) fn encode_into(&self, out: &mut Vec<u8>) {
         let Some(all) = &self.0 else { return };
-        out.push(u8::try_from(all.len()).expect("bounded when it was made"));
+        out.push(u8::try_from(all.len()).expect("the length was checked on construction"));
         for (key, value) in all.iter() {
             put_text8(out, key);
             put_bytes16(out, value.as_bytes());

@@ -22,7 +22,7 @@ pub struct Leg {
     pub memo: String,
 }
 
-/// What a request does.
+/// The action of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
     /// Opens an account with a zero balance, or reopens a closed one.
@@ -45,7 +45,7 @@ pub enum Operation {
         /// Free text of at most [`MEMO_BYTES_MAX`](crate::MEMO_BYTES_MAX) bytes.
         memo: String,
     },
-    /// Cash in: from `world` to the account.
+    /// A deposit: from `world` to the account.
     Credit {
         /// The payee.
         account: Account,
@@ -54,7 +54,7 @@ pub enum Operation {
         /// Free text of at most [`MEMO_BYTES_MAX`](crate::MEMO_BYTES_MAX) bytes.
         memo: String,
     },
-    /// Cash out: from the account to `world`.
+    /// A withdrawal: from the account to `world`.
     Debit {
         /// The payer.
         account: Account,
@@ -131,7 +131,7 @@ pub enum Operation {
         /// Free text of at most [`MEMO_BYTES_MAX`](crate::MEMO_BYTES_MAX) bytes.
         memo: String,
     },
-    /// Executes steps in order, all or none.
+    /// Executes steps in order, atomically.
     Transaction(Box<Transaction>),
     /// Stops money from leaving an account: by transfer, hold, post or refund. Money can still come in.
     Freeze {
@@ -200,7 +200,7 @@ impl Operation {
         }
     }
 
-    /// The memo of such an operation.
+    /// The memo of an operation for which [`Operation::payment`] is `Some`.
     pub(crate) fn memo(&self) -> &str {
         match self {
             Self::Transfer { memo, .. }
@@ -211,7 +211,7 @@ impl Operation {
         }
     }
 
-    /// The hold that a post or a void ends; of a transaction, that of its first such step.
+    /// The hold that a post or void finishes. For a transaction, that of its first such step.
     pub fn ended_hold(&self) -> Option<&RequestId> {
         match self {
             Self::Post { pending, .. } | Self::Void { pending } => Some(pending),
@@ -279,7 +279,7 @@ impl Operation {
     }
 
     /// Encodes what an id is bound to: verb, value date, metadata and arguments.
-    pub(super) fn put_asked(&self, date: Option<Day>, metadata: &Metadata, out: &mut Vec<u8>) {
+    pub(super) fn put_content(&self, date: Option<Day>, metadata: &Metadata, out: &mut Vec<u8>) {
         out.push(self.first_byte(metadata));
         Day::put(date, out);
         metadata.encode_into(out);
@@ -288,8 +288,8 @@ impl Operation {
 
     /// The digest of that encoding.
     pub(crate) fn digest(&self, date: Option<Day>, metadata: &Metadata) -> Hash {
-        let mut asked = Vec::new();
-        self.put_asked(date, metadata, &mut asked);
-        Hash::of(&[DIGEST_DOMAIN, &asked])
+        let mut content = Vec::new();
+        self.put_content(date, metadata, &mut content);
+        Hash::of(&[DIGEST_DOMAIN, &content])
     }
 }

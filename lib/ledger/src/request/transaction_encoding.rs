@@ -7,11 +7,11 @@ use crate::bytes::{DecodeError, Reader, put_bytes16, put_text8};
 use crate::names::Account;
 use crate::verb::Verb;
 
-/// In place of a step's number: none.
+/// Encodes the absence of a step number.
 const NO_STEP: u8 = 0xff;
 
 impl Step {
-    /// A step begins with the byte of the verb that does the same.
+    /// A step starts with the byte of the equivalent verb.
     fn encode_into(&self, out: &mut Vec<u8>) {
         match self {
             Self::Transfer(Leg { from, to, amount, memo }) => {
@@ -73,7 +73,7 @@ impl Step {
 impl Transaction {
     /// The part that the id is bound to.
     pub(super) fn put_steps(&self, out: &mut Vec<u8>) {
-        out.push(u8::try_from(self.steps.len()).expect("bounded when it was made"));
+        out.push(u8::try_from(self.steps.len()).expect("the length was checked on construction"));
         self.steps.iter().for_each(|step| step.encode_into(out));
     }
 

@@ -10,7 +10,7 @@ use crate::names::RequestId;
 const ENVELOPE_BYTES_MAX: usize = 256;
 
 impl Step {
-    /// Checks the limits that it has on its own.
+    /// Checks the limits that do not depend on the other steps.
     ///
     /// # Errors
     /// Its memo or timeout is out of range.
@@ -76,7 +76,7 @@ impl Request {
         }
         // Without author and result, so that what a client may send stays valid when the node has added them.
         let mut bytes = Vec::new();
-        self.operation.put_asked(None, &self.metadata, &mut bytes);
+        self.operation.put_content(None, &self.metadata, &mut bytes);
         transaction.originals.iter().for_each(|original| original.encode_into(&mut bytes));
         let size = ENVELOPE_BYTES_MAX + bytes.len() + transaction.result_bytes_max();
         if size > TRANSACTION_BYTES_MAX {

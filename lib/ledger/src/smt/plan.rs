@@ -1,12 +1,12 @@
 //! Computes an update of the state tree without changing it.
 //!
-//! With many keys, nearly every node that an update reads is a cache miss. So all nodes of one depth are read one after
-//! the other, without waiting for what is in them: the processor fetches several at a time.
+//! With many keys, nearly every node that an update reads is a cache miss. So it reads breadth-first: the loads at one
+//! depth are independent, and the CPU overlaps them.
 
 use std::ops::Range;
 use std::sync::OnceLock;
 
-use super::tree::{Branch, NOTHING, Node, Place, Space, Subtree, TreeUpdate, View};
+use super::tree::{Branch, EMPTY, Node, NodeRef, Space, Subtree, TreeUpdate, View};
 use super::{Leaf, LeafKind, bit, branch_hash, branch_parts, leaf_parts};
 use crate::hash::Hash;
 
@@ -25,31 +25,31 @@ pub(super) fn plan(view: View<'_>, changes: &[Leaf]) -> TreeUpdate {
         branches,
         leaves,
         space: [branch_space, leaf_space],
-        found: OnceLock::new(),
+        positions: OnceLock::new(),
     }
 }
 
 /// A branch above changed keys.
 struct Item {
-    /// The changes below it, as positions among all of them.
+    /// The range of changes below it.
     changes: Range<usize>,
-    /// Which item it hangs on, and on which side. The first one hangs on none.
-    on: usize,
+    /// The parent item, and the side of it. Unused for the root.
+    parent: usize,
     side: usize,
 }
 
-/// Where changed keys come to a leaf, or to nothing.
-struct End {
+/// A leaf or empty subtree at which the paths of changed keys end.
+struct Terminal {
     old: Subtree,
     changes: Range<usize>,
-    on: usize,
+    parent: usize,
     side: usize,
     depth: usize,
 }
 
-/// A leaf that is in the tree, with its number and its hash.
+/// An existing leaf.
 #[derive(Clone, Copy)]
-struct Old {
+struct OldLeaf {
     number: u32,
     key: Hash,
     hash: Hash,
@@ -60,7 +60,7 @@ struct Plan<'a> {
     view: View<'a>,
     /// Sorted by key, each key once.
     changes: &'a [Leaf],
-    /// The hashes of the leaves that these become.
+    /// The leaf hash of each change.
     hashes: Vec<Hash>,
     branches: Vec<(u32, Branch)>,
     leaves: Vec<(u32, Leaf)>,
@@ -91,42 +91,42 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// The new root.
+    /// Returns the new root.
     fn run(&mut self, root: Subtree) -> Subtree {
         if self.changes.is_empty() {
             return root;
         }
-        let Node::Branch(number) = root.place.node() else {
+        let Node::Branch(number) = root.node_ref.node() else {
             return self.grow(self.old(root), 0..self.changes.len(), 0);
         };
         self.branches.push((number, self.view.branch(number)));
-        let mut items = vec![Item { changes: 0..self.changes.len(), on: 0, side: 0 }];
+        let mut items = vec![Item { changes: 0..self.changes.len(), parent: 0, side: 0 }];
         let mut depths = Vec::with_capacity(DEPTHS);
         let ends = self.descend(&mut items, &mut depths);
-        // All leaves are read before anything is done with one.
-        let olds: Vec<Option<Old>> = ends.iter().map(|end| self.old(end.old)).collect();
-        for (End { changes, on, side, depth, .. }, old) in ends.into_iter().zip(olds) {
-            self.branches[on].1[side] = self.grow(old, changes, depth);
+        // Loads all leaves first, to overlap the cache misses.
+        let olds: Vec<Option<OldLeaf>> = ends.iter().map(|end| self.old(end.old)).collect();
+        for (Terminal { changes, parent, side, depth, .. }, old) in ends.into_iter().zip(olds) {
+            self.branches[parent].1[side] = self.grow(old, changes, depth);
         }
-        // What hangs on an item is one deeper.
+        // Hashes bottom-up, one depth at a time.
         let mut hashes = Vec::with_capacity(self.changes.len());
         for Range { start, end } in depths.into_iter().skip(1).rev() {
             hashes.clear();
             let branches = self.branches[start..end].iter();
             Hash::of_each(branches.map(|(_, [left, right])| branch_parts(&left.hash, &right.hash)), &mut hashes);
             for (at, hash) in (start..end).zip(&hashes) {
-                let Item { on, side, .. } = items[at];
-                self.branches[on].1[side] = self.subtree(at, *hash);
+                let Item { parent, side, .. } = items[at];
+                self.branches[parent].1[side] = self.subtree(at, *hash);
             }
         }
         self.subtree(0, hash_of(&self.branches[0].1))
     }
 
-    /// What becomes of the existing branch at this position, given its new hash.
+    /// Returns the subtree that replaces the existing branch at this position, given its new hash.
     fn subtree(&mut self, at: usize, hash: Hash) -> Subtree {
         let (number, branch) = &self.branches[at];
         let collapsed = collapsed(branch).inspect(|_| self.freed_branches.push(at));
-        collapsed.unwrap_or_else(|| Subtree { hash, place: Place::branch(*number) })
+        collapsed.unwrap_or_else(|| Subtree { hash, node_ref: NodeRef::branch(*number) })
     }
 
     /// Puts the freed nodes on the free lists. This comes last, so that an update writes no node twice.
@@ -140,27 +140,29 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// Appends all branches above changed keys, depth by depth: `branches[n]` is that of `items[n]`. Tells where that ends,
-    /// and which items are of each depth.
-    fn descend(&mut self, items: &mut Vec<Item>, depths: &mut Vec<Range<usize>>) -> Vec<End> {
+    /// Appends all branches above changed keys, breadth-first: `branches[n]` belongs to `items[n]`. Records the items
+    /// of each depth in `depths`, and returns where the paths end.
+    fn descend(&mut self, items: &mut Vec<Item>, depths: &mut Vec<Range<usize>>) -> Vec<Terminal> {
         let mut ends = Vec::with_capacity(self.changes.len());
         let mut numbers = Vec::new();
         let (mut begin, mut depth) = (0, 0);
         while begin < items.len() {
             let end = items.len();
             depths.push(begin..end);
-            for on in begin..end {
-                let Range { start, end } = items[on].changes;
+            for parent in begin..end {
+                let Range { start, end } = items[parent].changes;
                 let split = start + self.changes[start..end].partition_point(|leaf| !bit(&leaf.key, depth));
                 for (side, changes) in [start..split, split..end].into_iter().enumerate() {
-                    let old = self.branches[on].1[side];
-                    match old.place.node() {
+                    let old = self.branches[parent].1[side];
+                    match old.node_ref.node() {
                         _ if changes.is_empty() => {}
                         Node::Branch(number) => {
                             numbers.push(number);
-                            items.push(Item { changes, on, side });
+                            items.push(Item { changes, parent, side });
                         }
-                        Node::Leaf(_) | Node::Empty => ends.push(End { old, changes, on, side, depth: depth + 1 }),
+                        Node::Leaf(_) | Node::Empty => {
+                            ends.push(Terminal { old, changes, parent, side, depth: depth + 1 })
+                        }
                     }
                 }
             }
@@ -171,26 +173,26 @@ impl<'a> Plan<'a> {
         ends
     }
 
-    fn old(&self, subtree: Subtree) -> Option<Old> {
-        match subtree.place.node() {
-            Node::Leaf(number) => Some(Old { number, key: self.view.leaf(number).key, hash: subtree.hash }),
+    fn old(&self, subtree: Subtree) -> Option<OldLeaf> {
+        match subtree.node_ref.node() {
+            Node::Leaf(number) => Some(OldLeaf { number, key: self.view.leaf(number).key, hash: subtree.hash }),
             Node::Empty | Node::Branch(_) => None,
         }
     }
 
-    /// The subtree at this depth that has had one leaf or none, with these changes.
-    fn grow(&mut self, old: Option<Old>, changes: Range<usize>, depth: usize) -> Subtree {
+    /// Builds the subtree at this depth from at most one existing leaf and these changes.
+    fn grow(&mut self, old: Option<OldLeaf>, changes: Range<usize>, depth: usize) -> Subtree {
         match (old, changes.len()) {
-            (None, 0) => NOTHING,
-            (Some(old), 0) => Subtree { hash: old.hash, place: Place::leaf(old.number) },
+            (None, 0) => EMPTY,
+            (Some(old), 0) => Subtree { hash: old.hash, node_ref: NodeRef::leaf(old.number) },
             (Some(old), 1) if old.key == self.changes[changes.start].key => {
                 if self.changes[changes.start].kind == LeafKind::Removed {
                     self.freed_leaves.push(old.number);
-                    return NOTHING;
+                    return EMPTY;
                 }
                 self.leaf(old.number, changes.start)
             }
-            (None, 1) if self.changes[changes.start].kind == LeafKind::Removed => NOTHING,
+            (None, 1) if self.changes[changes.start].kind == LeafKind::Removed => EMPTY,
             (None, 1) => {
                 let number = self.leaf_space.take(|free| linked(self.view.leaf(free).key));
                 self.leaf(number, changes.start)
@@ -210,20 +212,20 @@ impl<'a> Plan<'a> {
                 }
                 let number = self.branch_space.take(|free| linked(self.view.branch(free)[0].hash));
                 self.branches.push((number, branch));
-                Subtree { hash: hash_of(&branch), place: Place::branch(number) }
+                Subtree { hash: hash_of(&branch), node_ref: NodeRef::branch(number) }
             }
         }
     }
 
     fn leaf(&mut self, number: u32, change: usize) -> Subtree {
         self.leaves.push((number, self.changes[change]));
-        Subtree { hash: self.hashes[change], place: Place::leaf(number) }
+        Subtree { hash: self.hashes[change], node_ref: NodeRef::leaf(number) }
     }
 }
 
-/// What stands in the place of a branch that has fewer than two keys below it.
+/// Returns the replacement for a branch with fewer than two keys below it.
 fn collapsed([left, right]: &Branch) -> Option<Subtree> {
-    match (left.place.node(), right.place.node()) {
+    match (left.node_ref.node(), right.node_ref.node()) {
         (Node::Empty, Node::Empty | Node::Leaf(_)) => Some(*right),
         (Node::Leaf(_), Node::Empty) => Some(*left),
         _ => None,
@@ -231,7 +233,7 @@ fn collapsed([left, right]: &Branch) -> Option<Subtree> {
 }
 
 impl Space {
-    /// The number for a new node. `next_free` reads the link in a free one.
+    /// Allocates a node number. `next_free` reads the link in a free node.
     fn take(&mut self, next_free: impl FnOnce(u32) -> Option<u32>) -> u32 {
         let Some(number) = self.free else {
             self.length += 1;

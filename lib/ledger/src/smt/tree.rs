@@ -1,9 +1,9 @@
-//! The tree itself: its nodes lie in two slabs and refer to each other by number.
+//! The storage of the state tree: two slabs of nodes that refer to each other by number.
 //!
-//! A node stays where it is: an update computes new contents for the nodes above the keys that it changes, and numbers for
-//! the nodes that it adds ([`Smt::plan`]); [`Smt::apply`] writes them. In between the tree is as it was, so a block's effect
-//! can be computed, checked and dropped without touching the state. Updates can be planned on top of others that are not
-//! applied yet. The nodes that a removal frees form a linked list in each slab, and later updates take from there.
+//! Nodes never move. [`Smt::plan`] computes new contents for the nodes above the changed keys, and numbers for new
+//! nodes; [`Smt::apply`] writes them. In between the tree is unchanged, so a block's effect can be computed, checked
+//! and discarded without touching the state. Updates can be planned on top of unapplied ones. Freed nodes form a linked
+//! list in each slab, for later updates to reuse.
 
 use std::sync::OnceLock;
 
@@ -15,14 +15,14 @@ use super::{Leaf, PlaceInTree, StateProof, bit};
 use crate::hash::Hash;
 use crate::slab::Slab;
 
-/// How many keys are set at a time.
-const PART: usize = 1 << 16;
+/// The batch size of [`Smt::set`].
+const KEYS_PER_UPDATE: usize = 1 << 16;
 
-/// Where a subtree's first node is.
+/// A packed reference to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Place(u32);
+pub(super) struct NodeRef(u32);
 
-/// The same, told apart.
+/// An unpacked [`NodeRef`].
 #[derive(Clone, Copy)]
 pub(super) enum Node {
     Empty,
@@ -30,7 +30,7 @@ pub(super) enum Node {
     Branch(u32),
 }
 
-impl Place {
+impl NodeRef {
     const LEAF: u32 = 1 << 31;
     const EMPTY: Self = Self(u32::MAX);
 
@@ -54,20 +54,19 @@ impl Place {
     }
 }
 
-/// A subtree with its hash. The hash stands beside the number and not in the node: to hash a branch anew, the side that did
-/// not change need not be fetched from memory.
+/// A subtree with its hash. The hash is stored in the parent, so rehashing a branch does not load its unchanged child.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Subtree {
     pub hash: Hash,
-    pub place: Place,
+    pub node_ref: NodeRef,
 }
 
-pub(super) const NOTHING: Subtree = Subtree { hash: Hash::ZERO, place: Place::EMPTY };
+pub(super) const EMPTY: Subtree = Subtree { hash: Hash::ZERO, node_ref: NodeRef::EMPTY };
 
 /// Left and right.
 pub(super) type Branch = [Subtree; 2];
 
-/// Where a slab's next node goes.
+/// A slab's allocation state.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Space {
     /// The slab's length.
@@ -76,7 +75,7 @@ pub(super) struct Space {
     pub free: Option<u32>,
 }
 
-/// A tree.
+/// A sparse Merkle tree.
 #[derive(Clone, Debug)]
 pub struct Smt {
     root: Subtree,
@@ -88,11 +87,11 @@ pub struct Smt {
 
 impl Default for Smt {
     fn default() -> Self {
-        Self { root: NOTHING, branches: Slab::default(), leaves: Slab::default(), space: Default::default() }
+        Self { root: EMPTY, branches: Slab::default(), leaves: Slab::default(), space: Default::default() }
     }
 }
 
-/// What an update of a tree will write.
+/// The writes of a planned update.
 #[derive(Clone, Debug)]
 pub struct TreeUpdate {
     /// The root hash that it was planned on.
@@ -101,8 +100,8 @@ pub struct TreeUpdate {
     pub(super) branches: Vec<(u32, Branch)>,
     pub(super) leaves: Vec<(u32, Leaf)>,
     pub(super) space: [Space; 2],
-    /// Where a node stands in `branches` and `leaves`, by its place. Made when another update is planned on top.
-    pub(super) found: OnceLock<HashMap<u32, u32, FixedState>>,
+    /// Maps a [`NodeRef`] to its position in `branches` or `leaves`. Built when another update is planned on top.
+    pub(super) positions: OnceLock<HashMap<u32, u32, FixedState>>,
 }
 
 impl TreeUpdate {
@@ -111,13 +110,13 @@ impl TreeUpdate {
         self.root.hash
     }
 
-    fn found(&self, place: Place) -> Option<usize> {
-        let found = self.found.get_or_init(|| {
-            let branches = (0..).zip(&self.branches).map(|(at, (number, _))| (Place::branch(*number).0, at));
-            let leaves = (0..).zip(&self.leaves).map(|(at, (number, _))| (Place::leaf(*number).0, at));
+    fn position(&self, node_ref: NodeRef) -> Option<usize> {
+        let positions = self.positions.get_or_init(|| {
+            let branches = (0..).zip(&self.branches).map(|(at, (number, _))| (NodeRef::branch(*number).0, at));
+            let leaves = (0..).zip(&self.leaves).map(|(at, (number, _))| (NodeRef::leaf(*number).0, at));
             branches.chain(leaves).collect()
         });
-        found.get(&place.0).map(|at| *at as usize)
+        positions.get(&node_ref.0).map(|at| *at as usize)
     }
 }
 
@@ -127,12 +126,12 @@ impl Smt {
         self.root.hash
     }
 
-    /// What is under `key`, with the hashes that lead from there to the root.
+    /// Proves the value or absence of `key`.
     pub fn prove(&self, key: &Hash) -> StateProof {
         let mut siblings = Vec::new();
-        let mut place = self.root.place;
+        let mut node_ref = self.root.node_ref;
         let end = loop {
-            match place.node() {
+            match node_ref.node() {
                 Node::Empty => break PlaceInTree::Empty,
                 Node::Leaf(number) => match *self.leaves.at(number) {
                     Leaf { key: found, value, .. } if found == *key => break PlaceInTree::Value(value),
@@ -142,7 +141,7 @@ impl Smt {
                     let [left, right] = self.branches.at(number);
                     let (next, sibling) = if bit(key, siblings.len()) { (right, left) } else { (left, right) };
                     siblings.push(sibling.hash);
-                    place = next.place;
+                    node_ref = next.node_ref;
                 }
             }
         };
@@ -150,36 +149,36 @@ impl Smt {
         StateProof { end, siblings }
     }
 
-    /// Sets or removes these leaves. Of a key given twice the last counts.
+    /// Sets or removes these leaves. The last change to a key wins.
     pub fn set(&mut self, changes: Vec<impl Into<Leaf>>) {
-        let changes = in_order(changes);
-        // Not all of a large tree at once: what is planned is in memory twice.
-        for part in changes.chunks(PART) {
+        let changes = sorted_unique(changes);
+        // In batches, because a planned node is in memory twice.
+        for part in changes.chunks(KEYS_PER_UPDATE) {
             let update = plan(View { tree: self, under: &[] }, part);
             self.apply(update);
         }
     }
 
-    /// What [`Smt::set`] would write after these updates (the oldest first) are applied.
+    /// Plans [`Smt::set`] on top of the unapplied updates `under` it (oldest first).
     #[must_use]
     pub fn plan(&self, under: &[&TreeUpdate], changes: Vec<impl Into<Leaf>>) -> TreeUpdate {
-        plan(View { tree: self, under }, &in_order(changes))
+        plan(View { tree: self, under }, &sorted_unique(changes))
     }
 
     /// Up to `limit` leaves from the key `from` on, in key order, after these updates are applied.
     pub fn leaves_from(&self, under: &[&TreeUpdate], from: &Hash, limit: usize) -> Vec<Leaf> {
         let (view, mut leaves) = (View { tree: self, under }, Vec::new());
         // A subtree with its depth, and whether it is on the path of `from`.
-        let mut stack = vec![(view.root().place, 0, true)];
-        while let Some((place, depth, is_on_path)) = stack.pop().filter(|_| leaves.len() < limit) {
-            match place.node() {
+        let mut stack = vec![(view.root().node_ref, 0, true)];
+        while let Some((node_ref, depth, is_on_path)) = stack.pop().filter(|_| leaves.len() < limit) {
+            match node_ref.node() {
                 Node::Empty => {}
                 Node::Leaf(number) => leaves.extend(Some(view.leaf(number)).filter(|leaf| leaf.key >= *from)),
                 Node::Branch(number) => {
                     let ([left, right], goes_right) = (view.branch(number), is_on_path && bit(from, depth));
-                    stack.push((right.place, depth + 1, goes_right));
+                    stack.push((right.node_ref, depth + 1, goes_right));
                     if !goes_right {
-                        stack.push((left.place, depth + 1, is_on_path));
+                        stack.push((left.node_ref, depth + 1, is_on_path));
                     }
                 }
             }
@@ -233,20 +232,23 @@ impl View<'_> {
             .under
             .iter()
             .rev()
-            .find_map(|update| update.found(Place::branch(number)).map(|at| update.branches[at].1));
+            .find_map(|update| update.position(NodeRef::branch(number)).map(|at| update.branches[at].1));
         newer.unwrap_or_else(|| *self.tree.branches.at(number))
     }
 
     #[inline]
     pub fn leaf(&self, number: u32) -> Leaf {
-        let newer =
-            self.under.iter().rev().find_map(|update| update.found(Place::leaf(number)).map(|at| update.leaves[at].1));
+        let newer = self
+            .under
+            .iter()
+            .rev()
+            .find_map(|update| update.position(NodeRef::leaf(number)).map(|at| update.leaves[at].1));
         newer.unwrap_or_else(|| *self.tree.leaves.at(number))
     }
 }
 
-/// Ordered by key, each key once. Of a key given twice the last counts.
-fn in_order(changes: Vec<impl Into<Leaf>>) -> Vec<Leaf> {
+/// Sorts by key, keeping only the last change to each.
+fn sorted_unique(changes: Vec<impl Into<Leaf>>) -> Vec<Leaf> {
     let mut changes: Vec<Leaf> = changes.into_iter().map(Into::into).collect();
     changes.reverse();
     changes.sort_by_key(|leaf| leaf.key);

@@ -1,6 +1,6 @@
 //! The seeds of the blocks that a state executes, and the salts of its leaves: see [`crate::blinding`].
 
-use super::State;
+use super::{State, rules};
 use crate::blinding::{LEVEL_BLINDED, Salt, Seed};
 use crate::hash::Hash;
 use crate::ledger::{BACKFILL_PER_BLOCK, Executed};
@@ -8,8 +8,8 @@ use crate::members::MEMBERS_KEY;
 use crate::names::Account;
 
 impl State {
-    /// Sets the secret from which the seeds of blocks made on this state derive. It must be random and is never stored.
-    /// From feature level 3 on, [`State::execute`] panics without one, because a default would make salts guessable.
+    /// Sets the secret from which this node derives its blocks' seeds. It must be random and is never stored. From
+    /// feature level 3 on, [`State::execute`] panics without one, because a default would make salts guessable.
     pub fn set_secret(&mut self, secret: Seed) {
         self.secret = Some(secret);
     }
@@ -24,8 +24,8 @@ impl State {
         self.ledger.value_salt(MEMBERS_KEY)
     }
 
-    /// Whether a leader should make empty blocks to finish the backfill. A new cluster whose first block will finish
-    /// it makes none, so that it writes nothing by itself.
+    /// Whether a leader should propose empty blocks to finish the backfill. False for a new cluster whose first block
+    /// will finish it, so that an unused cluster writes nothing.
     pub fn needs_backfill(&self) -> bool {
         match self.ledger.backfill {
             Some(backfill) => backfill.cursor.is_some(),
@@ -34,10 +34,9 @@ impl State {
         }
     }
 
-    /// The seed of a block made on top of the unadopted blocks `under`, after the block with the hash `previous`.
+    /// Returns the seed of the block after `previous`, on top of the uncommitted blocks `under`.
     pub(super) fn next_seed(&self, under: &[&Executed], previous: &Hash) -> Option<Seed> {
-        let previous = if planted!(SeedReused) { &Hash::ZERO } else { previous };
         let secret = || self.secret.expect("State::set_secret precedes the first blinded block");
-        (self.ledger.level(under) >= LEVEL_BLINDED).then(|| secret().of_block_after(previous))
+        (self.ledger.level(under) >= LEVEL_BLINDED).then(|| rules::block_seed(secret(), previous))
     }
 }

@@ -1,12 +1,13 @@
-//! Reads of a state that has evicted its past: see [`crate::archive`].
+//! Eviction, and reads that include fetched data: see [`crate::archive`].
 
 use super::State;
 use crate::archive::Fetched;
-use crate::ledger::{Decision, IdRecord};
+use crate::holds::Pending;
+use crate::ids::IdRecord;
+use crate::ledger::Decision;
 use crate::names::RequestId;
-use crate::pending::Pending;
+use crate::refunds::Returned;
 use crate::request::Request;
-use crate::returned::Returned;
 
 /// Holds and refunds are evicted in portions, so that no single step takes long.
 pub(super) const EVICTIONS_PER_STEP: usize = 8_192;
@@ -17,7 +18,8 @@ impl State {
         self.ledger.archived
     }
 
-    /// Evicts what the blocks up to `height` left behind. From now on the caller must be able to fetch it.
+    /// Evicts the ids, finished holds and refund totals up to `height`. The caller must be able to fetch them from now
+    /// on.
     ///
     /// # Panics
     /// If that block is not applied yet.
@@ -34,7 +36,7 @@ impl State {
         ids
     }
 
-    /// Of those, the holds and payments that the requests refer to.
+    /// The subset of [`State::lookup`] that names the holds and payments to which the requests refer.
     pub fn references<'a>(&self, requests: impl Iterator<Item = &'a Request>) -> Vec<RequestId> {
         requests.flat_map(|request| self.ledger.references(request)).cloned().collect()
     }

@@ -1,28 +1,28 @@
 //! Rebuilds a state from blocks that were executed before. Outcomes are taken from the blocks, and the state root is
 //! computed and compared only once, at the end.
 
-use super::{Delta, State, Tip};
-use crate::accounts::AccountState;
+use super::{Delta, State, Tip, rules};
+use crate::account_state::AccountState;
 use crate::archive::Fetched;
 use crate::blinding::Seed;
 use crate::block::Block;
-use crate::ids::Ids;
-use crate::ledger::{IdRecord, Touched};
+use crate::holds::Pending;
+use crate::ids::IdRecord;
+use crate::ledger::Touched;
 use crate::level;
 use crate::names::{Account, RequestId};
-use crate::pending::Pending;
+use crate::refunds::Returned;
 use crate::registry::Registry;
 use crate::request::Request;
-use crate::returned::Returned;
 use crate::smt::Leaf;
 use crate::violation::Violation;
 
-/// A state that is being made again.
+/// A state that is being rebuilt.
 #[derive(Clone, Debug)]
 pub struct Replay(pub(super) State);
 
 impl Replay {
-    /// Begins with block 0. For the `salt` see [`State::salt_tables`].
+    /// Starts at block 0. For `salt`, see [`State::salt_tables`].
     ///
     /// # Errors
     /// As [`State::new`].
@@ -32,10 +32,10 @@ impl Replay {
         Ok((Self(state), delta))
     }
 
-    /// Enters the next block.
+    /// Applies the next block and records its ids.
     ///
     /// # Errors
-    /// It does not follow the one before, or uses an id again.
+    /// The block does not follow the previous one, or reuses an id.
     pub fn push(&mut self, block: &Block) -> Result<Delta, Violation> {
         let (delta, _) = self.apply(block, Fetched::none())?;
         self.remember_ids(block)?;
@@ -45,7 +45,7 @@ impl Replay {
     /// Applies the next block without recording its ids. `fetched` holds its [`State::references`].
     ///
     /// # Errors
-    /// It does not follow the one before.
+    /// The block does not follow the previous one.
     pub fn apply(&mut self, block: &Block, fetched: &Fetched) -> Result<(Delta, Touched), Violation> {
         let (state, header) = (&mut self.0, &block.header);
         state.check_follows(&state.tip, header)?;
@@ -90,17 +90,17 @@ impl Replay {
         self.0.ledger.evict_rows(usize::MAX);
     }
 
-    /// How many accounts, values and pending transfers there are: what [`Replay::finish`] costs.
+    /// The number of state tree leaves in memory, which determines the cost of [`Replay::finish`].
     pub fn leaves(&self) -> u64 {
         let ledger = &self.0.ledger;
-        let Registry { accounts, pendings, returned, .. } = &ledger.registry;
-        (accounts.len() + pendings.rows().len() + returned.len() + ledger.values.len()) as u64
+        let Registry { accounts, holds, refunds, .. } = &ledger.registry;
+        (accounts.len() + holds.rows().len() + refunds.len() + ledger.values.len()) as u64
     }
 
-    /// The state after the last block. Costs in all accounts and values.
+    /// Builds the state tree, in time linear in the number of leaves, and returns the state.
     ///
     /// # Errors
-    /// It is not the one that the block speaks of.
+    /// The state root differs from the last block's.
     pub fn finish(self) -> Result<State, Violation> {
         self.finish_with(Vec::new())
     }
@@ -123,19 +123,17 @@ impl Replay {
         self.0.ledger.refund_leaf(id, total, seed)
     }
 
-    /// [`Replay::finish`] after evictions. `evicted` are the leaves of the archived holds and refunds, the oldest first.
+    /// [`Replay::finish`] after evictions. `evicted` are the leaves of the archived holds and refunds, the oldest
+    /// first.
     ///
     /// # Errors
     /// The state root is not that of the last block.
     pub fn finish_with(self, evicted: Vec<Leaf>) -> Result<State, Violation> {
         let Self(mut state) = self;
-        state.ledger.tree = state.ledger.build_tree(evicted);
+        rules::finish_replay(&mut state.ledger, evicted);
         let (expected, found) = (state.ledger.root(), state.tip.state_root);
         if found != expected {
             return Err(Violation::StateRoot { expected, found });
-        }
-        if planted!(IdsLostAtRestart) {
-            state.ledger.ids = Ids::default();
         }
         Ok(state)
     }

@@ -8,25 +8,24 @@
 
 use std::collections::BTreeMap;
 
-use super::{Replay, State, Tip};
-use crate::accounts::AccountState;
+use super::{Replay, State, Tip, rules};
+use crate::account_state::AccountState;
 use crate::asset::{ASSETS_KEY, Assets};
 use crate::blinding::{Blinding, Seed, put_optional, read_optional};
 use crate::block::{Block, Header};
 use crate::bytes::{DecodeError, Reader, put_bytes16, put_bytes32, put_text8};
-use crate::controls::Controls;
 use crate::hash::Hash;
+use crate::holds::{Pending, Pendings};
 use crate::ledger::{Backfill, Ledger};
 use crate::level::{self, LEVEL_KEY};
 use crate::log_tree::LogTree;
 use crate::members::{MEMBERS_KEY, Members};
 use crate::names::{Account, RequestId};
-use crate::pending::{Pending, Pendings};
 use crate::request::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use crate::violation::Violation;
 
 impl Replay {
-    /// Hands out the snapshot piece by piece.
+    /// Streams the snapshot to `write`.
     ///
     /// # Errors
     /// The first error of `write`.
@@ -58,8 +57,8 @@ impl Replay {
                 put_bytes32(out, value);
             })?;
         }
-        put(&count(ledger.registry.pendings.rows().len()))?;
-        for (id, hold) in ledger.registry.pendings.rows() {
+        put(&count(ledger.registry.holds.rows().len()))?;
+        for (id, hold) in ledger.registry.holds.rows() {
             put(&|out| {
                 put_text8(out, id.as_str());
                 put_bytes16(out, &hold.encode());
@@ -78,10 +77,11 @@ impl Replay {
         ledger.seeds.iter().try_for_each(|(key, seed)| put(&|out| out.extend(key.0.iter().chain(&seed.0))))
     }
 
-    /// Resumes after the block with this header. Nothing is trusted until [`Replay::finish_with`] has compared the root.
+    /// Resumes after the block with this header. Nothing is trusted until [`Replay::finish_with`] has compared the
+    /// root.
     ///
     /// # Errors
-    /// The bytes are no snapshot.
+    /// The bytes are not a valid snapshot.
     pub fn from_snapshot(genesis: &Block, header: &Header, bytes: &[u8], salt: u64) -> Result<Self, Violation> {
         let (mut state, _) = State::new(genesis)?;
         let mut reader = Reader(bytes);
@@ -113,12 +113,12 @@ fn read_ledger(ledger: &mut Ledger, reader: &mut Reader<'_>) -> Result<(), Decod
         let id = RequestId::parse(reader.text8("hold")?).map_err(|error| DecodeError::field("hold", error))?;
         holds.insert(id, Pending::decode(reader.bytes16(usize::MAX, "hold")?)?);
     }
-    registry.pendings = Pendings::new(holds);
+    registry.holds = Pendings::new(holds);
     registry.members = Members::decode(values.get(MEMBERS_KEY).map_or(&[], Vec::as_slice))?;
     registry.members.read_past(reader)?;
     registry.assets = values.get(ASSETS_KEY).map(|bytes| Assets::decode(bytes)).transpose()?.unwrap_or_default();
     registry.level = values.get(LEVEL_KEY).and_then(|bytes| level::parse(bytes));
-    registry.controls = if planted!(ControlsLostInSnapshot) { Controls::default() } else { Controls::of(values) };
+    registry.controls = rules::restored_controls(values);
     Ok(())
 }
 

@@ -1,49 +1,50 @@
-//! What was given back of payments. The state tree has a leaf for each payment of which something was.
+//! Refund totals. The state tree has a leaf for each payment that was refunded in part or in full.
 
-use crate::asset::Money;
 use crate::bytes::{DecodeError, Reader, put_text8};
 use crate::hash::Hash;
 use crate::names::RequestId;
-use crate::request::{Operation, STEPS_MAX};
+use crate::request::STEPS_MAX;
 
 const RETURNED_DOMAIN: &[u8] = b"raftbank/returned/1\n";
 
-/// What was given back of a payment.
+/// The refund total of a payment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Returned {
-    /// In the smallest unit; of a linked transfer that was refunded in one piece, the number of its legs; otherwise 0
-    /// if there are `parts`.
+    /// The refunded amount in minor units. For a linked transfer that was refunded whole, the number of its legs.
+    /// Otherwise 0 if there are `parts`.
     pub amount: u64,
-    /// The last request that gave something back.
+    /// The latest refund.
     pub by: RequestId,
-    /// What transactions have refunded of each step or leg, up to the last that has any. Posts count under their holds.
+    /// The amount that transactions have refunded of each step or leg, without trailing zeros. A post counts under its
+    /// hold.
     pub parts: Vec<u64>,
 }
 
 impl Returned {
-    /// What was refunded of the step or leg at `place`, or of a payment that has none. `whole` is its amount.
-    pub fn of(&self, place: Option<usize>, whole: u64) -> u64 {
-        match place {
+    /// Returns the refunded amount of the step or leg at `position`, or of a payment without parts. `whole` is the
+    /// original amount.
+    pub fn of(&self, position: Option<usize>, whole: u64) -> u64 {
+        match position {
             None => self.amount,
             Some(_) if self.amount > 0 => whole,
-            Some(place) => self.parts.get(place).copied().unwrap_or(0),
+            Some(position) => self.parts.get(position).copied().unwrap_or(0),
         }
     }
 
     /// The totals after one more refund.
-    pub(crate) fn after(before: Option<Self>, place: Option<usize>, units: u64, by: &RequestId) -> Self {
+    pub(crate) fn after(before: Option<Self>, position: Option<usize>, units: u64, by: &RequestId) -> Self {
         let (mut amount, mut parts) = before.map_or((0, Vec::new()), |before| (before.amount, before.parts));
-        match place {
+        match position {
             None => amount += units,
-            Some(place) => {
-                parts.resize(parts.len().max(place + 1), 0);
-                parts[place] += units;
+            Some(position) => {
+                parts.resize(parts.len().max(position + 1), 0);
+                parts[position] += units;
             }
         }
         Self { amount, by: by.clone(), parts }
     }
 
-    /// Canonical bytes, the value in the state tree: amount, id of the last reversal, parts.
+    /// Canonical bytes, the value in the state tree: amount, id of the latest refund, parts.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = self.amount.to_be_bytes().to_vec();
         put_text8(&mut out, self.by.as_str());
@@ -71,15 +72,7 @@ impl Returned {
     }
 }
 
-/// The key in the state tree of what was given back of a payment.
+/// Returns the state tree key of a payment's refund total.
 pub fn returned_key(id: &RequestId) -> Hash {
     Hash::of(&[RETURNED_DOMAIN, id.as_str().as_bytes()])
-}
-
-/// What a reversal counts for: the amount, or all transfers of a linked one.
-pub(crate) fn part(original: &Operation, amount: Option<Money>) -> u64 {
-    match original {
-        Operation::Linked { legs } => legs.len() as u64,
-        _ => amount.map_or(0, |money| money.amount.get()),
-    }
 }

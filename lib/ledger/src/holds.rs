@@ -1,9 +1,7 @@
-//! Pending transfers: money that an account reserves until the transfer is posted, voided, or its time is over.
+//! Holds (pending transfers): funds that an account reserves until the hold is posted, voided or expires.
 //!
-//! The state tree has a leaf for each, until it finishes; below feature level 3, for ever. What an account holds, and which
-//! transfers are due next, is derived from them. Time is that of the chain: the time in the block's header.
-
-mod run;
+//! Each hold has a leaf in the state tree until it finishes, or permanently below feature level 3. Held amounts and the
+//! expiry order are derived from the holds. All times are block times.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -14,23 +12,22 @@ use crate::bytes::{DecodeError, Reader, put_text8};
 use crate::hash::Hash;
 use crate::names::{Account, Author, NameError, RequestId};
 use crate::violation::Violation;
-pub(crate) use run::{PendingChanges, PendingRun, PendingUndo};
 
-/// Most pending transfers that expire at the start of one block; the rest follow in the next.
+/// The most holds that expire at the start of one block. The rest expire in later blocks.
 pub const EXPIRED_PER_BLOCK: usize = 4_096;
 
 const PENDING_DOMAIN: &[u8] = b"raftbank/pending/1\n";
 
-/// Where a pending transfer stands. Only [`PendingStatus::Pending`] changes, and only once.
+/// The status of a hold. Only [`PendingStatus::Pending`] changes, and only once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PendingStatus {
-    /// Its money is held.
+    /// Open: the funds are reserved.
     Pending,
-    /// Its money was moved.
+    /// Captured: the funds were moved.
     Posted,
-    /// Its money was freed by a request.
+    /// Released by a request.
     Voided,
-    /// Its money was freed because its time was over.
+    /// Released by its timeout.
     Expired,
 }
 
@@ -47,7 +44,7 @@ impl PendingStatus {
         }
     }
 
-    /// The stable word in JSON.
+    /// The stable name in JSON.
     pub fn code(self) -> &'static str {
         match self {
             Self::Pending => "pending",
@@ -58,36 +55,36 @@ impl PendingStatus {
     }
 }
 
-/// A pending transfer. Its id is that of the request that made it.
+/// A hold. Its id is that of the request or transaction step that placed it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pending {
-    /// Where it stands.
+    /// The current status.
     pub status: PendingStatus,
-    /// Unix milliseconds: the first block of this time or later finds it expired.
+    /// The deadline in Unix milliseconds. The hold is expired in any block of this time or later.
     pub expires_ms: u64,
-    /// Who pays.
+    /// The payer.
     pub from: Account,
-    /// Who is paid.
+    /// The payee.
     pub to: Account,
-    /// What is held of the payer's balance while it is pending.
+    /// The amount reserved while the hold is open.
     pub amount: Money,
-    /// What was moved, in the smallest unit: 0 unless it is posted.
+    /// The captured amount in minor units; 0 unless posted.
     pub posted: u64,
     /// The request that posted or voided it.
     pub ended_by: Option<RequestId>,
-    /// Who made it, if somebody else has to post it.
+    /// For four-eyes approval: the hold's author, who may not post it.
     pub not_by: Option<Author>,
 }
 
 impl Pending {
-    /// One that holds its money.
+    /// Creates an open hold.
     pub fn new(from: Account, to: Account, amount: Money, expires_ms: u64) -> Self {
         let status = PendingStatus::Pending;
         Self { status, expires_ms, from, to, amount, posted: 0, ended_by: None, not_by: None }
     }
 
-    /// Canonical bytes, the value in the state tree: status, end of its time, from, to, amount, posted amount, id of the
-    /// request that posted or voided it, and who must not post it.
+    /// Canonical bytes, the value in the state tree: status, deadline, payer, payee, amount, posted amount, `ended_by`,
+    /// `not_by`.
     pub fn encode(&self) -> Vec<u8> {
         let ended_by = self.ended_by.as_ref().map_or("", RequestId::as_str);
         let mut out = Vec::new();
@@ -126,7 +123,7 @@ impl Pending {
         Ok(pending)
     }
 
-    /// True while its money is held.
+    /// True while the funds are reserved.
     pub fn is_open(&self) -> bool {
         self.status == PendingStatus::Pending
     }
@@ -140,7 +137,7 @@ fn read_name<T>(
     parse(reader.text8(field)?).map_err(|error| DecodeError::field(field, error))
 }
 
-/// The same where an empty text stands for none.
+/// Reads a name, where the empty string means `None`.
 fn optional<T>(
     reader: &mut Reader<'_>,
     field: &'static str,
@@ -149,74 +146,87 @@ fn optional<T>(
     read_name(reader, field, |text| if text.is_empty() { Ok(None) } else { parse(text).map(Some) })
 }
 
-/// The key in the state tree of a pending transfer.
+/// Returns a hold's key in the state tree.
 pub fn pending_key(id: &RequestId) -> Hash {
     Hash::of(&[PENDING_DOMAIN, id.as_str().as_bytes()])
 }
 
-/// The open holds, the finished ones that are not evicted yet, and what is derived from them.
+/// A block's changes to holds. Empty for most blocks.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct HoldChanges {
+    pub rows: BTreeMap<RequestId, Pending>,
+    /// The new held amounts, including zeros.
+    pub held: BTreeMap<Account, Balance>,
+}
+
+/// The open holds and the finished ones that are not evicted yet, indexed by deadline and payer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Pendings {
     rows: BTreeMap<RequestId, Pending>,
-    /// The open ones, by the end of their time.
+    /// The open holds by deadline.
     due: BTreeSet<(u64, RequestId)>,
-    /// The expired ones, by the end of their time. It was over before that of all in `due`.
+    /// The expired holds by deadline. They all precede those in `due`.
     expired: BTreeSet<(u64, RequestId)>,
-    /// What each account holds; none that holds nothing.
+    /// The held amount of each account. Zeros are omitted.
     held: BTreeMap<Account, Balance>,
 }
 
 impl Pendings {
-    /// From rows that a store has kept.
+    /// Builds the indexes over stored holds.
     pub fn new(rows: BTreeMap<RequestId, Pending>) -> Self {
         let mut all = Self::default();
-        for (id, pending) in &rows {
-            all.sort_in(id, pending);
-            if pending.is_open() {
-                *all.held.entry(pending.from.clone()).or_default() += Balance::from(pending.amount);
+        for (id, hold) in &rows {
+            all.index(id, hold);
+            if hold.is_open() {
+                *all.held.entry(hold.from.clone()).or_default() += Balance::from(hold.amount);
             }
         }
         Self { rows, ..all }
     }
 
-    /// Puts a transfer where its status belongs.
-    fn sort_in(&mut self, id: &RequestId, pending: &Pending) {
-        let place = (pending.expires_ms, id.clone());
-        if pending.is_open() {
-            self.due.insert(place);
+    /// Files a hold under its deadline, according to its status.
+    fn index(&mut self, id: &RequestId, hold: &Pending) {
+        let key = (hold.expires_ms, id.clone());
+        if hold.is_open() {
+            self.due.insert(key);
             return;
         }
-        self.due.remove(&place);
-        if pending.status == PendingStatus::Expired {
-            self.expired.insert(place);
+        self.due.remove(&key);
+        if hold.status == PendingStatus::Expired {
+            self.expired.insert(key);
         }
     }
 
-    /// A pending transfer, whatever became of it.
+    /// Returns a hold in any status.
     pub fn get(&self, id: &RequestId) -> Option<&Pending> {
         self.rows.get(id)
     }
 
-    /// All of them, in order of their ids.
+    /// Returns all holds in id order.
     pub fn rows(&self) -> &BTreeMap<RequestId, Pending> {
         &self.rows
     }
 
-    /// The open ones, in the order in which they expire.
+    /// Returns the deadline and id of each open hold, in expiry order.
+    pub(crate) fn deadlines(&self) -> impl Iterator<Item = &(u64, RequestId)> {
+        self.due.iter()
+    }
+
+    /// Returns the open holds in expiry order.
     pub fn open(&self) -> impl Iterator<Item = (&RequestId, &Pending)> {
         self.due.iter().filter_map(|(_, id)| self.rows.get_key_value(id))
     }
 
-    /// The same behind this place.
+    /// Returns the open holds in expiry order, starting after a deadline and id.
     pub fn open_after(&self, after: Option<&(u64, RequestId)>) -> impl Iterator<Item = (&RequestId, &Pending)> {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         self.due.range((from, Bound::Unbounded)).filter_map(|(_, id)| self.rows.get_key_value(id))
     }
 
-    /// Those whose time ended before anybody posted or voided them, in the order in which it ended: behind this place (without
-    /// an id, behind that millisecond), up to `until_ms`, which the chain must have reached.
+    /// Returns the holds that reached their deadline without being posted or voided, in expiry order. Starts after
+    /// `after` (without an id, after that millisecond) and ends at `until_ms`, which the chain must have reached.
     ///
-    /// Some may still be open. Not more than [`EXPIRED_PER_BLOCK`] expire in one block, and the others can't be used any more.
+    /// Some may still be marked open, because only [`EXPIRED_PER_BLOCK`] expire per block. Those can no longer be used.
     pub fn expired(
         &self,
         after: (u64, Option<RequestId>),
@@ -226,25 +236,25 @@ impl Pendings {
             (ms, Some(id)) => Bound::Excluded((ms, id)),
             (ms, None) => Bound::Included((ms.saturating_add(1), RequestId::BEFORE_ALL)),
         };
-        let [expired, due] = [&self.expired, &self.due].map(|places| places.range((from.clone(), Bound::Unbounded)));
-        let places = expired.chain(due).take_while(move |(expires_ms, _)| *expires_ms <= until_ms);
-        places.filter_map(|(_, id)| self.rows.get_key_value(id))
+        let [expired, due] = [&self.expired, &self.due].map(|keys| keys.range((from.clone(), Bound::Unbounded)));
+        let keys = expired.chain(due).take_while(move |(expires_ms, _)| *expires_ms <= until_ms);
+        keys.filter_map(|(_, id)| self.rows.get_key_value(id))
     }
 
-    /// What the account holds for open ones.
+    /// Returns the sum of an account's open holds.
     pub fn held(&self, account: &Account) -> Balance {
         self.held.get(account).copied().unwrap_or(0)
     }
 
-    /// All accounts that hold something, in order.
+    /// Returns the accounts with open holds and their held amounts, in name order.
     pub fn holders(&self) -> impl Iterator<Item = (&Account, Balance)> {
         self.held.iter().map(|(account, held)| (account, *held))
     }
 
-    /// Checks that what accounts hold is the sum of their open transfers.
+    /// Checks that each account's held amount is the sum of its open holds.
     ///
     /// # Errors
-    /// The first account of which that is not true.
+    /// Names the first account for which it is not.
     pub fn check(&self) -> Result<(), Violation> {
         let derived = Self::new(self.rows.clone());
         for account in self.held.keys().chain(derived.held.keys()) {
@@ -256,17 +266,17 @@ impl Pendings {
         Ok(())
     }
 
-    /// Checks a block's changes against the transfers they come from.
+    /// Checks a block's held amounts against the holds that it changes.
     ///
     /// # Errors
-    /// A sum that is not that of the open transfers, or below 0.
-    pub(crate) fn check_changes(&self, changes: &PendingChanges) -> Result<(), Violation> {
+    /// An amount is negative, or is not the sum of the open holds.
+    pub(crate) fn check_changes(&self, changes: &HoldChanges) -> Result<(), Violation> {
         let mut expected: BTreeMap<&Account, Balance> = BTreeMap::new();
-        for (id, pending) in &changes.rows {
+        for (id, hold) in &changes.rows {
             let was_open = self.rows.get(id).is_some_and(Pending::is_open);
-            let change = Balance::from(pending.is_open()) - Balance::from(was_open);
-            let sum = expected.entry(&pending.from).or_insert_with(|| self.held(&pending.from));
-            *sum += change * Balance::from(pending.amount);
+            let change = Balance::from(hold.is_open()) - Balance::from(was_open);
+            let sum = expected.entry(&hold.from).or_insert_with(|| self.held(&hold.from));
+            *sum += change * Balance::from(hold.amount);
         }
         for account in changes.held.keys().chain(expected.keys().copied()) {
             let held = changes.held.get(account).copied().unwrap_or_else(|| self.held(account));
@@ -286,11 +296,11 @@ impl Pendings {
         }
     }
 
-    /// Makes a block's changes so.
-    pub(crate) fn adopt(&mut self, changes: PendingChanges) {
-        for (id, pending) in changes.rows {
-            self.sort_in(&id, &pending);
-            self.rows.insert(id, pending);
+    /// Applies a block's changes.
+    pub(crate) fn adopt(&mut self, changes: HoldChanges) {
+        for (id, hold) in changes.rows {
+            self.index(&id, &hold);
+            self.rows.insert(id, hold);
         }
         for (account, held) in changes.held {
             match held {

@@ -1,0 +1,88 @@
+//! Routes a request to the code for its operation. Execution and replay both enter here, so they cannot disagree.
+
+use super::{Overlay, rules};
+use crate::asset::{ASSETS_KEY, Assets};
+use crate::day::Day;
+use crate::holds::Pending;
+use crate::members::{MEMBERS_KEY, MemberChange, Members};
+use crate::outcome::Refusal;
+use crate::request::{Operation, Request};
+
+/// The furthest that a value date may lie after its block: 366 days.
+const DATE_AHEAD_MS_MAX: u64 = 366 * 24 * 60 * 60 * 1_000;
+/// The prefix of keys that only the ledger itself writes.
+const RESERVED: &[u8] = b"raftbank/";
+
+impl Overlay<'_> {
+    /// Executes one request. A refused request changes nothing.
+    pub(super) fn apply(&mut self, request: &Request) -> Result<(), Refusal> {
+        if let Some(date) = request.date {
+            // A mistyped year would hide the payment from all reports until then.
+            if date > Day::of(self.time_ms.saturating_add(DATE_AHEAD_MS_MAX)) {
+                return Err(Refusal::DateAhead);
+            }
+            if rules::is_in_closed_period(date, self.closed_through()) {
+                return Err(Refusal::PeriodClosed);
+            }
+        }
+        match &request.operation {
+            Operation::Open { account, asset, overdraft } => self.open(account, *asset, *overdraft),
+            Operation::Overdraft { account, asset, overdraft } => self.set_overdraft(account, *asset, *overdraft),
+            Operation::Close { account } => self.close(account),
+            Operation::Asset(asset) => self.add_asset(*asset),
+            Operation::Transfer { from, to, amount, .. } => self.transfer(from, to, *amount),
+            Operation::Credit { account, amount, .. } => self.cash(account, *amount, true),
+            Operation::Debit { account, amount, .. } => self.cash(account, *amount, false),
+            Operation::Put { key, value } => self.put(request, key, value),
+            Operation::Linked { legs } => self.linked(legs),
+            Operation::Pending { from, to, amount, timeout_ms, four_eyes, .. } => self.place_hold(
+                request,
+                &request.id,
+                Pending::new(from.clone(), to.clone(), *amount, *timeout_ms),
+                *four_eyes,
+            ),
+            Operation::Post { pending, amount, .. } => self.post(request, pending, *amount),
+            Operation::Void { pending } => self.void(&request.id, pending),
+            Operation::Member(change) => self.change_members(change),
+            Operation::Reverse { original, amount, .. } => self.refund(&request.id, original, *amount),
+            Operation::Transaction(transaction) => self.transaction(request, transaction),
+            Operation::Freeze { account } => self.freeze(account, true),
+            Operation::Unfreeze { account } => self.freeze(account, false),
+            Operation::ClosePeriod { through } => self.close_period(*through),
+            Operation::ReopenPeriod { from } => self.reopen_period(*from),
+            // No state changes. `Ledger::execute` computes the totals, which a replay does not need.
+            Operation::Attest(_) => Ok(()),
+        }
+    }
+
+    /// Reserved keys are written only by block 0 and by a level record ([`crate::level`]).
+    fn put(&mut self, request: &Request, key: &[u8], value: &[u8]) -> Result<(), Refusal> {
+        if let Some(level) = request.raises_level() {
+            let is_first = self.height == 0 || self.ids.rows().is_empty();
+            if !is_first || level <= self.ledger.level(self.under) {
+                return Err(Refusal::ReservedKey);
+            }
+            self.level = Some(level);
+        } else if key.starts_with(RESERVED) {
+            if self.height > 0 {
+                return Err(Refusal::ReservedKey);
+            }
+            match key {
+                MEMBERS_KEY => self.members = Some(Members::decode(value).map_err(|_| Refusal::ReservedKey)?),
+                ASSETS_KEY => self.assets = Some(Assets::decode(value).map_err(|_| Refusal::ReservedKey)?),
+                _ => {}
+            }
+        }
+        self.values.insert(key.to_vec(), value.to_vec());
+        Ok(())
+    }
+
+    fn change_members(&mut self, change: &MemberChange) -> Result<(), Refusal> {
+        let below = || self.under.iter().rev().find_map(|below| below.effects.members.as_ref());
+        let mut members = self.members.as_ref().or_else(below).unwrap_or(&self.ledger.registry.members).clone();
+        members.change(change, self.height)?;
+        self.values.insert(MEMBERS_KEY.to_vec(), members.encode());
+        self.members = Some(members);
+        Ok(())
+    }
+}

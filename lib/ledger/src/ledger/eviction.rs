@@ -1,0 +1,93 @@
+//! Evicts archived data, and determines which of it a batch needs: see [`crate::archive`].
+
+use std::collections::{BTreeMap, VecDeque};
+
+use super::{Ledger, rules};
+use crate::archive::Fetched;
+use crate::holds::pending_key;
+use crate::names::RequestId;
+use crate::refunds::returned_key;
+use crate::request::{Operation, Request};
+
+/// The finished holds and refund totals that are still in memory, by the height of their last change.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Evictable {
+    changes: VecDeque<(u64, RequestId)>,
+    latest: BTreeMap<RequestId, u64>,
+}
+
+impl Evictable {
+    pub fn push(&mut self, height: u64, id: &RequestId) {
+        self.changes.push_back((height, id.clone()));
+        self.latest.insert(id.clone(), height);
+    }
+}
+
+impl Ledger {
+    /// The earlier requests that this one refers to, unless memory alone can decide them.
+    pub fn references<'a>(&self, request: &'a Request) -> impl Iterator<Item = &'a RequestId> + use<'a> {
+        let is_absent = |hold: &&RequestId| self.registry.holds.get(hold).is_none();
+        let (one, many) = match &request.operation {
+            Operation::Post { pending, .. } | Operation::Void { pending } => {
+                (Some(pending).filter(is_absent), Vec::new())
+            }
+            Operation::Reverse { original, .. } => (Some(&original.id), Vec::new()),
+            Operation::Transaction(transaction) => {
+                (None, transaction.ended_holds().filter(is_absent).chain(transaction.refunded_ids()).collect())
+            }
+            _ => (None, Vec::new()),
+        };
+        one.into_iter().chain(many)
+    }
+
+    /// Calls `each` with every id that executing these requests reads.
+    pub fn needed<'a>(&self, requests: impl Iterator<Item = &'a Request>, mut each: impl FnMut(&'a RequestId)) {
+        for request in requests {
+            each(&request.id);
+            match &request.operation {
+                // The common case, kept short.
+                Operation::Transfer { .. } => {}
+                Operation::Transaction(all) => all.hold_ids().chain(self.references(request)).for_each(&mut each),
+                _ => self.references(request).for_each(&mut each),
+            }
+        }
+    }
+
+    /// True if memory and `fetched` together hold everything that these requests read.
+    pub fn is_covered<'a>(&self, fetched: &Fetched, requests: impl Iterator<Item = &'a Request>) -> bool {
+        let Some(archived) = self.archived else { return true };
+        // Requests may have been dropped from the batch since the lookup, but not reordered.
+        let mut looked_up = fetched.asked.iter();
+        let (is_current, mut is_covered) = (rules::is_lookup_current(fetched, archived), true);
+        self.needed(requests, |id| is_covered = is_covered && is_current && looked_up.any(|other| other == id));
+        is_covered
+    }
+
+    /// Records that the archive holds the blocks up to `height`, and drops their ids.
+    pub fn evict(&mut self, height: u64) {
+        if self.archived.is_none_or(|archived| archived < height) {
+            self.archived = Some(height);
+            self.ids.retain_above(height);
+        }
+    }
+
+    /// Drops up to `limit` finished holds and refund totals that the archive holds. The state tree does not change.
+    pub fn evict_rows(&mut self, limit: usize) {
+        let Evictable { changes, latest } = &mut self.evictable;
+        for _ in 0..limit {
+            if changes.front().is_none_or(|(height, _)| Some(*height) > self.archived) {
+                return;
+            }
+            let Some((height, id)) = changes.pop_front() else { return };
+            if latest.get(&id) == Some(&height) {
+                latest.remove(&id);
+                self.registry.holds.evict(&id);
+                self.registry.refunds.remove(&id);
+                if self.backfill.is_some() {
+                    self.seeds.remove(&pending_key(&id));
+                    self.seeds.remove(&returned_key(&id));
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! The holds as a block in progress sees them, including their expiry.
+
+use std::collections::BTreeMap;
+
+use super::Executed;
+use crate::amount::Balance;
+use crate::archive::Fetched;
+use crate::holds::{EXPIRED_PER_BLOCK, HoldChanges, Pending, PendingStatus, Pendings};
+use crate::names::{Account, RequestId};
+use crate::outcome::Refusal;
+
+/// The overlay's entries for one hold and its payer, saved before a step that may be rolled back.
+#[derive(Debug)]
+pub(super) struct HoldUndo {
+    row: (RequestId, Option<Pending>),
+    held: (Account, Option<Balance>),
+}
+
+/// A block's changes to holds, layered over the ledger and the uncommitted blocks `under` it (oldest first). Without
+/// holds, it costs only lookups in empty maps.
+#[derive(Debug)]
+pub(super) struct HoldOverlay<'a> {
+    base: &'a Pendings,
+    fetched: &'a Fetched,
+    under: &'a [&'a Executed],
+    time_ms: u64,
+    pub changes: HoldChanges,
+}
+
+impl<'a> HoldOverlay<'a> {
+    /// Starts a block at `time_ms` by expiring the holds that are due.
+    pub fn new(base: &'a Pendings, fetched: &'a Fetched, under: &'a [&'a Executed], time_ms: u64) -> Self {
+        let mut run = Self { base, fetched, under, time_ms, changes: HoldChanges::default() };
+        for (_, id) in run.due() {
+            run.close(&id, PendingStatus::Expired, 0, None);
+        }
+        run
+    }
+
+    /// Returns up to [`EXPIRED_PER_BLOCK`] open holds whose deadline has passed, ordered by deadline and id.
+    fn due(&self) -> Vec<(u64, RequestId)> {
+        // The newest version of each hold that an uncommitted block changed. An open one was also placed there.
+        let mut below: BTreeMap<&RequestId, &Pending> = BTreeMap::new();
+        for executed in self.under {
+            below.extend(&executed.effects.holds.rows);
+        }
+        let time = self.time_ms;
+        let committed = self.base.deadlines().take_while(|(expires_ms, _)| *expires_ms <= time);
+        let committed = committed.filter(|(_, id)| !below.contains_key(id)).take(EXPIRED_PER_BLOCK).cloned();
+        let uncommitted = below.iter().filter(|(_, hold)| hold.is_open() && hold.expires_ms <= time);
+        let mut due: Vec<_> = committed.chain(uncommitted.map(|(id, hold)| (hold.expires_ms, (*id).clone()))).collect();
+        due.sort_unstable();
+        due.truncate(EXPIRED_PER_BLOCK);
+        due
+    }
+
+    /// A hold in any status.
+    pub fn get(&self, id: &RequestId) -> Option<&Pending> {
+        let below = || self.under.iter().rev().find_map(|below| below.effects.holds.rows.get(id));
+        let archived = || self.fetched.found.get(id)?.hold.as_ref();
+        self.changes.rows.get(id).or_else(below).or_else(|| self.base.get(id)).or_else(archived)
+    }
+
+    pub fn save(&self, id: &RequestId, payer: &Account) -> HoldUndo {
+        let HoldChanges { rows, held } = &self.changes;
+        HoldUndo { row: (id.clone(), rows.get(id).cloned()), held: (payer.clone(), held.get(payer).copied()) }
+    }
+
+    pub fn restore(&mut self, HoldUndo { row, held }: HoldUndo) {
+        fn reset<K: Ord, V>(map: &mut BTreeMap<K, V>, (key, value): (K, Option<V>)) {
+            match value {
+                Some(value) => map.insert(key, value),
+                None => map.remove(&key),
+            };
+        }
+        reset(&mut self.changes.rows, row);
+        reset(&mut self.changes.held, held);
+    }
+
+    /// Returns a hold's captured amount in minor units.
+    pub fn posted(&self, id: &RequestId) -> u64 {
+        self.get(id).map_or(0, |hold| hold.posted)
+    }
+
+    /// Returns the sum of an account's open holds.
+    pub fn held(&self, account: &Account) -> Balance {
+        let below = || self.under.iter().rev().find_map(|below| below.effects.holds.held.get(account));
+        self.changes.held.get(account).or_else(below).copied().unwrap_or_else(|| self.base.held(account))
+    }
+
+    /// Adjusts an account's held amount.
+    pub fn add_held(&mut self, account: &Account, change: Balance) {
+        let held = self.held(account) + change;
+        self.changes.held.insert(account.clone(), held);
+    }
+
+    /// Places a hold. `hold.expires_ms` is its timeout, relative to the block time.
+    pub fn open(&mut self, id: &RequestId, hold: Pending) {
+        let expires_ms = self.time_ms.saturating_add(hold.expires_ms);
+        self.add_held(&hold.from, hold.amount.into());
+        self.changes.rows.insert(id.clone(), Pending { expires_ms, ..hold });
+    }
+
+    /// Returns a hold that can be posted or voided.
+    ///
+    /// # Errors
+    /// The hold is unknown or finished.
+    pub fn find(&self, id: &RequestId) -> Result<Pending, Refusal> {
+        let hold = self.get(id).ok_or(Refusal::UnknownPending)?;
+        match hold.status {
+            PendingStatus::Posted => Err(Refusal::AlreadyPosted),
+            PendingStatus::Voided => Err(Refusal::AlreadyVoided),
+            PendingStatus::Expired => Err(Refusal::PendingExpired),
+            // Due, but beyond the limit of expiries for this block.
+            PendingStatus::Pending if hold.expires_ms <= self.time_ms => Err(Refusal::PendingExpired),
+            PendingStatus::Pending => Ok(hold.clone()),
+        }
+    }
+
+    /// Finishes an open hold and releases its funds. `by` is `None` for an expiry.
+    pub fn close(&mut self, id: &RequestId, status: PendingStatus, posted: u64, by: Option<&RequestId>) {
+        let Some(hold) = self.get(id).cloned() else { return };
+        self.add_held(&hold.from, -Balance::from(hold.amount));
+        self.changes.rows.insert(id.clone(), Pending { status, posted, ended_by: by.cloned(), ..hold });
+    }
+}

@@ -1,0 +1,139 @@
+//! Each function returns the result of its namesake in `plain.rs`, unless an enabled mutant breaks the rule.
+
+use raftbank_planted::planted;
+
+use super::plain;
+use crate::account_state::AccountState;
+use crate::accounts::Accounts;
+use crate::archive::Fetched;
+use crate::asset::{Asset, Money};
+use crate::day::Day;
+use crate::hash::Hash;
+use crate::holds::Pending;
+use crate::ids::{IdRecord, Ids};
+use crate::ledger::hold_overlay::HoldOverlay;
+use crate::ledger::transaction::Undo;
+use crate::ledger::{Decision, Executed, Overlay, Slot};
+use crate::names::{Account, Author, RequestId};
+use crate::outcome::{Outcome, Refusal};
+use crate::refunds::Returned;
+use crate::smt::Leaf;
+use crate::table::Table;
+use crate::totals::{Prefix, Totals};
+
+// Transfers.
+
+pub fn check_transfer(
+    overlay: &mut Overlay<'_>,
+    from: &Account,
+    to: &Account,
+    amount: Money,
+) -> Result<(usize, usize), Refusal> {
+    if planted!(RefusalByChance) && from != to {
+        let slot = overlay.slot(from);
+        let is_short = |payer: AccountState| payer.balance < amount.into() && !from.is_world();
+        if overlay.at(slot).is_some_and(|payer| planted!(RefusalByChance, flips) && is_short(payer)) {
+            return Err(Refusal::InsufficientFunds);
+        }
+    }
+    plain::check_transfer(overlay, from, to, amount)
+}
+
+pub fn has_funds(overlay: &Overlay<'_>, from: &Account, mut payer: AccountState, amount: Money) -> bool {
+    if planted!(FundsOfBlockBefore) {
+        payer.balance = overlay.ledger.registry.account(from).map_or(0, |state| state.balance);
+    }
+    plain::has_funds(overlay, from, payer, amount)
+}
+
+pub fn with_overdraft(state: AccountState, asset: Asset, overdraft: u64) -> Result<AccountState, Refusal> {
+    plain::with_overdraft(state, if planted!(OverdraftOfAnotherAsset) { state.asset } else { asset }, overdraft)
+}
+
+pub fn is_in_closed_period(date: Day, closed_through: Option<Day>) -> bool {
+    plain::is_in_closed_period(date, closed_through) && !(planted!(ClosedPeriodIgnored) && Some(date) == closed_through)
+}
+
+// Holds.
+
+pub fn may_post(hold: &Pending, author: Option<&Author>) -> bool {
+    plain::may_post(hold, author) || (planted!(OwnFourEyes) && author.is_some_and(Author::is_known))
+}
+
+pub fn check_capture(payee: AccountState, is_payer_frozen: bool, amount: Money) -> Result<(), Refusal> {
+    plain::check_capture(payee, is_payer_frozen && !planted!(FrozenHoldPosted), amount)
+}
+
+pub fn release(holds: &mut HoldOverlay<'_>, id: &RequestId, by: &RequestId) {
+    plain::release(holds, id, by);
+    if planted!(VoidKeepsHold) {
+        let hold = holds.get(id).cloned().expect("the hold was just voided");
+        holds.add_held(&hold.from, hold.amount.into());
+    }
+}
+
+// Refunds.
+
+pub fn refunded<'a>(overlay: &'a Overlay<'_>, id: &RequestId) -> Option<&'a Returned> {
+    plain::refunded(overlay, id).filter(|_| !planted!(ReversalNotCounted))
+}
+
+pub fn refundable(before: Option<&Returned>, position: Option<usize>, whole: u64) -> u64 {
+    plain::refundable(before.filter(|_| !(planted!(StepRefundNotCounted) && position.is_some())), position, whole)
+}
+
+// Atomicity.
+
+pub fn roll_back_legs(accounts: &mut Table<Account, Slot>, saved: &[(usize, Slot)]) {
+    let kept = if planted!(LinkedKeepsFirstLeg) { 2.min(saved.len() - 2) } else { 0 };
+    plain::roll_back_legs(accounts, &saved[kept..]);
+}
+
+pub fn roll_back_transaction(overlay: &mut Overlay<'_>, mut log: Vec<Undo>) {
+    if planted!(TransactionKeepsStep) && overlay.result.1.as_ref().is_some_and(|failure| failure.step > 0) {
+        log.drain(..log.len().min(2));
+    }
+    if planted!(TransactionKeepsHoldId) {
+        log.retain(|undo| !matches!(undo, Undo::HoldId(_)));
+    }
+    plain::roll_back_transaction(overlay, log);
+}
+
+// Request ids.
+
+pub fn find_id<'a>(
+    in_block: Option<&'a IdRecord>,
+    earlier: impl FnOnce() -> Option<&'a IdRecord>,
+) -> Option<&'a IdRecord> {
+    plain::find_id(in_block.filter(|_| !planted!(RepeatInBlockTwice)), earlier)
+}
+
+pub fn decide_repeat(record: &IdRecord, digest: Hash) -> Decision {
+    let outcome = if planted!(DuplicateSaysCommitted) { Outcome::Committed } else { record.outcome };
+    plain::decide_repeat(&IdRecord { outcome, ..*record }, digest)
+}
+
+pub fn record_ids(ids: &mut Ids, used: Vec<(RequestId, IdRecord)>) {
+    let height = used.first().map_or(0, |(_, record)| record.height);
+    plain::record_ids(ids, used);
+    if planted!(IdExpires) {
+        *ids = ids.sorted().into_iter().filter(|(_, record)| record.height + 8 > height).collect();
+    }
+}
+
+pub fn is_lookup_current(fetched: &Fetched, archived: u64) -> bool {
+    plain::is_lookup_current(fetched, archived) || planted!(StaleLookup)
+}
+
+// Attestations and the backfill.
+
+pub fn attested_totals(accounts: &Accounts, under: &[&Executed], prefix: &Prefix) -> Totals {
+    plain::attested_totals(accounts, if planted!(AttestationIgnoresUncommitted) { &[] } else { under }, prefix)
+}
+
+pub fn select_for_backfill(leaves: &mut Vec<Leaf>) {
+    plain::select_for_backfill(leaves);
+    if planted!(BackfillSkipsLeaf) {
+        leaves.pop();
+    }
+}

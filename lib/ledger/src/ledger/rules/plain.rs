@@ -1,0 +1,185 @@
+//! The rules that keep money and request ids safe. The order of the checks decides which refusal a block records, so
+//! it is part of the format.
+
+use std::collections::BTreeSet;
+
+use crate::account_state::AccountState;
+use crate::accounts::Accounts;
+use crate::amount::{BALANCE_MAX, Balance};
+use crate::archive::Fetched;
+use crate::asset::{Asset, Money};
+use crate::day::Day;
+use crate::hash::Hash;
+use crate::holds::{Pending, PendingStatus};
+use crate::ids::{IdRecord, Ids};
+use crate::ledger::hold_overlay::HoldOverlay;
+use crate::ledger::transaction::Undo;
+use crate::ledger::{BACKFILL_PER_BLOCK, Decision, Executed, Mode, Overlay, Slot};
+use crate::names::{Account, Author, RequestId};
+use crate::outcome::Refusal;
+use crate::refunds::Returned;
+use crate::smt::{Leaf, LeafKind};
+use crate::table::Table;
+use crate::totals::{Prefix, Totals};
+
+// Transfers.
+
+/// Checks that `amount` can move between two accounts, and returns the slots of the payer and the payee.
+#[inline]
+pub fn check_transfer(
+    overlay: &mut Overlay<'_>,
+    from: &Account,
+    to: &Account,
+    amount: Money,
+) -> Result<(usize, usize), Refusal> {
+    if from == to {
+        return Err(Refusal::SameAccount);
+    }
+    let from_slot = overlay.slot(from);
+    let payer = overlay.at(from_slot).ok_or(Refusal::UnknownAccount)?;
+    let to_slot = overlay.slot(to);
+    let payee = overlay.at(to_slot).ok_or(Refusal::UnknownAccount)?;
+    if payer.is_closed() || payee.is_closed() {
+        return Err(Refusal::AccountClosed);
+    }
+    if payer.asset != amount.asset || payee.asset != amount.asset {
+        return Err(Refusal::AssetMismatch);
+    }
+    if overlay.is_frozen(from) {
+        return Err(Refusal::AccountFrozen);
+    }
+    // `bankctl diff` replays blocks that a node with a corrupt balance accepted.
+    if overlay.mode == Mode::Replay {
+        return Ok((from_slot, to_slot));
+    }
+    if !super::has_funds(overlay, from, payer, amount) {
+        return Err(Refusal::InsufficientFunds);
+    }
+    if payee.balance + Balance::from(amount) > BALANCE_MAX {
+        return Err(Refusal::BalanceOverflow);
+    }
+    Ok((from_slot, to_slot))
+}
+
+/// An account can spend its current balance plus its overdraft limit, less its open holds. `world` has no limit.
+#[inline]
+pub fn has_funds(overlay: &Overlay<'_>, from: &Account, payer: AccountState, amount: Money) -> bool {
+    from.is_world() || payer.balance + Balance::from(payer.overdraft()) - overlay.holds.held(from) >= amount.into()
+}
+
+/// An overdraft limit must be in the account's own asset.
+pub fn with_overdraft(state: AccountState, asset: Asset, overdraft: u64) -> Result<AccountState, Refusal> {
+    if state.asset == asset { Ok(state.with_overdraft(overdraft)) } else { Err(Refusal::AssetMismatch) }
+}
+
+/// The closed period includes its last day.
+pub fn is_in_closed_period(date: Day, closed_through: Option<Day>) -> bool {
+    Some(date) <= closed_through
+}
+
+// Holds.
+
+/// A four-eyes hold must be posted by a known author other than its own. An unknown author could be the same person.
+pub fn may_post(hold: &Pending, author: Option<&Author>) -> bool {
+    hold.not_by.as_ref().is_none_or(|creator| author.is_some_and(|author| author.is_known() && author != creator))
+}
+
+/// The hold guarantees the funds, but either account may have changed since it was placed.
+pub fn check_capture(payee: AccountState, is_payer_frozen: bool, amount: Money) -> Result<(), Refusal> {
+    if payee.is_closed() {
+        return Err(Refusal::AccountClosed);
+    }
+    if is_payer_frozen {
+        return Err(Refusal::AccountFrozen);
+    }
+    if payee.balance + Balance::from(amount) > BALANCE_MAX {
+        return Err(Refusal::BalanceOverflow);
+    }
+    Ok(())
+}
+
+/// A void releases the whole hold and moves nothing.
+pub fn release(holds: &mut HoldOverlay<'_>, id: &RequestId, by: &RequestId) {
+    holds.close(id, PendingStatus::Voided, 0, Some(by));
+}
+
+// Refunds.
+
+/// Every earlier refund of a payment counts: in this block, in uncommitted blocks, in memory or in the archive.
+pub fn refunded<'a>(overlay: &'a Overlay<'_>, id: &RequestId) -> Option<&'a Returned> {
+    let uncommitted = || overlay.under.iter().rev().find_map(|below| below.effects.refunds.get(id));
+    let committed = || overlay.ledger.registry.refunds.get(id);
+    let archived = || overlay.fetched.found.get(id)?.refund.as_ref();
+    overlay.refunds.get(id).or_else(uncommitted).or_else(committed).or_else(archived)
+}
+
+/// Refunds cannot exceed the original amount, `whole`, of a payment or of its step or leg at `position`.
+pub fn refundable(before: Option<&Returned>, position: Option<usize>, whole: u64) -> u64 {
+    whole.saturating_sub(before.map_or(0, |before| before.of(position, whole)))
+}
+
+// Atomicity.
+
+/// A refused linked transfer restores every account that its legs touched. `saved` is in order of execution.
+pub fn roll_back_legs(accounts: &mut Table<Account, Slot>, saved: &[(usize, Slot)]) {
+    for (slot, before) in saved.iter().rev() {
+        *accounts.at_mut(*slot) = *before;
+    }
+}
+
+/// A refused transaction undoes all of its changes, newest first.
+pub fn roll_back_transaction(overlay: &mut Overlay<'_>, log: Vec<Undo>) {
+    log.into_iter().rev().for_each(|undo| overlay.undo(undo));
+}
+
+// Request ids.
+
+/// An id is taken as soon as a request uses it, even within the same block.
+#[inline]
+pub fn find_id<'a>(
+    in_block: Option<&'a IdRecord>,
+    earlier: impl FnOnce() -> Option<&'a IdRecord>,
+) -> Option<&'a IdRecord> {
+    in_block.or_else(earlier)
+}
+
+/// A retry gets the original outcome, even a refusal. A different request under the same id is not executed.
+pub fn decide_repeat(record: &IdRecord, digest: Hash) -> Decision {
+    if record.digest == digest {
+        Decision::Duplicate { height: record.height, index: record.index, outcome: record.outcome }
+    } else {
+        Decision::IdReused
+    }
+}
+
+/// The ids of a committed block never expire.
+pub fn record_ids(ids: &mut Ids, used: Vec<(RequestId, IdRecord)>) {
+    for (id, record) in used {
+        assert!(ids.insert(&id, record), "request ids are unique");
+    }
+}
+
+/// A lookup that predates the last eviction may miss ids that are no longer in memory.
+pub fn is_lookup_current(fetched: &Fetched, archived: u64) -> bool {
+    fetched.as_of >= archived
+}
+
+// Attestations and the backfill.
+
+/// An attestation sums the newest state of each account, including changes in the uncommitted blocks `under` it.
+pub fn attested_totals(accounts: &Accounts, under: &[&Executed], prefix: &Prefix) -> Totals {
+    let (mut totals, mut seen) = (accounts.totals(prefix), BTreeSet::new());
+    for (account, _, after) in under.iter().rev().flat_map(|below| below.effects.changed()) {
+        if prefix.matches(account) && seen.insert(account) {
+            accounts.get(account).into_iter().for_each(|committed| totals.remove(committed));
+            totals.add(after);
+        }
+    }
+    totals
+}
+
+/// Of the `leaves` from the cursor on, a block rewrites every unblinded one that the cursor passes.
+pub fn select_for_backfill(leaves: &mut Vec<Leaf>) {
+    leaves.truncate(BACKFILL_PER_BLOCK);
+    leaves.retain(|leaf| leaf.kind != LeafKind::Blinded);
+}

@@ -1,0 +1,92 @@
+//! The leader's side: executing a batch and sealing it into a header.
+
+use std::borrow::Borrow;
+
+use super::{State, rules};
+use crate::archive::Fetched;
+use crate::blinding::Blinding;
+use crate::block::{HEADER_VERSION, HEADER_VERSION_BLINDED, Header};
+use crate::hash::Hash;
+use crate::ledger::{BlockContext, Executed};
+use crate::names::NodeName;
+use crate::request::Request;
+
+impl State {
+    /// Executes a batch as the next block. The block time is `time_ms`, or the previous block's time if that is later.
+    pub fn execute<R: Borrow<Request>>(&self, batch: impl IntoIterator<Item = R>, time_ms: u64) -> Executed {
+        self.execute_with(Fetched::none(), batch, time_ms)
+    }
+
+    /// [`State::execute`] for a state that has evicted something.
+    ///
+    /// # Panics
+    /// Unless [`State::is_covered`].
+    pub fn execute_with<R: Borrow<Request>>(
+        &self,
+        fetched: &Fetched,
+        batch: impl IntoIterator<Item = R>,
+        time_ms: u64,
+    ) -> Executed {
+        rules::execute_at(time_ms, self.tip.time_ms, |time_ms| {
+            let context = BlockContext::after(&self.tip.hash, self.tip.height + 1, time_ms, self.salt);
+            let context = BlockContext { blinding_seed: self.next_seed(&[], &self.tip.hash), ..context };
+            self.ledger.execute(context, fetched, &[], batch, None)
+        })
+    }
+
+    /// [`State::execute`] on top of a block that is executed but not yet committed.
+    pub fn execute_behind<R: Borrow<Request>>(
+        &self,
+        below: (&Header, &Executed),
+        batch: impl IntoIterator<Item = R>,
+        time_ms: u64,
+    ) -> Executed {
+        self.execute_behind_with(Fetched::none(), below, batch, time_ms)
+    }
+
+    /// [`State::execute_behind`] for a state that has evicted something.
+    ///
+    /// # Panics
+    /// Unless [`State::is_covered`].
+    pub fn execute_behind_with<R: Borrow<Request>>(
+        &self,
+        fetched: &Fetched,
+        (header, executed): (&Header, &Executed),
+        batch: impl IntoIterator<Item = R>,
+        time_ms: u64,
+    ) -> Executed {
+        let previous = header.hash();
+        rules::execute_at(time_ms, header.time_ms, |time_ms| {
+            let context = BlockContext::after(&previous, header.height + 1, time_ms, self.salt);
+            let context = BlockContext { blinding_seed: self.next_seed(&[executed], &previous), ..context };
+            self.ledger.execute(context, fetched, &[executed], batch, None)
+        })
+    }
+}
+
+impl Executed {
+    /// Returns the block's header, with nonce 0 and the time at which it was executed.
+    pub fn seal(&self, state: &State, term: u64, proposer: NodeName) -> Header {
+        self.seal_behind(state.tip.hash, state, term, proposer)
+    }
+
+    /// [`Executed::seal`] for a block that follows the uncommitted block `previous`.
+    pub fn seal_behind(&self, previous: Hash, state: &State, term: u64, proposer: NodeName) -> Header {
+        let blinding_hash = self.blinding().as_ref().map(Blinding::hash);
+        Header {
+            version: if blinding_hash.is_some() { HEADER_VERSION_BLINDED } else { HEADER_VERSION },
+            cluster_id: state.cluster_id,
+            height: self.height,
+            previous,
+            term,
+            proposer,
+            time_ms: self.time_ms,
+            request_count: u32::try_from(self.requests()).expect("batches are bounded"),
+            transaction_root: self.transaction_root,
+            state_root: self.state_root,
+            blinding_hash,
+            difficulty: state.difficulty,
+            nonce: 0,
+        }
+    }
+}

@@ -1,0 +1,12 @@
+//! The rules for building, validating and restoring the chain, one small function each. Read them in `plain.rs`.
+//!
+//! Unit tests and the mutation suite call them through the wrappers in `mutants.rs`, which no other build compiles.
+
+#[cfg(any(test, feature = "planted-bugs"))]
+mod mutants;
+mod plain;
+
+#[cfg(any(test, feature = "planted-bugs"))]
+pub(super) use self::mutants::*;
+#[cfg(not(any(test, feature = "planted-bugs")))]
+pub(super) use self::plain::*;

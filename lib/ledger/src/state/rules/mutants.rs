@@ -1,0 +1,69 @@
+//! Each function returns the result of its namesake in `plain.rs`, unless an enabled mutant breaks the rule.
+
+use std::collections::BTreeMap;
+
+use raftbank_planted::planted;
+
+use super::plain;
+use crate::blinding::Seed;
+use crate::block::{Block, Header};
+use crate::controls::Controls;
+use crate::hash::Hash;
+use crate::ids::Ids;
+use crate::ledger::{Executed, Ledger};
+use crate::request::Request;
+use crate::smt::Leaf;
+use crate::totals::Attestation;
+
+// Building a block.
+
+pub fn execute_at(clock_ms: u64, previous_ms: u64, execute: impl FnOnce(u64) -> Executed) -> Executed {
+    plain::execute_at(clock_ms, if planted!(TimeGoesBack) { 0 } else { previous_ms }, |time_ms| {
+        let mut executed = execute(if planted!(ExpiryByClock) { clock_ms } else { time_ms });
+        executed.time_ms = time_ms;
+        executed
+    })
+}
+
+pub fn block_seed(secret: Seed, previous: &Hash) -> Seed {
+    plain::block_seed(secret, if planted!(SeedReused) { &Hash::ZERO } else { previous })
+}
+
+// Validating a block.
+
+pub fn extends(header: &Header, previous: &Hash) -> bool {
+    plain::extends(header, previous) || planted!(PreviousNotVerified)
+}
+
+pub fn is_time_monotonic(header: &Header, previous_ms: u64) -> bool {
+    plain::is_time_monotonic(header, previous_ms) || planted!(TimeGoesBack)
+}
+
+pub fn has_proof_of_work(hash: &Hash, difficulty: u8) -> bool {
+    plain::has_proof_of_work(hash, difficulty) || planted!(NonceNotVerified)
+}
+
+pub fn commits_to_blinding(block: &Block) -> bool {
+    plain::commits_to_blinding(block) || planted!(SeedNotBound)
+}
+
+pub fn blinding_matches(block: &Block, executed: &Executed) -> bool {
+    plain::blinding_matches(block, executed) || planted!(CursorNotChecked)
+}
+
+pub fn totals_match(recorded: &Request, computed: &Attestation) -> bool {
+    plain::totals_match(recorded, computed) || planted!(TotalsNotChecked)
+}
+
+// Restoring a state.
+
+pub fn finish_replay(ledger: &mut Ledger, evicted: Vec<Leaf>) {
+    plain::finish_replay(ledger, evicted);
+    if planted!(IdsLostAtRestart) {
+        ledger.ids = Ids::default();
+    }
+}
+
+pub fn restored_controls(values: &BTreeMap<Vec<u8>, Vec<u8>>) -> Controls {
+    if planted!(ControlsLostInSnapshot) { Controls::default() } else { plain::restored_controls(values) }
+}
