@@ -1,4 +1,4 @@
-//! What the tests of the ledger share: a small bank and its leader.
+//! Shared test fixtures: a small ledger, and helpers that act as its leader.
 #![allow(clippy::unwrap_used)]
 
 mod archive;
@@ -8,6 +8,7 @@ mod chain;
 mod controls;
 mod format;
 mod history;
+mod holds;
 mod hostile;
 mod levels;
 mod members;
@@ -16,7 +17,6 @@ mod money;
 mod rules;
 mod transaction_format;
 mod transactions;
-mod two_phase;
 
 use std::collections::BTreeMap;
 
@@ -56,7 +56,7 @@ fn put(key: &str, value: &str) -> Operation {
     Operation::Put { key: key.into(), value: value.into() }
 }
 
-/// Those of the worked example: the private keys are 32 bytes of 1, of 2 and of 3.
+/// The keys of the worked example in `formats.md`. The private keys are 32 bytes of 1, 2 and 3.
 const KEYS: [&str; 3] = [
     "8a88e3dd7409f195fd52db2d3cba5d72ca6709bf1d94121bf3748801b40f6f5c",
     "8139770ea87d175f56a35466c34c7ecccb8d8a91b4ee37a25df60f5b8fc9b394",
@@ -99,7 +99,7 @@ fn pending(from: &str, to: &str, value: u64, timeout_ms: u64) -> Operation {
     Operation::Pending { from, to, amount, timeout_ms, memo: "hold".into(), four_eyes: false }
 }
 
-/// All of it if the value is 0.
+/// A value of 0 posts the whole hold.
 fn post(id: &str, value: u64) -> Operation {
     Operation::Post {
         pending: RequestId::parse(id).unwrap(),
@@ -117,7 +117,7 @@ fn push(state: &mut State, batch: Vec<Request>) -> (Block, Vec<Decision>) {
     push_at(state, 2_000, batch)
 }
 
-/// The same with a clock that shows this.
+/// [`push`] at a given time.
 fn push_at(state: &mut State, time_ms: u64, batch: Vec<Request>) -> (Block, Vec<Decision>) {
     let executed = state.execute(batch, time_ms);
     let header = executed.seal(state, 3, NodeName::parse("n2").unwrap());
@@ -128,14 +128,14 @@ fn push_at(state: &mut State, time_ms: u64, batch: Vec<Request>) -> (Block, Vec<
     (block, decisions)
 }
 
-/// The state made again from the genesis block and these.
+/// Replays the genesis block and these blocks.
 fn replayed(blocks: &[Block]) -> Result<State, Violation> {
     let (mut replay, _) = Replay::new(&genesis().block().unwrap(), 7)?;
     blocks.iter().try_for_each(|block| replay.push(block).map(drop))?;
     replay.finish()
 }
 
-/// In tip, log tree, balances, values, pending transfers and ids.
+/// Compares tip, log tree, members, balances, values, holds and ids.
 fn assert_same(one: &State, other: &State) {
     assert_eq!((one.tip(), one.log(), one.pendings()), (other.tip(), other.log(), other.pendings()));
     assert_eq!(one.members(), other.members());

@@ -1,7 +1,7 @@
-//! Mutants: deliberate bugs that are enabled one at a time to check that the tests catch them. Real replicated systems
-//! have shipped each of them, or one much like it.
+//! Mutants: deliberate bugs that are enabled one at a time to check that the tests catch them. Many are modelled on
+//! bugs that real replicated systems have shipped.
 //!
-//! Other crates mark the place of a mutant with [`planted!`]. Without the feature `planted-bugs`, which no shipped build
+//! Other crates mark the site of a mutant with [`planted!`]. Without the feature `planted-bugs`, which no release build
 //! has, the macro is the constant `false` and the code that selects a mutant is not compiled.
 #![forbid(unsafe_code)]
 
@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_unique_and_lead_back() {
+    fn names_are_unique_and_resolvable() {
         for bug in Bug::ALL {
             assert_eq!(Bug::find(bug.name()), Some(bug));
             assert!(bug.name().bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'-'), "{}", bug.name());

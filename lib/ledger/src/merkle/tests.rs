@@ -1,4 +1,4 @@
-//! Trees and proofs against known answers from outside, and against the definition.
+//! Trees and proofs, checked against published test vectors and against the definition.
 
 use std::convert::Infallible;
 
@@ -151,7 +151,7 @@ fn known_consistency_proofs() {
 }
 
 #[test]
-fn every_place_of_small_trees() {
+fn proofs_verify_at_every_position_of_small_trees() {
     for size in 1..70_u64 {
         let leaves = some_leaves(size);
         let whole = root(&leaves);
@@ -159,7 +159,7 @@ fn every_place_of_small_trees() {
             let Ok(path) = inclusion(index, size, reader(&leaves));
             assert_eq!(path, inclusion_of(index as usize, &leaves));
             assert_eq!(root_by_inclusion(leaves[index as usize], index, size, &path), Ok(whole), "{index} of {size}");
-            // Another place, another size, a node for a leaf: never this root.
+            // A wrong position, a wrong size or a node passed as a leaf never gives this root.
             for other in (0..size).filter(|other| *other != index) {
                 assert_ne!(root_by_inclusion(leaves[index as usize], other, size, &path), Ok(whole));
             }
@@ -170,7 +170,7 @@ fn every_place_of_small_trees() {
             if let [sibling, rest @ ..] = &path[..] {
                 for parent in [node_hash(sibling, &leaves[index as usize]), node_hash(&leaves[index as usize], sibling)]
                 {
-                    // As the hash of a leaf it must be hashed with the leaf's tag, and then leads elsewhere.
+                    // A claimed leaf is hashed with the leaf tag, so it gives another root.
                     assert_ne!(root_by_inclusion(leaf_hash(&parent.0), index, size, rest), Ok(whole));
                     assert_eq!(root_by_inclusion(parent, index, size, rest), Err(MerkleError::Length));
                 }
@@ -193,7 +193,7 @@ fn every_place_of_small_trees() {
     }
 }
 
-/// RFC 6962 §2.1, word for word.
+/// A literal implementation of RFC 6962 §2.1.
 fn defined(leaves: &[Hash]) -> Hash {
     match leaves {
         [] => Hash::of(&[]),
@@ -207,7 +207,7 @@ fn defined(leaves: &[Hash]) -> Hash {
 }
 
 #[test]
-fn a_root_is_that_of_the_definition() {
+fn root_matches_the_definition() {
     let leaves = some_leaves(300);
     (0..=leaves.len())
         .for_each(|count| assert_eq!(root(&leaves[..count]), defined(&leaves[..count]), "{count} leaves"));
@@ -215,7 +215,7 @@ fn a_root_is_that_of_the_definition() {
 
 proptest! {
     #[test]
-    fn a_flipped_bit_is_found(size in 2_u64..2_000, at in any::<u64>(), old in any::<u64>(), bit in any::<usize>()) {
+    fn flipped_bit_in_a_proof_is_detected(size in 2_u64..2_000, at in any::<u64>(), old in any::<u64>(), bit in any::<usize>()) {
         let leaves = some_leaves(size);
         let whole = root(&leaves);
         let index = at % size;

@@ -1,9 +1,9 @@
-//! A state that evicts its past decides like one that keeps it, and a snapshot restores it.
+//! Eviction changes no decision, and a snapshot restores the state.
 #![allow(clippy::unwrap_used)]
 
 use super::*;
 
-/// What an archive of the blocks up to this state's tip answers.
+/// Answers a lookup as an archive of the blocks up to this state's tip would.
 pub(super) fn fetch(archive: &State, asked: Vec<RequestId>) -> Fetched {
     let row = |id: &RequestId| {
         let hold = archive.pendings().get(id).filter(|hold| !hold.is_open()).cloned();
@@ -15,8 +15,7 @@ pub(super) fn fetch(archive: &State, asked: Vec<RequestId>) -> Fetched {
     Fetched { as_of: archive.tip().height, found: asked.iter().filter_map(row).collect(), asked }
 }
 
-/// The state after these blocks as a start builds it: from a snapshot after the first `archived` of them, and a replay of
-/// the others.
+/// Restores a state as a restart does: from a snapshot after the first `archived` blocks, and a replay of the rest.
 pub(super) fn restored(blocks: &[Block], archived: usize) -> State {
     let (genesis, archive) = (genesis().block().unwrap(), replayed(&blocks[..archived]).unwrap());
     let (mut replay, _) = Replay::new(&genesis, 7).unwrap();
@@ -32,8 +31,8 @@ pub(super) fn restored(blocks: &[Block], archived: usize) -> State {
     }
     let mut leaves = Vec::new();
     for (id, row) in fetch(&archive, archive.ids().sorted().into_iter().map(|(id, _)| id).collect()).found {
-        let last_to = |is_meant: fn(&Touched) -> &Vec<RequestId>| {
-            blocks.iter().zip(&touched).rfind(|(_, touched)| is_meant(touched).contains(&id)).unwrap().0
+        let last_to = |ids_of: fn(&Touched) -> &Vec<RequestId>| {
+            blocks.iter().zip(&touched).rfind(|(_, touched)| ids_of(touched).contains(&id)).unwrap().0
         };
         if let Some(hold) = row.hold
             && Some(last_to(|touched| &touched.finished_holds).header.height) <= replay.finished_holds_until()
@@ -58,7 +57,7 @@ fn rent() -> Operation {
 }
 
 /// A partly refunded payment, a posted hold, an open one, a value and a voter change.
-fn story() -> (State, Vec<Block>) {
+fn sample_chain() -> (State, Vec<Block>) {
     let (mut state, (name, key)) = (fresh(), member("n4", 4));
     let batches = [
         vec![request("rent", rent()), request("done", pending("alice", "bob", 5, 99))],
@@ -76,7 +75,7 @@ fn story() -> (State, Vec<Block>) {
 
 #[test]
 fn evicted_requests_are_still_paid_and_refunded_only_once() {
-    let (full, _) = story();
+    let (full, _) = sample_chain();
     let mut state = full.clone();
     state.evict(3);
     assert_eq!((state.ids().len(), state.pendings().rows().len()), (0, 1));
@@ -98,8 +97,8 @@ fn evicted_requests_are_still_paid_and_refunded_only_once() {
 }
 
 #[test]
-fn a_lookup_covers_only_its_own_requests_until_the_next_eviction() {
-    let (archive, _) = story();
+fn lookup_covers_only_its_own_requests_until_the_next_eviction() {
+    let (archive, _) = sample_chain();
     let mut state = archive.clone();
     state.evict(3);
     let batch = [request("late", rent()), request("other", void("done"))];
@@ -119,14 +118,14 @@ fn a_lookup_covers_only_its_own_requests_until_the_next_eviction() {
 #[test]
 #[should_panic(expected = "the batch was looked up first")]
 fn executing_without_a_lookup_panics_instead_of_paying_twice() {
-    let (mut state, _) = story();
+    let (mut state, _) = sample_chain();
     state.evict(3);
     state.execute([request("rent", rent())], 2_000);
 }
 
 #[test]
-fn a_refund_total_stays_in_memory_until_its_last_change_is_archived() {
-    let (mut state, _) = story();
+fn refund_total_stays_in_memory_until_its_last_change_is_archived() {
+    let (mut state, _) = sample_chain();
     push(&mut state, vec![request("more", refund("rent", rent(), 1))]);
     let total = |state: &State| state.returned(&RequestId::parse("rent").unwrap()).map(|refund| refund.amount);
     state.evict(3);
@@ -137,8 +136,8 @@ fn a_refund_total_stays_in_memory_until_its_last_change_is_archived() {
 }
 
 #[test]
-fn a_snapshot_restores_the_state_and_a_wrong_one_is_refused() {
-    let ((full, blocks), genesis) = (story(), genesis().block().unwrap());
+fn snapshot_restores_the_state_and_a_corrupt_one_is_refused() {
+    let ((full, blocks), genesis) = (sample_chain(), genesis().block().unwrap());
     let (mut replay, _) = Replay::new(&genesis, 7).unwrap();
     blocks.iter().for_each(|block| drop(replay.push(block).unwrap()));
     replay.evict();
@@ -167,13 +166,13 @@ fn a_snapshot_restores_the_state_and_a_wrong_one_is_refused() {
     assert!(matches!(restore(3, &bytes, &evicted[1..]), Err(Violation::StateRoot { .. })));
     assert!(restore(1, &bytes, &evicted).is_err(), "another height");
     assert!((0..bytes.len()).all(|length| restore(3, &bytes[..length], &evicted).is_err()));
-    for place in 0..bytes.len() {
+    for position in 0..bytes.len() {
         let mut flipped = bytes.clone();
-        flipped[place] ^= 1 << (place % 8);
+        flipped[position] ^= 1 << (position % 8);
         // The state root covers neither the log tree's peaks nor the earlier voters: the file's checksum does.
         if let Ok(state) = restore(3, &flipped, &evicted) {
-            assert!(state.accounts().eq(full.accounts()) && state.values().eq(full.values()), "byte {place}");
-            assert!(state.pendings().open().eq(full.pendings().open()), "byte {place}");
+            assert!(state.accounts().eq(full.accounts()) && state.values().eq(full.values()), "byte {position}");
+            assert!(state.pendings().open().eq(full.pendings().open()), "byte {position}");
         }
     }
 }

@@ -32,7 +32,7 @@ fn recorded(block: &Block) -> (u64, Vec<(u64, Balance, Balance)>) {
 }
 
 #[test]
-fn an_attestation_describes_the_state_before_its_block_and_is_replayed() {
+fn attestation_describes_the_state_before_its_block_and_replays() {
     let (mut state, mut blocks) = customers();
     let follower = state.clone();
     let (block, _) = push(&mut state, batch("a", vec![credit("c:1", 1), open("c:4"), attest("c:"), credit("c:2", 9)]));
@@ -49,7 +49,7 @@ fn an_attestation_describes_the_state_before_its_block_and_is_replayed() {
 }
 
 #[test]
-fn a_result_that_the_client_supplies_is_replaced() {
+fn client_supplied_result_is_replaced() {
     let (mut state, _) = customers();
     let totals = Totals::new(vec![Total { asset: Asset::NONE, accounts: 1, positive: 1, negative: 0 }]).unwrap();
     let forged = Attestation { prefix: Prefix::parse("c:").unwrap(), as_of: 9, totals };
@@ -77,18 +77,18 @@ fn uncommitted_blocks_are_counted_once_with_their_latest_balances() {
 }
 
 #[test]
-fn a_follower_refuses_other_totals_another_height_and_a_second_attestation() {
+fn follower_rejects_wrong_totals_wrong_height_and_a_second_attestation() {
     let (follower, _) = customers();
     let (block, _) = push(&mut follower.clone(), batch("a", vec![attest("c:")]));
-    let lies: [fn(&mut Attestation); 3] = [
+    let forgeries: [fn(&mut Attestation); 3] = [
         |attestation| attestation.as_of += 1,
         |attestation| attestation.totals = Totals::default(),
         |attestation| attestation.totals.add(AccountState::new(Asset::NONE, 0)),
     ];
-    for lie in lies {
+    for forge in forgeries {
         let mut forged = block.clone();
         let Operation::Attest(attestation) = &mut forged.entries[0].request.operation else { panic!() };
-        lie(attestation);
+        forge(attestation);
         assert_eq!(follower.check(&forged).unwrap_err(), Violation::Totals { index: 0, id: "a0".into() });
     }
     let (twice, _) = push(&mut follower.clone(), batch("a", vec![attest("c:"), attest("c:")]));
@@ -114,7 +114,7 @@ fn sums_exceed_64_bits() {
 }
 
 #[test]
-fn a_prefix_of_any_length_matches_by_the_whole_name() {
+fn prefix_of_any_length_is_matched_in_full() {
     let (mut state, _) = customers();
     let long = "0123456789abcdef".repeat(4);
     let names = (1..=64).flat_map(|length| [long[..length].to_owned(), format!("{}-", &long[..length - 1])]);

@@ -7,7 +7,7 @@ fn raise(level: u32) -> Vec<Request> {
     vec![Request::raise_level(RequestId::parse("finalize").unwrap(), level)]
 }
 
-/// A chain at this level with the blocks that `before` makes at level 1.
+/// A chain that runs the batches `before` at level 1, and is then raised to `level`.
 fn finalized(level: u32, before: Vec<Vec<Request>>) -> (State, Vec<Block>) {
     let mut state = fresh();
     let blocks = before.into_iter().chain([raise(level)]).map(|batch| push(&mut state, batch).0).collect();
@@ -31,7 +31,7 @@ fn large_ledger() -> (State, Vec<Block>) {
     finalized(LEVEL_BLINDED, before)
 }
 
-/// What a customer who asks for proofs of absence learns of bob, by trying balances with every salt in hand.
+/// Guesses bob's balance from proofs of absence, trying each balance with each known salt.
 fn guess_balance(state: &State, salts: &[Salt]) -> Option<Balance> {
     let bob = account_key(&account("bob"));
     let leaf = (0..).find_map(|n| match state.prove(&account(&format!("alice:{n}"))).1.end {
@@ -44,7 +44,7 @@ fn guess_balance(state: &State, salts: &[Salt]) -> Option<Balance> {
     })
 }
 
-/// What the first hash in the receipt of a block's first entry tells about the second.
+/// Guesses a block's second entry from the sibling hash in the receipt of its first.
 fn guess_wage(block: &Block, salts: &[Salt]) -> Option<u64> {
     let sibling = merkle::inclusion_of(0, &block.entry_leaves())[0];
     (1..500).find(|wage| {
@@ -72,7 +72,7 @@ fn guessing_a_neighbour_succeeds_at_level_2_and_fails_at_level_3() {
 }
 
 #[test]
-fn a_leaf_gets_a_new_salt_exactly_when_its_value_changes() {
+fn leaf_gets_a_new_salt_exactly_when_its_value_changes() {
     let (mut state, _) = finalized(LEVEL_BLINDED, Vec::new());
     let mut leaf_after = |batch| {
         push(&mut state, batch);
@@ -82,11 +82,15 @@ fn a_leaf_gets_a_new_salt_exactly_when_its_value_changes() {
     let same = [("c", credit("bob", 1)), ("d", debit("bob", 1)), ("e", put("k", "v"))];
     assert_eq!(leaf_after(same.map(|(id, operation)| request(id, operation)).into()), first);
     leaf_after(vec![request("f", credit("bob", 1))]);
-    assert_ne!(leaf_after(vec![request("g", debit("bob", 1))]).0, first.0, "the balance is back, but must not show it");
+    assert_ne!(
+        leaf_after(vec![request("g", debit("bob", 1))]).0,
+        first.0,
+        "a restored balance must not give the old leaf"
+    );
 }
 
 #[test]
-fn the_backfill_blinds_every_old_leaf_and_drops_finished_holds() {
+fn backfill_blinds_every_old_leaf_and_drops_finished_holds() {
     let (mut state, mut blocks) = large_ledger();
     let (first, mut evicting) = (blocks.len(), state.clone());
     while state.needs_backfill() {
@@ -126,7 +130,7 @@ fn the_backfill_blinds_every_old_leaf_and_drops_finished_holds() {
 }
 
 #[test]
-fn an_empty_block_is_valid_until_the_backfill_is_done() {
+fn empty_block_is_valid_until_the_backfill_is_done() {
     let (mut state, _) = large_ledger();
     let mut follower = state.clone();
     while state.needs_backfill() {
@@ -138,7 +142,7 @@ fn an_empty_block_is_valid_until_the_backfill_is_done() {
 }
 
 #[test]
-fn only_a_large_genesis_needs_blocks_of_its_own() {
+fn only_a_large_genesis_needs_backfill_blocks() {
     for (level, count, needs) in [(3, 10, false), (3, BACKFILL_PER_BLOCK, true), (2, BACKFILL_PER_BLOCK, false)] {
         let accounts = (0..count).map(|n| GenesisAccount::new(account(&format!("c{n}")), 0)).collect();
         let block = Genesis { level, accounts, transfers: Vec::new(), ..genesis() }.block().unwrap();
@@ -147,7 +151,7 @@ fn only_a_large_genesis_needs_blocks_of_its_own() {
 }
 
 #[test]
-fn a_changed_seed_or_cursor_is_refused() {
+fn changed_seed_or_cursor_is_rejected() {
     let (before, _) = large_ledger();
     let (block, _) = push(&mut before.clone(), Vec::new());
     let blinding = block.blinding.unwrap();
@@ -170,7 +174,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(256)))]
 
     #[test]
-    fn level_3_changes_no_outcome_and_every_way_to_a_state_agrees(
+    fn blinding_changes_no_outcome_and_replay_snapshot_and_follower_agree(
         batches in prop::collection::vec(prop::collection::vec(any_operation(), 1..8), 2..10),
         raised_after in 0_usize..5,
     ) {

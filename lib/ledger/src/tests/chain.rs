@@ -1,10 +1,10 @@
-//! The chain: where it begins, which block may follow, and what verification finds.
+//! The genesis block, the validation of later blocks, and chain verification.
 #![allow(clippy::unwrap_used)]
 
 use super::*;
 
 #[test]
-fn the_genesis_file_gives_the_first_balances() {
+fn genesis_sets_the_initial_balances() {
     let state = fresh();
     let balances: Vec<(&str, Balance)> = state.accounts().map(|(name, state)| (name.as_str(), state.balance)).collect();
     assert_eq!(balances, [("alice", 60), ("bob", 40), ("world", -100)]);
@@ -13,7 +13,7 @@ fn the_genesis_file_gives_the_first_balances() {
 }
 
 #[test]
-fn any_other_genesis_is_another_cluster() {
+fn any_genesis_change_gives_another_cluster_id() {
     let id = genesis().block().unwrap().hash();
     let mut others = vec![genesis(); 8];
     others[0].name = "other".into();
@@ -30,7 +30,7 @@ fn any_other_genesis_is_another_cluster() {
 }
 
 #[test]
-fn a_genesis_that_cannot_be_is_refused() {
+fn invalid_genesis_is_rejected() {
     let wrong = |change: fn(&mut Genesis)| {
         let mut genesis = genesis();
         change(&mut genesis);
@@ -64,7 +64,7 @@ fn a_genesis_that_cannot_be_is_refused() {
 }
 
 #[test]
-fn the_sample_genesis_file_is_valid() {
+fn sample_genesis_file_is_valid() {
     let text = include_str!("../../../../etc/genesis.toml");
     let sample: Genesis = toml::from_str(text).unwrap();
     let (state, _) = State::new(&sample.block().unwrap()).unwrap();
@@ -77,7 +77,7 @@ fn the_sample_genesis_file_is_valid() {
 }
 
 #[test]
-fn banks_with_different_engines_are_different_banks() {
+fn engine_is_part_of_the_cluster_id() {
     let paxos = Genesis { engine: Engine::Paxos, ..genesis() }.block().unwrap();
     let (state, _) = State::new(&paxos).unwrap();
     assert_eq!(state.engine(), Engine::Paxos);
@@ -87,7 +87,7 @@ fn banks_with_different_engines_are_different_banks() {
 }
 
 #[test]
-fn block_0_is_what_a_genesis_file_makes_and_nothing_else() {
+fn block_0_must_match_a_genesis_file() {
     let block = genesis().block().unwrap();
     let info = Genesis::from_block(&block).unwrap();
     assert_eq!(
@@ -125,22 +125,22 @@ fn block_0_is_what_a_genesis_file_makes_and_nothing_else() {
     let mut changed = block.clone();
     changed.header.state_root = Hash([1; 32]);
     assert!(matches!(State::new(&changed), Err(Violation::StateRoot { .. })));
-    // The roots fit, and yet no genesis file holds a transfer that was refused.
+    // The roots match, but no genesis file contains a refused transfer.
     let mut refused = block;
     refused.entries[4].outcome = Outcome::Refused(Refusal::InsufficientFunds);
     refused.header.transaction_root = transaction_root(&refused.entries);
     assert!(matches!(State::new(&refused), Err(Violation::Genesis(_))));
 }
 
-/// Where the header's fields end whose value a follower cannot know: with the hash still good enough, a change of one
-/// of them gives another block that would do as well. It is then not the block that the next one extends.
+/// True for the header bytes that the leader chooses freely. If the hash still meets the difficulty, changing one gives
+/// another valid block, but not the one that the next block extends.
 fn is_free(position: usize) -> bool {
     let (term, proposer, time, nonce) = (76..84, 84..87, 87..95, 164..172);
     term.contains(&position) || proposer.contains(&position) || time.contains(&position) || nonce.contains(&position)
 }
 
 #[test]
-fn every_flipped_bit_of_a_block_is_found() {
+fn every_flipped_bit_of_a_block_is_detected() {
     let mut state = fresh();
     let before = state.clone();
     let batch =
@@ -170,7 +170,7 @@ fn every_flipped_bit_of_a_block_is_found() {
         assert_ne!(*verifier.state().tip(), tip, "bit {position}");
         assert!(verifier.push(&next.encode()).is_err(), "bit {position}");
     }
-    // At a difficulty of 4 bits about one in sixteen: the second half of this test is not idle.
+    // About one in sixteen passes at difficulty 4, which shows that the second half of the loop ran.
     assert!((1..60).contains(&passed), "{passed}");
     for length in 0..bytes.len() {
         assert!(check(&bytes[..length]).is_err(), "cut to {length}");
@@ -178,7 +178,7 @@ fn every_flipped_bit_of_a_block_is_found() {
 }
 
 #[test]
-fn an_id_that_is_in_the_chain_already_makes_a_block_invalid() {
+fn reused_id_makes_a_block_invalid() {
     let mut state = fresh();
     push(&mut state, vec![request("x", transfer("alice", "bob", 1))]);
     let forge = |ids: [&str; 2]| {
@@ -201,7 +201,7 @@ fn an_id_that_is_in_the_chain_already_makes_a_block_invalid() {
 }
 
 #[test]
-fn a_block_that_does_not_follow_is_refused() {
+fn block_that_does_not_extend_the_tip_is_rejected() {
     let mut state = fresh();
     let before = state.clone();
     let (block, _) = push(&mut state, vec![request("a", transfer("alice", "bob", 5))]);
@@ -238,7 +238,7 @@ fn a_block_that_does_not_follow_is_refused() {
 }
 
 #[test]
-fn neither_time_nor_term_ever_falls() {
+fn time_and_term_never_decrease() {
     let mut state = fresh();
     push(&mut state, vec![request("a", open("carol"))]);
     assert_eq!((state.tip().term, state.tip().time_ms), (3, 2_000));
@@ -253,7 +253,7 @@ fn neither_time_nor_term_ever_falls() {
     assert_eq!(check(9, 9_000), Ok(()));
     assert_eq!(check(2, 2_000), Err(Violation::TermFell { previous: 3, found: 2 }));
     assert_eq!(check(3, 1_999), Err(Violation::Time { previous: 2_000, found: 1_999 }));
-    // A leader whose clock is behind takes the time of the block before.
+    // A leader whose clock is behind uses the previous block's time.
     let sealed = |time_ms| {
         let executed = state.execute(vec![request("b", open("dave"))], time_ms);
         executed.seal(&state, 3, NodeName::parse("n3").unwrap()).time_ms
@@ -276,7 +276,7 @@ fn proof_of_work_counts_bits() {
 }
 
 #[test]
-fn verify_finds_what_was_altered() {
+fn verifier_accepts_a_chain_and_rejects_gaps_and_repeats() {
     let mut state = fresh();
     let genesis = genesis().block().unwrap().encode();
     let blocks: Vec<Vec<u8>> = [
@@ -302,7 +302,7 @@ fn verify_finds_what_was_altered() {
 }
 
 #[test]
-fn a_state_is_made_again_from_blocks_and_the_root_tells_whether_they_say_what_happened() {
+fn replay_rebuilds_the_state_and_detects_altered_blocks() {
     let mut state = fresh();
     let blocks = [
         vec![request("a", transfer("alice", "bob", 5)), request("b", put("k", "v"))],
@@ -330,7 +330,7 @@ fn a_state_is_made_again_from_blocks_and_the_root_tells_whether_they_say_what_ha
 }
 
 #[test]
-fn a_state_has_the_log_tree_of_its_chain() {
+fn state_maintains_the_log_tree() {
     let (mut state, delta) = State::new(&genesis().block().unwrap()).unwrap();
     let mut hashes = vec![merkle::leaf_hash(&state.cluster_id().0)];
     assert_eq!(delta.log, [LogNode { level: 0, index: 0, hash: hashes[0] }]);
@@ -347,7 +347,7 @@ fn a_state_has_the_log_tree_of_its_chain() {
 }
 
 #[test]
-fn a_balance_that_changed_after_execution_is_found_before_anything_is_committed() {
+fn balance_corrupted_after_execution_fails_the_commit() {
     let (mut state, _) = State::new(&genesis().block().unwrap()).unwrap();
     let before: Vec<_> = state.accounts().map(|(account, state)| (account.clone(), state.balance)).collect();
     let (account, balance) = before.iter().find(|(account, _)| !account.is_world()).unwrap().clone();
@@ -361,8 +361,8 @@ fn a_balance_that_changed_after_execution_is_found_before_anything_is_committed(
 }
 
 #[test]
-fn blocks_are_checked_on_top_of_blocks_that_are_not_committed_yet() {
-    // Each block needs the one before: an account, money in it, a payment, and an id that is used again.
+fn blocks_are_checked_on_top_of_uncommitted_blocks() {
+    // Each block depends on the previous one: it opens an account, funds it, and pays from it.
     let batches = [
         vec![request("b1", open("dave"))],
         vec![request("b2", credit("dave", 7)), request("b3", put("k", "v"))],
@@ -384,11 +384,11 @@ fn blocks_are_checked_on_top_of_blocks_that_are_not_committed_yet() {
         let executed = behind.check_after(&under, block).unwrap();
         checked.push((block.header.clone(), executed));
     }
-    // What is wrong is found there as well: another outcome, another predecessor, an id of an uncommitted block.
+    // Defects are found there too: a wrong state root, a missing predecessor, an id of an uncommitted block.
     let under: Vec<_> = checked.iter().take(2).map(|(header, executed)| (header, executed)).collect();
-    let mut lie = blocks[2].clone();
-    lie.header.state_root = Hash::of(&[b"x"]);
-    assert!(matches!(behind.check_after(&under, &lie), Err(Violation::StateRoot { .. })));
+    let mut forged = blocks[2].clone();
+    forged.header.state_root = Hash::of(&[b"x"]);
+    assert!(matches!(behind.check_after(&under, &forged), Err(Violation::StateRoot { .. })));
     assert!(matches!(behind.check_after(&under[..1], &blocks[2]), Err(Violation::Height { .. })));
     assert!(behind.check(&blocks[2]).is_err());
     let mut twice = blocks[2].clone();

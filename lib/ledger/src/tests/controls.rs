@@ -42,7 +42,7 @@ fn nothing_leaves_a_frozen_account() {
 }
 
 #[test]
-fn a_freeze_needs_an_open_account_and_outlasts_closing_it() {
+fn freeze_needs_an_open_account_and_survives_closing_it() {
     let (mut state, _) = finalized();
     let cases = [
         (freeze("world"), "unknown_account"),
@@ -83,7 +83,7 @@ fn closing_only_closes_days_and_reopening_only_reopens_them() {
 }
 
 #[test]
-fn controls_apply_in_their_own_block_behind_an_uncommitted_one_and_after_a_restart() {
+fn controls_apply_in_their_own_block_after_an_uncommitted_one_and_after_a_restart() {
     let (mut state, first) = finalized();
     let close = Operation::ClosePeriod { through: day("1970-01-31") };
     let controls = vec![request("freeze", freeze("alice")), request("close", close)];
@@ -110,7 +110,7 @@ fn controls_apply_in_their_own_block_behind_an_uncommitted_one_and_after_a_resta
 }
 
 #[test]
-fn a_chain_at_level_1_has_none_of_the_new_requests() {
+fn level_1_chain_rejects_level_2_requests() {
     let tagged = request("a", transfer("alice", "bob", 1)).with_metadata(Metadata::new([("k", "v")]).unwrap()).unwrap();
     let original = Box::new(Original::of(&tagged));
     let operations = [

@@ -1,4 +1,4 @@
-//! The canonical bytes, their bounds, and that `docs/reference/formats.md` still tells the truth.
+//! Canonical bytes, their limits, and their agreement with `docs/reference/formats.md`.
 #![allow(clippy::unwrap_used)]
 
 use proptest::prelude::*;
@@ -23,8 +23,10 @@ fn names_and_bounds() {
     };
     assert!(Request::new(id(), memo(256)).is_ok() && Request::new(id(), memo(257)).is_err());
     let put = |key: usize, value: usize| Operation::Put { key: vec![1; key], value: vec![2; value] };
-    for (key, value, fine) in [(1, 0, true), (256, 65_536, true), (0, 1, false), (257, 1, false), (1, 65_537, false)] {
-        assert_eq!(Request::new(id(), put(key, value)).is_ok(), fine, "key {key}, value {value}");
+    for (key, value, is_valid) in
+        [(1, 0, true), (256, 65_536, true), (0, 1, false), (257, 1, false), (1, 65_537, false)]
+    {
+        assert_eq!(Request::new(id(), put(key, value)).is_ok(), is_valid, "key {key}, value {value}");
     }
 }
 
@@ -63,7 +65,7 @@ fn golden_bytes() {
     assert!(header_hash_of(&block.encode()[..171]).is_err());
 }
 
-/// All of these were computed by a second implementation, the one in `docs/reference/formats.md`.
+/// Computed by the independent implementation in `docs/reference/formats.md`.
 const GENESIS_BLOCK: [&str; 18] = [
     "00000001",
     "0000000000000000000000000000000000000000000000000000000000000000",
@@ -108,7 +110,7 @@ const ENTRY: &str = "0000002302027232000000000005616c69636503626f620000000000000
 const BLOCK_HASH: &str = "0cd74da6b6a99508f9b4f2d71ef161271fe1c64d9b41f3dbc991e1a0ef1b8e1e";
 const DIGEST: &str = "c14304a85abd849dfbd87340a719e2f6ae334d187172793a4a7a69fbc0a0ccfe";
 
-/// Requests in a bank with assets, and an account's state: from the same second implementation.
+/// Requests and account states in a ledger with assets, from the same implementation.
 const WITH_ASSETS: [&str; 9] = [
     "01016f036b696d000000000473686f70034555520200000000000007d0",
     "020174036b696d0135290a05616c6963650473686f70034555520200000000000004e2000472656e74",
@@ -153,7 +155,7 @@ fn golden_bytes_with_assets() {
 }
 
 #[test]
-fn the_description_shows_the_golden_bytes() {
+fn format_reference_contains_the_golden_bytes() {
     let text = include_str!("../../../../docs/reference/formats.md");
     let missing: Vec<&str> = HEADER
         .into_iter()
@@ -173,7 +175,7 @@ fn the_description_shows_the_golden_bytes() {
 }
 
 #[test]
-fn bytes_that_are_no_request_say_why() {
+fn request_decode_errors_name_the_cause() {
     let transfer = request("r2", transfer("alice", "bob", 258)).encode();
     let change = |position: usize, byte: u8| {
         let mut changed = transfer.clone();
@@ -206,7 +208,7 @@ fn bytes_that_are_no_request_say_why() {
 }
 
 #[test]
-fn a_block_is_bounded_before_it_is_read() {
+fn block_limits_are_checked_before_decoding() {
     let block = genesis().block().unwrap();
     let mut bytes = block.encode();
     let count = 100..104; // after version, cluster id, height, previous, term, proposer of 7 and time
@@ -236,8 +238,8 @@ fn hashes_are_lower_case_hexadecimal() {
 
 proptest! {
     #[test]
-    fn no_bytes_break_the_decoder(bytes in prop::collection::vec(any::<u8>(), 0..400), cut in 0_usize..1_000) {
-        // Random bytes alone never get past the version: put some behind a real beginning as well.
+    fn block_decoder_survives_arbitrary_bytes(bytes in prop::collection::vec(any::<u8>(), 0..400), cut in 0_usize..1_000) {
+        // Random bytes never get past the version, so also append them to a valid prefix.
         let real = genesis().block().unwrap().encode();
         let spliced = [&real[..cut.min(real.len())], &bytes].concat();
         for bytes in [bytes, spliced] {
@@ -248,7 +250,7 @@ proptest! {
     }
 
     #[test]
-    fn requests_have_one_spelling(operation in any_operation(), noise in prop::collection::vec(any::<u8>(), 0..60)) {
+    fn request_encoding_is_canonical(operation in any_operation(), noise in prop::collection::vec(any::<u8>(), 0..60)) {
         let request = request("some-id", operation);
         prop_assert_eq!(&Request::decode(&request.encode()).unwrap(), &request);
         for bytes in [noise.clone(), [request.encode(), noise].concat()] {

@@ -1,4 +1,4 @@
-//! The past read from blocks is the past that was executed.
+//! Applying recorded blocks gives the state that execution gave.
 #![allow(clippy::unwrap_used)]
 
 use super::*;
@@ -17,7 +17,7 @@ fn operation() -> impl Strategy<Value = Operation> {
 
 proptest! {
     #[test]
-    fn books_made_from_blocks_are_the_state(batches in prop::collection::vec(prop::collection::vec(operation(), 1..6), 1..6)) {
+    fn books_match_the_executed_state(batches in prop::collection::vec(prop::collection::vec(operation(), 1..6), 1..6)) {
         let block = genesis().block().unwrap();
         let (mut state, mut books) = (fresh(), Books::default());
         books.apply(&block);
@@ -39,11 +39,11 @@ proptest! {
             prop_assert_eq!(&Books::prove(&tree, &name), &proof);
             prop_assert_eq!(books.account(&name), state);
             prop_assert_eq!(proof.root(&account_key(&name)), Ok(last.header.state_root));
-            let told = match state {
+            let expected = match state {
                 Some(state) => PlaceInTree::Value(state.hash()),
                 None => proof.end,
             };
-            prop_assert_eq!(proof.end, told);
+            prop_assert_eq!(proof.end, expected);
             prop_assert_eq!(state.is_none(), !matches!(proof.end, PlaceInTree::Value(_)));
         }
     }

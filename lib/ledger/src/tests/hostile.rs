@@ -1,5 +1,5 @@
-//! What must be true of every request, block, name, amount, hash and genesis: no bytes break a decoder, every value
-//! survives, and every value has one spelling. Beside `format`, which has the golden bytes.
+//! Properties of all decoders and parsers: no input panics, every value round-trips, and every value has one encoding.
+//! The golden bytes are in `format`.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -7,7 +7,7 @@ use raftbank_codec::hostile::{assert_one_spelling, assert_survives_damage};
 
 use super::*;
 
-fn respell_request(bytes: &[u8]) -> Option<Vec<u8>> {
+fn reencode_request(bytes: &[u8]) -> Option<Vec<u8>> {
     let request = Request::decode(bytes).ok()?;
     assert!(
         Request::new(request.id.clone(), request.operation.clone()).unwrap().dated(request.date).is_ok(),
@@ -16,7 +16,7 @@ fn respell_request(bytes: &[u8]) -> Option<Vec<u8>> {
     Some(request.encode())
 }
 
-fn respell_block(bytes: &[u8]) -> Option<Vec<u8>> {
+fn reencode_block(bytes: &[u8]) -> Option<Vec<u8>> {
     let block = Block::decode(bytes).ok()?;
     assert_eq!(header_hash_of(bytes), Ok(block.hash()));
     assert_eq!(block.entries.len(), block.header.request_count as usize);
@@ -55,10 +55,10 @@ fn day() -> impl Strategy<Value = Day> {
     (0..1_u64 << 48).prop_map(Day::of)
 }
 
-/// Any operation at all, however long.
+/// Any operation, including the longest.
 fn operation() -> impl Strategy<Value = Operation> {
-    let original = (id(), prop::option::of(day()), first_operation(), 1..=Amount::MAX, "\\PC{0,40}");
-    let reversal = original.prop_filter_map("nothing to give back", |(id, date, operation, units, memo)| {
+    let original = (id(), prop::option::of(day()), non_refund_operation(), 1..=Amount::MAX, "\\PC{0,40}");
+    let refund = original.prop_filter_map("not refundable", |(id, date, operation, units, memo)| {
         let amount =
             operation.payment().map(|(.., whole)| Money { amount: Amount::new(units).unwrap(), asset: whole.asset });
         let original = Box::new(Original {
@@ -71,10 +71,10 @@ fn operation() -> impl Strategy<Value = Operation> {
             .ok()
             .map(|request| request.operation)
     });
-    prop_oneof![4 => first_operation(), 1 => reversal]
+    prop_oneof![4 => non_refund_operation(), 1 => refund]
 }
 
-fn first_operation() -> impl Strategy<Value = Operation> {
+fn non_refund_operation() -> impl Strategy<Value = Operation> {
     let units = || prop_oneof![1..=Amount::MAX, 1..=3_u64, Just(Amount::MAX)];
     let money = || (units(), asset()).prop_map(|(units, asset)| Money { amount: Amount::new(units).unwrap(), asset });
     let memo = || prop_oneof![4 => "\\PC{0,40}", 1 => Just("m".repeat(MEMO_BYTES_MAX))];
@@ -152,7 +152,7 @@ fn any_block() -> impl Strategy<Value = Block> {
     )
 }
 
-/// Bytes behind a verb and an id.
+/// A valid verb and id, followed by noise.
 fn nearly_a_request() -> impl Strategy<Value = Vec<u8>> {
     (
         prop_oneof![0_u8..21, 0x80_u8..0x95],
@@ -165,22 +165,22 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(16))]
 
     #[test]
-    fn a_request_survives_and_its_damage_is_seen(request in any_request()) {
+    fn request_round_trips_and_corruption_is_detected(request in any_request()) {
         prop_assert_eq!(&Request::decode(&request.encode()).unwrap(), &request);
-        assert_survives_damage(&request.encode(), respell_request);
+        assert_survives_damage(&request.encode(), reencode_request);
     }
 
     #[test]
-    fn a_block_survives_and_its_damage_is_seen(block in any_block()) {
+    fn block_round_trips_and_corruption_is_detected(block in any_block()) {
         prop_assert_eq!(&Block::decode(&block.encode()).unwrap(), &block);
-        assert_survives_damage(&block.encode(), respell_block);
+        assert_survives_damage(&block.encode(), reencode_block);
         for entry in &block.entries {
             assert_survives_damage(&entry.encode(), |bytes| Entry::decode(bytes).ok().map(|entry| entry.encode()));
         }
     }
 
     #[test]
-    fn every_damage_to_a_mined_block_is_refused_by_who_knows_the_bank(requests in vec(any_operation(), 1..4)) {
+    fn follower_rejects_any_corruption_of_a_mined_block(requests in vec(any_operation(), 1..4)) {
         let mut state = fresh();
         let before = fresh();
         let batch = requests.into_iter().enumerate().map(|(at, what)| request(&format!("r{at}"), what)).collect();
@@ -189,10 +189,10 @@ proptest! {
         prop_assert!(before.check(&block).is_ok());
         for damaged in raftbank_codec::hostile::damaged(&bytes) {
             let Ok(other) = Block::decode(&damaged) else { continue };
-            let fine = other.check_static(before.difficulty(), before.cluster_id()).is_ok();
-            if fine && before.check(&other).is_ok() {
-                // Another nonce may do as well, and so may another time, term or proposer, of which the state knows
-                // nothing: those four are the leader's to choose, and the hash binds them.
+            let is_valid = other.check_static(before.difficulty(), before.cluster_id()).is_ok();
+            if is_valid && before.check(&other).is_ok() {
+                // The leader chooses nonce, time, term and proposer, so other values may be valid too. The hash binds
+                // them.
                 let chosen = Header {
                     nonce: other.header.nonce,
                     time_ms: other.header.time_ms,
@@ -212,19 +212,19 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(2_000)))]
 
     #[test]
-    fn what_is_nearly_a_request_is_refused_or_has_one_spelling(bytes in nearly_a_request()) {
-        assert_one_spelling(&bytes, respell_request);
+    fn near_valid_request_is_rejected_or_canonical(bytes in nearly_a_request()) {
+        assert_one_spelling(&bytes, reencode_request);
         let entry = [&(bytes.len() as u32).to_be_bytes(), &bytes[..], &[3]].concat();
         assert_one_spelling(&entry, |bytes| Entry::decode(bytes).ok().map(|entry| entry.encode()));
     }
 
     #[test]
-    fn names_are_taken_as_they_are_or_not_at_all(text in "\\PC{0,70}|[a-z._:-]{0,70}|[ -~]{0,8}") {
+    fn names_are_accepted_verbatim_or_rejected(text in "\\PC{0,70}|[a-z._:-]{0,70}|[ -~]{0,8}") {
         let plain = |others: &str| text.bytes().all(|byte| byte.is_ascii_alphanumeric() || others.contains(byte as char));
-        let fine = plain("._:-") && (1..=64).contains(&text.len());
+        let is_valid = plain("._:-") && (1..=64).contains(&text.len());
         let node = plain("._-") && (1..=32).contains(&text.len());
-        prop_assert_eq!(Account::parse(&text).ok().map(String::from), fine.then(|| text.clone()));
-        prop_assert_eq!(RequestId::parse(&text).ok().map(String::from), fine.then(|| text.clone()));
+        prop_assert_eq!(Account::parse(&text).ok().map(String::from), is_valid.then(|| text.clone()));
+        prop_assert_eq!(RequestId::parse(&text).ok().map(String::from), is_valid.then(|| text.clone()));
         prop_assert_eq!(NodeName::parse(&text).ok().map(String::from), node.then(|| text.clone()));
         prop_assert_eq!(Account::try_from(text.clone()), Account::parse(&text));
         if let Err(error) = Account::parse(&text) {
@@ -233,7 +233,7 @@ proptest! {
     }
 
     #[test]
-    fn an_amount_is_its_digits_or_an_error(text in "[0-9]{0,22}|-?[0-9]{0,4}[.,]?[0-9]{0,4}|\\PC{0,45}|[0-9]{40,80}") {
+    fn amount_parses_to_its_digits_or_fails(text in "[0-9]{0,22}|-?[0-9]{0,4}[.,]?[0-9]{0,4}|\\PC{0,45}|[0-9]{40,80}") {
         match Asset::NONE.amount(&text) {
             Ok(amount) => {
                 prop_assert!(text.bytes().all(|byte| byte.is_ascii_digit()));
@@ -249,14 +249,14 @@ proptest! {
     }
 
     #[test]
-    fn a_hash_is_64_digits_in_either_case(text in "[0-9a-f]{60,66}|[0-9a-fA-F]{64}|\\PC{0,64}") {
+    fn hash_parses_in_either_case(text in "[0-9a-f]{60,66}|[0-9a-fA-F]{64}|\\PC{0,64}") {
         if let Ok(hash) = text.parse::<Hash>() {
             prop_assert_eq!(hash.to_string(), text.to_ascii_lowercase());
         }
     }
 
     #[test]
-    fn any_genesis_is_refused_or_makes_a_block_that_tells_it_again(genesis in any_genesis()) {
+    fn genesis_is_rejected_or_round_trips_through_its_block(genesis in any_genesis()) {
         let text = toml::to_string(&genesis).unwrap();
         prop_assert_eq!(&toml::from_str::<Genesis>(&text).unwrap(), &genesis);
         match genesis.block() {
@@ -277,11 +277,14 @@ fn any_genesis() -> impl Strategy<Value = Genesis> {
     let text = || prop_oneof![6 => "[a-z ]{1,9}", 1 => "\\PC{0,140}", 1 => "[a-z\n]{0,3}"];
     let member =
         (prop_oneof![5 => "n[1-9]", 1 => "[a-zA-Z0-9._-]{1,32}"], 0_u8..20).prop_map(|(text, key)| member(&text, key));
-    let who = || "[a-d]|world".prop_map(|text| account(&text));
+    let any_account = || "[a-d]|world".prop_map(|text| account(&text));
     let money = || prop_oneof![4 => 0..1_000_u64, 1 => any::<u64>()];
-    let holder = (who(), money()).prop_map(|(name, balance)| GenesisAccount::new(name, balance));
-    let move_ =
-        (who(), who(), money()).prop_map(|(from, to, amount)| GenesisTransfer { from, to, amount: amount.into() });
+    let holder = (any_account(), money()).prop_map(|(name, balance)| GenesisAccount::new(name, balance));
+    let any_transfer = (any_account(), any_account(), money()).prop_map(|(from, to, amount)| GenesisTransfer {
+        from,
+        to,
+        amount: amount.into(),
+    });
     (
         text(),
         text(),
@@ -289,7 +292,7 @@ fn any_genesis() -> impl Strategy<Value = Genesis> {
         0_u8..26,
         0_u64..1 << 62,
         vec(holder, 0..4),
-        vec(move_, 0..3),
+        vec(any_transfer, 0..3),
     )
         .prop_map(|(name, salt, members, difficulty, time_ms, accounts, transfers)| Genesis {
             assets: BTreeMap::new(),

@@ -1,4 +1,4 @@
-//! Feature levels, and what a build makes of blocks that are newer than it.
+//! Feature levels, and how a build treats blocks that are newer than it.
 
 use super::*;
 
@@ -7,7 +7,7 @@ fn raise(id: &str, level: u32) -> Request {
 }
 
 #[test]
-fn the_released_verbs_keep_their_bytes_and_names() {
+fn released_verbs_keep_their_bytes_and_names() {
     let released = "open transfer credit debit put linked pending post void member overdraft close asset reverse";
     for (byte, name) in (1..).zip(released.split(' ')) {
         let verb = Verb::from_byte(byte).unwrap();
@@ -17,7 +17,7 @@ fn the_released_verbs_keep_their_bytes_and_names() {
 }
 
 #[test]
-fn only_the_first_request_of_a_block_without_an_author_raises_the_level() {
+fn only_an_authorless_first_request_raises_the_level() {
     let mut state = fresh();
     let by_user = raise("a", 2).by(Some(Author::parse("kim").unwrap()));
     let mut blocks = Vec::new();
@@ -39,7 +39,7 @@ fn only_the_first_request_of_a_block_without_an_author_raises_the_level() {
 }
 
 #[test]
-fn a_genesis_file_of_level_1_records_none() {
+fn level_1_genesis_records_no_level() {
     let level_of = |level| State::new(&Genesis { level, ..genesis() }.block().unwrap()).unwrap().0;
     assert_eq!((level_of(1).level(), level_of(1).value(LEVEL_KEY)), (1, None));
     assert_eq!(level_of(2).level(), 2);
@@ -48,14 +48,14 @@ fn a_genesis_file_of_level_1_records_none() {
 }
 
 #[test]
-fn a_verb_above_the_level_of_the_chain_is_a_violation() {
+fn verb_above_the_chains_level_is_a_violation() {
     let (block, _) = push(&mut fresh(), vec![request("a", open("carol"))]);
     assert_eq!(level::check(&block, Verb::Open.level()), Ok(()));
     assert_eq!(level::check(&block, Verb::Open.level() - 1), Err(Violation::Level { verb: "open", level: 0 }));
 }
 
 #[test]
-fn what_a_later_version_may_add_is_newer_and_not_corrupt() {
+fn unknown_additions_are_reported_as_newer_not_corrupt() {
     let (block, _) = push(&mut fresh(), vec![raise("a", LEVEL_MAX + 1)]);
     assert!(fresh().check(&block).unwrap_err().is_newer());
     assert!(replayed(&[block]).unwrap_err().is_newer());
@@ -66,11 +66,11 @@ fn what_a_later_version_may_add_is_newer_and_not_corrupt() {
 
     let (block, _) = push(&mut fresh(), vec![request("a", open("carol"))]);
     let (bytes, verb) = (block.encode(), block.header.encode().len() + 8);
-    for (place, byte, is_newer) in
+    for (position, byte, is_newer) in
         [(3, 3, true), (3, 0, false), (verb, 200, true), (verb, 0, false), (bytes.len() - 1, 200, true)]
     {
         let mut bytes = bytes.clone();
-        bytes[place] = byte;
-        assert_eq!(Block::decode(&bytes).unwrap_err().is_newer(), is_newer, "{byte} at {place}");
+        bytes[position] = byte;
+        assert_eq!(Block::decode(&bytes).unwrap_err().is_newer(), is_newer, "{byte} at {position}");
     }
 }

@@ -1,4 +1,4 @@
-//! The members stand in the state: whoever executes the chain, or just reads it, has the same list.
+//! Membership is part of the state: execution and replay give the same list.
 #![allow(clippy::unwrap_used)]
 
 use super::*;
@@ -26,7 +26,7 @@ fn any_change() -> impl Strategy<Value = MemberChange> {
 }
 
 #[test]
-fn only_a_change_of_members_changes_the_members() {
+fn put_cannot_change_the_members() {
     let mut state = fresh();
     let batch = vec![
         request("a", put("raftbank/members", "")),
@@ -56,7 +56,7 @@ fn no_two_voters_change_in_one_block() {
 
 proptest! {
     #[test]
-    fn whoever_has_the_chain_has_the_members(
+    fn execution_verification_and_replay_agree_on_the_members(
         batches in prop::collection::vec(prop::collection::vec(any_change(), 1..4), 1..12),
     ) {
         let block = genesis().block().unwrap();
@@ -64,7 +64,7 @@ proptest! {
         let mut verifier = Verifier::new(&block.encode()).unwrap();
         books.apply(&block);
         for (number, batch) in batches.into_iter().enumerate() {
-            let is_new = batch.iter().any(|change| matches!(change, MemberChange::Refound { .. }));
+            let is_refounded = batch.iter().any(|change| matches!(change, MemberChange::Refound { .. }));
             let requests = batch.into_iter().enumerate();
             let requests = requests.map(|(at, made)| request(&format!("r{number}-{at}"), change(made))).collect();
             let before: Vec<MemberNumber> = state.members().voters().map(|(number, _)| number).collect();
@@ -72,7 +72,7 @@ proptest! {
             let after: Vec<MemberNumber> = state.members().voters().map(|(number, _)| number).collect();
             let changed = before.iter().filter(|number| !after.contains(number)).count()
                 + after.iter().filter(|number| !before.contains(number)).count();
-            prop_assert!(changed <= 1 || is_new, "{before:?} {after:?}");
+            prop_assert!(changed <= 1 || is_refounded, "{before:?} {after:?}");
             verifier.push(&block.encode()).unwrap();
             books.apply(&block);
             blocks.push(block);

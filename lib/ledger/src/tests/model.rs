@@ -1,5 +1,5 @@
-//! Random transactions, refunds and controls against a model that shares no logic with the ledger, and against every other
-//! way to reach a state: on top of an uncommitted block, after evictions, by replay and from a snapshot.
+//! Random transactions, refunds and controls, checked against an independent model and against every other way to reach
+//! a state: on top of an uncommitted block, after evictions, by replay and from a snapshot.
 
 use std::collections::BTreeSet;
 
@@ -20,13 +20,13 @@ struct Hold {
     ended: Option<Refused>,
 }
 
-/// Counts down what is left to refund, where the ledger counts up. A refused request is undone by dropping a copy.
+/// Counts down the refundable remainder, where the ledger counts up. A refused request is undone by dropping a copy.
 #[derive(Clone, Default)]
 struct Model {
     time_ms: u64,
     balances: BTreeMap<Account, i128>,
     holds: BTreeMap<RequestId, Hold>,
-    /// Payer, payee and what is left.
+    /// Payer, payee and the refundable remainder.
     left: BTreeMap<Key, (Account, Account, u64)>,
     /// For each committed payment: its steps or legs, and whether a refund of the whole includes them.
     parts: BTreeMap<RequestId, Vec<(u8, Key, bool)>>,
@@ -188,7 +188,7 @@ fn units(money: Money) -> u64 {
     money.amount.get()
 }
 
-/// Makes requests that refer to recent ones, so that holds and payments are hit in several ways.
+/// Generates requests that refer to recent ones, so that holds and payments are hit in several ways.
 struct Generator {
     seed: u64,
     sent: Vec<Request>,
@@ -205,7 +205,7 @@ impl Generator {
         1 + self.below(most) as u64
     }
 
-    /// 0, which stands for all of it, or a small amount.
+    /// Returns 0, which means the full amount, or a small amount.
     fn part(&mut self) -> u64 {
         self.below(2) as u64 * self.units(8)
     }
@@ -331,7 +331,7 @@ fn run(seed: u64) -> Vec<(&'static str, &'static str)> {
     seen
 }
 
-/// Statements are made from the entries alone, so the recorded effects must explain every balance.
+/// Statements are built from the entries alone, so the recorded effects must explain every balance.
 fn assert_movements_add_up(blocks: &[Block], state: &State) {
     let mut balances = BTreeMap::from(NAMES.map(|name| (account(name), fresh().balance(&account(name)).unwrap())));
     for entry in blocks.iter().flat_map(|block| &block.entries).filter(|entry| entry.outcome == Outcome::Committed) {
@@ -342,7 +342,7 @@ fn assert_movements_add_up(blocks: &[Block], state: &State) {
 }
 
 #[test]
-fn the_ledger_agrees_with_the_model_however_its_state_is_reached() {
+fn ledger_agrees_with_the_model_however_its_state_is_reached() {
     let seen = BTreeSet::from_iter((0..raftbank_codec::hostile::cases(120)).flat_map(|seed| run(seed.into())));
     let transactions = "committed insufficient_funds exceeds_original unknown_request unknown_pending already_posted \
                         already_voided pending_expired exceeds_pending account_frozen period_closed hold_id_taken";

@@ -1,4 +1,4 @@
-//! Assets, overdrafts, closed accounts, reversals, authors and value dates.
+//! Assets, overdrafts, closed accounts, refunds, authors and value dates.
 
 use super::*;
 
@@ -14,7 +14,7 @@ fn of(asset: Asset, units: u64) -> Money {
     Money { amount: Amount::new(units).unwrap(), asset }
 }
 
-/// `shop` and `alice` count euros, `kim` dollars.
+/// `shop` and `alice` are in euros, `kim` in dollars.
 fn two_currencies() -> Genesis {
     let holder = |name: &str, asset: &str, balance: &str, overdraft: &str| GenesisAccount {
         name: account(name),
@@ -38,7 +38,7 @@ fn two_currencies() -> Genesis {
     }
 }
 
-fn bank() -> State {
+fn two_currency_state() -> State {
     State::new(&two_currencies().block().unwrap()).unwrap().0
 }
 
@@ -46,13 +46,13 @@ fn pay(from: &str, to: &str, amount: Money) -> Operation {
     Operation::Transfer { from: account(from), to: account(to), amount, memo: String::new() }
 }
 
-fn reversal(of: &Request, amount: Option<Money>) -> Operation {
+fn refund(of: &Request, amount: Option<Money>) -> Operation {
     let original =
         Original { metadata: Default::default(), id: of.id.clone(), date: of.date, operation: of.operation.clone() };
     Operation::Reverse { original: Box::new(original), amount, memo: "back".into() }
 }
 
-/// Runs each request in a block of its own, under the ids 1, 2, ...
+/// Runs each operation in its own block, and returns the outcomes.
 fn each(state: &mut State, operations: Vec<Operation>) -> Vec<&'static str> {
     let first = state.tip().height * 100;
     let run = |(at, operation)| outcomes(&push(state, vec![request(&format!("{}", first + at), operation)]).1)[0];
@@ -61,7 +61,7 @@ fn each(state: &mut State, operations: Vec<Operation>) -> Vec<&'static str> {
 
 #[test]
 fn money_moves_only_within_an_asset() {
-    let mut state = bank();
+    let mut state = two_currency_state();
     let world = |asset| Account::world(asset);
     assert_eq!((world(eur()).as_str(), world(Asset::NONE).as_str()), ("world:EUR", "world"));
     let balance = |state: &State, name: &str| state.balance(&account(name));
@@ -101,13 +101,13 @@ fn money_moves_only_within_an_asset() {
 }
 
 #[test]
-fn a_bank_without_assets_never_gets_one() {
+fn ledger_without_assets_cannot_add_one() {
     let mut state = fresh();
     assert_eq!(each(&mut state, vec![Operation::Asset(eur())]), ["no_assets"]);
 }
 
 #[test]
-fn there_is_one_world_for_each_asset_from_its_first_block_on() {
+fn each_asset_has_one_world_from_its_first_block() {
     let mut state = fresh();
     let pay = |from: &str| Operation::Transfer {
         from: account(from),
@@ -119,17 +119,17 @@ fn there_is_one_world_for_each_asset_from_its_first_block_on() {
         each(&mut state, vec![pay("world:"), pay("world"), open("world:")]),
         ["unknown_account", "committed", "unknown_asset"]
     );
-    let (mut state, gbp) = (bank(), Asset::new("GBP", 2).unwrap());
+    let (mut state, gbp) = (two_currency_state(), Asset::new("GBP", 2).unwrap());
     let credit = || Operation::Credit { account: account("new"), amount: of(gbp, 7), memo: String::new() };
     let open = Operation::Open { account: account("new"), asset: gbp, overdraft: 0 };
     let batch = [credit(), Operation::Asset(gbp), open, credit()];
-    let batch = (0..).zip(batch).map(|(at, what)| request(&format!("w{at}"), what)).collect();
+    let batch = (0..).zip(batch).map(|(at, item)| request(&format!("w{at}"), item)).collect();
     assert_eq!(outcomes(&push(&mut state, batch).1), ["unknown_account", "committed", "committed", "committed"]);
 }
 
 #[test]
-fn an_overdraft_is_a_line_of_credit_and_can_be_lowered_below_its_use() {
-    let mut state = bank();
+fn overdraft_limit_is_enforced_and_can_be_lowered_below_the_debt() {
+    let mut state = two_currency_state();
     let limit = |units| Operation::Overdraft { account: account("shop"), asset: eur(), overdraft: units };
     let spend = |units| pay("shop", "alice", of(eur(), units));
     let steps = vec![
@@ -174,13 +174,13 @@ fn an_overdraft_is_a_line_of_credit_and_can_be_lowered_below_its_use() {
     assert_eq!(state.balance(&account("shop")), Some(-51_000));
     // Raised, used and lowered in one block.
     let batch = [limit(60_000), spend(9_000), limit(0), spend(1)];
-    let batch = (0..).zip(batch).map(|(at, what)| request(&format!("b{at}"), what)).collect();
+    let batch = (0..).zip(batch).map(|(at, item)| request(&format!("b{at}"), item)).collect();
     assert_eq!(outcomes(&push(&mut state, batch).1), [done, done, done, refused]);
 }
 
 #[test]
-fn a_closed_account_takes_no_money_until_it_is_opened_again() {
-    let mut state = bank();
+fn closed_account_takes_no_money_until_reopened() {
+    let mut state = two_currency_state();
     let close = |name: &str| Operation::Close { account: account(name) };
     let open = |asset, overdraft| Operation::Open { account: account("shop"), asset, overdraft };
     let hold = |to: &str| Operation::Pending {
@@ -224,7 +224,7 @@ fn a_closed_account_takes_no_money_until_it_is_opened_again() {
         ]
     );
     assert_eq!(state.account(&account("shop")).map(|state| (state.balance, state.overdraft())), Some((100, 5)));
-    // What holds money is not empty, though its balance may be 0.
+    // An account with an open hold is not empty, even at balance 0.
     let held = [Operation::Overdraft { account: account("alice"), asset: eur(), overdraft: 200 }, hold("shop")];
     assert_eq!(each(&mut state, held.to_vec()), ["committed"; 2]);
     let all = state.balance(&account("alice")).unwrap();
@@ -235,12 +235,12 @@ fn a_closed_account_takes_no_money_until_it_is_opened_again() {
 }
 
 #[test]
-fn a_payment_goes_back_in_parts_and_never_more_than_went() {
-    let mut state = bank();
+fn partial_refunds_never_exceed_the_original() {
+    let mut state = two_currency_state();
     let paid = request("paid", pay("alice", "shop", of(eur(), 1_000))).dated(Day::new(1970, 11, 30)).unwrap();
     let refused = request("refused", pay("alice", "shop", of(eur(), 1_000_000)));
     push(&mut state, vec![paid.clone(), refused.clone()]);
-    let back = |units| reversal(&paid, Some(of(eur(), units)));
+    let back = |units| refund(&paid, Some(of(eur(), units)));
     let other = Request { operation: pay("alice", "shop", of(eur(), 2_000)), ..paid.clone() };
     let undated = Request { date: None, ..paid.clone() };
     let steps = vec![
@@ -249,18 +249,18 @@ fn a_payment_goes_back_in_parts_and_never_more_than_went() {
         back(601),
         back(600),
         back(1),
-        reversal(&other, Some(of(eur(), 1))),
-        reversal(&undated, Some(of(eur(), 1))),
-        reversal(&refused, Some(of(eur(), 1))),
+        refund(&other, Some(of(eur(), 1))),
+        refund(&undated, Some(of(eur(), 1))),
+        refund(&refused, Some(of(eur(), 1))),
     ];
     let (more, unknown) = ("exceeds_original", "unknown_request");
     let done = "committed";
     assert_eq!(each(&mut state, steps), [more, done, more, done, more, unknown, unknown, unknown]);
     assert_eq!(state.balance(&account("alice")), Some(9_750));
     assert_eq!(state.returned(&paid.id).map(|returned| returned.amount), Some(1_000));
-    // What is in the same block, or in one before it that is not committed yet, counts as well.
+    // Refunds in the same block or in an uncommitted one count too.
     let next = request("next", pay("alice", "shop", of(eur(), 10)));
-    let part = |id: &str| request(id, reversal(&next, Some(of(eur(), 6))));
+    let part = |id: &str| request(id, refund(&next, Some(of(eur(), 6))));
     let first = state.execute([next.clone(), part("a"), part("b")], 2_000);
     assert_eq!(outcomes(&first.decisions), [done, done, more]);
     let header = first.seal(&state, 3, NodeName::parse("n2").unwrap());
@@ -269,8 +269,8 @@ fn a_payment_goes_back_in_parts_and_never_more_than_went() {
 }
 
 #[test]
-fn linked_transfers_go_back_together_and_the_last_one_first() {
-    let mut state = bank();
+fn linked_transfer_is_refunded_atomically_in_reverse_order() {
+    let mut state = two_currency_state();
     let leg = |from: &str, to: &str, units| Leg {
         from: account(from),
         to: account(to),
@@ -278,38 +278,35 @@ fn linked_transfers_go_back_together_and_the_last_one_first() {
         memo: String::new(),
     };
     push(&mut state, vec![request("open", Operation::Open { account: account("fees"), asset: eur(), overdraft: 0 })]);
-    // What `fees` gives back it has got from the shop in the same request.
+    // `fees` refunds what it received from the shop in the same request.
     let linked = request("linked", Operation::Linked { legs: vec![leg("alice", "shop", 500), leg("shop", "fees", 5)] });
     push(&mut state, vec![linked.clone()]);
     let before: Vec<_> = ["alice", "shop", "fees"].map(|name| state.balance(&account(name)).unwrap()).to_vec();
     assert_eq!(before, [9_250, 745, 5]);
-    let spent = [pay("fees", "alice", of(eur(), 1)), reversal(&linked, None), pay("alice", "fees", of(eur(), 1))];
+    let spent = [pay("fees", "alice", of(eur(), 1)), refund(&linked, None), pay("alice", "fees", of(eur(), 1))];
     assert_eq!(each(&mut state, spent.to_vec()), ["committed", "insufficient_funds", "committed"]);
-    assert_eq!(
-        each(&mut state, vec![reversal(&linked, None), reversal(&linked, None)]),
-        ["committed", "exceeds_original"]
-    );
+    assert_eq!(each(&mut state, vec![refund(&linked, None), refund(&linked, None)]), ["committed", "exceeds_original"]);
     let after: Vec<_> = ["alice", "shop", "fees"].map(|name| state.balance(&account(name)).unwrap()).to_vec();
     assert_eq!(after, [9_750, 250, 0]);
-    let part = Request::new(linked.id.clone(), reversal(&linked, Some(of(eur(), 1))));
-    assert!(part.is_err(), "a linked transfer goes back as a whole");
+    let part = Request::new(linked.id.clone(), refund(&linked, Some(of(eur(), 1))));
+    assert!(part.is_err(), "a linked transfer is refunded whole");
 }
 
 #[test]
-fn what_was_posted_of_a_hold_can_go_back() {
+fn captured_amount_of_a_hold_is_refundable() {
     let mut state = fresh();
     let hold = request("hold", pending("alice", "bob", 50, 1_000_000));
     push(&mut state, vec![hold.clone()]);
-    let back = |units| reversal(&hold, Some(amount(units)));
+    let back = |units| refund(&hold, Some(amount(units)));
     let steps = vec![back(1), post("hold", 30), back(31), back(30), back(1)];
     let more = "exceeds_original";
     assert_eq!(each(&mut state, steps), [more, "committed", more, "committed", more]);
-    let nested = Request::new(RequestId::parse("x").unwrap(), reversal(&request("r", back(1)), Some(amount(1))));
-    assert!(nested.is_err(), "a reversal is not reversed");
+    let nested = Request::new(RequestId::parse("x").unwrap(), refund(&request("r", back(1)), Some(amount(1))));
+    assert!(nested.is_err(), "a refund cannot be refunded");
 }
 
 #[test]
-fn four_eyes_are_two_authors() {
+fn four_eyes_hold_needs_two_authors() {
     let mut state = fresh();
     let by = |request: Request, name: &str| request.by(Some(Author::parse(name).unwrap()));
     let hold = |four_eyes| match pending("alice", "bob", 5, 1_000_000) {
@@ -326,7 +323,7 @@ fn four_eyes_are_two_authors() {
         request("nobody", post("strict", 0)),
         request("anonymous", hold(true)),
         by(request("3", post("strict", 0)), "lee"),
-        // The same content is the same request, whoever sends it.
+        // The author does not affect duplicate detection.
         by(request("1", post("strict", 0)), "lee"),
     ];
     let (block, decisions) = push(&mut state, batch);
@@ -337,7 +334,7 @@ fn four_eyes_are_two_authors() {
 }
 
 #[test]
-fn a_number_without_a_name_is_no_second_person() {
+fn bare_uid_does_not_count_for_four_eyes() {
     let mut state = fresh();
     let by = |id: &str, operation, name: &str| request(id, operation).by(Some(Author::parse(name).unwrap()));
     let Operation::Pending { from, to, amount, timeout_ms, memo, .. } = pending("alice", "bob", 5, 1_000_000) else {
@@ -354,44 +351,44 @@ fn a_number_without_a_name_is_no_second_person() {
 }
 
 #[test]
-fn nobody_pays_more_than_a_year_ahead() {
+fn value_date_is_at_most_a_year_ahead() {
     let mut state = fresh();
     let pay = |id: &str, day| request(id, transfer("alice", "bob", 1)).dated(Day::parse(day)).unwrap();
-    // The blocks are of 1970.
+    // The block times are in 1970.
     let batch = vec![pay("1", "1971-01-02"), pay("2", "1971-01-03"), pay("3", "9999-12-31")];
     assert_eq!(outcomes(&push(&mut state, batch).1), ["committed", "date_ahead", "date_ahead"]);
 }
 
 #[test]
-fn only_what_moves_money_has_a_value_date() {
+fn only_operations_that_move_money_have_a_value_date() {
     let day = Day::new(2026, 11, 30);
     let dated = |operation| request("x", operation).dated(day);
     assert!(dated(transfer("a", "b", 1)).is_ok() && dated(post("p", 1)).is_ok());
     assert!(dated(open("a")).is_err() && dated(pending("a", "b", 1, 1)).is_err() && dated(void("p")).is_err());
     let (one, other) = (dated(transfer("a", "b", 1)).unwrap(), request("x", transfer("a", "b", 1)));
-    assert_ne!(one.digest(), other.digest(), "the date is content");
+    assert_ne!(one.digest(), other.digest(), "the digest covers the date");
 }
 
-/// Anything that people may do, over a few accounts in two currencies. Ids are small numbers, so many meet.
+/// Any user operation over a few accounts in two currencies. The ranges are small, so operations often interact.
 fn any_step() -> impl Strategy<Value = (u8, u8, u8, u64)> {
     (0_u8..10, 0_u8..5, 0_u8..5, 1_u64..3_000)
 }
 
 proptest! {
     #[test]
-    fn whatever_is_done_the_books_balance(steps in prop::collection::vec((any_step(), 0_u8..3), 1..120)) {
+    fn any_sequence_keeps_the_books_balanced(steps in prop::collection::vec((any_step(), 0_u8..3), 1..120)) {
         let genesis = two_currencies().block().unwrap();
-        let mut state = bank();
+        let mut state = two_currency_state();
         let mut verifier = Verifier::new(&genesis.encode()).unwrap();
         let (mut replay, _) = Replay::new(&genesis, 5).unwrap();
-        let mut made: Vec<Request> = Vec::new();
+        let mut sent: Vec<Request> = Vec::new();
         let mut limits = BTreeMap::from([("shop", 2_000_i128)]);
-        let mut went_back = BTreeMap::<String, i128>::new();
+        let mut refunded = BTreeMap::<String, i128>::new();
         for (number, ((verb, one, other, units), author)) in steps.into_iter().enumerate() {
             let name = |at: u8| ["alice", "shop", "kim", "bob", "fees"][usize::from(at)];
             let (from, to) = (name(one), name(other));
             let asset = state.account(&account(from)).map_or(if units % 2 == 0 { eur() } else { usd() }, |state| state.asset);
-            let old = made.get(units as usize % made.len().max(1)).cloned();
+            let old = sent.get(units as usize % sent.len().max(1)).cloned();
             let operation = match (verb, old) {
                 (0, _) => Operation::Open { account: account(from), asset, overdraft: units % 100 },
                 (1, _) => Operation::Overdraft { account: account(from), asset, overdraft: units },
@@ -405,25 +402,25 @@ proptest! {
                 (6, Some(old)) => Operation::Void { pending: old.id },
                 (7 | 8, Some(old)) if old.operation.payment().is_some() => {
                     let whole = old.operation.payment().unwrap().2;
-                    reversal(&old, Some(of(whole.asset, units)))
+                    refund(&old, Some(of(whole.asset, units)))
                 }
                 _ => pay(from, to, of(asset, units)),
             };
             let author = Author::parse(["kim", "lee", "max"][usize::from(author)]).unwrap();
-            let what = request(&format!("r{number}"), operation).by(Some(author));
-            made.push(what.clone());
+            let item = request(&format!("r{number}"), operation).by(Some(author));
+            sent.push(item.clone());
             let before: BTreeMap<Account, (Balance, Balance)> =
                 state.accounts().map(|(name, now)| (name.clone(), (now.balance, state.pendings().held(name)))).collect();
-            let (block, decisions) = push_at(&mut state, 2_000 + 10 * number as u64, vec![what.clone()]);
+            let (block, decisions) = push_at(&mut state, 2_000 + 10 * number as u64, vec![item.clone()]);
             verifier.push(&block.encode()).unwrap();
             replay.push(&block).unwrap();
             verifier.check_sums().unwrap();
             let done = matches!(decisions[0], Decision::Included { outcome: Outcome::Committed, .. });
-            match &what.operation {
+            match &item.operation {
                 Operation::Reverse { original, amount: Some(amount), .. } if done => {
-                    let sum = went_back.entry(original.id.to_string()).or_default();
+                    let sum = refunded.entry(original.id.to_string()).or_default();
                     *sum += Balance::from(*amount);
-                    prop_assert!(*sum <= original.operation.payment().unwrap().2.into(), "more went back than went");
+                    prop_assert!(*sum <= original.operation.payment().unwrap().2.into(), "refunds exceed the original");
                 }
                 Operation::Open { account, overdraft, .. } | Operation::Overdraft { account, overdraft, .. } if done => {
                     limits.insert(name((0..5).find(|at| name(*at) == account.as_str()).unwrap()), (*overdraft).into());
@@ -433,9 +430,9 @@ proptest! {
             for (name, now) in state.accounts().filter(|(name, _)| !name.is_world()) {
                 let (held, limit) = (state.pendings().held(name), limits.get(name.as_str()).copied());
                 let limit = limit.unwrap_or(if name.as_str() == "kim" { BALANCE_MAX } else { 0 });
-                // Below a limit that was lowered nothing more is spent or held. What was held before can still be posted.
+                // Beyond a lowered limit nothing more can be spent or held, but existing holds can still be posted.
                 let (was, was_held) = before.get(name).copied().unwrap_or_default();
-                let posted = done && matches!(what.operation, Operation::Post { .. });
+                let posted = done && matches!(item.operation, Operation::Post { .. });
                 let no_worse = now.balance - held >= was - was_held && (now.balance >= was || posted);
                 prop_assert!(now.balance - held >= -limit || no_worse, "{name} was taken below its limit");
                 prop_assert!(!now.is_closed() || now.balance == 0);

@@ -1,4 +1,4 @@
-//! The rules of the bank: outcomes, ids, and money that is only ever moved.
+//! The basic rules: outcomes, request ids and the conservation of money.
 #![allow(clippy::unwrap_used)]
 
 use proptest::prelude::*;
@@ -49,7 +49,7 @@ fn refusals_are_outcomes_in_a_fixed_order() {
 }
 
 #[test]
-fn values_are_listed_by_the_begin_of_their_keys() {
+fn values_are_listed_by_key_prefix() {
     let mut state = fresh();
     let keys = ["a", "b", "b/1", "b/2", "b/3", "c"];
     let puts = keys.iter().map(|key| request(&format!("put-{key}").replace('/', "-"), put(key, key)));
@@ -61,7 +61,7 @@ fn values_are_listed_by_the_begin_of_their_keys() {
     assert_eq!(listed("", None), [&keys[..], &["raftbank/genesis", "raftbank/members"]].concat());
     assert_eq!(listed("b", None), ["b", "b/1", "b/2", "b/3"]);
     assert_eq!(listed("b/", Some("b/1")), ["b/2", "b/3"]);
-    assert_eq!(listed("b/", Some("a")), ["b/1", "b/2", "b/3"], "behind a key before the first");
+    assert_eq!(listed("b/", Some("a")), ["b/1", "b/2", "b/3"], "the cursor precedes the prefix");
     for (prefix, after) in [("b/", Some("c")), ("b/", Some("b/3")), ("d", None), ("b/11", None)] {
         assert!(listed(prefix, after).is_empty(), "{prefix} {after:?}");
     }
@@ -87,7 +87,7 @@ fn every_movement_has_two_sides() {
 }
 
 #[test]
-fn world_is_there_before_anybody_used_it() {
+fn world_exists_before_its_first_use() {
     let mut bare = genesis();
     (bare.accounts, bare.transfers) = (Vec::new(), Vec::new());
     let mut state = State::new(&bare.block().unwrap()).unwrap().0;
@@ -99,7 +99,7 @@ fn world_is_there_before_anybody_used_it() {
 }
 
 #[test]
-fn many_in_one_batch_cannot_overdraw_together() {
+fn transfers_in_one_batch_cannot_jointly_overdraw() {
     let mut state = fresh();
     let batch = (0..61).map(|n| request(&format!("t{n}"), transfer("alice", "bob", 1))).collect();
     let (_, decisions) = push(&mut state, batch);
@@ -109,7 +109,7 @@ fn many_in_one_batch_cannot_overdraw_together() {
 }
 
 #[test]
-fn an_id_counts_once_for_ever_and_over_all_verbs() {
+fn id_is_used_once_across_blocks_and_verbs() {
     let mut state = fresh();
     let (block, decisions) = push(
         &mut state,
@@ -124,7 +124,7 @@ fn an_id_counts_once_for_ever_and_over_all_verbs() {
     assert_eq!(outcomes(&decisions), ["committed", "duplicate", "id_reused", "id_reused", "insufficient_funds"]);
     assert_eq!(block.entries.len(), 2);
     push(&mut state, vec![request("z", credit("alice", 5_000))]);
-    // In a later block as well: both are answered, and neither is in the block.
+    // In a later block too, both get a decision and neither is included.
     let again = vec![
         request("x", transfer("alice", "bob", 1)),
         request("x", transfer("alice", "bob", 2)),
@@ -138,7 +138,7 @@ fn an_id_counts_once_for_ever_and_over_all_verbs() {
     let first = Decision::Duplicate { height: 1, index: 0, outcome: Outcome::Committed };
     assert_eq!(state.decide(&request("x", transfer("alice", "bob", 1))), Some(first));
     assert_eq!(state.decide(&request("x", transfer("bob", "alice", 1))), Some(Decision::IdReused));
-    // A refusal is kept as well: the same request does not succeed later.
+    // A refusal is permanent too: a retry does not succeed later.
     let refused = Outcome::Refused(Refusal::InsufficientFunds);
     let kept = Decision::Duplicate { height: 1, index: 1, outcome: refused };
     assert_eq!(state.decide(&request("y", transfer("alice", "bob", 1_000))), Some(kept));
@@ -148,7 +148,7 @@ fn an_id_counts_once_for_ever_and_over_all_verbs() {
 
 proptest! {
     #[test]
-    fn money_is_conserved_and_nobody_but_world_goes_below_zero(
+    fn money_is_conserved_and_only_world_goes_negative(
         batches in prop::collection::vec(prop::collection::vec((0_u8..40, any_operation()), 1..10), 1..10)
     ) {
         let mut state = fresh();
@@ -177,7 +177,7 @@ proptest! {
         }
         assert_same(verifier.state(), &state);
         verifier.check_sums().unwrap();
-        // The tree that grew block by block is the one that is built of all accounts at once.
+        // The incrementally updated tree equals one built from scratch.
         replayed(&made).unwrap();
     }
 }

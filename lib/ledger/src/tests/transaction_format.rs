@@ -14,7 +14,7 @@ fn error(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn the_bytes_are_those_of_the_specification() {
+fn encoding_matches_the_specification() {
     let (mut state, _) = finalized();
     let rent = request("r", transfer("alice", "bob", 5));
     let back = tagged(request("x", transaction(vec![refund("r", None, 0)], &[&rent])));
@@ -34,7 +34,7 @@ fn the_bytes_are_those_of_the_specification() {
 }
 
 #[test]
-fn damaged_requests_are_refused_or_are_other_canonical_ones() {
+fn corrupt_request_is_rejected_or_canonical() {
     let (mut state, _) = finalized();
     let steps = vec![hold("h", leg("alice", "bob", 5), 9), post_step("h", 4), pay("bob", "alice", 1)];
     let order = tagged(request("a", transaction(steps, &[])));
@@ -64,7 +64,7 @@ fn damaged_requests_are_refused_or_are_other_canonical_ones() {
 }
 
 #[test]
-fn an_original_carries_no_originals_so_nesting_is_bounded() {
+fn originals_cannot_nest() {
     let rent = request("r", transfer("alice", "bob", 5));
     let inner = request("a", transaction(vec![pay("alice", "bob", 1), refund("r", None, 0)], &[&rent]));
     let nested = Original { operation: inner.operation.clone(), ..Original::of(&inner) };
@@ -76,7 +76,7 @@ fn an_original_carries_no_originals_so_nesting_is_bounded() {
 }
 
 #[test]
-fn malformed_transactions_say_what_is_wrong() {
+fn malformed_transaction_errors_name_the_cause() {
     let split = request("s", transaction(vec![pay("alice", "bob", 2), pay("bob", "alice", 1)], &[]));
     let opened = request("o", open("carol"));
     for (operation, words) in [
@@ -95,7 +95,7 @@ fn malformed_transactions_say_what_is_wrong() {
 }
 
 #[test]
-fn the_largest_valid_transaction_still_decodes_with_its_author_and_result() {
+fn largest_valid_transaction_decodes_with_its_author_and_result() {
     let [payer, payee] = ["p", "q"].map(|letter| letter.repeat(64));
     let long = |number: usize| format!("{number:064}");
     let (mut state, _) = finalized();

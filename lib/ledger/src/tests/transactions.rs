@@ -5,7 +5,7 @@ use super::*;
 /// 1970-02-10, so that there are past days.
 pub(super) const NOW_MS: u64 = 40 * 86_400_000;
 
-/// The small bank at level 2 (alice has 60, bob 40), and the block that raised it.
+/// The test ledger at level 2 (alice has 60, bob 40), and the block that raised it.
 pub(super) fn finalized() -> (State, Block) {
     let mut state = fresh();
     let (block, _) = push_at(&mut state, NOW_MS, vec![Request::raise_level(id("finalize"), 2)]);
@@ -28,12 +28,12 @@ pub(super) fn hold(name: &str, leg: Leg, timeout_ms: u64) -> Step {
     Step::Hold { id: id(name), leg, timeout_ms, four_eyes: false }
 }
 
-/// All of it if the value is 0.
+/// A value of 0 posts the whole hold.
 pub(super) fn post_step(hold: &str, value: u64) -> Step {
     Step::Post { hold: id(hold), amount: Amount::new(value).ok().map(Money::from), memo: String::new() }
 }
 
-/// The remainder if the value is 0.
+/// A value of 0 refunds the remainder.
 pub(super) fn refund(of: &str, step: Option<u8>, value: u64) -> Step {
     Step::Refund { request: id(of), step, amount: Amount::new(value).ok().map(Money::from), memo: String::new() }
 }
@@ -56,7 +56,7 @@ fn recorded(block: &Block, index: usize) -> &Transaction {
 }
 
 #[test]
-fn a_refusal_undoes_every_kind_of_step_and_names_step_and_account() {
+fn refusal_undoes_every_kind_of_step_and_names_step_and_account() {
     let (mut state, _) = finalized();
     let rent = request("rent", transfer("alice", "bob", 10));
     let holds = transaction(["a", "b"].map(|name| hold(name, leg("alice", "bob", 5), 99)).into(), &[]);
@@ -93,7 +93,7 @@ fn a_refusal_undoes_every_kind_of_step_and_names_step_and_account() {
 }
 
 #[test]
-fn holds_and_requests_share_one_space_of_ids() {
+fn holds_and_requests_share_one_id_space() {
     let (mut state, _) = finalized();
     let place =
         |names: &[&str]| transaction(names.iter().map(|id| hold(id, leg("alice", "bob", 1), 99)).collect(), &[]);
@@ -140,7 +140,7 @@ fn every_way_to_refund_a_posted_hold_draws_on_one_total() {
 }
 
 #[test]
-fn a_full_refund_includes_holds_that_were_posted_later_and_each_only_once() {
+fn full_refund_includes_later_captures_exactly_once() {
     let (mut state, _) = finalized();
     let [later, own] = ["later", "own"].map(|id| hold(id, leg("alice", "bob", 20), 99));
     let sale = request("sale", transaction(vec![pay("alice", "bob", 2), later, own, post_step("own", 5)], &[]));
@@ -152,7 +152,7 @@ fn a_full_refund_includes_holds_that_were_posted_later_and_each_only_once() {
 }
 
 #[test]
-fn a_linked_transfer_is_refunded_whole_or_by_leg_and_never_both() {
+fn linked_transfer_is_refunded_whole_or_by_leg_but_not_both() {
     let (mut state, _) = finalized();
     let legs = vec![leg("alice", "bob", 10), leg("bob", "world", 3)];
     let [a, b] = ["a", "b"].map(|id| request(id, Operation::Linked { legs: legs.clone() }));
@@ -173,7 +173,7 @@ fn a_linked_transfer_is_refunded_whole_or_by_leg_and_never_both() {
 }
 
 #[test]
-fn a_refund_must_quote_a_committed_payment_exactly() {
+fn refund_must_quote_a_committed_payment_exactly() {
     let (mut state, _) = finalized();
     let tagged = |value| Metadata::new([("order", value)]).unwrap();
     let rent = request("rent", transfer("alice", "bob", 10)).with_metadata(tagged("1")).unwrap();
@@ -192,7 +192,7 @@ fn a_refund_must_quote_a_committed_payment_exactly() {
 }
 
 #[test]
-fn a_transaction_cannot_approve_its_own_four_eyes_hold() {
+fn transaction_cannot_approve_its_own_four_eyes_hold() {
     let (mut state, _) = finalized();
     let strict = Step::Hold { id: id("h"), leg: leg("alice", "bob", 5), timeout_ms: 99, four_eyes: true };
     let by = |id, author, steps| request(id, transaction(steps, &[])).by(Author::parse(author).ok());
@@ -208,19 +208,19 @@ fn a_transaction_cannot_approve_its_own_four_eyes_hold() {
 }
 
 #[test]
-fn a_result_is_the_ledgers_own_and_a_block_that_lies_about_it_is_refused() {
+fn forged_transaction_result_is_rejected_in_a_block_and_replaced_in_a_request() {
     let (before, _) = finalized();
     let honest = request("a", transaction(vec![hold("h", leg("alice", "bob", 5), 99), post_step("h", 0)], &[]));
     let (block, _) = push(&mut before.clone(), vec![honest.clone()]);
-    let lies: [fn(&mut Transaction); 3] = [
+    let forgeries: [fn(&mut Transaction); 3] = [
         |transaction| transaction.effects[0].amount = amount(4),
         |transaction| transaction.effects.clear(),
         |transaction| (transaction.effects, transaction.failure) = (vec![], Some(Failure { step: 1, account: None })),
     ];
-    for lie in lies {
+    for forge in forgeries {
         let mut forged = block.clone();
         let Operation::Transaction(transaction) = &mut forged.entries[0].request.operation else { unreachable!() };
-        lie(transaction);
+        forge(transaction);
         assert_eq!(before.check(&forged).unwrap_err(), Violation::Effects { index: 0, id: "a".into() });
         let sent = &forged.entries[0].request;
         assert_eq!((sent.digest(), before.execute([sent], NOW_MS).entries()), (honest.digest(), block.entries.clone()));

@@ -1,12 +1,11 @@
-//! Linked and pending transfers: their rules one by one, and long runs of them against a model that is too simple to be
-//! wrong.
+//! Linked transfers and holds: each rule, and long random runs against a simple model.
 #![allow(clippy::unwrap_used)]
 
 use proptest::prelude::*;
 
 use super::*;
 
-/// `alice` has 60 and `bob` 40.
+/// Commits a batch and returns its outcome codes. Initially `alice` has 60 and `bob` 40.
 fn codes(state: &mut State, time_ms: u64, batch: Vec<(&str, Operation)>) -> Vec<&'static str> {
     let batch = batch.into_iter().map(|(id, operation)| request(id, operation)).collect();
     outcomes(&push_at(state, time_ms, batch).1)
@@ -26,14 +25,14 @@ fn expired(state: &State, after: (u64, Option<&str>), until_ms: u64) -> Vec<Stri
 }
 
 #[test]
-fn linked_transfers_are_done_together_or_not_at_all() {
+fn linked_transfer_is_atomic() {
     let mut state = fresh();
     let linked = |legs: &[(&str, &str, u64)]| Operation::Linked {
         legs: legs.iter().map(|(from, to, value)| leg(from, to, *value)).collect(),
     };
     let before = state.tip().state_root;
     let refused = [
-        // Each leg stands on what those before it left: alice has 59 after the first.
+        // Each leg sees the earlier ones: alice has 59 after the first.
         ("1", linked(&[("alice", "bob", 1), ("alice", "bob", 60)])),
         ("2", linked(&[("alice", "bob", 1), ("bob", "nobody", 1)])),
         ("3", linked(&[("alice", "bob", 1), ("bob", "bob", 1)])),
@@ -41,16 +40,16 @@ fn linked_transfers_are_done_together_or_not_at_all() {
     ];
     let wanted = ["insufficient_funds", "unknown_account", "same_account", "balance_overflow"];
     assert_eq!(codes(&mut state, 2_000, refused.to_vec()), wanted);
-    assert_eq!(state.tip().state_root, before, "nothing of a refused one is left");
+    assert_eq!(state.tip().state_root, before, "a refusal changes nothing");
     assert_eq!(money(&state), [(60, 0), (40, 0), (-100, 0)]);
-    // Money that only comes with an earlier leg can be spent by a later one.
+    // A leg can spend what an earlier leg brought in.
     let chain = linked(&[("world", "alice", 5), ("alice", "bob", 65), ("bob", "world", 105)]);
     assert_eq!(codes(&mut state, 2_000, vec![("5", chain)]), ["committed"]);
     assert_eq!(money(&state), [(0, 0), (0, 0), (0, 0)]);
 }
 
 #[test]
-fn a_refused_linked_transfer_leaves_what_the_block_did_before_it() {
+fn refused_linked_transfer_keeps_earlier_changes_of_its_block() {
     let mut state = fresh();
     let legs = vec![leg("alice", "bob", 10), leg("alice", "bob", 500)];
     let batch = vec![
@@ -63,7 +62,7 @@ fn a_refused_linked_transfer_leaves_what_the_block_did_before_it() {
 }
 
 #[test]
-fn what_is_held_cannot_be_spent_and_is_not_moved_either() {
+fn held_funds_are_reserved_but_not_moved() {
     let mut state = fresh();
     let batch = vec![
         ("p1", pending("alice", "bob", 50, 100)),
@@ -78,7 +77,7 @@ fn what_is_held_cannot_be_spent_and_is_not_moved_either() {
     assert_eq!(codes(&mut state, 2_000, batch), ["committed", short, short, short, short, "committed", short]);
     assert_eq!(money(&state), [(50, 50), (50, 0), (-100, 0)]);
     assert_eq!((status(&state, "p1"), status(&state, "p2")), ("pending", "none"));
-    // `world` holds without limit, and what another one is promised cannot be spent by it yet.
+    // `world` can place holds without limit, and a payee cannot spend a hold before its capture.
     let batch = vec![
         ("p3", pending("world", "bob", 1_000, 100)),
         ("p4", pending("world", "bob", 1_000, 100)),
@@ -89,7 +88,7 @@ fn what_is_held_cannot_be_spent_and_is_not_moved_either() {
 }
 
 #[test]
-fn a_pending_transfer_ends_once() {
+fn hold_finishes_only_once() {
     let mut state = fresh();
     let batch = vec![
         ("p1", pending("alice", "bob", 20, 100)),
@@ -121,7 +120,7 @@ fn a_pending_transfer_ends_once() {
 }
 
 #[test]
-fn a_post_that_would_exceed_a_balance_leaves_the_transfer_pending() {
+fn capture_that_would_overflow_leaves_the_hold_open() {
     let mut state = fresh();
     let batch = vec![
         ("p", pending("alice", "bob", 20, 100)),
@@ -136,25 +135,25 @@ fn a_post_that_would_exceed_a_balance_leaves_the_transfer_pending() {
 }
 
 #[test]
-fn time_ends_what_nobody_ended_and_only_the_chain_tells_the_time() {
+fn holds_expire_by_block_time() {
     let mut state = fresh();
     codes(&mut state, 2_000, vec![("p1", pending("alice", "bob", 20, 100)), ("p2", pending("alice", "bob", 20, 101))]);
-    // One millisecond before its end it can still be posted.
+    // One millisecond before its deadline it can still be posted.
     assert_eq!(codes(&mut state.clone(), 2_099, vec![("1", post("p1", 0))]), ["committed"]);
-    // A clock that goes back does not count.
+    // A clock that goes back has no effect.
     assert_eq!(codes(&mut state, 0, vec![("x", put("k", "v"))]), ["committed"]);
     assert_eq!((state.tip().time_ms, status(&state, "p1")), (2_000, "pending"));
     let batch = vec![("2", post("p1", 0)), ("3", void("p1")), ("4", transfer("alice", "bob", 40))];
     assert_eq!(codes(&mut state, 2_100, batch), ["pending_expired", "pending_expired", "committed"]);
     assert_eq!((status(&state, "p1"), status(&state, "p2")), ("expired", "pending"));
     assert_eq!(money(&state), [(20, 20), (80, 0), (-100, 0)]);
-    // Any block will do, whatever it is about.
+    // Any block expires due holds.
     codes(&mut state, 1 << 50, vec![("5", put("k", "v"))]);
     assert_eq!(money(&state)[0], (20, 0));
 }
 
 #[test]
-fn a_block_without_requests_lets_something_expire_or_is_refused() {
+fn empty_block_is_valid_only_if_a_hold_expires() {
     let mut state = fresh();
     let (first, _) = push_at(&mut state, 2_000, vec![request("p", pending("alice", "bob", 20, 100))]);
     let before = state.clone();
@@ -174,10 +173,10 @@ fn a_block_without_requests_lets_something_expire_or_is_refused() {
 }
 
 #[test]
-fn at_most_4096_expire_in_a_block_and_the_rest_cannot_be_used_meanwhile() {
+fn expiry_is_limited_per_block_and_overdue_holds_are_unusable() {
     let mut state = fresh();
     let late = EXPIRED_PER_BLOCK + 2;
-    // The names are in the opposite order of the times, but for the last two, which end together.
+    // Name order is the reverse of expiry order, except for the last holds, which expire together.
     let timeout = |n: usize| 10 + (late - n.max(2)) as u64;
     let batch = (0..late).map(|n| request(&format!("p{n:05}"), pending("world", "bob", 1, timeout(n)))).collect();
     push(&mut state, batch);
@@ -189,7 +188,7 @@ fn at_most_4096_expire_in_a_block_and_the_rest_cannot_be_used_meanwhile() {
         ["expired", "pending", "pending", "expired"]
     );
     assert_eq!(money(&state)[2].1, 2);
-    // All of them are told at once, the last ones as well, and no others later.
+    // All are listed as expired at once, including the overdue ones, and none again later.
     let wanted: Vec<String> = (3..late).rev().chain(0..3).map(|n| format!("p{n:05}")).collect();
     assert_eq!(expired(&state, (0, None), 90_000), wanted);
     codes(&mut state, 90_000, vec![("4", put("k", "v"))]);
@@ -199,7 +198,7 @@ fn at_most_4096_expire_in_a_block_and_the_rest_cannot_be_used_meanwhile() {
 }
 
 #[test]
-fn what_expired_is_found_by_the_time_when_it_did() {
+fn expired_holds_are_listed_by_deadline() {
     let mut state = fresh();
     let hold = |timeout_ms| pending("alice", "bob", 1, timeout_ms);
     let batch =
@@ -224,7 +223,7 @@ fn what_expired_is_found_by_the_time_when_it_did() {
 }
 
 #[test]
-fn canonical_bytes_of_linked_and_pending_transfers() {
+fn canonical_bytes_of_linked_transfers_and_holds() {
     let legs = vec![leg("a", "b", 1), leg("b", "c", 2)];
     // Computed by a second implementation, as those in `format`.
     for (operation, bytes) in [
@@ -250,16 +249,16 @@ fn canonical_bytes_of_linked_and_pending_transfers() {
 }
 
 #[test]
-fn requests_out_of_bounds_are_none() {
+fn out_of_range_requests_are_rejected() {
     let id = || RequestId::parse("x").unwrap();
     let linked = |count: usize| Operation::Linked { legs: vec![leg("a", "b", 1); count] };
-    for (count, fine) in [(0, false), (1, false), (2, true), (128, true), (129, false)] {
-        assert_eq!(Request::new(id(), linked(count)).is_ok(), fine, "{count} legs");
+    for (count, is_valid) in [(0, false), (1, false), (2, true), (128, true), (129, false)] {
+        assert_eq!(Request::new(id(), linked(count)).is_ok(), is_valid, "{count} legs");
         let raw =
             Request { metadata: Default::default(), id: id(), by: None, date: None, operation: linked(count) }.encode();
-        assert_eq!(Request::decode(&raw).is_ok(), fine, "{count} legs as bytes");
+        assert_eq!(Request::decode(&raw).is_ok(), is_valid, "{count} legs as bytes");
     }
-    for (timeout_ms, fine) in [(0, false), (1, true), (TIMEOUT_MS_MAX, true), (TIMEOUT_MS_MAX + 1, false)] {
+    for (timeout_ms, is_valid) in [(0, false), (1, true), (TIMEOUT_MS_MAX, true), (TIMEOUT_MS_MAX + 1, false)] {
         let raw = Request {
             metadata: Default::default(),
             id: id(),
@@ -268,14 +267,14 @@ fn requests_out_of_bounds_are_none() {
             operation: pending("a", "b", 1, timeout_ms),
         }
         .encode();
-        assert_eq!(Request::decode(&raw).is_ok(), fine, "{timeout_ms} ms");
+        assert_eq!(Request::decode(&raw).is_ok(), is_valid, "{timeout_ms} ms");
     }
     let mut long = leg("a", "b", 1);
     long.memo = "m".repeat(257);
     assert!(Request::new(id(), Operation::Linked { legs: vec![leg("a", "b", 1), long] }).is_err());
     let too_much = [&[8, 1, b'x', 0, 0, 0, 0, 0, 1, b'p', 0, 0][..], &(Amount::MAX + 1).to_be_bytes()].concat();
     assert!(Request::decode(&too_much).unwrap_err().to_string().contains("too large"));
-    // The largest entry there is fits into a block's entry.
+    // The largest linked transfer fits in an entry.
     let name = "n".repeat(64);
     let big = Leg { memo: "m".repeat(256), ..leg(&name, &"o".repeat(64), Amount::MAX) };
     let request = Request::new(RequestId::parse(&name).unwrap(), Operation::Linked { legs: vec![big; LEGS_MAX] });
@@ -284,7 +283,7 @@ fn requests_out_of_bounds_are_none() {
 }
 
 #[test]
-fn a_pending_transfer_is_hashed_as_the_format_says() {
+fn hold_encoding_matches_the_format() {
     let row = Pending {
         status: PendingStatus::Posted,
         expires_ms: 258,
@@ -308,14 +307,14 @@ fn a_pending_transfer_is_hashed_as_the_format_says() {
     );
 }
 
-/// The rules, in the simplest words: sums are added up whenever they are asked for.
+/// A naive implementation of the rules, which recomputes every sum.
 #[derive(Default)]
 struct Model {
     balances: Vec<(String, i128)>,
-    pendings: Vec<ModelPending>,
+    pendings: Vec<ModelHold>,
 }
 
-struct ModelPending {
+struct ModelHold {
     id: String,
     from: String,
     to: String,
@@ -325,7 +324,7 @@ struct ModelPending {
     posted: i128,
 }
 
-type Told = Result<(), &'static str>;
+type ModelResult = Result<(), &'static str>;
 
 impl Model {
     fn balance(&self, name: &str) -> Option<i128> {
@@ -341,7 +340,7 @@ impl Model {
         self.balances.iter_mut().find(|(found, _)| found == name).unwrap().1 += change;
     }
 
-    fn may(&self, from: &str, to: &str, amount: i128) -> Told {
+    fn check(&self, from: &str, to: &str, amount: i128) -> ModelResult {
         if from == to {
             return Err("same_account");
         }
@@ -352,8 +351,8 @@ impl Model {
         if payee + amount > i128::from(i64::MAX) { Err("balance_overflow") } else { Ok(()) }
     }
 
-    fn transfer(&mut self, from: &str, to: &str, amount: i128) -> Told {
-        self.may(from, to, amount)?;
+    fn transfer(&mut self, from: &str, to: &str, amount: i128) -> ModelResult {
+        self.check(from, to, amount)?;
         self.add(from, -amount);
         self.add(to, amount);
         Ok(())
@@ -367,16 +366,16 @@ impl Model {
     }
 
     fn ended(&self, id: &str) -> Result<usize, &'static str> {
-        let place = self.pendings.iter().position(|pending| pending.id == id).ok_or("unknown_pending")?;
-        match self.pendings[place].status {
-            "pending" => Ok(place),
+        let position = self.pendings.iter().position(|pending| pending.id == id).ok_or("unknown_pending")?;
+        match self.pendings[position].status {
+            "pending" => Ok(position),
             "posted" => Err("already_posted"),
             "voided" => Err("already_voided"),
             _ => Err("pending_expired"),
         }
     }
 
-    fn execute(&mut self, time: u64, request: &Request) -> Told {
+    fn execute(&mut self, time: u64, request: &Request) -> ModelResult {
         match &request.operation {
             Operation::Open { account, .. } if self.balance(account.as_str()).is_some() => Err("account_exists"),
             Operation::Open { account, .. } => {
@@ -399,17 +398,17 @@ impl Model {
             | Operation::ReopenPeriod { .. } => unreachable!("none is made here"),
             Operation::Linked { legs } => {
                 let before = self.balances.clone();
-                let told = legs
+                let result = legs
                     .iter()
                     .try_for_each(|leg| self.transfer(leg.from.as_str(), leg.to.as_str(), leg.amount.into()));
-                if told.is_err() {
+                if result.is_err() {
                     self.balances = before;
                 }
-                told
+                result
             }
             Operation::Pending { from, to, amount, timeout_ms, .. } => {
-                self.may(from.as_str(), to.as_str(), (*amount).into())?;
-                self.pendings.push(ModelPending {
+                self.check(from.as_str(), to.as_str(), (*amount).into())?;
+                self.pendings.push(ModelHold {
                     id: request.id.to_string(),
                     from: from.to_string(),
                     to: to.to_string(),
@@ -421,23 +420,23 @@ impl Model {
                 Ok(())
             }
             Operation::Post { pending, amount, .. } => {
-                let place = self.ended(pending.as_str())?;
-                let ModelPending { from, to, amount: all, .. } = &self.pendings[place];
+                let position = self.ended(pending.as_str())?;
+                let ModelHold { from, to, amount: all, .. } = &self.pendings[position];
                 let (from, to, moved) = (from.clone(), to.clone(), amount.map_or(*all, Balance::from));
                 if moved > *all {
                     return Err("exceeds_pending");
                 }
-                self.pendings[place].status = "freed";
+                self.pendings[position].status = "freed";
                 if let Err(refusal) = self.transfer(&from, &to, moved) {
-                    self.pendings[place].status = "pending";
+                    self.pendings[position].status = "pending";
                     return Err(refusal);
                 }
-                (self.pendings[place].status, self.pendings[place].posted) = ("posted", moved);
+                (self.pendings[position].status, self.pendings[position].posted) = ("posted", moved);
                 Ok(())
             }
             Operation::Void { pending } => {
-                let place = self.ended(pending.as_str())?;
-                self.pendings[place].status = "voided";
+                let position = self.ended(pending.as_str())?;
+                self.pendings[position].status = "voided";
                 Ok(())
             }
         }
@@ -446,7 +445,7 @@ impl Model {
 
 proptest! {
     #[test]
-    fn long_runs_do_what_the_model_does(
+    fn long_runs_agree_with_the_model(
         blocks in prop::collection::vec((0_u64..20, prop::collection::vec(any_operation(), 1..12)), 1..12)
     ) {
         let genesis = genesis().block().unwrap();
@@ -498,7 +497,7 @@ proptest! {
         verifier.check_sums().unwrap();
         let again = replayed(&made).unwrap();
         prop_assert_eq!(again.pendings(), state.pendings());
-        // A follower that checks all blocks before it commits the first comes to the same.
+        // A follower that checks all blocks before committing any reaches the same state.
         let mut follower = fresh();
         let mut checked: Vec<(Header, Executed)> = Vec::new();
         for block in &made {
@@ -507,7 +506,7 @@ proptest! {
             prop_assert!(executed.is_ok(), "{:?}", executed.err());
             checked.push((block.header.clone(), executed.unwrap()));
         }
-        // And so does a leader that executes each block before the one below it is committed.
+        // So does a leader that executes each block before the previous one is committed.
         let mut leader = fresh();
         for pair in made.windows(2) {
             let below = leader.check(&pair[0]).unwrap();
