@@ -58,9 +58,14 @@ pub fn audience() -> Audience {
     if FOR_EXCEL.load(Ordering::Relaxed) { Audience::Spreadsheet } else { Audience::Program }
 }
 
+/// Whether the caller must print a byte order mark: true once, for a spreadsheet.
+pub fn take_bom() -> bool {
+    audience() == Audience::Spreadsheet && !HAS_BEGUN.swap(true, Ordering::Relaxed)
+}
+
 /// Prints finished CSV.
 pub fn emit(text: &str) {
-    if audience() == Audience::Spreadsheet && !HAS_BEGUN.swap(true, Ordering::Relaxed) {
+    if take_bom() {
         bytes(BOM.as_bytes());
     }
     bytes(text.as_bytes());

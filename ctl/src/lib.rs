@@ -16,6 +16,7 @@ mod output;
 mod payment_file;
 #[cfg(test)]
 mod properties;
+mod report;
 mod shell;
 mod typed;
 mod verbs;

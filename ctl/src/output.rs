@@ -17,7 +17,7 @@ use crate::csv;
 use crate::failure::Failure;
 
 /// The version of every JSON object.
-const SCHEMA: u32 = 1;
+pub const SCHEMA: u32 = 1;
 
 /// Whoever read standard output has had enough, as `head` does.
 static READER_HAS_GONE: AtomicBool = AtomicBool::new(false);
@@ -45,6 +45,11 @@ pub async fn held(work: impl Future<Output = ()>) -> Vec<Printed> {
         HELD.with(RefCell::take)
     };
     HELD.scope(RefCell::default(), work).await
+}
+
+/// Whether this task's output is being collected by [`held`].
+pub fn is_held() -> bool {
+    HELD.try_with(|_| ()).is_ok()
 }
 
 /// Keeps it, if what is printed here is held.
@@ -308,7 +313,7 @@ pub fn waiting() -> ProgressBar {
 
 /// A progress bar on a terminal, nothing elsewhere; gone when it is dropped.
 pub fn progress_bar(unit: &str) -> ProgressBar {
-    if !io::stderr().is_terminal() || HELD.try_with(|_| ()).is_ok() {
+    if !io::stderr().is_terminal() || is_held() {
         return ProgressBar::hidden();
     }
     let style = ProgressStyle::with_template(&format!("{{bar:40}} {{pos}}/{{len}} {unit}  {{eta}} left"))

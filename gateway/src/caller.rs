@@ -94,6 +94,29 @@ impl Caller {
         place.ok_or_else(|| too_many("this token has too many reports in flight; wait for one to finish"))
     }
 
+    /// Counts a whole statement or an export against the token's limit, while the result is kept.
+    ///
+    /// # Errors
+    /// The limit is reached.
+    pub fn download(&self) -> Result<Place<Author>, Problem> {
+        let place = self.app.limits.download(&self.token.name);
+        place.ok_or_else(|| too_many("this token has too many statements and exports in flight; wait for one"))
+    }
+
+    /// Counts a streamed download against the gateway's limit, while the result is kept.
+    ///
+    /// # Errors
+    /// The limit is reached.
+    pub fn long_download(&self) -> Result<Place<()>, Problem> {
+        let why = "the gateway is sending too many long statements and exports; retry later, or use pages";
+        self.app.limits.long_download().ok_or_else(|| Problem::new(StatusCode::SERVICE_UNAVAILABLE, "overloaded", why))
+    }
+
+    /// Whether the token was revoked or changed, or has expired, since the request began.
+    pub fn is_revoked(&self) -> bool {
+        !self.app.tokens.borrow().have(&self.token)
+    }
+
     /// It may send a batch, or read blocks: a place among those of this token, to be kept until the answer is sent.
     ///
     /// # Errors

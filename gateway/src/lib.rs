@@ -4,7 +4,8 @@
 //!
 //! 1. Process: [`program`] starts and stops the gateway, and [`listen`] accepts connections.
 //! 2. [`router`] mounts the handlers and adds middleware.
-//! 3. Handlers: [`api`] (`/v1`), [`ui`] and [`monitoring`]. [`caller`] authenticates their requests.
+//! 3. Handlers: [`api`] (`/v1`), [`ui`] and [`monitoring`]. [`caller`] authenticates their requests, and
+//!    [`streaming`] sends their long responses.
 //! 4. Shared state: [`app`] holds [`tokens`], [`tokens_file`], [`limits`], [`assets`], [`events`] and [`metrics`];
 //!    [`leader`] tracks which node to send requests to, and [`witness`] gets checkpoints cosigned.
 //! 5. Types and rules: [`args`], [`config`], [`tls`], [`proxy`], [`rights`], [`problem`] and [`position`].
@@ -36,6 +37,7 @@ pub mod program;
 pub mod proxy;
 pub mod rights;
 pub mod router;
+pub mod streaming;
 pub mod tls;
 pub mod tokens;
 pub mod tokens_file;

@@ -14,8 +14,12 @@ pub const CONNECTIONS_MAX: usize = 16_384;
 const CONNECTIONS_PER_ADDRESS_MAX: usize = 2_048;
 /// Requests under way of one token, its streams included. A node takes twice as many of one gateway.
 const UNDER_WAY_PER_TOKEN_MAX: usize = 512;
-/// Reports under way of one token. A node makes one at a time, and reads the whole chain for it.
-const REPORTS_PER_TOKEN_MAX: usize = 4;
+/// Bounded queries in flight per token. They share a node's few query threads.
+const REPORTS_PER_TOKEN_MAX: usize = 8;
+/// Whole statements and exports in flight per token. They last as long as their client reads.
+const DOWNLOADS_PER_TOKEN_MAX: usize = 10;
+/// Those of them that are too long to be sent whole, of all tokens. Each holds a few pages of rows.
+pub const LONG_DOWNLOADS_MAX: usize = 16;
 /// Batches and reads of blocks under way of one token: each can take megabytes.
 const LARGE_PER_TOKEN_MAX: usize = 64;
 /// Wrong secrets that one address can try a second.
@@ -28,6 +32,8 @@ pub struct Limits {
     connections: Arc<Places<IpAddr>>,
     under_way: Arc<Places<Author>>,
     reports: Arc<Places<Author>>,
+    downloads: Arc<Places<Author>>,
+    long_downloads: Arc<Places<()>>,
     large: Arc<Places<Author>>,
     wrong: Rate<IpAddr>,
     requests: Rate<Author>,
@@ -41,6 +47,8 @@ impl Limits {
             connections: Places::new(CONNECTIONS_PER_ADDRESS_MAX, CONNECTIONS_MAX),
             under_way: Places::new(UNDER_WAY_PER_TOKEN_MAX, usize::MAX),
             reports: Places::new(REPORTS_PER_TOKEN_MAX, usize::MAX),
+            downloads: Places::new(DOWNLOADS_PER_TOKEN_MAX, usize::MAX),
+            long_downloads: Places::new(LONG_DOWNLOADS_MAX, LONG_DOWNLOADS_MAX),
             large: Places::new(LARGE_PER_TOKEN_MAX, usize::MAX),
             wrong: Rate::new(WRONG_PER_SECOND),
             requests: Rate::new(requests_max),
@@ -70,6 +78,16 @@ impl Limits {
     /// A report for this token, while the place is kept.
     pub fn report(&self, token: &Author) -> Option<Place<Author>> {
         self.reports.take(token.clone())
+    }
+
+    /// A download of this token, while the place is kept.
+    pub fn download(&self, token: &Author) -> Option<Place<Author>> {
+        self.downloads.take(token.clone())
+    }
+
+    /// A streamed download, while the place is kept.
+    pub fn long_download(&self) -> Option<Place<()>> {
+        self.long_downloads.take(())
     }
 
     /// A batch or a read of blocks of this token, while the place is kept.

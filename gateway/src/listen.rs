@@ -13,7 +13,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Request, Response};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use rustix::net::sockopt::set_tcp_user_timeout;
+use rustix::net::sockopt::{set_socket_linger, set_tcp_user_timeout};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
@@ -65,23 +65,39 @@ pub async fn serve(app: Arc<App>, listener: TcpListener, tls: Tls, router: Route
 }
 
 async fn begin(
-    stream: TcpStream,
+    mut stream: TcpStream,
     peer: SocketAddr,
     tls: Option<Arc<ServerConfig>>,
     router: Router,
     stopping: watch::Receiver<bool>,
 ) {
-    // Answers are written whole: there is nothing to wait for.
+    // Responses are written whole or in large chunks, so there is nothing to coalesce.
     let _ = stream.set_nodelay(true);
-    // Whoever does not read its answer is cut off by the system.
+    // The kernel drops a client that has stopped reading. One that reads slowly is kept.
     let _ = set_tcp_user_timeout(&stream, UNREAD_MS_MAX);
-    match tls {
-        None => converse(stream, peer, router, stopping).await,
-        Some(config) => match timeout(HANDSHAKE, TlsAcceptor::from(config).accept(stream)).await {
+    // Without chunks, as in HTTP/1.0 and so behind a default nginx, an orderly close marks the end of a body. Only a
+    // reset tells that it was cut off, so that is the default: it also holds if this process is killed.
+    let _ = set_socket_linger(&stream, Some(Duration::ZERO));
+    let ended = match tls {
+        None => converse(&mut stream, peer, router, stopping).await,
+        Some(config) => match timeout(HANDSHAKE, TlsAcceptor::from(config).accept(&mut stream)).await {
             Ok(Ok(stream)) => converse(stream, peer, router, stopping).await,
-            Ok(Err(error)) => tracing::debug!(%peer, "TLS handshake failed: {error}"),
-            Err(_) => tracing::debug!(%peer, "TLS handshake timed out after {HANDSHAKE:?}"),
+            Ok(Err(error)) => {
+                tracing::debug!(%peer, "TLS handshake failed: {error}");
+                Ok(())
+            }
+            Err(_) => {
+                tracing::debug!(%peer, "TLS handshake timed out after {HANDSHAKE:?}");
+                Ok(())
+            }
         },
+    };
+    if let Err(error) = &ended {
+        tracing::debug!(%peer, "connection closed: {error}");
+    }
+    // To hyper, the failure of a response body is the user's error.
+    if !ended.is_err_and(|error| error.is_user()) {
+        let _ = set_socket_linger(&stream, None);
     }
 }
 
@@ -91,7 +107,7 @@ async fn converse(
     peer: SocketAddr,
     router: Router,
     mut stopping: watch::Receiver<bool>,
-) {
+) -> hyper::Result<()> {
     let answer = service_fn(move |request: Request<Incoming>| {
         let (mut router, mut request) = (router.clone(), request.map(Body::new));
         request.extensions_mut().insert(Peer(peer.ip()));
@@ -104,14 +120,11 @@ async fn converse(
         .serve_connection(TokioIo::new(stream), answer);
     let mut connection = pin!(connection);
     let told = async { _ = stopping.wait_for(|stopping| *stopping).await };
-    let ended = tokio::select! {
+    tokio::select! {
         ended = &mut connection => ended,
         () = told => {
             connection.as_mut().graceful_shutdown();
             connection.await
         }
-    };
-    if let Err(error) = ended {
-        tracing::debug!(%peer, "connection closed: {error}");
     }
 }

@@ -38,8 +38,11 @@ pub fn is_https(http: &Http, version: Version, headers: &HeaderMap) -> bool {
 }
 
 /// Tells nginx to pass a stream on as it comes.
+pub const UNBUFFERED: (&str, &str) = ("x-accel-buffering", "no");
+
+/// Adds [`UNBUFFERED`] to every response.
 pub fn unbuffered() -> SetResponseHeaderLayer<HeaderValue> {
-    SetResponseHeaderLayer::overriding(HeaderName::from_static("x-accel-buffering"), HeaderValue::from_static("no"))
+    SetResponseHeaderLayer::overriding(HeaderName::from_static(UNBUFFERED.0), HeaderValue::from_static(UNBUFFERED.1))
 }
 
 #[cfg(test)]

@@ -1,14 +1,29 @@
 //! `accounts`: all balances, of now or of an earlier day; the trial balance.
 
+use std::collections::BTreeMap;
+use std::io::{self, BufRead, BufReader, BufWriter, Seek, Write};
+
 use clap::Args;
 use raftbank_api::When;
-use raftbank_client::bodies::AccountsBody;
-use raftbank_client::{TrialBalance, when};
-use raftbank_ledger::{Account, AccountState};
+use raftbank_client::bodies::{AccountBody, AccountsBody};
+use raftbank_client::journal::csv::{cells, write_rows};
+use raftbank_client::text::write_row;
+use raftbank_client::{ScanAt, ScannedAccount, TrialBalance, when};
+use raftbank_ledger::{Account, AccountState, Asset, Balance};
+use tempfile::SpooledTempFile;
 
+use crate::args::Format;
 use crate::context::Context;
+use crate::csv;
 use crate::failure::Failure;
-use crate::output::{progress, table};
+use crate::output::{progress, to_object};
+use crate::report::{ReportOutput, Table};
+
+const COLUMNS: [&str; 5] = ["account", "balance", "asset", "overdraft", "closed"];
+/// A list beyond this size moves to a temporary file.
+const SPOOL_BYTES_MAX: usize = 1 << 20;
+/// Rows between two looks at the output buffer.
+const BATCH_ROWS: u64 = 4_096;
 
 /// `accounts`.
 #[derive(Clone, Debug, Args)]
@@ -32,19 +47,86 @@ pub struct AccountsArgs {
 
 pub async fn run(context: &mut Context, args: AccountsArgs) -> Result<(), Failure> {
     let context = if args.at.is_some() { context.caught_up(args.at).await? } else { context.clone() };
-    let accounts = match args.at {
-        Some(at) => context.node.accounts_at(None, when::until_now(at), progress("blocks")).await?,
-        None => context.answer(context.node.accounts(args.local)).await?,
+    let (format, prefix) = (context.out.format, args.prefix.unwrap_or_default());
+    // A table has a section for each asset.
+    let mut sections = BTreeMap::<Option<Asset>, Spool>::new();
+    let mut add = |row: ScannedAccount| {
+        let section = (format == Format::Table).then_some(row.state.asset);
+        sections.entry(section).or_insert_with(Spool::new).push(&row.account, &row.state);
     };
+    let mut implicit = Vec::new();
+    let visit = |row: ScannedAccount| match row.account.as_str().starts_with(&prefix) {
+        true if row.is_implicit => implicit.push(row),
+        true => add(row),
+        false => {}
+    };
+    let (height, sums) = match args.at {
+        Some(at) => context.node.scan_accounts(ScanAt::Past(when::until_now(at)), progress("accounts"), visit).await?,
+        None => {
+            let at = if args.local { ScanAt::Local } else { ScanAt::Latest };
+            context.answer(context.node.scan_accounts(at, |_, _| {}, visit)).await?
+        }
+    };
+    implicit.into_iter().for_each(add);
     if args.local {
         context.say_who().await;
     }
-    let mut balance = context.node.trial_balance(accounts).await?;
-    if let Some(prefix) = &args.prefix {
-        balance.rows.retain(|(name, _)| name.as_str().starts_with(prefix));
+    let mut report = ReportOutput::new(context.out, "accounts");
+    let written = write(&mut report, format, sections, TrialBalance { height, rows: Vec::new(), sums }).await;
+    let result = written.map_err(|error| {
+        Failure::internal(format!("cannot buffer the accounts in a temporary file: {error}"))
+            .hint("free up space, or set TMPDIR to another directory")
+    });
+    report.finish(result).await
+}
+
+async fn write(
+    report: &mut ReportOutput,
+    format: Format,
+    mut sections: BTreeMap<Option<Asset>, Spool>,
+    totals: TrialBalance,
+) -> io::Result<()> {
+    let (body, mut table) = (AccountsBody::from(&totals), Table::new(["ACCOUNT", ">BALANCE", "", ""]));
+    let (total, mut done) = (sections.values().map(|spool| spool.rows).sum(), 0);
+    match format {
+        Format::Table => {
+            totals.sums.keys().for_each(|asset| _ = sections.entry(Some(*asset)).or_insert_with(Spool::new))
+        }
+        Format::Csv => write_row(&mut report.text, &COLUMNS),
+        Format::Json | Format::Jsonl => report.begin_list(&body, "accounts"),
     }
-    let columns = ["account", "balance", "asset", "overdraft", "closed"];
-    context.out.rows(&columns, AccountsBody::from(&balance), || text(&balance));
+    for (asset, spool) in sections {
+        let mut sum: Balance = 0;
+        for row in spool.into_rows()? {
+            let (name, state) = row?;
+            match format {
+                Format::Table => {
+                    let cells =
+                        [name.to_string(), state.asset.show(state.balance), state.asset.to_string(), terms(&state)];
+                    table.row(&mut report.text, cells);
+                    sum += state.balance;
+                }
+                Format::Csv => {
+                    let row = to_object(AccountBody::new(&name, &state));
+                    let row = Vec::from_iter(row.as_object().map(|row| cells(row, csv::audience())));
+                    write_rows(&mut report.text, &COLUMNS, &row);
+                }
+                Format::Json | Format::Jsonl => report.item(AccountBody::new(&name, &state)),
+            }
+            done += 1;
+            if done % BATCH_ROWS == 0 && !report.advance((done, total)).await {
+                return Ok(());
+            }
+        }
+        if let Some(asset) = asset {
+            table.row(&mut report.text, ["sum".to_owned(), asset.show(sum), asset.to_string(), String::new()]);
+        }
+    }
+    match format {
+        Format::Table => table.flush(&mut report.text),
+        Format::Csv => {}
+        Format::Json | Format::Jsonl => report.end_object(&body),
+    }
     Ok(())
 }
 
@@ -57,21 +139,34 @@ pub fn terms(state: &AccountState) -> String {
     }
 }
 
-/// By asset, each with the sum of its rows.
-fn text(TrialBalance { rows, sums, .. }: &TrialBalance) -> String {
-    let line = |(name, state): &(Account, AccountState)| {
-        [name.to_string(), state.asset.show(state.balance), state.asset.to_string(), terms(state)]
-    };
-    let mut lines = Vec::new();
-    for asset in sums.keys() {
-        let rows = || rows.iter().filter(|(_, state)| state.asset == *asset);
-        lines.extend(rows().map(line));
-        lines.push([
-            "sum".to_owned(),
-            asset.show(rows().map(|(_, state)| state.balance).sum()),
-            asset.to_string(),
-            String::new(),
-        ]);
+/// Accounts that wait to be printed. The node sends a list at its own pace, which a pager would not keep up with.
+struct Spool {
+    /// A line for each account, or the first error.
+    file: io::Result<BufWriter<SpooledTempFile>>,
+    rows: u64,
+}
+
+impl Spool {
+    fn new() -> Self {
+        Self { file: Ok(BufWriter::new(SpooledTempFile::new(SPOOL_BYTES_MAX))), rows: 0 }
     }
-    table(["ACCOUNT", ">BALANCE", "", ""], lines)
+
+    fn push(&mut self, account: &Account, state: &AccountState) {
+        self.rows += 1;
+        if let Ok(file) = &mut self.file
+            && let Err(error) = writeln!(file, "{account} {}", hex::encode(state.encode()))
+        {
+            self.file = Err(error);
+        }
+    }
+
+    fn into_rows(self) -> io::Result<impl Iterator<Item = io::Result<(Account, AccountState)>>> {
+        let mut file = self.file?.into_inner()?;
+        file.rewind()?;
+        let parse = |line: &str| {
+            let (name, state) = line.split_once(' ')?;
+            Some((Account::parse(name).ok()?, AccountState::decode(&hex::decode(state).ok()?).ok()?))
+        };
+        Ok(BufReader::new(file).lines().map(move |line| parse(&line?).ok_or_else(|| io::ErrorKind::InvalidData.into())))
+    }
 }

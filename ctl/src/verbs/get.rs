@@ -6,13 +6,19 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
 use raftbank_api::{KeysReply, ValueReply};
+use raftbank_client::journal::csv::{cells, write_rows};
+use raftbank_client::text::write_row;
 use raftbank_ledger::KEY_BYTES_MAX;
 use serde_json::{Value, json};
 
 use crate::args::{Format, number};
 use crate::context::Context;
+use crate::csv;
 use crate::failure::Failure;
-use crate::output::{bytes, json_line, line, note, reader_has_gone, table, visible_lines};
+use crate::output::{bytes, line, note, visible_lines};
+use crate::report::{ReportOutput, Table};
+
+const KEY_COLUMNS: [&str; 3] = ["bytes", "key", "key_base64"];
 
 /// `get`.
 #[derive(Clone, Debug, Args)]
@@ -68,46 +74,69 @@ pub async fn run(context: &mut Context, args: GetArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Goes through the pages of the node. Each is as new as `get`; a key that is set meanwhile may be missing.
 async fn keys(context: &mut Context, prefix: &str, limit: usize, local: bool) -> Result<(), Failure> {
-    let format = context.out.format;
-    let (mut rows, mut count, mut after) = (Vec::new(), 0, None);
+    let mut report = ReportOutput::new(context.out, "keys");
+    let more = write_keys(&mut report, context, prefix, limit, local).await;
+    let is_truncated = more == Ok(true);
+    report.finish(more.map(drop)).await?;
+    if is_truncated {
+        note(&format!("more keys exist; the list was truncated by --limit {limit}"));
+    }
+    Ok(())
+}
+
+/// Writes page after page, and returns whether `limit` cut the list short. Each page is as recent as a `get`, so a key
+/// that is set meanwhile may be missing.
+async fn write_keys(
+    report: &mut ReportOutput,
+    context: &Context,
+    prefix: &str,
+    limit: usize,
+    local: bool,
+) -> Result<bool, Failure> {
+    let (format, mut table) = (context.out.format, Table::new(["KEY", ">BYTES"]));
+    let (mut count, mut after) = (0, None);
     let (height, more) = loop {
+        let is_first = after.is_none();
         let KeysReply { height, keys: mut page, next } = context.node.keys(prefix, after, local).await?;
         let is_cut = page.len() > limit - count;
         page.truncate(limit - count);
-        count += page.len();
-        if format == Format::Jsonl {
-            for row in &page {
-                let mut object = row_json(row);
-                object["height"] = json!(height);
-                json_line(object);
+        let is_last = next.is_none() || count + page.len() == limit;
+        if format == Format::Json && is_first {
+            // The height is that of the last page.
+            report.begin_list(if is_last { json!({ "height": height }) } else { json!({}) }, "keys");
+        }
+        for row in &page {
+            if format == Format::Csv && count == 0 {
+                write_row(&mut report.text, &KEY_COLUMNS);
             }
-        } else {
-            rows.extend(page);
+            count += 1;
+            let mut object = row_json(row);
+            match format {
+                Format::Table => table.row(&mut report.text, [shown(&row.0), row.1.to_string()]),
+                Format::Json => report.item(object),
+                Format::Jsonl => {
+                    object["height"] = json!(height);
+                    report.json_line(object);
+                }
+                Format::Csv => {
+                    let row = Vec::from_iter(object.as_object().map(|row| cells(row, csv::audience())));
+                    write_rows(&mut report.text, &KEY_COLUMNS, &row);
+                }
+            }
         }
         after = next;
-        if after.is_none() || count == limit || reader_has_gone() {
+        if is_last || !report.advance((0, 0)).await {
             break (height, count == limit && (is_cut || after.is_some()));
         }
     };
     match format {
-        Format::Jsonl => {}
-        Format::Json | Format::Csv => {
-            let keys: Vec<Value> = rows.iter().map(row_json).collect();
-            let object = json!({ "prefix": prefix, "height": height, "keys": keys, "more": more });
-            context.out.result(object, String::new);
-        }
-        Format::Table if rows.is_empty() => context.out.tell(&format!("no key begins with {prefix:?}")),
-        Format::Table => {
-            let cells = rows.iter().map(|(key, bytes)| [shown(key), bytes.to_string()]);
-            context.out.tell(&table(["KEY", ">BYTES"], cells));
-        }
+        Format::Json => report.end_object(json!({ "prefix": prefix, "height": height, "more": more })),
+        Format::Table if count == 0 => report.text += &format!("no key begins with {prefix:?}\n"),
+        Format::Table => table.flush(&mut report.text),
+        Format::Jsonl | Format::Csv => {}
     }
-    if more {
-        note(&format!("more keys exist; the list was truncated by --limit {limit}"));
-    }
-    Ok(())
+    Ok(more)
 }
 
 /// A key can be any bytes; `key` is there if they are text.

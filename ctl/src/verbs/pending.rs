@@ -2,16 +2,22 @@
 
 use clap::Args;
 use raftbank_client::bodies::{HoldBody, HoldsBody};
+use raftbank_client::journal::csv::{cells, write_rows};
+use raftbank_client::text::write_row;
 use raftbank_client::{Held, account, when};
-use raftbank_ledger::Pending;
+use raftbank_ledger::{Account, Pending};
+use serde_json::json;
 
 use crate::args::Format;
 use crate::context::Context;
+use crate::csv;
 use crate::failure::Failure;
 use crate::output::{note, table, to_object};
+use crate::report::ReportOutput;
 
 /// Most rows for people; programs get all.
 const SHOWN_MAX: usize = 1_000;
+const COLUMNS: [&str; 8] = ["id", "from", "to", "amount", "asset", "expires", "status", "not_by"];
 
 /// `pending`.
 #[derive(Clone, Debug, Args)]
@@ -25,46 +31,72 @@ pub struct PendingArgs {
 pub async fn run(context: &mut Context, args: PendingArgs) -> Result<(), Failure> {
     let account = args.account.as_deref().map(account).transpose()?;
     let context = context.caught_up(None).await?;
-    let format = context.out.format;
-    let (mut rows, mut after) = (Vec::new(), None);
-    let mut held = loop {
-        let mut held = context.node.held(account.as_ref().map(ToString::to_string), after).await?;
-        if format == Format::Jsonl {
-            for (id, pending) in &held.rows {
-                let mut object = to_object(HoldBody::new(id, pending));
-                object["height"] = held.height.into();
-                context.out.json(object);
+    if context.out.format == Format::Table {
+        return print_table(&context, account.as_ref()).await;
+    }
+    let mut report = ReportOutput::new(context.out, "holds");
+    let result = write_all(&mut report, &context, account.as_ref()).await;
+    report.finish(result).await
+}
+
+/// Writes page after page, for programs.
+async fn write_all(report: &mut ReportOutput, context: &Context, account: Option<&Account>) -> Result<(), Failure> {
+    let (format, name) = (context.out.format, account.map(ToString::to_string));
+    let mut page = context.node.held(name.clone(), None).await?;
+    match format {
+        Format::Csv => write_row(&mut report.text, &COLUMNS),
+        // The height is that of the last page.
+        Format::Json if page.next.is_some() => report.begin_list(json!({ "account": name }), "pending"),
+        Format::Json => report.begin_list(HoldsBody::new(&page, account), "pending"),
+        Format::Jsonl | Format::Table => {}
+    }
+    loop {
+        for hold in page.rows.drain(..).map(|(id, pending)| HoldBody::new(&id, &pending)) {
+            match format {
+                Format::Json => report.item(hold),
+                Format::Csv => {
+                    let row = Vec::from_iter(to_object(hold).as_object().map(|row| cells(row, csv::audience())));
+                    write_rows(&mut report.text, &COLUMNS, &row);
+                }
+                Format::Jsonl | Format::Table => {
+                    let mut object = to_object(hold);
+                    object["height"] = page.height.into();
+                    report.json_line(object);
+                }
             }
-        } else {
-            rows.append(&mut held.rows);
         }
-        after = held.next.take();
-        if after.is_none() || (format == Format::Table && rows.len() > SHOWN_MAX) {
-            break Held { rows, ..held };
+        if page.next.is_none() || !report.advance((0, 0)).await {
+            break;
+        }
+        page = context.node.held(name.clone(), page.next).await?;
+    }
+    if format == Format::Json {
+        report.end_object(HoldsBody::new(&page, account));
+    }
+    Ok(())
+}
+
+async fn print_table(context: &Context, account: Option<&Account>) -> Result<(), Failure> {
+    let (mut rows, mut after) = (Vec::new(), None);
+    let Held { height, time_ms, .. } = loop {
+        let mut page = context.node.held(account.map(ToString::to_string), after).await?;
+        rows.append(&mut page.rows);
+        after = page.next.take();
+        if after.is_none() || rows.len() > SHOWN_MAX {
+            break page;
         }
     };
-    match format {
-        Format::Jsonl => {}
-        Format::Json | Format::Csv => {
-            let columns = ["id", "from", "to", "amount", "asset", "expires", "status", "not_by"];
-            context.out.rows(&columns, HoldsBody::new(&held, account.as_ref()), String::new);
-        }
-        Format::Table => {
-            let more = if held.rows.len() > SHOWN_MAX { "; truncated, use -o json to list all" } else { "" };
-            held.rows.truncate(SHOWN_MAX);
-            let cells = held.rows.iter().map(|(id, pending)| {
-                let Pending { from, to, amount, expires_ms, status, not_by, .. } = pending;
-                let status = match not_by {
-                    Some(author) => format!("{}, not to be posted by {author}", status.code()),
-                    None => status.code().to_owned(),
-                };
-                let (from, to) = (from.to_string(), to.to_string());
-                [id.to_string(), from, to, amount.to_string(), when::local(*expires_ms), status]
-            });
-            context.out.tell(&table(["ID", "FROM", "TO", ">AMOUNT", "EXPIRES", "STATUS"], cells));
-            let (count, time) = (held.rows.len(), when::local(held.time_ms));
-            note(&format!("{count} pending at height {}, {time}{more}", held.height));
-        }
-    }
+    let more = if rows.len() > SHOWN_MAX { "; truncated, use -o json to list all" } else { "" };
+    rows.truncate(SHOWN_MAX);
+    let cells = rows.iter().map(|(id, pending)| {
+        let Pending { from, to, amount, expires_ms, status, not_by, .. } = pending;
+        let status = match not_by {
+            Some(author) => format!("{}, not to be posted by {author}", status.code()),
+            None => status.code().to_owned(),
+        };
+        [id.to_string(), from.to_string(), to.to_string(), amount.to_string(), when::local(*expires_ms), status]
+    });
+    context.out.tell(&table(["ID", "FROM", "TO", ">AMOUNT", "EXPIRES", "STATUS"], cells));
+    note(&format!("{} pending at height {height}, {}{more}", rows.len(), when::local(time_ms)));
     Ok(())
 }

@@ -1,5 +1,6 @@
 //! Month-end: the trial balance at a date, and exports for accounting programs.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::Router;
@@ -9,11 +10,10 @@ use axum::routing::get;
 use maud::{Markup, html};
 use raftbank_client::api::When;
 use raftbank_client::journal::Audience;
-use raftbank_client::ledger::{Asset, Author, Balance, Day};
+use raftbank_client::ledger::{Asset, Balance, Day};
 use raftbank_client::text::{BOM, text_cell, write_row};
-use raftbank_client::{Span, TrialBalance, when};
+use raftbank_client::{ScanAt, ScannedAccount, Span, when};
 use serde::Deserialize;
-use tokio::task::block_in_place;
 
 use super::amounts::{grouped, number};
 use super::document::download;
@@ -24,8 +24,9 @@ use super::session::Visitor;
 use super::{accounts, period};
 use crate::api::export::{Format, journal};
 use crate::app::App;
-use crate::limits::Place;
+use crate::caller::Caller;
 use crate::problem::Problem;
+use crate::streaming::{Download, Spool};
 
 /// Accounts of a page.
 const ROWS_MAX: usize = 200;
@@ -52,24 +53,33 @@ pub fn router() -> Router<Arc<App>> {
     Router::new().route("/month-end", get(show)).route("/trial-balance.csv", get(csv)).route("/export", get(export))
 }
 
-async fn trial_balance(visitor: &Visitor, at: &str) -> Result<(Day, TrialBalance, Place<Author>), Problem> {
-    visitor.caller.see_all()?;
+/// Calls `each` with the rows of the trial balance, in name order. Returns its day, and the sum of each asset.
+async fn trial_balance(
+    caller: &Caller,
+    at: &str,
+    each: impl FnMut(ScannedAccount),
+) -> Result<(Day, BTreeMap<Asset, Balance>), Problem> {
+    caller.see_all()?;
     let last_month = Month::now().before().unwrap_or(Month::now());
     let day = date_field(at)?.unwrap_or(last_month.days().1);
     if when::until_now(When::Day(day.number())) != When::Day(day.number()) {
         return Err(Problem::usage("bad_range", format!("{day} is in the future; choose today or an earlier day")));
     }
-    let (bank, place) = (visitor.caller.bank(), visitor.caller.report()?);
+    let (bank, _place) = (caller.bank(), caller.report()?);
     bank.catch_up().await?;
-    let mut trial = bank.trial_balance(bank.accounts_at(None, When::Day(day.number()), |_, _| {}).await?).await?;
-    trial.rows.sort_by(|one, other| one.0.as_str().cmp(other.0.as_str()));
-    Ok((day, trial, place))
+    let (_, sums) = bank.scan_accounts(ScanAt::Past(When::Day(day.number())), |_, _| {}, each).await?;
+    Ok((day, sums))
 }
 
 async fn show(visitor: Visitor, Query(At { at, after }): Query<At>) -> Result<Markup, ErrorPage> {
-    let (day, trial, _place) = trial_balance(&visitor, &at).await?;
-    let rest = &trial.rows[trial.rows.partition_point(|(name, _)| name.as_str() <= after.as_str())..];
-    let (rows, more) = rest.split_at(rest.len().min(ROWS_MAX));
+    let (mut rows, mut more, mut positive) = (Vec::new(), 0_u64, BTreeMap::<Asset, Balance>::new());
+    let add = |ScannedAccount { account, state, .. }| {
+        *positive.entry(state.asset).or_default() += state.balance.max(0);
+        if account.as_str() > after.as_str() {
+            if rows.len() < ROWS_MAX { rows.push((account, state)) } else { more += 1 }
+        }
+    };
+    let (day, sums) = trial_balance(&visitor.caller, &at, add).await?;
     let (period, at) = (period::section(&visitor, day).await?, day.to_string());
     let body = html! {
         div.two {
@@ -98,12 +108,12 @@ async fn show(visitor: Visitor, Query(At { at, after }): Query<At>) -> Result<Ma
                 label { "Date" input type="date" name="at" value=(day); }
                 button { "Show" }
             }
-            (totals(&trial))
-            (accounts::table(&visitor, rows))
-            @if let Some((last, _)) = rows.last() && !more.is_empty() {
+            (totals(&sums, &positive))
+            (accounts::table(&visitor, &rows))
+            @if let Some((last, _)) = rows.last() && more > 0 {
                 p {
                     a href={ (url("/month-end", &[("at", &at), ("after", last.as_str())])) "#trial-balance" } { "Next" }
-                    " (" (grouped(&more.len().to_string())) " more)"
+                    " (" (grouped(&more.to_string())) " more)"
                 }
             }
         }
@@ -112,14 +122,11 @@ async fn show(visitor: Visitor, Query(At { at, after }): Query<At>) -> Result<Ma
 }
 
 /// For each asset, the positive and the negative balances, which cancel out.
-fn totals(trial: &TrialBalance) -> Markup {
-    let positive = |asset: Asset| -> Balance {
-        trial.rows.iter().filter(|(_, state)| state.asset == asset).map(|(_, state)| state.balance.max(0)).sum()
-    };
+fn totals(sums: &BTreeMap<Asset, Balance>, positive: &BTreeMap<Asset, Balance>) -> Markup {
     html! { div.table { table.totals {
         thead { tr { th { "Asset" } th.number { "Positive" } th.number { "Negative" } th.number { "Total" } } }
-        tbody { @for (asset, sum) in &trial.sums { tr {
-            @let positive = positive(*asset);
+        tbody { @for (asset, sum) in sums { tr {
+            @let positive = positive.get(asset).copied().unwrap_or(0);
             th scope="row" { @if asset.is_none() { "Units" } @else { (asset.code()) } }
             @for units in [positive, sum - positive, *sum] { td.number { (number(*asset, units)) } }
         } } }
@@ -127,15 +134,15 @@ fn totals(trial: &TrialBalance) -> Markup {
 }
 
 async fn csv(visitor: Visitor, Query(At { at, .. }): Query<At>) -> Result<Response, ErrorPage> {
-    let (day, trial, place) = trial_balance(&visitor, &at).await?;
-    let mut text = BOM.to_owned();
-    write_row(&mut text, &["account", "balance", "asset"]);
-    block_in_place(|| {
-        for (name, state) in &trial.rows {
-            write_row(&mut text, &[&*text_cell(name.as_str()), &state.asset.show(state.balance), state.asset.code()]);
-        }
-    });
-    Ok(download(&format!("trial-balance-{day}.csv"), place.until_sent(text.into_bytes())))
+    let (sending, mut spool, mut line) = (Download::admit(visitor.caller)?, Spool::default(), String::new());
+    let add = |ScannedAccount { account, state, .. }| {
+        line.clear();
+        write_row(&mut line, &[&*text_cell(account.as_str()), &state.asset.show(state.balance), state.asset.code()]);
+        spool.push(&line);
+    };
+    let (day, _) = trial_balance(sending.caller(), &at, add).await?;
+    let body = sending.respond(format!("{BOM}account,balance,asset\n").into(), spool.into_pieces()).await?;
+    Ok(download(&format!("trial-balance-{day}.csv"), body))
 }
 
 async fn export(visitor: Visitor, Query(Export { format, from, to }): Query<Export>) -> Result<Response, ErrorPage> {

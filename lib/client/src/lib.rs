@@ -24,6 +24,7 @@
 //! ([`NodeClient::show`]) or a receipt ([`NodeClient::receipt`]). [`bodies`] defines their JSON representations.
 #![forbid(unsafe_code)]
 
+mod account_scan;
 mod accounts;
 mod balances;
 pub mod bodies;
@@ -31,6 +32,7 @@ mod client;
 mod controls;
 mod dry_run;
 pub mod journal;
+mod json_writer;
 mod listing;
 pub mod money;
 mod node;
@@ -51,11 +53,13 @@ mod transactions;
 mod upgrade;
 pub mod when;
 
+pub use account_scan::{ScanAt, ScannedAccount};
 pub use accounts::{AccountAfter, AccountNow, AccountProven, Accounts, Held, Movements, account_state};
 pub use balances::TrialBalance;
 pub use client::{Client, Stream};
 pub use dry_run::DryRun;
 pub use journal::JournalFormat;
+pub use json_writer::{JsonStyle, JsonWriter};
 pub use listing::AccountPage;
 pub use node::{Blocks, Events};
 pub use payments::payments_of;

@@ -1,13 +1,11 @@
-//! Payments and statements as CSV. Each row is made from the JSON body of the same thing.
+//! The columns and escapes of CSV, and short tables that are made from JSON objects. [`CsvWriter`] writes long ones.
 
 use std::collections::BTreeMap;
 
-use raftbank_api::When;
-use raftbank_ledger::Day;
 use serde::Serialize;
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 
-use crate::bodies::{PaymentBody, StatementBody};
+use super::CsvWriter;
 use crate::text::{cell, text_cell, visible_json, write_row};
 use crate::{Payment, Report, Span, when};
 
@@ -69,25 +67,22 @@ pub enum Audience {
 
 /// One row for each movement of these payments.
 pub fn payments_csv(payments: &[Payment], audience: Audience) -> String {
-    let bodies = payments.iter().flat_map(|payment| payment.parts.iter().map(|part| PaymentBody::new(payment, part)));
-    table(&PAYMENT_COLUMNS, &bodies.map(|body| cells_of(body, audience)).collect::<Vec<_>>())
+    let has_metadata = payments.iter().any(|payment| !payment.metadata.is_empty());
+    let (writer, mut text) = (CsvWriter::new(audience, has_metadata), String::new());
+    writer.payment_header(&mut text);
+    payments.iter().for_each(|payment| writer.payment(&mut text, payment));
+    text
 }
 
 /// A statement over `span`, whose first and last rows are the opening and the closing balance.
 pub fn statement_csv(report: &Report, span: Span, audience: Audience) -> String {
-    let body = StatementBody::from(report);
-    let end = |verb: &str, when: Option<When>, balance: &str| {
-        let date = match when {
-            Some(When::Day(number)) => Day::of_number(number).map(|day| day.to_string()),
-            _ => None,
-        };
-        cells_of(json!({ "verb": verb, "date": date, "balance": balance, "asset": body.asset }), audience)
-    };
-    let (from, to) = span.bounds();
-    let mut rows = vec![end("opening", from, &body.opening)];
-    rows.extend(body.postings.iter().map(|posting| cells_of(posting, audience)));
-    rows.push(end("closing", to, &body.closing));
-    table(&POSTING_COLUMNS, &rows)
+    let has_metadata = report.movements().any(|posting| !posting.metadata.is_empty());
+    let (mut writer, mut text) = (CsvWriter::new(audience, has_metadata), String::new());
+    writer.posting_header(&mut text);
+    writer.opening(&mut text, span, report.asset, report.opening);
+    report.movements().for_each(|posting| writer.posting(&mut text, posting, report.asset));
+    writer.closing(&mut text, span, report.asset, report.closing);
+    text
 }
 
 /// A header and the rows. A last column `metadata`, in JSON, is added only if a row has any, so that the importers of a
@@ -109,11 +104,19 @@ pub fn write_rows(text: &mut String, columns: &[impl AsRef<str>], rows: &[Cells]
     }
 }
 
-fn cells_of(body: impl Serialize, audience: Audience) -> Cells {
-    match serde_json::to_value(body) {
-        Ok(Value::Object(fields)) => cells(&fields, audience),
-        _ => unreachable!("a body is a JSON object"),
-    }
+/// Whether a column has names, ids or memos.
+pub(super) fn is_text_column(name: &str) -> bool {
+    TEXTS.contains(&name)
+}
+
+/// Milliseconds as a local time; `None` if they are a duration.
+pub(super) fn time_cell(ms: u64) -> Option<String> {
+    (ms >= MOMENT_MS).then(|| when::local(ms))
+}
+
+/// Metadata as JSON. An apostrophe after a semicolon would alter it, so JSON's own escape hides the semicolon.
+pub(super) fn metadata_cell(metadata: &impl Serialize) -> String {
+    visible_json(&serde_json::to_string(metadata).unwrap_or_default()).replace(';', "\\u003b")
 }
 
 /// The cells of a JSON object, escaped so that no spreadsheet executes them.
@@ -121,17 +124,14 @@ pub fn cells(row: &Map<String, Value>, audience: Audience) -> Cells {
     let column = |(name, value): (&String, &Value)| match (name.strip_suffix("_ms"), value) {
         _ if name == "schema" => None,
         (Some(name), Value::Number(ms)) if ms.as_u64().is_some_and(|ms| ms >= MOMENT_MS) => {
-            Some((name.to_owned(), when::local(ms.as_u64()?)))
+            Some((name.to_owned(), time_cell(ms.as_u64()?)?))
         }
-        (_, Value::String(text)) if audience == Audience::Spreadsheet && TEXTS.contains(&name.as_str()) => {
+        (_, Value::String(text)) if audience == Audience::Spreadsheet && is_text_column(name) => {
             Some((name.clone(), text_cell(text)))
         }
         (_, Value::String(text)) => Some((name.clone(), cell(text))),
         (_, Value::Null) => Some((name.clone(), String::new())),
-        // Metadata. An apostrophe after a semicolon would alter it, so JSON's own escape hides the semicolon.
-        (_, Value::Object(_)) if name == "metadata" => {
-            Some((name.clone(), visible_json(&value.to_string()).replace(';', "\\u003b")))
-        }
+        (_, Value::Object(_)) if name == "metadata" => Some((name.clone(), metadata_cell(value))),
         (_, other) => Some((name.clone(), cell(&other.to_string()))),
     };
     row.iter().filter_map(column).collect()

@@ -3,6 +3,7 @@
 
 mod beancount;
 pub mod csv;
+mod csv_writer;
 mod hledger;
 
 use std::fmt::Write;
@@ -11,6 +12,7 @@ use raftbank_api::{ApiError, When};
 use raftbank_ledger::{Account, Amount, Day, Metadata, Money, RequestId};
 
 pub use self::csv::{Audience, payments_csv, statement_csv};
+pub use self::csv_writer::CsvWriter;
 use crate::{NodeClient, Part, Payment, Span, when};
 
 /// Tags that the exports write themselves, or that mean something to hledger or beancount.

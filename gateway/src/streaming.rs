@@ -1,0 +1,85 @@
+//! Response bodies of any length, which are produced only as fast as the client reads them.
+//!
+//! A short body is sent whole, so its errors have a status code. A long one that fails midway aborts its connection; see
+//! [`listen`](crate::listen). When the client leaves, the body is dropped, and with it the query that feeds it.
+
+mod spool;
+
+use std::future::ready;
+use std::time::Duration;
+
+use axum::body::{Body, Bytes};
+use axum::response::{IntoResponse, Response};
+use futures_util::stream::{self, Stream, StreamExt, TryStreamExt};
+use raftbank_client::ApiError;
+use raftbank_client::ledger::Author;
+use tokio::time::{Instant, timeout_at};
+
+pub use self::spool::Spool;
+use crate::caller::Caller;
+use crate::limits::Place;
+use crate::problem::Problem;
+use crate::proxy;
+
+/// A body that is complete within this size and time is sent whole.
+const WHOLE_BYTES_MAX: usize = 1 << 20;
+const WHOLE_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// A download that counts against its token's limit until it has been sent.
+#[derive(Debug)]
+pub struct Download {
+    caller: Caller,
+    place: Place<Author>,
+}
+
+impl Download {
+    /// Call this before the query starts.
+    ///
+    /// # Errors
+    /// The token has too many downloads in flight.
+    pub fn admit(caller: Caller) -> Result<Self, Problem> {
+        Ok(Self { place: caller.download()?, caller })
+    }
+
+    /// The client of the download.
+    pub fn caller(&self) -> &Caller {
+        &self.caller
+    }
+
+    /// Responds with `start`, followed by `pieces`. The caller adds the content type.
+    ///
+    /// # Errors
+    /// A piece fails before the response has begun, or the gateway has too many long downloads in flight.
+    pub async fn respond(
+        self,
+        mut start: Vec<u8>,
+        pieces: impl Stream<Item = Result<Vec<u8>, ApiError>> + Send + 'static,
+    ) -> Result<Response, Problem> {
+        let (mut pieces, deadline) = (Box::pin(pieces), Instant::now() + WHOLE_TIME_MAX);
+        while start.len() < WHOLE_BYTES_MAX
+            && let Ok(piece) = timeout_at(deadline, pieces.try_next()).await
+        {
+            match piece? {
+                Some(piece) => start.extend(piece),
+                None => return Ok(Response::new(self.place.until_sent(start).into())),
+            }
+        }
+        // Only long downloads share this limit, so that slow readers cannot lock out short ones.
+        let slot = self.caller.long_download()?;
+        let rest = stream::try_unfold((pieces, self, slot), async |(mut pieces, download, slot)| {
+            // Formatting is CPU work, between whose pieces other requests get their turn.
+            tokio::task::yield_now().await;
+            let piece = match pieces.try_next().await {
+                Ok(Some(_)) if download.caller.is_revoked() => Err("the token was revoked or has expired".to_owned()),
+                piece => piece.map_err(|error| error.message),
+            };
+            let piece = piece.inspect_err(|why| {
+                tracing::warn!(token = %download.caller.token.name, "download aborted: {why}");
+            })?;
+            Ok::<_, String>(piece.map(|piece| (piece, (pieces, download, slot))))
+        });
+        let body = stream::once(ready(Ok(start))).chain(rest).try_filter(|piece| ready(!piece.is_empty()));
+        // Otherwise nginx reads ahead into a file and then stalls for so long that its connection is closed.
+        Ok(([proxy::UNBUFFERED], Body::from_stream(body.map_ok(Bytes::from))).into_response())
+    }
+}
