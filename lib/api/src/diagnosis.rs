@@ -130,7 +130,7 @@ mod tests {
     use super::printable;
 
     #[test]
-    fn what_strangers_say_is_short_and_plain() {
+    fn untrusted_text_is_truncated_and_printable() {
         assert_eq!(printable("raftbankd/0.1.0", 64), "raftbankd/0.1.0");
         assert_eq!(printable("a\x1b[31m\né", 64), "a?[31m??");
         assert_eq!(printable(&"é".repeat(100), 64).len(), 64);

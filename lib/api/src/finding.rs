@@ -34,7 +34,7 @@ pub struct Finding {
     pub check: String,
     /// The severity.
     pub level: Level,
-    /// What was observed.
+    /// The observation.
     pub message: String,
     /// How to fix it.
     pub remedy: Option<String>,

@@ -103,7 +103,7 @@ pub enum HistoryWindow {
     },
 }
 
-/// What surrounds a window of a history.
+/// The balances and line counts around a window of a history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HistoryReply {
     /// The span, with `before` and `after` relative to the window.

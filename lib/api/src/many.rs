@@ -82,9 +82,9 @@ pub fn unpack(bytes: &[u8]) -> Result<Vec<&[u8]>, ManyError> {
             let length = usize::try_from(u32::from_be_bytes(*length)).ok()?;
             rest.split_at_checked(length)
         });
-        let (request, behind) = request.ok_or(ManyError::Torn(requests.len()))?;
+        let (request, after) = request.ok_or(ManyError::Torn(requests.len()))?;
         requests.push(request);
-        rest = behind;
+        rest = after;
     }
     if requests.is_empty() { Err(ManyError::Empty) } else { Ok(requests) }
 }
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_packed_comes_out() {
+    fn packed_batch_unpacks_to_its_requests() {
         let requests: [&[u8]; 3] = [b"one", b"", b"three"];
         let many = batch(&requests);
         assert_eq!((many.len(), many.is_empty()), (3, false));
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_bounded_on_both_sides() {
+    fn packing_and_unpacking_enforce_the_limits() {
         let mut many = Many::default();
         assert_eq!(unpack(&[]), Err(ManyError::Empty));
         while many.push(b"") {}
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_ends_early_is_none() {
+    fn truncated_batch_is_rejected() {
         let bytes = batch(&[b"one", b"two"]).into_bytes();
         for length in 1..bytes.len() {
             let result = unpack(&bytes[..length]);

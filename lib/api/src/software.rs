@@ -33,7 +33,7 @@ impl Software {
     }
 }
 
-/// What a node appends to its announcement to name its cluster.
+/// The suffix of a node's announcement that names its cluster.
 pub fn announce_cluster(cluster: &[u8; 32]) -> String {
     format!("{CLUSTER_MARKER}{}", hex::encode(cluster))
 }

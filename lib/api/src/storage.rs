@@ -1,4 +1,4 @@
-//! What a node's data directory holds.
+//! The contents of a node's data directory.
 
 use serde::{Deserialize, Serialize};
 
@@ -55,7 +55,7 @@ pub struct Scrub {
 }
 
 impl Scrub {
-    /// What it found, in words.
+    /// A description of its findings.
     pub fn verdict(&self) -> String {
         match self.corrupt_snapshots {
             0 => "no corruption".to_owned(),

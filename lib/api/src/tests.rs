@@ -410,7 +410,7 @@ fn batches() {
 }
 
 #[test]
-fn what_is_held() {
+fn holds() {
     let held = NodeRequest::Held { account: Some("a".into()), after: Some((7, "p".into())) };
     check(held, Golden::variant(6).byte(1).text("a").byte(1).long(7).text("p"));
     check(NodeRequest::HeldById { ids: vec!["p".into()] }, Golden::variant(7).long(1).text("p"));
@@ -488,7 +488,7 @@ fn assets_and_movements() {
 }
 
 #[test]
-fn the_name_of_who_asks_is_set_in_every_write() {
+fn author_is_set_in_every_write() {
     let (request, by) = (vec![1], String::new());
     let writes = [
         NodeRequest::Write { request: request.clone(), by: by.clone(), timeout_ms: 1 },
@@ -504,10 +504,10 @@ fn the_name_of_who_asks_is_set_in_every_write() {
 }
 
 #[test]
-fn only_what_was_asked_before_stays_a_repeat() {
+fn without_own_copies_keeps_only_certain_duplicates() {
     let written = |height, index, duplicate| Written { outcome: WriteOutcome::Committed, height, index, duplicate };
     let single = |duplicate| NodeReply::Written(written(7, 0, duplicate));
-    assert_eq!(single(true).without_own_copies(7), single(true), "it was there before");
+    assert_eq!(single(true).without_own_copies(7), single(true), "it is at or below the height");
     assert_eq!(single(true).without_own_copies(6), single(false));
     assert_eq!(single(false).without_own_copies(9), single(false));
     // A row that repeats an earlier one is still a duplicate.

@@ -30,7 +30,7 @@ pub struct UpgradeReply {
     pub relays: Vec<RelayVersion>,
 }
 
-/// What a member runs.
+/// A member's software and feature level.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberVersion {
     /// The member's name.
@@ -47,7 +47,7 @@ pub struct MemberVersion {
     pub old_clients: Vec<OldClient>,
 }
 
-/// What a relay runs.
+/// A relay's software.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RelayVersion {
     /// Its address.

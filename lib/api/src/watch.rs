@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::NodeRole;
 
-/// What a watcher subscribes to, in addition to role changes and relay connection events.
+/// The events that a watcher subscribes to, in addition to role changes and relay connection events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Interest {
     /// Nothing else.
