@@ -5,6 +5,7 @@
 //! `accounts` or `controls`. The checks on which the safety of money depends are in `rules/plain.rs`.
 
 mod accounts;
+mod blame;
 mod controls;
 mod dispatch;
 mod eviction;
@@ -24,6 +25,7 @@ use std::collections::BTreeMap;
 
 use arrayvec::ArrayVec;
 
+pub use self::blame::Blame;
 use self::eviction::Evictable;
 pub(crate) use self::executed::{BlockContext, Effects, Slot, TransactionResult};
 pub use self::executed::{Decision, Executed, Touched};
@@ -112,7 +114,7 @@ impl Ledger {
         self.prefetch(batch.iter().map(Borrow::borrow));
         let mut overlay = Overlay::new(self, fetched, under, context, capacity, Mode::Execute);
         let mut decisions = Vec::with_capacity(capacity);
-        let mut ranges = Vec::new();
+        let (mut ranges, mut blames) = (Vec::new(), Vec::new());
         let (mut body, mut results, mut attestation) = (Vec::new(), Vec::new(), None);
         for (request, digest) in batch.iter().zip(digests) {
             let request = request.borrow();
@@ -125,6 +127,9 @@ impl Ledger {
                 Err(refusal) => Outcome::Refused(refusal),
             };
             let index = u32::try_from(overlay.ids.rows().len()).expect("batches are bounded");
+            if let Outcome::Refused(refusal) = outcome {
+                blames.extend(overlay.blame(&request.operation, refusal).map(|blame| (index, blame)));
+            }
             if request.transaction().is_some() {
                 results.push((index, std::mem::take(&mut overlay.result)));
             }
@@ -156,6 +161,7 @@ impl Ledger {
             state_root: tree.root(),
             body,
             decisions,
+            blames,
             height,
             time_ms,
             effects,

@@ -36,6 +36,7 @@ pub mod pow;
 mod private;
 mod refunds;
 mod registry;
+mod remainder;
 mod request;
 mod rules;
 mod slab;
@@ -68,7 +69,7 @@ pub use hash::{Hash, HashError};
 use holds as pending;
 pub use holds::{EXPIRED_PER_BLOCK, Pending, PendingStatus, Pendings, pending_key};
 pub use ids::{IdRecord, Ids};
-pub use ledger::{BACKFILL_PER_BLOCK, Decision, Executed, Touched, value_key};
+pub use ledger::{BACKFILL_PER_BLOCK, Blame, Decision, Executed, Touched, value_key};
 pub use level::{LEVEL_KEY, LEVEL_MAX, LEVEL_MIN, level_raised_by};
 pub use lines::{EntryLine, HoldRef, LineKind, RelatedHold, StepSummary};
 pub use log_tree::{LogNode, LogTree};
@@ -83,6 +84,7 @@ pub use outcome::{Outcome, Refusal};
 pub use private::{Private, without_private};
 pub use refunds::{Returned, returned_key};
 pub use registry::account_key;
+pub use remainder::Remainder;
 pub use request::{
     Effect, Failure, KEY_BYTES_MAX, LEGS_MAX, LEGS_MIN, Leg, Line, MEMO_BYTES_MAX, METADATA_KEY_BYTES_MAX,
     METADATA_PAIRS_MAX, METADATA_VALUE_BYTES_MAX, Metadata, Operation, Original, Refundable, Request, STEPS_MAX, Step,

@@ -3,6 +3,7 @@
 
 mod archive;
 mod attestations;
+mod blame;
 mod blinding;
 mod chain;
 mod controls;

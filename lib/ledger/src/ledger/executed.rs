@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Backfill;
+use super::Blame;
 use crate::account_state::AccountState;
 use crate::amount::Balance;
 use crate::asset::Assets;
@@ -49,6 +50,8 @@ pub enum Decision {
 pub struct Executed {
     /// One decision per request, in batch order.
     pub decisions: Vec<Decision>,
+    /// The causes of refusals, each with its entry's index in the block.
+    pub blames: Vec<(u32, Blame)>,
     /// RFC 6962 root of the entries.
     pub transaction_root: Hash,
     /// State root after the block.

@@ -1,5 +1,6 @@
 //! Executes a transaction: each step by the rule of its single verb, and all of them undone if one is refused.
 
+use super::blame::at_fault;
 use super::hold_overlay::HoldUndo;
 use super::{Mode, Overlay, Slot, rules};
 use crate::amount::Amount;
@@ -43,7 +44,9 @@ impl Overlay<'_> {
         for (number, step) in (0..).zip(&transaction.steps) {
             (progress.step, progress.attempt) = (number, None);
             let Err(refusal) = self.step(request, transaction, step, &mut progress) else { continue };
-            let account = progress.attempt.and_then(|(from, to, amount)| self.culprit(refusal, from, to, amount));
+            let account = progress
+                .attempt
+                .and_then(|(from, to, amount)| at_fault(refusal, self.account(&from), &from, &to, amount).cloned());
             self.result = (Vec::new(), Some(Failure { step: number, account }));
             rules::roll_back_transaction(self, progress.undo);
             return Err(refusal);
@@ -170,21 +173,6 @@ impl Overlay<'_> {
             progress.undo.push(Undo::Account(slot, *self.accounts.at(slot)));
         }
         progress.attempt = Some((from.clone(), to.clone(), amount));
-    }
-
-    /// Returns the account that caused a refusal: the payer, if both did.
-    fn culprit(&mut self, refusal: Refusal, from: Account, to: Account, amount: Money) -> Option<Account> {
-        let slot = self.slot(&from);
-        let payer = self.at(slot);
-        let is_payer = match refusal {
-            Refusal::InsufficientFunds | Refusal::AccountFrozen | Refusal::SameAccount => true,
-            Refusal::BalanceOverflow => false,
-            Refusal::UnknownAccount => payer.is_none(),
-            Refusal::AccountClosed => payer.is_some_and(|payer| payer.is_closed()),
-            Refusal::AssetMismatch => payer.is_some_and(|payer| payer.asset != amount.asset),
-            _ => return None,
-        };
-        Some(if is_payer { from } else { to })
     }
 
     pub(super) fn undo(&mut self, undo: Undo) {

@@ -8,7 +8,7 @@ use crate::blinding::Seed;
 use crate::block::Block;
 use crate::holds::Pending;
 use crate::ids::IdRecord;
-use crate::ledger::Touched;
+use crate::ledger::{Blame, Touched};
 use crate::level;
 use crate::names::{Account, RequestId};
 use crate::refunds::Returned;
@@ -136,5 +136,13 @@ impl Replay {
             return Err(Violation::StateRoot { expected, found });
         }
         Ok(state)
+    }
+}
+
+impl State {
+    /// The causes of the refusals in the block that follows this state, as in [`Executed::blames`](crate::Executed).
+    /// `fetched` holds the block's [`State::references`].
+    pub fn blames(&self, block: &Block, fetched: &Fetched) -> Vec<(u32, Blame)> {
+        self.ledger.blames(block, fetched, self.salt)
     }
 }
