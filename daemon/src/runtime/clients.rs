@@ -211,7 +211,8 @@ impl Clients {
                 return None;
             }
             NodeRequest::Voters => &self.replays,
-            NodeRequest::Movements { .. }
+            NodeRequest::Report(_)
+            | NodeRequest::Movements { .. }
             | NodeRequest::History { .. }
             | NodeRequest::Refunds { .. }
             | NodeRequest::Search(_)

@@ -99,6 +99,7 @@ fn reserved(request: &NodeRequest) -> Option<(Privilege, String)> {
         | NodeRequest::Refunds { .. }
         | NodeRequest::Search(_)
         | NodeRequest::RefundTotals { .. }
+        | NodeRequest::Report(_)
         | NodeRequest::Storage
         | NodeRequest::RecordBackup { .. }
         | NodeRequest::BackupVerification

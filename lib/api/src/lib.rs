@@ -17,6 +17,7 @@ mod refund;
 mod relay;
 pub mod relay_problem;
 mod reply;
+mod report;
 mod request;
 mod search;
 pub mod software;
@@ -49,6 +50,11 @@ pub use relay::{
     RelayMember, RelayReply, RelayRequest, RelayStatusReply,
 };
 pub use reply::NodeReply;
+pub use report::{
+    AssetRow, ChartRow, LegRow, PAGE_ROWS_MAX, PaymentRow, PaymentsPage, PostingFilter, PostingRow, PostingsPage,
+    ReportPart, ReportQuery, ReportReply, ReportRows, RequestColumns, RowCursor, SpanAccountRow, StatementFigures,
+    StatementStart, Turnover,
+};
 pub use request::{ASSETS_ASKED_MAX, NodeRequest};
 pub use search::{ACCOUNT_METADATA_KEY, SEARCH_ROWS_MAX, SearchEnd, SearchQuery};
 pub use state::{AccountReply, AccountsReply, BalanceReply, KEYS_ROWS_MAX, KeysReply, ValueReply};

@@ -196,6 +196,8 @@ pub enum NodeReply {
         /// Empty if the request would commit, for a duplicate, and for a transaction, whose entry has it.
         cause: crate::RefusalCause,
     },
+    /// One page of a report.
+    Report(Box<crate::ReportReply>),
 }
 
 impl NodeReply {

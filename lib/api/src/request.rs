@@ -350,6 +350,8 @@ pub enum NodeRequest {
         /// Treat it as `WriteRemainder` would.
         is_remainder: bool,
     },
+    /// One page of a report, from this node. Response: `Report`, after any number of `Progress`.
+    Report(Box<crate::ReportQuery>),
 }
 
 impl Question for NodeRequest {
@@ -423,6 +425,7 @@ impl Question for NodeRequest {
             | Self::RefundTotals { .. } => 2,
             Self::SaltedBalanceAt { .. }
             | Self::Totals { .. }
+            | Self::Report(_)
             | Self::Account { .. }
             | Self::WriteRemainder { .. }
             | Self::ResolveRefund { .. }

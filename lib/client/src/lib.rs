@@ -36,7 +36,6 @@ mod json_writer;
 mod listing;
 pub mod money;
 mod node;
-mod payments;
 mod pin;
 mod proving;
 mod refusals;
@@ -62,16 +61,19 @@ pub use journal::JournalFormat;
 pub use json_writer::{JsonStyle, JsonWriter};
 pub use listing::AccountPage;
 pub use node::{Blocks, Events};
-pub use payments::payments_of;
 pub use pin::OTHER_CLUSTER;
 pub use proving::{keys_of, signer, voter_keys};
 pub use raftbank_api as api;
-pub use raftbank_api::ApiError;
+pub use raftbank_api::{ApiError, PAGE_ROWS_MAX, PostingFilter, Turnover};
 pub use raftbank_ledger as ledger;
 pub use raftbank_query::{
     Around, Moved, Part, Payment, Posting, Report, Search, check_height, matches_search, mistaken_height,
 };
 pub use refusals::{Culprit, Decided};
+pub use reports::{
+    AccountStream, AccountSummary, ChartPoint, PaymentFilter, PaymentStream, PostingStream, RequestStream, SpanAccount,
+    StatementHeader, StatementPage, payments_of,
+};
 pub use requests::{Found, account, request, request_id, with_metadata};
 pub use search::SearchPage;
 pub use shown::{Hold, RefundablePart, Returned, Shown};

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_api::{ApiError, HELD_ROWS_MAX, NodeReply, NodeRequest, UNSUPPORTED, When};
+use raftbank_api::{ApiError, HELD_ROWS_MAX, NodeReply, NodeRequest};
 use raftbank_ledger::{
     Account, Amount, Asset, Balance, Money, Operation, Original, Outcome, Pending, Refundable, RequestId, Step,
-    Transaction, accounts_named,
+    Transaction,
 };
 
 use crate::accounts::damaged;
@@ -84,7 +84,7 @@ impl NodeClient {
             } else {
                 sum.unwrap_or("part".to_owned())
             };
-            let parts = self.refunds(&found, &refundable, progress).await?;
+            let parts = self.refunds(&refundable, progress).await?;
             returned = Some(Returned { amount, by: parts.last().map(|(id, _)| id.clone()).unwrap_or_default(), parts });
         }
         Ok(Shown { found, hold, returned, refundable })
@@ -94,19 +94,8 @@ impl NodeClient {
     pub async fn refund_totals(&self, ids: &[RequestId]) -> Result<Vec<Option<raftbank_ledger::Returned>>, ApiError> {
         let mut found = Vec::with_capacity(ids.len());
         for part in ids.chunks(HELD_ROWS_MAX) {
-            let reply = match self
-                .ask(NodeRequest::RefundTotals { ids: part.iter().map(ToString::to_string).collect() })
-                .await
-            {
-                Ok(NodeReply::Failed(error)) | Err(error) if error.code == UNSUPPORTED => {
-                    // The chain of a 0.2.0 node has no refunds of single steps or legs.
-                    let total = |(amount, by): (u64, String)| {
-                        Some(raftbank_ledger::Returned { amount, by: RequestId::parse(&by).ok()?, parts: Vec::new() })
-                    };
-                    return Ok(self.returned(ids).await?.into_iter().map(|row| row.and_then(total)).collect());
-                }
-                reply => reply?,
-            };
+            let reply =
+                self.ask(NodeRequest::RefundTotals { ids: part.iter().map(ToString::to_string).collect() }).await?;
             for row in answer!(reply, NodeReply::RefundTotals { rows } if rows.len() == part.len() => rows)? {
                 found.push(row.map(|bytes| raftbank_ledger::Returned::decode(&bytes)).transpose().map_err(damaged)?);
             }
@@ -181,7 +170,6 @@ impl NodeClient {
     /// The ids and amounts of all requests that refunded one of these parts.
     async fn refunds(
         &self,
-        found: &Found,
         parts: &[RefundablePart],
         mut progress: impl FnMut(u64, u64),
     ) -> Result<Vec<(String, String)>, ApiError> {
@@ -194,25 +182,7 @@ impl NodeClient {
             }
         };
         for id in &ids {
-            let indexed = async {
-                let mut rows = self.rows(NodeRequest::Refunds { payment: id.to_string() }, |_, _| {}).await?;
-                while let Ok(moved) = rows.next().await? {
-                    add(moved);
-                }
-                Ok(())
-            };
-            let indexed = indexed.await;
-            if !crate::reports::is_unsupported(&indexed) {
-                indexed?;
-                continue;
-            }
-            // A 0.2.0 node has no index of refunds.
-            let mut accounts = Vec::new();
-            accounts_named(&found.entry.request.operation, None, |account| accounts.push(account.clone()));
-            // A `world` has more to look through. A post names no account itself.
-            let account = accounts.into_iter().find(|account| !account.is_world());
-            let span = (Some(When::Height(found.block.header.height)), None);
-            let mut rows = self.movements(account.as_ref(), span, &mut progress).await?;
+            let mut rows = self.rows(NodeRequest::Refunds { payment: id.to_string() }, &mut progress).await?;
             while let Ok(moved) = rows.next().await? {
                 add(moved);
             }

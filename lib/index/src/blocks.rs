@@ -1,13 +1,14 @@
 //! The compressed copy of the blocks, and the log tree over them.
 
+use std::sync::Arc;
+
 use raftbank_ledger::{Block, Entry, Hash, Header, LogNode, merkle};
 use raftbank_query::Position;
 
+use crate::chunk::{CHUNK_ENTRIES, Chunk};
 use crate::memtable::Memtable;
 use crate::{Error, View, keys};
 
-/// One entry is read without its whole block, at the price of a copy of the header in each chunk.
-const CHUNK_ENTRIES: u32 = 64;
 /// Lower nodes of the log tree are computed from the headers: storing them would double the rows of small blocks.
 const STORED_LEVEL_MIN: u8 = 4;
 
@@ -34,9 +35,16 @@ fn chunk_key(first: Position) -> Vec<u8> {
 }
 
 impl View {
-    fn chunk(&self, height: u64, index: u32) -> Result<Vec<u8>, Error> {
-        let row = self.get(height, &chunk_key(Position::new(height, index - index % CHUNK_ENTRIES)))?;
-        lz4_flex::decompress_size_prepended(&row).map_err(|_| self.corrupt(height, "does not decompress"))
+    fn chunk_bytes(&self, first: Position) -> Result<Vec<u8>, Error> {
+        let row = self.get(first.height(), &chunk_key(first))?;
+        lz4_flex::decompress_size_prepended(&row).map_err(|_| self.corrupt(first.height(), "does not decompress"))
+    }
+
+    fn chunk(&self, position: Position) -> Result<Arc<Chunk>, Error> {
+        let first = Chunk::start_of(position);
+        self.chunks.get(first, || {
+            Chunk::parse(first, self.chunk_bytes(first)?).ok_or_else(|| self.corrupt(first.height(), "is malformed"))
+        })
     }
 
     /// The header of an indexed block.
@@ -44,18 +52,19 @@ impl View {
     /// # Errors
     /// `Io`, `Corrupt`.
     pub fn header(&self, height: u64) -> Result<Header, Error> {
-        let header = Header::of_block(&self.chunk(height, 0)?).ok().filter(|header| header.height == height);
-        header.ok_or_else(|| self.corrupt(height, "has a malformed header"))
+        Ok(self.chunk(Position::new(height, 0))?.header.clone())
     }
 
     /// A block's bytes, guarded only by the table's checksums.
     pub(crate) fn unchecked_block(&self, height: u64) -> Result<Vec<u8>, Error> {
         let malformed = |_| self.corrupt(height, "is malformed");
-        let mut bytes = self.chunk(height, 0)?;
+        let mut bytes = self.chunk_bytes(Position::new(height, 0))?;
         let count = Header::of_block(&bytes).map_err(malformed)?.request_count;
         let header_bytes = Block::split(&bytes).map_err(malformed)?.0.len();
         for index in (CHUNK_ENTRIES..count).step_by(CHUNK_ENTRIES as usize) {
-            bytes.extend_from_slice(self.chunk(height, index)?.get(header_bytes..).unwrap_or_default());
+            bytes.extend_from_slice(
+                self.chunk_bytes(Position::new(height, index))?.get(header_bytes..).unwrap_or_default(),
+            );
         }
         Ok(bytes)
     }
@@ -80,13 +89,9 @@ impl View {
 
     /// One entry, with its block's time.
     pub(crate) fn entry(&self, position: Position) -> Result<(u64, Entry), Error> {
-        let chunk = self.chunk(position.height(), position.index())?;
-        let read = || {
-            let (header, entries) = Block::split(&chunk).ok()?;
-            let entry = entries.get((position.index() % CHUNK_ENTRIES) as usize)?;
-            Some((Header::of_block(header).ok()?.time_ms, Entry::decode(&entry[4..]).ok()?))
-        };
-        read().ok_or_else(|| self.corrupt(position.height(), "lacks an entry"))
+        let chunk = self.chunk(position)?;
+        let entry = chunk.entry(position).ok_or_else(|| self.corrupt(position.height(), "lacks an entry"))?;
+        Ok((chunk.header.time_ms, entry))
     }
 
     /// The hash of a complete subtree of the log tree whose blocks are all indexed.

@@ -1,8 +1,9 @@
 //! Lookups by request id: the request itself, its hold and its refunds.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
-use raftbank_ledger::{Archived, Entry, Fetched, IdRecord, Leaf, Operation, Pending, Replay, RequestId};
+use raftbank_ledger::{Archived, Entry, Fetched, IdRecord, Leaf, Operation, Pending, Replay, RequestId, Returned};
 use raftbank_query::Position;
 
 use crate::progress::{OnProgress, Progress};
@@ -51,27 +52,38 @@ impl View {
         Entry { request, outcome }: &Entry,
         as_of: u64,
     ) -> Result<Archived, Error> {
-        let latest = |kind| self.last_row(&keys::named(kind, id.as_str()), as_of, as_of);
         let (height, index, is_hold_step) = (position.height(), position.index(), request.id != *id);
         let hold = if is_hold_step || matches!(request.operation, Operation::Pending { .. }) {
-            latest(keys::HOLD)?
+            self.last_row(&keys::named(keys::HOLD, id.as_str()), as_of, as_of)?
         } else {
             None
         };
-        let refund =
-            latest(keys::REFUNDED)?.map(|(_, row)| keys::refund_in(&row).ok_or_else(|| Error::malformed("refund")));
         Ok(Archived {
             record: match is_hold_step {
                 true => IdRecord::of_hold_step(height, index),
                 false => IdRecord { height, index, digest: request.digest(), outcome: *outcome },
             },
             hold: hold.map(|(_, row)| Pending::decode(&row)).transpose().map_err(|_| Error::malformed("hold"))?,
-            refund: refund.transpose()?.map(|(total, _)| total),
+            refund: self.refund_total(id, height..=as_of)?,
         })
+    }
+
+    /// See [`raftbank_query::Source::refund_total`].
+    pub(crate) fn refund_total(&self, id: &RequestId, heights: RangeInclusive<u64>) -> Result<Option<Returned>, Error> {
+        let row = self.last_row_in(&keys::named(keys::REFUNDED, id.as_str()), *heights.end(), heights)?;
+        let total = row.map(|(_, row)| keys::refund_in(&row).ok_or_else(|| Error::malformed("refund")));
+        Ok(total.transpose()?.map(|(total, _)| total))
     }
 
     /// A request with its position and its block's time.
     pub(crate) fn find(&self, id: &RequestId) -> Result<Option<(Position, u64, Entry)>, Error> {
+        // Holds tend to be captured in the order in which they were placed, so the next one lies beside the last.
+        if let Some(position) = self.chunks.position_of(id)
+            && let (time_ms, entry) = self.entry(position)?
+            && entry.request.id == *id
+        {
+            return Ok(Some((position, time_ms, entry)));
+        }
         let hash = self.hash(id);
         for segment in self.segments.iter().rev().filter(|segment| segment.filter.contains_hash(hash)) {
             if let Some(found) = self.find_between(id, segment.span.first, segment.span.last)? {

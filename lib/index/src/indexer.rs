@@ -13,7 +13,7 @@ use crate::progress::{OnProgress, Progress, meter};
 use crate::rows::{OpenRows, Replayed};
 use crate::segment::Span;
 use crate::snapshot::{Restored, Snapshot, broken, work_of};
-use crate::{Error, Index, Limits, View, blocks, keys, merge, postings};
+use crate::{Error, Index, Limits, View, blocks, keys, merge, value_dates};
 
 /// The writing side of an index.
 pub struct Indexer {
@@ -142,7 +142,7 @@ impl Indexer {
         let span = Span { first, last: view.height(), level: 0, requests: self.requests, salt: view.salt };
         let memtable = view.memtable();
         let rows = memtable.range(Bound::Unbounded, Bound::Unbounded).map(|(key, value)| {
-            let value = if key[0] == keys::CORRECTIONS { postings::fold_corrections(&value)?.into() } else { value };
+            let value = if key[0] == keys::CORRECTIONS { value_dates::fold_corrections(&value)?.into() } else { value };
             Ok((key, value))
         });
         let segment = Arc::new(view.tables.write(span, rows, &mut meter("writing an index segment", on_progress))?);

@@ -4,10 +4,11 @@
 //! | --- | --- |
 //! | `b` position | LZ4 of a block's header and the 64 entries from that position on |
 //! | `c` account, position | what value dates shift between days: (height, day, change) each |
-//! | `d` account, day, position | positions of the requests with that value date that were booked on another day. No account: all payments |
+//! | `d` account, day, position | the requests with that value date that were booked on another day. No account: all that committed |
 //! | `e` expiry, id | nothing: the hold expired |
 //! | `h` id, height | the hold, which finished at that height |
 //! | `i` bucket, position | (hash of an id, its position) each |
+//! | `l` height | the last day of the closed period after that block, or 0 |
 //! | `m` hash, position | nothing: the request may have this metadata pair, or this value under any key |
 //! | `n` level, index | a node of the log tree, from level 4 up |
 //! | `p` account, position | the account's postings from that position on; see [`crate::postings`] |
@@ -27,6 +28,7 @@ pub const DATED: u8 = b'd';
 pub const EXPIRED: u8 = b'e';
 pub const HOLD: u8 = b'h';
 pub const IDS: u8 = b'i';
+pub const CLOSED: u8 = b'l';
 pub const METADATA: u8 = b'm';
 pub const NODE: u8 = b'n';
 pub const POSTINGS: u8 = b'p';

@@ -3,7 +3,7 @@
 //!
 //! An [`Indexer`] replays committed blocks into a memtable, which is flushed as an immutable segment: an `lsm-tree`
 //! written by one sorted ingestion, a Bloom filter, and a seal with checksums. Small segments are merged into larger
-//! ones. Readers take a [`View`] from the [`Index`]. `docs/internals/storage.md` has the design.
+//! ones. Readers take a [`View`] from the [`Index`]. `docs/internals/index.md` has the design.
 #![forbid(unsafe_code)]
 
 #[macro_use]
@@ -11,11 +11,13 @@ extern crate raftbank_planted;
 
 mod audit;
 mod blocks;
+mod chunk;
 mod error;
 mod ids;
 mod indexer;
 mod keys;
 mod memtable;
+mod mention;
 mod merge;
 mod postings;
 pub mod progress;
@@ -27,6 +29,7 @@ mod snapshot;
 mod source;
 #[cfg(test)]
 mod tests;
+mod value_dates;
 mod varint;
 mod view;
 mod worker;

@@ -35,7 +35,8 @@ pub fn next(index: &Index, limits: Limits, on_progress: OnProgress<'_>) -> Resul
         requests: inputs.iter().map(|input| input.span.requests).sum(),
         ..oldest
     };
-    let rows = union(&inputs)?.enumerate().map(|(count, row)| {
+    let sources = inputs.iter().map(|input| input.range(&[0][..]..=&[0xff][..])).collect();
+    let rows = union(sources)?.enumerate().map(|(count, row)| {
         if count % ROWS_PER_LOOK == 0 && index.lock().is_closing { Err(Error::Behind(last)) } else { row }
     });
     let merged = match tables.write(span, rows, &mut progress::meter("merging index segments", on_progress)) {
@@ -50,9 +51,10 @@ pub fn next(index: &Index, limits: Limits, on_progress: OnProgress<'_>) -> Resul
     Ok(true)
 }
 
-/// The rows of all inputs in key order. No two inputs share a key.
-fn union(inputs: &[Arc<Segment>]) -> Result<impl Iterator<Item = Result<Row, Error>>, Error> {
-    let mut sources: Vec<_> = inputs.iter().map(|input| input.range(&[0][..]..=&[0xff][..])).collect();
+/// The rows of sorted sources in key order. No two sources share a key.
+pub fn union<I: Iterator<Item = Result<Row, Error>>>(
+    mut sources: Vec<I>,
+) -> Result<impl Iterator<Item = Result<Row, Error>> + use<I>, Error> {
     let mut heads = BinaryHeap::new();
     for (number, source) in sources.iter_mut().enumerate() {
         heads.extend(source.next().transpose()?.map(|row| Reverse((row, number))));

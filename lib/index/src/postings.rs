@@ -1,18 +1,17 @@
-//! An account's postings: one for each request that names it.
+//! An account's postings: one [`Mention`] for each request that names it, in chain order.
 //!
-//! A row starts with the account's state before its first posting, the position at which this memtable first met the
-//! account, and the history lines since then. Each posting has its distance from the previous one, its change, its lines,
-//! its value date if that is not its block's day, and the account's terms if they changed. All numbers are varints.
+//! A row starts with the account's state before its first mention, the position at which this memtable first saw the
+//! account, the history lines since then, and the day on which all of the row's blocks were booked.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use raftbank_ledger::{Account, AccountState, Balance, Day};
-use raftbank_query::{Mention, Position};
+use raftbank_query::{Mention, Mentions, Position};
 
 use crate::memtable::{Handle, Memtable};
 use crate::segment::Row;
 use crate::view::Scan;
-use crate::{Error, View, keys, varint};
+use crate::{Error, View, keys, mention, varint};
 
 /// A longer row is continued in a new one, so that a busy account's newest postings are read alone.
 pub const ROW_BYTES: usize = 2_048;
@@ -22,68 +21,52 @@ pub const ROW_BYTES: usize = 2_048;
 pub struct Writer {
     state: Option<AccountState>,
     row: Option<Handle>,
+    /// The day of the open row.
+    day: Option<Day>,
     first: Option<Position>,
     last: Position,
     lines: u64,
 }
 
-/// What a request does to one account.
-#[derive(Clone, Copy)]
-pub struct Posting {
-    pub position: Position,
-    pub change: Balance,
-    pub lines: u32,
-    pub date: Option<Day>,
-    /// The account's asset, overdraft and closure after the block, if they may have changed.
-    pub terms: Option<AccountState>,
-}
-
 impl Writer {
     pub fn new(state: Option<AccountState>) -> Self {
-        Self { state, row: None, first: None, last: Position(0), lines: 0 }
+        Self { state, row: None, day: None, first: None, last: Position(0), lines: 0 }
     }
 
     pub fn exists(&self) -> bool {
         self.state.is_some()
     }
 
-    /// The row that it appends to.
+    /// The open row.
     pub fn row(&self) -> Option<Handle> {
         self.row
     }
 
-    pub fn push(&mut self, memtable: &mut Memtable, account: &Account, posting: Posting) {
-        let Posting { position, change, lines, date, terms } = posting;
+    /// For `terms`, see [`mention::put`].
+    pub fn push(&mut self, memtable: &mut Memtable, account: &Account, next: &Mention, terms: Option<AccountState>) {
+        let position = next.position;
         let first = *self.first.get_or_insert(position);
-        let row = match self.row.filter(|row| memtable.value_mut(*row).len() < ROW_BYTES) {
+        let row = match self.row.filter(|row| self.day == Some(next.day) && memtable.value_mut(*row).len() < ROW_BYTES)
+        {
             Some(row) => row,
             None => {
                 let mut head = Vec::with_capacity(64);
-                put_state(&mut head, self.state);
+                mention::put_state(&mut head, self.state);
                 varint::put(&mut head, (position.0 - first.0).into());
                 varint::put(&mut head, self.lines.into());
-                self.last = position;
-                *self.row.insert(
-                    memtable.insert(keys::with(&keys::named(keys::POSTINGS, account.as_str()), position.0), head),
-                )
+                varint::put(&mut head, next.day.number().into());
+                (self.last, self.day) = (position, Some(next.day));
+                let key = keys::with(&keys::named(keys::POSTINGS, account.as_str()), position.0);
+                *self.row.insert(memtable.insert(key, head))
             }
         };
-        self.state = after(self.state, change, terms);
+        self.state = after(self.state, next.change, terms);
         if planted!(DroppedPosting) && position.0 % 7 == 3 {
             return;
         }
-        let out = memtable.value_mut(row);
-        varint::put(out, (position.0 - self.last.0).into());
-        varint::put_signed(out, change);
-        varint::put(out, u128::from(lines) << 2 | u128::from(date.is_some()) << 1 | u128::from(terms.is_some()));
-        if let Some(date) = date {
-            varint::put(out, date.number().into());
-        }
-        if terms.is_some() {
-            put_state(out, terms);
-        }
+        mention::put(memtable.value_mut(row), self.last, next, terms);
         self.last = position;
-        self.lines += u64::from(lines);
+        self.lines += u64::from(next.lines);
     }
 }
 
@@ -92,147 +75,127 @@ fn after(state: Option<AccountState>, change: Balance, terms: Option<AccountStat
     terms.or(state).map(|state| state.with_balance(balance))
 }
 
-fn put_state(out: &mut Vec<u8>, state: Option<AccountState>) {
-    let bytes = state.map(|state| state.encode()).unwrap_or_default();
-    varint::put(out, bytes.len() as u128);
-    out.extend_from_slice(&bytes);
-}
-
-fn take_state(input: &mut &[u8]) -> Option<Option<AccountState>> {
-    match varint::take(input)? {
-        0 => Some(None),
-        length => AccountState::decode(input.split_off(..length)?).ok().map(Some),
-    }
-}
-
-/// A decoded row.
-struct Run {
+/// A row, decoded up to a position.
+struct Decoded {
     opening: Option<AccountState>,
-    /// Where its memtable first met the account, and the lines from there to this row.
+    closing: Option<AccountState>,
+    /// The position at which its memtable first saw the account.
     first: Position,
-    lines_before: u64,
-    mentions: Vec<Mention>,
+    /// The lines from `first` on.
+    lines: u64,
 }
 
-fn decode((key, row): &Row) -> Result<Run, Error> {
-    let read = || {
-        let (mut input, mut position) = (&row[..], keys::suffix(key));
-        let opening = take_state(&mut input)?;
-        let first = Position(position.checked_sub(varint::take(&mut input)?)?);
-        let mut run = Run { opening, first, lines_before: varint::take(&mut input)?, mentions: Vec::new() };
-        let mut state = opening;
-        while !input.is_empty() {
-            position = position.checked_add(varint::take(&mut input)?)?;
-            let (change, flags) = (varint::take_signed(&mut input)?, varint::take::<u32>(&mut input)?);
-            let date = if flags & 2 == 0 { None } else { Some(Day::of_number(varint::take(&mut input)?)?) };
-            let terms = if flags & 1 == 0 { None } else { take_state(&mut input)? };
-            state = after(state, change, terms);
-            run.mentions.push(Mention { position: Position(position), change, lines: flags >> 2, date, state });
-        }
-        Some(run)
+/// Calls `each` with the mentions of a row up to and including `through`.
+#[inline]
+fn decode((key, row): &Row, through: Position, mut each: impl FnMut(Mention)) -> Result<Decoded, Error> {
+    let mut read = || {
+        let (mut input, position) = (&row[..], Position(keys::suffix(key)));
+        let opening = mention::take_state(&mut input)?;
+        let first = Position(position.0.checked_sub(varint::take(&mut input)?)?);
+        let (mut lines, day) = (varint::take::<u64>(&mut input)?, Day::of_number(varint::take(&mut input)?)?);
+        let (mut balance, mut last_terms) = (opening.map_or(0, |state| state.balance), opening);
+        mention::read_all(input, position, day, |mention, terms| {
+            if mention.position <= through {
+                balance = balance.wrapping_add(mention.change);
+                lines += u64::from(mention.lines);
+                if terms.is_some() {
+                    last_terms = terms;
+                }
+                each(mention);
+            }
+        })?;
+        Some(Decoded { opening, closing: last_terms.map(|state| state.with_balance(balance)), first, lines })
     };
     read().ok_or_else(|| Error::malformed("row of postings"))
 }
 
-pub fn put_correction(out: &mut Vec<u8>, height: u64, day: u32, change: Balance) {
-    varint::put(out, height.into());
-    varint::put(out, day.into());
-    varint::put_signed(out, change);
-}
-
-fn corrections(mut row: &[u8], mut each: impl FnMut(u64, u32, Balance)) -> Result<(), Error> {
-    while !row.is_empty() {
-        let mut read = || Some((varint::take(&mut row)?, varint::take(&mut row)?, varint::take_signed(&mut row)?));
-        let (height, day, change) = read().ok_or_else(|| Error::malformed("value date"))?;
-        each(height, day, change);
-    }
-    Ok(())
-}
-
-/// Adds up a row of corrections by day. A view sees all blocks of a segment, so their heights no longer matter.
-pub fn fold_corrections(row: &[u8]) -> Result<Vec<u8>, Error> {
-    let (mut days, mut folded) = (BTreeMap::<u32, Balance>::new(), Vec::new());
-    corrections(row, |_, day, change| *days.entry(day).or_default() += change)?;
-    days.into_iter().for_each(|(day, change)| put_correction(&mut folded, 0, day, change));
-    Ok(folded)
-}
-
 impl View {
-    /// Visits the account's postings from `from` to `to`, until `each` returns false.
-    pub(crate) fn mentions<E: From<Error>>(
+    /// The account's postings from `from` to `to`, a row at a time.
+    pub(crate) fn mentions(
         &self,
         account: &Account,
         (from, to): (Position, Position),
         is_reverse: bool,
-        each: &mut dyn FnMut(&Mention) -> Result<bool, E>,
-    ) -> Result<(), E> {
-        let (prefix, to) = (keys::named(keys::POSTINGS, account.as_str()), to.min(Position::end_of(self.height())));
+    ) -> Result<Mentions<'_>, Error> {
+        let to = to.min(Position::end_of(self.height()));
         if from > to {
-            return Ok(());
+            return Ok(Box::new(|_| Ok(false)));
         }
+        let prefix = keys::named(keys::POSTINGS, account.as_str());
         // The row that holds `from` starts at or before it.
-        let start = if is_reverse { None } else { self.last_row(&prefix, from.0, from.height())? };
+        let start = if is_reverse || from.0 == 0 { None } else { self.last_row(&prefix, from.0, from.height())? };
         let (start, end) = (start.as_ref().map_or(&prefix[..], |(key, _)| key), keys::with(&prefix, to.0));
-        let mut expected = None;
-        self.scan(&Scan { keys: start..=&end[..], heights: from.height()..=to.height(), is_reverse }, |row| {
-            let Run { opening, mut mentions, .. } = decode(&row)?;
-            let closing = mentions.last().map_or(opening, |last| last.state);
+        let mut rows = self.rows(&Scan { keys: start..=&end[..], heights: from.height()..=to.height(), is_reverse });
+        let (mut expected, mut is_done) = (None, false);
+        Ok(Box::new(move |batch| {
+            let Some(row) = (if is_done { None } else { rows.next().transpose()? }) else { return Ok(false) };
+            let (position, length) = (Position(keys::suffix(&row.0)), batch.len());
+            let Decoded { opening, closing, .. } = decode(&row, to, |mention| {
+                if mention.position >= from {
+                    batch.push(mention);
+                }
+            })?;
             let (near, far) = if is_reverse { (closing, opening) } else { (opening, closing) };
             if expected.replace(far).is_some_and(|expected| expected != near) {
-                return Err(self
-                    .corrupt(Position(keys::suffix(&row.0)).height(), "has a gap in an account's postings")
-                    .into());
+                return Err(self.corrupt(position.height(), "has a gap in an account's postings").into());
             }
             if is_reverse {
-                mentions.reverse();
+                batch[length..].reverse();
+                is_done = position <= from;
             }
-            for mention in mentions.iter().filter(|mention| (from..=to).contains(&mention.position)) {
-                if !each(mention)? {
-                    return Ok(false);
-                }
-            }
-            Ok(!is_reverse || keys::suffix(&row.0) > from.0)
-        })
+            Ok(true)
+        }))
+    }
+
+    /// The row that holds the account's last posting up to and including a position, decoded up to there.
+    fn decoded_through(&self, account: &Account, position: Position) -> Result<Option<Decoded>, Error> {
+        let position = position.min(Position::end_of(self.height()));
+        let row = self.last_row(&keys::named(keys::POSTINGS, account.as_str()), position.0, position.height())?;
+        row.map(|row| decode(&row, position, drop)).transpose()
+    }
+
+    /// The account after the request at a position.
+    pub(crate) fn account_state(&self, account: &Account, position: Position) -> Result<Option<AccountState>, Error> {
+        Ok(self.decoded_through(account, position)?.and_then(|row| row.closing))
     }
 
     /// The lines of the account's history up to and including a position. Reads one row for each flush.
     pub(crate) fn lines_through(&self, account: &Account, position: Position) -> Result<u64, Error> {
-        let (prefix, mut lines, mut through) = (keys::named(keys::POSTINGS, account.as_str()), 0, Some(position));
+        let (mut lines, mut through) = (0, Some(position));
         while let Some(end) = through
-            && let Some(row) = self.last_row(&prefix, end.0, end.height())?
+            && let Some(row) = self.decoded_through(account, end)?
         {
-            let run = decode(&row)?;
-            let counted = run.mentions.iter().filter(|mention| mention.position <= end);
-            lines += run.lines_before + counted.map(|mention| u64::from(mention.lines)).sum::<u64>();
-            through = run.first.0.checked_sub(1).map(Position);
+            lines += row.lines;
+            through = row.first.0.checked_sub(1).map(Position);
         }
         Ok(lines)
     }
 
-    /// The balance by value date at the end of a day, minus the booked balance then.
-    pub(crate) fn date_correction(&self, account: &Account, day: Day) -> Result<Balance, Error> {
-        let mut sum = 0;
-        self.scan_prefix(&keys::named(keys::CORRECTIONS, account.as_str()), self.height(), |(_, row)| {
-            corrections(&row, |height, other, change| {
-                if height <= self.height() && other <= day.number() {
-                    sum += change;
+    /// Up to `limit` names after `after` that have postings, in name order.
+    pub(crate) fn names_after(&self, after: Option<&Account>, limit: usize) -> Result<Vec<Account>, Error> {
+        // A name ends with a zero byte, so this key follows all of its rows.
+        let past = |name: &[u8]| [&[keys::POSTINGS], name, &[1]].concat();
+        let (first, end) = (past(after.map_or("", Account::as_str).as_bytes()), [keys::POSTINGS, 0xff]);
+        let mut names = BTreeSet::<Vec<u8>>::new();
+        for part in self.parts(&Scan { keys: &first[..]..=&end[..], heights: 0..=self.height(), is_reverse: false }) {
+            let (mut rows, mut previous) = (self.rows_of(part, &first, &end, false), Vec::new());
+            while let Some((key, _)) = rows.next().transpose()? {
+                let name = key.get(1..key.len().saturating_sub(9)).unwrap_or_default();
+                if name == previous {
+                    // A busy account has thousands of rows.
+                    rows = self.rows_of(part, &past(name), &end, false);
+                    continue;
                 }
-            })
-        })?;
-        Ok(sum)
-    }
-
-    /// The requests with a value date in a span that were booked on another day, in the order of the chain.
-    pub(crate) fn dated(&self, account: Option<&Account>, first: u32, last: u32) -> Result<Vec<Position>, Error> {
-        let prefix = keys::named(keys::DATED, account.map_or("", Account::as_str));
-        let [start, end] = [first.into(), u64::from(last) + 1].map(|day| keys::with(&prefix, day));
-        let mut positions = Vec::new();
-        self.scan(&Scan { keys: &start[..]..=&end[..], heights: 0..=self.height(), is_reverse: false }, |(_, row)| {
-            positions.extend(row.as_chunks::<8>().0.iter().map(|bytes| Position(u64::from_be_bytes(*bytes))));
-            Ok::<_, Error>(true)
-        })?;
-        positions.retain(|position| position.height() <= self.height());
-        positions.sort_unstable();
-        Ok(positions)
+                if names.len() >= limit && names.last().is_none_or(|last| name >= &last[..]) {
+                    break;
+                }
+                name.clone_into(&mut previous);
+                if !names.contains(name) && names.insert(name.to_vec()) && names.len() > limit {
+                    names.pop_last();
+                }
+            }
+        }
+        let parse = |name: Vec<u8>| Account::parse(std::str::from_utf8(&name).ok()?).ok();
+        names.into_iter().map(|name| parse(name).ok_or_else(|| Error::malformed("account name"))).collect()
     }
 }

@@ -7,14 +7,12 @@ use std::hash::BuildHasher;
 use foldhash::fast::FixedState;
 use hashbrown::HashTable;
 use raftbank_ledger::{
-    Account, Balance, Block, Day, Entry, Fetched, Line, MemberChange, Movement, Operation, Outcome, Pending,
-    PendingStatus, Replay, RequestId, Touched, accounts_named, movements,
+    Account, Block, Day, Entry, Fetched, MemberChange, Operation, Outcome, PendingStatus, Replay, RequestId, Touched,
 };
-use raftbank_query::{Position, indexed_pairs};
+use raftbank_query::{Mention, Position, indexed_pairs};
 
-use crate::keys;
 use crate::memtable::{Handle, Memtable};
-use crate::postings::{self, Posting, ROW_BYTES};
+use crate::{keys, mention, postings, value_dates};
 
 /// Entries whose rows are prefetched together. Their cache lines must all fit the first-level cache.
 const PREFETCH_ENTRIES: usize = 48;
@@ -25,8 +23,7 @@ pub struct OpenRows {
     buckets: Vec<Option<Handle>>,
     accounts: HashTable<(Account, postings::Writer)>,
     hasher: FixedState,
-    /// Rows of value dates, by prefix.
-    dates: HashMap<Vec<u8>, Handle>,
+    dates: value_dates::Writer,
 }
 
 /// A block, and the ledger after it.
@@ -45,7 +42,7 @@ impl OpenRows {
             buckets: vec![None; keys::BUCKETS],
             accounts: HashTable::new(),
             hasher: FixedState::with_seed(salt),
-            dates: HashMap::new(),
+            dates: value_dates::Writer::default(),
         }
     }
 
@@ -100,20 +97,16 @@ impl OpenRows {
             }
             let date = request.date.filter(|date| *date != day);
             if let Some(date) = date.filter(|_| is_committed) {
-                self.write_dated(memtable, "", date, position);
+                self.dates.push(memtable, None, date, &Mention::bare(position, day));
             }
             let sets_terms = matches!(
                 request.operation,
                 Operation::Open { .. } | Operation::Overdraft { .. } | Operation::Close { .. }
             );
-            changes(entry, hold, &mut named);
-            for (account, change, lines) in named.drain(..) {
+            mention::of_entry(entry, hold, Mention { date, ..Mention::bare(position, day) }, &mut named);
+            for (account, mention) in named.drain(..) {
                 if let Some(date) = date {
-                    self.write_dated(memtable, account.as_str(), date, position);
-                    let row =
-                        self.date_row(memtable, keys::named(keys::CORRECTIONS, account.as_str()), position, usize::MAX);
-                    postings::put_correction(row, height, date.number(), change);
-                    postings::put_correction(row, height, day.number(), -change);
+                    self.dates.push(memtable, Some(&account), date, &mention);
                 }
                 let unchanged = || replay.account(&account).filter(|_| height > 0);
                 let new = || {
@@ -123,10 +116,11 @@ impl OpenRows {
                 let found = self.accounts.entry(hash, |(name, _)| *name == account, rehash);
                 let (_, writer) = found.or_insert_with(new).into_mut();
                 let terms = if sets_terms || !writer.exists() { replay.account(&account) } else { None };
-                writer.push(memtable, &account, Posting { position, change, lines, date, terms });
+                writer.push(memtable, &account, &mention, terms);
             }
         }
         write_finished(memtable, replayed);
+        write_closed_period(memtable, replayed);
     }
 
     /// Touches the rows that the next transfers append to. Each is three dependent cache misses away, and the processor
@@ -165,51 +159,17 @@ impl OpenRows {
             memtable.insert(keys::with(&prefix, position.0), Vec::new());
         }
     }
-
-    fn write_dated(&mut self, memtable: &mut Memtable, account: &str, date: Day, position: Position) {
-        let prefix = keys::with(&keys::named(keys::DATED, account), date.number().into());
-        self.date_row(memtable, prefix, position, ROW_BYTES).extend_from_slice(&position.0.to_be_bytes());
-    }
-
-    fn date_row<'a>(
-        &mut self,
-        memtable: &'a mut Memtable,
-        prefix: Vec<u8>,
-        position: Position,
-        bytes_max: usize,
-    ) -> &'a mut Vec<u8> {
-        let open = self.dates.get(&prefix).copied().filter(|row| memtable.value_mut(*row).len() < bytes_max);
-        let row = open.unwrap_or_else(|| {
-            let row = memtable.insert(keys::with(&prefix, position.0), Vec::new());
-            self.dates.insert(prefix, row);
-            row
-        });
-        memtable.value_mut(row)
-    }
 }
 
-/// The accounts that a request names, each once, with its change and its lines in the account's history.
-fn changes(Entry { request, outcome }: &Entry, hold: Option<&Pending>, named: &mut Vec<(Account, Balance, u32)>) {
-    let mut add = |account: &Account, change, lines| match named.iter_mut().find(|(other, ..)| other == account) {
-        Some(known) => (known.1, known.2) = (known.1 + change, known.2 + lines),
-        None => named.push((account.clone(), change, 1)),
+/// Records the closed period after a block that may have changed it.
+fn write_closed_period(memtable: &mut Memtable, Replayed { block, replay, .. }: Replayed<'_>) {
+    let changes_period = |entry: &Entry| {
+        matches!(entry.request.operation, Operation::ClosePeriod { .. } | Operation::ReopenPeriod { .. })
     };
-    if let Some(transaction) = request.transaction() {
-        for Line { step, from, to, amount, .. } in transaction.lines() {
-            let amount = if *outcome == Outcome::Committed && step.moves_money() { amount.into() } else { 0 };
-            add(from, -amount, 1);
-            add(to, amount, u32::from(from != to));
-        }
-        return;
+    if block.entries.iter().any(changes_period) {
+        let day = replay.state().closed_through().map_or(0, Day::number);
+        memtable.insert(keys::with(&[keys::CLOSED], block.header.height), keys::with(&[], day.into()));
     }
-    if !request.operation.moves_money() {
-        return accounts_named(&request.operation, hold, |account| add(account, 0, 0));
-    }
-    movements(&request.operation, hold, |Movement { from, to, amount, .. }| {
-        let amount = if *outcome == Outcome::Committed { amount.into() } else { 0 };
-        add(from, -amount, 1);
-        add(to, amount, u32::from(from != to));
-    });
 }
 
 /// The holds and refund totals that the ledger may evict.

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use crate::chunk::ChunkCache;
 use crate::progress::{OnProgress, Progress};
 use crate::segment::{Segment, Tables};
 use crate::snapshot::Snapshot;
@@ -99,6 +100,7 @@ impl Index {
                 salt,
                 segments: segments[..].into(),
                 memtable: Arc::default(),
+                chunks: ChunkCache::default(),
                 blocks,
             };
             if segments.is_empty() || is_committed(&view)? {

@@ -2,8 +2,8 @@
 
 use std::ops::RangeInclusive;
 
-use raftbank_ledger::{Account, Balance, Day, Entry, Hash, Header, Pending, RequestId, State};
-use raftbank_query::{Error as QueryError, Mention, Position, Source};
+use raftbank_ledger::{Account, AccountState, Balance, Day, Entry, Hash, Header, Pending, RequestId, Returned, State};
+use raftbank_query::{Error as QueryError, Mentions, Position, Source};
 
 use crate::view::Scan;
 use crate::{Error, View, keys};
@@ -18,13 +18,17 @@ impl From<Error> for QueryError {
 }
 
 impl View {
-    fn suffixes(&self, prefix: &[u8]) -> Result<Vec<u64>, Error> {
-        let mut all = Vec::new();
-        self.scan_prefix(prefix, self.height(), |(key, _)| {
-            all.push(keys::suffix(&key));
-            Ok(())
-        })?;
-        Ok(all)
+    /// The positions of the requests that may have a metadata pair.
+    fn metadata_positions(
+        &self,
+        (key, value): (&str, &str),
+        span: RangeInclusive<Position>,
+        is_reverse: bool,
+    ) -> impl Iterator<Item = Result<Position, Error>> {
+        let (prefix, (first, last)) = (keys::metadata(self.salt, key, value), span.into_inner());
+        let (start, end) = (keys::with(&prefix, first.0), keys::with(&prefix, last.0));
+        let scan = Scan { keys: &start[..]..=&end[..], heights: first.height()..=last.height(), is_reverse };
+        self.rows(&scan).map(|row| Ok(Position(keys::suffix(&row?.0))))
     }
 }
 
@@ -53,36 +57,65 @@ impl Source for View {
         Ok(self.find(id)?)
     }
 
+    fn account_state(&self, account: &Account, through: Position) -> Result<Option<AccountState>, QueryError> {
+        Ok(self.account_state(account, through)?)
+    }
+
+    fn names_after(&self, after: Option<&Account>, limit: usize) -> Result<Vec<Account>, QueryError> {
+        Ok(self.names_after(after, limit)?)
+    }
+
     fn mentions(
         &self,
         account: &Account,
         span: RangeInclusive<Position>,
         is_reverse: bool,
-        each: &mut dyn FnMut(&Mention) -> Result<bool, QueryError>,
-    ) -> Result<(), QueryError> {
-        self.mentions(account, span.into_inner(), is_reverse, each)
+    ) -> Result<Mentions<'_>, QueryError> {
+        Ok(self.mentions(account, span.into_inner(), is_reverse)?)
+    }
+
+    fn dated_mentions(
+        &self,
+        account: Option<&Account>,
+        first: (u32, Position),
+        last: u32,
+        heights: RangeInclusive<u64>,
+    ) -> Result<Mentions<'_>, QueryError> {
+        Ok(self.dated_mentions(account, first, last, heights)?)
     }
 
     fn lines_through(&self, account: &Account, position: Position) -> Result<u64, QueryError> {
         Ok(self.lines_through(account, position)?)
     }
 
-    fn dated(
-        &self,
-        account: Option<&Account>,
-        first: Option<Day>,
-        last: Option<Day>,
-    ) -> Result<Vec<Position>, QueryError> {
-        Ok(self.dated(account, first.map_or(0, Day::number), last.map_or(u32::MAX, Day::number))?)
-    }
-
     fn date_correction(&self, account: &Account, day: Day) -> Result<Balance, QueryError> {
         Ok(self.date_correction(account, day)?)
     }
 
-    fn refunds(&self, payment: &RequestId) -> Result<Vec<Position>, QueryError> {
-        let all = self.suffixes(&keys::named(keys::REFUND, payment.as_str()))?.into_iter().map(Position);
-        Ok(all.filter(|position| position.height() <= self.height()).collect())
+    fn refunds(
+        &self,
+        payment: &RequestId,
+        each: &mut dyn FnMut(Position) -> Result<(), QueryError>,
+    ) -> Result<(), QueryError> {
+        let prefix = keys::named(keys::REFUND, payment.as_str());
+        let end = keys::with(&prefix, Position::end_of(self.height()).0);
+        let scan = Scan { keys: &prefix[..]..=&end[..], heights: 0..=self.height(), is_reverse: false };
+        self.scan(&scan, |(key, _)| each(Position(keys::suffix(&key))).map(|()| true))
+    }
+
+    fn refund_total(&self, payment: &RequestId, heights: RangeInclusive<u64>) -> Result<Option<Returned>, QueryError> {
+        Ok(self.refund_total(payment, heights)?)
+    }
+
+    fn closed_through(&self, height: u64) -> Result<Option<Day>, QueryError> {
+        let row = self.last_row(&[keys::CLOSED], height, height)?;
+        Ok(row.and_then(|(_, day)| Day::of_number(keys::suffix(&day).try_into().ok()?)))
+    }
+
+    fn has_metadata(&self) -> Result<bool, QueryError> {
+        let (first, last) = ([keys::METADATA], [keys::METADATA, 0xff]);
+        let scan = Scan { keys: &first[..]..=&last[..], heights: 0..=self.height(), is_reverse: false };
+        Ok(self.rows(&scan).next().transpose()?.is_some())
     }
 
     fn with_metadata(
@@ -92,14 +125,31 @@ impl Source for View {
         span: RangeInclusive<Position>,
         each: &mut dyn FnMut(Position) -> Result<bool, QueryError>,
     ) -> Result<(), QueryError> {
-        let (prefix, (first, last)) = (keys::metadata(self.salt, key, value), span.into_inner());
-        let (start, end) = (keys::with(&prefix, first.0), keys::with(&prefix, last.0));
-        let scan = Scan { keys: &start[..]..=&end[..], heights: first.height()..=last.height(), is_reverse: true };
-        self.scan(&scan, |(key, _)| each(Position(keys::suffix(&key))))
+        for position in self.metadata_positions((key, value), span, true) {
+            if !each(position?)? {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn first_with_metadata(
+        &self,
+        key: &str,
+        value: &str,
+        span: RangeInclusive<Position>,
+        limit: usize,
+    ) -> Result<Vec<Position>, QueryError> {
+        Ok(self.metadata_positions((key, value), span, false).take(limit).collect::<Result<_, _>>()?)
     }
 
     fn signed_blocks(&self) -> Result<Vec<u64>, QueryError> {
-        Ok(self.suffixes(&[keys::SIGNED])?.into_iter().filter(|height| *height <= self.height()).collect())
+        let mut heights = Vec::new();
+        self.scan_prefix(&[keys::SIGNED], self.height(), |(key, _)| {
+            heights.extend(Some(keys::suffix(&key)).filter(|height| *height <= self.height()));
+            Ok(())
+        })?;
+        Ok(heights)
     }
 
     fn expired(

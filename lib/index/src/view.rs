@@ -5,6 +5,7 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
 use lsm_tree::Slice;
 
+use crate::chunk::ChunkCache;
 use crate::memtable::Memtable;
 use crate::segment::{Row, Segment, Tables};
 use crate::{Error, keys};
@@ -22,7 +23,13 @@ pub struct View {
     /// May gain rows of later blocks, which readers ignore.
     pub(crate) memtable: Arc<RwLock<Memtable>>,
     pub(crate) blocks: u64,
+    pub(crate) chunks: ChunkCache,
 }
+
+/// A segment, or `None` for the memtable.
+type Part<'a> = Option<&'a Segment>;
+
+type Rows<'a> = Box<dyn Iterator<Item = Result<Row, Error>> + 'a>;
 
 /// Which rows a scan reads.
 pub(crate) struct Scan<'a> {
@@ -69,12 +76,11 @@ impl View {
         }
     }
 
-    /// Visits rows segment by segment, until `each` returns false.
-    pub(crate) fn scan<E: From<Error>>(
-        &self,
-        scan: &Scan<'_>,
-        mut each: impl FnMut(Row) -> Result<bool, E>,
-    ) -> Result<(), E> {
+    /// The parts of the index that may have rows of a scan, in its order.
+    pub(crate) fn parts(&self, scan: &Scan<'_>) -> Vec<Part<'_>> {
+        if scan.keys.is_empty() {
+            return Vec::new();
+        }
         let subject = keys::subject(scan.keys.start()).filter(|subject| scan.keys.end().starts_with(subject));
         let hash = subject.map(|subject| keys::hash(self.salt, subject));
         let is_wanted = |segment: &&Arc<Segment>| {
@@ -82,48 +88,63 @@ impl View {
                 && segment.span.last >= *scan.heights.start()
                 && hash.is_none_or(|hash| segment.filter.contains_hash(hash))
         };
-        let mut parts: Vec<Option<&Arc<Segment>>> = self.segments.iter().filter(is_wanted).map(Some).collect();
+        let mut parts: Vec<Part<'_>> = self.segments.iter().filter(is_wanted).map(|segment| Some(&**segment)).collect();
         if Some(*scan.heights.end()) > self.archived() {
             parts.push(None);
         }
-        while let Some(part) = if scan.is_reverse { parts.pop() } else { (!parts.is_empty()).then(|| parts.remove(0)) }
-        {
-            let Some(segment) = part else {
-                if self.scan_memtable(scan, &mut each)? {
-                    continue;
-                }
-                return Ok(());
+        if scan.is_reverse {
+            parts.reverse();
+        }
+        parts
+    }
+
+    /// The rows of one part from key `first` to key `last`.
+    pub(crate) fn rows_of<'a>(&'a self, part: Part<'a>, first: &[u8], last: &[u8], is_reverse: bool) -> Rows<'a> {
+        match part {
+            Some(segment) if is_reverse => Box::new(segment.range(first..=last).rev()),
+            Some(segment) => Box::new(segment.range(first..=last)),
+            None => Box::new(self.memtable_rows(first.into(), last.into(), is_reverse).map(Ok)),
+        }
+    }
+
+    fn memtable_rows(&self, first: Slice, last: Slice, is_reverse: bool) -> impl Iterator<Item = Row> {
+        // Most scans want a single row, so the batches start small.
+        let (mut resume, mut count) = (None::<Slice>, 1);
+        let next_batch = move || {
+            let (from, to) = (Bound::Included(&first[..]), Bound::Included(&last[..]));
+            let bound = resume.as_deref().map(Bound::Excluded);
+            let rows: Vec<Row> = if is_reverse {
+                self.memtable().range(from, bound.unwrap_or(to)).rev().take(count).collect()
+            } else {
+                self.memtable().range(bound.unwrap_or(from), to).take(count).collect()
             };
-            let mut rows = segment.range(scan.keys.clone());
-            while let Some(row) = if scan.is_reverse { rows.next_back() } else { rows.next() } {
+            resume = Some(rows.last()?.0.clone());
+            count = ROWS_PER_LOCK.min(4 * count);
+            Some(rows)
+        };
+        std::iter::from_fn(next_batch).flatten()
+    }
+
+    /// The rows of a scan, part by part.
+    pub(crate) fn rows<'a>(&'a self, scan: &Scan<'_>) -> impl Iterator<Item = Result<Row, Error>> + use<'a> {
+        let (first, last, is_reverse) = (Slice::new(scan.keys.start()), Slice::new(scan.keys.end()), scan.is_reverse);
+        self.parts(scan).into_iter().flat_map(move |part| self.rows_of(part, &first, &last, is_reverse))
+    }
+
+    /// Visits the rows of a scan until `each` returns false.
+    pub(crate) fn scan<E: From<Error>>(
+        &self,
+        scan: &Scan<'_>,
+        mut each: impl FnMut(Row) -> Result<bool, E>,
+    ) -> Result<(), E> {
+        for part in self.parts(scan) {
+            for row in self.rows_of(part, scan.keys.start(), scan.keys.end(), scan.is_reverse) {
                 if !each(row?)? {
                     return Ok(());
                 }
             }
         }
         Ok(())
-    }
-
-    fn scan_memtable<E>(&self, scan: &Scan<'_>, each: &mut impl FnMut(Row) -> Result<bool, E>) -> Result<bool, E> {
-        let mut last: Option<Slice> = None;
-        loop {
-            let (from, to) = (Bound::Included(*scan.keys.start()), Bound::Included(*scan.keys.end()));
-            let resume = last.as_deref().map(Bound::Excluded);
-            let rows: Vec<Row> = if scan.is_reverse {
-                self.memtable().range(from, resume.unwrap_or(to)).rev().take(ROWS_PER_LOCK).collect()
-            } else {
-                self.memtable().range(resume.unwrap_or(from), to).take(ROWS_PER_LOCK).collect()
-            };
-            last = rows.get(ROWS_PER_LOCK - 1).map(|(key, _)| key.clone());
-            for row in rows {
-                if !each(row)? {
-                    return Ok(false);
-                }
-            }
-            if last.is_none() {
-                return Ok(true);
-            }
-        }
     }
 
     /// Visits all rows with a prefix in the blocks up to `last`, the oldest segment first.
@@ -141,11 +162,26 @@ impl View {
 
     /// The row with this prefix and the highest suffix up to `suffix`, in the blocks up to `last`.
     pub(crate) fn last_row(&self, prefix: &[u8], suffix: u64, last: u64) -> Result<Option<Row>, Error> {
-        let (end, mut found) = (keys::with(prefix, suffix), None);
-        self.scan(&Scan { keys: prefix..=&end[..], heights: 0..=last, is_reverse: true }, |row| {
-            found = Some(row);
-            Ok::<_, Error>(false)
-        })?;
-        Ok(found)
+        self.last_row_in(prefix, suffix, 0..=last)
+    }
+
+    /// [`View::last_row`] for a row that these blocks wrote.
+    pub(crate) fn last_row_in(
+        &self,
+        prefix: &[u8],
+        suffix: u64,
+        heights: RangeInclusive<u64>,
+    ) -> Result<Option<Row>, Error> {
+        let end = keys::with(prefix, suffix);
+        for part in self.parts(&Scan { keys: prefix..=&end[..], heights, is_reverse: true }) {
+            let row = match part {
+                Some(segment) => segment.range(prefix..=&end[..]).next_back().transpose()?,
+                None => self.memtable().range(Bound::Included(prefix), Bound::Included(&end)).next_back(),
+            };
+            if row.is_some() {
+                return Ok(row);
+            }
+        }
+        Ok(None)
     }
 }

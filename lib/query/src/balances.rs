@@ -4,25 +4,70 @@ use raftbank_api::{AccountsReply, NodeReply, When};
 use raftbank_ledger::{Account, AccountSnapshot, AccountState, Balance, Day, Prefix, Totals, accounts_named};
 
 use crate::blocks::decoded;
-use crate::source::step;
+use crate::sink::step;
+use crate::source::visit;
 use crate::span::{Bounds, Span};
 use crate::{Error, Position, Sink, Source, listing};
 
-/// An account after the first so many blocks.
+/// An account after the first `blocks` blocks.
 pub fn booked(source: &impl Source, account: &Account, blocks: u64) -> Result<Option<AccountState>, Error> {
-    let Some(last) = blocks.checked_sub(1) else { return Ok(None) };
-    let mut state = None;
-    source.mentions(account, Position(0)..=Position::end_of(last), true, &mut |mention| {
-        state = mention.state;
-        Ok(false)
-    })?;
-    Ok(state)
+    blocks.checked_sub(1).map_or(Ok(None), |last| source.account_state(account, Position::end_of(last)))
 }
 
-/// A balance after the first so many blocks. With a `day`: by value date at its end, given the blocks booked until then.
-pub fn balance(source: &impl Source, account: &Account, blocks: u64, day: Option<Day>) -> Result<Balance, Error> {
-    let correction = day.map_or(Ok(0), |day| source.date_correction(account, day))?;
-    Ok(booked(source, account, blocks)?.map_or(0, |state| state.balance) + correction)
+/// The booked balance before the request at a position.
+pub fn balance_before(source: &impl Source, account: &Account, position: Position) -> Result<Balance, Error> {
+    let Some(previous) = position.0.checked_sub(1) else { return Ok(0) };
+    Ok(source.account_state(account, Position(previous))?.map_or(0, |state| state.balance))
+}
+
+/// [`Source::date_correction`] as of block `head`. The index sums corrections per segment and cannot leave out the
+/// later blocks, so their share is subtracted.
+fn date_correction(source: &impl Source, account: &Account, day: Day, head: u64) -> Result<Balance, Error> {
+    let mut correction = source.date_correction(account, day)?;
+    let later = Position::new(head + 1, 0)..=Position::end_of(source.head());
+    visit(source.mentions(account, later, false)?, |mention| {
+        let value_date = mention.date.unwrap_or(mention.day);
+        correction -= mention.change * (Balance::from(value_date <= day) - Balance::from(mention.day <= day));
+        Ok(true)
+    })?;
+    Ok(correction)
+}
+
+/// The balance before a span.
+pub fn opening_balance(source: &impl Source, account: &Account, bounds: Bounds) -> Result<Balance, Error> {
+    let booked = balance_before(source, account, Position::new(bounds.start.min(bounds.end), 0))?;
+    let day_before = bounds.days.and_then(|(first, _)| first?.previous());
+    Ok(booked + day_before.map_or(Ok(0), |day| date_correction(source, account, day, bounds.head))?)
+}
+
+/// An account's balances at both ends of a span.
+pub struct SpanBalances {
+    /// The heights that count. For a span of days, that is the whole chain.
+    pub from: u64,
+    pub to: u64,
+    pub opening: Balance,
+    pub closing: Balance,
+    /// The net change with value dates after a span of days.
+    pub later: Balance,
+    /// The account after block `to`.
+    pub state: Option<AccountState>,
+}
+
+impl SpanBalances {
+    pub fn of(source: &impl Source, account: &Account, bounds: Bounds) -> Result<Self, Error> {
+        let heights = bounds.dated_heights();
+        let state = booked(source, account, heights.end)?;
+        let current = state.map_or(0, |state| state.balance);
+        let closing = match bounds.days {
+            Some((_, Some(last))) => {
+                balance_before(source, account, Position::new(bounds.end, 0))?
+                    + date_correction(source, account, last, bounds.head)?
+            }
+            _ => current,
+        };
+        let opening = opening_balance(source, account, bounds)?;
+        Ok(Self { from: heights.start, to: heights.end - 1, opening, closing, later: current - closing, state })
+    }
 }
 
 /// A moment resolved against the chain, and the height of the last block that matters for it.

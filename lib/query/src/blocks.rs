@@ -3,7 +3,7 @@
 use raftbank_api::{NodeReply, When};
 use raftbank_ledger::Block;
 
-use crate::source::deliver;
+use crate::sink::deliver;
 use crate::{Error, Sink, Source, span};
 
 pub fn block(source: &impl Source, height: u64, head: u64) -> Result<NodeReply, Error> {

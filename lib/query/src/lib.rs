@@ -1,24 +1,30 @@
 //! Everything that reads the past: blocks, proofs, history, statements, search and past balances.
 //!
-//! A node serves a request with [`answer`], which reads from a [`Source`] and streams rows to a [`Sink`]. A client turns
-//! those rows into [`Posting`]s and [`Payment`]s. Nothing here touches a socket or a disk.
+//! A node serves a request with [`answer`], which reads from a [`Source`] and replies through a [`Sink`]. Reports come as
+//! pages of finished [`Posting`]s and [`Payment`]s, which a client only converts with [`wire`]. Nothing here touches a
+//! socket or a disk.
 #![forbid(unsafe_code)]
 
 mod balances;
 mod blocks;
+mod dated;
 mod error;
 mod holds;
 pub mod listing;
 mod mistaken;
 mod movements;
 mod payment;
+mod position;
 mod posting;
 mod proofs;
 mod related;
+mod report;
 mod row;
 mod search;
+mod sink;
 mod source;
 mod span;
+pub mod wire;
 
 use raftbank_api::{FailKind, NodeReply, NodeRequest};
 use raftbank_ledger::{Account, RequestId};
@@ -27,13 +33,15 @@ pub use self::balances::{accounts_at, totals_at};
 pub use self::error::Error;
 pub use self::holds::expired;
 pub use self::mistaken::{check_height, mistaken_height};
-pub use self::payment::{Part, Payment, Search};
+pub use self::payment::{Part, Payment, Search, payments_of};
+pub use self::position::Position;
 pub use self::posting::{Posting, Report, add_up, post};
 pub use self::proofs::{balance_now, salted_balance_now, state_at};
 pub use self::related::related_holds;
 pub use self::row::{Around, Moved};
 pub use self::search::{indexed_pairs, matches_search};
-pub use self::source::{Mention, Position, Sink, Source};
+pub use self::sink::Sink;
+pub use self::source::{Mention, Mentions, Source};
 
 use self::span::Span;
 
@@ -56,6 +64,7 @@ pub fn answer(request: &NodeRequest, source: &impl Source, sink: &impl Sink) -> 
             Account::parse(account)?;
             salted_balance_now(account, &state_at(source, *height, head, sink)?)
         }
+        NodeRequest::Report(query) => report::page(source, query, sink),
         NodeRequest::Voters => proofs::voters(source, sink),
         NodeRequest::Movements { account, from, to, after } => {
             let account = account.as_deref().map(Account::parse).transpose()?;

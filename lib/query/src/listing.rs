@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use raftbank_api::{ACCOUNT_ROWS_MAX, AccountPageReply, AccountQuery, AccountsReply, NodeReply};
 use raftbank_ledger::{AccountSnapshot, AccountState};
 
-use crate::source::deliver;
+use crate::sink::deliver;
 use crate::{Error, Sink};
 
 /// So many new accounts are scanned for each page before they are sorted in.

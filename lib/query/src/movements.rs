@@ -1,15 +1,16 @@
-//! The requests that touched an account, or all that moved money: the rows of histories, statements and searches.
+//! Streams of raw entries: the responses to `Movements`, `History` and `Refunds`, which released clients turn into reports.
 
 use raftbank_api::{HistoryReply, HistoryWindow, MovedReply, MovementRow, NodeReply};
 use raftbank_ledger::{Account, Entry, Operation, Outcome, Pending, RequestId};
 
-use crate::balances::{balance, booked};
+use crate::balances::{SpanBalances, balance_before};
 use crate::blocks::decoded;
-use crate::source::{deliver, step};
+use crate::sink::{check_connected, deliver, step};
+use crate::source::visit;
 use crate::span::{Bounds, Span};
-use crate::{Error, Mention, Position, Sink, Source};
+use crate::{Error, Mention, Position, Sink, Source, dated};
 
-/// A reply is sent once it holds about so many bytes.
+/// A reply is sent once it reaches this size.
 const REPLY_BYTES: usize = 256 << 10;
 
 /// Sends rows in replies of bounded size.
@@ -61,10 +62,6 @@ pub fn ended_hold(source: &impl Source, entry: &Entry, at: Position) -> Result<O
     Ok(Some((Pending { not_by: request.by.filter(|_| four_eyes), ..hold }, memo)))
 }
 
-fn following(after: Option<(u64, u32)>) -> Position {
-    after.map_or(Position(0), |(height, index)| Position(Position::new(height, index).0 + 1))
-}
-
 /// Streams the requests of a span that name an account, or all that moved money, in chain order.
 pub fn stream(
     source: &impl Source,
@@ -74,22 +71,17 @@ pub fn stream(
     sink: &impl Sink,
 ) -> Result<NodeReply, Error> {
     let bounds = span.bounds(source, source.head())?;
-    let (first, mut rows) = (following(after), Rows::new(source, sink));
+    let (first, mut rows) = (Position::following(after), Rows::new(source, sink));
     // Payments that are dated into the span but were booked before or after it.
-    let mut dated = bounds.days.map_or(Ok(Vec::new()), |(first, last)| source.dated(account, first, last))?;
-    dated.retain(|position| *position >= first);
-    dated
-        .iter()
-        .take_while(|position| position.height() < bounds.start)
-        .try_for_each(|position| rows.push_at(*position))?;
+    dated::for_each(source, account, bounds, (first, bounds.start), |position| rows.push_at(position))?;
     let first = first.max(Position::new(bounds.start, 0));
     match (account, bounds.end.checked_sub(1)) {
         (Some(account), Some(last)) => {
-            source.mentions(account, first..=Position::end_of(last), false, &mut |mention| {
+            visit(source.mentions(account, first..=Position::end_of(last), false)?, |mention| {
                 if bounds.admits(mention.date) {
                     rows.push_at(mention.position)?;
                 }
-                if sink.is_closed() { Err(Error::Disconnected) } else { Ok(true) }
+                check_connected(sink).map(|()| true)
             })?
         }
         (Some(_), None) => {}
@@ -107,32 +99,20 @@ pub fn stream(
             }
         }
     }
-    dated
-        .iter()
-        .skip_while(|position| position.height() < bounds.end)
-        .try_for_each(|position| rows.push_at(*position))?;
+    let after_span = (first.max(Position::new(bounds.end, 0)), bounds.head + 1);
+    dated::for_each(source, account, bounds, after_span, |position| rows.push_at(position))?;
     rows.flush()?;
     around(source, account, bounds).map(NodeReply::Moved)
 }
 
 /// The balances on both sides of a span.
 fn around(source: &impl Source, account: Option<&Account>, bounds: Bounds) -> Result<MovedReply, Error> {
-    let (from, to) = if bounds.days.is_some() { (0, source.head()) } else { (bounds.start, bounds.end - 1) };
-    let mut moved = MovedReply { from, to, before: 0, after: 0, state: None };
-    let Some(account) = account else { return Ok(moved) };
-    let state = booked(source, account, to + 1)?;
-    match bounds.days {
-        None => moved.before = balance(source, account, bounds.start.min(bounds.end), None)?,
-        Some((first, last)) => {
-            if let Some(first) = first {
-                moved.before = balance(source, account, bounds.start, first.previous())?;
-            }
-            if last.is_some() {
-                moved.after = state.map_or(0, |state| state.balance) - balance(source, account, bounds.end, last)?;
-            }
-        }
-    }
-    Ok(MovedReply { state: state.map(|state| state.encode()), ..moved })
+    let Some(account) = account else {
+        let heights = bounds.dated_heights();
+        return Ok(MovedReply { from: heights.start, to: heights.end - 1, before: 0, after: 0, state: None });
+    };
+    let SpanBalances { from, to, opening, later, state, .. } = SpanBalances::of(source, account, bounds)?;
+    Ok(MovedReply { from, to, before: opening, after: later, state: state.map(|state| state.encode()) })
 }
 
 /// Streams one end of an account's history in a span of heights or times.
@@ -150,12 +130,12 @@ pub fn history(
     let mut moved = around(source, Some(account), bounds)?;
     let (start, end) = (Position::new(bounds.start, 0), Position::end_of(moved.to));
     let (first, wanted, is_reverse) = match window {
-        HistoryWindow::Oldest { after, lines } => (start.max(following(after)), lines, false),
+        HistoryWindow::Oldest { after, lines } => (start.max(Position::following(after)), lines, false),
         HistoryWindow::Newest { lines } => (start, lines, true),
     };
     // Only the two ends are kept, so that a large window costs no memory.
     let (mut ends, mut lines, mut beyond) = (None, 0, None);
-    source.mentions(account, first..=end, is_reverse, &mut |mention| {
+    visit(source.mentions(account, first..=end, is_reverse)?, |mention| {
         if lines >= wanted {
             beyond = Some(*mention);
         } else {
@@ -167,16 +147,17 @@ pub fn history(
     let ends = ends.map(|(one, other)| if is_reverse { (other, one) } else { (one, other) });
     let mut rows = Rows::new(source, sink);
     if let Some((oldest, newest)) = ends {
-        source.mentions(account, oldest.position..=newest.position, false, &mut |mention| {
+        visit(source.mentions(account, oldest.position..=newest.position, false)?, |mention| {
             rows.push_at(mention.position).map(|()| true)
         })?;
     }
-    let closing = balance(source, account, bounds.end, None)?;
-    let balance_after = |mention: Mention| mention.state.map_or(0, |state| state.balance);
+    let closing = balance_before(source, account, Position::new(bounds.end, 0))?;
+    let before = |mention: Mention| balance_before(source, account, mention.position);
     // An empty window lies just before the next line, or else at the end of the span.
     let oldest = ends.map(|(oldest, _)| oldest).or(beyond.filter(|_| !is_reverse));
-    moved.before = oldest.map_or(closing, |oldest| balance_after(oldest) - oldest.change);
-    moved.after = closing - ends.map_or(moved.before, |(_, newest)| balance_after(newest));
+    moved.before = oldest.map_or(Ok(closing), before)?;
+    moved.after =
+        closing - ends.map_or(Ok(moved.before), |(_, newest)| before(newest).map(|sum| sum + newest.change))?;
     let mut left_out = 0;
     if let Some(older) = beyond.filter(|_| is_reverse) {
         let earlier = start.0.checked_sub(1).map_or(Ok(0), |last| source.lines_through(account, Position(last)))?;
@@ -189,7 +170,7 @@ pub fn history(
 /// Streams the refunds of a payment.
 pub fn refunds(source: &impl Source, payment: &RequestId, sink: &impl Sink) -> Result<NodeReply, Error> {
     let mut rows = Rows::new(source, sink);
-    source.refunds(payment)?.into_iter().try_for_each(|position| rows.push_at(position))?;
+    source.refunds(payment, &mut |position| rows.push_at(position))?;
     rows.flush()?;
     Ok(NodeReply::Moved(MovedReply { from: 0, to: source.head(), before: 0, after: 0, state: None }))
 }

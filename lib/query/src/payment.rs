@@ -1,6 +1,6 @@
 //! Payments as searches and exports show them.
 
-use raftbank_ledger::{Account, Day, Metadata, Money, Movement, Operation, Outcome, RequestId, Step, movements};
+use raftbank_ledger::{Account, Day, EntryLine, Metadata, Money, RequestId};
 
 use crate::Moved;
 
@@ -25,7 +25,7 @@ pub struct Payment {
     pub held_by: String,
     /// The payment that this refunds; of a transaction, the first.
     pub reverses: Option<RequestId>,
-    /// The request's metadata.
+    /// The request's metadata, completed by that of its hold or of the payment that it refunds.
     pub metadata: Metadata,
     /// The legs: one, or several for a linked transfer or a transaction.
     pub parts: Vec<Part>,
@@ -34,56 +34,13 @@ pub struct Payment {
 impl Payment {
     /// The payment in a row; `None` if it moved no money.
     pub fn of(moved: &Moved) -> Option<Self> {
-        let Moved { height, index, time_ms, entry, hold, .. } = moved;
-        let request = &entry.request;
-        let (pending, kept) = hold.as_ref().map(|(pending, memo)| (pending, memo.as_str())).unzip();
-        let mut parts = Vec::new();
-        if let Some(transaction) = request.transaction() {
-            let lines = transaction
-                .lines()
-                .into_iter()
-                .filter(|line| entry.outcome == Outcome::Committed && line.step.moves_money());
-            parts.extend(lines.map(|line| Part {
-                from: line.from.clone(),
-                to: line.to.clone(),
-                amount: line.amount,
-                memo: moved.memo_of(&line).to_owned(),
-            }));
-        } else if entry.outcome == Outcome::Committed {
-            movements(&request.operation, pending, |Movement { from, to, amount, memo }| {
-                // A post without a memo inherits the hold's.
-                let memo = if memo.is_empty() { kept.unwrap_or_default() } else { memo }.to_owned();
-                parts.push(Part { from: from.clone(), to: to.clone(), amount, memo });
-            });
-        }
-        let (reverses, posts) = match &request.operation {
-            Operation::Reverse { original, .. } => (Some(original.id.clone()), None),
-            Operation::Post { pending, .. } => (None, Some(pending.clone())),
-            Operation::Transaction(transaction) => {
-                let posted = transaction
-                    .steps
-                    .iter()
-                    .find_map(|step| if let Step::Post { hold, .. } = step { Some(hold) } else { None });
-                (transaction.refunded_ids().first().copied().cloned(), posted.cloned())
+        payments_of(moved).into_iter().reduce(|mut whole, step| {
+            if whole.pending.is_none() {
+                (whole.pending, whole.held_by) = (step.pending, step.held_by);
             }
-            _ => (None, None),
-        };
-        (!parts.is_empty()).then(|| Self {
-            date: request.date.unwrap_or_else(|| Day::of(*time_ms)),
-            height: *height,
-            index: *index,
-            id: request.id.clone(),
-            verb: request.verb(),
-            by: request.by.as_ref().map(ToString::to_string).unwrap_or_default(),
-            pending: posts.clone(),
-            held_by: pending
-                .filter(|_| posts.as_ref() == request.operation.ended_hold())
-                .and_then(|pending| pending.not_by.as_ref())
-                .map(ToString::to_string)
-                .unwrap_or_default(),
-            reverses,
-            metadata: request.metadata.clone(),
-            parts,
+            whole.reverses = whole.reverses.or(step.reverses);
+            whole.parts.extend(step.parts);
+            Self { metadata: moved.entry.request.metadata.clone(), ..whole }
         })
     }
 
@@ -91,6 +48,42 @@ impl Payment {
     pub fn holds(&self) -> &str {
         self.pending.as_ref().map_or("", RequestId::as_str)
     }
+}
+
+/// The payments in a row. Each movement of a transaction is one, because each can capture or refund something else.
+pub fn payments_of(moved: &Moved) -> Vec<Payment> {
+    payments_where(moved, |_| true)
+}
+
+/// [`payments_of`] with only the lines that `is_wanted` accepts.
+pub(crate) fn payments_where(moved: &Moved, is_wanted: impl Fn(&EntryLine<'_>) -> bool) -> Vec<Payment> {
+    let (request, mut payments) = (&moved.entry.request, Vec::<Payment>::new());
+    let add_line = |line: EntryLine<'_>| {
+        if !line.moved || !is_wanted(&line) {
+            return;
+        }
+        let [from, to] = line.accounts().map(Account::clone);
+        let part = Part { from, to, amount: line.amount, memo: line.memo.to_owned() };
+        if let Some(payment) = payments.last_mut().filter(|_| request.transaction().is_none()) {
+            return payment.parts.push(part);
+        }
+        let held_by = line.ended_hold().and_then(|id| moved.related_hold(id)?.pending.not_by.as_ref());
+        payments.push(Payment {
+            date: moved.date(),
+            height: moved.height,
+            index: moved.index,
+            id: request.id.clone(),
+            verb: request.verb(),
+            by: moved.author(),
+            pending: line.ended_hold().cloned(),
+            held_by: held_by.map(ToString::to_string).unwrap_or_default(),
+            reverses: line.refunds.cloned(),
+            metadata: moved.metadata_of(&line),
+            parts: vec![part],
+        });
+    };
+    moved.entry.for_each_line(|id| moved.related_hold(id), add_line);
+    payments
 }
 
 /// One leg of a payment.
@@ -106,7 +99,7 @@ pub struct Part {
     pub memo: String,
 }
 
-/// What a search looks for. Every criterion that is set must match.
+/// The criteria of a payment search. Every criterion that is set must match.
 #[derive(Clone, Debug, Default)]
 pub struct Search {
     /// Part of the memo, the id or the hold's id, in lower case.
@@ -121,7 +114,7 @@ impl Search {
     /// True if this part of a payment matches.
     pub fn matches(&self, payment: &Payment, part: &Part) -> bool {
         let texts = [part.memo.as_str(), payment.id.as_str(), payment.holds()];
-        texts.iter().any(|text| text.to_lowercase().contains(&self.text))
+        (self.text.is_empty() || texts.iter().any(|text| text.to_lowercase().contains(&self.text)))
             && self.account.as_ref().is_none_or(|account| [&part.from, &part.to].contains(&account))
             && self.author.as_ref().is_none_or(|name| [&payment.by, &payment.held_by].contains(&name))
     }

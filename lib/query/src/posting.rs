@@ -1,9 +1,6 @@
 //! The lines of an account's history or statement.
 
-use raftbank_ledger::{
-    Account, Asset, Balance, Day, Line, Metadata, Money, Movement, Operation, Outcome, Pending, Request, RequestId,
-    Step, movements,
-};
+use raftbank_ledger::{Account, Asset, Balance, Day, EntryLine, LineKind, Metadata, Money, Outcome, RequestId};
 
 use crate::Moved;
 
@@ -31,6 +28,8 @@ pub struct Posting {
     pub outcome: Outcome,
     /// The hold that it posts or voids, or that a step of a transaction creates.
     pub pending: Option<RequestId>,
+    /// The amount that it moved, reserved or released, or asked for in vain.
+    pub amount: Option<Money>,
     /// The amount reserved, if it creates a hold.
     pub holds: Option<Money>,
     /// The payment that this refunds.
@@ -39,9 +38,9 @@ pub struct Posting {
     pub returned: Option<(String, String)>,
     /// The counterparty, if any.
     pub counterpart: Option<Account>,
-    /// The memo. A post or void without one inherits the hold's.
+    /// The memo. A capture, void or refund without one inherits that of its hold or payment.
     pub memo: String,
-    /// The request's metadata.
+    /// The request's metadata, completed by that of its hold or payment.
     pub metadata: Metadata,
     /// The change of the account's balance.
     pub change: Balance,
@@ -104,7 +103,7 @@ impl Report {
 pub fn add_up(opening: Balance, postings: &mut [Posting]) -> Balance {
     let mut balance = opening;
     for posting in postings {
-        // A node's data is untrusted, so overflow must not panic.
+        // The opening balance can come from a client's cursor, so overflow must not panic.
         balance = balance.wrapping_add(posting.change);
         posting.balance = balance;
     }
@@ -113,87 +112,54 @@ pub fn add_up(opening: Balance, postings: &mut [Posting]) -> Balance {
 
 /// Calls `each` with the postings that a request produces for the account.
 pub fn post(account: &Account, moved: &Moved, mut each: impl FnMut(Posting)) {
-    let other = |from: &Account, to: &Account| match account {
-        _ if account == from => Some(to.clone()),
-        _ if account == to => Some(from.clone()),
-        _ => None,
-    };
-    let Moved { height, index, time_ms, entry, hold, .. } = moved;
-    let Request { id, by, date, metadata, operation } = &entry.request;
-    let committed = entry.outcome == Outcome::Committed;
-    let blank = Posting {
+    let Moved { height, index, time_ms, entry, .. } = moved;
+    let request = &entry.request;
+    let blank = |metadata| Posting {
         height: *height,
         index: *index,
         leg: None,
         time_ms: *time_ms,
-        date: date.unwrap_or_else(|| Day::of(*time_ms)),
-        id: id.clone(),
-        by: by.as_ref().map(ToString::to_string).unwrap_or_default(),
-        verb: entry.request.verb(),
+        date: moved.date(),
+        id: request.id.clone(),
+        by: moved.author(),
+        verb: request.verb(),
         outcome: entry.outcome,
         pending: None,
+        amount: None,
         holds: None,
         reverses: None,
         returned: None,
         counterpart: None,
         memo: String::new(),
-        metadata: metadata.clone(),
+        metadata,
         change: 0,
         balance: 0,
     };
-    let hold = hold.as_ref();
-    match operation {
-        Operation::Open { .. }
-        | Operation::Overdraft { .. }
-        | Operation::Close { .. }
-        | Operation::Freeze { .. }
-        | Operation::Unfreeze { .. } => each(blank),
-        Operation::Transaction(transaction) => {
-            for line @ Line { number, step, from, to, amount, .. } in transaction.lines() {
-                let Some(counterpart) = other(from, to) else { continue };
-                let change = match committed && step.moves_money() {
-                    true if account == from => -Balance::from(amount),
-                    true => amount.into(),
-                    false => 0,
-                };
-                let (pending, holds, reverses) = match step {
-                    Step::Transfer(_) => (None, None, None),
-                    Step::Hold { id, .. } => (Some(id.clone()), Some(amount).filter(|_| committed), None),
-                    Step::Post { hold, .. } | Step::Void { hold } => (Some(hold.clone()), None, None),
-                    Step::Refund { request, .. } => (None, None, Some(request.clone())),
-                };
-                let (leg, counterpart, memo) = (Some(number), Some(counterpart), moved.memo_of(&line).to_owned());
-                each(Posting { leg, counterpart, change, memo, pending, holds, reverses, ..blank.clone() });
-            }
-        }
-        Operation::Pending { from, to, amount, memo, .. } => {
-            let (counterpart, memo) = (other(from, to), memo.clone());
-            each(Posting { counterpart, memo, holds: Some(*amount).filter(|_| committed), ..blank });
-        }
-        Operation::Void { pending } => {
-            let counterpart = hold.and_then(|(Pending { from, to, .. }, _)| other(from, to));
-            let memo = hold.map(|(_, memo)| memo.clone()).unwrap_or_default();
-            each(Posting { counterpart, memo, pending: Some(pending.clone()), ..blank });
-        }
-        operation => {
-            let (pending, reverses) = match operation {
-                Operation::Post { pending, .. } => (Some(pending.clone()), None),
-                Operation::Reverse { original, .. } => (None, Some(original.id.clone())),
-                _ => (None, None),
-            };
-            let mut legs = 0..;
-            movements(operation, hold.map(|(pending, _)| pending), |Movement { from, to, amount, memo }| {
-                let leg = legs.next().filter(|_| matches!(operation, Operation::Linked { .. }));
-                let Some(counterpart) = other(from, to) else { return };
-                let change = match committed {
-                    true if account == from => -Balance::from(amount),
-                    true => amount.into(),
-                    false => 0,
-                };
-                let memo = hold.filter(|_| memo.is_empty()).map_or(memo, |(_, memo)| memo).to_owned();
-                let (pending, reverses) = (pending.clone(), reverses.clone());
-                each(Posting { leg, counterpart: Some(counterpart), change, memo, pending, reverses, ..blank.clone() });
-            });
-        }
+    if request.operation.managed_account() == Some(account) {
+        each(blank(request.metadata.clone()));
     }
+    let post_line = |line: EntryLine<'_>| {
+        let (pays, receives) = (*line.from == *account, *line.to == *account);
+        if !pays && !receives {
+            return;
+        }
+        let direction = if line.moved { Balance::from(receives) - Balance::from(pays) } else { 0 };
+        let is_reserved = line.kind == LineKind::Hold && entry.outcome == Outcome::Committed;
+        each(Posting {
+            leg: request.operation.has_steps().then_some(line.step),
+            // A refund names its payment instead, and a single hold has the request's id.
+            pending: line
+                .hold
+                .filter(|hold| line.refunds.is_none() && (line.kind != LineKind::Hold || **hold != request.id))
+                .cloned(),
+            amount: Some(line.amount),
+            holds: is_reserved.then_some(line.amount),
+            reverses: line.refunds.cloned(),
+            counterpart: Some(if pays { Account::clone(&line.to) } else { Account::clone(&line.from) }),
+            memo: line.memo.to_owned(),
+            change: direction * Balance::from(line.amount),
+            ..blank(moved.metadata_of(&line))
+        });
+    };
+    entry.for_each_line(|id| moved.related_hold(id), post_line);
 }

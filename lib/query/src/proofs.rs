@@ -7,7 +7,7 @@ use raftbank_ledger::{Account, Hash, MemberChange, Operation, Outcome, PlaceInTr
 use raftbank_proofs::{Checkpoint, LogProof, VotersProof};
 
 use crate::blocks::decoded;
-use crate::source::{deliver, step};
+use crate::sink::{deliver, step};
 use crate::{Error, Sink, Source};
 
 pub fn inclusion(source: &impl Source, height: u64, size: u64, head: u64) -> Result<NodeReply, Error> {

@@ -34,7 +34,8 @@ struct Search<'a, S, K> {
     end: SearchEnd,
 }
 
-pub fn search(source: &impl Source, query: &SearchQuery, sink: &impl Sink) -> Result<NodeReply, Error> {
+/// Rejects criteria that no request can meet and that would only cost time.
+pub fn check_size(query: &SearchQuery) -> Result<(), Error> {
     let pairs = query.metadata.iter().flat_map(|(key, value)| [key, value]);
     let is_too_long =
         [&query.text].into_iter().chain(&query.amount).chain(pairs).any(|text| text.len() > TEXT_BYTES_MAX);
@@ -43,6 +44,11 @@ pub fn search(source: &impl Source, query: &SearchQuery, sink: &impl Sink) -> Re
             format!("a search takes at most {METADATA_PAIRS_MAX} metadata pairs and {TEXT_BYTES_MAX} bytes per text");
         return Err(Error::failed(FailKind::Usage, "bad_argument", message));
     }
+    Ok(())
+}
+
+pub fn search(source: &impl Source, query: &SearchQuery, sink: &impl Sink) -> Result<NodeReply, Error> {
+    check_size(query)?;
     let account = query.account.as_deref().map(Account::parse).transpose()?;
     let bounds = Span { from: query.from, to: query.to }.bounds(source, source.head())?;
     let mut search = Search {
@@ -61,9 +67,9 @@ pub fn search(source: &impl Source, query: &SearchQuery, sink: &impl Sink) -> Re
             (Some((key, value)), _) => {
                 source.with_metadata(key, value, span, &mut |position| search.visit_at(position))?
             }
-            (None, Some(account)) => {
-                source.mentions(account, span, true, &mut |mention| search.visit_at(mention.position))?
-            }
+            (None, Some(account)) => crate::source::visit(source.mentions(account, span, true)?, |mention| {
+                search.visit_at(mention.position)
+            })?,
             (None, None) => search.scan(span)?,
         }
     }
@@ -98,10 +104,10 @@ fn rarest_pair<'a>(
 impl<S: Source, K: Sink> Search<'_, S, K> {
     /// The part of the chain that can hold a match. Payments may be dated into a span from outside its blocks.
     fn positions(&self) -> Result<Option<RangeInclusive<Position>>, Error> {
-        let Bounds { start, end, days } = self.bounds;
-        let dated = days.map_or(Ok(Vec::new()), |(first, last)| self.source.dated(self.account, first, last))?;
-        let first = dated.first().map_or(start, |position| position.height().min(start));
-        let end = dated.last().map_or(end, |position| end.max(position.height() + 1));
+        let Bounds { start, end, .. } = self.bounds;
+        let dated = crate::dated::extent(self.source, self.account, self.bounds)?;
+        let (first, end) =
+            dated.map_or((start, end), |(first, last)| (start.min(first.height()), end.max(last.height() + 1)));
         let before = self.query.before.map_or(u64::MAX, |(height, index)| Position::new(height, index).0);
         let (first, end) = (Position::new(first, 0), Position::new(end, 0).0.min(before));
         Ok((first.0 < end).then(|| first..=Position(end - 1)))

@@ -1,55 +1,42 @@
-//! Where a query reads, and where it writes.
+//! The input of a query: the committed chain and its indexes.
 
 use std::ops::RangeInclusive;
 
-use raftbank_api::NodeReply;
-use raftbank_ledger::{Account, AccountState, Balance, Day, Entry, Hash, Header, Pending, RequestId, State};
+use raftbank_ledger::{Account, AccountState, Balance, Day, Entry, Hash, Header, Pending, RequestId, Returned, State};
 
-use crate::Error;
+use crate::{Error, Position};
 
-/// Progress is reported once in so many steps.
-const PROGRESS_EVERY: u64 = 256;
-
-/// Where a request stands in the chain: its block's height, then 16 bits for its index in the block.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Position(pub u64);
-
-impl Position {
-    /// Values that are too large saturate.
-    pub fn new(height: u64, index: u32) -> Self {
-        Self(height.min(u64::MAX >> 17) << 16 | u64::from(index.min(0xffff)))
-    }
-
-    /// The position after every request of a block.
-    pub fn end_of(height: u64) -> Self {
-        Self::new(height, u32::MAX)
-    }
-
-    /// The block's height.
-    pub fn height(self) -> u64 {
-        self.0 >> 16
-    }
-
-    /// The index in the block.
-    pub fn index(self) -> u32 {
-        u32::from(self.0 as u16)
-    }
-}
-
-/// A request that names an account.
+/// A request that names an account, as the index records it. Sums over a span need no more than these.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Mention {
-    /// Where it stands.
+    /// The request's position.
     pub position: Position,
-    /// What it did to the balance.
-    pub change: Balance,
-    /// How many lines it has in the account's history.
-    pub lines: u32,
+    /// The day that it is listed under: its value date in [`Source::dated_mentions`], otherwise its block's day.
+    pub day: Day,
     /// Its value date, if that is not its block's day.
     pub date: Option<Day>,
-    /// The account afterwards. The terms are exact only after the block's last mention.
-    pub state: Option<AccountState>,
+    /// The net change of the balance.
+    pub change: Balance,
+    /// The sum of the lines that raised the balance.
+    pub money_in: Balance,
+    /// The number of its lines in the account's history.
+    pub lines: u32,
+    /// The number of those lines that changed the balance.
+    pub movements: u32,
+    /// Whether it was refused because its value date lies in the closed period.
+    pub is_period_closed: bool,
 }
+
+impl Mention {
+    /// A request that is known only by its position and its block's day.
+    pub fn bare(position: Position, day: Day) -> Self {
+        Self { position, day, date: None, change: 0, money_in: 0, lines: 1, movements: 0, is_period_closed: false }
+    }
+}
+
+/// A lazy sequence of mentions. Each call appends the next few, possibly none, or returns false at the end. Batches
+/// keep the cost of the indirect call out of loops over millions of mentions.
+pub type Mentions<'a> = Box<dyn FnMut(&mut Vec<Mention>) -> Result<bool, Error> + 'a>;
 
 /// A node's committed chain up to one block, with its indexes. Heights and positions must not exceed the head.
 #[allow(clippy::missing_errors_doc)]
@@ -66,33 +53,54 @@ pub trait Source {
     /// The hash of the complete subtree of the log tree over the blocks `index << level..(index + 1) << level`.
     fn log_node(&self, level: u8, index: u64) -> Result<Hash, Error>;
 
-    /// An entry, with its block's time.
+    /// An entry, with its block's time. Reading neighbouring entries is cheap.
     fn entry(&self, position: Position) -> Result<(u64, Entry), Error>;
 
     /// The entry with this request id or hold id, with its position and its block's time.
     fn find(&self, id: &RequestId) -> Result<Option<(Position, u64, Entry)>, Error>;
 
-    /// Visits the requests in a span that name an account, until `each` returns false.
+    /// An account after the request at this position. Its terms are exact only at the end of a block.
+    fn account_state(&self, account: &Account, through: Position) -> Result<Option<AccountState>, Error>;
+
+    /// Up to `limit` names after `after` that some request has named, in name order. Not all are accounts.
+    fn names_after(&self, after: Option<&Account>, limit: usize) -> Result<Vec<Account>, Error>;
+
+    /// The requests in a span that name an account, in chain order or its reverse.
     fn mentions(
         &self,
         account: &Account,
         span: RangeInclusive<Position>,
         is_reverse: bool,
-        each: &mut dyn FnMut(&Mention) -> Result<bool, Error>,
-    ) -> Result<(), Error>;
+    ) -> Result<Mentions<'_>, Error>;
+
+    /// The requests that were booked on another day than their value date, sorted by value date and position: those that
+    /// name the account, or without one all that committed. They run from `first` to the end of day `last`, with days as
+    /// `YYYYMMDD`. `heights` is a hint: requests of other blocks may be included, but none beyond the head.
+    fn dated_mentions(
+        &self,
+        account: Option<&Account>,
+        first: (u32, Position),
+        last: u32,
+        heights: RangeInclusive<u64>,
+    ) -> Result<Mentions<'_>, Error>;
 
     /// The sum of [`Mention::lines`] up to and including a position.
     fn lines_through(&self, account: &Account, position: Position) -> Result<u64, Error>;
 
-    /// The requests with a value date from `first` to `last` that were booked on another day, in chain order: those that
-    /// name the account, or without one all that moved money.
-    fn dated(&self, account: Option<&Account>, first: Option<Day>, last: Option<Day>) -> Result<Vec<Position>, Error>;
-
     /// The balance by value date at the end of a day, minus the booked balance then.
     fn date_correction(&self, account: &Account, day: Day) -> Result<Balance, Error>;
 
-    /// The committed refunds of a payment, in chain order.
-    fn refunds(&self, payment: &RequestId) -> Result<Vec<Position>, Error>;
+    /// Visits the committed refunds of a payment in chain order.
+    fn refunds(&self, payment: &RequestId, each: &mut dyn FnMut(Position) -> Result<(), Error>) -> Result<(), Error>;
+
+    /// A payment's or hold's refund total after the last of `heights`. The first is no later than the payment.
+    fn refund_total(&self, payment: &RequestId, heights: RangeInclusive<u64>) -> Result<Option<Returned>, Error>;
+
+    /// The last day of the closed period after a block.
+    fn closed_through(&self, height: u64) -> Result<Option<Day>, Error>;
+
+    /// Whether any request may have metadata.
+    fn has_metadata(&self) -> Result<bool, Error>;
 
     /// Visits the requests in a span that may have a metadata pair, newest first, until `each` returns false. An empty key
     /// stands for any, and the value's letter case is ignored.
@@ -103,6 +111,15 @@ pub trait Source {
         span: RangeInclusive<Position>,
         each: &mut dyn FnMut(Position) -> Result<bool, Error>,
     ) -> Result<(), Error>;
+
+    /// The oldest `limit` requests of [`Source::with_metadata`], in chain order.
+    fn first_with_metadata(
+        &self,
+        key: &str,
+        value: &str,
+        span: RangeInclusive<Position>,
+        limit: usize,
+    ) -> Result<Vec<Position>, Error>;
 
     /// The blocks that hold the signature of a voter change.
     fn signed_blocks(&self) -> Result<Vec<u64>, Error>;
@@ -116,31 +133,23 @@ pub trait Source {
         limit: usize,
     ) -> Result<Vec<(RequestId, Pending)>, Error>;
 
-    /// The state after a block, checked against its state root. `progress` hears how many blocks of how many are replayed.
+    /// The state after a block, checked against its state root. `progress` receives the replayed and total block counts.
     fn state_at(&self, height: u64, progress: &mut dyn FnMut(u64, u64) -> Result<(), Error>) -> Result<State, Error>;
 }
 
-/// The client of a query.
-pub trait Sink {
-    /// Sends a progress report, or drops it if the client does not keep up.
-    fn send(&self, reply: &NodeReply);
-
-    /// Sends part of the answer, waiting for the client if need be. Returns false if it has gone.
-    fn send_blocking(&self, reply: &NodeReply) -> bool;
-
-    /// True if the client has gone.
-    fn is_closed(&self) -> bool;
-}
-
-/// Sends part of the answer.
-pub(crate) fn deliver(sink: &impl Sink, reply: &NodeReply) -> Result<(), Error> {
-    sink.send_blocking(reply).then_some(()).ok_or(Error::Disconnected)
-}
-
-/// Reports progress now and then, and ends the work if the client has gone.
-pub(crate) fn step(sink: &impl Sink, done: u64, total: u64) -> Result<(), Error> {
-    if done.is_multiple_of(PROGRESS_EVERY) {
-        sink.send(&NodeReply::Progress { done, total });
+/// Visits a sequence of mentions until `each` returns false.
+pub(crate) fn visit(
+    mut mentions: Mentions<'_>,
+    mut each: impl FnMut(&Mention) -> Result<bool, Error>,
+) -> Result<(), Error> {
+    let mut batch = Vec::new();
+    while mentions(&mut batch)? {
+        for mention in &batch {
+            if !each(mention)? {
+                return Ok(());
+            }
+        }
+        batch.clear();
     }
-    if sink.is_closed() { Err(Error::Disconnected) } else { Ok(()) }
+    Ok(())
 }

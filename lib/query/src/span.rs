@@ -1,5 +1,7 @@
 //! Spans of heights, times or value dates.
 
+use std::ops::Range;
+
 use raftbank_api::When;
 use raftbank_ledger::{Day, Header};
 
@@ -20,9 +22,16 @@ pub struct Bounds {
     pub end: u64,
     /// The first and last value date, if it is a span of days.
     pub days: Option<(Option<Day>, Option<Day>)>,
+    /// The last block that counts. The source may have later ones.
+    pub head: u64,
 }
 
 impl Bounds {
+    /// The blocks whose requests count if they have a value date of their own.
+    pub fn dated_heights(&self) -> Range<u64> {
+        if self.days.is_some() { 0..self.head + 1 } else { self.start..self.end }
+    }
+
     /// For a request in one of its blocks: true unless its value date lies outside.
     pub fn admits(&self, date: Option<Day>) -> bool {
         let (Some((first, last)), Some(date)) = (self.days, date) else { return true };
@@ -37,6 +46,7 @@ impl Span {
                 start,
                 end: last + 1,
                 days: None,
+                head,
             });
         }
         let day = |when: Option<When>| match when {
@@ -56,14 +66,19 @@ impl Span {
         {
             return Err(Error::bad_range(format!("the span ends on {last}, before it begins on {first}")));
         }
-        let start = first.map_or(Ok(0), |first| count(source, head, |header| Day::of(header.time_ms) < first))?;
-        let end = last.map_or(Ok(head + 1), |last| count(source, head, |header| Day::of(header.time_ms) <= last))?;
-        Ok(Bounds { start, end, days: Some((first, last)) })
+        let start = first.map_or(Ok(0), |first| blocks_before(source, head, first.number()))?;
+        let end = last.map_or(Ok(head + 1), |last| blocks_before(source, head, last.number() + 1))?;
+        Ok(Bounds { start, end, days: Some((first, last)), head })
     }
 }
 
-/// First and last height of a span that is not one of days. What is still to come ends with the head. If there was no block
-/// between two times, the last one is the one before the first.
+/// The number of blocks that were booked before a day, given as `YYYYMMDD`. The number need not be a valid date.
+pub fn blocks_before(source: &impl Source, head: u64, day: u32) -> Result<u64, Error> {
+    count(source, head, |header| Day::of(header.time_ms).number() < day)
+}
+
+/// The first and last height of a span of heights or times. A span that reaches into the future ends with the head. If
+/// no block lies between two times, the last height is one below the first.
 pub fn heights(source: &impl Source, from: Option<When>, to: Option<When>, head: u64) -> Result<(u64, u64), Error> {
     let first = from.map_or(Ok(0), |when| height(source, when, true, head))?;
     let last = to.map_or(Ok(head), |when| height(source, when, false, head))?;
@@ -83,7 +98,7 @@ pub fn heights(source: &impl Source, from: Option<When>, to: Option<When>, head:
     Ok((first, last.min(head)))
 }
 
-/// The first block from then on, or the last one until then. Block 0 counts as the last one until any time before it.
+/// The first block at or after `when`, or the last one at or before it. For a time before block 0, that is block 0.
 fn height(source: &impl Source, when: When, is_first: bool, head: u64) -> Result<u64, Error> {
     match when {
         When::Height(height) => {
@@ -95,7 +110,7 @@ fn height(source: &impl Source, when: When, is_first: bool, head: u64) -> Result
     }
 }
 
-/// How many blocks are early enough. Block times never decrease.
+/// Counts the leading blocks that satisfy `is_early`, by binary search: block times never decrease.
 fn count(source: &impl Source, head: u64, is_early: impl Fn(&Header) -> bool) -> Result<u64, Error> {
     let (mut low, mut high) = (0, head + 1);
     while low < high {

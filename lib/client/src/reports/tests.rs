@@ -8,8 +8,9 @@ use raftbank_ledger::{
     Account, Amount, Asset, Block, Engine, Genesis, GenesisAccount, Leg, MemberKey, Money, NodeName, Operation,
     Original, Outcome, Pending, Request, RequestId, State, accounts_named,
 };
+use raftbank_query::{Posting, add_up, post};
 
-use super::{Posting, add_up, differs, post};
+use super::statement::differs;
 use crate::Moved;
 use crate::bodies::PostingBody;
 

@@ -4,8 +4,8 @@ use std::cell::Cell;
 use std::ops::RangeInclusive;
 
 use raftbank_api::{HistoryWindow, NodeReply, NodeRequest};
-use raftbank_ledger::{Account, Balance, Day, Entry, Hash, Header, Pending, RequestId, State};
-use raftbank_query::{Error, Mention, Position, Source};
+use raftbank_ledger::{Account, AccountState, Balance, Day, Entry, Hash, Header, Pending, RequestId, Returned, State};
+use raftbank_query::{Error, Mentions, Position, Source};
 
 use super::chain::{Chain, OWNER, Taker, directory, files, genesis};
 use super::{credit, request};
@@ -13,12 +13,27 @@ use crate::snapshot::Snapshot;
 use crate::{Indexer, Limits, View};
 
 /// Counts each call and each visited posting, and refuses whatever reads whole blocks.
-struct Counting(View, Cell<u64>);
+pub struct Counting(pub View, pub Cell<u64>);
 
 impl Counting {
     fn count(&self) -> &impl Source {
         self.1.set(self.1.get() + 1);
         &self.0
+    }
+
+    /// Hands the mentions out one at a time, to count those that the query takes.
+    fn count_each<'a>(&'a self, mut mentions: Mentions<'a>) -> Mentions<'a> {
+        let mut buffer = Vec::new();
+        Box::new(move |batch| {
+            if buffer.is_empty() && !mentions(&mut buffer)? {
+                return Ok(false);
+            }
+            if !buffer.is_empty() {
+                self.count();
+                batch.push(buffer.remove(0));
+            }
+            Ok(true)
+        })
     }
 }
 
@@ -60,33 +75,65 @@ impl Source for Counting {
         self.count().find(id)
     }
 
+    fn account_state(&self, account: &Account, through: Position) -> Result<Option<AccountState>, Error> {
+        self.count().account_state(account, through)
+    }
+
+    fn names_after(&self, after: Option<&Account>, limit: usize) -> Result<Vec<Account>, Error> {
+        self.count().names_after(after, limit)
+    }
+
     fn mentions(
         &self,
         account: &Account,
         span: RangeInclusive<Position>,
         is_reverse: bool,
-        each: &mut dyn FnMut(&Mention) -> Result<bool, Error>,
-    ) -> Result<(), Error> {
-        self.count().mentions(account, span, is_reverse, &mut |mention| {
-            self.count();
-            each(mention)
-        })
+    ) -> Result<Mentions<'_>, Error> {
+        Ok(self.count_each(self.count().mentions(account, span, is_reverse)?))
+    }
+
+    fn dated_mentions(
+        &self,
+        account: Option<&Account>,
+        first: (u32, Position),
+        last: u32,
+        heights: RangeInclusive<u64>,
+    ) -> Result<Mentions<'_>, Error> {
+        Ok(self.count_each(self.count().dated_mentions(account, first, last, heights)?))
     }
 
     fn lines_through(&self, account: &Account, position: Position) -> Result<u64, Error> {
         self.count().lines_through(account, position)
     }
 
-    fn dated(&self, account: Option<&Account>, first: Option<Day>, last: Option<Day>) -> Result<Vec<Position>, Error> {
-        self.count().dated(account, first, last)
-    }
-
     fn date_correction(&self, account: &Account, day: Day) -> Result<Balance, Error> {
         self.count().date_correction(account, day)
     }
 
-    fn refunds(&self, payment: &RequestId) -> Result<Vec<Position>, Error> {
-        self.count().refunds(payment)
+    fn refunds(&self, payment: &RequestId, each: &mut dyn FnMut(Position) -> Result<(), Error>) -> Result<(), Error> {
+        self.count().refunds(payment, each)
+    }
+
+    fn refund_total(&self, payment: &RequestId, heights: RangeInclusive<u64>) -> Result<Option<Returned>, Error> {
+        self.count().refund_total(payment, heights)
+    }
+
+    fn closed_through(&self, height: u64) -> Result<Option<Day>, Error> {
+        self.count().closed_through(height)
+    }
+
+    fn has_metadata(&self) -> Result<bool, Error> {
+        self.count().has_metadata()
+    }
+
+    fn first_with_metadata(
+        &self,
+        key: &str,
+        value: &str,
+        span: RangeInclusive<Position>,
+        limit: usize,
+    ) -> Result<Vec<Position>, Error> {
+        self.count().first_with_metadata(key, value, span, limit)
     }
 
     fn signed_blocks(&self) -> Result<Vec<u64>, Error> {

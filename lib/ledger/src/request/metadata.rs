@@ -60,6 +60,13 @@ impl Metadata {
         self.0.iter().flat_map(|all| all.iter()).map(|(key, value)| (key.as_str(), value.as_str()))
     }
 
+    /// The pairs that a report shows for a line: its request's and the inherited ones. They are not checked and may
+    /// exceed the limits of one request.
+    pub fn merged<K: Into<String>, V: Into<String>>(pairs: impl IntoIterator<Item = (K, V)>) -> Self {
+        let all = BTreeMap::from_iter(pairs.into_iter().map(|(key, value)| (key.into(), value.into())));
+        Self((!all.is_empty()).then(|| Arc::new(all)))
+    }
+
     /// The value of a key.
     pub fn get(&self, key: &str) -> Option<&str> {
         self.0.as_ref()?.get(key).map(String::as_str)

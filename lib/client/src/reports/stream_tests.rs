@@ -1,0 +1,234 @@
+//! Paging against a scripted node. The node's side is tested in `lib/index`, on real segments.
+#![allow(clippy::unwrap_used)]
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use raftbank_api::{
+    ApiError, FailKind, MovedReply, MovementRow, NodeReply, NodeRequest, PostingFilter, PostingRow, PostingsPage,
+    ReportPart, ReportReply, ReportRows, RequestColumns, RowCursor, StatementFigures, StatementStart, Turnover,
+    UNSUPPORTED,
+};
+use raftbank_ledger::{Asset, Block, Operation, Original, RequestId, Returned, State, Verb};
+use raftbank_wire::server::{Incoming, Server, ServerConfig, bind, spawn};
+use tempfile::TempDir;
+use tokio::sync::mpsc;
+
+use super::tests::{account, amount, blocks, push};
+use crate::{NodeClient, Posting, Span};
+
+/// The scripted account has this many credits of 1, two in each request.
+const ROWS: u64 = 20;
+const HEIGHT: u64 = 77;
+
+struct Mock {
+    client: NodeClient,
+    requests: Arc<Mutex<Vec<NodeRequest>>>,
+    _guards: (TempDir, Server),
+}
+
+impl Mock {
+    async fn start(mut respond: impl FnMut(&NodeRequest) -> Vec<NodeReply> + Send + 'static) -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let (path, (sender, mut incoming)) = (dir.path().join("node.sock"), mpsc::channel::<Incoming<NodeRequest>>(8));
+        let server = spawn(bind(&path).await.unwrap(), ServerConfig::new("node/1"), sender);
+        let requests = Arc::<Mutex<Vec<NodeRequest>>>::default();
+        let log = Arc::clone(&requests);
+        tokio::spawn(async move {
+            while let Some(Incoming { request, responder, .. }) = incoming.recv().await {
+                let mut replies = respond(&request);
+                log.lock().unwrap().push(request);
+                let last = replies.pop().unwrap();
+                for reply in replies {
+                    responder.send(&reply);
+                }
+                responder.finish(&last);
+            }
+        });
+        Self { client: NodeClient::new(path, Duration::from_secs(60)), requests, _guards: (dir, server) }
+    }
+
+    fn count(&self) -> usize {
+        self.requests.lock().unwrap().len()
+    }
+}
+
+fn row(number: u64) -> PostingRow {
+    let (id, verb) = (format!("r{number}"), Verb::Linked.byte());
+    PostingRow {
+        request: RequestColumns { height: number / 2, index: 0, day: 20_261_130, id, verb, by: String::new() },
+        time_ms: 1,
+        outcome: raftbank_ledger::Outcome::Committed.byte(),
+        leg: None,
+        counterpart: None,
+        amount: None,
+        is_reserved: false,
+        hold: None,
+        refunds: None,
+        refunded: None,
+        memo: String::new(),
+        metadata: Vec::new(),
+        change: 1,
+        balance: i128::from(number) + 1,
+    }
+}
+
+/// Serves pages of at most three rows, for a statement that claims this closing balance.
+fn statement(request: &NodeRequest, closing: i128) -> Vec<NodeReply> {
+    let NodeRequest::Report(query) = request else { panic!("a report needs no other request: {request:?}") };
+    let at = |position, filter| {
+        let (account, cursor) = ("a".to_owned(), RowCursor { position, ..RowCursor::default() });
+        ReportPart::Postings(PostingsPage { account, filter, with_metadata: false, cursor, balance: 0, limit: 9 })
+    };
+    let (rows, next) = match &query.part {
+        ReportPart::Statement { start, filter, .. } => {
+            let first = match start {
+                StatementStart::At(cursor) => cursor.position,
+                StatementStart::After(request) => request.map_or(0, |(height, _)| 2 * height + 2),
+                StatementStart::Newest { rows } | StatementStart::Window { rows, .. } => ROWS - rows,
+            };
+            let figures = StatementFigures {
+                asset: Some((String::new(), 0)),
+                from: 0,
+                to: HEIGHT,
+                opening: 0,
+                closing,
+                later: 0,
+                turnover: Turnover::default(),
+                left_out: first,
+                rows: ROWS - first,
+                chart: Vec::new(),
+            };
+            (ReportRows::Statement(figures), Some(at(first, *filter)))
+        }
+        ReportPart::Postings(PostingsPage { cursor, limit, filter, .. }) => {
+            assert_eq!(query.height, Some(HEIGHT), "every page is read at the height of the first");
+            let end = ROWS.min(cursor.position + u64::from(*limit).min(3));
+            let rows = ReportRows::Postings { rows: (cursor.position..end).map(row).collect(), balance: end.into() };
+            (rows, (end < ROWS).then(|| at(end, *filter)))
+        }
+        other => panic!("{other:?}"),
+    };
+    vec![
+        NodeReply::Progress { done: 0, total: 1 },
+        NodeReply::Report(Box::new(ReportReply { height: HEIGHT, rows, next })),
+    ]
+}
+
+fn balances(postings: &[Posting]) -> Vec<i128> {
+    postings.iter().map(|posting| posting.balance).collect()
+}
+
+#[tokio::test]
+async fn stream_fetches_only_one_page_ahead_of_its_reader() {
+    let node = Mock::start(|request| statement(request, 20)).await;
+    let mut stream = node.client.postings_stream(account("a"), Span::default(), PostingFilter::All).await.unwrap();
+    assert_eq!(balances(&stream.next().await.unwrap().unwrap()), [1, 2, 3]);
+    // Requests arrive in order, so this one follows any that the stream has sent.
+    node.client.statement_page(account("a"), Span::default(), None, 1).await.unwrap();
+    assert_eq!((node.count(), stream.progress()), (1 + 2 + 2, (3, ROWS)));
+    drop(stream);
+    let report = node.client.report(account("a"), Span::default(), |_, _| {}).await.unwrap();
+    assert_eq!((balances(&report.postings), node.count()), (Vec::from_iter(1..=20), 5 + 1 + 7));
+}
+
+#[tokio::test]
+async fn failed_stream_never_looks_complete() {
+    let mut failures = [None, None, Some(FailKind::NotExecuted), None, Some(FailKind::Internal)].into_iter();
+    let node = Mock::start(move |request| match failures.next().flatten() {
+        Some(kind) => vec![ApiError::new(kind, "disk", "scripted").into()],
+        None => statement(request, 20),
+    })
+    .await;
+    let mut stream = node.client.postings_stream(account("a"), Span::default(), PostingFilter::All).await.unwrap();
+    stream.next().await.unwrap();
+    assert_eq!(balances(&stream.next().await.unwrap().unwrap()), [4, 5, 6], "a transient failure is retried");
+    for _ in 0..2 {
+        assert_eq!(stream.next().await.unwrap_err().kind, FailKind::Internal);
+    }
+}
+
+#[tokio::test]
+async fn postings_must_reach_the_closing_balance() {
+    let node = Mock::start(|request| statement(request, 21)).await;
+    let error = node.client.report(account("a"), Span::default(), |_, _| {}).await.unwrap_err();
+    assert_eq!(error.code, "balance_differs");
+}
+
+#[tokio::test]
+async fn pages_are_exact_and_history_keeps_requests_whole() {
+    let node = Mock::start(|request| statement(request, 20)).await;
+    let (mut after, mut sizes) = (None::<String>, Vec::new());
+    while sizes.is_empty() || after.is_some() {
+        let page = node.client.statement_page(account("a"), Span::default(), after.as_deref(), 5).await.unwrap();
+        assert_eq!(page.postings[0].balance, 5 * sizes.len() as i128 + 1);
+        sizes.push(page.postings.len());
+        after = page.next;
+    }
+    assert_eq!(sizes, [5; 4]);
+
+    let (page, next) = node.client.history(&account("a"), Asset::NONE, Some((0, 0)), 3).await.unwrap();
+    assert_eq!((balances(&page), next), (vec![3, 4, 5, 6], Some((2, 0))));
+    let (page, next) = node.client.history(&account("a"), Asset::NONE, Some((8, 0)), 2).await.unwrap();
+    assert_eq!((balances(&page), next), (vec![19, 20], None));
+
+    let newest = node.client.newest_postings(account("a"), Span::default(), 2, |_, _| {}).await.unwrap();
+    assert_eq!((balances(&newest.postings), newest.opening, newest.left_out), (vec![19, 20], 0, 18));
+}
+
+#[tokio::test]
+async fn older_node_must_be_upgraded_and_is_not_scanned() {
+    let node = Mock::start(|_| vec![ApiError::unsupported("raftbankd 0.3.0").into()]).await;
+    let statement = node.client.report(account("a"), Span::default(), |_, _| {}).await.unwrap_err();
+    let history = node.client.history(&account("a"), Asset::NONE, None, 3).await.unwrap_err();
+    let payments = node.client.payments(None, Span::default(), |_, _| {}).await.unwrap_err();
+    for error in [statement, history, payments] {
+        assert!(error.code == UNSUPPORTED && error.message.contains("upgrade the node first"), "{error:?}");
+    }
+    assert_eq!(node.count(), 3);
+}
+
+/// After block 0, one request a block: the payment `p`, and its refunds `r1` and `r2`.
+fn refunded_chain() -> Vec<Block> {
+    let debit = Operation::Debit { account: account("a"), amount: amount(9), memo: String::new() };
+    let refund = |value| {
+        let (id, operation) = (RequestId::parse("p").unwrap(), debit.clone());
+        let original = Box::new(Original { metadata: Default::default(), id, date: None, operation });
+        Operation::Reverse { original, amount: Some(amount(value)), memo: String::new() }
+    };
+    let mut chain = vec![blocks().remove(0)];
+    let (mut state, _) = State::new(&chain[0]).unwrap();
+    for (id, operation) in [("p", debit.clone()), ("r1", refund(4)), ("r2", refund(2))] {
+        chain.push(push(&mut state, 2, vec![(id.to_owned(), operation)]));
+    }
+    chain
+}
+
+#[tokio::test]
+async fn show_lists_every_refund() {
+    let chain = refunded_chain();
+    let node = Mock::start(move |request| match request {
+        NodeRequest::Find { .. } => vec![NodeReply::Found { height: 1, index: 0 }],
+        NodeRequest::Block { height: 1 } => vec![NodeReply::Block { bytes: chain[1].encode() }],
+        NodeRequest::RefundTotals { .. } => {
+            let total = Returned { amount: 6, by: RequestId::parse("r2").unwrap(), parts: Vec::new() };
+            vec![NodeReply::RefundTotals { rows: vec![Some(total.encode())] }]
+        }
+        NodeRequest::Refunds { payment } if payment == "p" => {
+            let row = |Block { header, entries, .. }: &Block| MovementRow {
+                height: header.height,
+                index: 0,
+                time_ms: 2,
+                entry: entries[0].encode(),
+                hold: None,
+            };
+            let end = MovedReply { from: 0, to: 3, before: 0, after: 0, state: None };
+            vec![NodeReply::Movements { rows: chain[2..].iter().map(row).collect() }, NodeReply::Moved(end)]
+        }
+        other => panic!("unexpected {other:?}"),
+    })
+    .await;
+    let shown = node.client.show(&RequestId::parse("p").unwrap(), |_, _| {}).await.unwrap();
+    let parts = [("r1", "4"), ("r2", "2")].map(|(id, amount)| (id.to_owned(), amount.to_owned()));
+    assert_eq!(shown.returned.unwrap().parts, parts);
+}

@@ -1,0 +1,148 @@
+//! A page of the payments that match a search, for `find` and the journals.
+
+use raftbank_api::{MovementRow, PaymentRow, PaymentsPage, ReportPart, ReportRows, SearchQuery};
+use raftbank_ledger::Account;
+
+use super::Page;
+use super::budget::{Budget, metadata_bytes};
+use super::walk::{Candidates, SortKey, Walk};
+use crate::search::check_size;
+use crate::span::Bounds;
+use crate::{Error, Moved, Part, Payment, Position, Search, Sink, Source, matches_search, payments_of};
+
+/// A metadata pair with more requests than this counts as common.
+const RARE_PAIR_MAX: usize = 10_000;
+
+/// A payment search, validated and planned.
+struct Plan<'a> {
+    page: &'a PaymentsPage,
+    account: Option<Account>,
+    /// The criteria for each leg.
+    search: Search,
+    /// The criteria in the form of a general search, without the author, which also matches a hold's.
+    query: SearchQuery,
+    /// The rarest metadata pair.
+    pair: Option<&'a (String, String)>,
+    /// All requests that may have that pair, unless it is common.
+    rare: Option<Vec<Position>>,
+}
+
+impl<'a> Plan<'a> {
+    fn new(source: &impl Source, bounds: Bounds, page: &'a PaymentsPage) -> Result<Self, Error> {
+        let PaymentsPage { text, account, author, amount, metadata, .. } = page.clone();
+        let query = SearchQuery { text: text.clone(), account, amount, metadata, ..SearchQuery::default() };
+        check_size(&query)?;
+        let account = query.account.as_deref().map(Account::parse).transpose()?;
+        let search = Search { text, account: account.clone().filter(|_| !page.with_all_legs), author };
+        let mut plan = Self { page, account, search, query, pair: page.metadata.first(), rare: None };
+        let heights = bounds.dated_heights();
+        let span = Position::new(heights.start, 0)..=Position::end_of(heights.end - 1);
+        for pair in &page.metadata {
+            let limit = plan.rare.as_ref().map_or(RARE_PAIR_MAX, Vec::len);
+            let positions = source.first_with_metadata(&pair.0, &pair.1, span.clone(), limit)?;
+            if positions.len() < limit {
+                (plan.pair, plan.rare) = (Some(pair), Some(positions));
+            }
+        }
+        Ok(plan)
+    }
+
+    fn candidates(&self) -> Candidates<'_> {
+        match (self.pair, &self.account) {
+            (Some(pair), account) if account.is_none() || (self.rare.is_some() && !self.page.with_all_legs) => {
+                Candidates::Metadata(pair)
+            }
+            (_, Some(account)) => Candidates::Account(account),
+            _ => Candidates::All,
+        }
+    }
+
+    /// False if the request at this position cannot match.
+    fn may_match(&self, position: Position) -> bool {
+        self.rare.as_ref().is_none_or(|positions| positions.binary_search(&position).is_ok())
+    }
+
+    /// Reduces a payment to the legs that match.
+    fn select(&self, mut payment: Payment) -> Option<Payment> {
+        let has_pair = |(key, value): &(String, String)| payment.metadata.get(key) == Some(value);
+        if !self.page.metadata.iter().all(has_pair) || (self.page.with_metadata && payment.metadata.is_empty()) {
+            return None;
+        }
+        let has_amount = |Part { amount, .. }: &Part| {
+            self.page.amount.as_ref().is_none_or(|text| amount.asset.amount(text).is_ok_and(|own| own == amount.amount))
+        };
+        let mut parts = std::mem::take(&mut payment.parts);
+        parts.retain(|part| self.search.matches(&payment, part) && has_amount(part));
+        (!parts.is_empty()).then_some(Payment { parts, ..payment })
+    }
+}
+
+pub fn page(source: &impl Source, bounds: Bounds, page: &PaymentsPage, sink: &impl Sink) -> Result<Page, Error> {
+    let plan = Plan::new(source, bounds, page)?;
+    let (mut budget, mut rows, mut next) = (Budget::new(page.limit, sink), Vec::new(), None);
+    let (mut blocks_done, blocks) = (0, bounds.end.saturating_sub(bounds.start));
+    if page.with_metadata && !source.has_metadata()? {
+        return Ok((ReportRows::Payments { rows, blocks: (blocks, blocks) }, None));
+    }
+    let candidates = plan.candidates();
+    let knows_movements = matches!(candidates, Candidates::Account(_)) && !page.with_all_legs;
+    Walk { source, candidates, bounds, by_date: true }.run(SortKey::of(page.cursor), |key, mention| {
+        if budget.is_spent() || budget.is_full() {
+            next = Some(key.cursor(0));
+            return Ok(false);
+        }
+        if !mention.is_some_and(|mention| plan.may_match(key.position) && (mention.movements > 0 || !knows_movements)) {
+            return budget.spend(1).map(|()| true);
+        }
+        let moved = Moved::read(source, key.position)?;
+        budget.read(key.position, moved.related.len())?;
+        if moved.date().number() != key.day {
+            return Ok(true);
+        }
+        blocks_done = moved.height.saturating_sub(bounds.start).min(blocks);
+        for payment in payments_of(&moved).into_iter().filter_map(|payment| plan.select(payment)) {
+            // Each leg counts as a row, and the metadata once.
+            let mut shared_bytes = metadata_bytes(&payment.metadata);
+            payment.parts.iter().for_each(|part| budget.add_row(part.memo.len() + std::mem::take(&mut shared_bytes)));
+            rows.push(PaymentRow::from(payment));
+        }
+        Ok(true)
+    })?;
+    let blocks = (if next.is_some() { blocks_done } else { blocks }, blocks);
+    let next = next.map(|cursor| ReportPart::Payments(PaymentsPage { cursor, ..page.clone() }));
+    Ok((ReportRows::Payments { rows, blocks }, next))
+}
+
+/// The requests with the search's metadata that moved no money, such as holds and opened accounts.
+pub fn other_requests(
+    source: &impl Source,
+    bounds: Bounds,
+    page: &PaymentsPage,
+    sink: &impl Sink,
+) -> Result<Page, Error> {
+    let plan = Plan::new(source, bounds, page)?;
+    let (mut budget, mut rows, mut next) = (Budget::new(page.limit, sink), Vec::new(), None);
+    let Some(pair) = plan.pair else { return Ok((ReportRows::OtherRequests(rows), None)) };
+    let query = SearchQuery { author: page.author.clone(), ..plan.query };
+    // A refused request can be dated into the span from any block.
+    let heights = bounds.dated_heights();
+    let blocks = Bounds { start: heights.start, end: heights.end, days: None, ..bounds };
+    let walk = Walk { source, candidates: Candidates::Metadata(pair), bounds: blocks, by_date: false };
+    walk.run(SortKey::of(page.cursor), |key, _| {
+        if budget.is_spent() || budget.is_full() {
+            next = Some(key.cursor(0));
+            return Ok(false);
+        }
+        let moved = Moved::read(source, key.position)?;
+        budget.read(key.position, moved.related.len())?;
+        let moves_money = moved.lines().iter().any(|line| line.moved);
+        if !moves_money && bounds.admits(Some(moved.date())) && matches_search(&moved, &query) {
+            let row = MovementRow::from(&moved);
+            budget.add_row(row.entry.len());
+            rows.push(row);
+        }
+        Ok(true)
+    })?;
+    let next = next.map(|cursor| ReportPart::OtherRequests(PaymentsPage { cursor, ..page.clone() }));
+    Ok((ReportRows::OtherRequests(rows), next))
+}

@@ -1,0 +1,186 @@
+//! The figures of a statement, and the cursor of its first row. They come from the index alone: no entry is read.
+
+use raftbank_api::{
+    PAGE_ROWS_MAX, PostingFilter, PostingsPage, ReportPart, ReportRows, RowCursor, StatementFigures, StatementStart,
+    Turnover,
+};
+use raftbank_ledger::Balance;
+
+use super::Page;
+use super::chart::Chart;
+use super::postings::Scope;
+use super::walk::SortKey;
+use crate::balances::{SpanBalances, balance_before, booked};
+use crate::sink::check_connected;
+use crate::source::visit;
+use crate::wire::asset_row;
+use crate::{Error, Mention, Position, Sink, Source};
+
+/// Keys between two waypoints of a survey, and between two checks of the connection.
+const WAYPOINT_EVERY: u64 = 1 << 14;
+
+/// A point of a walk: a request, with the rows and the balance before it.
+#[derive(Clone, Copy)]
+struct Waypoint {
+    key: SortKey,
+    rows: u64,
+    balance: Balance,
+}
+
+/// The first row of a report.
+struct Start {
+    cursor: RowCursor,
+    /// The balance before the cursor's request.
+    balance: Balance,
+    left_out: u64,
+}
+
+/// The result of one pass over the span.
+struct Survey {
+    turnover: Turnover,
+    rows: u64,
+    chart: Chart,
+    /// They let a second walk reach any row quickly. The first precedes all rows.
+    waypoints: Vec<Waypoint>,
+}
+
+pub fn figures<S: Source>(
+    scope: &Scope<'_, S>,
+    start: StatementStart,
+    with_chart: bool,
+    sink: &impl Sink,
+) -> Result<Page, Error> {
+    let (source, account, bounds) = (scope.walk.source, scope.account, scope.walk.bounds);
+    let SpanBalances { from, to, opening, closing, later, state } = SpanBalances::of(source, account, bounds)?;
+    let is_chain_order = bounds.days.is_none();
+    let (start, rows, turnover, chart) = match start {
+        StatementStart::After(request) if is_chain_order => {
+            let position = Position::following(request);
+            let position = position.min(Position::new(bounds.end, 0)).max(Position::new(bounds.start, 0));
+            let (cursor, balance) =
+                (SortKey { day: 0, position }.cursor(0), balance_before(source, account, position)?);
+            (Start { cursor, balance, left_out: 0 }, 0, Turnover::default(), Chart::default())
+        }
+        StatementStart::After(_) => {
+            return Err(Error::bad_range("a page of history is bounded by heights or times, not by value dates"));
+        }
+        StatementStart::Newest { rows } if is_chain_order && scope.filter == PostingFilter::All => {
+            let (start, rows) = newest(scope, rows, closing)?;
+            (start, rows, Turnover::default(), Chart::default())
+        }
+        start => {
+            let survey = survey(scope, opening, with_chart, sink)?;
+            let start = match start {
+                StatementStart::At(cursor) => seek_cursor(scope, &survey, cursor)?,
+                StatementStart::Window { until: Some(until), rows } => {
+                    seek_row(scope, &survey, until.min(survey.rows).saturating_sub(rows))?
+                }
+                StatementStart::Window { rows, .. } | StatementStart::Newest { rows } => {
+                    seek_row(scope, &survey, survey.rows.saturating_sub(rows))?
+                }
+                StatementStart::After(_) => unreachable!("handled above"),
+            };
+            let rows = survey.rows - start.left_out;
+            (start, rows, survey.turnover, survey.chart)
+        }
+    };
+    // An account that is opened after the span still has an asset.
+    let state = if state.is_some() { state } else { booked(source, account, bounds.head + 1)? };
+    let Start { cursor, balance, left_out } = start;
+    let (asset, chart) = (state.map(|state| asset_row(state.asset)), chart.into_points());
+    let figures = StatementFigures { asset, from, to, opening, closing, later, turnover, left_out, rows, chart };
+    let (account, filter) = (account.to_string(), scope.filter);
+    let next = PostingsPage { account, filter, with_metadata: false, cursor, balance, limit: PAGE_ROWS_MAX };
+    Ok((ReportRows::Statement(figures), Some(ReportPart::Postings(next))))
+}
+
+fn survey<S: Source>(
+    scope: &Scope<'_, S>,
+    opening: Balance,
+    with_chart: bool,
+    sink: &impl Sink,
+) -> Result<Survey, Error> {
+    let mut waypoints = vec![Waypoint { key: SortKey::default(), rows: 0, balance: opening }];
+    let (mut turnover, mut chart) = (Turnover::default(), Chart::default());
+    let (mut rows, mut balance, mut keys) = (0, opening, 0_u64);
+    scope.walk.run(SortKey::default(), |key, mention| {
+        keys += 1;
+        if keys.is_multiple_of(WAYPOINT_EVERY) {
+            check_connected(sink)?;
+            waypoints.push(Waypoint { key, rows, balance });
+        }
+        let Some(mention) = mention.filter(|mention| !scope.hides(mention)) else { return Ok(true) };
+        rows += u64::from(scope.rows_of(mention));
+        balance += mention.change;
+        turnover.lines += u64::from(mention.lines);
+        turnover.movements += u64::from(mention.movements);
+        turnover.money_in += mention.money_in;
+        if with_chart && mention.movements > 0 {
+            chart.push(mention.day.number(), mention.movements.into(), balance);
+        }
+        Ok(true)
+    })?;
+    turnover.money_out = opening + turnover.money_in - balance;
+    Ok(Survey { turnover, rows, chart, waypoints })
+}
+
+/// Walks from the last waypoint that `precedes` the target to the first request with rows that `is_target` accepts.
+/// Returns that request and its number of rows, or else the end of the span and 0.
+fn seek<S: Source>(
+    scope: &Scope<'_, S>,
+    survey: &Survey,
+    precedes: impl Fn(&Waypoint) -> bool,
+    is_target: impl Fn(&Waypoint, u32) -> bool,
+) -> Result<(Waypoint, u32), Error> {
+    let mut point = survey.waypoints[survey.waypoints.partition_point(precedes).saturating_sub(1)];
+    let mut found = None;
+    scope.walk.run(point.key, |key, mention: Option<&Mention>| {
+        let Some(mention) = mention else { return Ok(true) };
+        let rows = scope.rows_of(mention);
+        point.key = key;
+        if rows > 0 && is_target(&point, rows) {
+            found = Some((point, rows));
+            return Ok(false);
+        }
+        point.rows += u64::from(rows);
+        point.balance += mention.change;
+        Ok(true)
+    })?;
+    let end = SortKey { day: u32::MAX, position: Position(u64::MAX) };
+    Ok(found.unwrap_or((Waypoint { key: end, ..point }, 0)))
+}
+
+fn seek_row<S: Source>(scope: &Scope<'_, S>, survey: &Survey, row: u64) -> Result<Start, Error> {
+    let (point, _) = seek(scope, survey, |point| point.rows <= row, |point, rows| point.rows + u64::from(rows) > row)?;
+    let skip = u32::try_from(row - point.rows).expect("a request has few rows");
+    Ok(Start { cursor: point.key.cursor(skip), balance: point.balance, left_out: row })
+}
+
+fn seek_cursor<S: Source>(scope: &Scope<'_, S>, survey: &Survey, cursor: RowCursor) -> Result<Start, Error> {
+    let target = SortKey::of(cursor);
+    let precedes = |point: &Waypoint| point.key <= target || point.rows == 0;
+    let (point, rows) = seek(scope, survey, precedes, |point, _| point.key >= target)?;
+    let skip = if point.key == target { cursor.skip.min(rows) } else { 0 };
+    Ok(Start { cursor: point.key.cursor(skip), balance: point.balance, left_out: point.rows + u64::from(skip) })
+}
+
+/// Finds the last `wanted` rows in chain order without a pass over the span. Also returns how many there are.
+fn newest<S: Source>(scope: &Scope<'_, S>, wanted: u64, closing: Balance) -> Result<(Start, u64), Error> {
+    let (source, account, bounds) = (scope.walk.source, scope.account, scope.walk.bounds);
+    let (first, last) = (Position::new(bounds.start, 0), Position::end_of(bounds.end - 1));
+    let (mut position, mut lines, mut balance) = (Position(last.0 + 1), 0, closing);
+    visit(source.mentions(account, first..=last, true)?, |mention| {
+        if lines < wanted {
+            (position, lines, balance) = (mention.position, lines + u64::from(mention.lines), balance - mention.change);
+        }
+        Ok(lines < wanted)
+    })?;
+    let lines_before = |position: Position| match position.0.checked_sub(1) {
+        Some(previous) => source.lines_through(account, Position(previous)),
+        None => Ok(0),
+    };
+    let older = if lines < wanted { 0 } else { lines_before(position)?.saturating_sub(lines_before(first)?) };
+    let skip = lines.saturating_sub(wanted);
+    let cursor = SortKey { day: 0, position }.cursor(u32::try_from(skip).expect("a request has few rows"));
+    Ok((Start { cursor, balance, left_out: older + skip }, lines - skip))
+}
