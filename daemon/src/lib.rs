@@ -1,6 +1,11 @@
-//! One node of a raftbank: what surrounds `raftbank_node`, which is the node as a state machine without I/O.
+//! `raftbankd`: the process around `raftbank_node`, which is a state machine without I/O.
 //!
-//! [`server`] is the program, and [`runtime`] the shell of sockets, disk and clocks around the state machine.
+//! [`commands`] dispatches the command line to one of two halves, which do not import each other:
+//!
+//! - the running node: `server` starts and stops it, and [`runtime`] does its I/O;
+//! - the `offline` tools, which read or build the data directory of a stopped node.
+//!
+//! Both use [`config`], [`data_dir`] and [`verify`].
 // These macros panic on a closed pipe: use `raftbank_service::output`.
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
@@ -8,24 +13,15 @@
 extern crate raftbank_planted;
 
 pub mod args;
-pub mod chain_writer;
-pub mod check;
+pub mod commands;
 pub mod config;
-pub mod dump;
-pub mod folder;
-pub mod genesis;
-pub mod import;
-pub mod loading;
-pub mod marker;
-pub mod migrate;
-pub mod progress;
-pub mod refound;
-pub mod restore;
-pub mod runtime;
-pub mod server;
-pub mod signer;
-pub mod staging;
-pub mod status;
+pub mod data_dir;
+mod failure;
 #[cfg(test)]
-mod tests;
+mod fixtures;
+mod format;
+mod offline;
+mod random;
+pub mod runtime;
+mod server;
 pub mod verify;

@@ -23,5 +23,5 @@ fn end_with_bankctl() {
 
 fn main() -> ExitCode {
     end_with_bankctl();
-    raftbank_service::exit("raftbankd", raftbankd::server::run(&Args::parse()))
+    raftbank_service::exit("raftbankd", raftbankd::commands::run(&Args::parse()))
 }

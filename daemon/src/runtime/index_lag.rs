@@ -5,7 +5,7 @@ use std::time::Duration;
 use raftbank_api::Finding;
 use raftbank_index::Lag;
 
-use crate::status::grouped;
+use crate::format::grouped;
 
 /// Longer than a flush and a snapshot should take, and well below the 30 s that a query waits for the index.
 const DELAY_MAX: Duration = Duration::from_secs(10);

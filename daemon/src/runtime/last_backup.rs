@@ -53,6 +53,6 @@ fn read_record(path: &Path) -> Option<(u64, String)> {
 
 fn write_record(path: &Path, word: impl Display) -> io::Result<()> {
     let mut file = AtomicWriteFile::open(path)?;
-    writeln!(file, "{} {word}", super::now(Instant::now()).wall_ms)?;
+    writeln!(file, "{} {word}", super::clock::now(Instant::now()).wall_ms)?;
     file.commit()
 }

@@ -92,7 +92,7 @@ impl Worker {
                 self.sleep(due.saturating_sub(started.elapsed()))
             })?;
             let Some(corrupt_snapshots) = result else { break };
-            let finished_ms = super::now(started).wall_ms;
+            let finished_ms = super::clock::now(started).wall_ms;
             let scrub = Scrub { finished_ms, bytes, corrupt_snapshots };
             // Losing this only makes the next start scrub again.
             if let Err(error) = std::fs::write(&self.file, format!("{finished_ms} {bytes} {corrupt_snapshots}\n")) {
@@ -111,7 +111,8 @@ impl Worker {
     fn wait_until_due(&self) -> bool {
         loop {
             let StorageReply { last_scrub, scrub_interval_ms, .. } = *lock(&self.status);
-            let age_ms = last_scrub.and_then(|last| super::now(Instant::now()).wall_ms.checked_sub(last.finished_ms));
+            let age_ms =
+                last_scrub.and_then(|last| super::clock::now(Instant::now()).wall_ms.checked_sub(last.finished_ms));
             let Some(left_ms) = age_ms.and_then(|age_ms| scrub_interval_ms.checked_sub(age_ms)).filter(|ms| *ms > 0)
             else {
                 return true;

@@ -5,8 +5,9 @@ use raftbank_consensus::{Entry, Record};
 use raftbank_ledger::{Amount, Block, Hash, LogNode, LogTree, Operation, State};
 use raftbank_store::{Reader, StoreError};
 
-use super::{Against, Report, books, json, table};
-use crate::tests::{account, genesis, next_block};
+use super::{Against, Report, books};
+use crate::fixtures::{account, genesis, next_block};
+use crate::offline::verify::{json, table};
 
 /// The log of a node, to be tampered with.
 #[derive(Clone)]

@@ -7,7 +7,8 @@ use std::path::Path;
 use anyhow::{Result, ensure};
 use raftbank_consensus::{HardState, Record, Write};
 use raftbank_store::{Batch, Expected, Opened, SledReader, SledStore, Store, StoreError};
-use raftbankd::{marker, verify};
+use raftbankd::data_dir::corruption_flag;
+use raftbankd::verify;
 use serde::{Deserialize, Serialize};
 
 use super::kinds::{Damage, Kind};
@@ -102,7 +103,7 @@ fn verified_then_opened(templates: &Templates, damage: &Damage, dir: &Path) -> R
 
 /// What `raftbankd --verify` and `bankctl verify --data-dir` do.
 pub(super) fn verify_copy(dir: &Path) -> Result<(), String> {
-    marker::read(dir).map_err(|error| error.to_string())?;
+    corruption_flag::read(dir).map_err(|error| error.to_string())?;
     let copy = SledStore::open_copy(dir).map_err(|error| error.to_string())?;
     let report = verify::books(&copy.reader, None, &mut |_, _| true).map_err(|error| error.to_string())?;
     report.and_then(|report| report.problem).map_or(Ok(()), Err)

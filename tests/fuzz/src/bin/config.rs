@@ -7,7 +7,7 @@ use std::path::Path;
 use libfuzzer_sys::fuzz_target;
 use raftbank_ledger::State;
 use raftbank_service::config::Settings;
-use raftbankd::genesis::Bank;
+use raftbankd::config::genesis::Bank;
 
 fuzz_target!(|text: &str| {
     let path = Path::new("file.toml");

@@ -1,0 +1,101 @@
+//! Dispatches the command line: runs the node, or one of the actions that exit when they are done.
+
+use raftbank_service::config::Settings;
+use raftbank_service::{Failure, disk, output};
+use raftbank_store::SledStore;
+
+use crate::args::Args;
+use crate::config::genesis::Bank;
+use crate::config::{Config, node_key, relays};
+use crate::data_dir;
+use crate::failure::of_store;
+use crate::offline::restore::{self, Cut};
+use crate::offline::{check_config, dump, import, migrate, refound, verify};
+use crate::server::{self, Start};
+
+/// Does what the command line asks for and returns the exit code.
+pub fn run(args: &Args) -> Result<u8, Failure> {
+    if let Some(old) = &args.migrate {
+        output::line(migrate::run(args, old)?)?;
+        return Ok(0);
+    }
+    args.import.iter().try_for_each(|export| migrate::refuse_export(export))?;
+    args.verify.iter().chain(&args.dump).try_for_each(|dir| migrate::refuse_directory(dir, &args.config))?;
+    if let Some(dir) = &args.verify {
+        return verify::run(dir, args.against, args.output);
+    }
+    if let Some(dir) = &args.dump {
+        return dump::run(dir).map(|()| 0);
+    }
+    let config = Config::load(&args.config)?;
+    if args.new_key {
+        output::line(node_key::line(&config.node.id, &node_key::rotate(&config)?))?;
+        return Ok(0);
+    }
+    if let Some(backup) = &args.restore {
+        let cut = args.to_height.map(Cut::Height).or(args.to_time_ms.map(Cut::Time));
+        let restored = restore::restore(&config, backup, cut, args.keys.as_deref());
+        let restored = restored.map_err(|failure| failure.at("node.data_dir", &config.node.data_dir))?;
+        hand_over(&config)?;
+        output::line(restored.report(&config, args.output))?;
+        return Ok(0);
+    }
+    if !args.key {
+        // Before the key and the genesis file, which such a node lacks or has in the old form.
+        migrate::refuse_directory(&config.node.data_dir, &args.config)?;
+    }
+    let keys = node_key::load(&config.node.key)?;
+    if args.key {
+        output::line(node_key::line(&config.node.id, &keys[0]))?;
+        return Ok(0);
+    }
+    let in_data_dir = |failure: Failure| failure.at("node.data_dir", &config.node.data_dir);
+    if let Some(file) = data_dir::join_file(args, &config, &keys[0])? {
+        let bank = data_dir::join(&config, &file, &keys).map_err(in_data_dir)?;
+        made(&config, &bank)?;
+        if args.init {
+            return Ok(0);
+        }
+    }
+    let join = data_dir::joined(&config)?;
+    let (bank, number) = match (&join, data_dir::kept_genesis(&config)?) {
+        (Some(join), _) => (Bank::of_block(join.genesis.clone())?, Some(join.number)),
+        (None, Some(bank)) => (bank, Some(SledStore::meta(&config.node.data_dir).map_err(of_store)?.number)),
+        (None, None) => (Bank::load(&config.node.genesis)?, None),
+    };
+    if args.check_config {
+        let number = number.map_or_else(|| bank.founder(&config.node.id).map(|(number, _)| number), Ok)?;
+        output::text(check_config::report(&config, &bank, number, &relays::resolve(&config, join.as_ref())?.0))?;
+        return Ok(0);
+    }
+    if args.init {
+        data_dir::init(&config, &bank, &keys).map_err(in_data_dir)?;
+        return made(&config, &bank);
+    }
+    if args.refound {
+        let told = refound::refound(&config, &bank).map_err(in_data_dir)?;
+        hand_over(&config)?;
+        output::line(told)?;
+        return Ok(0);
+    }
+    if let Some(export) = &args.import {
+        let imported = import::import(&config, &bank, export).map_err(in_data_dir)?;
+        hand_over(&config)?;
+        output::line(imported.told(&config, args.output))?;
+        return Ok(0);
+    }
+    server::serve(args, &config, Start { bank, join, keys })
+}
+
+fn made(config: &Config, bank: &Bank) -> Result<u8, Failure> {
+    hand_over(config)?;
+    let (dir, node) = (config.node.data_dir.display(), &config.node.id);
+    output::line(format_args!("made {dir} for {node} of bank \"{}\", cluster {}", bank.name, bank.cluster_id))?;
+    Ok(0)
+}
+
+/// Whoever makes the folder may be another user than the service.
+fn hand_over(config: &Config) -> Result<(), Failure> {
+    let dir = &config.node.data_dir;
+    disk::hand_over(dir).map_err(|source| Failure::of_setting("node.data_dir", dir, source))
+}

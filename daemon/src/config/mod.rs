@@ -1,0 +1,327 @@
+//! The files that an operator provides: the configuration, the [`genesis`] file, the [node key](node_key) and the
+//! secret of the [`relays`].
+//!
+//! The configuration is one TOML file. An environment variable can override any key: `RAFTBANKD_NODE__ID=n1` sets `id`
+//! in `[node]`. Unknown keys are errors, and every error names the file and the key.
+
+pub mod genesis;
+pub mod node_key;
+pub mod relays;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use raftbank_consensus::Timers as Ticks;
+use raftbank_ledger::{BLOCK_BYTES_MAX, BLOCK_REQUESTS_MAX, NodeName};
+use raftbank_service::config::{Settings, check_socket, list};
+use raftbank_service::log::Level;
+use raftbank_store::Limits;
+use raftbank_wire::paths::RELAYS_MAX;
+use serde::Deserialize;
+
+/// Longest timer, in milliseconds.
+const TIMER_MS_MAX: u64 = 600_000;
+/// Longest time between two signed heads, in milliseconds.
+const CHECKPOINTS_MS_MAX: u64 = 60_000;
+/// The largest request (a key-value pair of full size, with its id) fits into this many bytes.
+const BATCH_BYTES_LEAST: usize = 68 * 1024;
+
+/// A valid configuration.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Config {
+    /// Who this node is and where its files are.
+    pub node: Node,
+    /// The relays.
+    #[serde(default)]
+    pub relay: Relay,
+    /// Timers of the consensus.
+    #[serde(default)]
+    pub timers: Timers,
+    /// Bounds of a block.
+    #[serde(default)]
+    pub batch: Batch,
+    /// Signed heads.
+    #[serde(default)]
+    pub checkpoints: Checkpoints,
+    /// Logging.
+    #[serde(default)]
+    pub log: Log,
+    /// `[storage]`
+    #[serde(default)]
+    pub storage: Storage,
+}
+
+/// When the log and the index are written out, and how they are scrubbed.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Storage {
+    /// The active log range is sealed at so many bytes of records.
+    pub range_bytes: u64,
+    /// The index is flushed after so many requests.
+    pub flush_requests: u64,
+    /// Time between two scrubs, in seconds.
+    pub scrub_interval_s: u64,
+    /// The scrub's read rate.
+    pub scrub_mib_per_s: u64,
+}
+
+impl Default for Storage {
+    fn default() -> Self {
+        let Limits { range_bytes, index } = Limits::default();
+        Self { range_bytes, flush_requests: index.flush_requests, scrub_interval_s: 24 * 60 * 60, scrub_mib_per_s: 16 }
+    }
+}
+
+impl Storage {
+    /// As the store takes them.
+    pub fn limits(&self) -> Limits {
+        let index = raftbank_index::Limits { flush_requests: self.flush_requests, ..Default::default() };
+        Limits { range_bytes: self.range_bytes, index }
+    }
+
+    fn check(&self) -> Result<(), String> {
+        for (key, value, range) in [
+            ("range_bytes", self.range_bytes, 4_096..=1 << 30),
+            ("flush_requests", self.flush_requests, 8..=1 << 22),
+            ("scrub_interval_s", self.scrub_interval_s, 1..=366 * 24 * 60 * 60),
+            ("scrub_mib_per_s", self.scrub_mib_per_s, 1..=1 << 16),
+        ] {
+            if !range.contains(&value) {
+                return Err(format!("storage.{key} = {value}: must be between {} and {}", range.start(), range.end()));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// `[node]`
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Node {
+    /// This node's name in the genesis file.
+    pub id: NodeName,
+    /// The data folder.
+    pub data_dir: PathBuf,
+    /// The genesis file. A member that was added later needs none.
+    #[serde(default = "default_genesis")]
+    pub genesis: PathBuf,
+    /// The file with this node's private key.
+    #[serde(default = "default_key")]
+    pub key: PathBuf,
+    /// The Unix socket for `bankctl`.
+    #[serde(default = "default_socket")]
+    pub socket: PathBuf,
+    /// Users of this machine who may name the author of a request.
+    #[serde(default, deserialize_with = "list")]
+    pub gateways: Vec<String>,
+}
+
+/// `[relay]`
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Relay {
+    /// `host:port` of each relay; up to three. Empty: as the join file says.
+    #[serde(default, deserialize_with = "list")]
+    pub addresses: Vec<String>,
+    /// The file with the secret that relays and nodes share.
+    #[serde(default = "default_secret")]
+    pub secret: PathBuf,
+}
+
+impl Default for Relay {
+    fn default() -> Self {
+        Self { addresses: Vec::new(), secret: default_secret() }
+    }
+}
+
+/// `[timers]`, in milliseconds.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Timers {
+    /// The clock of all other timers.
+    pub tick_ms: u64,
+    /// How often a leader is heard.
+    pub heartbeat_ms: u64,
+    /// Shortest silence after which a node campaigns.
+    pub election_min_ms: u64,
+    /// Longest silence after which a node campaigns.
+    pub election_max_ms: u64,
+}
+
+/// `[batch]`
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Batch {
+    /// Most requests in a block.
+    pub requests_max: usize,
+    /// Most bytes of requests in a block.
+    pub bytes_max: usize,
+}
+
+/// `[checkpoints]`
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Checkpoints {
+    /// How often a leader lets a new head be signed, in milliseconds; 0: never.
+    pub interval_ms: u64,
+}
+
+/// `[log]`
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Log {
+    /// `error`, `warn`, `info`, `debug`, `trace` or `off`.
+    pub level: Level,
+    /// Folder of the rolling log files; empty: standard error only.
+    pub dir: PathBuf,
+}
+
+fn default_genesis() -> PathBuf {
+    PathBuf::from("/etc/raftbank/genesis.toml")
+}
+
+fn default_key() -> PathBuf {
+    PathBuf::from("/etc/raftbank/node.key")
+}
+
+fn default_secret() -> PathBuf {
+    PathBuf::from("/etc/raftbank/relay.secret")
+}
+
+fn default_socket() -> PathBuf {
+    PathBuf::from("/run/raftbank/raftbankd.sock")
+}
+
+impl Default for Timers {
+    fn default() -> Self {
+        Self { tick_ms: 10, heartbeat_ms: 50, election_min_ms: 150, election_max_ms: 300 }
+    }
+}
+
+impl Default for Batch {
+    fn default() -> Self {
+        Self { requests_max: 8192, bytes_max: 1 << 20 }
+    }
+}
+
+impl Default for Checkpoints {
+    fn default() -> Self {
+        Self { interval_ms: 100 }
+    }
+}
+
+impl Timers {
+    /// How long an answer may take: the old leader is missed, a new one is elected, and a request goes to it and back.
+    pub fn patience(&self) -> Duration {
+        Duration::from_millis(self.election_max_ms.saturating_mul(3))
+    }
+
+    /// The consensus timers in ticks, rounded up.
+    pub fn ticks(&self) -> Ticks {
+        let ticks = |ms: u64| u32::try_from(ms.div_ceil(self.tick_ms.max(1))).unwrap_or(u32::MAX);
+        Ticks {
+            heartbeat_ticks: ticks(self.heartbeat_ms),
+            election_ticks_min: ticks(self.election_min_ms),
+            election_ticks_max: ticks(self.election_max_ms),
+        }
+    }
+}
+
+impl Settings for Config {
+    const PREFIX: &'static str = "RAFTBANKD";
+    const RENAMED: &'static [(&'static str, &'static str, &'static str)] = &[("relay", "address", "addresses")];
+
+    fn check(&self) -> Result<(), String> {
+        let Node { data_dir, genesis, key, .. } = &self.node;
+        let paths = [data_dir, genesis, key, &self.relay.secret];
+        for (key, path) in ["node.data_dir", "node.genesis", "node.key", "relay.secret"].into_iter().zip(paths) {
+            if path.as_os_str().is_empty() {
+                return Err(format!("{key} is empty: specify a path"));
+            }
+        }
+        check_socket("node.socket", &self.node.socket)?;
+        for address in &self.relay.addresses {
+            check_address(address).map_err(|what| format!("relay.addresses: \"{address}\" {what}"))?;
+        }
+        if self.relay.addresses.len() > RELAYS_MAX {
+            return Err(format!(
+                "relay.addresses lists {} relays; the limit is {RELAYS_MAX}",
+                self.relay.addresses.len()
+            ));
+        }
+        self.check_timers()?;
+        self.storage.check()?;
+        let (requests, bytes) = (self.batch.requests_max, self.batch.bytes_max);
+        if !(1..=BLOCK_REQUESTS_MAX).contains(&requests) {
+            return Err(format!("batch.requests_max = {requests} is not in 1..={BLOCK_REQUESTS_MAX}"));
+        }
+        // A block must hold the largest request, and stay below the largest block with its outcomes and lengths.
+        let (least, most) = (BATCH_BYTES_LEAST, BLOCK_BYTES_MAX / 2);
+        if !(least..=most).contains(&bytes) {
+            return Err(format!("batch.bytes_max = {bytes} is not in {least}..={most}"));
+        }
+        match self.checkpoints.interval_ms {
+            0..=CHECKPOINTS_MS_MAX => Ok(()),
+            ms => Err(format!(
+                "checkpoints.interval_ms = {ms} is not in 0..={CHECKPOINTS_MS_MAX} milliseconds (0: never)"
+            )),
+        }
+    }
+}
+
+impl Config {
+    fn check_timers(&self) -> Result<(), String> {
+        let Timers { tick_ms, heartbeat_ms, election_min_ms, election_max_ms } = self.timers;
+        if !(1..=1_000).contains(&tick_ms) {
+            return Err(format!("timers.tick_ms = {tick_ms} is not in 1..=1000 milliseconds"));
+        }
+        if election_max_ms > TIMER_MS_MAX {
+            return Err(format!(
+                "timers.election_max_ms = {election_max_ms} is longer than {TIMER_MS_MAX} milliseconds"
+            ));
+        }
+        if heartbeat_ms < tick_ms {
+            return Err(format!("timers.heartbeat_ms = {heartbeat_ms} is shorter than one tick ({tick_ms})"));
+        }
+        let timers = [
+            ("heartbeat_ms", heartbeat_ms),
+            ("election_min_ms", election_min_ms),
+            ("election_max_ms", election_max_ms),
+        ];
+        for ((before, least), (key, ms)) in timers.iter().zip(&timers[1..]) {
+            // They count in ticks, rounded up.
+            if ms.div_ceil(tick_ms) <= least.div_ceil(tick_ms) {
+                return Err(format!(
+                    "timers.{key} = {ms} must be at least a tick ({tick_ms}) longer than {before} = {least}"
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// `host:port`, `1.2.3.4:port` or `[v6]:port`. Names are resolved at each attempt to connect.
+fn check_address(address: &str) -> Result<(), String> {
+    let Some((host, port)) = address.rsplit_once(':') else {
+        return Err("has no port: use host:port, such as 127.0.0.1:7400".to_owned());
+    };
+    match port.parse::<u16>() {
+        Ok(1..) if port.bytes().all(|byte| byte.is_ascii_digit()) => {}
+        _ => return Err("has a port outside 1..=65535: use host:port, such as 127.0.0.1:7400".to_owned()),
+    }
+    let plain = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+    match plain {
+        Some(v6) if v6.parse::<std::net::Ipv6Addr>().is_ok() => Ok(()),
+        Some(_) => Err("has no valid IPv6 address in its brackets".to_owned()),
+        None if host.contains(':') => {
+            Err("looks like an IPv6 address: enclose it in brackets, such as [::1]:7400".to_owned())
+        }
+        None if host.is_empty() => Err("has no host: use host:port, such as 127.0.0.1:7400".to_owned()),
+        None if host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte)) => Ok(()),
+        None => Err("is not a valid host name and port: use host:port, such as 127.0.0.1:7400".to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,162 @@
+//! Creates a node's data directory, and owns the files that the daemon keeps in it beside the store's: `join` and
+//! `block0`, which stand in for a genesis file, and the [corruption flag](corruption_flag).
+//!
+//! A data directory is only ever created on request (`--init`, `--rejoin` or an offline tool), and never overwritten.
+
+pub mod corruption_flag;
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{ErrorKind, Read, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+use raftbank_ledger::{Block, MemberKey, MemberNumber};
+use raftbank_proofs::{JOIN_BYTES_MAX, Join, SignerKey, normalize, read_limit};
+use raftbank_service::Failure;
+use raftbank_store::{Meta, SledStore, StoreError};
+
+use crate::args::Args;
+use crate::config::Config;
+use crate::config::genesis::Bank;
+use crate::config::node_key;
+use crate::failure::of_store;
+use crate::random;
+
+/// In the data folder of a member that was added: what it was told.
+const JOIN_NAME: &str = "join";
+/// In the data directory of a node that has no genesis file: block 0.
+const GENESIS_NAME: &str = "block0";
+
+/// Makes the data folder of a first member of a new bank.
+pub fn init(config: &Config, bank: &Bank, keys: &[SignerKey]) -> Result<(), Failure> {
+    let (number, key) = bank.founder(&config.node.id)?;
+    check_key(keys, key, "the genesis file")?;
+    make(&config.node.data_dir, config, bank, number)
+}
+
+/// The join file that `--join` names or `--rejoin` implies.
+///
+/// A member that lost its disk has forgotten its votes, so the others must admit it again under a new number. In release
+/// 9810521, `--rejoin` needed no such step.
+pub fn join_file(args: &Args, config: &Config, key: &SignerKey) -> Result<Option<PathBuf>, Failure> {
+    // A start with `--rejoin` that was interrupted is repeated with the same flag.
+    let resumes = !args.init && exists(&config.node.data_dir.join(JOIN_NAME));
+    if args.join.is_some() || !args.rejoin || resumes {
+        return Ok(args.join.clone());
+    }
+    let (node, key) = (&config.node.id, node_key::public(key));
+    let path = args.config.with_file_name(format!("{node}.join"));
+    if exists(&path) {
+        return Ok(Some(path));
+    }
+    Err(Failure::Usage(format!(
+        "--rejoin needs a join file. On a running member, run `(umask 077; bankctl member add {node} {key} > \
+         {node}.join)`, copy that file to {}, and repeat this command",
+        path.display()
+    )))
+}
+
+/// Makes the data folder of a member that was added.
+pub fn join(config: &Config, path: &Path, keys: &[SignerKey]) -> Result<Bank, Failure> {
+    let join = read(path)?.ok_or_else(|| Failure::Usage(format!("{}: no such file", path.display())))?;
+    if join.node != config.node.id {
+        let (path, node, id) = (path.display(), &join.node, &config.node.id);
+        return Err(Failure::Usage(format!(
+            "{path} was issued for {node}, but this node is {id}: correct node.id or use this node's join file"
+        )));
+    }
+    if let Some(member) = join.members.get(join.number) {
+        check_key(keys, &member.key, "the join file")?;
+    }
+    let (bank, dir) = (Bank::of_block(join.genesis.clone())?, &config.node.data_dir);
+    make(dir, config, &bank, join.number)?;
+    write_new(dir, JOIN_NAME, join.to_string().as_bytes())?;
+    Ok(bank)
+}
+
+pub(crate) fn write_new(dir: &Path, name: &str, content: &[u8]) -> Result<(), Failure> {
+    let write = || {
+        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(dir.join(name))?;
+        file.write_all(content)?;
+        file.sync_all()?;
+        File::open(dir)?.sync_all()
+    };
+    write().map_err(|source| of_store(StoreError::Io { what: format!("writing to {}", dir.display()), source }))
+}
+
+/// Keeps block 0 in a new data directory. The node then starts without a genesis file, and ignores `node.genesis`.
+pub fn keep_genesis(dir: &Path, block: &Block) -> Result<(), Failure> {
+    write_new(dir, GENESIS_NAME, &block.encode())
+}
+
+/// The ledger of a data directory that [keeps its block 0](keep_genesis).
+pub fn kept_genesis(config: &Config) -> Result<Option<Bank>, Failure> {
+    let (dir, path) = (&config.node.data_dir, config.node.data_dir.join(GENESIS_NAME));
+    let bytes = match fs::read(&path) {
+        Ok(bytes) => bytes,
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        Err(error) => {
+            return Err(Failure::io(format!("cannot read {}", path.display()))(error).at("node.data_dir", dir));
+        }
+    };
+    let cluster_id = SledStore::meta(dir).map_err(of_store)?.cluster_id;
+    let block = Block::decode(&bytes).ok().filter(|block| block.hash() == cluster_id);
+    let bank = block.and_then(|block| Bank::of_block(block).ok());
+    bank.map(Some).ok_or_else(|| Failure::Corrupt(format!("{} is corrupt", path.display())))
+}
+
+/// Copies the files that stand in for a genesis file to a new data directory.
+pub fn copy_origin(from: &Path, to: &Path) -> Result<(), Failure> {
+    for name in [JOIN_NAME, GENESIS_NAME] {
+        let path = from.join(name);
+        if exists(&path) {
+            write_new(to, name, &fs::read(&path).map_err(Failure::io(format!("reading {}", path.display())))?)?;
+        }
+    }
+    Ok(())
+}
+
+/// What a member was told that was added; `None` for a first one.
+pub fn joined(config: &Config) -> Result<Option<Join>, Failure> {
+    let dir = &config.node.data_dir;
+    read(&dir.join(JOIN_NAME)).map_err(|failure| failure.at("node.data_dir", dir))
+}
+
+fn read(path: &Path) -> Result<Option<Join>, Failure> {
+    let mut bytes = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(read_limit(JOIN_BYTES_MAX)).read_to_end(&mut bytes));
+    match read {
+        Ok(_) => {}
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        Err(error) => return Err(Failure::io(format!("cannot read {}", path.display()))(error)),
+    }
+    let join = normalize(&bytes, JOIN_BYTES_MAX).and_then(|text| Join::parse(&text));
+    join.map(Some).map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))
+}
+
+/// The others know this node by this key.
+fn check_key(keys: &[SignerKey], wanted: &MemberKey, what: &str) -> Result<(), Failure> {
+    if keys.iter().any(|key| node_key::public(key) == *wanted) {
+        return Ok(());
+    }
+    Err(Failure::Usage(format!(
+        "{what} lists a key for this node that does not match node.key: run `raftbankd --key` on this machine to \
+         print the correct one"
+    )))
+}
+
+/// Makes the node's folder at `dir`.
+pub(crate) fn make(dir: &Path, config: &Config, bank: &Bank, number: MemberNumber) -> Result<(), Failure> {
+    corruption_flag::check(dir)?;
+    let (cluster_id, node) = (bank.cluster_id, config.node.id.clone());
+    let meta = Meta { cluster_id, node, number, incarnation: random::number()? };
+    SledStore::create(dir, &meta, &bank.block).map_err(of_store)
+}
+
+/// Whether a file is there, so that a message can say what to do.
+pub(crate) fn exists(path: &Path) -> bool {
+    fs::symlink_metadata(path).is_ok()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,158 @@
+//! Writes a chain into a new data directory, executing every block. Like a running node, it evicts what the index
+//! holds, so memory does not grow with the chain.
+//!
+//! The log that it writes has other no-op records than the log that the chain came from, so the node cannot be the peer
+//! of any existing one. Members that join it copy its log.
+
+use std::path::{Path, PathBuf};
+
+use raftbank_consensus::{Entry, HardState, Members, Record, Write};
+use raftbank_ledger::{
+    Block, Delta, Executed, Fetched, Header, MemberNumber, NodeName, Request, Seed, State, Violation, pow,
+};
+use raftbank_node::roster;
+use raftbank_service::Failure;
+use raftbank_store::{Batch, Expected, SledReader, SledStore, StateWrite, Store, of_index};
+
+use crate::config::Config;
+use crate::config::genesis::Bank;
+use crate::data_dir;
+use crate::failure::{invalid, of_store};
+
+/// Bytes of blocks that are written and synced together.
+const BATCH_BYTES: usize = 2 << 20;
+
+/// A data directory under construction.
+pub struct ChainWriter {
+    dir: PathBuf,
+    store: SledStore,
+    reader: SledReader,
+    state: State,
+    /// Executed, but not yet written.
+    records: Vec<Record>,
+    applied: Vec<StateWrite>,
+    bytes: usize,
+    /// Those of the last record.
+    index: u64,
+    term: u64,
+}
+
+impl ChainWriter {
+    /// Creates the directory with block 0. If the operator has no genesis file for that block, also call
+    /// [`data_dir::keep_genesis`].
+    pub fn create(dir: &Path, config: &Config, bank: &Bank) -> Result<Self, Failure> {
+        data_dir::make(dir, config, bank, 1)?;
+        let expected = Expected { cluster_id: bank.cluster_id, node: config.node.id.clone() };
+        let (store, reader, opened) =
+            SledStore::open_watched(dir, &expected, config.storage.limits(), |_| ()).map_err(of_store)?;
+        let (dir, mut state) = (dir.to_owned(), opened.state);
+        state.set_secret(Seed(rand::random()));
+        Ok(Self { dir, store, reader, state, records: Vec::new(), applied: Vec::new(), bytes: 0, index: 0, term: 0 })
+    }
+
+    /// The state after the last block. Old request ids, finished holds and refund totals may have been evicted.
+    pub fn state(&self) -> &State {
+        &self.state
+    }
+
+    /// Verifies, executes and appends the next block.
+    ///
+    /// # Errors
+    /// `Corrupt` if it is not a valid next block; the writer is then unchanged.
+    pub fn append(&mut self, block: &Block) -> Result<(), Failure> {
+        let checked = block.check_static(self.state.difficulty(), self.state.cluster_id());
+        checked.map_err(rejected(&block.header))?;
+        self.append_checked(block, block.encode())
+    }
+
+    /// [`ChainWriter::append`] for a block that has passed [`Block::check_static`], and its encoding.
+    pub fn append_checked(&mut self, block: &Block, bytes: Vec<u8>) -> Result<(), Failure> {
+        let fetched = self.fetch(block.entries.iter().map(|entry| &entry.request))?;
+        let executed = self.state.check_with(&fetched, &[], block).map_err(rejected(&block.header))?;
+        self.commit(executed, &block.header, bytes)
+    }
+
+    /// Executes requests as the next block, mines it and appends it. A request whose id is taken is left out.
+    ///
+    /// # Errors
+    /// `Corrupt` if the block would be empty or its term would fall.
+    pub fn execute(
+        &mut self,
+        requests: Vec<Request>,
+        time_ms: u64,
+        term: u64,
+        proposer: NodeName,
+    ) -> Result<Block, Failure> {
+        let executed = self.state.execute_with(&self.fetch(requests.iter())?, requests, time_ms);
+        let header = executed.seal(&self.state, term, proposer);
+        if executed.is_empty() {
+            return Err(rejected(&header)(Violation::Empty));
+        }
+        if term < self.term {
+            return Err(rejected(&header)(Violation::TermFell { previous: self.term, found: term }));
+        }
+        let nonce = pow::mine(&header, 0, u64::MAX).expect("the difficulty is at most 24 bits");
+        let block = executed.block(Header { nonce, ..header });
+        self.commit(executed, &block.header, block.encode())?;
+        Ok(block)
+    }
+
+    /// Syncs and closes the directory as that of the member with this number. Returns the final state.
+    pub fn finish(mut self, number: MemberNumber) -> Result<State, Failure> {
+        self.flush()?;
+        drop(self.reader);
+        self.store.close().map_err(of_store)?;
+        SledStore::renumber(&self.dir, number).map_err(of_store)?;
+        Ok(self.state)
+    }
+
+    fn fetch<'a>(&self, requests: impl Iterator<Item = &'a Request>) -> Result<Fetched, Failure> {
+        let Some(as_of) = self.state.archived() else { return Ok(Fetched::default()) };
+        let fetched = self.reader.index().view().fetch(self.state.lookup(requests), as_of);
+        fetched.map_err(|error| of_store(of_index(error)))
+    }
+
+    fn commit(&mut self, executed: Executed, header: &Header, bytes: Vec<u8>) -> Result<(), Failure> {
+        let members = executed.members().map(|members| Box::new(roster(members)));
+        let delta = self.state.commit(executed, header).map_err(rejected(header))?;
+        // A leader changes the membership only after its no-op is committed, and followers check that.
+        if members.is_some() && header.term != self.term {
+            self.push(header.term, None, None, None);
+        }
+        self.bytes += bytes.len();
+        self.push(header.term, Some(Entry::from(bytes)), members, Some((header.height, delta)));
+        if self.bytes >= BATCH_BYTES { self.flush() } else { Ok(()) }
+    }
+
+    fn push(&mut self, term: u64, entry: Option<Entry>, members: Option<Box<Members>>, done: Option<(u64, Delta)>) {
+        let index = self.index + 1;
+        (self.index, self.term) = (index, term);
+        self.records.push(Record { index, term, entry, members });
+        let (height, delta) = done.unzip();
+        self.applied.push(StateWrite { index, term, height, delta });
+    }
+
+    fn flush(&mut self) -> Result<(), Failure> {
+        let Some(from) = self.records.first().map(|record| record.index) else { return Ok(()) };
+        let hard = Write::Hard(HardState { term: self.term, vote: None });
+        let splice = Write::Splice { from, records: std::mem::take(&mut self.records) };
+        let records = Batch { writes: vec![hard, splice], ..Batch::default() };
+        let applied = Batch { state: std::mem::take(&mut self.applied), ..Batch::default() };
+        for batch in [records, applied] {
+            self.store.write(&batch).and_then(|()| self.store.sync()).map_err(of_store)?;
+        }
+        self.bytes = 0;
+        if let Some(height) = self.reader.index().archived().map_err(|error| of_store(of_index(error)))? {
+            self.state.evict(height);
+        }
+        Ok(())
+    }
+}
+
+fn rejected(header: &Header) -> impl FnOnce(Violation) -> Failure {
+    let height = header.height;
+    move |violation| {
+        let what = if violation.is_newer() { "cannot be executed" } else { "is not valid" };
+        invalid(&violation, format!("block {height} {what}: {violation}"))
+    }
+}

@@ -1,0 +1,56 @@
+//! `--dump`: everything that can be read in a stopped node's data folder as JSON lines, to compare it with another node's.
+//!
+//! Blocks as in an export, those that are not known to be committed with `"uncommitted":true`; then why the node stopped, if
+//! it left a mark, and what cannot be read.
+
+use std::io::{self, BufWriter, Write};
+use std::path::Path;
+
+use raftbank_ledger::Block;
+use raftbank_proofs::block_json;
+use raftbank_service::{Failure, output};
+use raftbank_store::Salvage;
+use serde_json::{Value, json};
+
+use crate::data_dir::corruption_flag;
+use crate::failure::of_store;
+
+/// Prints the folder to standard output. It is read from a copy: not one byte of it changes.
+pub fn run(dir: &Path) -> Result<(), Failure> {
+    let reason = corruption_flag::read(dir)?;
+    let salvage = Salvage::open(dir).map_err(of_store)?;
+    output::written(write(&salvage, reason.as_deref(), &mut BufWriter::new(io::stdout().lock())))
+}
+
+fn write(salvage: &Salvage, reason: Option<&str>, out: &mut impl Write) -> io::Result<()> {
+    let mut line = |value: &Value| writeln!(out, "{value}");
+    let mut damage: Vec<String> = salvage.applied.clone().err().into_iter().collect();
+    let mut height = None;
+    for index in 0.. {
+        match salvage.record(index) {
+            Ok(None) => break,
+            Ok(Some(record)) => match record.entry.as_deref().map(Block::decode) {
+                None => {}
+                Some(Ok(block)) => {
+                    let mut object = block_json(&block);
+                    if salvage.applied.as_ref().map_or(true, |applied| index > *applied) {
+                        object["uncommitted"] = true.into();
+                    } else {
+                        height = Some(block.header.height);
+                    }
+                    line(&object)?;
+                }
+                Some(Err(error)) => damage.push(format!("record {index} does not contain a valid block: {error}")),
+            },
+            Err(error) => {
+                damage.push(error.to_string());
+                break;
+            }
+        }
+    }
+    line(&json!({ "stored": "tip", "height": height, "stopped": reason, "damage": damage }))?;
+    out.flush()
+}
+
+#[cfg(test)]
+mod tests;

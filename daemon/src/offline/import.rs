@@ -1,0 +1,96 @@
+//! `--import`: creates a node's data directory from a complete export of a chain.
+
+use std::fs::File;
+use std::io::BufReader;
+use std::path::Path;
+
+use raftbank_ledger::{Genesis, State};
+use raftbank_proofs::{Export, ExportError, ProofError};
+use raftbank_service::Failure;
+
+use crate::args::Output;
+use crate::config::Config;
+use crate::config::genesis::Bank;
+use crate::offline::chain_writer::ChainWriter;
+use crate::offline::progress::Progress;
+use crate::offline::staging;
+
+/// What was imported.
+#[derive(Debug)]
+pub struct Imported {
+    /// Height of the last block.
+    pub height: u64,
+    /// The state after it.
+    pub state: State,
+}
+
+impl Imported {
+    /// What was made, for `--output`.
+    pub fn told(&self, config: &Config, output: Output) -> String {
+        let (dir, node, state) = (config.node.data_dir.display(), &config.node.id, &self.state);
+        let (height, head) = (self.height, state.tip().hash);
+        match output {
+            Output::Table => format!("made {dir} for {node}, height {height}, head {head}"),
+            Output::Json => serde_json::json!({
+                "schema": 1, "data_dir": dir.to_string(), "node": node, "height": height, "head": head.to_string(),
+                "log_root": state.log().root().to_string(), "cluster": state.cluster_id().to_string(),
+            })
+            .to_string(),
+        }
+    }
+}
+
+/// Makes the data folder of a node from an export.
+pub fn import(config: &Config, bank: &Bank, export: &Path) -> Result<Imported, Failure> {
+    staging::create(&config.node.data_dir, "importing", |staged| {
+        let file = File::open(export).map_err(|error| Failure::Usage(format!("{}: {error}", export.display())))?;
+        fill(config, bank, staged, Export::new(BufReader::new(file)))
+    })
+}
+
+fn fill(config: &Config, bank: &Bank, dir: &Path, mut blocks: Export<BufReader<File>>) -> Result<Imported, Failure> {
+    let first = blocks.next().ok_or_else(|| Failure::Usage("the export is empty".to_owned()))?.map_err(unreadable)?;
+    if let Err(violation) = Genesis::from_block(&first)
+        && violation.is_newer()
+    {
+        return Err(Failure::Usage(format!("the export cannot be imported: block 0: {violation}")));
+    }
+    if first != bank.block {
+        return Err(Failure::Usage(format!(
+            "the export is from a different ledger: it starts with block {} and hash {}, but the genesis file \
+             yields {}",
+            first.header.height,
+            first.hash(),
+            bank.cluster_id
+        )));
+    }
+    let (mut writer, mut progress) = (ChainWriter::create(dir, config, bank)?, Progress::new("imported", None));
+    for block in blocks {
+        let block = block.map_err(unreadable)?;
+        writer.append(&block).map_err(|failure| match failure {
+            Failure::Corrupt(why) => Failure::Corrupt(format!("the export is not a valid chain: {why}")),
+            other => other,
+        })?;
+        progress.set(block.header.height);
+    }
+    let (number, _) = writer.state().members().named(&config.node.id).ok_or_else(|| {
+        Failure::Usage(format!(
+            "node.id = \"{}\" is not a member of the cluster as of the last exported block",
+            config.node.id
+        ))
+    })?;
+    let state = writer.finish(number)?;
+    Ok(Imported { height: state.tip().height, state })
+}
+
+fn unreadable(error: ExportError) -> Failure {
+    match error {
+        ExportError::Io(error) => Failure::io("reading the export")(error),
+        ExportError::Line { error: why @ ProofError::Format3, .. } => Failure::Usage(format!("the export was {why}")),
+        ExportError::Line { error: ref why, .. } if why.is_newer() => Failure::Usage(format!("the export, {error}")),
+        ExportError::Line { .. } => Failure::Corrupt(format!("the export is not a valid chain: {error}")),
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests;

@@ -1,0 +1,91 @@
+//! Makes the new block 0 from the old one.
+
+use std::collections::BTreeMap;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use raftbank_ledger::{
+    Block, Engine, GENESIS_KEY, Genesis, GenesisAccount, GenesisTransfer, Hash, LEVEL_MIN, MemberKey, NodeName,
+    Operation, Outcome,
+};
+use raftbank_service::Failure;
+
+use super::names::Renames;
+use super::survey::Survey;
+use crate::config::genesis::Bank;
+
+/// The value of `raftbank/genesis` in the old block 0.
+pub struct Parameters {
+    pub bytes: Vec<u8>,
+    pub name: String,
+    pub members: Vec<String>,
+    salt: String,
+}
+
+impl Parameters {
+    /// Name ‖ salt ‖ number of members ‖ members ‖ difficulty ‖ time. Each text follows its one-byte length.
+    pub fn of(genesis: &Block) -> Option<Self> {
+        let Operation::Put { key, value } = &genesis.entries.first()?.request.operation else { return None };
+        let mut rest = &value[..];
+        let (name, salt) = (text(&mut rest)?, text(&mut rest)?);
+        let members = (0..*rest.split_off_first()?).map(|_| text(&mut rest)).collect::<Option<_>>()?;
+        let header = [&[genesis.header.difficulty][..], &genesis.header.time_ms.to_be_bytes()].concat();
+        (key == GENESIS_KEY && rest == header).then(|| Self { bytes: value.clone(), name, members, salt })
+    }
+}
+
+/// A ledger with the old accounts and transfers, whose only member is this node.
+///
+/// It starts at the first feature level, whose rules are closest to those of format 3 and never change.
+pub fn convert(old: &Survey, renames: &Renames, node: &NodeName, key: MemberKey) -> Result<Bank, Failure> {
+    let entries = &old.genesis.entries;
+    let requests: Vec<_> = entries[1..].iter().map(|entry| renames.apply(entry.request.clone())).collect();
+    let (mut accounts, mut balances, mut transfers) = (Vec::new(), BTreeMap::new(), Vec::new());
+    for request in &requests {
+        match &request.operation {
+            Operation::Open { account, .. } => accounts.push(account),
+            Operation::Credit { account, amount, .. } => drop(balances.insert(account, amount.amount.get())),
+            Operation::Transfer { from, to, amount, .. } => {
+                transfers.push(GenesisTransfer {
+                    from: from.clone(),
+                    to: to.clone(),
+                    amount: amount.amount.get().into(),
+                });
+            }
+            _ => {}
+        }
+    }
+    let balance = |name| balances.get(name).copied().unwrap_or(0);
+    let genesis = Genesis {
+        name: old.parameters.name.clone(),
+        salt: salt(old),
+        members: BTreeMap::from([(node.clone(), key)]),
+        difficulty: old.genesis.header.difficulty,
+        engine: Engine::Raft,
+        level: LEVEL_MIN,
+        time_ms: old.genesis.header.time_ms,
+        assets: BTreeMap::new(),
+        accounts: accounts.into_iter().map(|name| GenesisAccount::new(name.clone(), balance(name))).collect(),
+        transfers,
+    };
+    let invalid =
+        |why: String| Failure::Corrupt(format!("block 0 of {} cannot be migrated: {why}", old.path.display()));
+    let block = genesis.block().map_err(|error| invalid(error.to_string()))?;
+    let is_committed = entries.iter().all(|entry| entry.outcome == Outcome::Committed);
+    if !is_committed || !block.entries[2..].iter().map(|entry| &entry.request).eq(&requests) {
+        return Err(invalid("it was not made from a genesis file".to_owned()));
+    }
+    Bank::of_block(block)
+}
+
+/// Binds the old chain into the new cluster id. The last part keeps the salt as hard to guess as the old one.
+fn salt(old: &Survey) -> String {
+    let secret = Hash::of(&[b"raftbank/migration/1\n", old.parameters.salt.as_bytes()]);
+    let parts = [&old.genesis.hash().0[..], &old.log_root.0, &secret.0[..18]].map(|part| STANDARD.encode(part));
+    format!("format3:{}", parts.join(":"))
+}
+
+fn text(bytes: &mut &[u8]) -> Option<String> {
+    let length = usize::from(*bytes.split_off_first()?);
+    String::from_utf8(bytes.split_off(..length)?.to_vec()).ok()
+}

@@ -1,0 +1,113 @@
+//! `--migrate`: re-executes a ledger of format 3 (release 9810521) into a new chain. See `docs/guide/migration.md`.
+//!
+//! Block 0 now holds the members' keys, so no hash can stay the same. The old chain is read twice: the `survey`
+//! verifies its hashes and finds its head, which goes into the new genesis, and the `replay` executes it under
+//! today's rules.
+
+mod directory;
+mod genesis;
+mod names;
+mod peers;
+mod replay;
+mod report;
+mod setup;
+mod source;
+mod survey;
+
+use std::fs::File;
+use std::io::{BufReader, Read};
+use std::path::Path;
+
+use raftbank_proofs::{CHECKPOINT_BYTES_MAX, Checkpoint, Export, ExportError, Head, ProofError, normalize, read_limit};
+use raftbank_service::config::Settings;
+use raftbank_service::{Failure, disk, output};
+
+use self::report::Report;
+use self::source::{Scratch, Source};
+use self::survey::Survey;
+use crate::args::Args;
+use crate::config::Config;
+use crate::config::node_key;
+use crate::data_dir;
+use crate::offline::chain_writer::ChainWriter;
+use crate::offline::staging;
+
+/// The report's name in the new data directory.
+const REPORT_NAME: &str = "migration.json";
+
+/// Migrates or inspects `old`, a data directory or an export. Returns the text for standard output.
+pub fn run(args: &Args, old: &Path) -> Result<String, Failure> {
+    let checkpoint = args.checkpoint.as_deref().map(read_checkpoint).transpose()?;
+    if args.inspect {
+        let scratch = Scratch::new(&std::env::temp_dir())?;
+        let source = Source::open(old, &scratch)?;
+        return Ok(report::inspection(&Survey::of(&source, checkpoint.as_ref())?, args.output));
+    }
+    let config = Config::load(&args.config)?;
+    let dir = &config.node.data_dir;
+    if dir.join(REPORT_NAME).exists() {
+        return Err(Failure::Usage(format!(
+            "{} is not empty: it holds a finished migration, and any payments made since. Start the node",
+            dir.display()
+        )));
+    }
+    setup::check_target(&config, &args.config, old)?;
+    let report = staging::create(dir, "migrating", |staged| migrate(&config, old, checkpoint.as_ref(), staged));
+    let report = report.map_err(|failure| failure.at("node.data_dir", dir))?;
+    disk::hand_over(dir).map_err(|source| Failure::of_setting("node.data_dir", dir, source))?;
+    if let Some(warning) = report.warning() {
+        output::note(format_args!("raftbankd: warning: {warning}"));
+    }
+    Ok(report.render(args.output))
+}
+
+/// Fails with the commands that migrate `dir` if it has format 3.
+pub fn refuse_directory(dir: &Path, config_file: &Path) -> Result<(), Failure> {
+    if !directory::is_format3(dir) {
+        return Ok(());
+    }
+    Err(Failure::Usage(format!(
+        "{} has format 3 (release 9810521) and must be migrated; it was not modified. On the member with the most \
+         recent log, run `{}`. On the others, move the directory aside and join that member (migration.md)",
+        dir.display(),
+        setup::commands(dir, config_file)
+    )))
+}
+
+/// Fails with the command that migrates `export` if it has format 3. Reads only regular files.
+pub fn refuse_export(export: &Path) -> Result<(), Failure> {
+    let file = export.is_file().then(|| File::open(export).ok()).flatten();
+    match file.and_then(|file| Export::new(BufReader::new(file)).next()) {
+        Some(Err(ExportError::Line { error: error @ ProofError::Format3, .. })) => {
+            Err(Failure::Usage(format!("{}: {error}", export.display())))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn migrate(config: &Config, old: &Path, checkpoint: Option<&Head>, staged: &Path) -> Result<Report, Failure> {
+    let scratch = Scratch::beside(&config.node.data_dir)?;
+    let source = Source::open(old, &scratch)?;
+    let survey = Survey::of(&source, checkpoint)?;
+    let comparison = peers::compare(&source, &survey, &scratch)?;
+    let (key, created) = setup::credentials(config)?;
+    let renames = survey.names.renames();
+    let bank = genesis::convert(&survey, &renames, &config.node.id, node_key::public(&key))?;
+
+    let mut writer = ChainWriter::create(staged, config, &bank)?;
+    replay::replay(&source, &survey, &renames, &mut writer)?;
+    let state = writer.finish(1)?;
+    data_dir::keep_genesis(staged, &bank.block)?;
+    let report = Report::new(config, &state, survey, comparison, renames, created);
+    data_dir::write_new(staged, REPORT_NAME, format!("{:#}\n", report.json()).as_bytes())?;
+    Ok(report)
+}
+
+fn read_checkpoint(path: &Path) -> Result<Head, Failure> {
+    let usage = |why: String| Failure::Usage(format!("--checkpoint {}: {why}", path.display()));
+    let mut bytes = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(read_limit(CHECKPOINT_BYTES_MAX)).read_to_end(&mut bytes));
+    read.map_err(|error| Failure::unreadable(path, error, usage))?;
+    let checkpoint = normalize(&bytes, CHECKPOINT_BYTES_MAX).and_then(|text| Checkpoint::parse(&text));
+    Ok(checkpoint.map_err(|error| usage(error.to_string()))?.head)
+}

@@ -1,0 +1,126 @@
+//! Where the old chain comes from: a data directory or an export.
+
+use std::fs::{self, DirBuilder, File, TryLockError};
+use std::io::{self, BufReader};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+
+use raftbank_ledger::Block;
+use raftbank_proofs::{Export, ExportError, format3};
+use raftbank_service::Failure;
+
+use super::directory::{Directory, LogEnd};
+use crate::offline::staging;
+use crate::random;
+
+/// An old chain that can be read more than once.
+pub enum Source {
+    Directory(Box<Directory>),
+    /// `file` is a copy if `path` is a pipe.
+    Export {
+        path: PathBuf,
+        file: PathBuf,
+    },
+}
+
+impl Source {
+    pub fn open(path: &Path, scratch: &Scratch) -> Result<Self, Failure> {
+        let unreadable =
+            |error| Failure::unreadable(path, error, |why| Failure::Usage(format!("{} {why}", path.display())));
+        let kind = fs::metadata(path).map_err(unreadable)?;
+        if kind.is_dir() {
+            return Ok(Self::Directory(Box::new(Directory::open(path, &scratch.0.join("source"))?)));
+        }
+        let (mut export, mut file) = (File::open(path).map_err(unreadable)?, path.to_owned());
+        if !kind.is_file() {
+            file = scratch.0.join("export");
+            let copied = File::create(&file).and_then(|mut copy| io::copy(&mut export, &mut copy));
+            copied.map_err(Failure::io(format!("copying {} to {}", path.display(), file.display())))?;
+        }
+        Ok(Self::Export { path: path.to_owned(), file })
+    }
+
+    pub fn path(&self) -> &Path {
+        match self {
+            Self::Directory(directory) => &directory.path,
+            Self::Export { path, .. } => path,
+        }
+    }
+
+    /// Passes on the blocks in order, without checking their hashes. An export has no log end.
+    pub fn each_block(&self, mut each: impl FnMut(Block) -> Result<(), Failure>) -> Result<Option<LogEnd>, Failure> {
+        let file = match self {
+            Self::Directory(directory) => {
+                let decode = |bytes: &[u8]| format3::decode_block(bytes).map_err(|error| self.invalid(error));
+                return directory.each_block(|bytes| each(decode(bytes)?)).map(Some);
+            }
+            Self::Export { file, .. } => file,
+        };
+        let unreadable = || Failure::io(format!("reading {}", self.path().display()));
+        for block in Export::format3(BufReader::new(File::open(file).map_err(unreadable())?)) {
+            each(block.map_err(|error| match error {
+                ExportError::Io(error) => unreadable()(error),
+                ExportError::Line { line: 1, .. } => self.not_format3(file, &error),
+                ExportError::Line { .. } => self.invalid(error),
+            })?)?;
+        }
+        Ok(None)
+    }
+
+    /// The chain contradicts itself.
+    pub fn invalid(&self, why: impl std::fmt::Display) -> Failure {
+        Failure::Corrupt(format!("{} is not a valid chain of format 3: {why}", self.path().display()))
+    }
+
+    /// A file whose first line is no block is more likely the wrong file than a damaged one.
+    fn not_format3(&self, file: &Path, error: &ExportError) -> Failure {
+        let is_current =
+            File::open(file).is_ok_and(|file| matches!(Export::new(BufReader::new(file)).next(), Some(Ok(_))));
+        let path = self.path().display();
+        Failure::Usage(match is_current {
+            true => format!("{path} is an export of the current format and needs no migration: use --import"),
+            false => format!(
+                "{path} is not the unmodified output of `bankctl export` of release 9810521 (uncompressed UTF-8 with \
+                 LF line ends): {error}"
+            ),
+        })
+    }
+}
+
+/// A private directory for copies, removed on drop.
+pub struct Scratch(pub PathBuf, #[expect(dead_code, reason = "holds a lock")] File);
+
+impl Scratch {
+    /// A new one in `parent`.
+    pub fn new(parent: &Path) -> Result<Self, Failure> {
+        Self::at(parent.join(format!("raftbank-inspect-{:016x}", random::number()?)))
+    }
+
+    /// The one beside a data directory, where there is room for a log. Its name is fixed, so that the next run removes
+    /// what a killed one left.
+    pub fn beside(data_dir: &Path) -> Result<Self, Failure> {
+        Self::at(staging::beside(data_dir, "migration-scratch")?)
+    }
+
+    fn at(path: PathBuf) -> Result<Self, Failure> {
+        let failed = || Failure::io(format!("creating {}", path.display()));
+        fs::create_dir_all(path.parent().unwrap_or(&path)).map_err(failed())?;
+        DirBuilder::new().recursive(true).mode(0o700).create(&path).map_err(failed())?;
+        let lock = File::open(&path).map_err(failed())?;
+        lock.try_lock().map_err(|error| match error {
+            TryLockError::WouldBlock => Failure::Usage(format!("another migration is using {}", path.display())),
+            TryLockError::Error(error) => failed()(error),
+        })?;
+        for entry in fs::read_dir(&path).map_err(failed())? {
+            let left = entry.map_err(failed())?.path();
+            fs::remove_dir_all(&left).or_else(|_| fs::remove_file(&left)).map_err(failed())?;
+        }
+        Ok(Self(path, lock))
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.0); // only copies are in it
+    }
+}

@@ -1,0 +1,112 @@
+//! `--refound`: the majority of the voters is lost for good, and this member goes on alone.
+//!
+//! It takes over all that its folder has, also what it has never heard to be committed: a majority may have promised that.
+//! All of it is executed again, and goes into a new folder. The old one stays beside it, for whoever wants to know later what
+//! happened.
+
+use std::path::Path;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use raftbank_ledger::{Block, Hash, MemberChange, Operation, Outcome, Request, RequestId, State};
+use raftbank_service::Failure;
+use raftbank_store::{Expected, Reader, SledStore, Store};
+
+use crate::config::Config;
+use crate::config::genesis::Bank;
+use crate::data_dir;
+use crate::data_dir::corruption_flag;
+use crate::failure::{invalid, of_store};
+use crate::offline::chain_writer::ChainWriter;
+use crate::offline::progress::Progress;
+use crate::offline::staging;
+use crate::random;
+
+/// Bytes of records that are read at a time.
+const READ_BYTES: usize = 1 << 20;
+
+/// Founds the bank anew. Returns what there is to tell.
+pub fn refound(config: &Config, bank: &Bank) -> Result<String, Failure> {
+    let dir = &config.node.data_dir;
+    let (old, new) = (staging::beside(dir, "before-refounding")?, staging::beside(dir, "refounding")?);
+    if data_dir::exists(&old) {
+        let text = format!("{} is left over from an earlier --refound: move it aside", old.display());
+        return Err(Failure::Usage(text));
+    }
+    corruption_flag::check(dir)?;
+    let (state, identity) = staging::build(&new, |new| fill(config, bank, new))?;
+    staging::rename(dir, &old)?;
+    staging::rename(&new, dir)?;
+    let (node, height, old) = (&config.node.id, state.tip().height, old.display());
+    Ok(format!(
+        "the bank is founded anew: {node} is its only member, at block {height}\nits new identity   {identity}\n\
+         the old folder     {old}\n\n\
+         next: stop each relay, delete the file `members` in its directory, and restart it. \
+         Then start this node and add members with `bankctl member add`"
+    ))
+}
+
+/// Fills a new folder with the chain of the old one and the block that founds the bank anew.
+fn fill(config: &Config, bank: &Bank, new: &Path) -> Result<(State, Hash), Failure> {
+    let dir = &config.node.data_dir;
+    let expected = Expected { cluster_id: bank.cluster_id, node: config.node.id.clone() };
+    let (old_store, reader, found) = SledStore::open(dir, &expected).map_err(of_store)?;
+    let (number, committed) = (found.meta.number, found.state.tip().height);
+    let (mut writer, mut progress) =
+        (ChainWriter::create(new, config, bank)?, Progress::new("copied", Some(committed)));
+    for record in reader.walk(1, READ_BYTES) {
+        let Some(entry) = record.map_err(of_store)?.entry else { continue };
+        let block = Block::decode(&entry).map_err(|error| invalid(&error.clone().into(), error.to_string()))?;
+        match writer.append(&block) {
+            Ok(()) => progress.set(block.header.height),
+            // Stored, but never checked: this node has promised nothing about it.
+            Err(Failure::Corrupt(_)) if block.header.height > committed => break,
+            Err(failure) => return Err(failure),
+        }
+    }
+    if writer.state().tip().height == 0 {
+        return Err(Failure::Usage(
+            "this chain contains only the genesis block: there is nothing to recover".to_owned(),
+        ));
+    }
+    if writer.state().members().get(number).is_none() {
+        return Err(Failure::Usage(format!(
+            "{} had been removed from the cluster, according to its own chain: use another survivor",
+            config.node.id
+        )));
+    }
+    let identity = Hash(random::seed()?);
+    // The term of the block before: no leader has made this one.
+    let term = writer.state().tip().term;
+    force(&mut writer, config, term, vec![MemberChange::Refound { number, identity }])?;
+    let state = writer.finish(number)?;
+    data_dir::copy_origin(dir, new)?;
+    old_store.close().map_err(of_store)?;
+    Ok((state, identity))
+}
+
+/// Appends a block of membership changes that no quorum has agreed to.
+pub(crate) fn force(
+    writer: &mut ChainWriter,
+    config: &Config,
+    term: u64,
+    changes: Vec<MemberChange>,
+) -> Result<(), Failure> {
+    let request = |change| {
+        let id =
+            RequestId::parse(&format!("refound-{:016x}", random::number()?)).expect("letters, digits and a hyphen");
+        Ok(Request::new(id, Operation::Member(change)).expect("within its bounds"))
+    };
+    let requests = changes.into_iter().map(request).collect::<Result<_, Failure>>()?;
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let now_ms = u64::try_from(now.as_millis()).unwrap_or(u64::MAX);
+    let block = writer.execute(requests, now_ms, term, config.node.id.clone())?;
+    match block.entries.iter().find(|entry| entry.outcome != Outcome::Committed) {
+        Some(entry) => {
+            Err(Failure::Usage(format!("{} cannot become the only member: {}", config.node.id, entry.outcome.code())))
+        }
+        None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests;

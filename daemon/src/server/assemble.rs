@@ -1,0 +1,164 @@
+//! Wires the node to its threads, sockets and relays, runs it, and shuts them down in order.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use raftbank_consensus::NodeId;
+use raftbank_ledger::{Block, LEVEL_MAX, Members, Seed};
+use raftbank_node::driver::{Driver, Ended};
+use raftbank_node::{AHEAD_REQUESTS_MIN, GATHER_CALLS_MIN, NONCES_INLINE, Node, NodeConfig};
+use raftbank_proofs::SignerKey;
+use raftbank_service::Failure;
+use raftbank_service::watchdog::Watchdog;
+use raftbank_store::{Meta, Opened, SledReader, SledStore};
+use raftbank_wire::admission::{Hello, Secret};
+use raftbank_wire::faults::Faults;
+use raftbank_wire::link::LinkConfig;
+use raftbank_wire::paths::Paths;
+use raftbank_wire::server::{self as socket, BindError, ServerConfig};
+use raftbank_wire::user_names::UserNames;
+use tokio::sync::{Semaphore, mpsc};
+
+use crate::config::Config;
+use crate::failure::of_store;
+use crate::random;
+use crate::runtime::clients::{Clients, LISTS_MAX, READS_MAX, REPLAYS_MAX, VERIFICATIONS_MAX, Ways};
+use crate::runtime::diagnosis::{Around, LOOKS_MAX};
+use crate::runtime::disk::Disk;
+use crate::runtime::lookups::Lookups;
+use crate::runtime::miner::Miner;
+use crate::runtime::notices::Notices;
+use crate::runtime::ports::{LOADS_MAX, Runtime};
+use crate::runtime::relays::roster;
+use crate::runtime::rights::{self, Rights};
+use crate::runtime::scrub::Scrubber;
+use crate::runtime::supervisor::Status;
+use crate::runtime::{Report, clock, event_loop};
+
+/// Requests of clients that may wait for the loop.
+const INCOMING_MAX: usize = 1_024;
+/// How long clients may take to read their last answers.
+const GOODBYE: Duration = Duration::from_millis(500);
+/// Threads beside the loop: what may be read at a time, a search for a nonce, and one that was replaced.
+pub const THREADS_MAX: usize = READS_MAX + VERIFICATIONS_MAX + REPLAYS_MAX + 2 * LISTS_MAX + LOOKS_MAX + LOADS_MAX + 2;
+
+/// Name and version, as peers, the relay and `status` see it.
+pub const SOFTWARE: &str = concat!("raftbankd/", env!("CARGO_PKG_VERSION"));
+
+/// What a run begins with.
+pub struct Parts {
+    pub store: SledStore,
+    pub reader: SledReader,
+    pub opened: Opened,
+    pub genesis: Block,
+    pub signers: Vec<SignerKey>,
+    pub joined: Option<Members>,
+    pub relays: Vec<String>,
+    pub secret: Secret,
+    pub started: Instant,
+}
+
+/// Puts node, threads and sockets together, and takes them apart when the node has ended.
+pub async fn run_node(
+    config: Config,
+    parts: Parts,
+    reporter: mpsc::Sender<Report>,
+    reports: mpsc::Receiver<Report>,
+) -> Result<Ended, Failure> {
+    let bound = socket::bind(&config.node.socket).await.map_err(|error| match error {
+        BindError::Io { path, source } => Failure::of_setting("node.socket", &path, source),
+        error => Failure::Usage(format!("node.socket: {error}")),
+    })?;
+    let Parts { store, reader, genesis, opened, signers, joined, relays, secret, started } = parts;
+    let disk = Disk::start(store).map_err(Failure::io("cannot start the store thread"))?;
+    let Opened { meta, durable, applied, state, peers, .. } = opened;
+    let now = clock::now(started);
+    let (node, opening) =
+        Node::open(node_config(&config, &meta, signers, joined)?, durable, applied, state, peers, now);
+    let driver = Driver::new(&node, opening, random::seed()?, now);
+
+    let hello = Hello {
+        cluster_id: node.cluster().0,
+        number: meta.number,
+        node: config.node.id.to_string(),
+        incarnation: meta.incarnation,
+        software: SOFTWARE.to_owned(),
+        roster: roster(node.members()),
+        faults: Faults::default(),
+    };
+    let keys = node.decryption_keys();
+    let link = |address: &String| LinkConfig::new(address, secret.clone(), keys.clone());
+    let (paths, link_events) = Paths::spawn(relays.iter().map(link).collect(), hello);
+
+    let (requests, incoming) = mpsc::channel(INCOMING_MAX);
+    let user_names = Some(UserNames::new(rights::name_of));
+    let cluster = Some(node.cluster().0);
+    let bounds =
+        ServerConfig { patience: config.timers.patience(), user_names, cluster, ..ServerConfig::new(SOFTWARE) };
+    let server = socket::spawn(bound, bounds, requests);
+    let (ways, rights) = (Ways { relays, secret, genesis }, Rights::new(config.node.gateways));
+    let lookups =
+        Lookups::start(reader.index().clone(), &reporter).map_err(Failure::io("starting the lookup threads"))?;
+    let scrubber = Scrubber::start(reader.clone(), &config.node.data_dir, config.storage, reporter.clone())
+        .map_err(Failure::io("starting the scrub thread"))?;
+    let clients =
+        Clients::new(reader.clone(), scrubber, node.state(), reporter.clone(), ways, rights, server.old_clients());
+    let runtime = Runtime {
+        node,
+        lookups,
+        tick_ms: config.timers.tick_ms,
+        disk,
+        loads: Arc::new(Semaphore::new(LOADS_MAX)),
+        miner: Miner::default(),
+        look: None,
+        paths,
+        link_events,
+        incoming,
+        clients,
+        reader,
+        notices: Notices::default(),
+        reports,
+        reporter,
+        // From here on, not from the start of the process: the chain may have taken minutes to load.
+        status: Status::new(Instant::now()),
+        watchdog: Watchdog::from_env(),
+        around: Around::new(&config.node.data_dir),
+        started,
+    };
+    let (result, disk) = event_loop::run(runtime, driver).await;
+    server.shutdown(GOODBYE).await;
+    match &result {
+        // Whatever was promised is durable already; this writes the rest, so that the next start has less to do.
+        Ok(Ended { exit_code: 0, .. }) => disk.close().map_err(of_store)?,
+        // Damage or a failed disk: nothing more is written on purpose.
+        _ => std::mem::forget(disk),
+    }
+    result
+}
+
+fn node_config(
+    config: &Config,
+    meta: &Meta,
+    signers: Vec<SignerKey>,
+    joined: Option<Members>,
+) -> Result<NodeConfig, Failure> {
+    Ok(NodeConfig {
+        secret: Seed(rand::random()),
+        id: NodeId(meta.number),
+        name: config.node.id.clone(),
+        joined,
+        seed: random::number()?,
+        tick_ms: config.timers.tick_ms,
+        timers: config.timers.ticks(),
+        batch_requests_max: config.batch.requests_max,
+        batch_bytes_max: config.batch.bytes_max,
+        incarnation: meta.incarnation,
+        nonces_inline: NONCES_INLINE,
+        ahead_requests_min: AHEAD_REQUESTS_MIN,
+        gather_calls_min: GATHER_CALLS_MIN,
+        signers,
+        checkpoint_ms: config.checkpoints.interval_ms,
+        software: SOFTWARE.to_owned(),
+        level_max: LEVEL_MAX,
+    })
+}

@@ -1,0 +1,139 @@
+//! The lifecycle of a running node: opens the data directory, handles signals, runs the [runtime](crate::runtime) and
+//! turns its end into an exit code.
+//!
+//! A node that stops on corruption leaves the corruption flag, and does not start again while it is set.
+
+mod assemble;
+mod loading;
+
+use std::time::Instant;
+
+use raftbank_ledger::Block;
+use raftbank_node::driver::Ended;
+use raftbank_proofs::{Join, SignerKey};
+use raftbank_service::config::Settings;
+use raftbank_service::log::{self, Logging};
+use raftbank_service::signals::{self, Signal};
+use raftbank_service::{EXIT_CORRUPT, Failure};
+use raftbank_store::{Expected, Opened, Reader, SledReader, SledStore};
+use tokio::sync::mpsc;
+
+use self::assemble::{Parts, SOFTWARE, THREADS_MAX, run_node};
+use self::loading::Loading;
+use crate::args::Args;
+use crate::config::genesis::Bank;
+use crate::config::{Config, node_key, relays};
+use crate::data_dir::corruption_flag;
+use crate::failure::of_store;
+use crate::runtime::{REPORTS_MAX, Report};
+
+/// Who a node is when it starts.
+pub struct Start {
+    pub bank: Bank,
+    pub join: Option<Join>,
+    pub keys: Vec<SignerKey>,
+}
+
+/// A node's life.
+pub fn serve(args: &Args, config: &Config, start: Start) -> Result<u8, Failure> {
+    let about = [("NODE", config.node.id.as_str())];
+    let logging = log::init("raftbankd", &about, config.log.level, &config.log.dir)?;
+    let data_dir = &config.node.data_dir;
+    let (exit_code, reason, is_damaged) = match live(args, config, start, &logging) {
+        Ok(Ended { exit_code, reason }) => (exit_code, reason, exit_code == EXIT_CORRUPT),
+        Err(failure) => {
+            let failure = failure.at("node.data_dir", data_dir);
+            (failure.exit_code(), failure.to_string(), matches!(failure, Failure::Corrupt(_)))
+        }
+    };
+    // No supervisor and no impatient hand starts from this folder again.
+    if is_damaged && let Err(error) = corruption_flag::write(data_dir, &reason) {
+        tracing::error!("cannot write the corruption flag in {}: {error}", data_dir.display());
+    }
+    Ok(logging.end(exit_code, &reason))
+}
+
+/// Opens the data folder and runs the node on it.
+fn live(args: &Args, config: &Config, start: Start, logging: &Logging) -> Result<Ended, Failure> {
+    let started = Instant::now();
+    let (relays, secret) = relays::resolve(config, start.join.as_ref())?;
+    let dir = &config.node.data_dir;
+    corruption_flag::check(dir)?;
+    let expected = Expected { cluster_id: start.bank.cluster_id, node: config.node.id.clone() };
+    let mut loading = Loading::default();
+    let (store, reader, opened) =
+        SledStore::open_watched(dir, &expected, config.storage.limits(), |progress| loading.on(&progress))
+            .map_err(of_store)?;
+    greet(config, &start.bank, &reader, &opened)?;
+    if let Some(note) = node_key::narrow(&config.node.key) {
+        tracing::warn!("{note}");
+    }
+    let joined = start.join.map(|join| join.members);
+    let genesis = start.bank.block;
+    let parts = Parts { store, reader, genesis, signers: start.keys, joined, relays, secret, opened, started };
+    let (reporter, reports) = mpsc::channel(REPORTS_MAX);
+    watch_signals(args, logging, reporter.clone())?;
+    let executor = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .max_blocking_threads(THREADS_MAX)
+        .build()
+        .map_err(Failure::io("cannot start the async runtime"))?;
+    // A task of its own: what wakes the future that the runtime blocks on is written to a descriptor first, even on this
+    // very thread, and costs another turn of it.
+    let node = executor.spawn(run_node(config.clone(), parts, reporter, reports));
+    let result = executor.block_on(node).unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));
+    executor.shutdown_background();
+    result
+}
+
+/// Says who this is, and checks that the chain's ends are readable.
+fn greet(config: &Config, bank: &Bank, reader: &SledReader, opened: &Opened) -> Result<(), Failure> {
+    let tip = opened.state.tip();
+    for (height, hash) in [(0, bank.cluster_id), (tip.height, tip.hash)] {
+        let found = reader
+            .block(height)
+            .map_err(of_store)?
+            .and_then(|bytes| Block::decode(&bytes).ok())
+            .map(|block| block.hash());
+        if found != Some(hash) {
+            return Err(Failure::Corrupt(format!(
+                "block {height} in {} does not have the hash {hash} that the state was built from",
+                config.node.data_dir.display()
+            )));
+        }
+    }
+    tracing::info!(
+        node = %config.node.id,
+        bank = bank.name,
+        cluster = %bank.cluster_id,
+        number = opened.meta.number,
+        feature_level = opened.state.level(),
+        height = tip.height,
+        head = %tip.hash,
+        term = opened.durable.hard.term,
+        beyond = opened.durable.tail.len(),
+        "{SOFTWARE} starting"
+    );
+    for note in &opened.notes {
+        tracing::warn!("{note}");
+    }
+    Ok(())
+}
+
+/// `SIGHUP` takes over only `[log]`. A configuration that is wrong changes nothing.
+fn watch_signals(args: &Args, logging: &Logging, reporter: mpsc::Sender<Report>) -> Result<(), Failure> {
+    let (path, logging) = (args.config.clone(), logging.clone());
+    let reload = move || {
+        let log = Config::load(&path)?.log;
+        logging.reload(log.level, &log.dir)?;
+        tracing::info!(level = %log.level.0, "logging reloaded");
+        Ok::<_, Failure>(())
+    };
+    signals::watch(move |signal| match signal {
+        Signal::Stop => {
+            // The loop has ended if nobody listens.
+            let _ = reporter.blocking_send(Report::Shutdown);
+        }
+        Signal::Reload => reload().unwrap_or_else(|error| tracing::error!("reload failed: {error}")),
+    })
+}
