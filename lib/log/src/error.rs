@@ -1,36 +1,36 @@
-//! What can go wrong with a data folder, told apart by what must happen next.
+//! Store errors, classified by how the process must react.
 
-use crate::meta::{FORMAT, FORMAT_MIN};
+use crate::format::{FORMAT, FORMAT_MIN};
 use std::{
     io,
     path::{Path, PathBuf},
 };
 
-/// What to do about a damaged folder: the same sentence wherever damage is found.
+/// The remedy that every corruption error gives.
 const REJOIN_ADVICE: &str = "move the directory aside and keep it as evidence, then re-add this node (run `bankctl member add` with its \
      name on another member); the node has made no attempt to repair it";
 
 /// An error of the store. The variants differ in what the process must do, see [`StoreError::exit_code`].
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// The operating system refused a read, a write or a sync (disk full, device error, read-only mount).
-    /// Fatal: after a failed sync nobody knows what is on the disk, so it is never retried in this process.
+    /// A read, write or sync failed (full disk, device error, read-only mount). Fatal: the disk's contents are unknown
+    /// after a failed fsync, so this process never retries it.
     #[error("{what}: {source}")]
     Io {
-        /// What was being done, with the path.
+        /// The operation and its path.
         what: String,
-        /// The system's own error.
+        /// The operating system's error.
         source: io::Error,
     },
-    /// What is stored contradicts itself or falls short of what was promised. Nothing is repaired.
+    /// Stored data is inconsistent, or acknowledged data is missing. Nothing is repaired.
     #[error("corruption: {what}; {advice}")]
     Corrupt {
-        /// What was found, with index or path.
+        /// The inconsistency, with its log index or path.
         what: String,
-        /// How to get a healthy node again.
+        /// The remedy.
         advice: String,
     },
-    /// The folder is of a format that this program does not know. Nothing in it was touched.
+    /// The data directory has an unsupported format. It was not modified.
     #[error(
         "the data directory {} has format {found}, but this program reads formats {FORMAT_MIN} to {FORMAT}: it was \
          written by {} version of raftbank. Run that version, or move the directory aside and re-add this node \
@@ -38,9 +38,9 @@ pub enum StoreError {
         dir.display(), if *found > FORMAT { "a newer" } else { "an older" }
     )]
     Format {
-        /// The data folder.
+        /// The data directory.
         dir: PathBuf,
-        /// What its file `meta` says.
+        /// The format recorded in `meta`.
         found: u32,
     },
     /// An intact record uses a verb or a feature level that this build does not know.
@@ -48,37 +48,37 @@ pub enum StoreError {
     Newer {
         /// The data directory.
         dir: PathBuf,
-        /// The record.
+        /// The record's log index.
         index: u64,
-        /// What is unknown.
+        /// The unsupported feature.
         why: String,
     },
-    /// The folder belongs to another cluster or node.
+    /// The data directory belongs to another cluster or node.
     #[error(
         "the data directory {} has {what} {found}, but this node expects {expected}; check data_dir, id and genesis \
          in the configuration",
         dir.display()
     )]
     Mismatch {
-        /// The data folder.
+        /// The data directory.
         dir: PathBuf,
         /// Which property differs: `cluster id` or `node id`.
         what: &'static str,
-        /// What the configuration asks for.
+        /// The configured value.
         expected: String,
-        /// What the folder says.
+        /// The stored value.
         found: String,
     },
-    /// Another process (or another handle of this one) has the folder open.
+    /// Another process, or another handle in this one, has the data directory open.
     #[error(
         "the data directory {} is in use by another process; stop it first, since two nodes cannot share a directory",
         dir.display()
     )]
     InUse {
-        /// The data folder.
+        /// The data directory.
         dir: PathBuf,
     },
-    /// There is no data folder here, or its creation never finished.
+    /// The data directory does not exist, or its creation did not finish.
     #[error(
         "no data directory found at {}; on an initial member, create it once with `raftbankd --init`; on a node \
          that joins later or has lost its disk, get a join file from `bankctl member add` and run `raftbankd --init \
@@ -86,28 +86,28 @@ pub enum StoreError {
         dir.display()
     )]
     Missing {
-        /// The data folder.
+        /// The data directory.
         dir: PathBuf,
     },
-    /// A folder that is not empty stands where a new one should be made.
+    /// A data directory cannot be created, because the path is not empty.
     #[error(
         "{} already contains data and was not modified; to start over, move it aside first",
         dir.display()
     )]
     AlreadyThere {
-        /// The data folder.
+        /// The data directory.
         dir: PathBuf,
     },
 }
 
 impl StoreError {
-    /// The exit code of the daemon for this error: 7 for the disk, 6 for corruption, 2 for wrong usage, 1 for what passes.
+    /// Returns the daemon's exit code: 7 for I/O, 6 for corruption, 2 for usage errors, 1 for transient ones.
     #[must_use]
     pub fn exit_code(&self) -> u8 {
         match self {
             StoreError::Io { .. } => 7,
             StoreError::Corrupt { .. } => 6,
-            // A process that was killed keeps the folder until a hanging disk lets go of it: a supervisor tries again.
+            // A killed process holds the lock until its hung I/O returns, so a supervisor should retry.
             StoreError::InUse { .. } => 1,
             StoreError::Format { .. }
             | StoreError::Newer { .. }
@@ -117,14 +117,14 @@ impl StoreError {
         }
     }
 
-    /// Corruption with the usual advice.
+    /// Creates a corruption error with the standard remedy.
     pub fn corrupt(what: impl Into<String>) -> StoreError {
         StoreError::Corrupt { what: what.into(), advice: REJOIN_ADVICE.to_owned() }
     }
 
-    /// An error of the operating system on `path`.
-    pub fn io(doing: &str, path: &Path, source: io::Error) -> StoreError {
-        StoreError::Io { what: format!("{doing} {}", path.display()), source }
+    /// Creates an I/O error for `operation` on `path`.
+    pub fn io(operation: &str, path: &Path, source: io::Error) -> StoreError {
+        StoreError::Io { what: format!("{operation} {}", path.display()), source }
     }
 }
 
@@ -133,8 +133,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_error_has_its_exit_code_and_names_the_folder() {
-        let dir = PathBuf::from("/some/folder");
+    fn errors_have_exit_codes_and_name_the_directory() {
+        let dir = PathBuf::from("/some/dir");
         let mismatch = StoreError::Mismatch {
             dir: dir.clone(),
             what: "node id",
@@ -142,7 +142,7 @@ mod tests {
             found: "n2".to_owned(),
         };
         let text = mismatch.to_string();
-        assert!(text.contains("n1") && text.contains("n2") && text.contains("/some/folder"));
+        assert!(text.contains("n1") && text.contains("n2") && text.contains("/some/dir"));
         assert_eq!(mismatch.exit_code(), 2);
         for (error, exit_code) in [
             (StoreError::InUse { dir: dir.clone() }, 1),
@@ -150,7 +150,7 @@ mod tests {
             (StoreError::AlreadyThere { dir: dir.clone() }, 2),
         ] {
             assert_eq!(error.exit_code(), exit_code);
-            assert!(error.to_string().contains("/some/folder"));
+            assert!(error.to_string().contains("/some/dir"));
         }
         let full = io::Error::from(io::ErrorKind::StorageFull);
         assert_eq!(StoreError::io("writing", &dir, full).exit_code(), 7);

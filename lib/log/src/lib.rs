@@ -1,20 +1,24 @@
-//! The replicated log as a node sees it: what is written ([`Batch`]), the traits that a store implements, and the rules
-//! that every store enforces. No I/O: `raftbank-store` implements the traits on sled.
+//! The storage interface of a node: the [`Batch`] that it writes, the traits that a store implements, and the [`rules`]
+//! and invariants that every store enforces. This crate does no I/O; `raftbank-store` implements the traits on sled.
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
-mod chain;
-pub mod derive;
+mod block_map;
 mod error;
+mod format;
 #[cfg(feature = "testing")]
 mod memory;
 mod meta;
-pub mod shape;
+#[cfg(feature = "testing")]
+mod replay;
+pub mod rules;
+pub mod summary;
 mod types;
 
-pub use chain::Chain;
+pub use block_map::BlockMap;
 pub use error::StoreError;
+pub use format::{FORMAT, FORMAT_MIN, FORMAT_UNBLINDED};
 #[cfg(feature = "testing")]
 pub use memory::{MemoryDisk, MemoryImage, MemoryReader, MemoryStore};
-pub use meta::{FORMAT, FORMAT_MIN, FORMAT_UNBLINDED, Meta};
+pub use meta::Meta;
 pub use types::{Batch, Expected, Opened, Reader, StateWrite, Store, Walk};

@@ -1,114 +1,113 @@
-//! A store in memory with the disk's bad habits: what was not synced can be lost, any beginning of it can survive, and
-//! a sync can fail. It can be rolled back to an older image of itself, as by a restored backup; as in a folder, the
-//! high-water mark stands beside the image and is not rolled back with it.
+//! An in-memory store with a disk's failure modes: a crash keeps any prefix of the unsynced writes, and a sync can
+//! fail. It can also be rolled back to an older image, like a restored backup. As in a data directory, the watermark is
+//! kept apart and is not rolled back.
 //!
-//! The disk outlives the store, as a real one does: [`MemoryDisk`] is kept by the test, [`MemoryStore`] by the node.
+//! The disk outlives the store: the test keeps the [`MemoryDisk`], and the node the [`MemoryStore`].
 
 use crate::{
-    derive::Derived,
     error::StoreError,
     meta::Meta,
-    shape::{Peers, Shape, check_hard},
+    replay::Replayer,
+    rules,
+    summary::{Incarnations, LogSummary, check_hard},
     types::{Batch, Expected, Opened, Reader, Store},
 };
 use raftbank_consensus::{Durable, Entry, HardState, Index, Record, Term, Write};
 use raftbank_ledger::{Block, Hash, Violation};
-use raftbank_planted::planted;
 use std::{
     io,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-/// A disk that forgets.
+/// A simulated disk that holds one data directory.
 #[derive(Clone)]
 pub struct MemoryDisk(Arc<Mutex<Inner>>);
 
-/// The writing side.
+/// The writer of a [`MemoryDisk`].
 pub struct MemoryStore {
     disk: MemoryDisk,
-    life: u64,
+    generation: u64,
     failed: bool,
 }
 
-/// The reading side.
+/// A reader of a [`MemoryDisk`].
 #[derive(Clone)]
 pub struct MemoryReader(MemoryDisk);
 
-/// What a disk held at some time.
+/// The contents of a disk at one point in time.
 #[derive(Clone)]
 pub struct MemoryImage {
     meta: Meta,
     hard: HardState,
-    members: Peers,
-    /// From the genesis block on.
+    incarnations: Incarnations,
+    /// Starts with the genesis block.
     records: Vec<Record>,
 }
 
-/// The smallest changes a power cut can tell apart.
+/// An atomic write: a power cut keeps all of it or none.
 enum Step {
     Hard(HardState),
-    Cut(Index),
+    Truncate(Index),
     Append(Record),
-    /// All that is known of them.
-    Members(Peers),
+    /// Replaces the whole table.
+    Incarnations(Incarnations),
 }
 
-/// What the disk must hold at least, and up to where that is known to be committed: the high-water mark.
+/// A lower bound on the disk's contents, and the commit index.
 #[derive(Clone, Copy)]
-struct Mark {
+struct Watermark {
     hard: HardState,
-    /// Version of what is known of the other members.
-    members: u64,
+    /// Version of the incarnation table.
+    incarnations: u64,
     last_index: Index,
     committed: Index,
 }
 
 struct Inner {
-    /// What survives a power cut for certain.
+    /// The contents that are certain to survive a power cut.
     synced: MemoryImage,
-    /// What the running node sees.
+    /// The contents that the running node sees.
     current: MemoryImage,
-    /// The way from `synced` to `current`.
+    /// The writes that lead from `synced` to `current`.
     unsynced: Vec<Step>,
-    /// What the running node has in memory.
-    shape: Shape,
-    /// Raised by every crash and close: a store of an earlier life can do nothing any more.
-    life: u64,
+    summary: LogSummary,
+    /// Incremented by every crash and close, which invalidates the open store.
+    generation: u64,
     in_use: bool,
     syncs: u64,
     fail_next_sync: bool,
-    /// The mark as the last process wrote it, and what of it survives a power cut.
-    mark: Mark,
-    synced_mark: Mark,
+    /// The watermark as last written, and as last synced.
+    watermark: Watermark,
+    synced_watermark: Watermark,
 }
 
 impl MemoryDisk {
-    /// A disk with a finished data folder.
+    /// Creates a disk with a complete data directory.
     ///
     /// # Errors
-    /// `Mismatch` if `meta` names another cluster than `genesis` makes, `Corrupt` if `genesis` does not execute.
+    /// `Mismatch` if `meta` and `genesis` name different clusters; `Corrupt` if `genesis` does not execute.
     pub fn create(meta: &Meta, genesis: &Block) -> Result<MemoryDisk, StoreError> {
         meta.check_genesis(&name(), genesis)?;
-        let record = Record { index: 0, term: 0, entry: Some(Entry::from(genesis.encode())), members: None };
-        let (hard, members) = (HardState::default(), Peers::default());
-        let image = MemoryImage { meta: meta.clone(), hard, members, records: vec![record] };
-        let mark = Mark { hard, members: 0, last_index: 0, committed: 0 };
+        let record = Record { index: 0, term: 0, entry: Some(Entry::from(genesis.encode())), incarnations: None };
+        let (hard, incarnations) = (HardState::default(), Incarnations::default());
+        let image = MemoryImage { meta: meta.clone(), hard, incarnations, records: vec![record] };
+        let watermark = Watermark { hard, incarnations: 0, last_index: 0, committed: 0 };
         Ok(MemoryDisk(Arc::new(Mutex::new(Inner {
             synced: image.clone(),
             current: image,
             unsynced: Vec::new(),
-            shape: Shape::default(),
-            life: 0,
+            summary: LogSummary::default(),
+            generation: 0,
             in_use: false,
             syncs: 0,
             fail_next_sync: false,
-            mark,
-            synced_mark: mark,
+            watermark,
+            synced_watermark: watermark,
         }))))
     }
 
-    /// Opens the store on it.
+    /// Opens the store.
     ///
     /// # Errors
     /// `InUse` while another store is open, `Mismatch`, `Corrupt`.
@@ -118,17 +117,17 @@ impl MemoryDisk {
             return Err(StoreError::InUse { dir: name() });
         }
         inner.current.meta.check(&name(), &expected.cluster_id, &expected.node)?;
-        inner.check_mark()?;
+        inner.check_watermark()?;
         let opened = inner.opened()?;
-        // What an open hands out counts as durable, so it is made durable, as on a real disk.
-        inner.settle();
+        // The caller treats everything that it reads as durable, so sync it, as the real store does.
+        inner.make_durable();
         inner.in_use = true;
-        let store = MemoryStore { disk: self.clone(), life: inner.life, failed: false };
+        let store = MemoryStore { disk: self.clone(), generation: inner.generation, failed: false };
         Ok((store, MemoryReader(self.clone()), opened))
     }
 
-    /// Cuts the power. `keep` is told how many steps were not synced and says how many of them, from the oldest on,
-    /// reached the disk all the same. Returns how many were lost. The open store, if any, is dead from here on.
+    /// Cuts the power and invalidates the open store. `keep` receives the number of unsynced writes, and returns how
+    /// many of the oldest survive. Returns the number that were lost.
     pub fn crash(&self, keep: impl FnOnce(usize) -> usize) -> usize {
         let mut inner = self.lock();
         let steps = std::mem::take(&mut inner.unsynced);
@@ -136,81 +135,81 @@ impl MemoryDisk {
         for step in &steps[..kept] {
             inner.synced.apply(step);
         }
-        inner.mark = inner.synced_mark;
-        inner.end_life();
+        inner.watermark = inner.synced_watermark;
+        inner.invalidate_store();
         steps.len() - kept
     }
 
-    /// What a power cut would leave for certain.
+    /// Returns the synced contents.
     #[must_use]
     pub fn image(&self) -> MemoryImage {
         self.lock().synced.clone()
     }
 
-    /// Puts an older image of this disk in the place of what it holds. The open store, if any, is dead from here on.
+    /// Replaces the contents with an older image, and invalidates the open store.
     pub fn roll_back(&self, image: MemoryImage) {
         let mut inner = self.lock();
         inner.unsynced.clear();
         inner.synced = image;
-        inner.end_life();
+        inner.invalidate_store();
     }
 
-    /// Puts the row with what is known of the other members from an older image in the place of the one that it holds, as
-    /// damage to a newer page does. The open store, if any, is dead from here on.
+    /// Replaces only the incarnation table with that of an older image, as a corrupt page would, and invalidates the
+    /// open store.
     pub fn roll_back_members(&self, image: &MemoryImage) {
         let mut inner = self.lock();
-        inner.unsynced.retain(|step| !matches!(step, Step::Members(_)));
-        inner.synced.members = image.members.clone();
-        inner.end_life();
+        inner.unsynced.retain(|step| !matches!(step, Step::Incarnations(_)));
+        inner.synced.incarnations = image.incarnations.clone();
+        inner.invalidate_store();
     }
 
-    /// The high-water mark knows, after a power cut, of newer things about the other members than this image has.
+    /// Returns true if the synced watermark covers a newer incarnation table than the image has.
     #[must_use]
     pub fn knows_members_better_than(&self, image: &MemoryImage) -> bool {
-        image.members.version < self.lock().synced_mark.members
+        image.incarnations.version < self.lock().synced_watermark.incarnations
     }
 
-    /// Term, vote and last record that a power cut would leave for certain.
+    /// Returns the synced term, vote and last log index.
     #[must_use]
     pub fn synced_promises(&self) -> (HardState, Index) {
         self.lock().synced.promises()
     }
 
-    /// The same as far as the high-water mark knows it after a power cut.
+    /// Returns the term, vote and last log index in the synced watermark.
     #[must_use]
     pub fn marked_promises(&self) -> (HardState, Index) {
         let inner = self.lock();
-        (inner.synced_mark.hard, inner.synced_mark.last_index)
+        (inner.synced_watermark.hard, inner.synced_watermark.last_index)
     }
 
-    /// Takes back [`fail_next_sync`](Self::fail_next_sync).
+    /// Cancels [`fail_next_sync`](Self::fail_next_sync).
     pub fn mend(&self) {
         self.lock().fail_next_sync = false;
     }
 
-    /// Term of a record, if a power cut would leave it for certain.
+    /// Returns the term of a synced record.
     #[must_use]
     pub fn synced_term(&self, index: Index) -> Option<Term> {
         self.lock().synced.records.get(index as usize).map(|record| record.term)
     }
 
-    /// Kills the process: the page cache survives, so nothing is lost that was handed over. The open store is dead from here on.
+    /// Kills the process, which invalidates the open store. The page cache survives, so no write is lost.
     pub fn kill(&self) {
-        self.lock().end_life();
+        self.lock().invalidate_store();
     }
 
-    /// The next sync that has something to do fails, as on a device that reports an error.
+    /// Makes the next sync that has pending writes fail.
     pub fn fail_next_sync(&self) {
         self.lock().fail_next_sync = true;
     }
 
-    /// How many steps a power cut could lose now.
+    /// Returns the number of unsynced writes.
     #[must_use]
     pub fn unsynced(&self) -> usize {
         self.lock().unsynced.len()
     }
 
-    /// How many syncs had something to do, since the disk was made.
+    /// Returns the number of syncs that had pending writes.
     #[must_use]
     pub fn syncs(&self) -> u64 {
         self.lock().syncs
@@ -222,7 +221,7 @@ impl MemoryDisk {
 }
 
 impl MemoryImage {
-    /// Term, vote and last record.
+    /// Returns the term, vote and last log index.
     #[must_use]
     pub fn promises(&self) -> (HardState, Index) {
         (self.hard, self.records.len() as Index - 1)
@@ -231,90 +230,89 @@ impl MemoryImage {
     fn apply(&mut self, step: &Step) {
         match step {
             Step::Hard(hard) => self.hard = *hard,
-            Step::Cut(from) => self.records.truncate(*from as usize),
+            Step::Truncate(from) => self.records.truncate(*from as usize),
             Step::Append(record) => self.records.push(record.clone()),
-            Step::Members(members) => self.members = members.clone(),
+            Step::Incarnations(incarnations) => self.incarnations = incarnations.clone(),
         }
     }
 }
 
 impl Inner {
-    fn settle(&mut self) {
+    fn make_durable(&mut self) {
         for step in std::mem::take(&mut self.unsynced) {
             self.synced.apply(&step);
         }
         let (hard, last_index) = self.synced.promises();
-        let members = self.synced.members.version;
-        self.mark = Mark { hard, members, last_index, committed: self.shape.applied };
-        // A promise's mark is synced at once, a record's later (`sync_mark`).
-        let Mark { last_index, committed, .. } = self.synced_mark;
-        self.synced_mark = Mark { last_index, committed, ..self.mark };
+        let incarnations = self.synced.incarnations.version;
+        self.watermark = Watermark { hard, incarnations, last_index, committed: self.summary.applied };
+        // The watermark is synced at once for a term, vote or incarnation, and by [`Store::sync_mark`] for records.
+        let Watermark { last_index, committed, .. } = self.synced_watermark;
+        self.synced_watermark = Watermark { last_index, committed, ..self.watermark };
     }
 
     fn sync(&mut self) -> Result<(), StoreError> {
         if !self.unsynced.is_empty() {
             if std::mem::take(&mut self.fail_next_sync) {
-                return Err(refused("injected sync failure"));
+                return Err(io_error("injected sync failure"));
             }
             self.syncs += 1;
         }
-        if !planted!(SyncDoesNothing) {
-            self.settle();
-        }
-        Ok(())
+        rules::sync(|| {
+            self.make_durable();
+            Ok(())
+        })
     }
 
     fn sync_mark(&mut self) -> Result<(), StoreError> {
         self.sync()?;
-        self.synced_mark = self.mark;
+        self.synced_watermark = self.watermark;
         Ok(())
     }
 
-    /// What a process finds: the log, and what follows from the records that are known to be committed.
+    /// Recovers the log, and replays the records that are known to be committed.
     fn opened(&mut self) -> Result<Opened, StoreError> {
-        let MemoryImage { meta, hard, members, records } = &self.current;
-        let applied = if planted!(ReplaySkipped) { 0 } else { self.mark.committed };
-        let (chain, state) = self.derived(applied).and_then(Derived::finish).map_err(wrong)?;
-        self.shape = Shape { applied, chain, ..Shape::default() };
-        records.iter().for_each(|record| self.shape.push(record.index, record.term));
+        let MemoryImage { meta, hard, incarnations, records } = &self.current;
+        let applied = rules::replay_end(self.watermark.committed);
+        let (block_map, state) = self.replayed(applied).and_then(Replayer::finish).map_err(replay_failed)?;
+        self.summary = LogSummary { applied, block_map, ..LogSummary::default() };
+        records.iter().for_each(|record| self.summary.push(record.index, record.term));
         Ok(Opened {
             meta: meta.clone(),
             durable: Durable {
                 hard: *hard,
-                terms: self.shape.runs.clone(),
-                last_index: self.shape.last_index,
+                terms: self.summary.runs.clone(),
+                last_index: self.summary.last_index,
                 committed: applied,
                 tail: records[applied as usize + 1..].to_vec(),
                 ..Durable::default()
             },
             applied,
             state,
-            peers: members.peers.clone(),
+            peers: incarnations.by_node.clone(),
             notes: Vec::new(),
         })
     }
 
-    fn derived(&self, applied: Index) -> Result<Derived, Violation> {
-        let mut derived = Derived::new(self.current.meta.cluster_id, 0);
-        self.current.records[..=applied as usize].iter().try_for_each(|record| derived.push(record))?;
-        Ok(derived)
+    fn replayed(&self, applied: Index) -> Result<Replayer, Violation> {
+        let mut replayed = Replayer::new(self.current.meta.cluster_id);
+        self.current.records[..=applied as usize].iter().try_for_each(|record| replayed.push(record))?;
+        Ok(replayed)
     }
 
-    fn check_mark(&self) -> Result<(), StoreError> {
-        let ((hard, last_index), promised) = (self.current.promises(), self.mark);
-        let vote_lost =
-            hard.term == promised.hard.term && promised.hard.vote.is_some() && hard.vote != promised.hard.vote;
-        let members_lost = self.current.members.version < promised.members && !planted!(MembersNotMarked);
-        let promises_lost = hard.term < promised.hard.term || vote_lost || members_lost;
-        let records_lost = last_index < promised.last_index;
-        if last_index < promised.committed || (promises_lost || records_lost) && !planted!(MarkNotChecked) {
+    fn check_watermark(&self) -> Result<(), StoreError> {
+        let ((hard, last_index), watermark) = (self.current.promises(), self.watermark);
+        if last_index < watermark.committed
+            || rules::hard_state_lost(hard, watermark.hard)
+            || rules::incarnations_lost(self.current.incarnations.version, watermark.incarnations)
+            || rules::records_lost(last_index, watermark.last_index)
+        {
             return Err(StoreError::corrupt("the disk holds less than its durability watermark records".to_owned()));
         }
         Ok(())
     }
 
-    fn end_life(&mut self) {
-        self.life += 1;
+    fn invalidate_store(&mut self) {
+        self.generation += 1;
         self.in_use = false;
         self.fail_next_sync = false;
         self.current = self.synced.clone();
@@ -323,7 +321,7 @@ impl Inner {
         }
     }
 
-    fn take(&mut self, step: Step) {
+    fn record_step(&mut self, step: Step) {
         self.current.apply(&step);
         self.unsynced.push(step);
     }
@@ -333,30 +331,30 @@ impl Inner {
             match write {
                 Write::Hard(hard) => {
                     check_hard(&self.current.hard, hard)?;
-                    self.take(Step::Hard(*hard));
+                    self.record_step(Step::Hard(*hard));
                 }
                 Write::Splice { from, records } => self.splice(*from, records)?,
             }
         }
-        if self.current.members.take(batch) {
-            self.unsynced.push(Step::Members(self.current.members.clone()));
+        if self.current.incarnations.merge(batch) {
+            self.unsynced.push(Step::Incarnations(self.current.incarnations.clone()));
         }
-        batch.state.iter().try_for_each(|write| self.shape.apply(write))?;
+        batch.state.iter().try_for_each(|write| self.summary.apply(write))?;
         Ok(())
     }
 
     fn splice(&mut self, from: Index, records: &[Record]) -> Result<(), StoreError> {
-        self.shape.check_splice(from, records)?;
-        if from <= self.shape.last_index {
-            for mark in [&mut self.mark, &mut self.synced_mark] {
-                mark.last_index = mark.last_index.min(from - 1);
+        self.summary.check_splice(from, records)?;
+        if from <= self.summary.last_index {
+            for watermark in [&mut self.watermark, &mut self.synced_watermark] {
+                watermark.last_index = watermark.last_index.min(from - 1);
             }
-            self.shape.cut(from);
-            self.take(Step::Cut(from));
+            self.summary.truncate(from);
+            self.record_step(Step::Truncate(from));
         }
         for record in records {
-            self.shape.push(record.index, record.term);
-            self.take(Step::Append(record.clone()));
+            self.summary.push(record.index, record.term);
+            self.record_step(Step::Append(record.clone()));
         }
         Ok(())
     }
@@ -365,8 +363,8 @@ impl Inner {
 impl MemoryStore {
     fn attempt(&mut self, work: impl FnOnce(&mut Inner) -> Result<(), StoreError>) -> Result<(), StoreError> {
         let mut inner = self.disk.lock();
-        if self.failed || inner.life != self.life {
-            return Err(refused("the store stopped after an earlier error, or its machine crashed"));
+        if self.failed || inner.generation != self.generation {
+            return Err(io_error("the store stopped after an earlier error, or its machine crashed"));
         }
         let result = work(&mut inner);
         self.failed = result.is_err();
@@ -395,8 +393,8 @@ impl Store for MemoryStore {
 impl Drop for MemoryStore {
     fn drop(&mut self) {
         let mut inner = self.disk.lock();
-        if inner.life == self.life {
-            inner.end_life();
+        if inner.generation == self.generation {
+            inner.invalidate_store();
         }
     }
 }
@@ -418,20 +416,24 @@ impl Reader for MemoryReader {
 
     fn block(&self, height: u64) -> Result<Option<Entry>, StoreError> {
         let inner = self.0.lock();
-        Ok(inner.shape.chain.index_of(height).and_then(|index| inner.current.records[index as usize].entry.clone()))
+        Ok(inner
+            .summary
+            .block_map
+            .index_of(height)
+            .and_then(|index| inner.current.records[index as usize].entry.clone()))
     }
 
     fn applied(&self) -> (Index, u64) {
         let inner = self.0.lock();
-        (inner.shape.applied, inner.shape.chain.blocks())
+        (inner.summary.applied, inner.summary.block_map.blocks())
     }
 
     fn log_node(&self, level: u8, index: u64) -> Result<Option<Hash>, StoreError> {
-        Ok(self.0.lock().shape.chain.node(level, index))
+        Ok(self.0.lock().summary.block_map.node(level, index))
     }
 }
 
-fn wrong(violation: Violation) -> StoreError {
+fn replay_failed(violation: Violation) -> StoreError {
     StoreError::corrupt(format!("replaying the applied records failed: {violation}"))
 }
 
@@ -439,6 +441,6 @@ fn name() -> PathBuf {
     PathBuf::from("(memory)")
 }
 
-fn refused(why: &'static str) -> StoreError {
+fn io_error(why: &'static str) -> StoreError {
     StoreError::io("writing to", Path::new("(memory)"), io::Error::other(why))
 }

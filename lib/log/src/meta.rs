@@ -1,32 +1,22 @@
-//! The identity and format of a data directory.
+//! The identity of a data directory.
 
 use std::path::Path;
 
 use raftbank_ledger::{Block, Hash, MemberNumber, NodeName, State};
 
-use crate::StoreError;
+use crate::error::StoreError;
 
-/// The newest format of a data directory. Raised with any change that an older program would misread.
-///
-/// Formats 7 and 8 keep the whole log in one sled database. Format 9 adds sealed ranges and the index.
-/// Format 10 has the same files, but its log may hold feature level 3.
-pub const FORMAT: u32 = 10;
-/// The format of a directory until its log reaches feature level 3, so that a node can be rolled back in place.
-pub const FORMAT_UNBLINDED: u32 = 9;
-/// The oldest format that this build opens.
-pub const FORMAT_MIN: u32 = 7;
-
-/// Identity of a data folder.
+/// The identity of a data directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Meta {
     /// Hash of block 0.
     pub cluster_id: Hash,
-    /// The node this folder belongs to.
+    /// The node that owns the directory.
     pub node: NodeName,
-    /// The number under which the bank knows the node. It comes back under another one after its disk was lost.
+    /// The node's member number. A node that has lost its disk rejoins under a new one.
     pub number: MemberNumber,
-    /// Random number drawn when the folder was made. The others meet a number with one folder only: a second one has
-    /// forgotten what the first one promised.
+    /// A random id drawn when the directory was created. Peers accept only one incarnation per member number, because a
+    /// replacement directory has forgotten the votes of the first.
     pub incarnation: u64,
 }
 

@@ -1,30 +1,30 @@
-//! What goes into a store and what comes out: batches, the two traits, and what a node finds at start.
+//! The storage interface: batches, the [`Store`] and [`Reader`] traits, and the state recovered at startup.
 
 use crate::{error::StoreError, meta::Meta};
 use raftbank_consensus::{Durable, Entry, Index, NodeId, Record, Term, Write};
 use raftbank_ledger::{Delta, Fetched, Hash, NodeName, RequestId, State};
 use std::collections::BTreeMap;
 
-/// Everything to be written together. Writes of consensus come first, in their order, then the state.
+/// Writes that are persisted together: first those of consensus, in order, then the applied records.
 #[derive(Clone, Debug, Default)]
 pub struct Batch {
     /// Hard states and splices of the log, applied in order.
     pub writes: Vec<Write>,
-    /// Results of applied records, one each, without a gap, ascending.
+    /// The newly applied records, consecutive and ascending.
     pub state: Vec<StateWrite>,
     /// Incarnations of other members that this node has accepted.
     pub peers: Vec<(NodeId, u64)>,
 }
 
 impl Batch {
-    /// True if there is nothing to write.
+    /// Returns true if there is nothing to write.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.writes.is_empty() && self.state.is_empty() && self.peers.is_empty()
     }
 }
 
-/// One applied record. Its results are not stored: they follow from it.
+/// An applied record. Its results are not stored, because replay reproduces them.
 #[derive(Clone, Debug)]
 pub struct StateWrite {
     /// Index of the record, the one after the last applied.
@@ -33,11 +33,11 @@ pub struct StateWrite {
     pub term: Term,
     /// Height of its block; `None` for a no-op.
     pub height: Option<u64>,
-    /// What the block adds to the chain; `None` for a no-op.
+    /// The block's changes to the state; `None` for a no-op.
     pub delta: Option<Delta>,
 }
 
-/// Whose folder a node expects to open.
+/// The identity that a node expects its data directory to have.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expected {
     /// Hash of block 0, from the genesis file.
@@ -46,51 +46,51 @@ pub struct Expected {
     pub node: NodeName,
 }
 
-/// What a node finds when it opens its store. All of it is durable.
+/// The state recovered by opening a store. All of it is durable.
 #[derive(Debug)]
 pub struct Opened {
-    /// Identity of the folder.
+    /// The identity of the data directory.
     pub meta: Meta,
-    /// Where consensus continues. `committed` is `applied`; `tail` holds every record after it. All records that the
-    /// high-water mark knows to be committed are applied. The members are left out: they stand in `state`.
+    /// The consensus state. `committed` equals `applied`, and `tail` holds every later record. All records that the
+    /// watermark knows to be committed are applied. The members are omitted, because `state` has them.
     pub durable: Durable,
     /// Index of the last record whose results are in `state`.
     pub applied: Index,
-    /// The ledger at `applied`, made again from the blocks, its root compared.
+    /// The ledger at `applied`, rebuilt from the blocks and checked against its state root.
     pub state: State,
     /// Incarnations of other members.
     pub peers: BTreeMap<NodeId, u64>,
-    /// Sentences for the log: what was found unusual and is fine, such as a torn tail that was cut.
+    /// Warnings to log about harmless irregularities, such as a torn tail that was truncated.
     pub notes: Vec<String>,
 }
 
-/// The writing side of a store: one per node, used from one thread.
+/// The writer of a store: one per node, used from one thread.
 ///
-/// An error of any call is final: every later call fails, too. The process reports it and exits with
-/// [`StoreError::exit_code`]; a failed sync is never tried again.
+/// Any error is final, and every later call fails too. The process reports it and exits with [`StoreError::exit_code`].
+/// A failed fsync is never retried.
 pub trait Store: Send {
-    /// Takes a batch over. Nothing of it is promised before the next [`sync`](Store::sync), but readers see it.
+    /// Writes a batch. Readers see it at once, but it is not durable before the next [`sync`](Store::sync).
     ///
     /// # Errors
     /// `Io` from the disk; `Corrupt` if the batch contradicts what is stored, for example replaces an applied record.
     fn write(&mut self, batch: &Batch) -> Result<(), StoreError>;
 
-    /// Makes everything written so far durable. Only after it returned may a vote, a vote request or an acknowledgement
-    /// that rests on it leave the node. Costs nothing when nothing was written.
+    /// Makes all writes durable. A vote, vote request or acknowledgement that depends on a write may be sent only after
+    /// this returns. Free if nothing was written.
     ///
     /// # Errors
     /// `Io` from the disk.
     fn sync(&mut self) -> Result<(), StoreError>;
 
-    /// Syncs everything, and makes the high-water mark durable, which [`sync`](Store::sync) only overwrites unless a term
-    /// or vote changed. The store has no clock: call it once a second until one call has followed the last
-    /// [`write`](Store::write). Costs nothing when nothing changed.
+    /// Like [`sync`](Store::sync), but also syncs the watermark, which `sync` does only after a change of term, vote or
+    /// incarnations. The store has no clock: call this once a second, until one call has followed the last
+    /// [`write`](Store::write). Free if nothing changed.
     ///
     /// # Errors
     /// `Io` from the disk.
     fn sync_mark(&mut self) -> Result<(), StoreError>;
 
-    /// Syncs everything, notes a clean stop, and lets the folder go.
+    /// Syncs everything, records a clean shutdown, and releases the data directory.
     ///
     /// # Errors
     /// `Io` from the disk.
@@ -99,29 +99,29 @@ pub trait Store: Send {
         Self: Sized;
 }
 
-/// The reading side of a store: any number, from any thread, while the writer works.
+/// A reader of a store. Any number may run on any thread, concurrently with the writer.
 pub trait Reader: Send + Sync + Clone {
-    /// Records from index `from` on, in order without a gap: as many as fit into `bytes_max` bytes of entries, but at
-    /// least one if there is one. Index 0 is the genesis block. Each is checked against its digest.
+    /// Returns consecutive records from index `from` on, up to `bytes_max` bytes of entries, but at least one if any
+    /// exists. Index 0 is the genesis block. Each record is checked against its digest.
     ///
     /// # Errors
     /// `Io` or `Corrupt`.
     fn records(&self, from: Index, bytes_max: usize) -> Result<Vec<Record>, StoreError>;
 
-    /// The bytes of an applied block, `None` above the last one.
+    /// Returns the bytes of an applied block, or `None` above the tip.
     ///
     /// # Errors
     /// `Io` or `Corrupt`.
     fn block(&self, height: u64) -> Result<Option<Entry>, StoreError>;
 
-    /// Index of the last applied record, and how many blocks there are up to it.
+    /// Returns the index of the last applied record, and the number of blocks up to it.
     fn applied(&self) -> (Index, u64);
 
-    /// The hash of a complete subtree of the log tree, over blocks `index << level` up to, but not including,
-    /// `(index + 1) << level`; `None` while not all of those are applied.
+    /// Returns the hash of the log tree's subtree over the blocks `index << level..(index + 1) << level`, or `None`
+    /// until all of them are applied.
     ///
     /// # Errors
-    /// `Io`, or `Corrupt`: also if it should be there and is not.
+    /// `Io` or `Corrupt`, also if the node should exist but does not.
     fn log_node(&self, level: u8, index: u64) -> Result<Option<Hash>, StoreError>;
 
     /// Visits the records as the log itself stores them, from 0 on, until `each` returns false. [`Reader::records`] may
@@ -138,12 +138,12 @@ pub trait Reader: Send + Sync + Clone {
         Ok(())
     }
 
-    /// The height up to which [`Reader::fetch`] can answer.
+    /// Returns the height up to which [`Reader::fetch`] can look up ids.
     fn archived(&self) -> Option<u64> {
         None
     }
 
-    /// What the archive held under these ids after block `as_of`.
+    /// Looks up request ids in the archive as of block `as_of`.
     ///
     /// # Errors
     /// `Io`.
@@ -151,17 +151,18 @@ pub trait Reader: Send + Sync + Clone {
         Ok(Fetched { as_of, asked: ids, found: BTreeMap::new() })
     }
 
-    /// Checks that the archive holds each id of the chain exactly once. Gives up, and returns false, when `go_on` does.
+    /// Checks that the archive holds each id of the chain exactly once. Stops and returns false as soon as `keep_going`
+    /// does.
     ///
     /// # Errors
     /// `Corrupt` if the chain has an id twice; `Io`.
-    fn audit(&self, _go_on: &mut dyn FnMut() -> bool) -> Result<bool, StoreError> {
+    fn audit(&self, _keep_going: &mut dyn FnMut() -> bool) -> Result<bool, StoreError> {
         Ok(true)
     }
 
-    /// Every record from `from` on, read in portions of about `portion_bytes` bytes, to the end of the log at that time.
-    fn walk(&self, from: Index, portion_bytes: usize) -> Walk<Self> {
-        Walk { reader: self.clone(), next: from, portion_bytes, portion: Vec::new().into_iter(), ended: false }
+    /// Iterates over the records from `from` to the end of the log, reading about `chunk_bytes` at a time.
+    fn walk(&self, from: Index, chunk_bytes: usize) -> Walk<Self> {
+        Walk { reader: self.clone(), next: from, chunk_bytes, chunk: Vec::new().into_iter(), ended: false }
     }
 }
 
@@ -169,8 +170,8 @@ pub trait Reader: Send + Sync + Clone {
 pub struct Walk<R: Reader> {
     reader: R,
     next: Index,
-    portion_bytes: usize,
-    portion: std::vec::IntoIter<Record>,
+    chunk_bytes: usize,
+    chunk: std::vec::IntoIter<Record>,
     ended: bool,
 }
 
@@ -178,11 +179,11 @@ impl<R: Reader> Iterator for Walk<R> {
     type Item = Result<Record, StoreError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        if self.portion.len() == 0 && !self.ended {
-            match self.reader.records(self.next, self.portion_bytes) {
+        if self.chunk.len() == 0 && !self.ended {
+            match self.reader.records(self.next, self.chunk_bytes) {
                 Ok(records) => {
                     self.ended = records.is_empty();
-                    self.portion = records.into_iter();
+                    self.chunk = records.into_iter();
                 }
                 Err(error) => {
                     self.ended = true;
@@ -190,7 +191,7 @@ impl<R: Reader> Iterator for Walk<R> {
                 }
             }
         }
-        let record = self.portion.next()?;
+        let record = self.chunk.next()?;
         self.next = record.index + 1;
         Some(Ok(record))
     }

@@ -1,12 +1,12 @@
-//! What was handed to sled and how often the disk was asked to sync, for the counts in `tests/src/counts`. Nothing is
-//! counted, and nothing is left of the calls, without the feature `counts`, which nothing that ships has.
+//! Counters of the writes to sled and of fsyncs, for `tests/src/counts`. They compile to nothing without the feature
+//! `counts`, which no shipped build has.
 
-/// Work of all stores in this process so far; all zero without the feature `counts`.
+/// Totals over all stores in this process; zero without the feature `counts`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Stored {
-    /// `fdatasync`s of sled's file and of the mark.
+pub struct StoreCounts {
+    /// `fdatasync` calls on sled's file and the watermark.
     pub syncs: u64,
-    /// Batches handed to sled.
+    /// Writes to sled.
     pub batches: u64,
     /// Bytes of the keys and values in them.
     pub bytes: u64,
@@ -21,16 +21,14 @@ mod cells {
     pub static BYTES: AtomicU64 = AtomicU64::new(0);
 }
 
-/// A file is synced.
 #[inline]
 pub(crate) fn synced() {
     #[cfg(feature = "counts")]
     cells::SYNCS.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
 }
 
-/// A batch of so many bytes goes to sled.
 #[inline]
-pub(crate) fn handed(bytes: usize) {
+pub(crate) fn wrote(bytes: usize) {
     #[cfg(feature = "counts")]
     {
         use std::sync::atomic::Ordering::Relaxed;
@@ -41,18 +39,18 @@ pub(crate) fn handed(bytes: usize) {
     let _ = bytes;
 }
 
-/// What was counted so far.
+/// Returns the current totals.
 #[must_use]
-pub fn now() -> Stored {
+pub fn now() -> StoreCounts {
     #[cfg(feature = "counts")]
     {
         use std::sync::atomic::Ordering::Relaxed;
-        Stored {
+        StoreCounts {
             syncs: cells::SYNCS.load(Relaxed),
             batches: cells::BATCHES.load(Relaxed),
             bytes: cells::BYTES.load(Relaxed),
         }
     }
     #[cfg(not(feature = "counts"))]
-    Stored::default()
+    StoreCounts::default()
 }

@@ -1,7 +1,7 @@
-//! Every sync of a file or folder that is not sled's own goes through here.
+//! Durable file operations: every fsync outside sled and the watermark goes through here.
 //!
-//! A new file is only there after a power cut if the folder that names it was synced, too; the same holds for that
-//! folder in its parent. A file that must change as a whole is written beside the old one and renamed over it.
+//! A new file survives a power cut only if its directory was synced too, and likewise that directory's parent. A file
+//! that must change atomically is written beside the old one and renamed over it.
 
 use raftbank_log::StoreError;
 use std::{
@@ -12,7 +12,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Syncs a folder: the names in it.
+/// Syncs the entries of a directory.
 pub(crate) fn sync_dir(dir: &Path) -> Result<(), StoreError> {
     File::open(dir)
         .and_then(|handle| handle.sync_all())
@@ -24,8 +24,8 @@ pub(crate) fn sync_file(path: &Path) -> Result<(), StoreError> {
     File::open(path).and_then(|handle| handle.sync_all()).map_err(|error| StoreError::io("syncing", path, error))
 }
 
-/// Makes `dir` with all its parents and syncs the parent of every folder it made, so that the whole path survives a
-/// power cut. An existing folder is fine.
+/// Creates `dir` and its missing parents, and syncs the parent of each, so that the whole path survives a power cut.
+/// `dir` may already exist.
 pub(crate) fn create_dir_all(dir: &Path) -> Result<(), StoreError> {
     let absolute = std::path::absolute(dir).map_err(|error| StoreError::io("resolving the path", dir, error))?;
     let mut missing: Vec<PathBuf> = Vec::new();
@@ -37,23 +37,23 @@ pub(crate) fn create_dir_all(dir: &Path) -> Result<(), StoreError> {
             None => break,
         }
     }
-    for made in missing.iter().rev() {
-        // The books are not for everybody.
-        match DirBuilder::new().mode(0o750).create(made) {
+    for path in missing.iter().rev() {
+        // The ledger is confidential.
+        match DirBuilder::new().mode(0o750).create(path) {
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
-            Err(error) => return Err(StoreError::io("creating the directory", made, error)),
+            Err(error) => return Err(StoreError::io("creating the directory", path, error)),
         }
-        if let Some(parent) = made.parent() {
+        if let Some(parent) = path.parent() {
             sync_dir(parent)?;
         }
     }
-    // The name of a folder that stood there before may still be on its way to the disk.
+    // The entry of an existing directory may not have been synced yet.
     if missing.is_empty()
         && let Some(parent) = absolute.parent()
     {
         match sync_dir(parent) {
-            // A parent one may pass through but not read belongs to somebody else, who made this folder long ago.
+            // An unreadable parent belongs to another user, who created this directory long ago.
             Err(StoreError::Io { source, .. }) if source.kind() == ErrorKind::PermissionDenied => {}
             other => other?,
         }
@@ -61,7 +61,7 @@ pub(crate) fn create_dir_all(dir: &Path) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Writes a new file or replaces an old one as a whole: temporary file, sync, rename, sync of the folder.
+/// Creates or replaces a file atomically: write a temporary file, sync it, rename it, and sync the directory.
 pub(crate) fn replace_file(path: &Path, bytes: &[u8]) -> Result<(), StoreError> {
     let mut name: OsString = path.as_os_str().to_owned();
     name.push(".new");
@@ -71,7 +71,7 @@ pub(crate) fn replace_file(path: &Path, bytes: &[u8]) -> Result<(), StoreError> 
         .create(true)
         .truncate(true)
         .open(&temporary)
-        .map_err(|error| StoreError::io("making", &temporary, error))?;
+        .map_err(|error| StoreError::io("creating", &temporary, error))?;
     file.write_all(bytes)
         .and_then(|()| file.sync_all())
         .map_err(|error| StoreError::io("writing", &temporary, error))?;
@@ -120,7 +120,7 @@ pub(crate) fn copy_tree(from: &Path, to: &Path) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// The files and directories in `dir`, and which of them are directories.
+/// Lists `dir`. The flag is true for directories.
 pub(crate) fn list(dir: &Path) -> Result<Vec<(PathBuf, bool)>, StoreError> {
     let entry =
         |entry: std::io::Result<fs::DirEntry>| entry.and_then(|entry| Ok((entry.path(), entry.file_type()?.is_dir())));
@@ -134,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nested_folders_are_made_and_files_replaced_as_a_whole() {
+    fn creates_nested_directories_and_replaces_files_atomically() {
         let base = tempfile::tempdir().unwrap();
         let dir = base.path().join("a/b/c");
         create_dir_all(&dir).unwrap();
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_folder_is_an_io_error_with_its_path() {
+    fn missing_directory_is_an_io_error_with_its_path() {
         let error = sync_dir(Path::new("/nonexistent/raftbank")).unwrap_err();
         assert_eq!(error.exit_code(), 7);
         assert!(error.to_string().contains("/nonexistent/raftbank"));

@@ -1,13 +1,12 @@
-//! Wakes whoever waits for sled when one of its writes has failed.
+//! Wakes the threads that are blocked in sled after one of its writes has failed.
 //!
-//! sled writes its log on threads of its own. If such a write fails, sled notes the error, and where the buffer was closed
-//! while somebody still wrote into it (`exit_reservation` in sled's `pagecache/logger.rs`), it wakes nobody. Then everyone
-//! who waits for that buffer would wait for ever: `flush`, and any other call that has to put a page out of the cache.
+//! sled writes its log on its own threads. If a write fails after the buffer was sealed with a reservation still open
+//! (`exit_reservation` in sled's `pagecache/logger.rs`), sled records the error but notifies no waiter. `flush`, and
+//! any call that has to evict a page, would then block forever.
 //!
-//! So a thread for each open folder looks at sled's note a few times a second. The calls into sled know nothing of it,
-//! and pay nothing for it.
+//! One thread per open database therefore polls sled's error a few times a second. Calls into sled pay nothing for it.
 
-use crate::quiet;
+use crate::panics;
 use std::{
     convert::Infallible,
     io,
@@ -16,10 +15,10 @@ use std::{
     time::Duration,
 };
 
-/// The longest that an error waits for those who wait for sled.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// The longest that a waiter stays blocked after an error.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Looks until it is dropped.
+/// Polls until it is dropped.
 pub(crate) struct IoWatchdog {
     db: sled::Db,
     /// Dropped to end the thread; nothing is ever sent.
@@ -28,7 +27,7 @@ pub(crate) struct IoWatchdog {
 }
 
 impl IoWatchdog {
-    /// Starts the thread. `config` is what `db` was opened with: it has sled's note.
+    /// Starts the thread. `config` must be the one that opened `db`, because it holds sled's error.
     pub fn start(db: &sled::Db, config: &sled::Config) -> io::Result<IoWatchdog> {
         let (end, ended) = mpsc::channel();
         let (watched, config) = (db.clone(), config.clone());
@@ -39,12 +38,12 @@ impl IoWatchdog {
 }
 
 fn watch(db: &sled::Db, config: &sled::Config, ended: &Receiver<Infallible>) {
-    while ended.recv_timeout(LOOK_EVERY) == Err(RecvTimeoutError::Timeout) {
+    while ended.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
         if config.global_error().is_err() {
-            // A new tree begins with a write. sled refuses it because of the error, and wakes all who wait before it says
-            // so. `flush` would do the same, but not while a batch waits: a batch keeps every other call out.
-            let _ = quiet::catch(|| db.open_tree("lookout"));
-            // The error is final, and whoever comes later sees it before waiting.
+            // Opening a new tree attempts a write, which sled rejects after waking all waiters. `flush` would do the
+            // same, but a waiting batch blocks it.
+            let _ = panics::catch(|| db.open_tree("watchdog"));
+            // The error is permanent, and later callers see it before they wait.
             return;
         }
     }
@@ -52,11 +51,11 @@ fn watch(db: &sled::Db, config: &sled::Config, ended: &Receiver<Infallible>) {
 
 impl Drop for IoWatchdog {
     fn drop(&mut self) {
-        // sled writes what it still holds when it is let go, and waits for it. That must happen while somebody looks.
-        let _ = quiet::catch(|| self.db.flush());
+        // Dropping sled flushes it and waits, so flush while the watchdog still runs.
+        let _ = panics::catch(|| self.db.flush());
         drop(self.end.take());
         if let Some(thread) = self.thread.take() {
-            // It has no result, and a panic there was printed.
+            // A panic in the thread has already been printed.
             let _ = thread.join();
         }
     }

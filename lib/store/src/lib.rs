@@ -4,25 +4,22 @@
 #![forbid(unsafe_code)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
-#[macro_use]
-extern crate raftbank_planted;
-
 pub mod counts;
 mod crashsafe;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzzing;
 mod io_watchdog;
-mod mark;
 mod meta;
+mod panics;
 mod progress;
 #[cfg(test)]
 mod properties;
-mod quiet;
 mod record;
 mod rows;
 mod sled_db;
 mod sled_store;
+mod watermark;
 
 pub use progress::Progress;
 pub use raftbank_log::{
@@ -32,4 +29,4 @@ pub use raftbank_log::{
 pub use raftbank_log::{MemoryDisk, MemoryImage, MemoryReader, MemoryStore};
 #[cfg(feature = "testing")]
 pub use sled_db::sled_for_tests;
-pub use sled_store::{FolderCopy, Limits, RawRows, Salvage, SledReader, SledStore, of_index};
+pub use sled_store::{DataDirCopy, Limits, RawRows, Salvage, SledReader, SledStore, of_index};

@@ -1,8 +1,8 @@
-//! Whose folder this is: the file `meta`, written last when a folder is made, so its presence says "finished".
+//! The file `meta`: the identity and format of a data directory. It is written last when one is created.
 //!
-//! Bytes, big-endian: magic `RAFTBANK` · format u32 · cluster id [32] · incarnation u64 · member number u16 ·
-//! node id (u8 length, then bytes) · CRC-32 of all before. Magic, format and the final CRC stay where they are in every
-//! later format, so that an older program can say "newer format" rather than "damaged".
+//! Big-endian: magic `RAFTBANK` · format u32 · cluster id [32] · incarnation u64 · member number u16 · node id (u8
+//! length, then bytes) · CRC-32 of all preceding bytes. Every later format keeps the positions of the magic, the format
+//! and the CRC, so that an older program can tell a newer format from corruption.
 
 use crate::crashsafe;
 use raftbank_ledger::{Hash, NodeName};
@@ -12,30 +12,30 @@ use std::{fs, io::ErrorKind, path::Path};
 
 const MAGIC: [u8; 8] = *b"RAFTBANK";
 const FIXED_BYTES: usize = 8 + 4 + 32 + 8 + 2 + 1;
-/// More than the longest valid file; a larger one is not read at all.
+/// Exceeds any valid file. A larger one is not read.
 const META_BYTES_MAX: u64 = 4096;
 
-/// Writes the file as a whole, synced.
+/// Replaces the file atomically and durably.
 pub(crate) fn write(path: &Path, meta: &Meta, format: u32) -> Result<(), StoreError> {
     crashsafe::replace_file(path, &encode(meta, format))
 }
 
-/// Reads the identity and the format; `None` when there is none.
+/// Reads the identity and the format. Returns `None` if the file does not exist.
 pub(crate) fn read(path: &Path, dir: &Path) -> Result<Option<(Meta, u32)>, StoreError> {
     let size = match fs::metadata(path) {
         Ok(metadata) => metadata.len(),
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(StoreError::io("reading", path, error)),
     };
-    let damaged = || StoreError::corrupt(format!("{} is corrupt", path.display()));
+    let corrupt = || StoreError::corrupt(format!("{} is corrupt", path.display()));
     if size > META_BYTES_MAX {
-        return Err(damaged());
+        return Err(corrupt());
     }
     let bytes = fs::read(path).map_err(|error| StoreError::io("reading", path, error))?;
     match decode(&bytes) {
         Decoded::Meta(meta, format) => Ok(Some((meta, format))),
         Decoded::OtherFormat(found) => Err(StoreError::Format { dir: dir.to_owned(), found }),
-        Decoded::Damaged => Err(damaged()),
+        Decoded::Corrupt => Err(corrupt()),
     }
 }
 
@@ -43,7 +43,7 @@ pub(crate) fn read(path: &Path, dir: &Path) -> Result<Option<(Meta, u32)>, Store
 pub(crate) enum Decoded {
     Meta(Meta, u32),
     OtherFormat(u32),
-    Damaged,
+    Corrupt,
 }
 
 pub(crate) fn encode(meta: &Meta, format: u32) -> Vec<u8> {
@@ -63,19 +63,19 @@ pub(crate) fn encode(meta: &Meta, format: u32) -> Vec<u8> {
 
 pub(crate) fn decode(bytes: &[u8]) -> Decoded {
     let Some((body, crc)) = bytes.split_last_chunk::<4>() else {
-        return Decoded::Damaged;
+        return Decoded::Corrupt;
     };
     if crc32fast::hash(body) != u32::from_be_bytes(*crc) {
-        return Decoded::Damaged;
+        return Decoded::Corrupt;
     }
     let Some((magic, rest)) = body.split_first_chunk::<8>() else {
-        return Decoded::Damaged;
+        return Decoded::Corrupt;
     };
     let Some((format, rest)) = rest.split_first_chunk::<4>() else {
-        return Decoded::Damaged;
+        return Decoded::Corrupt;
     };
     if *magic != MAGIC {
-        return Decoded::Damaged;
+        return Decoded::Corrupt;
     }
     let format = u32::from_be_bytes(*format);
     if !(FORMAT_MIN..=FORMAT).contains(&format) {
@@ -83,7 +83,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Decoded {
     }
     match decode_rest(rest) {
         Some(meta) => Decoded::Meta(meta, format),
-        None => Decoded::Damaged,
+        None => Decoded::Corrupt,
     }
 }
 
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_are_golden_and_read_back() {
+    fn bytes_are_golden_and_round_trip() {
         let bytes = encode(&meta(), 7);
         let mut expected = b"RAFTBANK\0\0\0\x07".to_vec();
         expected.extend_from_slice(&[0x11; 32]);
@@ -133,14 +133,14 @@ mod tests {
     }
 
     #[test]
-    fn every_flipped_bit_and_every_truncation_is_corruption() {
+    fn flipped_bits_and_truncations_are_corruption() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("meta");
         let bytes = encode(&meta(), 7);
         for bit in 0..bytes.len() * 8 {
-            let mut damaged = bytes.clone();
-            damaged[bit / 8] ^= 1 << (bit % 8);
-            fs::write(&path, damaged).unwrap();
+            let mut corrupt = bytes.clone();
+            corrupt[bit / 8] ^= 1 << (bit % 8);
+            fs::write(&path, corrupt).unwrap();
             assert_eq!(read(&path, dir.path()).unwrap_err().exit_code(), 6, "bit {bit}");
         }
         for length in 0..bytes.len() {
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn another_format_cluster_or_node_is_refused_with_both_named() {
+    fn format_cluster_and_node_mismatches_name_both_values() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("meta");
         for format in [0, FORMAT_MIN - 1, FORMAT + 1] {

@@ -16,7 +16,7 @@ pub(crate) struct Counter {
 }
 
 impl Counter {
-    /// Reports that none is read yet.
+    /// Reports a count of zero.
     pub fn new(what: &'static str, total: Option<u64>, on_progress: OnProgress<'_>) -> Self {
         on_progress(Progress::Reading { what, done: 0, total });
         Self { what, done: 0, total, unreported_bytes: 0 }

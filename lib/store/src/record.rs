@@ -1,16 +1,15 @@
-//! A record of the log as rows: cut into parts, and guarded by one digest over all of it.
+//! The encoding of a log record as rows: split into parts, with one digest over the whole.
 //!
-//! Part 0: term u64 · term of the record before u64 · kind u8 (0: no-op, 1: entry, 2: entry that changes the members) ·
-//! length of the content u32 · digest [32] · first bytes of the content. Every further part: the next bytes of it. The
-//! content is the entry. Of kind 2 the members come first: how many voters u8 · each u16 · how many learners u8 · each u16.
-//! The digest is SHA-256 over `raftbank/record/1\n` · index u64 and all of part 0 but the digest, with the whole content.
-//! Numbers are big-endian.
+//! Part 0: term u64 · previous record's term u64 · kind u8 (0: no-op, 1: entry, 2: membership change) · content length
+//! u32 · digest [32] · first bytes of the content. Each further part holds the next bytes. The content is the entry.
+//! For kind 2 the members precede it: voter count u8 · each u16 · learner count u8 · each u16. The digest is SHA-256
+//! over `raftbank/record/1\n` · index u64 · part 0 up to the digest · the whole content. Numbers are big-endian.
 //!
-//! Index and term name a record: in all logs where they are the same, all before it is the same, too (Raft thesis §3.5).
-//! So with the term of the record before it a record shows whether they belong together.
+//! Logs that agree on a record's index and term agree on all earlier records (Raft thesis §3.5). Storing the previous
+//! term therefore shows whether two adjacent records belong to the same log.
 //!
-//! Parts are small because sled writes an item above a quarter of a segment, and a leaf page is an item, into a file
-//! that it never syncs.
+//! Parts are small because sled puts any item above a quarter of a segment, including a leaf page, into a file that it
+//! never syncs.
 
 use crate::rows;
 use raftbank_consensus::{Entry, Index, Members, NodeId, Record, Term};
@@ -21,64 +20,62 @@ use std::borrow::Cow;
 /// 20 × 64 KiB is far below 4 MiB, a quarter of a segment.
 pub(crate) const PART_BYTES: usize = 64 << 10;
 
-/// Largest entry that is stored: a block of 4 MiB with room to spare. A longer length in a row is damage.
+/// The largest entry: a 4 MiB block with room to spare. A greater length in a row is corruption.
 pub(crate) const ENTRY_BYTES_MAX: usize = 8 << 20;
 
-/// First line of what is hashed.
+/// The domain separator of the digest.
 const DOMAIN: &[u8] = b"raftbank/record/1\n";
 
-/// What stands in part 0 before the digest.
-const HEAD_BYTES: usize = 8 + 8 + 1 + 4;
+/// Length of part 0 before the digest.
+const HEADER_BYTES: usize = 8 + 8 + 1 + 4;
 
 const NO_OP: u8 = 0;
 const ENTRY: u8 = 1;
 const CHANGE: u8 = 2;
 
-/// What the log remembers a record by.
 pub(crate) type RecordDigest = [u8; 32];
 
-/// A record as it is stored.
+/// A decoded record with its stored metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Stored {
+pub(crate) struct StoredRecord {
     pub record: Record,
-    /// Term of the record before.
-    pub before: Term,
+    pub prev_term: Term,
     pub digest: RecordDigest,
 }
 
-/// Part 0 without the entry's bytes.
+/// The header of part 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Head {
+pub(crate) struct RecordHeader {
     term: Term,
-    before: Term,
+    prev_term: Term,
     kind: u8,
-    /// Of the content.
+    /// Length of the content.
     pub length: u32,
     pub digest: RecordDigest,
 }
 
-impl Head {
-    /// Reads part 0; the rest of it is the front of the entry.
-    pub fn decode(part: &[u8]) -> Option<(Head, &[u8])> {
+impl RecordHeader {
+    /// Decodes part 0. Also returns the content bytes that follow the header.
+    pub fn decode(part: &[u8]) -> Option<(RecordHeader, &[u8])> {
         let (term, rest) = part.split_first_chunk::<8>()?;
-        let (before, rest) = rest.split_first_chunk::<8>()?;
+        let (prev_term, rest) = rest.split_first_chunk::<8>()?;
         let (kind, rest) = rest.split_first_chunk::<1>()?;
         let (length, rest) = rest.split_first_chunk::<4>()?;
         let (digest, front) = rest.split_first_chunk::<32>()?;
         let ([kind], length) = (*kind, u32::from_be_bytes(*length));
         let is_possible = if kind == NO_OP { length == 0 } else { length as usize <= ENTRY_BYTES_MAX };
-        let (term, before) = (u64::from_be_bytes(*term), u64::from_be_bytes(*before));
-        let head = Head { term, before, kind, length, digest: *digest };
+        let (term, prev_term) = (u64::from_be_bytes(*term), u64::from_be_bytes(*prev_term));
+        let head = RecordHeader { term, prev_term, kind, length, digest: *digest };
         (kind <= CHANGE && is_possible).then_some((head, front))
     }
 }
 
-/// The digest of a record. `head` is what stands before it in part 0.
+/// `head` is part 0 up to the digest.
 fn digest(index: Index, head: &[u8], content: &[u8]) -> RecordDigest {
     Hash::of(&[DOMAIN, &index.to_be_bytes(), head, content]).0
 }
 
-/// Kind and content of a record.
+/// Returns the kind and the content of a record.
 fn content(record: &Record) -> (u8, Cow<'_, [u8]>) {
     let entry = record.entry.as_deref().unwrap_or_default();
     let Some(members) = record.members.as_deref() else {
@@ -86,7 +83,7 @@ fn content(record: &Record) -> (u8, Cow<'_, [u8]>) {
     };
     let mut bytes = Vec::with_capacity(entry.len() + 100);
     for ids in [&members.voters, &members.learners] {
-        // Consensus has bounded them.
+        // Consensus limits their number.
         bytes.push(ids.len() as u8);
         ids.iter().for_each(|id| bytes.extend_from_slice(&id.0.to_be_bytes()));
     }
@@ -94,7 +91,7 @@ fn content(record: &Record) -> (u8, Cow<'_, [u8]>) {
     (CHANGE, Cow::Owned(bytes))
 }
 
-/// The members at the front of a content, and the entry behind them.
+/// Splits the content of a membership change into the members and the entry.
 fn split_members(content: &[u8]) -> Option<(Members, &[u8])> {
     let (voters, rest) = split_ids(content)?;
     let (learners, entry) = split_ids(rest)?;
@@ -108,18 +105,17 @@ fn split_ids(bytes: &[u8]) -> Option<(Vec<NodeId>, &[u8])> {
     Some((ids.iter().map(|id| NodeId(u16::from_be_bytes(*id))).collect(), rest))
 }
 
-/// The rows of a record, and its digest. `before` is the term of the record before. `None` if its entry is longer than
-/// [`ENTRY_BYTES_MAX`].
+/// Returns the digest and the rows of a record, or `None` if its entry is longer than [`ENTRY_BYTES_MAX`].
 #[allow(clippy::type_complexity)]
-pub(crate) fn rows_of(record: &Record, before: Term) -> Option<(RecordDigest, Vec<([u8; 11], Vec<u8>)>)> {
+pub(crate) fn rows_of(record: &Record, prev_term: Term) -> Option<(RecordDigest, Vec<([u8; 11], Vec<u8>)>)> {
     let (kind, bytes) = content(record);
     if bytes.len() > ENTRY_BYTES_MAX {
         return None;
     }
     let (front, rest) = bytes.split_at(bytes.len().min(PART_BYTES));
-    let mut first = Vec::with_capacity(HEAD_BYTES + 32 + front.len());
+    let mut first = Vec::with_capacity(HEADER_BYTES + 32 + front.len());
     first.extend_from_slice(&record.term.to_be_bytes());
-    first.extend_from_slice(&before.to_be_bytes());
+    first.extend_from_slice(&prev_term.to_be_bytes());
     first.push(kind);
     first.extend_from_slice(&(bytes.len() as u32).to_be_bytes());
     let digest = digest(record.index, &first, &bytes);
@@ -133,23 +129,23 @@ pub(crate) fn rows_of(record: &Record, before: Term) -> Option<(RecordDigest, Ve
     Some((digest, rows))
 }
 
-/// Puts a record together from its parts in order, and checks it against its digest.
-pub(crate) fn assemble<P: AsRef<[u8]>>(index: Index, parts: &[P]) -> Option<Stored> {
+/// Reassembles a record from its parts, in order, and checks its digest.
+pub(crate) fn assemble<P: AsRef<[u8]>>(index: Index, parts: &[P]) -> Option<StoredRecord> {
     let (first, rest) = parts.split_first()?;
-    let (head, front) = Head::decode(first.as_ref())?;
+    let (head, front) = RecordHeader::decode(first.as_ref())?;
     let length = head.length as usize;
     if parts.len() != length.div_ceil(PART_BYTES).max(1) {
         return None;
     }
     let mut bytes = Vec::with_capacity(length);
     for part in std::iter::once(front).chain(rest.iter().map(AsRef::as_ref)) {
-        // Each part but the last is full: the same entry cut elsewhere was not written by this program.
+        // The encoding is canonical: every part but the last is full.
         if part.len() != PART_BYTES.min(length - bytes.len()) {
             return None;
         }
         bytes.extend_from_slice(part);
     }
-    if digest(index, &first.as_ref()[..HEAD_BYTES], &bytes) != head.digest {
+    if digest(index, &first.as_ref()[..HEADER_BYTES], &bytes) != head.digest {
         return None;
     }
     let (entry, members) = match head.kind {
@@ -161,7 +157,7 @@ pub(crate) fn assemble<P: AsRef<[u8]>>(index: Index, parts: &[P]) -> Option<Stor
         }
     };
     let record = Record { index, term: head.term, entry, members };
-    Some(Stored { record, before: head.before, digest: head.digest })
+    Some(StoredRecord { record, prev_term: head.prev_term, digest: head.digest })
 }
 
 #[cfg(test)]
@@ -177,13 +173,13 @@ mod tests {
     }
 
     #[test]
-    fn every_length_around_a_part_comes_back() {
+    fn round_trips_lengths_around_a_part_boundary() {
         for length in [0, 1, 100, PART_BYTES - 1, PART_BYTES, PART_BYTES + 1, 3 * PART_BYTES, 1 << 20] {
             let record = record(Some((0..length).map(|at| (at % 251) as u8).collect()));
             let (digest, _) = rows_of(&record, 2).unwrap();
             let parts = parts(&record);
-            assert!(parts.iter().all(|part| part.len() <= PART_BYTES + HEAD_BYTES + 32));
-            assert_eq!(assemble(5, &parts), Some(Stored { record, before: 2, digest }));
+            assert!(parts.iter().all(|part| part.len() <= PART_BYTES + HEADER_BYTES + 32));
+            assert_eq!(assemble(5, &parts), Some(StoredRecord { record, prev_term: 2, digest }));
         }
         let no_op = record(None);
         assert_eq!(parts(&no_op).len(), 1);

@@ -1,17 +1,18 @@
-//! sled, and everything its interface does not tell: panics, syncs, and which errors mean what.
+//! A wrapper around sled that handles its panics, its missing syncs and its ambiguous errors.
 //!
-//! Rules of this file (each has a reason in docs/internals/storage.md):
-//! - every call into sled is guarded: a panic on damaged data becomes [`StoreError::Corrupt`];
-//! - `flush()` is not durable on Linux, so it is followed by `sync_data()` on a handle of our own, opened once before
-//!   the first write, because a write-back error is reported once per open file description;
-//! - no more than [`UNSYNCED_BYTES_MAX`] are written between two syncs: sled reuses a segment once its successor was
-//!   *written*, and a power cut must not find the old copy overwritten while the new one is only in the page cache;
-//! - recovery takes a failed read for the end of the log and zeroes the rest, so only copies are ever opened;
-//! - a write that fails late wakes nobody in sled, so somebody looks after those who wait: see [`crate::io_watchdog`].
+//! `docs/internals/storage.md` gives the reason for each of these workarounds:
+//!
+//! - Every call into sled is guarded, and a panic on corrupt data becomes [`StoreError::Corrupt`].
+//! - `flush()` is not durable on Linux, so `sync_data()` follows it. Our handle is opened before the first write,
+//!   because the kernel reports a writeback error once per open file description.
+//! - At most [`UNSYNCED_BYTES_MAX`] are written between two syncs. sled reuses a segment once its successor is written,
+//!   so a power cut could find the old copy overwritten and the new one only in the page cache.
+//! - Recovery takes a failed read for the end of the log and zeroes the rest, so only copies are opened.
+//! - A write that fails late wakes no waiter in sled, so [`crate::io_watchdog`] does.
 
-use crate::{counts, crashsafe, io_watchdog::IoWatchdog, quiet};
+use crate::{counts, crashsafe, io_watchdog::IoWatchdog, panics};
 use raftbank_index::os_error;
-use raftbank_log::StoreError;
+use raftbank_log::{StoreError, rules};
 use std::{
     fs::{File, OpenOptions},
     io::{self, ErrorKind},
@@ -22,7 +23,7 @@ use std::{
     time::Duration,
 };
 
-/// More written bytes than this force a sync in between; far below a segment.
+/// Writing more than this forces an intermediate sync. Far below the size of a segment.
 pub(crate) const UNSYNCED_BYTES_MAX: usize = 4 << 20;
 
 /// sled's page cache. Its default is 1 GiB per database.
@@ -31,12 +32,11 @@ const CACHE_BYTES: u64 = 8 << 20;
 /// which sled never syncs.
 const SEGMENT_BYTES: usize = 16 << 20;
 
-/// How often and how long a lock on the folder is waited for: a predecessor that was killed or closed just now may
-/// still be letting go.
+/// Retries for sled's file lock, which a process that has just exited may still hold.
 const LOCK_TRIES: u32 = 20;
 const LOCK_PAUSE: Duration = Duration::from_millis(50);
 
-/// The readable side: cheap to clone, used from any thread.
+/// A read handle. It is cheap to clone and can be used from any thread.
 #[derive(Clone)]
 pub(crate) struct Tree {
     db: Db,
@@ -44,28 +44,28 @@ pub(crate) struct Tree {
     dir: PathBuf,
 }
 
-/// Closing sled panics if its last sync fails. Nothing rests on that sync: all that was promised was synced before.
+/// Swallows the panic with which sled closes if its last sync fails. Everything acknowledged was synced earlier.
 #[derive(Clone)]
 struct Db(Option<sled::Db>);
 
 impl Db {
     fn get(&self) -> &sled::Db {
-        self.0.as_ref().expect("it is taken only when dropped")
+        self.0.as_ref().expect("taken only on drop")
     }
 }
 
 impl Drop for Db {
     fn drop(&mut self) {
-        let _ = quiet::catch(|| self.0 = None);
+        let _ = panics::catch(|| self.0 = None);
     }
 }
 
-/// The writable side: one per folder.
+/// The write handle; one per database.
 pub(crate) struct SledDb {
-    /// Dropped first: it lets go of sled while somebody still looks.
+    /// Dropped first, so that sled is flushed while the watchdog still runs.
     _watchdog: IoWatchdog,
     tree: Tree,
-    /// Our own handle on sled's file `db`, for the syncs that count.
+    /// Our own handle on sled's file `db`, for fsync.
     handle: File,
     handle_path: PathBuf,
     unsynced_bytes: usize,
@@ -75,7 +75,7 @@ pub(crate) struct SledDb {
 }
 
 impl SledDb {
-    /// Opens or makes sled's files in `sled_dir`. `data_dir` is only for messages.
+    /// Opens or creates the database in `sled_dir`. `data_dir` is only used in messages.
     pub fn open(sled_dir: &Path, data_dir: &Path) -> Result<SledDb, StoreError> {
         Self::open_as(sled_dir, data_dir, true)
     }
@@ -85,7 +85,7 @@ impl SledDb {
         Self::open_as(sled_dir, data_dir, false)
     }
 
-    /// Closes and opens it, which is the only way to empty sled's cache.
+    /// Closes and reopens the database, which is the only way to empty sled's cache.
     pub fn reopen(self) -> Result<SledDb, StoreError> {
         let (sled_dir, data_dir, is_durable) =
             (self.handle_path.with_file_name(""), self.tree.dir.clone(), self.is_durable);
@@ -98,7 +98,7 @@ impl SledDb {
         let existing = handle_path.try_exists().map_err(|error| StoreError::io("reading", &handle_path, error))?;
         let handle = if existing {
             let handle = open_handle(&handle_path)?;
-            // What a killed predecessor left in the page cache becomes durable before sled builds on it.
+            // Sync whatever a killed process left in the page cache before sled builds on it.
             if is_durable {
                 sync_handle(&handle, &handle_path)?;
             }
@@ -109,7 +109,7 @@ impl SledDb {
         };
         let config = config(sled_dir);
         let db = Db(Some(open_locked(&config, data_dir)?));
-        // A fresh file: sled itself wrote its first page while opening; that write was not promised to anybody.
+        // For a new file the handle misses sled's first write, on which no acknowledgement depends.
         let handle = match handle {
             Some(handle) => handle,
             None => open_handle(&handle_path)?,
@@ -129,31 +129,30 @@ impl SledDb {
         Ok(engine)
     }
 
-    /// The readable side.
     pub fn tree(&self) -> &Tree {
         &self.tree
     }
 
-    /// Sets one row. After a crash sled has a beginning of all that it was told: no row is there without those before it.
+    /// Sets one row. After a crash, sled holds a prefix of the rows written.
     pub fn insert(&mut self, key: &[u8], value: Vec<u8>) -> Result<(), StoreError> {
-        self.make_room(key.len() + value.len())?;
+        self.reserve(key.len() + value.len())?;
         self.tree.guard("writing to", |db| db.insert(key, value)).map(drop)
     }
 
     /// Removes one row.
     pub fn remove(&mut self, key: &[u8]) -> Result<(), StoreError> {
-        self.make_room(key.len())?;
+        self.reserve(key.len())?;
         self.tree.guard("writing to", |db| db.remove(key)).map(drop)
     }
 
-    /// Syncs first if so many bytes more would be too many.
-    fn make_room(&mut self, bytes: usize) -> Result<(), StoreError> {
+    /// Accounts for a write, and syncs first if it would exceed [`UNSYNCED_BYTES_MAX`].
+    fn reserve(&mut self, bytes: usize) -> Result<(), StoreError> {
         if self.unsynced_bytes > 0 && self.unsynced_bytes.saturating_add(bytes) > UNSYNCED_BYTES_MAX {
             self.sync()?;
         }
         self.dirty = true;
         self.unsynced_bytes = self.unsynced_bytes.saturating_add(bytes);
-        counts::handed(bytes);
+        counts::wrote(bytes);
         Ok(())
     }
 
@@ -163,8 +162,8 @@ impl SledDb {
             return Ok(());
         }
         self.tree.guard("flushing", |db| db.flush())?;
-        if self.is_durable && !planted!(SyncDoesNothing) {
-            sync_handle(&self.handle, &self.handle_path)?;
+        if self.is_durable {
+            rules::sync(|| sync_handle(&self.handle, &self.handle_path))?;
         }
         self.dirty = false;
         self.unsynced_bytes = 0;
@@ -173,27 +172,26 @@ impl SledDb {
 }
 
 impl Tree {
-    /// The value of a key.
     pub fn get(&self, key: &[u8]) -> Result<Option<sled::IVec>, StoreError> {
         self.guard("reading", |db| db.get(key))
     }
 
-    /// Rows in key order.
+    /// Iterates over the rows in key order.
     pub fn scan<K: AsRef<[u8]>, R: RangeBounds<K>>(&self, range: R) -> Result<Scan, StoreError> {
         let iter = self.guard("reading", |db| Ok(db.range(range)))?;
         Ok(Scan { tree: self.clone(), iter: Some(iter) })
     }
 
-    /// Corruption found by the layers above, with the folder's name.
+    /// Creates a corruption error that names the data directory.
     pub fn corrupt(&self, what: impl std::fmt::Display) -> StoreError {
         StoreError::corrupt(format!("{what} (data directory {})", self.dir.display()))
     }
 
-    fn guard<T>(&self, doing: &str, work: impl FnOnce(&sled::Db) -> sled::Result<T>) -> Result<T, StoreError> {
-        match quiet::catch(|| work(self.db.get())) {
+    fn guard<T>(&self, operation: &str, work: impl FnOnce(&sled::Db) -> sled::Result<T>) -> Result<T, StoreError> {
+        match panics::catch(|| work(self.db.get())) {
             Ok(Ok(value)) => Ok(value),
-            Ok(Err(error)) => Err(classify(doing, &self.dir, &self.config, error)),
-            Err(message) => Err(gave_up(doing, &self.dir, &self.config, &message)),
+            Ok(Err(error)) => Err(classify(operation, &self.dir, &self.config, error)),
+            Err(message) => Err(classify_corruption(operation, &self.dir, &self.config, &message)),
         }
     }
 }
@@ -203,13 +201,12 @@ fn config(sled_dir: &Path) -> sled::Config {
         .path(sled_dir)
         .cache_capacity(CACHE_BYTES)
         .segment_size(SEGMENT_BYTES)
-        // No thread in the background: it saves no space under the load of a ledger, and a node at rest must not sync.
+        // No background flush: it saves no space under a ledger's load, and an idle node must not sync.
         .flush_every_ms(None)
         .mode(sled::Mode::LowSpace)
 }
 
-/// Opens sled behind the store's back, for tests that damage it. As patient as the store: whoever has closed it just now
-/// may still be letting go.
+/// Opens sled directly, for tests that corrupt it. Waits for the lock as the store does.
 ///
 /// # Errors
 /// `InUse`, `Corrupt`, `Io`.
@@ -218,7 +215,7 @@ pub fn sled_for_tests(data_dir: &Path) -> Result<sled::Db, StoreError> {
     open_locked(&config(&data_dir.join("sled")), data_dir)
 }
 
-/// Rows of a range; ends after the first error.
+/// An iterator over rows, which ends after the first error.
 pub(crate) struct Scan {
     /// Dropped first, so that `tree` closes sled.
     iter: Option<sled::Iter>,
@@ -241,9 +238,9 @@ impl Iterator for Scan {
     }
 }
 
-/// Removes the snapshots that sled began to write and did not finish: a full disk or a power cut leaves them. sled itself
-/// takes them for finished ones (it looks for another suffix than it writes) and reports corruption. The snapshot before
-/// is kept until the new one has its name, so nothing is lost.
+/// Removes unfinished snapshots, which a full disk or a power cut leaves. sled would take them for finished ones,
+/// because it looks for another suffix than it writes, and report corruption. The previous snapshot is kept until the
+/// new one is renamed, so nothing is lost.
 fn remove_unfinished(sled_dir: &Path) -> Result<(), StoreError> {
     let listed = std::fs::read_dir(sled_dir).and_then(Iterator::collect::<io::Result<Vec<_>>>);
     let mut removed = false;
@@ -259,7 +256,7 @@ fn remove_unfinished(sled_dir: &Path) -> Result<(), StoreError> {
     if removed { crashsafe::sync_dir(sled_dir) } else { Ok(()) }
 }
 
-/// Reads sled's file in a directory, as sled does. This tells a lasting read error from corruption.
+/// Reads sled's whole file, to tell a persistent read error from corruption.
 pub(crate) fn check_readable(sled_dir: &Path) -> Result<(), StoreError> {
     let path = sled_dir.join("db");
     let read = || {
@@ -287,7 +284,7 @@ fn sync_handle(handle: &File, path: &Path) -> Result<(), StoreError> {
 
 fn open_locked(config: &sled::Config, dir: &Path) -> Result<sled::Db, StoreError> {
     for attempt in 1..=LOCK_TRIES {
-        match quiet::catch(|| config.open()) {
+        match panics::catch(|| config.open()) {
             Ok(Ok(db)) => return Ok(db),
             Ok(Err(error)) if is_lock_error(&error) => {
                 if attempt < LOCK_TRIES {
@@ -295,40 +292,40 @@ fn open_locked(config: &sled::Config, dir: &Path) -> Result<sled::Db, StoreError
                 }
             }
             Ok(Err(error)) => return Err(classify("opening", dir, config, error)),
-            Err(message) => return Err(gave_up("opening", dir, config, &message)),
+            Err(message) => return Err(classify_corruption("opening", dir, config, &message)),
         }
     }
     Err(StoreError::InUse { dir: dir.to_owned() })
 }
 
-/// sled has no variant for it: it wraps the refused `flock` in an error of kind `Other` with these words. A file
-/// system that cannot lock at all gives another cause.
+/// sled reports a contended `flock` only as an error of kind `Other` with this text. A file system without locks gives
+/// another cause.
 fn is_lock_error(error: &sled::Error) -> bool {
     matches!(error, sled::Error::Io(source)
         if source.to_string().starts_with("could not acquire lock") && source.to_string().contains("WouldBlock"))
 }
 
-fn classify(doing: &str, dir: &Path, config: &sled::Config, error: sled::Error) -> StoreError {
+fn classify(operation: &str, dir: &Path, config: &sled::Config, error: sled::Error) -> StoreError {
     match error {
-        sled::Error::Io(source) if !means_damage(&source) => StoreError::io(doing, dir, os_error(source)),
-        other => gave_up(doing, dir, config, &other.to_string()),
+        sled::Error::Io(source) if !is_corruption(&source) => StoreError::io(operation, dir, os_error(source)),
+        other => classify_corruption(operation, dir, config, &other.to_string()),
     }
 }
 
-/// A file shorter than its own index says, or with impossible contents, is damaged; the device itself is fine.
-fn means_damage(error: &io::Error) -> bool {
+/// A truncated file or invalid contents are corruption, not a fault of the device.
+fn is_corruption(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::InvalidData)
 }
 
-/// A panic, or an error that speaks of damage.
-fn gave_up(doing: &str, dir: &Path, config: &sled::Config, why: &str) -> StoreError {
-    // A failed write on one of sled's threads can surface as something else elsewhere: the first error is the true one.
+/// Classifies a panic, or an error that looks like corruption.
+fn classify_corruption(operation: &str, dir: &Path, config: &sled::Config, why: &str) -> StoreError {
+    // A failed write on one of sled's threads can surface as another error elsewhere, so prefer the first one.
     if let Err(sled::Error::Io(source)) = config.global_error()
-        && !means_damage(&source)
+        && !is_corruption(&source)
     {
-        return StoreError::io(doing, dir, os_error(source));
+        return StoreError::io(operation, dir, os_error(source));
     }
-    StoreError::corrupt(format!("sled failed while {doing} {}: {why}", dir.display()))
+    StoreError::corrupt(format!("sled failed while {operation} {}: {why}", dir.display()))
 }
 
 #[cfg(test)]
@@ -336,7 +333,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_disk_is_not_corruption_and_a_short_file_is() {
+    fn full_disk_is_an_io_error_and_short_file_is_corruption() {
         let exit_code = |error| classify("using", Path::new("/d"), &sled::Config::new(), error).exit_code();
         assert_eq!(exit_code(sled::Error::Io(io::Error::from(ErrorKind::StorageFull))), 7);
         assert_eq!(exit_code(sled::Error::Io(io::Error::from(ErrorKind::UnexpectedEof))), 6);
@@ -345,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_of_an_error_says_what_the_first_one_said() {
+    fn cloned_error_keeps_its_errno() {
         let first = sled::Error::Io(io::Error::from_raw_os_error(5));
         let copy = classify("using", Path::new("/d"), &sled::Config::new(), first.clone().clone());
         let StoreError::Io { source, .. } = &copy else { panic!("{copy}") };
@@ -353,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_come_back_in_order_after_a_reopen() {
+    fn rows_stay_ordered_after_reopening() {
         let base = tempfile::tempdir().unwrap();
         let sled_dir = base.path().join("sled");
         {
@@ -371,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn much_written_at_once_is_synced_on_the_way() {
+    fn large_writes_sync_in_between() {
         let base = tempfile::tempdir().unwrap();
         let mut engine = SledDb::open(&base.path().join("sled"), base.path()).unwrap();
         for number in 0..100_u8 {
@@ -381,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn opening_twice_says_in_use() {
+    fn second_open_reports_in_use() {
         let base = tempfile::tempdir().unwrap();
         let sled_dir = base.path().join("sled");
         let _first = SledDb::open(&sled_dir, base.path()).unwrap();

@@ -1,6 +1,6 @@
-//! Data directories with sealed ranges and a flushed index, and what they must hold.
+//! Fixtures and assertions for data directories with sealed ranges and a flushed index.
 
-use crate::common::{self, Chain};
+use crate::common::{self, ModelLog};
 use crate::syscalls;
 use raftbank_consensus::{HardState, Index, NodeId, Record, Write};
 use raftbank_ledger::{Block, RequestId};
@@ -31,8 +31,8 @@ pub fn open(dir: &Path) -> Result<(SledStore, SledReader, Opened), StoreError> {
 }
 
 /// Transfers, holds and refunds, with new terms, no-ops and member changes in between.
-pub fn chain(last: Index) -> Chain {
-    let (mut chain, mut term) = (Chain::new(), 0);
+pub fn chain(last: Index) -> ModelLog {
+    let (mut chain, mut term) = (ModelLog::new(), 0);
     for index in 1..=last {
         // Every other election is followed by a second one at once.
         if index % 7 == 1 || index % 14 == 9 {
@@ -41,8 +41,8 @@ pub fn chain(last: Index) -> Chain {
             continue;
         }
         let requests = match index % 6 {
-            0 => chain.pending(),
-            4 => chain.corrected(),
+            0 => chain.holds(),
+            4 => chain.refunded(),
             _ => vec![chain.transfer("")],
         };
         chain.block(term, requests);
@@ -54,7 +54,7 @@ pub fn chain(last: Index) -> Chain {
 }
 
 /// Appends a record with its term and a vote, applies the one before, and syncs.
-pub fn append(store: &mut SledStore, chain: &Chain, applied: Index, index: Index) -> Result<(), StoreError> {
+pub fn append(store: &mut SledStore, chain: &ModelLog, applied: Index, index: Index) -> Result<(), StoreError> {
     let record = chain.record(index);
     store.write(&raftbank_store::Batch {
         writes: vec![
@@ -67,11 +67,11 @@ pub fn append(store: &mut SledStore, chain: &Chain, applied: Index, index: Index
     store.sync()
 }
 
-/// Starts, appends up to record `last`, and stops cleanly. `acknowledge` hears of each record once it is synced.
+/// Starts, appends up to record `last`, and stops cleanly. Calls `acknowledge` for each record once it is synced.
 pub fn run(
     dir: &Path,
     limits: Limits,
-    chain: &Chain,
+    chain: &ModelLog,
     last: Index,
     mut acknowledge: impl FnMut(Index),
 ) -> Result<(), StoreError> {
@@ -86,7 +86,7 @@ pub fn run(
 }
 
 /// A cleanly stopped directory with the records up to `last`.
-pub fn directory(limits: Limits, chain: &Chain, last: Index) -> TempDir {
+pub fn directory(limits: Limits, chain: &ModelLog, last: Index) -> TempDir {
     let dir = temporary();
     let _no_syncs = syscalls::watch(dir.path(), |_, _| Ok(()));
     SledStore::create(dir.path(), &common::meta(), &common::genesis()).unwrap();
@@ -95,7 +95,7 @@ pub fn directory(limits: Limits, chain: &Chain, last: Index) -> TempDir {
 }
 
 /// The same in format 7: one sled database and no index.
-pub fn format_7(chain: &Chain, last: Index) -> TempDir {
+pub fn format_7(chain: &ModelLog, last: Index) -> TempDir {
     let dir = directory(Limits::default(), chain, last);
     fs::remove_dir_all(dir.path().join("index")).unwrap();
     let mut meta = fs::read(dir.path().join("meta")).unwrap();
@@ -122,8 +122,8 @@ pub fn stored(reader: &impl Reader) -> Result<Vec<Record>, StoreError> {
     Ok(records)
 }
 
-/// Every request id up to the last applied record is in memory or in the archive.
-pub fn assert_knows_ids(chain: &Chain, reader: &impl Reader, opened: &Opened) {
+/// Asserts that every request id up to the last applied record is in memory or in the archive.
+pub fn assert_knows_ids(chain: &ModelLog, reader: &impl Reader, opened: &Opened) {
     let blocks = (1..=opened.applied).filter_map(|index| chain.record(index).entry);
     let entries = blocks.flat_map(|entry| Block::decode(&entry).unwrap().entries);
     let evicted: Vec<RequestId> =
@@ -132,8 +132,8 @@ pub fn assert_knows_ids(chain: &Chain, reader: &impl Reader, opened: &Opened) {
     assert_eq!(found.map_or(0, |found| found.len()), evicted.len(), "ids were forgotten");
 }
 
-/// A start found every record up to `acknowledged`, the vote that came with it, and the right state.
-pub fn assert_holds(chain: &Chain, acknowledged: Index, reader: &SledReader, opened: &Opened) {
+/// Asserts that a start recovered every record up to `acknowledged`, its vote, and the right state.
+pub fn assert_contains(chain: &ModelLog, acknowledged: Index, reader: &SledReader, opened: &Opened) {
     let (last, hard) = (opened.durable.last_index, opened.durable.hard);
     assert!(last >= acknowledged, "record {acknowledged} was acknowledged, but the log ends at {last}");
     assert!(hard.term >= chain.record(last).term && hard.vote == Some(NodeId(2)), "{hard:?}");
@@ -145,12 +145,12 @@ pub fn assert_holds(chain: &Chain, acknowledged: Index, reader: &SledReader, ope
     assert_knows_ids(chain, reader, opened);
 }
 
-/// [`assert_holds`] of the next start, also for the log's own files.
-pub fn assert_recovers(dir: &Path, chain: &Chain, acknowledged: Index, case: &str) -> Opened {
+/// Opens the directory, and checks both [`assert_contains`] and the files of the log.
+pub fn assert_recovers(dir: &Path, chain: &ModelLog, acknowledged: Index, case: &str) -> Opened {
     println!("{case}");
     let _no_syncs = syscalls::watch(dir, |_, _| Ok(()));
     let (_store, reader, opened) = open(dir).unwrap_or_else(|error| panic!("{case}: {error}"));
-    assert_holds(chain, acknowledged, &reader, &opened);
+    assert_contains(chain, acknowledged, &reader, &opened);
     assert!(stored(&reader).unwrap() == chain.records(0)[..=opened.durable.last_index as usize], "{case}");
     opened
 }

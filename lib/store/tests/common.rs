@@ -1,4 +1,4 @@
-//! A log of real blocks, with what each of them changes: what a node would hand to its store.
+//! Shared fixtures: a model log of real blocks with their deltas, as a node would write it.
 
 use raftbank_consensus::{Entry, Index, Members, NodeId, Record, Term, Write};
 use raftbank_ledger::{
@@ -8,9 +8,9 @@ use raftbank_ledger::{
 use raftbank_store::{Batch, Expected, Meta, StateWrite};
 use std::path::Path;
 
-/// So many rounds of a test whose rounds are all alike; more of them with `RAFTBANK_LONG=1`.
-pub fn rounds(usually: u64, long: u64) -> u64 {
-    if std::env::var_os("RAFTBANK_LONG").is_some() { long } else { usually }
+/// Returns the number of rounds for a repetitive test: `long` with `RAFTBANK_LONG=1`.
+pub fn rounds(default: u64, long: u64) -> u64 {
+    if std::env::var_os("RAFTBANK_LONG").is_some() { long } else { default }
 }
 
 pub fn genesis() -> Block {
@@ -36,7 +36,7 @@ pub fn expected() -> Expected {
     Expected { cluster_id: genesis().hash(), node: node() }
 }
 
-/// One record with the state after it and what it changed.
+/// A record with its delta and the state after it.
 #[derive(Clone)]
 struct Link {
     record: Record,
@@ -46,17 +46,17 @@ struct Link {
 
 /// The log of a model node; index 0 is the genesis block.
 #[derive(Clone)]
-pub struct Chain {
+pub struct ModelLog {
     links: Vec<Link>,
     next_id: u64,
 }
 
-impl Chain {
-    pub fn new() -> Chain {
+impl ModelLog {
+    pub fn new() -> ModelLog {
         let block = genesis();
         let (state, delta) = State::new(&block).unwrap();
         let record = Record { index: 0, term: 0, entry: Some(Entry::from(block.encode())), members: None };
-        Chain { links: vec![Link { record, state, delta: Some(delta) }], next_id: 0 }
+        ModelLog { links: vec![Link { record, state, delta: Some(delta) }], next_id: 0 }
     }
 
     pub fn last_index(&self) -> Index {
@@ -75,14 +75,14 @@ impl Chain {
         self.links.iter().skip(from as usize).map(|link| link.record.clone()).collect()
     }
 
-    /// Hashes of all blocks up to the one of record `index`, block 0 first.
+    /// Returns the hashes of all blocks up to record `index`, starting with block 0.
     pub fn hashes(&self, index: Index) -> Vec<Hash> {
         let links = &self.links[..=index as usize];
         links.iter().filter_map(|link| Some(link.delta.as_ref()?.tip.hash)).collect()
     }
 
-    /// Forgets the records from `from` on.
-    pub fn cut(&mut self, from: Index) {
+    /// Drops the records from `from` on.
+    pub fn truncate(&mut self, from: Index) {
         self.links.truncate(from as usize);
     }
 
@@ -108,8 +108,8 @@ impl Chain {
         self.request(Operation::Open { account, asset: Asset::NONE, overdraft: 0 })
     }
 
-    /// A pending transfer that expires two blocks later, and one that is posted or voided by another request.
-    pub fn pending(&mut self) -> Vec<Request> {
+    /// A hold that expires two blocks later, and one that stays open, is captured or is voided.
+    pub fn holds(&mut self) -> Vec<Request> {
         let mut hold = |timeout_ms| {
             let (from, to) = (Account::parse("alice").unwrap(), Account::parse("bob").unwrap());
             let amount = Amount::new(2).unwrap().into();
@@ -125,27 +125,27 @@ impl Chain {
         vec![short, long, self.request(end)]
     }
 
-    /// A payment of an earlier day by somebody who is named, which is given back, and new terms for who was paid.
-    pub fn corrected(&mut self) -> Vec<Request> {
+    /// A backdated payment with an author, its refund, and a new overdraft for the payee.
+    pub fn refunded(&mut self) -> Vec<Request> {
         let payment = self.transfer("dinner").by(Author::parse("ann").ok()).dated(Day::new(1970, 1, 1)).unwrap();
         let Request { id, date, operation, .. } = payment.clone();
         let (original, amount) = (
             Box::new(Original { metadata: Default::default(), id, date, operation }),
             Some(Amount::new(1).unwrap().into()),
         );
-        let back = self.request(Operation::Reverse { original, amount, memo: String::new() });
+        let refund = self.request(Operation::Reverse { original, amount, memo: String::new() });
         let (account, asset, overdraft) = (Account::parse("bob").unwrap(), Asset::NONE, self.next_id);
-        vec![payment, back, self.request(Operation::Overdraft { account, asset, overdraft })]
+        vec![payment, refund, self.request(Operation::Overdraft { account, asset, overdraft })]
     }
 
-    /// An account that is closed at once.
+    /// An account that is opened and closed at once.
     pub fn closed(&mut self) -> Vec<Request> {
         let open = self.open_account();
         let Operation::Open { account, .. } = open.operation.clone() else { unreachable!("it opens one") };
         vec![open, self.request(Operation::Close { account })]
     }
 
-    /// A request with an id of its own.
+    /// A request with a fresh id.
     pub fn request(&mut self, operation: Operation) -> Request {
         self.next_id += 1;
         Request::new(RequestId::parse(&format!("id-{}", self.next_id)).unwrap(), operation).unwrap()
@@ -167,7 +167,7 @@ impl Chain {
     /// Appends a block with a few small requests.
     pub fn small_block(&mut self, term: Term) -> Record {
         let mut requests = vec![self.transfer("lunch"), self.open_account(), self.put("key", 20)];
-        requests.extend([self.pending(), self.corrected(), self.closed()].concat());
+        requests.extend([self.holds(), self.refunded(), self.closed()].concat());
         let record = self.block(term, requests);
         let block = Block::decode(record.entry.as_ref().unwrap()).unwrap();
         assert!(block.entries.iter().all(|entry| entry.outcome == Outcome::Committed), "{block:?}");
@@ -189,7 +189,7 @@ impl Chain {
         record
     }
 
-    /// The write that says record `index` was applied.
+    /// Returns the write that marks record `index` as applied.
     pub fn applied(&self, index: Index) -> StateWrite {
         let link = &self.links[index as usize];
         StateWrite {
@@ -200,21 +200,21 @@ impl Chain {
         }
     }
 
-    /// A batch that appends everything from `from` on.
+    /// Returns a batch that appends all records from `from` on.
     pub fn append_batch(&self, from: Index) -> Batch {
         Batch { writes: vec![Write::Splice { from, records: self.records(from) }], ..Batch::default() }
     }
 }
 
-/// Every file under a folder with its bytes, to see that nothing changed.
+/// Returns every file under `dir` with its contents, to check that nothing changed.
 pub fn snapshot(dir: &Path) -> Vec<(String, Vec<u8>)> {
     let mut files = Vec::new();
-    let mut folders = vec![dir.to_owned()];
-    while let Some(folder) = folders.pop() {
-        for entry in std::fs::read_dir(&folder).unwrap() {
+    let mut pending_dirs = vec![dir.to_owned()];
+    while let Some(current) = pending_dirs.pop() {
+        for entry in std::fs::read_dir(&current).unwrap() {
             let entry = entry.unwrap();
             if entry.file_type().unwrap().is_dir() {
-                folders.push(entry.path());
+                pending_dirs.push(entry.path());
             } else {
                 files.push((entry.path().display().to_string(), std::fs::read(entry.path()).unwrap()));
             }
@@ -224,7 +224,7 @@ pub fn snapshot(dir: &Path) -> Vec<(String, Vec<u8>)> {
     files
 }
 
-/// Copies a folder with all below it.
+/// Copies a directory recursively.
 pub fn copy_tree(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).unwrap();
     for entry in std::fs::read_dir(from).unwrap() {
@@ -238,7 +238,7 @@ pub fn copy_tree(from: &Path, to: &Path) {
     }
 }
 
-/// Changes rows behind the store's back.
+/// Modifies rows directly in sled.
 pub fn tamper(dir: &Path, change: impl FnOnce(&sled::Db)) {
     let db = raftbank_store::sled_for_tests(dir).unwrap();
     change(&db);

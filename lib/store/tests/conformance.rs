@@ -1,7 +1,7 @@
-//! What every store must keep, checked on the one in memory and the one on disk with the same random histories.
+//! The store contract, checked on the in-memory and the sled store with the same random histories.
 
 use crate::aged;
-use crate::common::{self, Chain};
+use crate::common::{self, ModelLog};
 use proptest::prelude::*;
 use raftbank_consensus::{HardState, Index, NodeId, TermRun, Write};
 use raftbank_ledger::merkle;
@@ -10,19 +10,19 @@ use raftbank_store::{
 };
 use std::collections::BTreeMap;
 
-/// A place where a store lives.
-trait Place {
+/// A store implementation under test.
+trait Backend {
     type S: Store;
     type R: Reader;
     fn create() -> Self;
     fn open(&self) -> Result<(Self::S, Self::R, Opened), StoreError>;
-    /// The process ends without a word; the machine goes on.
+    /// Kills the process without a power cut.
     fn kill(&self, store: Self::S);
 }
 
 struct Memory(MemoryDisk);
 
-impl Place for Memory {
+impl Backend for Memory {
     type S = MemoryStore;
     type R = MemoryReader;
     fn create() -> Memory {
@@ -40,7 +40,7 @@ impl Place for Memory {
 /// With `IS_SMALL`, ranges are sealed and the index flushes and merges all the time.
 struct Disk<const IS_SMALL: bool = false>(tempfile::TempDir);
 
-impl<const IS_SMALL: bool> Place for Disk<IS_SMALL> {
+impl<const IS_SMALL: bool> Backend for Disk<IS_SMALL> {
     type S = SledStore;
     type R = SledReader;
     fn create() -> Self {
@@ -58,23 +58,23 @@ impl<const IS_SMALL: bool> Place for Disk<IS_SMALL> {
 
 #[derive(Clone, Debug)]
 enum Step {
-    /// A higher term, or a vote in the present one.
+    /// A higher term, with or without a vote.
     Hard {
         bump: u64,
         vote: Option<u16>,
     },
-    /// Blocks at the end of the log, of the present term.
+    /// Appends blocks in the current term.
     Append {
         blocks: usize,
         no_op: bool,
         value_bytes: usize,
     },
-    /// The newest `back` records that are not applied give way to `blocks` of a new term.
+    /// Replaces the last `back` unapplied records with `blocks` blocks of a new term.
     Replace {
         back: u64,
         blocks: usize,
     },
-    /// The next records are applied.
+    /// Applies the next records.
     Apply {
         records: u64,
     },
@@ -83,11 +83,11 @@ enum Step {
         incarnation: u64,
     },
     Sync,
-    /// The turn of the mark, as once a second.
-    Mark,
-    /// A clean stop and start.
+    /// The periodic sync of the watermark.
+    SyncWatermark,
+    /// A clean shutdown and a restart.
     Restart,
-    /// A `kill -9` and start.
+    /// A `kill -9` and a restart.
     Kill,
 }
 
@@ -100,15 +100,15 @@ fn step() -> impl Strategy<Value = Step> {
         4 => (1_u64..4).prop_map(|records| Step::Apply { records }),
         1 => (1_u16..4, any::<u64>()).prop_map(|(node, incarnation)| Step::Peer { node, incarnation }),
         3 => Just(Step::Sync),
-        1 => Just(Step::Mark),
+        1 => Just(Step::SyncWatermark),
         1 => Just(Step::Restart),
         1 => Just(Step::Kill),
     ]
 }
 
-/// What the store should hold.
+/// The expected contents of the store.
 struct Model {
-    chain: Chain,
+    chain: ModelLog,
     hard: HardState,
     applied: Index,
     peers: BTreeMap<NodeId, u64>,
@@ -116,7 +116,7 @@ struct Model {
 
 impl Model {
     fn new() -> Model {
-        Model { chain: Chain::new(), hard: HardState { term: 0, vote: None }, applied: 0, peers: BTreeMap::new() }
+        Model { chain: ModelLog::new(), hard: HardState { term: 0, vote: None }, applied: 0, peers: BTreeMap::new() }
     }
 
     fn bump(&mut self, by: u64, vote: Option<u16>) -> Write {
@@ -138,7 +138,7 @@ impl Model {
         }
     }
 
-    /// Changes the model and returns what a node would hand to its store for it.
+    /// Applies a step to the model, and returns the batch that a node would write for it.
     fn batch(&mut self, step: &Step) -> Batch {
         let mut batch = Batch::default();
         match step {
@@ -154,7 +154,7 @@ impl Model {
             Step::Replace { back, blocks } => {
                 batch.writes.push(self.bump(1, Some(1)));
                 let from = (self.chain.last_index() + 1).saturating_sub(*back).max(self.applied + 1);
-                self.chain.cut(from);
+                self.chain.truncate(from);
                 self.grow(*blocks, true, 0);
                 batch.writes.push(Write::Splice { from, records: self.chain.records(from) });
             }
@@ -167,7 +167,7 @@ impl Model {
                 self.peers.insert(NodeId(*node), *incarnation);
                 batch.peers.push((NodeId(*node), *incarnation));
             }
-            Step::Sync | Step::Mark | Step::Restart | Step::Kill => {}
+            Step::Sync | Step::SyncWatermark | Step::Restart | Step::Kill => {}
         }
         batch
     }
@@ -187,7 +187,7 @@ impl Model {
         assert!(reader.records(self.chain.last_index() + 1, usize::MAX).unwrap().is_empty());
         let walked: Vec<_> = reader.walk(1, 50_000).map(Result::unwrap).collect();
         assert_eq!(walked, self.chain.records(1));
-        // At least one record whatever the limit, and never more bytes than asked for beyond that.
+        // A read returns one record even if that exceeds the limit, but no more.
         let one = reader.records(self.chain.last_index(), 0).unwrap();
         assert_eq!(one, [self.chain.record(self.chain.last_index())]);
         let tip = self.chain.state_at(self.applied).tip().clone();
@@ -201,7 +201,7 @@ impl Model {
         self.check_log(reader, tip.height);
     }
 
-    /// Every complete node of the log tree is there, and no other.
+    /// Checks that the log tree has exactly the complete nodes.
     fn check_log(&self, reader: &impl Reader, height: u64) {
         let hashes: Vec<_> = self.chain.hashes(self.applied).iter().map(|hash| merkle::leaf_hash(&hash.0)).collect();
         for level in 0..10_u8 {
@@ -236,19 +236,19 @@ impl Model {
     }
 }
 
-/// The history ends with a kill and a start, so that every one is read back.
-fn run<P: Place>(steps: &[Step]) {
-    let place = P::create();
-    let (mut store, mut reader, opened) = place.open().unwrap();
+/// Ends every history with a kill and a restart, so that it is read back.
+fn run<B: Backend>(steps: &[Step]) {
+    let backend = B::create();
+    let (mut store, mut reader, opened) = backend.open().unwrap();
     let mut model = Model::new();
     model.check_opened(&reader, &opened);
-    // What no kill may take back of the state.
+    // The applied index that must survive a kill.
     let mut known = 0;
     for step in steps.iter().chain([&Step::Kill]) {
         match step {
-            Step::Sync | Step::Mark => {
+            Step::Sync | Step::SyncWatermark => {
                 match step {
-                    Step::Mark => store.sync_mark().unwrap(),
+                    Step::SyncWatermark => store.sync_mark().unwrap(),
                     _ => store.sync().unwrap(),
                 }
                 known = model.applied;
@@ -257,14 +257,14 @@ fn run<P: Place>(steps: &[Step]) {
                 drop(reader);
                 if matches!(step, Step::Kill) {
                     // The page cache survives, so nothing written is lost.
-                    place.kill(store);
+                    backend.kill(store);
                 } else {
                     store.close().unwrap();
                     known = model.applied;
                 }
                 let opened;
-                (store, reader, opened) = place.open().unwrap();
-                // Results that no sync has vouched for may be gone with the process; their records are not.
+                (store, reader, opened) = backend.open().unwrap();
+                // A kill may lose the unsynced applied index, but no record.
                 assert!(
                     (known..=model.applied).contains(&opened.applied),
                     "{known} {} {}",
@@ -283,7 +283,7 @@ fn run<P: Place>(steps: &[Step]) {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() })]
     #[test]
-    fn memory_keeps_random_histories(steps in prop::collection::vec(step(), 0..40)) {
+    fn memory_matches_the_model(steps in prop::collection::vec(step(), 0..40)) {
         run::<Memory>(&steps);
     }
 }
@@ -291,7 +291,7 @@ proptest! {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 40, failure_persistence: None, ..ProptestConfig::default() })]
     #[test]
-    fn sled_keeps_random_histories(steps in prop::collection::vec(step(), 0..40)) {
+    fn sled_matches_the_model(steps in prop::collection::vec(step(), 0..40)) {
         run::<Disk>(&steps);
     }
 }
@@ -303,14 +303,14 @@ proptest! {
         ..ProptestConfig::default()
     })]
     #[test]
-    fn sled_keeps_random_histories_across_ranges(steps in prop::collection::vec(step(), 20..60)) {
+    fn sled_matches_the_model_across_ranges(steps in prop::collection::vec(step(), 20..60)) {
         run::<Disk<true>>(&steps);
     }
 }
 
-/// Calls that contradict what is stored: refused as corruption, and nothing works on that store afterwards.
-fn refuses_contradictions<P: Place>() {
-    let mut chain = Chain::new();
+/// A batch that contradicts the store is rejected as corruption, and every later call fails.
+fn rejects_contradictions<B: Backend>() {
+    let mut chain = ModelLog::new();
     chain.no_op(2);
     for _ in 0..5 {
         chain.small_block(2);
@@ -341,11 +341,11 @@ fn refuses_contradictions<P: Place>() {
         ("applies at another height", state(vec![wrong_height])),
     ];
     for (what, batch) in contradictions {
-        let place = P::create();
-        let (mut store, _reader, _) = place.open().unwrap();
+        let backend = B::create();
+        let (mut store, _reader, _) = backend.open().unwrap();
         store.write(&setup).unwrap();
         store.sync().unwrap();
-        let Err(error) = store.write(&batch) else { panic!("a batch that {what} was taken") };
+        let Err(error) = store.write(&batch) else { panic!("a batch that {what} was accepted") };
         assert_eq!(error.exit_code(), 6, "{what}: {error}");
         assert_eq!(store.sync().unwrap_err().exit_code(), 7, "{what}");
         assert_eq!(store.write(&Batch::default()).unwrap_err().exit_code(), 7, "{what}");
@@ -353,27 +353,27 @@ fn refuses_contradictions<P: Place>() {
 }
 
 #[test]
-fn memory_refuses_contradictions() {
-    refuses_contradictions::<Memory>();
+fn memory_rejects_contradictory_batches() {
+    rejects_contradictions::<Memory>();
 }
 
 #[test]
-fn sled_refuses_contradictions() {
-    refuses_contradictions::<Disk>();
-    refuses_contradictions::<Disk<true>>();
+fn sled_rejects_contradictory_batches() {
+    rejects_contradictions::<Disk>();
+    rejects_contradictions::<Disk<true>>();
 }
 
-/// A record that a follower disputes is cut off, and nothing comes in its place until a leader sends something else.
-fn cuts_without_a_replacement<P: Place>() {
-    let mut chain = Chain::new();
+/// A follower truncates a record that it rejects, and has no replacement until a leader sends one.
+fn truncates_without_replacement<B: Backend>() {
+    let mut chain = ModelLog::new();
     chain.no_op(1);
     chain.small_block(1);
     chain.small_block(1);
     let mut setup = chain.append_batch(1);
     setup.writes.insert(0, Write::Hard(HardState { term: 1, vote: None }));
     setup.state = vec![chain.applied(1)];
-    let place = P::create();
-    let (mut store, reader, _) = place.open().unwrap();
+    let backend = B::create();
+    let (mut store, reader, _) = backend.open().unwrap();
     store.write(&setup).unwrap();
     store.sync().unwrap();
     let cut = Batch { writes: vec![Write::Splice { from: 3, records: Vec::new() }], ..Batch::default() };
@@ -381,7 +381,7 @@ fn cuts_without_a_replacement<P: Place>() {
     store.sync().unwrap();
     assert_eq!(reader.records(1, usize::MAX).unwrap().len(), 2);
     drop((store, reader));
-    let (mut store, _reader, opened) = place.open().unwrap();
+    let (mut store, _reader, opened) = backend.open().unwrap();
     assert_eq!((opened.durable.last_index, opened.durable.tail.len(), opened.applied), (2, 1, 1));
     store
         .write(&Batch { writes: vec![Write::Splice { from: 3, records: chain.records(3) }], ..Batch::default() })
@@ -390,34 +390,34 @@ fn cuts_without_a_replacement<P: Place>() {
 }
 
 #[test]
-fn both_cut_without_a_replacement() {
-    cuts_without_a_replacement::<Memory>();
-    cuts_without_a_replacement::<Disk>();
+fn both_stores_truncate_without_a_replacement() {
+    truncates_without_replacement::<Memory>();
+    truncates_without_replacement::<Disk>();
 }
 
-fn opens_once<P: Place>() {
-    let place = P::create();
-    let first = place.open().unwrap();
-    let Err(error) = place.open() else { panic!("opened twice") };
+fn opens_once<B: Backend>() {
+    let backend = B::create();
+    let first = backend.open().unwrap();
+    let Err(error) = backend.open() else { panic!("opened twice") };
     assert!(matches!(error, StoreError::InUse { .. }), "{error}");
     drop(first);
-    place.open().unwrap();
+    backend.open().unwrap();
 }
 
 #[test]
-fn both_open_once() {
+fn both_stores_reject_a_second_open() {
     opens_once::<Memory>();
     opens_once::<Disk>();
 }
 
-/// A reader on another thread sees whole records while the end of the log is replaced again and again.
-fn reads_beside_a_writer<P: Place>()
+/// A concurrent reader sees intact records while the tail of the log is replaced repeatedly.
+fn reads_during_writes<B: Backend>()
 where
-    P::R: 'static,
+    B::R: 'static,
 {
-    let place = P::create();
-    let (mut store, reader, _) = place.open().unwrap();
-    let mut chain = Chain::new();
+    let backend = B::create();
+    let (mut store, reader, _) = backend.open().unwrap();
+    let mut chain = ModelLog::new();
     let mut setup = chain.append_batch(1);
     setup.writes = vec![Write::Hard(HardState { term: 1000, vote: None })];
     store.write(&setup).unwrap();
@@ -439,7 +439,7 @@ where
     };
     for term in 1..60 {
         let from = chain.last_index().saturating_sub(3).max(1);
-        chain.cut(from);
+        chain.truncate(from);
         for _ in 0..5 {
             let request = chain.put("k", if term % 5 == 0 { 65_536 } else { 100 });
             chain.block(term, vec![request.clone()]);
@@ -452,7 +452,7 @@ where
 }
 
 #[test]
-fn both_read_beside_a_writer() {
-    reads_beside_a_writer::<Memory>();
-    reads_beside_a_writer::<Disk>();
+fn both_stores_read_during_writes() {
+    reads_during_writes::<Memory>();
+    reads_during_writes::<Disk>();
 }

@@ -10,21 +10,24 @@ fn format_of(dir: &Path) -> u32 {
 }
 
 #[test]
-fn the_old_log_becomes_the_first_range() {
+fn old_log_becomes_the_first_range() {
     let chain = aged::chain(20);
     let dir = aged::format_7(&chain, 20);
-    let is_about_it = |note: &String| note.contains("converted");
+    let mentions_conversion = |note: &String| note.contains("converted");
     let copy = SledStore::open_copy(dir.path()).unwrap();
-    aged::assert_holds(&chain, 20, &copy.reader, &copy.opened);
-    assert!(format_of(dir.path()) == 7 && !copy.opened.notes.iter().any(is_about_it), "reading converts nothing");
+    aged::assert_contains(&chain, 20, &copy.reader, &copy.opened);
+    assert!(
+        format_of(dir.path()) == 7 && !copy.opened.notes.iter().any(mentions_conversion),
+        "reading converts nothing"
+    );
 
-    assert!(aged::assert_recovers(dir.path(), &chain, 20, "converting").notes.iter().any(is_about_it));
+    assert!(aged::assert_recovers(dir.path(), &chain, 20, "converting").notes.iter().any(mentions_conversion));
     assert_eq!((format_of(dir.path()), aged::list(&dir.path().join("ranges")).len()), (FORMAT_UNBLINDED, 1));
-    assert!(!aged::assert_recovers(dir.path(), &chain, 20, "converted").notes.iter().any(is_about_it));
+    assert!(!aged::assert_recovers(dir.path(), &chain, 20, "converted").notes.iter().any(mentions_conversion));
 }
 
 #[test]
-fn a_disk_that_is_too_small_is_refused_before_anything_changes() {
+fn conversion_without_enough_space_changes_nothing() {
     let chain = aged::chain(20);
     let dir = aged::format_7(&chain, 20);
     let before = common::snapshot(dir.path());

@@ -1,4 +1,4 @@
-//! What a kill or a power cut would leave of a real directory.
+//! Models what a kill or a power cut would leave of a real directory.
 
 use std::{
     collections::HashMap,
@@ -47,13 +47,13 @@ impl Image {
 
 /// Kept open, so that its inode number is not reused.
 #[derive(Clone)]
-struct Node {
+struct Inode {
     file: Arc<File>,
     inode: u64,
     is_dir: bool,
 }
 
-impl Node {
+impl Inode {
     fn open(path: &Path) -> Option<Self> {
         let file = File::open(path).ok()?;
         let metadata = file.metadata().unwrap();
@@ -69,20 +69,20 @@ impl Node {
     }
 }
 
-fn list(dir: &Path) -> Vec<(OsString, Node)> {
+fn list(dir: &Path) -> Vec<(OsString, Inode)> {
     let entries = fs::read_dir(dir).unwrap().map(Result::unwrap);
-    entries.filter_map(|entry| Some((entry.file_name(), Node::open(&entry.path())?))).collect()
+    entries.filter_map(|entry| Some((entry.file_name(), Inode::open(&entry.path())?))).collect()
 }
 
 /// The contents of each file and directory as of its last sync, by inode.
 pub struct Disk {
     root: PathBuf,
-    files: HashMap<u64, (Node, Arc<Contents>)>,
-    dirs: HashMap<u64, (Node, Vec<(OsString, Node)>)>,
+    files: HashMap<u64, (Inode, Arc<Contents>)>,
+    dirs: HashMap<u64, (Inode, Vec<(OsString, Inode)>)>,
 }
 
 impl Disk {
-    /// What is in `root` now counts as synced.
+    /// Treats the current contents of `root` as synced.
     pub fn new(root: &Path) -> Self {
         let mut disk = Self { root: root.to_owned(), files: HashMap::new(), dirs: HashMap::new() };
         disk.sync(Path::new(""));
@@ -92,7 +92,7 @@ impl Disk {
 
     pub fn sync(&mut self, path: &Path) {
         let path = self.root.join(path);
-        let Some(node) = Node::open(&path) else { return };
+        let Some(node) = Inode::open(&path) else { return };
         if !node.is_dir {
             let bytes = node.bytes();
             self.files.insert(node.inode, (node, bytes));
@@ -107,7 +107,7 @@ impl Disk {
     }
 
     pub fn image(&self, crash: Crash) -> Image {
-        let (mut image, mut dirs) = (Vec::new(), vec![(PathBuf::new(), Node::open(&self.root).unwrap())]);
+        let (mut image, mut dirs) = (Vec::new(), vec![(PathBuf::new(), Inode::open(&self.root).unwrap())]);
         while let Some((dir, node)) = dirs.pop() {
             let entries = match crash {
                 Crash::NamesLost => self.dirs.get(&node.inode).map(|(_, entries)| entries.clone()).unwrap_or_default(),

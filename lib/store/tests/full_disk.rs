@@ -4,7 +4,7 @@
 //! By default a sample of the operations is tried; with `RAFTBANK_LONG=1` all of them.
 
 use crate::aged::{self, SMALL};
-use crate::common::{self, Chain};
+use crate::common::{self, ModelLog};
 use crate::syscalls::{self, Op};
 use raftbank_consensus::Index;
 use raftbank_store::{Reader, Store, StoreError, of_index};
@@ -17,7 +17,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// The last record before the run that fails, and after one that does not.
+/// The last record before the failing run, and after a successful one.
 const BEFORE: Index = 7;
 const LAST: Index = 14;
 
@@ -49,9 +49,9 @@ fn segments(dir: &Path) -> Vec<(u64, u64)> {
     sealed.filter(|path| path.join("seal").exists()).filter_map(span).collect()
 }
 
-/// Starts, appends up to record `last`, and stops once the index has done what is due. As in a node, an error of the
-/// index's threads ends the run.
-fn run(dir: &Path, chain: &Chain, last: Index, acknowledged: &mut Index) -> Result<(), StoreError> {
+/// Starts, appends up to record `last`, and stops once the index is idle. As in a node, an error on the index's threads
+/// ends the run.
+fn run(dir: &Path, chain: &ModelLog, last: Index, acknowledged: &mut Index) -> Result<(), StoreError> {
     let (mut store, reader, opened) = aged::open(dir)?;
     let mut applied = opened.applied;
     for index in opened.durable.last_index + 1..=last {
@@ -62,7 +62,7 @@ fn run(dir: &Path, chain: &Chain, last: Index, acknowledged: &mut Index) -> Resu
     index.view_through(reader.applied().1 - 1).map_err(of_index)?;
     while !index.is_idle(SMALL.index) {
         index.archived().map_err(of_index)?;
-        assert!(Instant::now() < deadline, "the index does not come to rest");
+        assert!(Instant::now() < deadline, "the index never becomes idle");
         std::thread::sleep(Duration::from_millis(1));
     }
     store.close()
@@ -73,13 +73,13 @@ struct Fault {
     point: Point,
     errno: Errno,
     /// Later operations of that kind fail too, as on a disk that is full at the same step of a second attempt.
-    is_lasting: bool,
+    is_persistent: bool,
 }
 
 /// Returns the outcome, the last acknowledged record, and all operations.
 fn run_with(
     dir: &Path,
-    chain: &Chain,
+    chain: &ModelLog,
     last: Index,
     fault: Option<Fault>,
 ) -> (Result<(), StoreError>, Index, Vec<Point>) {
@@ -93,8 +93,8 @@ fn run_with(
         let number = seen.iter().filter(|point| point.0 == kind).count();
         seen.push((kind.clone(), number));
         match &fault {
-            Some(Fault { point, errno, is_lasting })
-                if point.0 == kind && (number == point.1 || *is_lasting && number > point.1) =>
+            Some(Fault { point, errno, is_persistent })
+                if point.0 == kind && (number == point.1 || *is_persistent && number > point.1) =>
             {
                 Err(*errno)
             }
@@ -107,8 +107,8 @@ fn run_with(
     (result, acknowledged, points.lock().unwrap().clone())
 }
 
-/// Returns the kinds of operations that the run has.
-fn fail_each(original: &Path, chain: &Chain, last: Index) -> BTreeSet<String> {
+/// Fails each operation of a run in turn. Returns the kinds of operations seen.
+fn fail_each(original: &Path, chain: &ModelLog, last: Index) -> BTreeSet<String> {
     let (result, _, points) = run_with(aged::copy_of(original).path(), chain, last, None);
     result.unwrap();
     let indexed = segments(original).into_iter().map(|(_, last)| last).max();
@@ -121,9 +121,10 @@ fn fail_each(original: &Path, chain: &Chain, last: Index) -> BTreeSet<String> {
             "Create" => &[Errno::NOSPC, Errno::DQUOT, Errno::MFILE, Errno::ROFS],
             _ => &[Errno::NOSPC, Errno::DQUOT, Errno::IO],
         };
-        for is_lasting in [true, false].into_iter().take(if is_sampled { common::rounds(1, 2) as usize } else { 0 }) {
-            let errno = errnos[(number + usize::from(is_lasting)) % errnos.len()];
-            let (dir, fault) = (aged::copy_of(original), Fault { point: point.clone(), errno, is_lasting });
+        for is_persistent in [true, false].into_iter().take(if is_sampled { common::rounds(1, 2) as usize } else { 0 })
+        {
+            let errno = errnos[(number + usize::from(is_persistent)) % errnos.len()];
+            let (dir, fault) = (aged::copy_of(original), Fault { point: point.clone(), errno, is_persistent });
             let (result, acknowledged, _) = run_with(dir.path(), chain, last, Some(fault.clone()));
             let case = format!("{fault:?}: {result:?}");
             match &result {
@@ -154,7 +155,7 @@ fn assert_covers(kinds: &BTreeSet<String>, wanted: &[&str]) {
 }
 
 #[test]
-fn a_start_a_flush_a_merge_and_a_seal_survive_each_failure() {
+fn start_flush_merge_and_seal_survive_each_failure() {
     let chain = aged::chain(LAST);
     let dir = aged::directory(SMALL, &chain, BEFORE);
     run(dir.path(), &chain, BEFORE, &mut 0).unwrap();
@@ -169,7 +170,7 @@ fn a_start_a_flush_a_merge_and_a_seal_survive_each_failure() {
 }
 
 #[test]
-fn a_rebuild_survives_each_failure() {
+fn rebuild_survives_each_failure() {
     let chain = aged::chain(LAST);
     let dir = aged::directory(SMALL, &chain, BEFORE);
     fs::remove_dir_all(dir.path().join("index")).unwrap();
@@ -179,7 +180,7 @@ fn a_rebuild_survives_each_failure() {
 
 /// Writes that succeed and store nothing: the new index is unreadable, and the log is not to blame.
 #[test]
-fn an_index_that_cannot_be_read_back_does_not_condemn_the_log() {
+fn unreadable_new_index_is_not_log_corruption() {
     let chain = aged::chain(LAST);
     let dir = aged::directory(SMALL, &chain, LAST);
     fs::remove_dir_all(dir.path().join("index")).unwrap();

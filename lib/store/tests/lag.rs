@@ -6,7 +6,7 @@ use raftbank_store::Reader;
 use std::{fs, sync::mpsc};
 
 #[test]
-fn a_lagging_indexer_is_reported_and_holds_back_only_the_records_that_it_lacks() {
+fn lagging_indexer_is_reported_and_delays_only_unindexed_records() {
     let (chain, last) = (aged::chain(24), 24);
     let dir = aged::directory(SMALL, &chain, 1);
     let (mut store, reader, _) = aged::open(dir.path()).unwrap();

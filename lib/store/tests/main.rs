@@ -1,23 +1,23 @@
-//! The store from outside, all in one program.
+//! The store's integration tests, in one binary.
 #![allow(clippy::unwrap_used)]
 
 mod aged;
 mod common;
 mod conformance;
 mod conversion;
-mod damage;
+mod corruption;
+mod data_dir;
 mod disk;
-mod folder;
 mod full_disk;
 mod lag;
-mod late;
-mod power;
+mod late_failures;
+mod power_cuts;
 mod process;
 mod progress;
 mod ranges;
 mod read_errors;
 mod rebuilds;
+mod restarts;
 mod start_cost;
-mod starts;
 mod steps;
 mod syscalls;

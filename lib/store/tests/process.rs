@@ -1,7 +1,7 @@
-//! A process of its own that writes, and is killed or runs out of disk.
+//! A writer in a child process that is killed or runs out of disk space.
 
 use crate::aged;
-use crate::common::{self, Chain};
+use crate::common::{self, ModelLog};
 use raftbank_consensus::{HardState, Write};
 use raftbank_store::{Batch, Limits, Reader, SledStore, Store};
 use std::{
@@ -10,23 +10,23 @@ use std::{
     process::{Command, Stdio},
 };
 
-/// Where the child works; the test does nothing without it.
+/// The child's data directory. Without it, `child_writer` does nothing.
 const CHILD_DIR: &str = "RAFTBANK_STORE_TEST_CHILD_DIR";
 /// If set, the child seals ranges and flushes the index all the time.
 const CHILD_SMALL: &str = "RAFTBANK_STORE_TEST_CHILD_SMALL";
 
-/// Not a test of its own: the other tests run it as a child. It writes blocks and prints the index of each once it is
-/// synced, until it is killed or an error ends it; then it prints `exit` with the error's exit code.
+/// The child process of the other tests. It writes blocks and prints the index of each once it is synced, until it is
+/// killed or fails. On an error it prints `exit` and the exit code.
 #[test]
 fn child_writer() {
     let Some(dir) = std::env::var_os(CHILD_DIR) else { return };
     let limits = if std::env::var_os(CHILD_SMALL).is_some() { aged::SMALL } else { Limits::default() };
     let (mut store, reader, opened) =
         SledStore::open_watched(Path::new(&dir), &common::expected(), limits, |_| ()).unwrap();
-    let mut chain = Chain::new();
+    let mut chain = ModelLog::new();
     let mut applied = opened.applied;
     let mut out = std::io::stdout();
-    let mut ask = || -> Result<(), raftbank_store::StoreError> {
+    let mut write_forever = || -> Result<(), raftbank_store::StoreError> {
         if opened.durable.hard.term == 0 {
             let hard = Write::Hard(HardState { term: 1, vote: None });
             store.write(&Batch { writes: vec![hard], ..Batch::default() })?;
@@ -47,11 +47,11 @@ fn child_writer() {
             out.flush().unwrap();
         }
     };
-    let Err(error) = ask() else { return };
+    let Err(error) = write_forever() else { return };
     writeln!(out, "\nexit {} {error}", error.exit_code()).unwrap();
     assert_eq!(store.sync().unwrap_err().exit_code(), 7);
     drop(reader);
-    // As the daemon does: what failed is not flushed once more.
+    // Like the daemon, do not flush again after a failure.
     std::mem::forget(store);
 }
 
@@ -68,23 +68,23 @@ fn child(shell: &str, dir: &Path) -> std::process::Child {
         .unwrap()
 }
 
-/// The last index in lines of the form `synced N`.
+/// Parses a line of the form `synced N`.
 fn synced(line: &str) -> Option<u64> {
     line.strip_prefix("synced ")?.parse().ok()
 }
 
 #[test]
-fn a_killed_writer_lost_nothing_it_had_synced() {
-    assert_eq!(kill_again_and_again("", 6), 0);
+fn killed_writer_loses_no_synced_record() {
+    assert_eq!(kill_repeatedly("", 6), 0);
 }
 
 #[test]
-fn a_writer_that_is_killed_among_seals_and_flushes_lost_nothing_it_had_synced() {
-    assert!(kill_again_and_again(&format!("export {CHILD_SMALL}=1;"), common::rounds(4, 12)) >= 5);
+fn writer_killed_during_seals_and_flushes_loses_no_synced_record() {
+    assert!(kill_repeatedly(&format!("export {CHILD_SMALL}=1;"), common::rounds(4, 12)) >= 5);
 }
 
 /// Returns how many ranges were sealed.
-fn kill_again_and_again(shell: &str, rounds: u64) -> u64 {
+fn kill_repeatedly(shell: &str, rounds: u64) -> u64 {
     let base = tempfile::tempdir().unwrap();
     SledStore::create(base.path(), &common::meta(), &common::genesis()).unwrap();
     let (mut acknowledged, mut ranges) = (0, 0);
@@ -107,7 +107,7 @@ fn kill_again_and_again(shell: &str, rounds: u64) -> u64 {
         writer.wait().unwrap();
         let (store, reader, opened) = SledStore::open(base.path(), &common::expected()).unwrap();
         assert!(opened.durable.last_index >= acknowledged, "{} < {acknowledged}", opened.durable.last_index);
-        // The results of the record before were written and synced with it.
+        // The previous record was marked as applied in the same sync.
         assert!(opened.applied + 1 >= acknowledged, "{} < {acknowledged} - 1", opened.applied);
         let records: Vec<_> = reader.walk(0, 1 << 20).map(Result::unwrap).collect();
         assert_eq!(records.len() as u64, opened.durable.last_index + 1);
@@ -121,7 +121,7 @@ fn kill_again_and_again(shell: &str, rounds: u64) -> u64 {
 
 /// `ulimit -f` stands in for a full disk: the file cannot grow, and the signal for it is ignored.
 #[test]
-fn a_file_that_cannot_grow_is_an_error_of_the_disk_and_not_corruption() {
+fn full_disk_is_an_io_error_not_corruption() {
     let base = tempfile::tempdir().unwrap();
     SledStore::create(base.path(), &common::meta(), &common::genesis()).unwrap();
     // In blocks of 512 bytes: 48 MiB, three segments.
@@ -140,7 +140,7 @@ fn a_file_that_cannot_grow_is_an_error_of_the_disk_and_not_corruption() {
     writer.wait().unwrap();
     assert!(ending.starts_with("exit 7"), "after {acknowledged} records: {ending}");
     assert!(acknowledged > 0);
-    // Nothing is wrong with the folder: with room it opens again, with everything that was synced.
+    // The directory is intact: given space, it opens with everything that was synced.
     let (_store, reader, opened) = SledStore::open(base.path(), &common::expected()).unwrap();
     assert!(opened.durable.last_index >= acknowledged);
     let records: Vec<_> = reader.walk(0, 1 << 20).map(Result::unwrap).collect();

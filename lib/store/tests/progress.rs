@@ -1,7 +1,7 @@
-//! What a start reports, and how often it recovers the log.
+//! Progress reports at startup, and the number of recoveries that a start runs.
 
 use crate::aged::{self, SMALL};
-use crate::common::{self, Chain};
+use crate::common::{self, ModelLog};
 use crate::syscalls::{self, Op};
 use raftbank_store::{Limits, Progress, SledStore};
 use rustix::io::Errno;
@@ -13,8 +13,8 @@ use std::{
 };
 
 #[test]
-fn a_rebuild_reports_within_few_large_records_and_within_merges() {
-    let (mut chain, last) = (Chain::new(), 8);
+fn rebuild_reports_progress_within_large_records_and_merges() {
+    let (mut chain, last) = (ModelLog::new(), 8);
     let mut noise = <rand_chacha::ChaCha8Rng as rand::SeedableRng>::seed_from_u64(1);
     for _ in 0..last {
         // Incompressible, so that the segments are as large as the blocks.
@@ -44,7 +44,7 @@ fn a_rebuild_reports_within_few_large_records_and_within_merges() {
 }
 
 #[test]
-fn only_a_reboot_makes_a_start_recover_the_log_twice() {
+fn log_is_recovered_twice_only_after_a_reboot() {
     let chain = aged::chain(3);
     let original = aged::directory(SMALL, &chain, 3);
     drop(aged::open(original.path()).unwrap());

@@ -1,4 +1,4 @@
-//! Sealed ranges: reading across them, and what happens when one is damaged.
+//! Sealed ranges: reading across them, and detecting their corruption.
 
 use crate::aged::{self, SMALL};
 use crate::common;
@@ -27,19 +27,19 @@ fn halve(path: &Path) {
     file.set_len(file.metadata().unwrap().len() / 2).unwrap();
 }
 
-fn assert_refused(dir: &Path, case: &str) {
+fn assert_corrupt(dir: &Path, case: &str) {
     let Err(error) = aged::open(dir) else { panic!("{case}: opened") };
     assert_eq!(error.exit_code(), 6, "{case}: {error}");
 }
 
 #[test]
-fn every_reader_sees_the_same_records_across_ranges() {
+fn all_readers_agree_across_ranges() {
     let chain = aged::chain(LAST);
     let (dir, records) = (aged::directory(SMALL, &chain, LAST), chain.records(0));
     assert!(ranges(dir.path()).len() >= 4);
     let before = common::snapshot(dir.path());
     let copy = SledStore::open_copy(dir.path()).unwrap();
-    aged::assert_holds(&chain, LAST, &copy.reader, &copy.opened);
+    aged::assert_contains(&chain, LAST, &copy.reader, &copy.opened);
     assert_eq!(aged::stored(&copy.reader).unwrap(), records);
     let salvage = Salvage::open(dir.path()).unwrap();
     assert_eq!(salvage.applied, Ok(LAST - 1));
@@ -62,13 +62,13 @@ fn every_reader_sees_the_same_records_across_ranges() {
 }
 
 #[test]
-fn records_that_a_seal_carried_over_can_be_replaced() {
+fn records_carried_over_by_a_seal_can_be_replaced() {
     let mut chain = aged::chain(LAST);
     let dir = aged::directory(raftbank_store::Limits::default(), &chain, LAST);
     // This start seals everything, with the last record not applied.
     let (mut store, reader, _) = aged::open(dir.path()).unwrap();
     assert_eq!(reader.log_usage().0, 1);
-    chain.cut(LAST);
+    chain.truncate(LAST);
     chain.no_op(50);
     let mut batch = chain.append_batch(LAST);
     batch.writes.insert(0, Write::Hard(HardState { term: 50, vote: Some(NodeId(2)) }));
@@ -91,19 +91,19 @@ fn either_slot_of_the_watermark_suffices_right_after_a_seal() {
     });
     drop((store, reader));
     for slot in [0, 4096] {
-        let (copy, mut mark) = (aged::copy_of(dir.path()), fs::read(dir.path().join("mark")).unwrap());
-        mark[slot] ^= 1;
-        fs::write(copy.path().join("mark"), mark).unwrap();
+        let (copy, mut watermark) = (aged::copy_of(dir.path()), fs::read(dir.path().join("mark")).unwrap());
+        watermark[slot] ^= 1;
+        fs::write(copy.path().join("mark"), watermark).unwrap();
         aged::assert_recovers(copy.path(), &chain, last.unwrap(), &format!("the slot at {slot} is corrupt"));
     }
 }
 
 #[test]
-fn a_missing_truncated_or_swapped_range_stops_the_start() {
+fn missing_truncated_or_swapped_range_fails_startup() {
     let chain = aged::chain(LAST);
-    let whole = aged::directory(SMALL, &chain, LAST);
-    type Damage = fn(&[PathBuf]);
-    let cases: [(&str, Damage); 10] = [
+    let intact = aged::directory(SMALL, &chain, LAST);
+    type Corruption = fn(&[PathBuf]);
+    let cases: [(&str, Corruption); 10] = [
         ("no ranges", |ranges| fs::remove_dir_all(ranges[0].parent().unwrap()).unwrap()),
         ("no first range", |ranges| fs::remove_dir_all(&ranges[0]).unwrap()),
         ("no middle range", |ranges| fs::remove_dir_all(&ranges[1]).unwrap()),
@@ -115,35 +115,35 @@ fn a_missing_truncated_or_swapped_range_stops_the_start() {
         ("swapped ranges", |ranges| swap(&ranges[1], &ranges[2])),
         ("swapped seals", |ranges| swap(&ranges[1].join("seal"), &ranges[2].join("seal"))),
     ];
-    for (case, damage) in cases {
-        let dir = aged::copy_of(whole.path());
-        damage(&ranges(dir.path()));
-        assert_refused(dir.path(), case);
+    for (case, corrupt) in cases {
+        let dir = aged::copy_of(intact.path());
+        corrupt(&ranges(dir.path()));
+        assert_corrupt(dir.path(), case);
     }
 }
 
 #[test]
-fn a_flipped_bit_in_a_range_is_found_by_whatever_reads_it() {
+fn every_reader_detects_a_flipped_bit_in_a_range() {
     let chain = aged::chain(LAST);
-    let whole = aged::directory(SMALL, &chain, LAST);
+    let intact = aged::directory(SMALL, &chain, LAST);
     for name in ["db", "conf"] {
-        let dir = aged::copy_of(whole.path());
+        let dir = aged::copy_of(intact.path());
         let path = ranges(dir.path())[1].join(name);
         let mut bytes = fs::read(&path).unwrap();
         bytes[30] ^= 4;
         fs::write(path, bytes).unwrap();
         let (store, reader, opened) = aged::open(dir.path()).unwrap();
-        aged::assert_holds(&chain, LAST, &reader, &opened);
+        aged::assert_contains(&chain, LAST, &reader, &opened);
         assert_eq!(reader.scrub(&mut |_| true).unwrap_err().exit_code(), 6, "{name}");
         assert_eq!(aged::stored(&reader).unwrap_err().exit_code(), 6, "{name}");
         drop((store, reader));
         fs::remove_dir_all(dir.path().join("index")).unwrap();
-        assert_refused(dir.path(), name);
+        assert_corrupt(dir.path(), name);
     }
 }
 
 #[test]
-fn the_scrub_finds_ranges_that_were_swapped_under_a_running_node() {
+fn scrub_detects_swapped_ranges() {
     let dir = aged::directory(SMALL, &aged::chain(LAST), LAST);
     let (_store, reader, _) = aged::open(dir.path()).unwrap();
     let ranges = ranges(dir.path());
@@ -152,7 +152,7 @@ fn the_scrub_finds_ranges_that_were_swapped_under_a_running_node() {
 }
 
 #[test]
-fn an_older_active_range_is_refused_even_with_its_own_watermark() {
+fn old_active_range_is_rejected_even_with_its_watermark() {
     let chain = aged::chain(LAST);
     let older = aged::directory(SMALL, &chain, 10);
     let newer = aged::copy_of(older.path());
@@ -160,6 +160,6 @@ fn an_older_active_range_is_refused_even_with_its_own_watermark() {
     for names in [&["sled"][..], &["sled", "mark"], &["sled", "mark", "index"]] {
         let (dir, older) = (aged::copy_of(newer.path()), aged::copy_of(older.path()));
         names.iter().for_each(|name| swap(&dir.path().join(name), &older.path().join(name)));
-        assert_refused(dir.path(), &format!("{names:?}"));
+        assert_corrupt(dir.path(), &format!("{names:?}"));
     }
 }

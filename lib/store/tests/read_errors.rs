@@ -1,7 +1,7 @@
 //! Read errors during a start: it succeeds or reports exit code 7, and the next one finds every record.
 
 use crate::aged::{self, SMALL};
-use crate::common::{self, Chain};
+use crate::common::{self, ModelLog};
 use crate::syscalls::{self, Op};
 use raftbank_consensus::{Index, Write};
 use raftbank_store::{Batch, Store};
@@ -17,7 +17,7 @@ use tempfile::TempDir;
 const LAST: Index = 14;
 
 /// As after a power cut: the last three records were acknowledged, but the watermark that says so was not synced.
-fn with_a_lagging_watermark(chain: &Chain) -> TempDir {
+fn with_a_lagging_watermark(chain: &ModelLog) -> TempDir {
     let dir = aged::directory(SMALL, chain, LAST - 3);
     let (mut store, _, _) = aged::open(dir.path()).unwrap();
     let synced = fs::read(dir.path().join("mark")).unwrap();
@@ -32,8 +32,8 @@ fn with_a_lagging_watermark(chain: &Chain) -> TempDir {
 }
 
 /// Fails each read of the files that `is_hit` selects in turn: once, or with all later reads of that file.
-fn fail_each_read(original: &Path, chain: &Chain, written: SystemTime, every: u64, is_hit: fn(&Path) -> bool) {
-    for (is_lasting, every) in [(false, every), (true, every * common::rounds(3, 1))] {
+fn fail_each_read(original: &Path, chain: &ModelLog, written: SystemTime, every: u64, is_hit: fn(&Path) -> bool) {
+    for (is_persistent, every) in [(false, every), (true, every * common::rounds(3, 1))] {
         for nth in (0..).step_by(every as usize) {
             let (dir, (sender, receiver)) = (aged::copy_of(original), mpsc::channel());
             fs::File::open(dir.path().join("mark")).unwrap().set_modified(written).unwrap();
@@ -48,12 +48,12 @@ fn fail_each_read(original: &Path, chain: &Chain, written: SystemTime, every: u6
                     bad = Some(path.to_owned());
                     return Err(Errno::IO);
                 }
-                if is_lasting && bad.as_deref() == Some(path) { Err(Errno::IO) } else { Ok(()) }
+                if is_persistent && bad.as_deref() == Some(path) { Err(Errno::IO) } else { Ok(()) }
             });
             let result = aged::open(dir.path()).map(|(_, _, opened)| opened.durable.last_index);
             drop(watch);
             let failed = receiver.try_recv().ok();
-            let case = format!("read {nth} of {failed:?}, lasting: {is_lasting}: {result:?}");
+            let case = format!("read {nth} of {failed:?}, lasting: {is_persistent}: {result:?}");
             assert!(result.map_or_else(|error| error.exit_code() == 7, |last| last == LAST), "{case}");
             aged::assert_recovers(dir.path(), chain, LAST, &case);
             if failed.is_none() {
@@ -65,14 +65,14 @@ fn fail_each_read(original: &Path, chain: &Chain, written: SystemTime, every: u6
 }
 
 #[test]
-fn a_failed_read_of_any_file_is_never_corruption() {
+fn read_error_is_never_corruption() {
     let chain = aged::chain(LAST);
     let dir = aged::directory(SMALL, &chain, LAST);
     fail_each_read(dir.path(), &chain, SystemTime::now(), common::rounds(29, 1), |_| true);
 }
 
 #[test]
-fn a_failed_read_during_a_rebuild_is_never_corruption() {
+fn read_error_during_a_rebuild_is_never_corruption() {
     let chain = aged::chain(LAST);
     let dir = aged::directory(SMALL, &chain, LAST);
     fs::remove_dir_all(dir.path().join("index")).unwrap();
@@ -82,14 +82,14 @@ fn a_failed_read_during_a_rebuild_is_never_corruption() {
 
 /// sled takes the failed read for the end of its log, and the watermark cannot contradict it.
 #[test]
-fn a_failed_read_beyond_the_watermark_loses_no_record() {
+fn read_error_beyond_the_watermark_loses_no_record() {
     let chain = aged::chain(LAST);
     let dir = with_a_lagging_watermark(&chain);
     fail_each_read(dir.path(), &chain, UNIX_EPOCH, common::rounds(5, 1), |path| path == Path::new("sled/db"));
 }
 
 #[test]
-fn a_lasting_read_error_stops_the_start_and_destroys_nothing() {
+fn persistent_read_error_fails_startup_and_destroys_nothing() {
     let chain = aged::chain(LAST);
     let dir = aged::directory(SMALL, &chain, LAST);
     let is_bad = |op, path: &Path| op == Op::Read && path == Path::new("sled/db");

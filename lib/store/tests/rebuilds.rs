@@ -1,7 +1,7 @@
-//! The index is derived: whatever is wrong with it, a start arrives at the same state and the same ids.
+//! The index is derived data: whatever is wrong with it, a start recovers the same state and request ids.
 
 use crate::aged::{self, SMALL};
-use crate::common::{self, Chain};
+use crate::common::{self, ModelLog};
 use raftbank_consensus::Index;
 use raftbank_store::{Meta, SledStore};
 use std::{fs, path::Path};
@@ -9,13 +9,13 @@ use std::{fs, path::Path};
 const LAST: Index = 20;
 
 #[test]
-fn a_deleted_older_newer_or_foreign_index_is_replaced() {
+fn deleted_older_newer_or_foreign_index_is_rebuilt() {
     let chain = aged::chain(LAST + 12);
-    let whole = aged::directory(SMALL, &chain, LAST);
+    let intact = aged::directory(SMALL, &chain, LAST);
     let foreign = aged::temporary();
     SledStore::create(foreign.path(), &Meta { incarnation: 43, ..common::meta() }, &common::genesis()).unwrap();
     aged::run(foreign.path(), SMALL, &chain, LAST, drop).unwrap();
-    let mut fork = Chain::new();
+    let mut fork = ModelLog::new();
     (0..10).for_each(|_| drop(fork.small_block(1)));
     for (case, other) in [
         ("deleted", None),
@@ -24,7 +24,7 @@ fn a_deleted_older_newer_or_foreign_index_is_replaced() {
         ("of another node", Some(foreign)),
         ("of another chain", Some(aged::directory(SMALL, &fork, 10))),
     ] {
-        let dir = aged::copy_of(whole.path());
+        let dir = aged::copy_of(intact.path());
         fs::remove_dir_all(dir.path().join("index")).unwrap();
         other.inspect(|other| common::copy_tree(&other.path().join("index"), &dir.path().join("index")));
         let opened = aged::assert_recovers(dir.path(), &chain, LAST, case);
@@ -34,14 +34,14 @@ fn a_deleted_older_newer_or_foreign_index_is_replaced() {
 }
 
 #[test]
-fn a_missing_or_corrupt_file_of_the_index_is_replaced() {
+fn missing_or_corrupt_index_file_is_rebuilt() {
     let chain = aged::chain(LAST);
-    let whole = aged::directory(SMALL, &chain, LAST);
-    let files = common::snapshot(&whole.path().join("index"));
+    let intact = aged::directory(SMALL, &chain, LAST);
+    let files = common::snapshot(&intact.path().join("index"));
     let files: Vec<_> = files.into_iter().filter(|(_, bytes)| !bytes.is_empty()).collect();
     assert!(files.len() >= 6);
     for (number, (path, mut bytes)) in files.into_iter().enumerate().step_by(common::rounds(2, 1) as usize) {
-        let (dir, name) = (aged::copy_of(whole.path()), Path::new(&path).strip_prefix(whole.path()).unwrap());
+        let (dir, name) = (aged::copy_of(intact.path()), Path::new(&path).strip_prefix(intact.path()).unwrap());
         match number % 3 {
             0 => bytes.clear(),
             1 => bytes.truncate(bytes.len() / 2),

@@ -1,7 +1,7 @@
 //! The work of a start does not grow with the chain.
 
 use crate::aged;
-use crate::common::{self, Chain};
+use crate::common::{self, ModelLog};
 use crate::syscalls;
 use raftbank_store::{Limits, Progress, SledStore, Store};
 
@@ -16,8 +16,8 @@ fn bytes_read() -> Option<u64> {
     counters.lines().find_map(|line| line.strip_prefix("rchar: ")?.parse().ok())
 }
 
-/// The bytes that a start reads, and the records and blocks that it goes through.
-fn cost(chain: &Chain, last: u64) -> (Option<u64>, u64) {
+/// Returns the bytes that a start reads, and the number of records and blocks that it replays.
+fn cost(chain: &ModelLog, last: u64) -> (Option<u64>, u64) {
     let dir = aged::directory(LIMITS, chain, last);
     // The index may have been stopped just before a flush.
     SledStore::open_watched(dir.path(), &common::expected(), LIMITS, |_| ()).unwrap().0.close().unwrap();
@@ -34,8 +34,8 @@ fn cost(chain: &Chain, last: u64) -> (Option<u64>, u64) {
 }
 
 #[test]
-fn a_start_reads_and_replays_no_more_of_a_long_chain() {
-    let (mut chain, short, long) = (Chain::new(), 50, common::rounds(400, 2_000));
+fn startup_cost_does_not_grow_with_the_chain() {
+    let (mut chain, short, long) = (ModelLog::new(), 50, common::rounds(400, 2_000));
     for _ in 0..long {
         let request = chain.put("key", VALUE_BYTES as usize);
         chain.block(1, vec![request]);
@@ -47,6 +47,6 @@ fn a_start_reads_and_replays_no_more_of_a_long_chain() {
     let Some((few, many)) = few.0.zip(many.0) else {
         return raftbank_codec::skipped("no I/O accounting in this kernel");
     };
-    // How full the active range is differs; it is read once to copy it, once by sled and once to check it.
+    // The active range varies in size, and is read three times: to copy it, by sled, and to check it.
     assert!(many <= few + 4 * LIMITS.range_bytes);
 }

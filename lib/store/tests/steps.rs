@@ -3,7 +3,7 @@
 //! By default a sample of the operations is tried; with `RAFTBANK_LONG=1` all of them.
 
 use crate::aged::{self, SMALL};
-use crate::common::{self, Chain};
+use crate::common::{self, ModelLog};
 use crate::disk::{Crash, Disk};
 use crate::syscalls::{self, Op};
 use raftbank_consensus::Index;
@@ -17,13 +17,13 @@ use std::{
     },
 };
 
-/// The last record before the run that is interrupted.
+/// The last record before the interrupted run.
 const BEFORE: Index = 7;
 /// The last record that an ordinary run, and one that begins with a conversion, appends.
 const LAST: Index = 13;
 const LAST_CONVERTING: Index = 9;
 
-/// Fails unless a run has reached the steps that these tests are about.
+/// Asserts that a run reached the steps under test.
 fn assert_covers(steps: &[(Op, PathBuf)]) {
     for (op, part) in
         [(Op::Rename, "sled.previous"), (Op::Rename, "ranges/"), (Op::Write, "/filter"), (Op::Write, "snapshot-")]
@@ -35,7 +35,7 @@ fn assert_covers(steps: &[(Op, PathBuf)]) {
     }
 }
 
-fn crash_at_each_step(dir: &Path, chain: &Chain, last: Index) {
+fn crash_at_each_step(dir: &Path, chain: &ModelLog, last: Index) {
     let every = common::rounds(37, 1);
     let (acknowledged, (sender, receiver)) = (Arc::new(AtomicU64::new(BEFORE)), mpsc::channel());
     let (mut disk, mut step, mut follows_rename, seen) = (Disk::new(dir), 0, false, Arc::clone(&acknowledged));
@@ -68,7 +68,7 @@ fn crash_at_each_step(dir: &Path, chain: &Chain, last: Index) {
 }
 
 /// From some operation on the disk is full, or that one operation fails with an I/O error.
-fn fail_at_each_step(original: &Path, chain: &Chain, last: Index) {
+fn fail_at_each_step(original: &Path, chain: &ModelLog, last: Index) {
     let every = common::rounds(47, 1) as usize;
     for (is_full, first) in [(true, 0), (false, every / 2)] {
         for nth in (first..).step_by(every) {
@@ -103,32 +103,32 @@ fn fail_at_each_step(original: &Path, chain: &Chain, last: Index) {
 }
 
 #[test]
-fn a_crash_at_any_step_loses_nothing() {
+fn crash_at_any_step_loses_nothing() {
     let chain = aged::chain(LAST);
     crash_at_each_step(aged::directory(SMALL, &chain, BEFORE).path(), &chain, LAST);
 }
 
 #[test]
-fn a_crash_at_any_step_of_a_conversion_loses_nothing() {
+fn crash_at_any_step_of_a_conversion_loses_nothing() {
     let chain = aged::chain(LAST);
     crash_at_each_step(aged::format_7(&chain, BEFORE).path(), &chain, LAST_CONVERTING);
 }
 
 #[test]
-fn a_failing_disk_at_any_step_loses_nothing() {
+fn disk_failure_at_any_step_loses_nothing() {
     let chain = aged::chain(LAST);
     fail_at_each_step(aged::directory(SMALL, &chain, BEFORE).path(), &chain, LAST);
 }
 
 #[test]
-fn a_failing_disk_at_any_step_of_a_conversion_loses_nothing() {
+fn disk_failure_at_any_step_of_a_conversion_loses_nothing() {
     let chain = aged::chain(LAST);
     fail_at_each_step(aged::format_7(&chain, BEFORE).path(), &chain, LAST_CONVERTING);
 }
 
 /// sled syncs when it is closed, and panics if that fails.
 #[test]
-fn a_disk_that_fails_while_the_store_is_dropped_causes_no_panic() {
+fn sync_failure_on_drop_does_not_panic() {
     let chain = aged::chain(BEFORE);
     let dir = aged::directory(SMALL, &chain, BEFORE);
     let store = aged::open(dir.path()).unwrap();

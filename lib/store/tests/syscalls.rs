@@ -38,7 +38,7 @@ thread_local! {
 /// The directory is watched until this is dropped.
 pub struct Watch(PathBuf);
 
-/// Calls `hook` before each operation under `dir`, with the path relative to it. No other one runs meanwhile.
+/// Calls `hook` before each operation under `dir`, with the relative path. Operations under `dir` are serialized.
 pub fn watch(dir: &Path, hook: impl FnMut(Op, &Path) -> Result<(), Errno> + Send + 'static) -> Watch {
     assert_eq!(dir, dir.canonicalize().unwrap(), "descriptors are resolved to canonical paths");
     WATCHED.write().unwrap().push((dir.to_owned(), Arc::new(Mutex::new(hook))));
@@ -68,7 +68,7 @@ fn of_name(name: *const c_char) -> Option<PathBuf> {
     Some(OsStr::from_bytes(unsafe { CStr::from_ptr(name) }.to_bytes()).into())
 }
 
-/// Runs `real` unless a hook refuses.
+/// Runs `real` unless a hook fails the operation.
 fn intercept(op: Op, path: impl FnOnce() -> Option<PathBuf>, real: impl FnOnce() -> isize) -> isize {
     if IS_IN_HOOK.get() || WATCHED.read().unwrap().is_empty() {
         return real();
@@ -91,7 +91,7 @@ fn intercept(op: Op, path: impl FnOnce() -> Option<PathBuf>, real: impl FnOnce()
     result.unwrap_or(-1)
 }
 
-/// For `pwrite64`, which [`crate::late`] defines.
+/// For `pwrite64`, which [`crate::late_failures`] defines.
 pub fn intercept_write(file: i32, real: impl FnOnce() -> isize) -> isize {
     intercept(Op::Write, || of_file(file), real)
 }

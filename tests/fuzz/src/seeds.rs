@@ -39,7 +39,7 @@ fn main() -> io::Result<()> {
     ];
     add("batch_csv", payment_files.map(Vec::from).into())?;
     add("config", files("etc")?)?;
-    add("stored", raftbank_store::fuzzing::marks_and_metas().into())?;
+    add("stored", raftbank_store::fuzzing::seeds().into())?;
     add("wire", raftbank_wire::fuzzing::handshakes().into())?;
     // Time passes until there is a leader.
     add("node_step", (0..16).map(|setup| vec![setup, 0, 0, 63]).collect())

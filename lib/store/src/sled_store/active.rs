@@ -1,7 +1,7 @@
 //! Replacing the active range, `sled/`: by a copy at each start, and by a new range when it is full.
 //!
-//! Both begin by renaming it to `sled.previous`, and commit by renaming that away. As long as `sled.previous` exists it
-//! is the truth, and `sled/` is unfinished work.
+//! Both begin by renaming it to `sled.previous`, and commit by renaming that away. While `sled.previous` exists it is
+//! authoritative, and `sled/` is incomplete.
 //!
 //! A start works on a copy because sled's recovery takes a failed read for the end of its log, and erases the rest.
 
@@ -13,14 +13,14 @@ use raftbank_log::StoreError;
 use super::layout::{Layout, file_type};
 use crate::{crashsafe, sled_db};
 
-/// What sled needs beyond its files in order to open.
+/// The space that sled needs to open, beyond its existing files.
 const SPARE_BYTES: u64 = 32 << 20;
 /// In `sled/`: the index of the first record.
 const FIRST: &str = "first";
 
 /// Undoes a replacement that was not committed.
 pub(super) fn roll_back(layout: &Layout) -> Result<(), StoreError> {
-    // A predecessor may have been killed between a rename and its sync, and what follows builds on that rename.
+    // The previous process may have been killed between a rename and its sync, and the steps below rely on it.
     if !layout.is_copy() && file_type(&layout.ranges())?.is_some() {
         crashsafe::sync_dir(&layout.ranges())?;
     }
@@ -37,8 +37,8 @@ pub(super) fn begin(layout: &Layout) -> Result<(), StoreError> {
     crashsafe::rename(&layout.sled(), &layout.previous())
 }
 
-/// Sets the range aside and puts a copy in its place. With `reads_back`, a bad sector in the copy is reported before sled
-/// can erase it: on a file system with reflinks, copying reads nothing.
+/// Sets the range aside and puts a copy in its place. `reads_back` reports a bad sector in the copy before sled can
+/// erase it: on a file system with reflinks, copying reads nothing.
 pub(super) fn begin_copy(layout: &Layout, reads_back: bool) -> Result<(), StoreError> {
     begin(layout)?;
     crashsafe::copy_tree(&layout.previous(), &layout.sled())?;
@@ -57,7 +57,7 @@ pub(super) fn commit(layout: &Layout, first: Index, to: &Path) -> Result<(), Sto
     crashsafe::rename(&layout.previous(), to)
 }
 
-/// Keeps the file for `bankctl doctor` out of a range that is about to be sealed, whose name says the same.
+/// Removes the file for `bankctl doctor` from a range that is about to be sealed, whose name has the same index.
 pub(super) fn remove_first(layout: &Layout) -> Result<(), StoreError> {
     let path = layout.previous().join(FIRST);
     match std::fs::remove_file(&path) {
@@ -66,7 +66,7 @@ pub(super) fn remove_first(layout: &Layout) -> Result<(), StoreError> {
     }
 }
 
-/// The size of sled's main file.
+/// Returns the size of sled's main file.
 pub(super) fn bytes(layout: &Layout) -> u64 {
     std::fs::metadata(layout.sled().join("db")).map_or(0, |file| file.len())
 }

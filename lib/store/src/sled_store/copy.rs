@@ -1,38 +1,39 @@
-//! Reading a stopped node's folder without touching it.
+//! Opens a copy of a stopped node's data directory, so that the original is not modified.
 
 use super::{
-    Limits, SledReader, SledStore,
-    layout::{Layout, Standing, file_type},
+    layout::{DirState, Layout, file_type},
     open,
+    reader::SledReader,
+    writer::{Limits, SledStore},
 };
 use raftbank_log::{Opened, StoreError};
 use std::{fs, io::ErrorKind, path::Path};
 use tempfile::TempDir;
 
-/// An opened copy of a data folder; the copy is removed when this is dropped.
-pub struct FolderCopy {
+/// An open copy of a data directory, which is removed on drop.
+pub struct DataDirCopy {
     /// Reads records, blocks and rows.
     pub reader: SledReader,
-    /// What was found at open.
+    /// The recovered state.
     pub opened: Opened,
-    // Dropped in this order: sled lets go of its files before they are removed.
+    // Dropped in this order: sled closes its files before they are removed.
     _store: SledStore,
     _copy: TempDir,
 }
 
-pub(super) fn open_copy(dir: &Path) -> Result<FolderCopy, StoreError> {
+pub(super) fn open_copy(dir: &Path) -> Result<DataDirCopy, StoreError> {
     let copy = copied(dir)?;
     let (store, reader, opened) = open::open(Layout::copy_of(dir, copy.path()), None, Limits::default(), &mut |_| ())?;
-    Ok(FolderCopy { reader, opened, _store: store, _copy: copy })
+    Ok(DataDirCopy { reader, opened, _store: store, _copy: copy })
 }
 
-/// Copies a data folder to a temporary one.
+/// Copies a data directory to a temporary one.
 pub(super) fn copied(dir: &Path) -> Result<TempDir, StoreError> {
     let original = Layout::new(dir);
-    if original.standing()? != Standing::Folder {
+    if original.state()? != DirState::Complete {
         return Err(StoreError::Missing { dir: dir.to_owned() });
     }
-    // Held while copying: no node can begin to write meanwhile.
+    // Keeps a node from starting during the copy.
     let _lock = super::lock::lock(&original)?;
     let copy = tempfile::Builder::new().prefix("raftbank-verify-").tempdir().map_err(|error| {
         StoreError::io(
@@ -43,7 +44,7 @@ pub(super) fn copied(dir: &Path) -> Result<TempDir, StoreError> {
     })?;
     let to = Layout::new(copy.path());
     copy_file(&original.meta(), &to.meta())?;
-    copy_file(&original.mark(), &to.mark())?;
+    copy_file(&original.watermark(), &to.watermark())?;
     // The index is rebuilt, so that the verdict rests on the log alone.
     let active = if file_type(&original.previous())?.is_some() { original.previous() } else { original.sled() };
     if file_type(&active)?.is_some_and(|kind| kind.is_dir()) {
@@ -52,7 +53,7 @@ pub(super) fn copied(dir: &Path) -> Result<TempDir, StoreError> {
     Ok(copy)
 }
 
-/// Copies a file if it is there; opening the copy says what is missing.
+/// Ignores a missing file, which opening the copy reports.
 fn copy_file(from: &Path, to: &Path) -> Result<(), StoreError> {
     match fs::copy(from, to) {
         Ok(_) => Ok(()),

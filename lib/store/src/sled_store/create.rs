@@ -1,27 +1,26 @@
-//! Making a data folder, so that an interruption at any point leaves either nothing usable or all of it.
+//! Creates a data directory atomically: an interruption leaves nothing that a node would start from.
 //!
-//! The file `creating` is the first thing written and the last removed. Until then nothing was promised on the folder,
-//! and making it again starts over.
+//! The marker file `creating` is written first and removed last. Nothing has been acknowledged while it exists, so
+//! another attempt starts over.
 
-use super::layout::{Layout, Standing};
+use super::layout::{DirState, Layout};
 use crate::{
-    crashsafe,
-    mark::{Mark, MarkFile},
-    meta, record, rows,
+    crashsafe, meta, record, rows,
     sled_db::SledDb,
+    watermark::{Watermark, WatermarkFile},
 };
 use raftbank_consensus::{Entry, HardState, Record};
 use raftbank_ledger::Block;
-use raftbank_log::{Meta, StoreError, shape::Peers};
+use raftbank_log::{Meta, StoreError, summary::Incarnations};
 use std::{fs, io::ErrorKind, path::Path};
 
 pub(super) fn create(dir: &Path, meta: &Meta, genesis: &Block) -> Result<(), StoreError> {
     let layout = Layout::new(dir);
     meta.check_genesis(dir, genesis)?;
-    match layout.standing()? {
-        Standing::Folder | Standing::Foreign => return Err(StoreError::AlreadyThere { dir: dir.to_owned() }),
-        Standing::Unfinished => clear(&layout)?,
-        Standing::Nothing => {}
+    match layout.state()? {
+        DirState::Complete | DirState::Foreign => return Err(StoreError::AlreadyThere { dir: dir.to_owned() }),
+        DirState::Unfinished => clear(&layout)?,
+        DirState::Empty => {}
     }
     crashsafe::create_dir_all(dir)?;
     crashsafe::replace_file(&layout.creating(), b"")?;
@@ -33,33 +32,33 @@ pub(super) fn create(dir: &Path, meta: &Meta, genesis: &Block) -> Result<(), Sto
     {
         let mut sled = SledDb::open(&layout.sled(), dir)?;
         parts.into_iter().try_for_each(|(key, value)| sled.insert(&key, value))?;
-        sled.insert(&[rows::OWNER], rows::seal_owner(meta.incarnation))?;
-        sled.insert(&[rows::HARD], rows::seal_hard(&HardState::default()))?;
-        sled.insert(&[rows::MEMBERS], rows::seal_members(&Peers::default()))?;
+        sled.insert(&[rows::OWNER], rows::encode_owner(meta.incarnation))?;
+        sled.insert(&[rows::HARD], rows::encode_hard(&HardState::default()))?;
+        sled.insert(&[rows::INCARNATIONS], rows::encode_incarnations(&Incarnations::default()))?;
         sled.sync()?;
     }
     crashsafe::sync_tree(&layout.sled())?;
-    let mark = Mark {
+    let watermark = Watermark {
         incarnation: meta.incarnation,
         term: 0,
         vote: None,
-        members: 0,
+        peers_version: 0,
         last_index: 0,
         last_digest: digest,
         committed: 0,
         head: meta.cluster_id.0,
         closed: true,
     };
-    MarkFile::create(&layout.mark(), mark)?;
+    WatermarkFile::create(&layout.watermark(), watermark)?;
     meta::write(&layout.meta(), meta, crate::FORMAT_UNBLINDED)?;
     remove_file(&layout.creating())?;
     crashsafe::sync_dir(dir)
 }
 
-/// Removes what an interrupted creation left, the marker last.
+/// Removes the leftovers of an interrupted creation, except for the marker.
 fn clear(layout: &Layout) -> Result<(), StoreError> {
     crashsafe::remove_dir_all(&layout.sled())?;
-    for path in [layout.mark(), layout.meta()] {
+    for path in [layout.watermark(), layout.meta()] {
         remove_file(&path)?;
         remove_file(&path.with_extension("new"))?;
     }

@@ -1,34 +1,36 @@
-//! Names of the files in a data folder.
+//! The paths in a data directory, and its state and identity.
 
-use raftbank_log::StoreError;
+use crate::meta;
+use raftbank_log::{Expected, Meta, StoreError};
 use std::{
     fs,
     io::ErrorKind,
     path::{Path, PathBuf},
 };
 
-/// Paths of one data folder.
+/// The paths of one data directory.
 #[derive(Clone, Debug)]
 pub(super) struct Layout {
     root: PathBuf,
-    /// What messages name: the original where `root` is a copy.
+    /// The path for messages: the original, if `root` is a copy.
     pub shown: PathBuf,
 }
 
-/// What stands where a data folder should be.
+/// The state of the path at which a data directory is expected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Standing {
-    /// Nothing, or an empty folder.
-    Nothing,
-    /// The beginnings of a folder whose creation was interrupted; nothing was promised on it.
+pub(super) enum DirState {
+    /// Missing or empty.
+    Empty,
+    /// Creation was interrupted, so nothing has been acknowledged.
     Unfinished,
-    /// A finished folder, whole or damaged.
-    Folder,
-    /// Something of somebody else.
+    /// Fully created, though possibly corrupt.
+    Complete,
+    /// Holds unrelated files.
     Foreign,
 }
 
-/// What is at `path`, if anything. Unlike [`Path::is_file`], it does not mistake an I/O error for a missing file.
+/// Returns the type of the file at `path`, if any. Unlike [`Path::is_file`], it does not mistake an I/O error for a
+/// missing file.
 pub(super) fn file_type(path: &Path) -> Result<Option<fs::FileType>, StoreError> {
     match fs::metadata(path) {
         Ok(metadata) => Ok(Some(metadata.file_type())),
@@ -49,13 +51,13 @@ impl Layout {
     pub fn meta(&self) -> PathBuf {
         self.root.join("meta")
     }
-    pub fn mark(&self) -> PathBuf {
+    pub fn watermark(&self) -> PathBuf {
         self.root.join("mark")
     }
     pub fn sled(&self) -> PathBuf {
         self.root.join("sled")
     }
-    /// The active range's last good version, while `sled` is being replaced: see [`super::active`].
+    /// The active range's last good version, while `sled` is being replaced: see `active.rs`.
     pub fn previous(&self) -> PathBuf {
         self.root.join("sled.previous")
     }
@@ -76,12 +78,12 @@ impl Layout {
     pub fn is_copy(&self) -> bool {
         self.root != self.shown
     }
-    /// Stands there from the first to the last step of making the folder.
+    /// The marker that exists for as long as the directory is being created.
     pub fn creating(&self) -> PathBuf {
         self.root.join("creating")
     }
 
-    /// Without these files sled would make new ones, and begin with nothing.
+    /// Requires sled's files, without which sled would silently create an empty database.
     pub fn check_sled(&self) -> Result<(), StoreError> {
         for path in ["db", "conf"].map(|name| self.sled().join(name)) {
             if !file_type(&path)?.is_some_and(|kind| kind.is_file()) {
@@ -91,12 +93,12 @@ impl Layout {
         Ok(())
     }
 
-    /// Looks at what is there without opening any of it.
-    pub fn standing(&self) -> Result<Standing, StoreError> {
+    /// Classifies the directory by its file names alone.
+    pub fn state(&self) -> Result<DirState, StoreError> {
         let entries = match fs::read_dir(&self.root) {
             Ok(entries) => entries,
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Standing::Nothing),
-            Err(error) if error.kind() == ErrorKind::NotADirectory => return Ok(Standing::Foreign),
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(DirState::Empty),
+            Err(error) if error.kind() == ErrorKind::NotADirectory => return Ok(DirState::Foreign),
             Err(error) => return Err(StoreError::io("listing", &self.root, error)),
         };
         let mut ours = false;
@@ -105,20 +107,37 @@ impl Layout {
         for entry in entries {
             let entry = entry.map_err(|error| StoreError::io("listing", &self.root, error))?;
             match entry.file_name().to_str() {
-                Some("creating") => return Ok(Standing::Unfinished),
-                // Not even the marker could be finished, as on a full disk.
+                Some("creating") => return Ok(DirState::Unfinished),
+                // Even the marker could not be written, as on a full disk.
                 Some("creating.new") => begun = true,
                 Some("meta" | "mark" | "sled" | "sled.previous" | "ranges") => ours = true,
-                // The root of a file system of its own.
+                // The directory is a mount point.
                 Some("lost+found") => {}
                 _ => others = true,
             }
         }
         Ok(match (ours, others) {
-            (true, _) => Standing::Folder,
-            (false, true) => Standing::Foreign,
-            (false, false) if begun => Standing::Unfinished,
-            (false, false) => Standing::Nothing,
+            (true, _) => DirState::Complete,
+            (false, true) => DirState::Foreign,
+            (false, false) if begun => DirState::Unfinished,
+            (false, false) => DirState::Empty,
         })
     }
+}
+
+/// Reads the directory's identity and format without modifying anything.
+pub(super) fn identify(layout: &Layout, expected: Option<&Expected>) -> Result<(Meta, u32), StoreError> {
+    if layout.state()? != DirState::Complete {
+        return Err(StoreError::Missing { dir: layout.shown.clone() });
+    }
+    let Some((meta, format)) = meta::read(&layout.meta(), &layout.shown)? else {
+        return Err(StoreError::corrupt(format!(
+            "the file meta is missing from the data directory {}",
+            layout.shown.display()
+        )));
+    };
+    if let Some(expected) = expected {
+        meta.check(&layout.shown, &expected.cluster_id, &expected.node)?;
+    }
+    Ok((meta, format))
 }

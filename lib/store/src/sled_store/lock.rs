@@ -10,7 +10,7 @@ use rustix::fs::{FlockOperation, flock};
 
 use super::layout::Layout;
 
-/// A predecessor that was just killed may still be exiting.
+/// A process that was just killed may still be exiting.
 const TRIES: u32 = 500;
 /// sled's threads may still be writing to a database that was just dropped, on a disk that may be slow.
 const CLOSE_TRIES: u32 = 30_000;
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sled_is_probed_with_a_shared_lock() {
+    fn probes_sled_with_a_shared_lock() {
         let dir = tempfile::tempdir().unwrap();
         let layout = Layout::new(dir.path());
         std::fs::create_dir(layout.sled()).unwrap();

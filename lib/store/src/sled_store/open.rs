@@ -1,23 +1,24 @@
-//! Opening a data directory: nothing is trusted before it is compared with the watermark and with itself.
+//! Opens a data directory. Nothing in it is trusted until it has been checked against the watermark and itself.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
-use raftbank_consensus::{Durable, HardState, Index, Record, Term};
+use raftbank_consensus::{Durable, HardState, Index, NodeId, Record, Term};
 use raftbank_index::Worker;
-use raftbank_log::shape::Peers;
+use raftbank_log::summary::Incarnations;
 use raftbank_log::{Expected, FORMAT_UNBLINDED, Meta, Opened, Store, StoreError};
 use rustix::time::{ClockId, clock_gettime};
 
 use super::derived::{Committed, Derived, of_index};
-use super::layout::{Layout, Standing};
-use super::reader::Contents;
-use super::{Limits, SledReader, SledStore, active, lock, log, ranges};
-use crate::mark::{Mark, MarkFile};
+use super::layout::{Layout, identify};
+use super::reader::{Contents, SledReader};
+use super::writer::{Limits, SledStore};
+use super::{active, lock, log, ranges, rules};
 use crate::progress::{Counter, OnProgress, Progress};
 use crate::record::RecordDigest;
 use crate::sled_db::{SledDb, Tree};
+use crate::watermark::{Watermark, WatermarkFile};
 use crate::{crashsafe, meta, rows};
 
 pub(super) fn open(
@@ -39,11 +40,11 @@ pub(super) fn open(
         notes.push(format!("converted the data directory from format {format} to {FORMAT_UNBLINDED}"));
     }
     on_progress(Progress::Opening { bytes: active::bytes(&layout) });
-    let found_before = if may_lag(&layout)? { first_opinion(&layout, on_progress)? } else { 0 };
+    let min_last_index = if may_lag(&layout)? { probe_last_index(&layout, on_progress)? } else { 0 };
     let mut attempt = |is_retry: bool| {
         on_progress(Progress::Opening { bytes: active::bytes(&layout) });
         let loaded = active::begin_copy(&layout, is_retry)
-            .and_then(|()| load(&layout, &meta, limits, found_before, on_progress));
+            .and_then(|()| load(&layout, &meta, limits, min_last_index, on_progress));
         if loaded.is_err() {
             // If this fails, the next start rolls back.
             let _ = active::roll_back(&layout);
@@ -65,126 +66,105 @@ pub(super) fn open(
     crashsafe::remove_dir_all(&layout.scratch())?;
     active::commit(&layout, loaded.active.first, &layout.scratch())?;
     crashsafe::remove_dir_all(&layout.scratch())?;
-    loaded.promised.files.notes.append(&mut notes);
-    hand_over(loaded, limits, lock)
+    loaded.checked.files.notes.append(&mut notes);
+    build_store(loaded, limits, lock)
 }
 
 /// True if acknowledged records may lie beyond the watermark. It is written before each acknowledgement but synced only
 /// once a second, so that takes an unclean stop and a reboot.
 fn may_lag(layout: &Layout) -> Result<bool, StoreError> {
     let is_of_this_boot = || {
-        let age = std::fs::metadata(layout.mark()).ok()?.modified().ok()?.elapsed().ok()?;
+        let age = std::fs::metadata(layout.watermark()).ok()?.modified().ok()?.elapsed().ok()?;
         // The systemd units hide /proc/uptime.
         Some(age < Duration::try_from(clock_gettime(ClockId::Boottime)).ok()?)
     };
-    Ok(!MarkFile::open(&layout.mark())?.file.current().closed && is_of_this_boot() != Some(true))
+    Ok(!WatermarkFile::open(&layout.watermark())?.file.current().closed && is_of_this_boot() != Some(true))
 }
 
 /// The last record of a throwaway copy. Beyond the watermark, only a second recovery can tell the end of the log from a
 /// read error.
-fn first_opinion(layout: &Layout, on_progress: OnProgress<'_>) -> Result<Index, StoreError> {
-    let mark = *MarkFile::open(&layout.mark())?.file.current();
+fn probe_last_index(layout: &Layout, on_progress: OnProgress<'_>) -> Result<Index, StoreError> {
+    let watermark = *WatermarkFile::open(&layout.watermark())?.file.current();
     let found = active::begin_copy(layout, true)
         .and_then(|()| SledDb::open_scratch(&layout.sled(), &layout.shown))
-        .and_then(|sled| read_active(sled, &mark, mark.committed, on_progress))
-        .and_then(|(_, active, damage)| match damage {
+        .and_then(|sled| read_active(sled, &watermark, watermark.committed, on_progress))
+        .and_then(|(_, active, unreadable)| match unreadable {
             Some((_, error @ StoreError::Io { .. })) => Err(error),
             _ => Ok(active.last_index),
         });
     active::roll_back(layout)?;
     match found {
-        // The start proper finds it again if it is real.
+        // If the corruption is real, the main attempt finds it again.
         Err(StoreError::Corrupt { .. }) => Ok(0),
         found => found,
     }
 }
 
-/// Reads whose folder it is, before anything is opened that might change.
-pub(super) fn identify(layout: &Layout, expected: Option<&Expected>) -> Result<(Meta, u32), StoreError> {
-    if layout.standing()? != Standing::Folder {
-        return Err(StoreError::Missing { dir: layout.shown.clone() });
-    }
-    let Some((meta, format)) = meta::read(&layout.meta(), &layout.shown)? else {
-        return Err(StoreError::corrupt(format!(
-            "the file meta is missing from the data directory {}",
-            layout.shown.display()
-        )));
-    };
-    if let Some(expected) = expected {
-        meta.check(&layout.shown, &expected.cluster_id, &expected.node)?;
-    }
-    Ok((meta, format))
-}
-
-/// The files are open and belong to this folder. Nothing in them is believed yet.
+/// Open files that belong to this directory, but whose contents are still unchecked.
 struct Files {
     layout: Layout,
     meta: Meta,
     sled: SledDb,
-    mark: MarkFile,
-    /// The mark as it was found: what this node has promised.
-    promised: Mark,
+    watermark: WatermarkFile,
+    /// The watermark as found at startup.
+    recorded: Watermark,
     notes: Vec<String>,
 }
 
 fn open_files(layout: Layout, meta: Meta) -> Result<Files, StoreError> {
     let sled = SledDb::open(&layout.sled(), &layout.shown)?;
-    let found = MarkFile::open(&layout.mark())?;
-    let promised = *found.file.current();
-    if promised.incarnation != meta.incarnation {
-        let path = layout.mark();
+    let found = WatermarkFile::open(&layout.watermark())?;
+    let recorded = *found.file.current();
+    if recorded.incarnation != meta.incarnation {
+        let path = layout.watermark();
         return Err(StoreError::corrupt(format!(
             "the durability watermark {} belongs to another data directory",
             path.display()
         )));
     }
-    // Banks begin with the same block, and nodes of one bank may hold the same log, term and vote: only this row tells
-    // sled's files from those of another folder of the bank.
+    // The nodes of a cluster may hold the same log, term and vote, so only this row exposes another node's files.
     let tree = sled.tree();
-    match tree.get(&[rows::OWNER])?.and_then(|value| rows::unseal_owner(&value)) {
+    match tree.get(&[rows::OWNER])?.and_then(|value| rows::decode_owner(&value)) {
         Some(incarnation) if incarnation == meta.incarnation => {}
         Some(_) => return Err(tree.corrupt("sled's files belong to another data directory")),
         None => return Err(tree.corrupt("the row that identifies the database's owner is missing or corrupt")),
     }
     let torn = "one slot of the durability watermark was torn or corrupt; using the other";
     let notes = if found.bad_slots > 0 { vec![torn.to_owned()] } else { Vec::new() };
-    Ok(Files { layout, meta, sled, mark: found.file, promised, notes })
+    Ok(Files { layout, meta, sled, watermark: found.file, recorded, notes })
 }
 
-/// Term, vote and what is known of the other members are no older than what was promised.
-struct Promised {
+/// Files whose term, vote and incarnation table are at least as new as the watermark.
+struct Checked {
     files: Files,
     hard: HardState,
-    members: Peers,
+    incarnations: Incarnations,
 }
 
-fn check_promises(files: Files) -> Result<Promised, StoreError> {
-    let (tree, promised) = (files.sled.tree(), &files.promised);
-    let hard = tree.get(&[rows::HARD])?.and_then(|value| rows::unseal_hard(&value));
+fn check_hard_state(files: Files) -> Result<Checked, StoreError> {
+    let (tree, recorded) = (files.sled.tree(), &files.recorded);
+    let hard = tree.get(&[rows::HARD])?.and_then(|value| rows::decode_hard(&value));
     let hard = hard.ok_or_else(|| tree.corrupt("term and vote are missing or corrupt"))?;
-    let members = tree.get(&[rows::MEMBERS])?.and_then(|value| rows::unseal_members(&value));
-    let members = members.ok_or_else(|| tree.corrupt("the stored peer state is missing or corrupt"))?;
-    if planted!(MarkNotChecked) {
-        return Ok(Promised { files, hard, members });
-    }
-    let vote = hard.vote.map(|node| node.0);
-    let vote_lost = hard.term == promised.term && promised.vote.is_some() && vote != promised.vote;
-    if hard.term < promised.term || vote_lost {
+    let incarnations = tree.get(&[rows::INCARNATIONS])?.and_then(|value| rows::decode_incarnations(&value));
+    let incarnations = incarnations.ok_or_else(|| tree.corrupt("the stored peer state is missing or corrupt"))?;
+    let synced = HardState { term: recorded.term, vote: recorded.vote.map(NodeId) };
+    if raftbank_log::rules::hard_state_lost(hard, synced) {
+        let vote = hard.vote.map(|node| node.0);
         return Err(tree.corrupt(format!(
-            "term {} with vote {:?} was synced, but term {} with vote {vote:?} is stored: promises were lost",
-            promised.term, promised.vote, hard.term
+            "term {} with vote {:?} was synced, but term {} with vote {vote:?} is stored: an acknowledged term or vote was lost",
+            recorded.term, recorded.vote, hard.term
         )));
     }
-    if members.version < promised.members && !planted!(MembersNotMarked) {
+    if raftbank_log::rules::incarnations_lost(incarnations.version, recorded.peers_version) {
         return Err(tree.corrupt(format!(
             "the stored peer state is stale: version {} instead of {}",
-            members.version, promised.members
+            incarnations.version, recorded.peers_version
         )));
     }
-    Ok(Promised { files, hard, members })
+    Ok(Checked { files, hard, incarnations })
 }
 
-/// The records of the active range: each is intact and follows the one before.
+/// The records of the active range. Each is intact and follows its predecessor.
 struct Active {
     first: Index,
     last_index: Index,
@@ -196,41 +176,42 @@ struct Active {
 }
 
 struct Loaded {
-    promised: Promised,
+    checked: Checked,
     active: Active,
     ranges: Vec<ranges::Range>,
     derived: Derived,
 }
 
-/// The log must reach record `found_before`.
+/// Checks the log and derives the state. The log must reach record `min_last_index`.
 fn load(
     layout: &Layout,
     meta: &Meta,
     limits: Limits,
-    found_before: Index,
+    min_last_index: Index,
     on_progress: OnProgress<'_>,
 ) -> Result<Loaded, StoreError> {
-    let Promised { files, hard, members } = check_promises(open_files(layout.clone(), meta.clone())?)?;
-    let Files { sled, promised, mut notes, .. } = files;
-    let committed = if planted!(ReplaySkipped) { 0 } else { promised.committed };
-    let (mut sled, active, damage) = read_active(sled, &promised, committed, on_progress)?;
-    let torn = damage.map_or(Ok(Vec::new()), |(index, damage)| torn_tail(sled.tree(), &promised, index, damage))?;
-    check_end(sled.tree(), &promised, hard, &active)?;
-    if active.last_index < found_before {
-        return Err(sled.tree().corrupt(format!("record {found_before} could be read once, but not again")));
+    let Checked { files, hard, incarnations } = check_hard_state(open_files(layout.clone(), meta.clone())?)?;
+    let Files { sled, recorded, mut notes, .. } = files;
+    let committed = raftbank_log::rules::replay_end(recorded.committed);
+    let (mut sled, active, unreadable) = read_active(sled, &recorded, committed, on_progress)?;
+    let torn = unreadable
+        .map_or(Ok(Vec::new()), |(index, unreadable)| torn_tail(sled.tree(), &recorded, index, unreadable))?;
+    rules::check_end(sled.tree(), &recorded, hard, active.last_index, active.last_term)?;
+    if active.last_index < min_last_index {
+        return Err(sled.tree().corrupt(format!("record {min_last_index} could be read once, but not again")));
     }
     if !torn.is_empty() {
-        // From the end on: what is left if that is interrupted is a torn tail again.
+        // Remove from the end, so that an interruption leaves a torn tail again.
         torn.iter().rev().try_for_each(|key| sled.remove(key))?;
         sled.sync()?;
         notes.push(format!(
             "a torn tail after record {} was truncated; none of it had been acknowledged (the durability watermark \
              is at {})",
-            active.last_index, promised.last_index
+            active.last_index, recorded.last_index
         ));
     }
     let ranges = ranges::list(layout, meta.incarnation, active.first)?;
-    let head = (!planted!(MarkNotChecked | ReplaySkipped | DamageTakenForTornTail)).then_some(promised.head);
+    let head = rules::expected_head(&recorded);
     let log =
         Committed { layout, meta, ranges: &ranges, last: committed.min(active.last_index), head, limits: limits.index };
     let (sled, derived) = log.derive(sled, on_progress, &mut notes)?;
@@ -238,29 +219,29 @@ fn load(
     if log::digest_at(sled.tree(), active.last_index)? != active.last_digest {
         return Err(sled.tree().corrupt(format!("record {} changed while the node started", active.last_index)));
     }
-    let promised = check_promises(Files { sled, notes, ..files })?;
-    if (promised.hard, &promised.members) != (hard, &members) {
-        return Err(promised.files.sled.tree().corrupt("term and vote changed while the node started"));
+    let checked = check_hard_state(Files { sled, notes, ..files })?;
+    if (checked.hard, &checked.incarnations) != (hard, &incarnations) {
+        return Err(checked.files.sled.tree().corrupt("term and vote changed while the node started"));
     }
-    Ok(Loaded { promised, active, ranges, derived })
+    Ok(Loaded { checked, active, ranges, derived })
 }
 
 /// Also returns the first record that could not be read, with the reason.
-#[expect(clippy::type_complexity, reason = "taken apart at once")]
+#[expect(clippy::type_complexity, reason = "destructured at once")]
 fn read_active(
     sled: SledDb,
-    mark: &Mark,
+    watermark: &Watermark,
     committed: Index,
     on_progress: OnProgress<'_>,
 ) -> Result<(SledDb, Active, Option<(Index, StoreError)>), StoreError> {
-    let first = sled.tree().get(&[rows::FIRST])?.map_or(Some(0), |value| rows::unseal_first(&value));
-    let first = first.filter(|first| *first <= mark.committed);
+    let first = sled.tree().get(&[rows::FIRST])?.map_or(Some(0), |value| rows::decode_first(&value));
+    let first = first.filter(|first| *first <= watermark.committed);
     let first =
         first.ok_or_else(|| sled.tree().corrupt("the active log range begins after the last committed record"))?;
     let mut active =
         Active { first, last_index: first, last_term: 0, last_digest: [0; 32], bytes: 0, recent: VecDeque::new() };
-    let mut counter = Counter::new("records", mark.last_index.saturating_sub(first).checked_add(1), on_progress);
-    let mut damage = None;
+    let mut counter = Counter::new("records", watermark.last_index.saturating_sub(first).checked_add(1), on_progress);
+    let mut unreadable = None;
     let sled = log::scan(sled, first, |index, stored| {
         match stored {
             Ok(stored) => {
@@ -272,115 +253,80 @@ fn read_active(
                 counter.add(&stored.record, on_progress);
                 active.recent.push_back(stored.record);
             }
-            Err(error) => damage = Some((index, error)),
+            Err(error) => unreadable = Some((index, error)),
         }
-        Ok::<_, StoreError>(damage.is_none())
+        Ok::<_, StoreError>(unreadable.is_none())
     })?;
-    Ok((sled, active, damage))
+    Ok((sled, active, unreadable))
 }
 
-/// The keys of all rows from a damaged record on, if they are what a write left that never ended: then nothing of it was
-/// promised, and no whole record is among them. Everything else is damage.
-fn torn_tail(tree: &Tree, mark: &Mark, from: Index, damage: StoreError) -> Result<Vec<sled::IVec>, StoreError> {
-    let is_torn = from > mark.last_index && !log::has_whole(tree, from)? || planted!(DamageTakenForTornTail);
-    if !is_torn || !matches!(damage, StoreError::Corrupt { .. }) {
-        return Err(damage);
+/// Returns the keys of a torn tail that begins at the unreadable record `from`, or `error` if it is not one.
+fn torn_tail(
+    tree: &Tree,
+    watermark: &Watermark,
+    from: Index,
+    unreadable: StoreError,
+) -> Result<Vec<sled::IVec>, StoreError> {
+    if !rules::is_torn_tail(tree, watermark, from)? || !matches!(unreadable, StoreError::Corrupt { .. }) {
+        return Err(unreadable);
     }
     log::keys(tree, from)
 }
 
-/// The log must hold at least what the mark says was promised.
-fn check_end(tree: &Tree, mark: &Mark, hard: HardState, found: &Active) -> Result<(), StoreError> {
-    if planted!(MarkNotChecked | DamageTakenForTornTail) {
-        return Ok(());
-    }
-    let (last_index, term) = (found.last_index, hard.term);
-    // After a clean stop the next start rewrites the mark before anything else.
-    if mark.closed && (last_index > mark.last_index || term > mark.term) {
-        return Err(tree.corrupt(format!(
-            "the node stopped cleanly at record {} in term {}, but the log ends at record {last_index} in term \
-             {term}: the watermark and the log come from different points in time or different nodes",
-            mark.last_index, mark.term
-        )));
-    }
-    if last_index < mark.last_index {
-        return Err(tree.corrupt(format!(
-            "records up to {} were synced, but the log ends at {last_index}: acknowledged records were lost",
-            mark.last_index
-        )));
-    }
-    if mark.committed > mark.last_index {
-        return Err(tree.corrupt(format!(
-            "the durability watermark says that record {} is committed, but that the log ends at {}",
-            mark.committed, mark.last_index
-        )));
-    }
-    if log::digest_at(tree, mark.last_index)? != mark.last_digest {
-        return Err(
-            tree.corrupt(format!("record {} differs from the one that was synced at that index", mark.last_index))
-        );
-    }
-    let last_term = found.last_term;
-    if last_term > term {
-        return Err(tree.corrupt(format!("the last record has term {last_term}, but the node's own term is {term}")));
-    }
-    Ok(())
-}
-
-fn hand_over(
+fn build_store(
     loaded: Loaded,
     limits: Limits,
     lock: Arc<Option<std::fs::File>>,
 ) -> Result<(SledStore, SledReader, Opened), StoreError> {
-    let Loaded { promised: Promised { files, hard, members }, active, ranges, derived } = loaded;
-    let Files { layout, meta, sled, mark, promised, mut notes } = files;
-    let Derived { indexer, state, mut shape, changes } = derived;
+    let Loaded { checked: Checked { files, hard, incarnations }, active, ranges, derived } = loaded;
+    let Files { layout, meta, sled, watermark, recorded, mut notes } = files;
+    let Derived { indexer, state, mut summary, changes } = derived;
     let tail: Vec<Record> = active.recent.iter().skip(1).cloned().collect();
-    tail.iter().for_each(|record| shape.push(record.index, record.term));
-    if !promised.closed {
+    tail.iter().for_each(|record| summary.push(record.index, record.term));
+    if !recorded.closed {
         notes.push(format!(
             "the node did not shut down cleanly; its log ends at record {}, the durability watermark is at {}, and \
              records up to {} are known to be committed",
-            shape.last_index, promised.last_index, shape.applied
+            summary.last_index, recorded.last_index, summary.applied
         ));
     }
     let opened = Opened {
         meta: meta.clone(),
         durable: Durable {
             hard,
-            terms: shape.runs.clone(),
-            last_index: shape.last_index,
-            committed: shape.applied,
+            terms: summary.runs.clone(),
+            last_index: summary.last_index,
+            committed: summary.applied,
             tail,
             ..Durable::default()
         },
-        applied: shape.applied,
+        applied: summary.applied,
         state,
-        peers: members.peers.clone(),
+        peers: incarnations.by_node.clone(),
         notes,
     };
     let index = indexer.index().clone();
-    let contents = Contents { shape, changes, ranges, first: active.first, tree: Some(sled.tree().clone()) };
+    let contents = Contents { summary, changes, ranges, first: active.first, tree: Some(sled.tree().clone()) };
     let reader =
         SledReader { contents: Arc::new(RwLock::new(contents)), index, layout: Arc::new(layout.clone()), _lock: lock };
     let mut store = SledStore {
         worker: Worker::start(indexer).map_err(of_index)?,
         sled: Some(sled),
-        mark,
+        watermark,
         layout,
         meta,
         limits,
         hard,
-        members,
+        incarnations,
         last_digest: active.last_digest,
         active_bytes: active.bytes,
         recent: active.recent,
-        promise_pending: false,
+        watermark_needs_sync: false,
         failed: false,
         is_format_raised: false,
         reader: reader.clone(),
     };
-    // All of this is durable by now. From here on the watermark vouches for it.
+    // Everything recovered is durable by now, so the watermark may cover it.
     store.sync_mark()?;
     Ok((store, reader, opened))
 }

@@ -36,7 +36,7 @@ pub(super) fn path(layout: &Layout, first: Index) -> PathBuf {
     layout.ranges().join(format!("{first:012}"))
 }
 
-/// The ranges that lead from record 0 to `active`, the first record of the active range.
+/// Lists the ranges from record 0 up to `active`, the first record of the active range.
 pub(super) fn list(layout: &Layout, incarnation: u64, active: Index) -> Result<Vec<Range>, StoreError> {
     let (mut ranges, mut first) = (Vec::new(), 0);
     while first < active {
@@ -82,7 +82,7 @@ impl Range {
         Ok((SledDb::open_scratch(&dir, &layout.shown)?, copy))
     }
 
-    /// Visits the records from `from` to the last but one, until `each` returns false, which this then returns too.
+    /// Visits the records from `from` up to, but excluding, the last. Returns false as soon as `each` does.
     pub fn each<E: From<StoreError>>(
         &self,
         layout: &Layout,

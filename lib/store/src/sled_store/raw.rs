@@ -41,7 +41,7 @@ impl RawRows {
         Ok(Self { db: SledDb::open_scratch(scratch, dir)?, _lock: lock })
     }
 
-    /// The keys and values from `first` to `last` inclusive, in key order.
+    /// Iterates over the rows from `first` to `last` inclusive, in key order.
     ///
     /// # Errors
     /// `Corrupt`, `Io`.

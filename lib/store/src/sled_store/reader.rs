@@ -1,4 +1,4 @@
-//! Reading while the node runs. Blocks and old records come from the index; only verification opens sealed ranges.
+//! Reads while the node runs. Blocks and old records come from the index; only verification opens sealed ranges.
 
 use std::fs::File;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
@@ -6,21 +6,21 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use raftbank_consensus::{Entry, Index, Record};
 use raftbank_index::Error as IndexError;
 use raftbank_ledger::{Fetched, Hash, RequestId};
-use raftbank_log::shape::Shape;
+use raftbank_log::summary::LogSummary;
 use raftbank_log::{Reader, StoreError};
 
 use super::derived::{MemberChanges, of_index};
 use super::layout::Layout;
-use super::log::Log;
+use super::log::LogCursor;
 use super::ranges::{Range, of_seal};
 use crate::sled_db::Tree;
 
 /// Bytes of records that are read from the active range under one lock.
-const PORTION_BYTES: usize = 1 << 20;
+const CHUNK_BYTES: usize = 1 << 20;
 
-/// What the writer shares with the readers.
+/// The state that the writer shares with the readers.
 pub(super) struct Contents {
-    pub shape: Shape,
+    pub summary: LogSummary,
     pub changes: MemberChanges,
     pub ranges: Vec<Range>,
     /// The first record of the active range.
@@ -29,7 +29,7 @@ pub(super) struct Contents {
     pub tree: Option<Tree>,
 }
 
-/// The reading side of a data directory. While one of these lives, the directory stays locked.
+/// A reader of a data directory. The directory stays locked while any reader exists.
 #[derive(Clone)]
 pub struct SledReader {
     /// Locked for writing while rows change, so that a reader never sees half a splice.
@@ -39,15 +39,23 @@ pub struct SledReader {
     pub(super) _lock: Arc<Option<File>>,
 }
 
+/// The error for a log that is closed because sealing a range failed.
+pub(super) fn stopped() -> StoreError {
+    StoreError::Io {
+        what: "using the log".to_owned(),
+        source: std::io::Error::other("the store stopped at its first error"),
+    }
+}
+
 fn length(record: &Record) -> usize {
     record.entry.as_ref().map_or(0, |entry| entry.len())
 }
 
 impl Contents {
     fn active_records(&self, from: Index, bytes_max: usize) -> Result<Vec<Record>, StoreError> {
-        let tree = self.tree.as_ref().ok_or_else(super::stopped)?;
-        let (mut records, mut bytes, mut log) = (Vec::new(), 0_usize, Log::at(tree, from)?);
-        for _ in from..=self.shape.last_index {
+        let tree = self.tree.as_ref().ok_or_else(stopped)?;
+        let (mut records, mut bytes, mut log) = (Vec::new(), 0_usize, LogCursor::at(tree, from)?);
+        for _ in from..=self.summary.last_index {
             bytes = bytes.saturating_add(log.next_length());
             if bytes > bytes_max && !records.is_empty() {
                 break;
@@ -63,20 +71,20 @@ impl SledReader {
         self.contents.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The index, for queries and lookups.
+    /// Returns the index, for queries and lookups.
     pub fn index(&self) -> &raftbank_index::Index {
         &self.index
     }
 
-    /// How many sealed ranges there are, and the disk space of the whole log.
+    /// Returns the number of sealed ranges, and the disk space of the whole log.
     pub fn log_usage(&self) -> (u64, u64) {
         let active = super::active::bytes(&self.layout);
         let ranges = &self.contents().ranges;
         (ranges.len() as u64, active + ranges.iter().map(|range| range.seal.bytes()).sum::<u64>())
     }
 
-    /// Compares every sealed file of the log and the index with its checksum. `pace` hears of each portion read, and
-    /// returns false to give up; the result is then `None`. Otherwise it is the number of corrupt snapshots removed.
+    /// Checks every sealed file of the log and the index against its checksum. `pace` receives the size of each read,
+    /// and returns false to stop; the result is then `None`. Otherwise it is the number of corrupt snapshots removed.
     ///
     /// # Errors
     /// `Corrupt` if a range is; `Io`, also for a corrupt index.
@@ -107,7 +115,7 @@ impl SledReader {
         })
     }
 
-    /// The records of sealed ranges are put together from the index, as long as `block` supplies their entries.
+    /// Reassembles the records of sealed ranges from the index, for as long as `block` supplies their entries.
     fn read_records(
         &self,
         from: Index,
@@ -126,7 +134,7 @@ impl SledReader {
                 }
                 return Ok(records);
             }
-            let (term, height) = (contents.shape.term_at(index), contents.shape.chain.height_at(index));
+            let (term, height) = (contents.summary.term_at(index), contents.summary.block_map.height_at(index));
             let members = contents.changes.get(&index).cloned().map(Box::new);
             drop(contents);
             let entry = height.map(&block).transpose()?.flatten();
@@ -154,8 +162,8 @@ impl Reader for SledReader {
     }
 
     fn applied(&self) -> (Index, u64) {
-        let shape = &self.contents().shape;
-        (shape.applied, shape.chain.blocks())
+        let summary = &self.contents().summary;
+        (summary.applied, summary.block_map.blocks())
     }
 
     fn log_node(&self, level: u8, index: u64) -> Result<Option<Hash>, StoreError> {
@@ -165,7 +173,7 @@ impl Reader for SledReader {
     }
 
     fn each_stored(&self, each: &mut dyn FnMut(Record) -> bool) -> Result<(), StoreError> {
-        let (mut next, last) = (0, self.contents().shape.last_index);
+        let (mut next, last) = (0, self.contents().summary.last_index);
         while next <= last {
             // The active range may be sealed at any time.
             let contents = self.contents();
@@ -177,7 +185,7 @@ impl Reader for SledReader {
                 next = range.last;
                 continue;
             }
-            let records = contents.active_records(next, PORTION_BYTES)?;
+            let records = contents.active_records(next, CHUNK_BYTES)?;
             drop(contents);
             next += records.len() as u64;
             if records.is_empty() || !records.into_iter().all(&mut *each) {
@@ -195,9 +203,9 @@ impl Reader for SledReader {
         self.index.view().fetch(ids, as_of).map_err(of_index)
     }
 
-    fn audit(&self, go_on: &mut dyn FnMut() -> bool) -> Result<bool, StoreError> {
+    fn audit(&self, keep_going: &mut dyn FnMut() -> bool) -> Result<bool, StoreError> {
         let last = self.applied().1 - 1;
-        self.index.view_through(last).and_then(|view| view.audit(go_on)).map_err(|error| match error {
+        self.index.view_through(last).and_then(|view| view.audit(keep_going)).map_err(|error| match error {
             IndexError::Chain { .. } => StoreError::corrupt(error.to_string()),
             other => of_index(other),
         })

@@ -1,4 +1,4 @@
-//! Reading what can be read of a folder, also of one that no node would start from, to compare it with a healthy one.
+//! Reads whatever is readable in a data directory, even a corrupt one, to compare it with a healthy node's.
 
 use std::cell::RefCell;
 use std::path::Path;
@@ -7,17 +7,18 @@ use raftbank_consensus::{Index, Record};
 use raftbank_log::StoreError;
 use tempfile::TempDir;
 
-use super::layout::Layout;
-use super::log::Log;
+use super::layout::{Layout, identify};
+use super::log::LogCursor;
 use super::ranges::Range;
-use super::{Limits, copy, open};
+use super::writer::Limits;
+use super::{copy, open};
 use crate::crashsafe;
 use crate::sled_db::SledDb;
 
-/// What can be read of a stopped node's folder: what a node would start with, or, if none would start, the records that are
-/// there. It is read from a copy, which is removed when this is dropped.
+/// The readable records of a stopped node, whether or not it could start. They are read from a copy, which is removed
+/// on drop.
 pub struct Salvage {
-    /// The last applied record, or why no node would start.
+    /// The last applied record, or the reason why the node cannot start.
     pub applied: Result<Index, String>,
     layout: Layout,
     ranges: Vec<Range>,
@@ -29,13 +30,13 @@ pub struct Salvage {
 }
 
 impl Salvage {
-    /// Opens a copy of the folder.
+    /// Opens a copy of the data directory.
     ///
     /// # Errors
-    /// There is no folder, it is of an unknown format, a node runs on it, or sled cannot read it at all.
+    /// The directory is missing, has an unknown format or is in use, or sled cannot read it at all.
     pub fn open(dir: &Path) -> Result<Self, StoreError> {
-        // Rows of a format that is not known could be misread; a `meta` that is damaged or missing stops nobody here.
-        if let Err(error @ StoreError::Format { .. }) = open::identify(&Layout::new(dir), None) {
+        // Rows of an unknown format could be misread. A corrupt or missing `meta` is tolerated.
+        if let Err(error @ StoreError::Format { .. }) = identify(&Layout::new(dir), None) {
             return Err(error);
         }
         let copy = copy::copied(dir)?;
@@ -44,16 +45,16 @@ impl Salvage {
         let applied = open::open(layout.clone(), None, Limits::default(), &mut |_| ());
         let applied = applied.map(|(_, _, opened)| opened.applied).map_err(|error| error.to_string());
         let active = SledDb::open_scratch(&layout.sled(), &layout.shown)?;
-        // Those that are missing or unreadable show as missing records.
+        // A missing or unreadable range shows up as missing records.
         let ranges = crashsafe::list(&layout.ranges()).unwrap_or_default();
         let ranges = ranges.iter().filter_map(|(dir, _)| Range::read(dir).ok()).collect();
         Ok(Self { applied, layout, ranges, sealed: RefCell::default(), active, _copy: copy })
     }
 
-    /// A record of the log; `None` if there is none, or no more.
+    /// Returns the record at `index`, or `None` past the end of the log.
     ///
     /// # Errors
-    /// It cannot be read.
+    /// The record is unreadable.
     pub fn record(&self, index: Index) -> Result<Option<Record>, StoreError> {
         let mut sealed = self.sealed.borrow_mut();
         let range = self.ranges.iter().find(|range| (range.first..range.last).contains(&index));
@@ -63,7 +64,7 @@ impl Salvage {
             *sealed = Some((range.first, sled, copy));
         }
         let sled = range.and(sealed.as_ref()).map_or(&self.active, |(_, sled, _)| sled);
-        let mut log = Log::at(sled.tree(), index)?;
+        let mut log = LogCursor::at(sled.tree(), index)?;
         if log.has_ended() { Ok(None) } else { log.read().map(|stored| Some(stored.record)) }
     }
 }

@@ -6,7 +6,9 @@ use raftbank_log::StoreError;
 
 use super::derived::of_index;
 use super::ranges::{self, Range};
-use super::{SledStore, active, lock, log, stopped};
+use super::reader::stopped;
+use super::writer::SledStore;
+use super::{active, lock, log};
 use crate::sled_db::SledDb;
 use crate::{crashsafe, record, rows};
 
@@ -19,13 +21,13 @@ impl SledStore {
             return Ok(());
         }
         let shared = Arc::clone(&self.reader.contents);
-        let (first, last) = (self.reader.contents().first, self.reader.contents().shape.applied);
+        let (first, last) = (self.reader.contents().first, self.reader.contents().summary.applied);
         if first == last {
             return Ok(());
         }
         // The watermark must never point into a sealed range. Both slots: either may be the one that survives.
         self.sync_all()?;
-        self.mark.lower(*self.mark.current())?;
+        self.watermark.lower(*self.watermark.current())?;
         // So that the next start need not open the sealed range.
         self.worker.flush().map_err(of_index)?;
 
@@ -37,13 +39,13 @@ impl SledStore {
         active::remove_first(&self.layout)?;
         let range = Range::seal(&self.layout, self.meta.incarnation, first, last)?;
         let mut sled = SledDb::open(&self.layout.sled(), &self.layout.shown)?;
-        sled.insert(&[rows::OWNER], rows::seal_owner(self.meta.incarnation))?;
-        sled.insert(&[rows::FIRST], rows::seal_first(last))?;
-        sled.insert(&[rows::HARD], rows::seal_hard(&self.hard))?;
-        sled.insert(&[rows::MEMBERS], rows::seal_members(&self.members))?;
+        sled.insert(&[rows::OWNER], rows::encode_owner(self.meta.incarnation))?;
+        sled.insert(&[rows::FIRST], rows::encode_first(last))?;
+        sled.insert(&[rows::HARD], rows::encode_hard(&self.hard))?;
+        sled.insert(&[rows::INCARNATIONS], rows::encode_incarnations(&self.incarnations))?;
         for record in &self.recent {
             let (_, parts) =
-                record::rows_of(record, contents.shape.term_at(record.index - 1)).expect("it was stored before");
+                record::rows_of(record, contents.summary.term_at(record.index - 1)).expect("it was stored before");
             parts.into_iter().try_for_each(|(key, value)| sled.insert(&key, value))?;
         }
         sled.sync()?;

@@ -1,8 +1,14 @@
-//! When the mark is written and when it is synced, which no reader of the folder can see afterwards.
+//! When the watermark is written and synced, which cannot be observed from outside the store.
 
-use super::*;
-use raftbank_consensus::NodeId;
+use std::path::Path;
+
+use raftbank_consensus::{HardState, Index, NodeId, Record, Write};
 use raftbank_ledger::{Genesis, NodeName};
+use raftbank_log::{Batch, Expected, Meta, Reader, Store};
+
+use super::{Limits, SledStore, log};
+use crate::meta;
+use crate::progress::Progress;
 
 fn store(dir: &Path) -> SledStore {
     let text = r#"{"name":"t","salt":"s","members":{"n1":"0101010101010101010101010101010101010101010101010101010101010101"},"difficulty":0,"time_ms":0,"accounts":[],"transfers":[]}"#;
@@ -25,46 +31,46 @@ fn no_ops(from: Index, to: Index, term: u64) -> Batch {
 }
 
 #[test]
-fn a_term_or_vote_syncs_the_mark_and_a_record_only_overwrites_it() {
+fn vote_syncs_the_watermark_and_append_only_writes_it() {
     let dir = tempfile::tempdir().unwrap();
     let mut store = store(dir.path());
     store.write(&hard(1)).unwrap();
-    assert_eq!(store.mark.current().term, 0, "the mark must not run ahead of sled");
+    assert_eq!(store.watermark.current().term, 0, "the watermark must not run ahead of sled");
     store.sync().unwrap();
-    assert_eq!((store.mark.current().term, store.mark.current().vote), (1, Some(1)));
-    assert!(!store.mark.is_dirty(), "a promise is in the synced mark before it leaves");
+    assert_eq!((store.watermark.current().term, store.watermark.current().vote), (1, Some(1)));
+    assert!(!store.watermark.is_dirty(), "the watermark is synced before a vote is sent");
 
     store.write(&no_ops(1, 10, 1)).unwrap();
-    assert_eq!(store.mark.current().last_index, 0);
+    assert_eq!(store.watermark.current().last_index, 0);
     store.sync().unwrap();
-    assert_eq!(store.mark.current().last_index, 10);
-    assert!(store.mark.is_dirty(), "records cost no second sync");
+    assert_eq!(store.watermark.current().last_index, 10);
+    assert!(store.watermark.is_dirty(), "records cost no second sync");
     store.sync_mark().unwrap();
-    assert!(!store.mark.is_dirty());
+    assert!(!store.watermark.is_dirty());
 }
 
 #[test]
-fn the_mark_is_lowered_and_synced_before_the_log_is_cut() {
+fn watermark_is_lowered_and_synced_before_truncation() {
     let dir = tempfile::tempdir().unwrap();
     let mut store = store(dir.path());
     store.write(&hard(2)).unwrap();
     store.write(&no_ops(1, 10, 1)).unwrap();
     store.sync().unwrap();
     store.write(&no_ops(6, 7, 2)).unwrap();
-    assert_eq!(store.mark.current().last_index, 5);
-    assert_eq!(log::digest_at(store.sled().unwrap().tree(), 5).unwrap(), store.mark.current().last_digest);
-    assert!(!store.mark.is_dirty());
+    assert_eq!(store.watermark.current().last_index, 5);
+    assert_eq!(log::digest_at(store.sled().unwrap().tree(), 5).unwrap(), store.watermark.current().last_digest);
+    assert!(!store.watermark.is_dirty());
     store.sync().unwrap();
-    assert_eq!(store.mark.current().last_index, 7);
-    // A cut above the mark withdraws nothing.
+    assert_eq!(store.watermark.current().last_index, 7);
+    // A truncation above the watermark leaves it unchanged.
     store.sync_mark().unwrap();
     store.write(&no_ops(8, 12, 2)).unwrap();
     store.write(&no_ops(10, 10, 2)).unwrap();
-    assert_eq!(store.mark.current().last_index, 7);
+    assert_eq!(store.watermark.current().last_index, 7);
 }
 
 #[test]
-fn opening_tells_how_far_it_has_come() {
+fn open_reports_progress() {
     let dir = tempfile::tempdir().unwrap();
     let mut first = store(dir.path());
     first.write(&hard(1)).unwrap();
@@ -72,10 +78,10 @@ fn opening_tells_how_far_it_has_come() {
     first.sync().unwrap();
     let expected = Expected { cluster_id: first.meta.cluster_id, node: first.meta.node.clone() };
     first.close().unwrap();
-    let mut told = Vec::new();
-    SledStore::open_watched(dir.path(), &expected, Limits::default(), |progress| told.push(progress)).unwrap();
-    assert!(matches!(told.first(), Some(Progress::Opening { bytes }) if *bytes > 0), "{told:?}");
-    let log: Vec<u64> = told
+    let mut reports = Vec::new();
+    SledStore::open_watched(dir.path(), &expected, Limits::default(), |progress| reports.push(progress)).unwrap();
+    assert!(matches!(reports.first(), Some(Progress::Opening { bytes }) if *bytes > 0), "{reports:?}");
+    let log: Vec<u64> = reports
         .iter()
         .filter_map(|progress| match progress {
             Progress::Reading { what: "records", done, total: Some(1_001) } => Some(*done),
@@ -87,7 +93,7 @@ fn opening_tells_how_far_it_has_come() {
 
 /// In unit tests a scan reopens sled after 256 no-ops.
 #[test]
-fn a_format_7_log_that_does_not_fit_the_cache_converts() {
+fn converts_a_format_7_log_larger_than_the_cache() {
     let dir = tempfile::tempdir().unwrap();
     let mut old = store(dir.path());
     old.write(&hard(1)).unwrap();

@@ -4,14 +4,14 @@
 
 use libfuzzer_sys::fuzz_target;
 use raftbank_codec::hostile::assert_one_spelling;
-use raftbank_store::fuzzing::{respell_mark, respell_meta, respell_row, sealed, with_checksum};
+use raftbank_store::fuzzing::{reencode_watermark, reencode_meta, reencode_row, row_with_checksum, with_checksum};
 
 fuzz_target!(|bytes: &[u8]| {
     let mut file = bytes.to_vec();
     with_checksum(&mut file);
-    assert_one_spelling(&file, respell_mark);
-    assert_one_spelling(&file, respell_meta);
+    assert_one_spelling(&file, reencode_watermark);
+    assert_one_spelling(&file, reencode_meta);
     for key in [b"o", b"h", b"m"] {
-        assert_one_spelling(&sealed(key, bytes), |value| respell_row(key, value));
+        assert_one_spelling(&row_with_checksum(key, bytes), |value| reencode_row(key, value));
     }
 });

@@ -1,6 +1,6 @@
-//! Power cuts on the memory store: what was synced is there, what was not is a beginning of what was written.
+//! Power cuts on the in-memory store: all synced writes survive, and a prefix of the unsynced ones.
 
-use crate::common::{self, Chain};
+use crate::common::{self, ModelLog};
 use raftbank_consensus::{HardState, NodeId, Write};
 use raftbank_store::{Batch, MemoryDisk, Reader, Store};
 use rand::{RngExt, SeedableRng};
@@ -11,16 +11,16 @@ fn disk() -> MemoryDisk {
 }
 
 #[test]
-fn a_disk_that_was_rolled_back_behind_its_mark_is_refused() {
-    let write = |term: u64, chain: &Chain, from: u64| {
+fn rollback_below_the_watermark_is_detected() {
+    let write = |term: u64, chain: &ModelLog, from: u64| {
         let mut batch = chain.append_batch(from);
         batch.writes.insert(0, Write::Hard(HardState { term, vote: None }));
         batch
     };
-    // After a new term, or after a record once the mark was synced; a record younger than that cannot be missed.
-    for (term, mark, is_refused) in [(2, false, true), (1, true, true), (1, false, false)] {
+    // Detected after a new term, or after a record once the watermark was synced. A younger record is not covered.
+    for (term, syncs_watermark, is_detected) in [(2, false, true), (1, true, true), (1, false, false)] {
         let disk = disk();
-        let mut chain = Chain::new();
+        let mut chain = ModelLog::new();
         chain.small_block(1);
         let (mut store, _, _) = disk.open(&common::expected()).unwrap();
         store.write(&write(1, &chain, 1)).unwrap();
@@ -30,27 +30,27 @@ fn a_disk_that_was_rolled_back_behind_its_mark_is_refused() {
         chain.small_block(1);
         store.write(&write(term, &chain, 2)).unwrap();
         store.sync().unwrap();
-        if mark {
+        if syncs_watermark {
             store.sync_mark().unwrap();
         }
         disk.crash(|_| 0);
         disk.roll_back(backup);
         match disk.open(&common::expected()) {
-            Err(error) => assert!(is_refused && error.exit_code() == 6, "{error}"),
-            Ok(_) => assert!(!is_refused, "term {term}, mark synced: {mark}"),
+            Err(error) => assert!(is_detected && error.exit_code() == 6, "{error}"),
+            Ok(_) => assert!(!is_detected, "term {term}, watermark synced: {syncs_watermark}"),
         };
     }
 }
 
 #[test]
-fn a_power_cut_keeps_what_was_synced_and_a_beginning_of_the_rest() {
+fn power_cut_keeps_synced_writes_and_a_prefix_of_the_rest() {
     let mut lost_total = 0;
     let mut kept_some = 0;
     for seed in 0..100 {
         let mut rng = ChaCha12Rng::seed_from_u64(seed);
         let disk = disk();
         let (mut store, reader, _) = disk.open(&common::expected()).unwrap();
-        let mut chain = Chain::new();
+        let mut chain = ModelLog::new();
         store
             .write(&Batch { writes: vec![Write::Hard(HardState { term: 1, vote: None })], ..Batch::default() })
             .unwrap();
@@ -81,7 +81,7 @@ fn a_power_cut_keeps_what_was_synced_and_a_beginning_of_the_rest() {
             assert_eq!(last, chain.last_index());
         }
         assert_eq!(reader.records(0, usize::MAX).unwrap(), chain.records(0)[..=last as usize]);
-        // What was handed out once counts as durable.
+        // Whatever an open has returned is durable.
         drop((_store, reader));
         disk.crash(|_| 0);
         assert_eq!(disk.open(&common::expected()).unwrap().2.durable.last_index, last);
@@ -90,10 +90,10 @@ fn a_power_cut_keeps_what_was_synced_and_a_beginning_of_the_rest() {
 }
 
 #[test]
-fn a_failed_sync_is_final_and_loses_what_it_did_not_reach() {
+fn failed_sync_is_final_and_loses_unsynced_writes() {
     let disk = disk();
     let (mut store, _reader, _) = disk.open(&common::expected()).unwrap();
-    let mut chain = Chain::new();
+    let mut chain = ModelLog::new();
     let mut batch = Batch { writes: vec![Write::Hard(HardState { term: 1, vote: None })], ..Batch::default() };
     store.write(&batch).unwrap();
     store.sync().unwrap();
@@ -102,7 +102,7 @@ fn a_failed_sync_is_final_and_loses_what_it_did_not_reach() {
     store.write(&batch).unwrap();
     disk.fail_next_sync();
     assert_eq!(store.sync().unwrap_err().exit_code(), 7);
-    assert_eq!(store.sync().unwrap_err().exit_code(), 7, "a second sync must not be believed");
+    assert_eq!(store.sync().unwrap_err().exit_code(), 7, "a second sync must not succeed");
     assert_eq!(store.write(&batch).unwrap_err().exit_code(), 7);
     disk.crash(|_| 0);
     drop(store);
@@ -111,7 +111,7 @@ fn a_failed_sync_is_final_and_loses_what_it_did_not_reach() {
 }
 
 #[test]
-fn an_idle_sync_costs_nothing() {
+fn idle_sync_is_free() {
     let disk = disk();
     let (mut store, _reader, _) = disk.open(&common::expected()).unwrap();
     for _ in 0..5 {
@@ -121,13 +121,13 @@ fn an_idle_sync_costs_nothing() {
 }
 
 #[test]
-fn older_knowledge_of_the_other_members_is_refused() {
+fn stale_incarnation_table_is_detected() {
     for known in [false, true] {
         let disk = disk();
         let (mut store, _, _) = disk.open(&common::expected()).unwrap();
         let older = disk.image();
         store.write(&Batch { peers: vec![(NodeId(1), 7)], ..Batch::default() }).unwrap();
-        // A power cut may lose what was not synced, and nothing rests on that.
+        // A power cut may lose unsynced writes, on which nothing depends.
         if known {
             store.sync().unwrap();
         }

@@ -1,6 +1,6 @@
-//! Making, opening, copying and sharing data folders.
+//! Creating, opening, copying and locking data directories.
 
-use crate::common::{self, Chain};
+use crate::common::{self, ModelLog};
 use raftbank_consensus::{HardState, NodeId, Write};
 use raftbank_ledger::{Hash, NodeName, Request, RequestId};
 use raftbank_store::{Batch, Expected, Reader, SledStore, Store, StoreError};
@@ -10,8 +10,8 @@ fn create(dir: &Path) {
     SledStore::create(dir, &common::meta(), &common::genesis()).unwrap();
 }
 
-/// Opens and expects an error.
-fn refused(dir: &Path) -> StoreError {
+/// Returns the error with which opening fails.
+fn open_error(dir: &Path) -> StoreError {
     match SledStore::open(dir, &common::expected()) {
         Ok(_) => panic!("opened"),
         Err(error) => error,
@@ -23,12 +23,12 @@ fn format_of(dir: &Path) -> u8 {
 }
 
 #[test]
-fn a_level_that_this_build_does_not_know_is_refused_as_newer() {
+fn unknown_feature_level_is_reported_as_newer() {
     for (level, format) in [(2, 9), (3, 10), (4, 10)] {
         let base = tempfile::tempdir().unwrap();
         create(base.path());
         let (mut store, reader, _) = SledStore::open(base.path(), &common::expected()).unwrap();
-        let mut chain = Chain::new();
+        let mut chain = ModelLog::new();
         store
             .write(&Batch { writes: vec![Write::Hard(HardState { term: 1, vote: None })], ..Batch::default() })
             .unwrap();
@@ -53,21 +53,21 @@ fn a_level_that_this_build_does_not_know_is_refused_as_newer() {
 }
 
 #[test]
-fn a_missing_or_foreign_folder_is_missing_and_nothing_is_made() {
+fn open_reports_a_missing_or_foreign_directory_and_creates_nothing() {
     let base = tempfile::tempdir().unwrap();
     let dir = base.path().join("data");
-    assert!(matches!(refused(&dir), StoreError::Missing { .. }));
+    assert!(matches!(open_error(&dir), StoreError::Missing { .. }));
     assert!(!dir.exists());
     fs::create_dir(&dir).unwrap();
-    assert!(matches!(refused(&dir), StoreError::Missing { .. }));
+    assert!(matches!(open_error(&dir), StoreError::Missing { .. }));
     fs::write(dir.join("letter.txt"), "hello").unwrap();
-    assert!(matches!(refused(&dir), StoreError::Missing { .. }));
+    assert!(matches!(open_error(&dir), StoreError::Missing { .. }));
     assert_eq!(fs::read_dir(&dir).unwrap().count(), 1);
     assert!(matches!(SledStore::open_copy(&dir), Err(StoreError::Missing { .. })));
 }
 
 #[test]
-fn a_folder_with_anything_in_it_is_never_made_again() {
+fn create_rejects_a_non_empty_directory() {
     let base = tempfile::tempdir().unwrap();
     let dir = base.path().join("deep/data");
     create(&dir);
@@ -87,31 +87,31 @@ fn a_folder_with_anything_in_it_is_never_made_again() {
     let error = SledStore::create(&file, &common::meta(), &common::genesis()).unwrap_err();
     assert!(matches!(error, StoreError::AlreadyThere { .. }), "{error}");
 
-    // Service managers make the empty folder beforehand.
+    // Service managers create the empty directory in advance.
     let empty = base.path().join("empty");
     fs::create_dir(&empty).unwrap();
     create(&empty);
 }
 
 #[test]
-fn an_interrupted_creation_is_missing_and_can_be_made_again() {
+fn interrupted_creation_counts_as_missing_and_can_be_repeated() {
     let base = tempfile::tempdir().unwrap();
-    let whole = base.path().join("whole");
-    create(&whole);
-    // The marker stands there until the very end, with any of the other files.
+    let complete = base.path().join("whole");
+    create(&complete);
+    // The marker stays until the end, beside any of the other files.
     for names in [&[][..], &["sled"], &["sled", "mark"], &["sled", "mark", "meta"]] {
         let dir = base.path().join(format!("cut-{}", names.len()));
         fs::create_dir(&dir).unwrap();
         fs::write(dir.join("creating"), "").unwrap();
         for name in names {
-            let from = whole.join(name);
+            let from = complete.join(name);
             if from.is_dir() {
                 common::copy_tree(&from, &dir.join(name));
             } else {
                 fs::copy(from, dir.join(name)).unwrap();
             }
         }
-        assert!(matches!(refused(&dir), StoreError::Missing { .. }));
+        assert!(matches!(open_error(&dir), StoreError::Missing { .. }));
         create(&dir);
         assert!(!dir.join("creating").exists());
         SledStore::open(&dir, &common::expected()).unwrap();
@@ -119,7 +119,7 @@ fn an_interrupted_creation_is_missing_and_can_be_made_again() {
 }
 
 #[test]
-fn another_cluster_node_or_format_is_a_mismatch_and_changes_nothing() {
+fn identity_mismatch_changes_nothing() {
     let base = tempfile::tempdir().unwrap();
     let dir = base.path().join("data");
     create(&dir);
@@ -140,11 +140,11 @@ fn another_cluster_node_or_format_is_a_mismatch_and_changes_nothing() {
 }
 
 #[test]
-fn a_folder_in_use_cannot_be_opened_or_copied() {
+fn directory_in_use_cannot_be_opened_or_copied() {
     let base = tempfile::tempdir().unwrap();
     create(base.path());
     let running = SledStore::open(base.path(), &common::expected()).unwrap();
-    let error = refused(base.path());
+    let error = open_error(base.path());
     assert!(matches!(error, StoreError::InUse { .. }), "{error}");
     assert!(error.to_string().contains(&base.path().display().to_string()), "{error}");
     let Err(error) = SledStore::open_copy(base.path()) else { panic!("copied") };
@@ -154,10 +154,10 @@ fn a_folder_in_use_cannot_be_opened_or_copied() {
 }
 
 #[test]
-fn a_copy_shows_everything_and_changes_no_byte() {
+fn copy_reads_everything_and_leaves_the_original_unchanged() {
     let base = tempfile::tempdir().unwrap();
     create(base.path());
-    let mut chain = Chain::new();
+    let mut chain = ModelLog::new();
     for _ in 0..20 {
         chain.small_block(1);
     }
@@ -187,7 +187,7 @@ fn blobs_stay_empty_under_the_largest_values_and_blocks() {
     let base = tempfile::tempdir().unwrap();
     create(base.path());
     let (mut store, reader, _) = SledStore::open(base.path(), &common::expected()).unwrap();
-    let mut chain = Chain::new();
+    let mut chain = ModelLog::new();
     let mut hard = Batch { writes: vec![Write::Hard(HardState { term: 1, vote: None })], ..Batch::default() };
     store.write(&hard).unwrap();
     hard.writes.clear();
@@ -217,7 +217,7 @@ fn blobs_stay_empty_under_the_largest_values_and_blocks() {
 }
 
 #[test]
-fn an_idle_store_writes_nothing() {
+fn idle_store_writes_nothing() {
     let base = tempfile::tempdir().unwrap();
     create(base.path());
     let (mut store, _reader, _) = SledStore::open(base.path(), &common::expected()).unwrap();
@@ -233,7 +233,7 @@ fn an_idle_store_writes_nothing() {
 }
 
 #[test]
-fn the_state_survives_a_stop_and_notes_tell_how_it_ended() {
+fn restart_reports_only_an_unclean_shutdown() {
     let base = tempfile::tempdir().unwrap();
     create(base.path());
     let (store, reader, opened) = SledStore::open(base.path(), &common::expected()).unwrap();
@@ -250,11 +250,11 @@ fn the_state_survives_a_stop_and_notes_tell_how_it_ended() {
 
 /// A full disk or a power cut leaves such a file.
 #[test]
-fn a_snapshot_that_sled_began_and_did_not_finish_is_no_damage() {
+fn unfinished_sled_snapshot_is_not_corruption() {
     let base = tempfile::tempdir().unwrap();
     let dir = base.path().join("data");
     SledStore::create(&dir, &common::meta(), &common::genesis()).unwrap();
-    let mut chain = Chain::new();
+    let mut chain = ModelLog::new();
     chain.no_op(1);
     for round in 0..6_u64 {
         chain.small_block(1);
@@ -264,14 +264,14 @@ fn a_snapshot_that_sled_began_and_did_not_finish_is_no_damage() {
         batch.writes.insert(0, Write::Hard(HardState { term: 1, vote: None }));
         store.write(&batch).unwrap();
         store.close().unwrap();
-        // Empty, cut off, or complete but not renamed: whatever the machine had got to.
-        let whole = fs::read_dir(dir.join("sled"))
+        // The snapshot is empty, truncated, or complete but not renamed.
+        let complete = fs::read_dir(dir.join("sled"))
             .unwrap()
             .map(|entry| entry.unwrap().path())
             .find(|path| path.file_name().unwrap().to_string_lossy().starts_with("snap."))
             .map_or_else(Vec::new, |path| fs::read(path).unwrap());
-        let length = [0, 5, whole.len() / 2, whole.len()][(round % 4) as usize];
-        fs::write(dir.join("sled/snap.7FFFFFFFFFFFFFFF.generating"), &whole[..length.min(whole.len())]).unwrap();
+        let length = [0, 5, complete.len() / 2, complete.len()][(round % 4) as usize];
+        fs::write(dir.join("sled/snap.7FFFFFFFFFFFFFFF.generating"), &complete[..length.min(complete.len())]).unwrap();
     }
     let (_store, _reader, opened) = SledStore::open(&dir, &common::expected()).unwrap();
     assert_eq!(opened.durable.last_index, 7);

@@ -1,16 +1,16 @@
-//! What a node keeps in memory about the chain it has applied: where each block stands in the log, and the log tree.
+//! Maps block heights to log indexes, and optionally holds the log tree.
 //!
-//! Blocks follow each other in the log but for a no-op now and then, so their places are a few runs; the log tree takes two
-//! hashes a block.
+//! Blocks are consecutive in the log except for an occasional no-op, so a few runs describe all their positions. The
+//! log tree takes two hashes per block.
 
 use raftbank_consensus::Index;
 use raftbank_ledger::{Hash, LogNode};
 
-/// Places of blocks, and nodes of the log tree.
+/// The log index of each applied block, and the nodes of the log tree.
 #[derive(Clone, Debug, Default)]
-pub struct Chain {
+pub struct BlockMap {
     blocks: u64,
-    /// Height and record index of the first block of each run without a gap.
+    /// Height and log index of the first block of each gapless run.
     runs: Vec<(u64, Index)>,
     /// Complete nodes of the log tree, level by level.
     levels: Vec<Vec<Hash>>,
@@ -18,25 +18,25 @@ pub struct Chain {
     is_without_tree: bool,
 }
 
-impl Chain {
-    /// A chain of so many blocks that keeps no log tree. `runs` are the height and record index of each block that does not
-    /// directly follow the one before, and may include others.
+impl BlockMap {
+    /// Creates a map of `blocks` blocks without a log tree. `runs` must hold the height and log index of each block
+    /// that does not directly follow its predecessor, and may hold others.
     pub fn without_tree(blocks: u64, runs: Vec<(u64, Index)>) -> Self {
         Self { blocks, runs, levels: Vec::new(), is_without_tree: true }
     }
 
-    /// The height of the block in a record; `None` for a no-op.
+    /// Returns the height of the block at `index`, or `None` for a no-op.
     pub fn height_at(&self, index: Index) -> Option<u64> {
         let (first, at) = self.runs.get(self.runs.partition_point(|(_, at)| *at <= index).checked_sub(1)?)?;
         Some(first + (index - at)).filter(|height| self.index_of(*height) == Some(index))
     }
 
-    /// How many blocks there are.
+    /// Returns the number of blocks.
     pub fn blocks(&self) -> u64 {
         self.blocks
     }
 
-    /// Appends the next block, which is that of record `index`, with the nodes of the log tree that it completes.
+    /// Appends the block at log index `index`, with the log tree nodes that it completes.
     pub fn push(&mut self, index: Index, nodes: &[LogNode]) {
         let height = self.blocks;
         let follows = self.runs.last().is_some_and(|(first, at)| at + (height - first) == index);
@@ -53,7 +53,7 @@ impl Chain {
         self.blocks += 1;
     }
 
-    /// The index of a block's record.
+    /// Returns the log index of the block at `height`.
     pub fn index_of(&self, height: u64) -> Option<Index> {
         if height >= self.blocks {
             return None;
@@ -63,7 +63,7 @@ impl Chain {
         Some(index + (height - first))
     }
 
-    /// A node of the log tree; `None` while not all blocks under it are there.
+    /// Returns a node of the log tree, or `None` if its subtree is incomplete.
     pub fn node(&self, level: u8, index: u64) -> Option<Hash> {
         self.levels.get(usize::from(level))?.get(usize::try_from(index).ok()?).copied()
     }
@@ -76,27 +76,27 @@ mod tests {
     use raftbank_ledger::merkle::{leaf_hash, root};
 
     #[test]
-    fn blocks_are_found_across_no_ops_and_the_tree_is_that_of_the_ledger() {
-        let (mut chain, mut tree) = (Chain::default(), LogTree::default());
+    fn maps_heights_across_no_ops_and_matches_the_ledger_log_tree() {
+        let (mut map, mut tree) = (BlockMap::default(), LogTree::default());
         let mut index = 0;
-        let (mut places, mut leaves) = (Vec::new(), Vec::new());
-        assert_eq!((chain.index_of(0), chain.node(0, 0)), (None, None));
+        let (mut indexes, mut leaves) = (Vec::new(), Vec::new());
+        assert_eq!((map.index_of(0), map.node(0, 0)), (None, None));
         for height in 0..100_u64 {
-            // No-ops stand before some blocks, several before one of them.
+            // One or several no-ops precede some blocks.
             index += [1, 1, 1, 2, 1, 4][height as usize % 6];
             let hash = Hash([height as u8; 32]);
-            chain.push(index, &tree.push(hash));
-            places.push(index);
+            map.push(index, &tree.push(hash));
+            indexes.push(index);
             leaves.push(leaf_hash(&hash.0));
         }
-        for (height, index) in (0..).zip(&places) {
-            assert_eq!(chain.index_of(height), Some(*index));
+        for (height, index) in (0..).zip(&indexes) {
+            assert_eq!(map.index_of(height), Some(*index));
         }
-        assert_eq!(chain.index_of(100), None);
-        assert_eq!(chain.index_of(u64::MAX), None);
-        for (index, under) in (0..).zip(leaves.chunks_exact(8)) {
-            assert_eq!(chain.node(3, index), Some(root(under)));
+        assert_eq!(map.index_of(100), None);
+        assert_eq!(map.index_of(u64::MAX), None);
+        for (index, subtree) in (0..).zip(leaves.chunks_exact(8)) {
+            assert_eq!(map.node(3, index), Some(root(subtree)));
         }
-        assert_eq!((chain.node(3, 12), chain.node(64, 0), chain.node(0, u64::MAX)), (None, None, None));
+        assert_eq!((map.node(3, 12), map.node(64, 0), map.node(0, u64::MAX)), (None, None, None));
     }
 }

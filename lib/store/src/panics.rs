@@ -1,8 +1,7 @@
-//! Panics of sled on damaged files, turned into values.
+//! Turns sled's panics on corrupt files into errors.
 //!
-//! sled panics on many kinds of damage. The caller catches that and answers with a sentence, so the usual backtrace on
-//! stderr would only frighten. The hook is installed once, stays silent for the thread that asked for it while it
-//! asks, and passes everything else on to the hook before it.
+//! The caller reports the corruption, so the usual backtrace on stderr would only mislead. The panic hook is installed
+//! once. It is silent for a thread inside [`catch`], and passes all other panics to the previous hook.
 
 use std::{
     any::Any,
@@ -17,13 +16,13 @@ thread_local! {
 
 static INSTALL: Once = Once::new();
 
-/// Runs `work` and turns a panic into its message, without a word on stderr.
+/// Runs `work`, and returns the message of a panic instead of printing it.
 pub(crate) fn catch<T>(work: impl FnOnce() -> T) -> Result<T, String> {
     INSTALL.call_once(|| {
-        let before = panic::take_hook();
+        let previous_hook = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
             if !SILENT.with(Cell::get) {
-                before(info);
+                previous_hook(info);
             }
         }));
     });
@@ -33,7 +32,7 @@ pub(crate) fn catch<T>(work: impl FnOnce() -> T) -> Result<T, String> {
     result.map_err(|payload| message(payload.as_ref()))
 }
 
-/// The first line of a panic's message, bounded.
+/// Returns the first line of a panic's message, truncated.
 fn message(payload: &(dyn Any + Send)) -> String {
     let text = payload
         .downcast_ref::<&str>()
@@ -48,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_panic_becomes_its_first_line_and_the_thread_is_loud_again() {
+    fn catch_returns_the_first_line_and_restores_reporting() {
         assert_eq!(catch(|| 3), Ok(3));
         let number = 7;
         assert_eq!(catch(|| -> u8 { panic!("bad {number}\nsecond line") }), Err("bad 7".to_owned()));

@@ -1,6 +1,7 @@
-//! Damaged folders: refused with exit code 6 and a way out, or provably harmless; never a panic, never a silent loss.
+//! A corrupted data directory is either rejected with exit code 6 and a remedy, or provably intact. It never causes a
+//! panic or a silent loss.
 
-use crate::common::{self, Chain, tamper};
+use crate::common::{self, ModelLog, tamper};
 use raftbank_consensus::{Entry, HardState, NodeId, Record, Write};
 use raftbank_ledger::{Block, Hash};
 use raftbank_store::{Batch, Meta, Opened, Reader, SledReader, SledStore, Store, StoreError};
@@ -11,14 +12,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// A folder with 30 records of terms 1 and 2, 25 of them applied, cleanly stopped.
-fn folder(dir: &Path) -> Chain {
-    folder_of(&common::meta(), dir)
+/// Creates a cleanly stopped directory with 30 records of terms 1 and 2, of which 25 are applied.
+fn populate(dir: &Path) -> ModelLog {
+    populate_as(&common::meta(), dir)
 }
 
-fn folder_of(meta: &Meta, dir: &Path) -> Chain {
+fn populate_as(meta: &Meta, dir: &Path) -> ModelLog {
     SledStore::create(dir, meta, &common::genesis()).unwrap();
-    let mut chain = Chain::new();
+    let mut chain = ModelLog::new();
     chain.no_op(1);
     while chain.last_index() < 12 {
         chain.small_block(1);
@@ -50,10 +51,10 @@ fn open(dir: &Path) -> Result<(SledStore, SledReader, Opened), StoreError> {
     SledStore::open(dir, &common::expected())
 }
 
-/// Opens, expects corruption, and returns the sentence.
+/// Expects opening to report corruption, and returns the message.
 fn corrupt(dir: &Path) -> String {
     match open(dir) {
-        Ok(_) => panic!("a damaged folder was opened"),
+        Ok(_) => panic!("a corrupt directory was opened"),
         Err(error) => {
             assert_eq!(error.exit_code(), 6, "{error}");
             let text = error.to_string();
@@ -63,8 +64,8 @@ fn corrupt(dir: &Path) -> String {
     }
 }
 
-/// Everything the folder was promised to hold.
-fn assert_whole(chain: &Chain, reader: &SledReader, opened: &Opened) {
+/// Asserts that everything acknowledged is there.
+fn assert_intact(chain: &ModelLog, reader: &SledReader, opened: &Opened) {
     assert_eq!(opened.durable.hard, HardState { term: 2, vote: Some(NodeId(0)) });
     assert_eq!(opened.durable.last_index, 30);
     assert_eq!(opened.applied, 25);
@@ -85,12 +86,12 @@ fn record_key(index: u64, part: u16) -> Vec<u8> {
 }
 
 #[test]
-fn flipped_bits_are_refused_or_harmless() {
+fn flipped_bits_are_detected_or_harmless() {
     let base = tempfile::tempdir().unwrap();
-    let whole = base.path().join("whole");
-    let chain = folder(&whole);
-    // Only what was ever written: the rest of the file is the filling of a segment.
-    let snapshot = fs::read_dir(whole.join("sled"))
+    let intact = base.path().join("intact");
+    let chain = populate(&intact);
+    // Only the written prefix counts: the rest of the file is segment padding.
+    let snapshot = fs::read_dir(intact.join("sled"))
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .find(|name| name.starts_with("snap."))
@@ -98,18 +99,18 @@ fn flipped_bits_are_refused_or_harmless() {
     let files: Vec<(PathBuf, u64)> = ["mark", "meta", "sled/db", "sled/conf", &format!("sled/{snapshot}")]
         .iter()
         .map(|name| {
-            let bytes = fs::read(whole.join(name)).unwrap();
+            let bytes = fs::read(intact.join(name)).unwrap();
             let used = bytes.iter().rposition(|byte| *byte != 0).unwrap() as u64 + 1;
             (PathBuf::from(name), used)
         })
         .collect();
     let mut rng = ChaCha12Rng::seed_from_u64(20);
-    let (mut refused, mut harmless) = (0, 0);
+    let (mut detected, mut harmless) = (0, 0);
     let rounds = common::rounds(60, 200);
     for round in 0..rounds {
-        let dir = base.path().join("damaged");
-        common::copy_tree(&whole, &dir);
-        // Mostly sled's file, where almost everything is.
+        let dir = base.path().join("corrupt");
+        common::copy_tree(&intact, &dir);
+        // Mostly sled's file, which holds almost everything.
         let (name, used) = &files[if round % 10 < 7 { 2 } else { [0, 1, 3, 4][round as usize % 4] }];
         let mut bytes = fs::read(dir.join(name)).unwrap();
         let at = rng.random_range(0..*used) as usize;
@@ -118,28 +119,28 @@ fn flipped_bits_are_refused_or_harmless() {
         fs::write(dir.join(name), bytes).unwrap();
         match open(&dir) {
             Ok((_store, reader, opened)) => {
-                assert_whole(&chain, &reader, &opened);
+                assert_intact(&chain, &reader, &opened);
                 harmless += 1;
             }
             Err(error) => {
                 assert_eq!(error.exit_code(), 6, "{}:{at}.{bit}: {error}", name.display());
-                refused += 1;
+                detected += 1;
             }
         }
         fs::remove_dir_all(&dir).unwrap();
     }
-    println!("{refused} refused, {harmless} harmless");
-    assert!(refused > rounds / 2);
+    println!("{detected} refused, {harmless} harmless");
+    assert!(detected > rounds / 2);
 }
 
 #[test]
-fn a_missing_or_shortened_file_is_corruption() {
+fn missing_or_truncated_file_is_corruption() {
     let base = tempfile::tempdir().unwrap();
-    let whole = base.path().join("whole");
-    folder(&whole);
+    let intact = base.path().join("intact");
+    populate(&intact);
     for name in ["mark", "meta", "sled/db", "sled/conf", "sled"] {
-        let dir = base.path().join("damaged");
-        common::copy_tree(&whole, &dir);
+        let dir = base.path().join("corrupt");
+        common::copy_tree(&intact, &dir);
         if dir.join(name).is_dir() {
             fs::remove_dir_all(dir.join(name)).unwrap();
         } else {
@@ -148,23 +149,23 @@ fn a_missing_or_shortened_file_is_corruption() {
         corrupt(&dir);
         fs::remove_dir_all(&dir).unwrap();
     }
-    let used = fs::read(whole.join("sled/db")).unwrap().iter().rposition(|byte| *byte != 0).unwrap() as u64;
+    let used = fs::read(intact.join("sled/db")).unwrap().iter().rposition(|byte| *byte != 0).unwrap() as u64;
     for keep in [0, 10, 1000, used / 2, used - 1] {
-        let dir = base.path().join("damaged");
-        common::copy_tree(&whole, &dir);
+        let dir = base.path().join("corrupt");
+        common::copy_tree(&intact, &dir);
         fs::OpenOptions::new().write(true).open(dir.join("sled/db")).unwrap().set_len(keep).unwrap();
         corrupt(&dir);
         fs::remove_dir_all(&dir).unwrap();
     }
 }
 
-/// sled alone would open each of these happily: an older, consistent state of itself.
+/// Each of these is an older but consistent database, which sled alone would accept.
 #[test]
-fn a_sled_below_the_mark_is_corruption() {
+fn sled_below_the_watermark_is_corruption() {
     let base = tempfile::tempdir().unwrap();
     let dir = base.path().join("data");
     SledStore::create(&dir, &common::meta(), &common::genesis()).unwrap();
-    let mut chain = Chain::new();
+    let mut chain = ModelLog::new();
     let older = base.path().join("older");
     for (term, what) in [(1, "term"), (1, "records")] {
         common::copy_tree(&dir.join("sled"), &older);
@@ -188,7 +189,7 @@ fn a_sled_below_the_mark_is_corruption() {
         common::copy_tree(&older, &rolled_back.join("sled"));
         let text = corrupt(&rolled_back);
         let word = match what {
-            "term" => "promises were lost",
+            "term" => "an acknowledged term or vote was lost",
             _ => "acknowledged records were lost",
         };
         assert!(text.contains(word), "{what}: {text}");
@@ -197,31 +198,32 @@ fn a_sled_below_the_mark_is_corruption() {
     }
 }
 
-/// The older row is whole, and everything else fits: only the mark tells.
+/// The older row is intact and consistent with the rest, so only the watermark exposes it.
 #[test]
-fn older_knowledge_of_the_other_members_is_corruption() {
+fn stale_incarnation_table_is_corruption() {
     let base = tempfile::tempdir().unwrap();
     let dir = base.path().join("data");
-    folder(&dir);
+    populate(&dir);
     let mut older = None;
     tamper(&dir, |db| older = db.get(b"m").unwrap());
-    let news = [(1, 78), (2, 5)].map(|(number, met)| Batch { peers: vec![(NodeId(number), met)], ..Batch::default() });
-    for (number, batch) in news.iter().enumerate() {
-        // Stopped in the middle of its work: a promise is in the mark as soon as it is synced.
+    let updates = [(1, 78), (2, 5)]
+        .map(|(number, incarnation)| Batch { peers: vec![(NodeId(number), incarnation)], ..Batch::default() });
+    for (number, batch) in updates.iter().enumerate() {
+        // No clean shutdown: the sync alone must put the new version into the watermark.
         let (mut store, reader, _) = open(&dir).unwrap();
         store.write(batch).unwrap();
         store.sync().unwrap();
         drop((store, reader));
-        let damaged = base.path().join(number.to_string());
-        common::copy_tree(&dir, &damaged);
-        tamper(&damaged, |db| older = db.insert(b"m", older.take().unwrap()).unwrap());
-        assert!(corrupt(&damaged).contains("peer state"));
+        let stale = base.path().join(number.to_string());
+        common::copy_tree(&dir, &stale);
+        tamper(&stale, |db| older = db.insert(b"m", older.take().unwrap()).unwrap());
+        assert!(corrupt(&stale).contains("peer state"));
     }
     assert_eq!(open(&dir).unwrap().2.peers.get(&NodeId(1)), Some(&78));
 }
 
 #[test]
-fn a_mark_of_another_folder_is_corruption() {
+fn foreign_watermark_is_corruption() {
     let base = tempfile::tempdir().unwrap();
     let (one, two) = (base.path().join("one"), base.path().join("two"));
     SledStore::create(&one, &common::meta(), &common::genesis()).unwrap();
@@ -232,14 +234,14 @@ fn a_mark_of_another_folder_is_corruption() {
     assert!(corrupt(&two).contains("another data directory"));
 }
 
-/// Nodes of a bank hold the same log, and often the same term and vote: then everything else would fit.
+/// The nodes of a cluster hold the same log, and often the same term and vote, so every other check would pass.
 #[test]
-fn rows_of_another_folder_are_corruption() {
+fn foreign_sled_files_are_corruption() {
     let base = tempfile::tempdir().unwrap();
     let (one, two, other) =
         (base.path().join("one"), base.path().join("two"), Meta { incarnation: 43, ..common::meta() });
-    folder(&one);
-    folder_of(&other, &two);
+    populate(&one);
+    populate_as(&other, &two);
     fs::remove_file(two.join("sled/db")).unwrap();
     fs::copy(one.join("sled/db"), two.join("sled/db")).unwrap();
     assert!(corrupt(&two).contains("files belong to another data directory"));
@@ -252,34 +254,34 @@ fn rows_of_another_folder_are_corruption() {
 }
 
 #[test]
-fn a_torn_tail_above_the_mark_is_cut_and_told() {
+fn torn_tail_above_the_watermark_is_truncated_and_reported() {
     let base = tempfile::tempdir().unwrap();
     let dir = base.path().join("data");
-    let chain = folder(&dir);
+    let chain = populate(&dir);
     tamper(&dir, |db| {
-        // A record whose later parts never arrived, and one that begins a term.
+        // A record with an invalid first part, and one that lacks its first part.
         db.insert(record_key(31, 0), vec![1; 60]).unwrap();
         db.insert(record_key(32, 1), vec![2; 60]).unwrap();
     });
     let (store, reader, opened) = open(&dir).unwrap();
-    assert_whole(&chain, &reader, &opened);
+    assert_intact(&chain, &reader, &opened);
     assert!(opened.notes.iter().any(|note| note.contains("torn tail after record 30")), "{:?}", opened.notes);
     drop((store, reader));
     let (_store, reader, opened) = open(&dir).unwrap();
-    assert_whole(&chain, &reader, &opened);
+    assert_intact(&chain, &reader, &opened);
     assert!(!opened.notes.iter().any(|note| note.contains("torn")), "{:?}", opened.notes);
 }
 
 #[test]
-fn damage_below_the_mark_or_before_good_records_is_never_cut() {
+fn corruption_below_the_watermark_or_before_intact_records_is_never_truncated() {
     let base = tempfile::tempdir().unwrap();
-    let whole = base.path().join("whole");
-    folder(&whole);
-    // The last promised record, one that is applied, the genesis block, one that is not applied.
+    let intact = base.path().join("intact");
+    populate(&intact);
+    // The last acknowledged record, an applied one, the genesis block, and an unapplied one.
     for index in [30, 20, 0, 27] {
         for remove in [true, false] {
-            let dir = base.path().join("damaged");
-            common::copy_tree(&whole, &dir);
+            let dir = base.path().join("corrupt");
+            common::copy_tree(&intact, &dir);
             tamper(&dir, |db| {
                 let key = record_key(index, 0);
                 if remove {
@@ -294,39 +296,39 @@ fn damage_below_the_mark_or_before_good_records_is_never_cut() {
             fs::remove_dir_all(&dir).unwrap();
         }
     }
-    // A damaged record above the mark, with a good one after it.
+    // A corrupt record above the watermark, followed by an intact one.
     let dir = base.path().join("hole");
-    let mut chain = folder(&dir);
+    let mut chain = populate(&dir);
     let clean = fs::read(dir.join("mark")).unwrap();
-    let mark;
+    let watermark;
     {
         let (mut store, _reader, _) = open(&dir).unwrap();
-        mark = fs::read(dir.join("mark")).unwrap();
+        watermark = fs::read(dir.join("mark")).unwrap();
         chain.small_block(2);
         chain.small_block(2);
         store.write(&chain.append_batch(31)).unwrap();
         store.close().unwrap();
     }
-    // The mark of a clean stop says that nothing followed.
+    // The watermark of a clean shutdown marks the end of the log.
     fs::write(dir.join("mark"), clean).unwrap();
     assert!(corrupt(&dir).contains("different points in time"));
-    fs::write(dir.join("mark"), mark).unwrap();
+    fs::write(dir.join("mark"), watermark).unwrap();
     tamper(&dir, |db| {
         db.insert(record_key(31, 0), vec![1; 60]).unwrap();
     });
     corrupt(&dir);
 }
 
-/// Whole rows gone or changed, with sled itself in good health.
+/// sled itself stays consistent.
 #[test]
-fn every_kind_of_row_is_missed_when_it_is_gone_and_noticed_when_it_is_changed() {
+fn missing_or_modified_row_is_corruption() {
     let base = tempfile::tempdir().unwrap();
-    let whole = base.path().join("whole");
-    folder(&whole);
+    let intact = base.path().join("intact");
+    populate(&intact);
     for key in [b"o", b"h", b"m"] {
         for remove in [true, false] {
-            let dir = base.path().join("damaged");
-            common::copy_tree(&whole, &dir);
+            let dir = base.path().join("corrupt");
+            common::copy_tree(&intact, &dir);
             tamper(&dir, |db| {
                 let mut value = db.get(key).unwrap().unwrap().to_vec();
                 if remove {
@@ -342,18 +344,18 @@ fn every_kind_of_row_is_missed_when_it_is_gone_and_noticed_when_it_is_changed() 
     }
 }
 
-/// A block, altered with its record's digest made right: the chain of hashes does not fit any more.
+/// The record's digest is recomputed, so only the hash chain exposes the change.
 #[test]
-fn a_block_that_is_not_of_this_chain_is_corruption() {
+fn foreign_block_is_corruption() {
     let base = tempfile::tempdir().unwrap();
-    let whole = base.path().join("whole");
-    let chain = folder(&whole);
-    // The genesis block, a block in the middle, the tip's, a no-op in place of a block, a term, that of the record before.
+    let intact = base.path().join("intact");
+    let chain = populate(&intact);
+    // The genesis block, a middle block, the tip, a no-op in place of a block, a term, and the previous term.
     let changes =
         [(0, "header"), (9, "header"), (25, "header"), (9, "no-op"), (9, "term"), (9, "other"), (9, "before")];
     for (index, what) in changes {
-        let dir = base.path().join("damaged");
-        common::copy_tree(&whole, &dir);
+        let dir = base.path().join("corrupt");
+        common::copy_tree(&intact, &dir);
         let mut record = chain.record(index);
         let mut before = index.checked_sub(1).map_or(0, |before| chain.record(before).term);
         match what {
@@ -375,7 +377,7 @@ fn a_block_that_is_not_of_this_chain_is_corruption() {
     }
 }
 
-/// The one row of a small record, spelled as lib/store/src/record.rs says.
+/// Encodes a small record as specified in lib/store/src/record.rs.
 fn stored(record: &Record, before: u64) -> Vec<u8> {
     let entry = record.entry.as_deref().unwrap_or_default();
     let (kind, length) = ([u8::from(record.entry.is_some())], (entry.len() as u32).to_be_bytes());
@@ -384,15 +386,13 @@ fn stored(record: &Record, before: u64) -> Vec<u8> {
     [&head[..], &digest.0, entry].concat()
 }
 
-/// Damage that begins while the node runs is found by the read that meets it.
 #[test]
-fn a_reader_never_returns_a_damaged_record() {
+fn reading_past_the_end_is_not_corruption() {
     let base = tempfile::tempdir().unwrap();
-    folder(base.path());
+    populate(base.path());
     let (_store, reader, _) = open(base.path()).unwrap();
     let good: Vec<Record> = reader.records(0, usize::MAX).unwrap();
     assert_eq!(good.len(), 31);
-    // Beyond the end there is nothing, and that is no damage.
     assert!(reader.records(31, usize::MAX).unwrap().is_empty());
     assert_eq!(reader.block(29).unwrap(), None);
 }

@@ -1,11 +1,11 @@
-//! Writes of sled that fail late, on one of its own threads, while somebody waits for them: the true error comes within a
-//! second, wherever in the life of a folder it happens, and nothing is called durable after it.
+//! Writes that fail late, on one of sled's own threads, while a caller waits for them. At any point in a directory's
+//! lifetime, the caller gets the real error within a second, and nothing is reported durable afterwards.
 //!
-//! This program has a `pwrite64` of its own, which the standard library calls instead of the system's. It lets one write
-//! to sled's file fail with `EIO`, after a pause that is long enough for everybody to wait.
+//! This binary overrides libc's `pwrite64`. It fails one write to sled's file with `EIO`, after a pause that is long
+//! enough for all callers to block.
 #![allow(unsafe_code)]
 
-use crate::common::{self, Chain};
+use crate::common::{self, ModelLog};
 use raftbank_consensus::{HardState, NodeId, Write};
 use raftbank_store::{Batch, SledStore, Store, StoreError};
 use std::{
@@ -22,20 +22,20 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Which write fails, counted from 1. Without it `one_life` is no test.
+/// The number of the write that fails, counted from 1. Without it, `child_lifecycle` does nothing.
 const NTH: &str = "RAFTBANK_STORE_TEST_LATE";
-/// The last one that a life has, and some more.
+/// A little more than the number of writes in one lifecycle.
 const WRITES: u64 = 60;
-/// Lives at the same time: they mostly wait.
-const SIDE_BY_SIDE: usize = 6;
-/// From the start of the write to its failure.
-const LATE: Duration = Duration::from_millis(60);
-/// From the failure to the error: the second that is promised, and what a busy machine needs.
-const SOON: Duration = Duration::from_millis(1_500);
-/// A life that has not ended by then hangs.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// Concurrent children, which mostly sleep.
+const CONCURRENCY: usize = 6;
+/// The time from the start of the write to its failure.
+const FAILURE_DELAY: Duration = Duration::from_millis(60);
+/// The limit from the failure to the error: one second, plus slack for a busy machine.
+const REPORT_LIMIT: Duration = Duration::from_millis(1_500);
+/// A child that runs longer than this is hung.
+const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Writes to sled's file until one fails; 0: none is to fail.
+/// Counts down the writes to sled's file until one fails. 0 disables the fault.
 static LEFT: AtomicU64 = AtomicU64::new(0);
 static FAILED_AT: Mutex<Option<Instant>> = Mutex::new(None);
 
@@ -57,7 +57,7 @@ unsafe fn write_or_fail(file: i32, bytes: *const u8, count: usize, offset: i64) 
     // SAFETY: the caller's file is open, and its bytes are readable.
     let (file, bytes) = unsafe { (BorrowedFd::borrow_raw(file), std::slice::from_raw_parts(bytes, count)) };
     let result = if is_due(file) {
-        thread::sleep(LATE);
+        thread::sleep(FAILURE_DELAY);
         *FAILED_AT.lock().unwrap() = Some(Instant::now());
         Err(rustix::io::Errno::IO)
     } else {
@@ -81,16 +81,16 @@ fn is_due(file: BorrowedFd<'_>) -> bool {
     LEFT.load(Ordering::SeqCst) > 0 && of_sled() && LEFT.fetch_sub(1, Ordering::SeqCst) == 1
 }
 
-/// Makes a folder, works with it, closes it and opens it again. What is said to be durable is so: no write has failed.
-fn live(dir: &Path, doing: &mut &str) -> Result<(), StoreError> {
+/// Creates a directory, and repeatedly opens, writes and closes it. No call may report durability after a failed write.
+fn lifecycle(dir: &Path, phase: &mut &str) -> Result<(), StoreError> {
     let durable = |result: Result<(), StoreError>| {
         result.inspect(|()| assert!(FAILED_AT.lock().unwrap().is_none(), "called durable after a failed write"))
     };
-    *doing = "creating";
+    *phase = "creating";
     durable(SledStore::create(dir, &common::meta(), &common::genesis()))?;
-    let mut chain = Chain::new();
+    let mut chain = ModelLog::new();
     for term in 1..=3 {
-        *doing = "opening";
+        *phase = "opening";
         let (mut store, reader, opened) = SledStore::open(dir, &common::expected())?;
         durable(Ok(()))?;
         let mut applied = opened.applied;
@@ -105,52 +105,54 @@ fn live(dir: &Path, doing: &mut &str) -> Result<(), StoreError> {
             batch.state = (applied + 1..from).map(|index| chain.applied(index)).collect();
             batch.peers = vec![(NodeId(1), term * 100 + round)];
             applied = from - 1;
-            *doing = "writing";
+            *phase = "writing";
             store.write(&batch)?;
-            *doing = "syncing";
+            *phase = "syncing";
             durable(store.sync())?;
         }
-        *doing = "the mark's turn";
+        *phase = "syncing the watermark";
         durable(store.sync_mark())?;
         durable(store.sync_mark())?;
-        *doing = "closing";
+        *phase = "closing";
         drop(reader);
         durable(store.close())?;
     }
     Ok(())
 }
 
-/// Not a test of its own: the other one runs it as a child. Says what came of the failure, and after how long.
+/// The child process of the test below. Prints the outcome of the failure, and its delay.
 #[test]
-fn one_life() {
+fn child_lifecycle() {
     let Some(nth) = std::env::var(NTH).ok().and_then(|text| text.parse().ok()) else { return };
     LEFT.store(nth, Ordering::SeqCst);
     let base = tempfile::tempdir().unwrap();
-    let mut doing = "";
-    let result = live(&base.path().join("data"), &mut doing);
+    let mut phase = "";
+    let result = lifecycle(&base.path().join("data"), &mut phase);
     let failed_at = *FAILED_AT.lock().unwrap();
     match (result, failed_at) {
-        (Ok(()), None) => println!("\nwhole"),
+        (Ok(()), None) => println!("\ncompleted"),
         (Err(error), Some(at)) => {
-            println!("\nfailed {} {} {doing}: {error}", at.elapsed().as_millis(), error.exit_code());
+            println!("\nfailed {} {} {phase}: {error}", at.elapsed().as_millis(), error.exit_code());
         }
         other => panic!("{other:?}"),
     }
 }
 
 #[derive(Debug)]
-enum End {
-    /// No write was the n-th.
-    Whole,
-    /// The error came so long after the failure.
-    Told { after: Duration, doing: String },
-    /// It did not end.
+enum Outcome {
+    /// There were fewer than n writes.
+    Completed,
+    /// The error was reported, this long after the failure.
+    Reported {
+        after: Duration,
+        phase: String,
+    },
     Hung,
 }
 
-fn run(nth: u64) -> End {
+fn run(nth: u64) -> Outcome {
     let mut child = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "late::one_life", "--nocapture"])
+        .args(["--exact", "late_failures::child_lifecycle", "--nocapture"])
         .env(NTH, nth.to_string())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -158,67 +160,70 @@ fn run(nth: u64) -> End {
         .unwrap();
     let started = Instant::now();
     while child.try_wait().unwrap().is_none() {
-        if started.elapsed() > PATIENCE {
+        if started.elapsed() > TIMEOUT {
             child.kill().unwrap();
             child.wait().unwrap();
-            return End::Hung;
+            return Outcome::Hung;
         }
         thread::sleep(Duration::from_millis(10));
     }
-    let (mut said, mut complaints) = (String::new(), String::new());
-    child.stdout.take().unwrap().read_to_string(&mut said).unwrap();
-    child.stderr.take().unwrap().read_to_string(&mut complaints).unwrap();
-    if said.lines().any(|line| line == "whole") {
-        return End::Whole;
+    let (mut stdout_text, mut stderr_text) = (String::new(), String::new());
+    child.stdout.take().unwrap().read_to_string(&mut stdout_text).unwrap();
+    child.stderr.take().unwrap().read_to_string(&mut stderr_text).unwrap();
+    if stdout_text.lines().any(|line| line == "completed") {
+        return Outcome::Completed;
     }
-    let told =
-        said.lines().find_map(|line| line.strip_prefix("failed ")).unwrap_or_else(|| panic!("{said}{complaints}"));
-    let mut words = told.splitn(3, ' ');
+    let reported = stdout_text
+        .lines()
+        .find_map(|line| line.strip_prefix("failed "))
+        .unwrap_or_else(|| panic!("{stdout_text}{stderr_text}"));
+    let mut words = reported.splitn(3, ' ');
     let after = Duration::from_millis(words.next().unwrap().parse().unwrap());
-    assert_eq!(words.next(), Some("7"), "write {nth}: {told}");
-    assert!(told.contains("Input/output error"), "write {nth}: {told}");
-    End::Told { after, doing: words.next().unwrap().split(':').next().unwrap().to_owned() }
+    assert_eq!(words.next(), Some("7"), "write {nth}: {reported}");
+    assert!(reported.contains("Input/output error"), "write {nth}: {reported}");
+    Outcome::Reported { after, phase: words.next().unwrap().split(':').next().unwrap().to_owned() }
 }
 
 #[test]
-fn a_write_that_fails_late_is_told_within_a_second() {
+fn late_write_failure_is_reported_within_a_second() {
     let every = common::rounds(3, 1);
     let next = AtomicU64::new(1);
-    let ends: Vec<(u64, End)> = thread::scope(|scope| {
+    let outcomes: Vec<(u64, Outcome)> = thread::scope(|scope| {
         let work = || {
-            let mut ends = Vec::new();
+            let mut outcomes = Vec::new();
             loop {
                 let nth = next.fetch_add(every, Ordering::SeqCst);
                 if nth > WRITES {
-                    return ends;
+                    return outcomes;
                 }
-                ends.push((nth, run(nth)));
+                outcomes.push((nth, run(nth)));
             }
         };
-        let threads: Vec<_> = (0..SIDE_BY_SIDE).map(|_| scope.spawn(work)).collect();
+        let threads: Vec<_> = (0..CONCURRENCY).map(|_| scope.spawn(work)).collect();
         threads.into_iter().flat_map(|thread| thread.join().unwrap()).collect()
     });
-    let hung: Vec<u64> = ends.iter().filter(|(_, end)| matches!(end, End::Hung)).map(|(nth, _)| *nth).collect();
-    let mut told: Vec<(Duration, u64, &str)> = ends
+    let hung: Vec<u64> =
+        outcomes.iter().filter(|(_, outcome)| matches!(outcome, Outcome::Hung)).map(|(nth, _)| *nth).collect();
+    let mut reported: Vec<(Duration, u64, &str)> = outcomes
         .iter()
-        .filter_map(|(nth, end)| match end {
-            End::Told { after, doing } => Some((*after, *nth, doing.as_str())),
+        .filter_map(|(nth, outcome)| match outcome {
+            Outcome::Reported { after, phase } => Some((*after, *nth, phase.as_str())),
             _ => None,
         })
         .collect();
-    told.sort_unstable();
-    let middle = told.get(told.len() / 2).map(|told| told.0);
+    reported.sort_unstable();
+    let median = reported.get(reported.len() / 2).map(|reported| reported.0);
     println!(
-        "{} told, half of them after {middle:?}, the last: {:?}; {} hung: {hung:?}",
-        told.len(),
-        told.last(),
+        "{} reported, median delay {median:?}, slowest: {:?}; {} hung: {hung:?}",
+        reported.len(),
+        reported.last(),
         hung.len()
     );
-    let mut places: Vec<&str> = told.iter().map(|told| told.2).collect();
-    places.sort_unstable();
-    places.dedup();
-    println!("while {}", places.join(", "));
+    let mut phases: Vec<&str> = reported.iter().map(|reported| reported.2).collect();
+    phases.sort_unstable();
+    phases.dedup();
+    println!("while {}", phases.join(", "));
     assert!(hung.is_empty());
-    assert!(told.len() as u64 >= 40 / every, "too few failures");
-    assert!(told.iter().all(|told| told.0 < SOON), "{told:?}");
+    assert!(reported.len() as u64 >= 40 / every, "too few failures");
+    assert!(reported.iter().all(|reported| reported.0 < REPORT_LIMIT), "{reported:?}");
 }

@@ -1,6 +1,6 @@
-//! What a start shows after each kind of end: what was shown before, as far as the mark knows that it is committed.
+//! After each kind of exit, a restart recovers the state up to the watermark's commit index.
 
-use crate::common::{self, Chain};
+use crate::common::{self, ModelLog};
 use raftbank_consensus::{HardState, Index, Write};
 use raftbank_store::{Batch, Opened, Reader, Salvage, SledReader, SledStore, Store, StoreError};
 use std::path::Path;
@@ -9,10 +9,10 @@ fn open(dir: &Path) -> Result<(SledStore, SledReader, Opened), StoreError> {
     SledStore::open(dir, &common::expected())
 }
 
-/// A new folder with ten records of one term, all synced, and what of them is applied.
-fn folder(dir: &Path, applied: Index) -> (Chain, SledStore, SledReader) {
+/// Creates a directory with ten synced records of one term, applied up to `applied`.
+fn populate(dir: &Path, applied: Index) -> (ModelLog, SledStore, SledReader) {
     SledStore::create(dir, &common::meta(), &common::genesis()).unwrap();
-    let mut chain = Chain::new();
+    let mut chain = ModelLog::new();
     chain.no_op(1);
     while chain.last_index() < 10 {
         chain.small_block(1);
@@ -27,11 +27,11 @@ fn folder(dir: &Path, applied: Index) -> (Chain, SledStore, SledReader) {
     (chain, store, reader)
 }
 
-fn results(chain: &Chain, from: Index, to: Index) -> Batch {
+fn results(chain: &ModelLog, from: Index, to: Index) -> Batch {
     Batch { state: (from..=to).map(|index| chain.applied(index)).collect(), ..Batch::default() }
 }
 
-fn assert_stands(chain: &Chain, applied: Index, reader: &SledReader, opened: &Opened) {
+fn assert_recovered(chain: &ModelLog, applied: Index, reader: &SledReader, opened: &Opened) {
     assert_eq!((opened.applied, opened.durable.committed), (applied, applied));
     assert_eq!(opened.durable.tail, chain.records(applied + 1));
     let state = chain.state_at(applied);
@@ -44,16 +44,16 @@ fn assert_stands(chain: &Chain, applied: Index, reader: &SledReader, opened: &Op
 }
 
 #[test]
-fn a_killed_process_is_followed_by_one_that_shows_the_same() {
+fn restart_after_a_kill_recovers_the_same_state() {
     for applied in [0, 1, 2, 7, 10] {
         let base = tempfile::tempdir().unwrap();
         let dir = base.path().join("data");
-        let (chain, store, reader) = folder(&dir, applied);
+        let (chain, store, reader) = populate(&dir, applied);
         drop((store, reader));
-        // Again and again, and after a clean stop.
+        // Repeatedly, and also after a clean shutdown.
         for close in [false, true, false] {
             let (store, reader, opened) = open(&dir).unwrap();
-            assert_stands(&chain, applied, &reader, &opened);
+            assert_recovered(&chain, applied, &reader, &opened);
             drop(reader);
             if close { store.close().unwrap() } else { drop(store) }
         }
@@ -61,32 +61,32 @@ fn a_killed_process_is_followed_by_one_that_shows_the_same() {
 }
 
 #[test]
-fn a_copy_of_a_killed_folder_counts_the_same_and_the_folder_keeps_every_byte() {
+fn copy_of_a_killed_node_recovers_the_same_state_and_changes_nothing() {
     let base = tempfile::tempdir().unwrap();
     let dir = base.path().join("data");
-    let (chain, store, reader) = folder(&dir, 7);
+    let (chain, store, reader) = populate(&dir, 7);
     drop((store, reader));
     let before = common::snapshot(&dir);
     let copy = SledStore::open_copy(&dir).unwrap();
-    assert_stands(&chain, 7, &copy.reader, &copy.opened);
+    assert_recovered(&chain, 7, &copy.reader, &copy.opened);
     assert_eq!(Salvage::open(&dir).unwrap().applied, Ok(7));
     assert_eq!(common::snapshot(&dir), before);
 }
 
 #[test]
-fn what_was_not_synced_as_committed_waits_for_a_leader() {
+fn unsynced_commits_wait_for_a_leader() {
     let base = tempfile::tempdir().unwrap();
     let dir = base.path().join("data");
-    let (chain, mut store, reader) = folder(&dir, 4);
+    let (chain, mut store, reader) = populate(&dir, 4);
     store.write(&results(&chain, 5, 9)).unwrap();
     assert_eq!(reader.applied().0, 9, "the running node shows it");
     drop((store, reader));
     let (mut store, reader, opened) = open(&dir).unwrap();
-    assert_stands(&chain, 4, &reader, &opened);
-    // It is applied once more when a leader says so.
+    assert_recovered(&chain, 4, &reader, &opened);
+    // They are applied again once a leader commits them.
     store.write(&results(&chain, 5, 10)).unwrap();
     drop(reader);
     store.close().unwrap();
     let (_store, reader, opened) = open(&dir).unwrap();
-    assert_stands(&chain, 10, &reader, &opened);
+    assert_recovered(&chain, 10, &reader, &opened);
 }
