@@ -6,7 +6,7 @@ use clap::{Parser, ValueEnum};
 
 use crate::verify::Against;
 
-/// Where the configuration is looked for when `--config` is not given.
+/// The default of `--config`.
 pub const CONFIG_PATH: &str = "/etc/raftbank/raftbankd.toml";
 
 const EXAMPLES: &str = "\
@@ -92,8 +92,8 @@ pub struct Args {
     #[arg(long, value_name = "FILE", requires = "restore", conflicts_with_all = actions_except("restore"))]
     pub keys: Option<PathBuf>,
 
-    /// Create the data directory from a stopped node's directory or an export of release 9810521 (format 3), and exit.
-    /// The result is a cluster of one, which the other members join. Read the procedure first (migration.md).
+    /// Create the data directory from a stopped node's directory or an export of format 3, and exit. The result is a
+    /// cluster of one, which the other members join. Read the procedure first (migration.md).
     #[arg(long, value_name = "OLD", groups = ["action", "printing"])]
     pub migrate: Option<PathBuf>,
 
@@ -119,7 +119,8 @@ pub struct Args {
     pub output: Output,
 }
 
-/// What an option of one action conflicts with. `requires` is not enough: clap waives it if another action is present.
+/// Returns the flags that an option of one action conflicts with. `requires` is not enough: clap waives it if another
+/// action is present.
 fn actions_except(own: &'static str) -> impl Iterator<Item = &'static str> {
     ["check_config", "new_key", "key", "init", "verify", "import", "restore", "migrate", "refound", "dump"]
         .into_iter()
@@ -151,7 +152,7 @@ mod tests {
     use super::{Args, Output};
 
     #[test]
-    fn the_command_line_is_consistent() {
+    fn command_line_is_consistent() {
         Args::command().debug_assert();
     }
 
@@ -162,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn only_one_thing_at_a_time() {
+    fn actions_exclude_each_other() {
         let args = Args::try_parse_from(["raftbankd", "--init", "--join", "f"]).expect("the one pair");
         assert!(args.init && args.join.is_some());
         for other in [&["--check-config"][..], &["--verify", "d"], &["--import", "f"], &["--dump", "d"], &["--key"]] {
@@ -175,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn output_belongs_to_verify_and_import() {
+    fn output_requires_an_action_with_a_result() {
         assert!(Args::try_parse_from(["raftbankd", "-o", "json"]).is_err());
         assert!(Args::try_parse_from(["raftbankd", "--init", "-o", "json"]).is_err());
         assert!(Args::try_parse_from(["raftbankd", "--import", "f", "--verify", "d"]).is_err());

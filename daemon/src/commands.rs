@@ -5,7 +5,7 @@ use raftbank_service::{Failure, disk, output};
 use raftbank_store::SledStore;
 
 use crate::args::Args;
-use crate::config::genesis::Bank;
+use crate::config::genesis::GenesisBlock;
 use crate::config::{Config, node_key, relays};
 use crate::data_dir;
 use crate::failure::of_store;
@@ -13,7 +13,7 @@ use crate::offline::restore::{self, Cut};
 use crate::offline::{check_config, dump, import, migrate, refound, verify};
 use crate::server::{self, Start};
 
-/// Does what the command line asks for and returns the exit code.
+/// Runs the command and returns the exit code.
 pub fn run(args: &Args) -> Result<u8, Failure> {
     if let Some(old) = &args.migrate {
         output::line(migrate::run(args, old)?)?;
@@ -41,7 +41,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         return Ok(0);
     }
     if !args.key {
-        // Before the key and the genesis file, which such a node lacks or has in the old form.
+        // Checked before the key and the genesis file, which a node of format 3 lacks or has in the old form.
         migrate::refuse_directory(&config.node.data_dir, &args.config)?;
     }
     let keys = node_key::load(&config.node.key)?;
@@ -51,50 +51,50 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     }
     let in_data_dir = |failure: Failure| failure.at("node.data_dir", &config.node.data_dir);
     if let Some(file) = data_dir::join_file(args, &config, &keys[0])? {
-        let bank = data_dir::join(&config, &file, &keys).map_err(in_data_dir)?;
-        made(&config, &bank)?;
+        let genesis = data_dir::join(&config, &file, &keys).map_err(in_data_dir)?;
+        report_created(&config, &genesis)?;
         if args.init {
             return Ok(0);
         }
     }
     let join = data_dir::joined(&config)?;
-    let (bank, number) = match (&join, data_dir::kept_genesis(&config)?) {
-        (Some(join), _) => (Bank::of_block(join.genesis.clone())?, Some(join.number)),
-        (None, Some(bank)) => (bank, Some(SledStore::meta(&config.node.data_dir).map_err(of_store)?.number)),
-        (None, None) => (Bank::load(&config.node.genesis)?, None),
+    let (genesis, number) = match (&join, data_dir::kept_genesis(&config)?) {
+        (Some(join), _) => (GenesisBlock::of_block(join.genesis.clone())?, Some(join.number)),
+        (None, Some(genesis)) => (genesis, Some(SledStore::meta(&config.node.data_dir).map_err(of_store)?.number)),
+        (None, None) => (GenesisBlock::load(&config.node.genesis)?, None),
     };
     if args.check_config {
-        let number = number.map_or_else(|| bank.founder(&config.node.id).map(|(number, _)| number), Ok)?;
-        output::text(check_config::report(&config, &bank, number, &relays::resolve(&config, join.as_ref())?.0))?;
+        let number = number.map_or_else(|| genesis.founder(&config.node.id).map(|(number, _)| number), Ok)?;
+        output::text(check_config::report(&config, &genesis, number, &relays::resolve(&config, join.as_ref())?.0))?;
         return Ok(0);
     }
     if args.init {
-        data_dir::init(&config, &bank, &keys).map_err(in_data_dir)?;
-        return made(&config, &bank);
+        data_dir::init(&config, &genesis, &keys).map_err(in_data_dir)?;
+        return report_created(&config, &genesis);
     }
     if args.refound {
-        let told = refound::refound(&config, &bank).map_err(in_data_dir)?;
+        let summary = refound::refound(&config, &genesis).map_err(in_data_dir)?;
         hand_over(&config)?;
-        output::line(told)?;
+        output::line(summary)?;
         return Ok(0);
     }
     if let Some(export) = &args.import {
-        let imported = import::import(&config, &bank, export).map_err(in_data_dir)?;
+        let imported = import::import(&config, &genesis, export).map_err(in_data_dir)?;
         hand_over(&config)?;
-        output::line(imported.told(&config, args.output))?;
+        output::line(imported.report(&config, args.output))?;
         return Ok(0);
     }
-    server::serve(args, &config, Start { bank, join, keys })
+    server::serve(args, &config, Start { genesis, join, keys })
 }
 
-fn made(config: &Config, bank: &Bank) -> Result<u8, Failure> {
+fn report_created(config: &Config, genesis: &GenesisBlock) -> Result<u8, Failure> {
     hand_over(config)?;
     let (dir, node) = (config.node.data_dir.display(), &config.node.id);
-    output::line(format_args!("made {dir} for {node} of bank \"{}\", cluster {}", bank.name, bank.cluster_id))?;
+    output::line(format_args!("made {dir} for {node} of bank \"{}\", cluster {}", genesis.name, genesis.cluster_id))?;
     Ok(0)
 }
 
-/// Whoever makes the folder may be another user than the service.
+/// Gives the data directory to the service user, who may not be the one that created it.
 fn hand_over(config: &Config) -> Result<(), Failure> {
     let dir = &config.node.data_dir;
     disk::hand_over(dir).map_err(|source| Failure::of_setting("node.data_dir", dir, source))

@@ -4,7 +4,7 @@ use raftbank_ledger::Violation;
 use raftbank_service::{EXIT_DISK, EXIT_INTERNAL, Failure};
 use raftbank_store::StoreError;
 
-/// An error of the store as the end of this process.
+/// Converts a store error.
 pub fn of_store(error: StoreError) -> Failure {
     let exit_code = error.exit_code();
     match error {
@@ -18,7 +18,7 @@ pub fn of_store(error: StoreError) -> Failure {
     }
 }
 
-/// A block that cannot be used is corruption, unless a newer version has written it.
+/// Classifies an invalid block: it is corruption, unless a newer version wrote it.
 pub fn invalid(violation: &Violation, message: String) -> Failure {
     if violation.is_newer() { Failure::Usage(message) } else { Failure::Corrupt(message) }
 }

@@ -1,4 +1,4 @@
-//! What tests share: a bank of one node, and its chain.
+//! Shared test fixtures: a one-node cluster and its chain.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ pub fn n1() -> NodeName {
     NodeName::parse("n1").expect("valid")
 }
 
-/// Block 0, with the account `alice` and without proof-of-work.
+/// Block 0, with the account `alice` and without proof of work.
 pub fn genesis() -> Block {
     let genesis = Genesis {
         name: "t".to_owned(),
@@ -31,7 +31,7 @@ pub fn genesis() -> Block {
     genesis.block().expect("valid")
 }
 
-/// The next block of term 1, which does this, and what it changes.
+/// Executes one operation as the next block of term 1.
 pub fn next_block(state: &mut State, id: &str, operation: Operation, time_ms: u64) -> (Block, Delta) {
     next_block_of(state, vec![request(id, operation)], time_ms)
 }
@@ -40,7 +40,7 @@ pub fn request(id: &str, operation: Operation) -> Request {
     Request::new(RequestId::parse(id).expect("valid"), operation).expect("valid")
 }
 
-/// The same with many requests.
+/// Executes requests as the next block of term 1.
 pub fn next_block_of(state: &mut State, requests: Vec<Request>, time_ms: u64) -> (Block, Delta) {
     let executed = state.execute(requests, time_ms);
     let block = executed.block(executed.seal(state, 1, n1()));

@@ -1,6 +1,6 @@
 //! Number formatting for messages.
 
-/// A number with its thousands apart, as in `1,204`.
+/// Formats a number with thousands separators, as in `1,204`.
 pub(crate) fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::with_capacity(digits.len() + digits.len() / 3);

@@ -1,4 +1,4 @@
-//! `raftbankd`: one node of a raftbank.
+//! `raftbankd`: one node of a raftbank cluster.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! The genesis file: who is in the bank, and block 0.
+//! The genesis file, which defines the initial members and block 0.
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -11,19 +11,18 @@ use raftbank_service::Failure;
 
 use crate::failure::invalid;
 
-/// Largest genesis file, in bytes.
 const FILE_BYTES_MAX: u64 = 4 << 20;
 
-/// What a node needs of its genesis file, or of block 0.
+/// Block 0, and the parameters that the daemon needs from it.
 #[derive(Clone, Debug)]
-pub struct Bank {
+pub struct GenesisBlock {
     /// Block 0.
     pub block: Block,
     /// The hash of block 0.
     pub cluster_id: Hash,
-    /// The bank's name.
+    /// The cluster's name.
     pub name: String,
-    /// The first members.
+    /// The initial members.
     pub members: BTreeMap<NodeName, MemberKey>,
     /// Leading zero bits of each block's hash.
     pub difficulty: u8,
@@ -40,13 +39,13 @@ struct NamesOnly {
     members: Vec<String>,
 }
 
-const FORMAT_3: &str = "lists its members without keys, as release 9810521 (format 3) did. To keep that ledger, run \
+const FORMAT_3: &str = "lists its members without keys, as in format 3. To keep that ledger, run \
     `raftbankd --migrate OLD_DATA_DIR --config FILE` on one member only; all others join that one with \
     `raftbankd --init --join FILE` (see guide/migration.md). For a new cluster, replace the list with \
     a [members] table of the lines that `raftbankd --key` prints on each node";
 
-impl Bank {
-    /// Reads and checks a genesis file.
+impl GenesisBlock {
+    /// Reads and validates a genesis file.
     pub fn load(path: &Path) -> Result<Self, Failure> {
         let fail = |what: String| Failure::Usage(format!("genesis file {}: {what}", path.display()));
         let mut text = String::new();
@@ -59,9 +58,9 @@ impl Bank {
         Self::parse(path, &text)
     }
 
-    /// As [`Bank::load`], with `text` in place of what the file at `path` holds.
+    /// Like [`GenesisBlock::load`], but with the file's contents in `text`.
     pub fn parse(path: &Path, text: &str) -> Result<Self, Failure> {
-        // An unknown key or a bad name is quoted, however long.
+        // The parser quotes an unknown key or a bad name in full, so bound the message.
         let fail = |what: String| {
             Failure::Usage(format!("genesis file {}: {}", path.display(), raftbank_codec::excerpt(&what, 600)))
         };
@@ -73,13 +72,13 @@ impl Bank {
         }
         let genesis: Genesis = toml::from_str(text).map_err(|error| match toml::from_str::<NamesOnly>(text) {
             Ok(file) if !file.members.is_empty() => fail(FORMAT_3.to_owned()),
-            _ => fail(format!("is not valid: {}", unquoted(text, &error))),
+            _ => fail(format!("is not valid: {}", describe_error(text, &error))),
         })?;
         let block = genesis.block().map_err(|error| fail(format!("is not valid: {}", Private(error))))?;
         Self::of_block(block)
     }
 
-    /// The bank that begins with this block.
+    /// Reads the parameters from block 0.
     pub fn of_block(block: Block) -> Result<Self, Failure> {
         let info = Genesis::from_block(&block);
         let GenesisInfo { name, members, difficulty, .. } =
@@ -87,7 +86,7 @@ impl Bank {
         Ok(Self { cluster_id: block.hash(), block, name, members, difficulty })
     }
 
-    /// Number and key of a first member.
+    /// Returns the number and key of an initial member.
     pub fn founder(&self, id: &NodeName) -> Result<(MemberNumber, &MemberKey), Failure> {
         let found = (1..).zip(&self.members).find(|(_, (name, _))| *name == id);
         found.map(|(number, (_, key))| (number, key)).ok_or_else(|| {
@@ -99,13 +98,13 @@ impl Bank {
         })
     }
 
-    /// The first members, separated by commas.
+    /// Returns the names of the initial members, separated by commas.
     pub fn names(&self) -> String {
         self.members.keys().map(NodeName::as_str).collect::<Vec<_>>().join(", ")
     }
 }
 
-/// Keys of a genesis file, which may be told; what stands beside them may not.
+/// The keys that an error may quote. Their values are confidential.
 const KEYS: [&str; 16] = [
     "name",
     "salt",
@@ -125,8 +124,8 @@ const KEYS: [&str; 16] = [
     "amount",
 ];
 
-/// Where the file is wrong, and how, without its text: the line may be the salt, and its value somebody's balance.
-fn unquoted(text: &str, error: &toml::de::Error) -> String {
+/// Describes a parse error without quoting the file, which holds the salt and balances.
+fn describe_error(text: &str, error: &toml::de::Error) -> String {
     let what = without_values(error.message());
     let Some(before) = error.span().and_then(|span| text.get(..span.start)) else { return what };
     let number = before.matches('\n').count() + 1;
@@ -138,14 +137,14 @@ fn unquoted(text: &str, error: &toml::de::Error) -> String {
     }
 }
 
-/// A message of the parser on one line. Serde quotes the value that it did not expect: "invalid type: floating point
+/// Puts a parser message on one line, and removes the value that serde quotes, as in "invalid type: floating point
 /// `1.5`, expected u64".
 fn without_values(message: &str) -> String {
     let message = message.split_whitespace().collect::<Vec<_>>().join(" ");
     let Some((kind, rest)) = message.split_once(": ").filter(|(kind, _)| kind.starts_with("invalid ")) else {
         return message;
     };
-    // The last: a value may have the word in it.
+    // Search from the end, because the value may contain these words.
     let expected = rest.rfind(", expected ").map_or("", |at| &rest[at..]);
     let unexpected = rest.split(['`', '"']).next().unwrap_or_default();
     // Without a quote there is no value: "invalid type: map, expected a sequence".
@@ -156,7 +155,7 @@ fn without_values(message: &str) -> String {
 mod tests {
     use raftbank_ledger::{MemberKey, NodeName, without_private};
 
-    use super::Bank;
+    use super::GenesisBlock;
 
     const GOOD: &str = r#"
 name = "test"
@@ -172,20 +171,20 @@ name = "alice"
 balance = 100
 "#;
 
-    fn load(text: &str) -> Result<Bank, String> {
-        let dir = tempfile::tempdir().expect("a temporary folder");
+    fn load(text: &str) -> Result<GenesisBlock, String> {
+        let dir = tempfile::tempdir().expect("a temporary directory");
         let path = dir.path().join("genesis.toml");
         std::fs::write(&path, text).expect("written");
-        Bank::load(&path).map_err(|failure| {
+        GenesisBlock::load(&path).map_err(|failure| {
             assert_eq!(failure.exit_code(), 2);
             failure.to_string()
         })
     }
 
     #[test]
-    fn a_node_finds_its_place() {
-        let bank = load(GOOD).expect("valid");
-        let founder = |name| bank.founder(&NodeName::parse(name).expect("valid"));
+    fn finds_the_number_and_key_of_an_initial_member() {
+        let genesis = load(GOOD).expect("valid");
+        let founder = |name| genesis.founder(&NodeName::parse(name).expect("valid"));
         assert_eq!(founder("n3").expect("a member"), (3, &MemberKey([3; 32])));
         let failure = founder("n4").expect_err("no member");
         assert_eq!(failure.exit_code(), 2);
@@ -193,7 +192,7 @@ balance = 100
     }
 
     #[test]
-    fn what_is_not_a_genesis_is_refused_by_name() {
+    fn invalid_genesis_errors_name_the_file_and_the_key() {
         for (text, word) in [
             (GOOD.replace("salt =", "sallt ="), "sallt"),
             (GOOD.replace("balance = 100", "balance = 1.5"), "balance"),
@@ -211,7 +210,7 @@ balance = 100
     }
 
     #[test]
-    fn no_value_of_the_file_is_quoted() {
+    fn errors_quote_no_values() {
         for (text, words) in [
             (GOOD.replace("\"a salt\"", "\"s4lt"), ["line 3", "salt"]),
             (GOOD.replace("\"a salt\"", "s4lt"), ["line 3", "salt"]),
@@ -226,14 +225,14 @@ balance = 100
         ] {
             let message = load(&text).expect_err("must be refused");
             assert!(words.iter().all(|word| message.contains(word)), "{words:?} missing in {message:?}");
-            // What is private is marked, and left out where others read it.
+            // Confidential parts are marked, and removed wherever others can read the message.
             let message = without_private(&message);
             assert!(!["s4lt", "31337", "7331"].iter().any(|secret| message.contains(secret)), "{message:?}");
         }
     }
 
     #[test]
-    fn another_salt_is_another_cluster() {
+    fn salt_changes_the_cluster_id() {
         let (a, b) = (load(GOOD).expect("valid"), load(&GOOD.replace("a salt", "b salt")).expect("valid"));
         assert_ne!(a.cluster_id, b.cluster_id);
     }

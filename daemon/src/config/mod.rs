@@ -19,35 +19,35 @@ use raftbank_store::Limits;
 use raftbank_wire::paths::RELAYS_MAX;
 use serde::Deserialize;
 
-/// Longest timer, in milliseconds.
+/// The longest timer.
 const TIMER_MS_MAX: u64 = 600_000;
-/// Longest time between two signed heads, in milliseconds.
+/// The longest interval between checkpoints.
 const CHECKPOINTS_MS_MAX: u64 = 60_000;
-/// The largest request (a key-value pair of full size, with its id) fits into this many bytes.
-const BATCH_BYTES_LEAST: usize = 68 * 1024;
+/// Fits the largest request: a key-value pair of full size, with its id.
+const BATCH_BYTES_MIN: usize = 68 * 1024;
 
 /// A valid configuration.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// Who this node is and where its files are.
+    /// The node's identity and paths.
     pub node: Node,
     /// The relays.
     #[serde(default)]
     pub relay: Relay,
-    /// Timers of the consensus.
+    /// Consensus timers.
     #[serde(default)]
     pub timers: Timers,
-    /// Bounds of a block.
+    /// The size limits of a block.
     #[serde(default)]
     pub batch: Batch,
-    /// Signed heads.
+    /// Checkpoint signing.
     #[serde(default)]
     pub checkpoints: Checkpoints,
     /// Logging.
     #[serde(default)]
     pub log: Log,
-    /// `[storage]`
+    /// Log ranges, index flushes and the scrub.
     #[serde(default)]
     pub storage: Storage,
 }
@@ -56,9 +56,9 @@ pub struct Config {
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Storage {
-    /// The active log range is sealed at so many bytes of records.
+    /// The active log range is sealed at this many bytes of records.
     pub range_bytes: u64,
-    /// The index is flushed after so many requests.
+    /// The index is flushed after this many requests.
     pub flush_requests: u64,
     /// Time between two scrubs, in seconds.
     pub scrub_interval_s: u64,
@@ -74,7 +74,7 @@ impl Default for Storage {
 }
 
 impl Storage {
-    /// As the store takes them.
+    /// Returns the store's limits.
     pub fn limits(&self) -> Limits {
         let index = raftbank_index::Limits { flush_requests: self.flush_requests, ..Default::default() };
         Limits { range_bytes: self.range_bytes, index }
@@ -101,7 +101,7 @@ impl Storage {
 pub struct Node {
     /// This node's name in the genesis file.
     pub id: NodeName,
-    /// The data folder.
+    /// The data directory.
     pub data_dir: PathBuf,
     /// The genesis file. A member that was added later needs none.
     #[serde(default = "default_genesis")]
@@ -112,7 +112,7 @@ pub struct Node {
     /// The Unix socket for `bankctl`.
     #[serde(default = "default_socket")]
     pub socket: PathBuf,
-    /// Users of this machine who may name the author of a request.
+    /// The local users that may name the author of a request.
     #[serde(default, deserialize_with = "list")]
     pub gateways: Vec<String>,
 }
@@ -121,7 +121,7 @@ pub struct Node {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Relay {
-    /// `host:port` of each relay; up to three. Empty: as the join file says.
+    /// `host:port` of up to three relays. If empty, the join file's are used.
     #[serde(default, deserialize_with = "list")]
     pub addresses: Vec<String>,
     /// The file with the secret that relays and nodes share.
@@ -139,13 +139,13 @@ impl Default for Relay {
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Timers {
-    /// The clock of all other timers.
+    /// The resolution of all other timers.
     pub tick_ms: u64,
-    /// How often a leader is heard.
+    /// The leader's heartbeat interval.
     pub heartbeat_ms: u64,
-    /// Shortest silence after which a node campaigns.
+    /// The shortest election timeout.
     pub election_min_ms: u64,
-    /// Longest silence after which a node campaigns.
+    /// The longest election timeout.
     pub election_max_ms: u64,
 }
 
@@ -153,9 +153,9 @@ pub struct Timers {
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Batch {
-    /// Most requests in a block.
+    /// The most requests in a block.
     pub requests_max: usize,
-    /// Most bytes of requests in a block.
+    /// The most bytes of requests in a block.
     pub bytes_max: usize,
 }
 
@@ -163,7 +163,7 @@ pub struct Batch {
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Checkpoints {
-    /// How often a leader lets a new head be signed, in milliseconds; 0: never.
+    /// The interval between checkpoints, in milliseconds; 0 disables them.
     pub interval_ms: u64,
 }
 
@@ -173,7 +173,7 @@ pub struct Checkpoints {
 pub struct Log {
     /// `error`, `warn`, `info`, `debug`, `trace` or `off`.
     pub level: Level,
-    /// Folder of the rolling log files; empty: standard error only.
+    /// The directory of the rotated log files. If empty, logs go only to standard error.
     pub dir: PathBuf,
 }
 
@@ -212,7 +212,7 @@ impl Default for Checkpoints {
 }
 
 impl Timers {
-    /// How long an answer may take: the old leader is missed, a new one is elected, and a request goes to it and back.
+    /// Returns how long a response may take: time to detect a failed leader, elect a new one, and retry the request.
     pub fn patience(&self) -> Duration {
         Duration::from_millis(self.election_max_ms.saturating_mul(3))
     }
@@ -257,9 +257,9 @@ impl Settings for Config {
             return Err(format!("batch.requests_max = {requests} is not in 1..={BLOCK_REQUESTS_MAX}"));
         }
         // A block must hold the largest request, and stay below the largest block with its outcomes and lengths.
-        let (least, most) = (BATCH_BYTES_LEAST, BLOCK_BYTES_MAX / 2);
-        if !(least..=most).contains(&bytes) {
-            return Err(format!("batch.bytes_max = {bytes} is not in {least}..={most}"));
+        let (min, max) = (BATCH_BYTES_MIN, BLOCK_BYTES_MAX / 2);
+        if !(min..=max).contains(&bytes) {
+            return Err(format!("batch.bytes_max = {bytes} is not in {min}..={max}"));
         }
         match self.checkpoints.interval_ms {
             0..=CHECKPOINTS_MS_MAX => Ok(()),
@@ -289,11 +289,11 @@ impl Config {
             ("election_min_ms", election_min_ms),
             ("election_max_ms", election_max_ms),
         ];
-        for ((before, least), (key, ms)) in timers.iter().zip(&timers[1..]) {
-            // They count in ticks, rounded up.
-            if ms.div_ceil(tick_ms) <= least.div_ceil(tick_ms) {
+        for ((before, min), (key, ms)) in timers.iter().zip(&timers[1..]) {
+            // Timers are compared in ticks, rounded up.
+            if ms.div_ceil(tick_ms) <= min.div_ceil(tick_ms) {
                 return Err(format!(
-                    "timers.{key} = {ms} must be at least a tick ({tick_ms}) longer than {before} = {least}"
+                    "timers.{key} = {ms} must be at least a tick ({tick_ms}) longer than {before} = {min}"
                 ));
             }
         }

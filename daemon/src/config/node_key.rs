@@ -1,8 +1,8 @@
-//! The node's private key. It lies outside the data folder: whoever has a disk of this machine is no member, and a new disk
-//! needs no new key.
+//! The node's private key, which signs checkpoints and encrypts traffic. It is kept outside the data directory, so that
+//! a stolen disk grants no membership and a new disk needs no new key.
 //!
-//! The others know its public part. With it the node signs heads of the chain, and encrypts what it sends. The file keeps the
-//! keys before, the newest first: they are needed until the others know the new one, and to sign that very change.
+//! The file also keeps previous keys, newest first. The previous one is needed until the cluster has registered the new
+//! one, and to sign that change.
 
 use std::fs::{self, File, Permissions};
 use std::io::{ErrorKind, Read, Write};
@@ -21,44 +21,43 @@ use raftbank_wire::client::NodeConnection;
 use crate::config::Config;
 use crate::random;
 
-/// The name in the file. A key belongs to a machine, and may be that of a member in any bank.
+/// The key name in the file. A key belongs to a machine, not to a cluster.
 const NAME: &str = "raftbank";
-/// Most keys in a file. Older ones are dropped.
+/// The most keys in a file. Older ones are dropped.
 const KEYS_MAX: usize = 8;
-/// Longer than any such file.
+/// Exceeds any valid file.
 const BYTES_MAX: u64 = 4_096;
-/// Only its owner may read it.
 const MODE: u32 = 0o600;
 
 /// Reads the node's keys, the newest first.
 ///
 /// # Errors
-/// There are none, or the file is damaged or cannot be read.
+/// The file is missing, corrupt or unreadable.
 pub fn load(path: &Path) -> Result<Vec<SignerKey>, Failure> {
     let shown = path.display();
     let Some(text) = read(path)? else {
         let text = format!("node.key = \"{shown}\": no such file. Create it with `raftbankd --new-key`");
         return Err(Failure::Usage(text));
     };
-    let damaged = || {
+    let corrupt = || {
         Failure::Usage(format!(
             "this node's private key {shown} is corrupt: restore it from a backup, or move it aside, create a new \
              one (`raftbankd --new-key`) and register it by running `bankctl member rekey` on a member"
         ))
     };
-    let text = String::from_utf8(text).map_err(|_| damaged())?;
+    let text = String::from_utf8(text).map_err(|_| corrupt())?;
     let keys =
-        text.split_inclusive('\n').map(SignerKey::parse).collect::<Result<Vec<_>, _>>().map_err(|_| damaged())?;
+        text.split_inclusive('\n').map(SignerKey::parse).collect::<Result<Vec<_>, _>>().map_err(|_| corrupt())?;
     if keys.is_empty() || keys.len() > KEYS_MAX || keys.iter().any(|key| key.verifier().kind() != KeyKind::Node) {
-        return Err(damaged());
+        return Err(corrupt());
     }
     Ok(keys)
 }
 
-/// Makes a new key. Those before stay in the file, and the file stays its owner's: root may make a key for the service.
+/// Generates a new key. The file keeps its previous keys and its owner, so root can do this for the service user.
 ///
 /// # Errors
-/// The file is damaged, or cannot be written.
+/// The file is corrupt or cannot be written.
 pub fn renew(path: &Path) -> Result<SignerKey, Failure> {
     renew_keeping(path, || Ok(None))
 }
@@ -94,17 +93,17 @@ fn status(socket: &Path) -> Option<StatusReply> {
     })
 }
 
-/// `in_use` is asked only if a key has to be dropped.
+/// `in_use` is called only if a key has to be dropped.
 fn renew_keeping(
     path: &Path,
     in_use: impl FnOnce() -> Result<Option<MemberKey>, Failure>,
 ) -> Result<SignerKey, Failure> {
-    let mut before = if path.exists() { load(path)? } else { Vec::new() };
-    if before.len() == KEYS_MAX && in_use()? == before.last().map(public) {
-        before.remove(KEYS_MAX - 2);
+    let mut previous = if path.exists() { load(path)? } else { Vec::new() };
+    if previous.len() == KEYS_MAX && in_use()? == previous.last().map(public) {
+        previous.remove(KEYS_MAX - 2);
     }
     let key = SignerKey::new(NAME, KeyKind::Node, &random::seed()?).expect("a name");
-    let keys: String = [&key].into_iter().chain(&before).take(KEYS_MAX).map(SignerKey::secret).collect();
+    let keys: String = [&key].into_iter().chain(&previous).take(KEYS_MAX).map(SignerKey::secret).collect();
     let write = || {
         // The previous file's mode may be too wide. Its owner is kept.
         let mut file = AtomicWriteFile::options().mode(MODE).preserve_mode(false).preserve_owner(true).open(path)?;
@@ -115,14 +114,14 @@ fn renew_keeping(
     Ok(key)
 }
 
-/// What others have to know of a key.
+/// Returns the public key.
 pub fn public(key: &SignerKey) -> MemberKey {
     MemberKey(key.verifier().public())
 }
 
-/// The line for `[members]` of the genesis file.
+/// Returns the line for `[members]` in the genesis file.
 pub fn line(node: &NodeName, key: &SignerKey) -> String {
-    // A dot in a name would make it a key of two parts.
+    // An unquoted dot would make it a dotted TOML key.
     let name = node.as_str();
     if name.contains('.') {
         format!("\"{name}\" = \"{}\"", public(key))
@@ -131,7 +130,7 @@ pub fn line(node: &NodeName, key: &SignerKey) -> String {
     }
 }
 
-/// The file's bytes; `None` if there is none.
+/// Returns `None` if the file does not exist.
 fn read(path: &Path) -> Result<Option<Vec<u8>>, Failure> {
     let failed = |source| Failure::of_setting("node.key", path, source);
     let file = match File::open(path) {
@@ -144,8 +143,8 @@ fn read(path: &Path) -> Result<Option<Vec<u8>>, Failure> {
     Ok(Some(bytes))
 }
 
-/// Takes everyone's rights but the owner's away. Returns a sentence for the log if there were any.
-pub fn narrow(path: &Path) -> Option<String> {
+/// Restricts the file to its owner. Returns a warning to log if its mode was wider.
+pub fn restrict_mode(path: &Path) -> Option<String> {
     let mode = fs::metadata(path).ok()?.permissions().mode() & 0o7777;
     if mode & !MODE == 0 {
         return None;

@@ -8,7 +8,7 @@ use raftbank_wire::admission::{NO_SECRET, Secret};
 
 use super::Config;
 
-/// The relays, and the secret that the node shares with them. What the configuration does not say, the join file does.
+/// Returns the relay addresses and the secret. The join file supplies whatever the configuration omits.
 pub fn resolve(config: &Config, join: Option<&Join>) -> Result<(Vec<String>, Secret), Failure> {
     let path = &config.relay.secret;
     let (text, file) = match join {

@@ -20,8 +20,8 @@ fn load(text: &str, variables: &[(&str, &str)]) -> Result<Config, Failure> {
     Config::parse(Path::new("node.toml"), text, variables)
 }
 
-/// The message of the error, which must name the file and each of `words`.
-fn refused(text: &str, variables: &[(&str, &str)], words: &[&str]) {
+/// Asserts that loading fails with one line that names the file and each of `words`.
+fn assert_rejected(text: &str, variables: &[(&str, &str)], words: &[&str]) {
     let message = load(text, variables).expect_err("must be refused").to_string();
     for word in words.iter().chain(&["node.toml"]) {
         assert!(message.contains(word), "{word:?} is missing in {message:?}");
@@ -30,7 +30,7 @@ fn refused(text: &str, variables: &[(&str, &str)], words: &[&str]) {
 }
 
 #[test]
-fn the_least_configuration_has_the_documented_defaults() {
+fn minimal_configuration_has_the_documented_defaults() {
     let config = load(GOOD, &[]).expect("valid");
     assert_eq!((config.timers.tick_ms, config.timers.heartbeat_ms), (10, 50));
     assert_eq!((config.timers.election_min_ms, config.timers.election_max_ms), (150, 300));
@@ -41,20 +41,20 @@ fn the_least_configuration_has_the_documented_defaults() {
 }
 
 #[test]
-fn the_shipped_sample_is_valid() {
+fn shipped_sample_is_valid() {
     let config = load(include_str!("../../../etc/raftbankd.toml"), &[]).expect("valid");
     assert_eq!(config.node.gateways, ["raftbank-httpd"]);
 }
 
 #[test]
-fn nobody_is_a_gateway_unless_named() {
+fn gateways_default_to_none() {
     assert!(load(GOOD, &[]).expect("valid").node.gateways.is_empty());
     let variable = ("RAFTBANKD_NODE__GATEWAYS", "web,raftbank-httpd");
     assert_eq!(load(GOOD, &[variable]).expect("valid").node.gateways, ["web", "raftbank-httpd"]);
 }
 
 #[test]
-fn the_environment_overrides_the_file() {
+fn environment_overrides_the_file() {
     let config = load(
         GOOD,
         &[
@@ -70,44 +70,44 @@ fn the_environment_overrides_the_file() {
     assert_eq!(config.node.data_dir, Path::new("elsewhere"));
     assert_eq!(config.timers.election_max_ms, 900);
     assert_eq!(config.log.level.0, LevelFilter::DEBUG);
-    // A name of digits stays the name it is.
+    // A numeric name stays a string.
     assert_eq!(load(GOOD, &[("RAFTBANKD_NODE__ID", "007")]).expect("valid").node.id.as_str(), "007");
 }
 
 #[test]
-fn the_environment_can_supply_what_the_file_leaves_out() {
+fn environment_supplies_missing_keys() {
     let text = GOOD.replace("id = \"n1\"", "");
-    refused(&text, &[], &["node.id"]);
+    assert_rejected(&text, &[], &["node.id"]);
     assert_eq!(load(&text, &[("RAFTBANKD_NODE__ID", "n3")]).expect("valid").node.id.as_str(), "n3");
 }
 
 #[test]
-fn unknown_keys_are_errors_wherever_they_stand() {
-    refused(&GOOD.replace("id =", "idd ="), &[], &["idd"]);
-    refused(&format!("{GOOD}\n[timers]\nhartbeat_ms = 5\n"), &[], &["hartbeat_ms"]);
-    refused(&format!("{GOOD}\n[bach]\n"), &[], &["bach"]);
-    refused(&format!("peers = [\"n2\"]\n{GOOD}"), &[], &["peers"]);
-    refused(GOOD, &[("RAFTBANKD_NODE__NAME", "n1")], &["name"]);
+fn unknown_keys_are_rejected_in_any_section() {
+    assert_rejected(&GOOD.replace("id =", "idd ="), &[], &["idd"]);
+    assert_rejected(&format!("{GOOD}\n[timers]\nhartbeat_ms = 5\n"), &[], &["hartbeat_ms"]);
+    assert_rejected(&format!("{GOOD}\n[bach]\n"), &[], &["bach"]);
+    assert_rejected(&format!("peers = [\"n2\"]\n{GOOD}"), &[], &["peers"]);
+    assert_rejected(GOOD, &[("RAFTBANKD_NODE__NAME", "n1")], &["name"]);
 }
 
 #[test]
 fn missing_keys_are_named() {
-    refused(&GOOD.replace("data_dir = \"data/n1\"", ""), &[], &["data_dir"]);
+    assert_rejected(&GOOD.replace("data_dir = \"data/n1\"", ""), &[], &["data_dir"]);
 }
 
 #[test]
-fn what_is_not_toml_or_not_a_number_is_refused() {
-    refused("[node\nid = 1", &[], &[]);
-    refused(&format!("{GOOD}\n[timers]\ntick_ms = \"soon\"\n"), &[], &["tick_ms", "soon"]);
-    refused(&format!("{GOOD}\n[timers]\ntick_ms = -1\n"), &[], &["tick_ms"]);
+fn invalid_toml_and_numbers_are_rejected() {
+    assert_rejected("[node\nid = 1", &[], &[]);
+    assert_rejected(&format!("{GOOD}\n[timers]\ntick_ms = \"soon\"\n"), &[], &["tick_ms", "soon"]);
+    assert_rejected(&format!("{GOOD}\n[timers]\ntick_ms = -1\n"), &[], &["tick_ms"]);
     let missing = Config::load(Path::new("/nonexistent/node.toml")).expect_err("missing").to_string();
     assert!(missing.contains("/nonexistent/node.toml"), "{missing}");
 }
 
 #[test]
-fn bad_addresses_are_refused() {
+fn invalid_addresses_are_rejected() {
     for bad in ["relay", "relay:", ":7400", "relay:0", "relay:65536", "relay:+80", "re lay:80", "::1:7400", "[x]:1"] {
-        refused(GOOD, &[("RAFTBANKD_RELAY__ADDRESSES", bad)], &["relay.addresses", bad]);
+        assert_rejected(GOOD, &[("RAFTBANKD_RELAY__ADDRESSES", bad)], &["relay.addresses", bad]);
     }
     for good in ["relay:7400", "bank-relay.example:1", "10.0.0.1:65535", "[::1]:7400"] {
         load(GOOD, &[("RAFTBANKD_RELAY__ADDRESSES", good)]).expect(good);
@@ -115,17 +115,17 @@ fn bad_addresses_are_refused() {
 }
 
 #[test]
-fn bad_names_paths_and_levels_are_refused() {
+fn invalid_names_paths_and_levels_are_rejected() {
     for bad in ["", "n 1", "n/1", &"n".repeat(33)] {
-        refused(GOOD, &[("RAFTBANKD_NODE__ID", bad)], &["node.id"]);
+        assert_rejected(GOOD, &[("RAFTBANKD_NODE__ID", bad)], &["node.id"]);
     }
-    refused(GOOD, &[("RAFTBANKD_NODE__DATA_DIR", "")], &["node.data_dir"]);
-    refused(GOOD, &[("RAFTBANKD_NODE__SOCKET", &"s".repeat(108))], &["node.socket", "108"]);
-    refused(GOOD, &[("RAFTBANKD_LOG__LEVEL", "loud")], &["log.level", "loud"]);
+    assert_rejected(GOOD, &[("RAFTBANKD_NODE__DATA_DIR", "")], &["node.data_dir"]);
+    assert_rejected(GOOD, &[("RAFTBANKD_NODE__SOCKET", &"s".repeat(108))], &["node.socket", "108"]);
+    assert_rejected(GOOD, &[("RAFTBANKD_LOG__LEVEL", "loud")], &["log.level", "loud"]);
 }
 
 #[test]
-fn timers_keep_their_order() {
+fn timers_must_ascend() {
     for (timers, key) in [
         ("tick_ms = 0", "tick_ms"),
         ("tick_ms = 1001", "tick_ms"),
@@ -137,21 +137,25 @@ fn timers_keep_their_order() {
         ("tick_ms = 100\nheartbeat_ms = 110", "election_min_ms"),
         ("election_min_ms = 295", "election_max_ms"),
     ] {
-        refused(&format!("{GOOD}\n[timers]\n{timers}\n"), &[], &[key]);
+        assert_rejected(&format!("{GOOD}\n[timers]\n{timers}\n"), &[], &[key]);
     }
     load(&format!("{GOOD}\n[timers]\ntick_ms = 1\nheartbeat_ms = 1\nelection_min_ms = 2\nelection_max_ms = 3\n"), &[])
         .expect("the shortest timers");
 }
 
 #[test]
-fn checkpoints_may_be_off_and_not_too_rare() {
+fn checkpoint_interval_is_optional_and_bounded() {
     assert_eq!(load(GOOD, &[]).expect("valid").checkpoints.interval_ms, 100);
     for good in [0, 1, 60_000] {
         let text = format!("{GOOD}\n[checkpoints]\ninterval_ms = {good}\n");
         assert_eq!(load(&text, &[]).expect("valid").checkpoints.interval_ms, good);
     }
-    refused(&format!("{GOOD}\n[checkpoints]\ninterval_ms = 60001\n"), &[], &["checkpoints.interval_ms", "60001"]);
-    refused(&format!("{GOOD}\n[checkpoints]\nevery_ms = 1\n"), &[], &["every_ms"]);
+    assert_rejected(
+        &format!("{GOOD}\n[checkpoints]\ninterval_ms = 60001\n"),
+        &[],
+        &["checkpoints.interval_ms", "60001"],
+    );
+    assert_rejected(&format!("{GOOD}\n[checkpoints]\nevery_ms = 1\n"), &[], &["every_ms"]);
 }
 
 #[test]
@@ -162,12 +166,12 @@ fn batches_are_bounded() {
         ("bytes_max = 1000", "bytes_max"),
         ("bytes_max = 4194304", "bytes_max"),
     ] {
-        refused(&format!("{GOOD}\n[batch]\n{batch}\n"), &[], &[key]);
+        assert_rejected(&format!("{GOOD}\n[batch]\n{batch}\n"), &[], &[key]);
     }
 }
 
 #[test]
-fn relay_address_of_release_9810521_is_one_of_addresses() {
+fn format_3_relay_address_is_an_alias_of_addresses() {
     let old = include_str!("../../../tests/releases/9810521/etc/raftbankd.toml");
     let (former, current) = (("RAFTBANKD_RELAY__ADDRESS", "a:1"), ("RAFTBANKD_RELAY__ADDRESSES", "b:2,c:3"));
     let relays = |text: &str, variables: &[_]| load(text, variables).expect("valid").relay.addresses;
@@ -177,7 +181,7 @@ fn relay_address_of_release_9810521_is_one_of_addresses() {
     assert_eq!(relays(GOOD, &[former]), ["a:1"]);
     let added = format!("{GOOD}address = \"a:1\"\n");
     assert_eq!(relays(&added.replace("[\"127.0.0.1:7400\"]", "[]"), &[]), ["a:1"]);
-    refused(&added, &[], &["relay.address", "only one"]);
-    refused(GOOD, &[former, current], &["relay.address", "only one"]);
-    refused(old, &[(former.0, "no-port")], &["relay.address", "no port"]);
+    assert_rejected(&added, &[], &["relay.address", "only one"]);
+    assert_rejected(GOOD, &[former, current], &["relay.address", "only one"]);
+    assert_rejected(old, &[(former.0, "no-port")], &["relay.address", "no port"]);
 }

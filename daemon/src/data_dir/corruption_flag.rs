@@ -1,5 +1,5 @@
-//! The sticky mark of corruption: once a node has stopped with exit code 6, its data folder says so, and no start
-//! serves from it until an operator has acted.
+//! The corruption flag. A node that has stopped with exit code 6 leaves it in its data directory, and does not start
+//! again until an operator has intervened.
 
 use std::fs::File;
 use std::io::{Read, Write};
@@ -7,12 +7,11 @@ use std::path::{Path, PathBuf};
 
 use raftbank_service::Failure;
 
-/// Name of the mark in the data folder.
 const FILE_NAME: &str = "corrupt";
-/// A reason longer than this is cut, in bytes.
+/// A longer reason is truncated.
 const REASON_BYTES_MAX: u64 = 4096;
 
-/// Refuses with the reason of an earlier run, if that run found damage.
+/// Fails with the recorded reason if the flag is set.
 pub fn check(data_dir: &Path) -> Result<(), Failure> {
     match read(data_dir)? {
         None => Ok(()),
@@ -35,7 +34,7 @@ pub fn check(data_dir: &Path) -> Result<(), Failure> {
     }
 }
 
-/// The reason that an earlier run has left, if any.
+/// Returns the recorded reason if the flag is set.
 pub fn read(data_dir: &Path) -> Result<Option<String>, Failure> {
     let path = file(data_dir);
     let opened = match File::open(&path) {
@@ -52,11 +51,11 @@ pub fn read(data_dir: &Path) -> Result<Option<String>, Failure> {
         .read_to_end(&mut bytes)
         .map_err(Failure::io(format!("cannot read {}", path.display())))?;
     let reason = String::from_utf8_lossy(&bytes).trim().to_owned();
-    // The disk may have been full when it was left.
+    // The disk may have been full when the flag was written.
     Ok(Some(if reason.is_empty() { "(the reason could not be recorded)".to_owned() } else { reason }))
 }
 
-/// Leaves the reason, durably. The first reason stays: later ones may follow from it.
+/// Sets the flag durably. The first reason is kept, because later ones may be its consequences.
 pub fn write(data_dir: &Path, reason: &str) -> std::io::Result<()> {
     let mut text = reason.trim().to_owned();
     if !text.ends_with('.') {
@@ -83,12 +82,12 @@ mod tests {
     use super::{check, read, write};
 
     #[test]
-    fn a_mark_stays_and_names_the_way_out() {
-        let dir = tempfile::tempdir().expect("a temporary folder");
-        check(dir.path()).expect("no mark yet");
+    fn flag_keeps_the_first_reason_and_names_the_remedy() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        check(dir.path()).expect("no flag yet");
         write(dir.path(), "block 7 is not what this node computed").expect("written");
         write(dir.path(), "something later").expect("kept");
-        let failure = check(dir.path()).expect_err("marked");
+        let failure = check(dir.path()).expect_err("flagged");
         assert_eq!(failure.exit_code(), 6);
         let text = failure.to_string();
         assert!(
@@ -100,8 +99,8 @@ mod tests {
     }
 
     #[test]
-    fn a_flag_that_a_full_disk_caused_does_not_advise_giving_up_the_data() {
-        let dir = tempfile::tempdir().expect("a temporary folder");
+    fn flag_caused_by_a_full_disk_does_not_advise_discarding_data() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
         let reason = "corruption: the committed records up to record 9 do not form a valid chain: /d/index/0-1 is \
                       corrupt: LsmTreeError: Io(Custom { kind: StorageFull, … }); move the directory aside";
         write(dir.path(), reason).expect("written");
@@ -110,8 +109,8 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_that_does_not_exist_has_no_mark() {
-        let dir = tempfile::tempdir().expect("a temporary folder");
-        check(&dir.path().join("missing")).expect("no mark");
+    fn missing_directory_has_no_flag() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        check(&dir.path().join("missing")).expect("no flag");
     }
 }

@@ -17,27 +17,27 @@ use raftbank_store::{Meta, SledStore, StoreError};
 
 use crate::args::Args;
 use crate::config::Config;
-use crate::config::genesis::Bank;
+use crate::config::genesis::GenesisBlock;
 use crate::config::node_key;
 use crate::failure::of_store;
 use crate::random;
 
-/// In the data folder of a member that was added: what it was told.
+/// The copy of the join file, on a member that was added later.
 const JOIN_NAME: &str = "join";
 /// In the data directory of a node that has no genesis file: block 0.
 const GENESIS_NAME: &str = "block0";
 
-/// Makes the data folder of a first member of a new bank.
-pub fn init(config: &Config, bank: &Bank, keys: &[SignerKey]) -> Result<(), Failure> {
-    let (number, key) = bank.founder(&config.node.id)?;
+/// Creates the data directory of an initial member.
+pub fn init(config: &Config, genesis: &GenesisBlock, keys: &[SignerKey]) -> Result<(), Failure> {
+    let (number, key) = genesis.founder(&config.node.id)?;
     check_key(keys, key, "the genesis file")?;
-    make(&config.node.data_dir, config, bank, number)
+    create(&config.node.data_dir, config, genesis, number)
 }
 
 /// The join file that `--join` names or `--rejoin` implies.
 ///
-/// A member that lost its disk has forgotten its votes, so the others must admit it again under a new number. In release
-/// 9810521, `--rejoin` needed no such step.
+/// A member that lost its disk has forgotten its votes, so the others must admit it again under a new number. In format
+/// 3, `--rejoin` needed no such step.
 pub fn join_file(args: &Args, config: &Config, key: &SignerKey) -> Result<Option<PathBuf>, Failure> {
     // A start with `--rejoin` that was interrupted is repeated with the same flag.
     let resumes = !args.init && exists(&config.node.data_dir.join(JOIN_NAME));
@@ -56,8 +56,8 @@ pub fn join_file(args: &Args, config: &Config, key: &SignerKey) -> Result<Option
     )))
 }
 
-/// Makes the data folder of a member that was added.
-pub fn join(config: &Config, path: &Path, keys: &[SignerKey]) -> Result<Bank, Failure> {
+/// Creates the data directory of a joining member.
+pub fn join(config: &Config, path: &Path, keys: &[SignerKey]) -> Result<GenesisBlock, Failure> {
     let join = read(path)?.ok_or_else(|| Failure::Usage(format!("{}: no such file", path.display())))?;
     if join.node != config.node.id {
         let (path, node, id) = (path.display(), &join.node, &config.node.id);
@@ -68,10 +68,10 @@ pub fn join(config: &Config, path: &Path, keys: &[SignerKey]) -> Result<Bank, Fa
     if let Some(member) = join.members.get(join.number) {
         check_key(keys, &member.key, "the join file")?;
     }
-    let (bank, dir) = (Bank::of_block(join.genesis.clone())?, &config.node.data_dir);
-    make(dir, config, &bank, join.number)?;
+    let (genesis, dir) = (GenesisBlock::of_block(join.genesis.clone())?, &config.node.data_dir);
+    create(dir, config, &genesis, join.number)?;
     write_new(dir, JOIN_NAME, join.to_string().as_bytes())?;
-    Ok(bank)
+    Ok(genesis)
 }
 
 pub(crate) fn write_new(dir: &Path, name: &str, content: &[u8]) -> Result<(), Failure> {
@@ -89,8 +89,8 @@ pub fn keep_genesis(dir: &Path, block: &Block) -> Result<(), Failure> {
     write_new(dir, GENESIS_NAME, &block.encode())
 }
 
-/// The ledger of a data directory that [keeps its block 0](keep_genesis).
-pub fn kept_genesis(config: &Config) -> Result<Option<Bank>, Failure> {
+/// Returns block 0 of a data directory that [keeps it](keep_genesis).
+pub fn kept_genesis(config: &Config) -> Result<Option<GenesisBlock>, Failure> {
     let (dir, path) = (&config.node.data_dir, config.node.data_dir.join(GENESIS_NAME));
     let bytes = match fs::read(&path) {
         Ok(bytes) => bytes,
@@ -101,8 +101,8 @@ pub fn kept_genesis(config: &Config) -> Result<Option<Bank>, Failure> {
     };
     let cluster_id = SledStore::meta(dir).map_err(of_store)?.cluster_id;
     let block = Block::decode(&bytes).ok().filter(|block| block.hash() == cluster_id);
-    let bank = block.and_then(|block| Bank::of_block(block).ok());
-    bank.map(Some).ok_or_else(|| Failure::Corrupt(format!("{} is corrupt", path.display())))
+    let genesis = block.and_then(|block| GenesisBlock::of_block(block).ok());
+    genesis.map(Some).ok_or_else(|| Failure::Corrupt(format!("{} is corrupt", path.display())))
 }
 
 /// Copies the files that stand in for a genesis file to a new data directory.
@@ -116,7 +116,7 @@ pub fn copy_origin(from: &Path, to: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-/// What a member was told that was added; `None` for a first one.
+/// Returns the stored join file, or `None` for an initial member.
 pub fn joined(config: &Config) -> Result<Option<Join>, Failure> {
     let dir = &config.node.data_dir;
     read(&dir.join(JOIN_NAME)).map_err(|failure| failure.at("node.data_dir", dir))
@@ -134,7 +134,7 @@ fn read(path: &Path) -> Result<Option<Join>, Failure> {
     join.map(Some).map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))
 }
 
-/// The others know this node by this key.
+/// Checks that this machine has the key by which the cluster knows the node.
 fn check_key(keys: &[SignerKey], wanted: &MemberKey, what: &str) -> Result<(), Failure> {
     if keys.iter().any(|key| node_key::public(key) == *wanted) {
         return Ok(());
@@ -145,15 +145,15 @@ fn check_key(keys: &[SignerKey], wanted: &MemberKey, what: &str) -> Result<(), F
     )))
 }
 
-/// Makes the node's folder at `dir`.
-pub(crate) fn make(dir: &Path, config: &Config, bank: &Bank, number: MemberNumber) -> Result<(), Failure> {
+/// Creates the store at `dir`, with a new incarnation.
+pub(crate) fn create(dir: &Path, config: &Config, genesis: &GenesisBlock, number: MemberNumber) -> Result<(), Failure> {
     corruption_flag::check(dir)?;
-    let (cluster_id, node) = (bank.cluster_id, config.node.id.clone());
+    let (cluster_id, node) = (genesis.cluster_id, config.node.id.clone());
     let meta = Meta { cluster_id, node, number, incarnation: random::number()? };
-    SledStore::create(dir, &meta, &bank.block).map_err(of_store)
+    SledStore::create(dir, &meta, &genesis.block).map_err(of_store)
 }
 
-/// Whether a file is there, so that a message can say what to do.
+/// Returns true if anything exists at `path`, including a dangling link.
 pub(crate) fn exists(path: &Path) -> bool {
     fs::symlink_metadata(path).is_ok()
 }

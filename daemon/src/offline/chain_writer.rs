@@ -15,7 +15,7 @@ use raftbank_service::Failure;
 use raftbank_store::{Batch, Expected, SledReader, SledStore, StateWrite, Store, of_index};
 
 use crate::config::Config;
-use crate::config::genesis::Bank;
+use crate::config::genesis::GenesisBlock;
 use crate::data_dir;
 use crate::failure::{invalid, of_store};
 
@@ -32,7 +32,7 @@ pub struct ChainWriter {
     records: Vec<Record>,
     applied: Vec<StateWrite>,
     bytes: usize,
-    /// Those of the last record.
+    /// The index and term of the last record.
     index: u64,
     term: u64,
 }
@@ -40,9 +40,9 @@ pub struct ChainWriter {
 impl ChainWriter {
     /// Creates the directory with block 0. If the operator has no genesis file for that block, also call
     /// [`data_dir::keep_genesis`].
-    pub fn create(dir: &Path, config: &Config, bank: &Bank) -> Result<Self, Failure> {
-        data_dir::make(dir, config, bank, 1)?;
-        let expected = Expected { cluster_id: bank.cluster_id, node: config.node.id.clone() };
+    pub fn create(dir: &Path, config: &Config, genesis: &GenesisBlock) -> Result<Self, Failure> {
+        data_dir::create(dir, config, genesis, 1)?;
+        let expected = Expected { cluster_id: genesis.cluster_id, node: config.node.id.clone() };
         let (store, reader, opened) =
             SledStore::open_watched(dir, &expected, config.storage.limits(), |_| ()).map_err(of_store)?;
         let (dir, mut state) = (dir.to_owned(), opened.state);

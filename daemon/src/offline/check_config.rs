@@ -1,4 +1,4 @@
-//! `--check-config`: what the configuration and the genesis file say, and what the proof-of-work will cost here.
+//! `--check-config`: summarizes the configuration and the genesis file, and estimates the cost of the proof of work.
 
 use std::fmt::Write;
 use std::time::{Duration, Instant};
@@ -6,23 +6,23 @@ use std::time::{Duration, Instant};
 use raftbank_ledger::{Header, MemberNumber, pow};
 
 use crate::config::Config;
-use crate::config::genesis::Bank;
+use crate::config::genesis::GenesisBlock;
 
 /// How long this machine's hash rate is measured.
 const MEASURE: Duration = Duration::from_millis(200);
 
-/// The report, ready to be printed.
-pub fn report(config: &Config, bank: &Bank, number: MemberNumber, relays: &[String]) -> String {
+/// Renders the summary.
+pub fn report(config: &Config, genesis: &GenesisBlock, number: MemberNumber, relays: &[String]) -> String {
     let timers = config.timers;
-    let rate = hashes_per_second(&bank.block.header);
+    let rate = hashes_per_second(&genesis.block.header);
     let mut text = String::new();
     let mut line = |name: &str, value: String| {
         let _ = writeln!(text, "{name:<14}{value}");
     };
-    line("bank", bank.name.clone());
-    line("cluster id", bank.cluster_id.to_string());
+    line("bank", genesis.name.clone());
+    line("cluster id", genesis.cluster_id.to_string());
     line("node", format!("{} (number {number})", config.node.id));
-    line("first members", bank.names());
+    line("first members", genesis.names());
     line("key", config.node.key.display().to_string());
     line("data folder", config.node.data_dir.display().to_string());
     line("socket", config.node.socket.display().to_string());
@@ -38,8 +38,8 @@ pub fn report(config: &Config, bank: &Bank, number: MemberNumber, relays: &[Stri
         "proof-of-work",
         format!(
             "difficulty {} bits: {} per block on average at this machine's {rate:.0} hashes/s",
-            bank.difficulty,
-            duration((1_u64 << bank.difficulty) as f64 / rate),
+            genesis.difficulty,
+            duration((1_u64 << genesis.difficulty) as f64 / rate),
         ),
     );
     text
@@ -48,14 +48,12 @@ pub fn report(config: &Config, bank: &Bank, number: MemberNumber, relays: &[Stri
 /// Measures how many headers this machine hashes in a second, on one core.
 fn hashes_per_second(header: &Header) -> f64 {
     const CHUNK: u64 = 1_000;
-    // A difficulty that is not met, so that each chunk is searched to its end.
+    // An unreachable difficulty, so that each chunk is searched to its end.
     let header = Header { difficulty: 64, ..header.clone() };
     let started = Instant::now();
     let mut hashes = 0;
     while started.elapsed() < MEASURE {
-        if pow::mine(&header, hashes, CHUNK).is_some() {
-            // Once in 2^64 hashes; the chunk counts all the same.
-        }
+        std::hint::black_box(pow::mine(&header, hashes, CHUNK));
         hashes += CHUNK;
     }
     hashes as f64 / started.elapsed().as_secs_f64()
@@ -74,7 +72,7 @@ mod tests {
     use super::duration;
 
     #[test]
-    fn durations_have_a_unit_that_fits() {
+    fn durations_use_a_fitting_unit() {
         assert_eq!(duration(0.000_05), "50 µs");
         assert_eq!(duration(0.012), "12.0 ms");
         assert_eq!(duration(8.04), "8.0 s");

@@ -1,7 +1,8 @@
-//! `--dump`: everything that can be read in a stopped node's data folder as JSON lines, to compare it with another node's.
+//! `--dump`: prints whatever is readable in a stopped node's data directory as JSON lines, to compare it with another
+//! node's.
 //!
-//! Blocks as in an export, those that are not known to be committed with `"uncommitted":true`; then why the node stopped, if
-//! it left a mark, and what cannot be read.
+//! Blocks are printed as in an export, with `"uncommitted":true` if they are not known to be committed. The last line
+//! has the reason from the corruption flag, and lists what could not be read.
 
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
@@ -15,7 +16,7 @@ use serde_json::{Value, json};
 use crate::data_dir::corruption_flag;
 use crate::failure::of_store;
 
-/// Prints the folder to standard output. It is read from a copy: not one byte of it changes.
+/// Prints the data directory to standard output. It reads a copy, so the directory does not change.
 pub fn run(dir: &Path) -> Result<(), Failure> {
     let reason = corruption_flag::read(dir)?;
     let salvage = Salvage::open(dir).map_err(of_store)?;
@@ -24,7 +25,7 @@ pub fn run(dir: &Path) -> Result<(), Failure> {
 
 fn write(salvage: &Salvage, reason: Option<&str>, out: &mut impl Write) -> io::Result<()> {
     let mut line = |value: &Value| writeln!(out, "{value}");
-    let mut damage: Vec<String> = salvage.applied.clone().err().into_iter().collect();
+    let mut problems: Vec<String> = salvage.applied.clone().err().into_iter().collect();
     let mut height = None;
     for index in 0.. {
         match salvage.record(index) {
@@ -40,15 +41,15 @@ fn write(salvage: &Salvage, reason: Option<&str>, out: &mut impl Write) -> io::R
                     }
                     line(&object)?;
                 }
-                Some(Err(error)) => damage.push(format!("record {index} does not contain a valid block: {error}")),
+                Some(Err(error)) => problems.push(format!("record {index} does not contain a valid block: {error}")),
             },
             Err(error) => {
-                damage.push(error.to_string());
+                problems.push(error.to_string());
                 break;
             }
         }
     }
-    line(&json!({ "stored": "tip", "height": height, "stopped": reason, "damage": damage }))?;
+    line(&json!({ "stored": "tip", "height": height, "stopped": reason, "damage": problems }))?;
     out.flush()
 }
 

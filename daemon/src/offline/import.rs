@@ -10,12 +10,12 @@ use raftbank_service::Failure;
 
 use crate::args::Output;
 use crate::config::Config;
-use crate::config::genesis::Bank;
+use crate::config::genesis::GenesisBlock;
 use crate::offline::chain_writer::ChainWriter;
 use crate::offline::progress::Progress;
 use crate::offline::staging;
 
-/// What was imported.
+/// The result of an import.
 #[derive(Debug)]
 pub struct Imported {
     /// Height of the last block.
@@ -25,8 +25,8 @@ pub struct Imported {
 }
 
 impl Imported {
-    /// What was made, for `--output`.
-    pub fn told(&self, config: &Config, output: Output) -> String {
+    /// Renders the result for `--output`.
+    pub fn report(&self, config: &Config, output: Output) -> String {
         let (dir, node, state) = (config.node.data_dir.display(), &config.node.id, &self.state);
         let (height, head) = (self.height, state.tip().hash);
         match output {
@@ -40,31 +40,36 @@ impl Imported {
     }
 }
 
-/// Makes the data folder of a node from an export.
-pub fn import(config: &Config, bank: &Bank, export: &Path) -> Result<Imported, Failure> {
+/// Creates the node's data directory from an export.
+pub fn import(config: &Config, genesis: &GenesisBlock, export: &Path) -> Result<Imported, Failure> {
     staging::create(&config.node.data_dir, "importing", |staged| {
         let file = File::open(export).map_err(|error| Failure::Usage(format!("{}: {error}", export.display())))?;
-        fill(config, bank, staged, Export::new(BufReader::new(file)))
+        fill(config, genesis, staged, Export::new(BufReader::new(file)))
     })
 }
 
-fn fill(config: &Config, bank: &Bank, dir: &Path, mut blocks: Export<BufReader<File>>) -> Result<Imported, Failure> {
+fn fill(
+    config: &Config,
+    genesis: &GenesisBlock,
+    dir: &Path,
+    mut blocks: Export<BufReader<File>>,
+) -> Result<Imported, Failure> {
     let first = blocks.next().ok_or_else(|| Failure::Usage("the export is empty".to_owned()))?.map_err(unreadable)?;
     if let Err(violation) = Genesis::from_block(&first)
         && violation.is_newer()
     {
         return Err(Failure::Usage(format!("the export cannot be imported: block 0: {violation}")));
     }
-    if first != bank.block {
+    if first != genesis.block {
         return Err(Failure::Usage(format!(
             "the export is from a different ledger: it starts with block {} and hash {}, but the genesis file \
              yields {}",
             first.header.height,
             first.hash(),
-            bank.cluster_id
+            genesis.cluster_id
         )));
     }
-    let (mut writer, mut progress) = (ChainWriter::create(dir, config, bank)?, Progress::new("imported", None));
+    let (mut writer, mut progress) = (ChainWriter::create(dir, config, genesis)?, Progress::new("imported", None));
     for block in blocks {
         let block = block.map_err(unreadable)?;
         writer.append(&block).map_err(|failure| match failure {

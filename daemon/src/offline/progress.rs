@@ -1,4 +1,4 @@
-//! A line of progress on standard error, for commands that work through a whole chain.
+//! A progress line on standard error, for commands that process a whole chain.
 
 use std::io::IsTerminal;
 use std::time::{Duration, Instant};
@@ -7,7 +7,7 @@ use raftbank_service::output;
 
 use crate::format::grouped;
 
-/// Rewrites one line on a terminal. Elsewhere it prints a line now and then, so that a log shows signs of life.
+/// Rewrites one line on a terminal. Elsewhere it prints a line every ten seconds.
 pub struct Progress {
     verb: &'static str,
     total: Option<u64>,
@@ -22,7 +22,7 @@ impl Progress {
         Self { verb, total, is_terminal: std::io::stderr().is_terminal(), shown: Instant::now(), is_line_open: false }
     }
 
-    /// So many blocks are done.
+    /// Updates the number of finished blocks.
     pub fn set(&mut self, done: u64) {
         if self.shown.elapsed() < Duration::from_millis(if self.is_terminal { 200 } else { 10_000 }) {
             return;

@@ -1,8 +1,7 @@
-//! `--refound`: the majority of the voters is lost for good, and this member goes on alone.
+//! `--refound`: after permanent quorum loss, forces a new cluster with this node as its only member.
 //!
-//! It takes over all that its folder has, also what it has never heard to be committed: a majority may have promised that.
-//! All of it is executed again, and goes into a new folder. The old one stays beside it, for whoever wants to know later what
-//! happened.
+//! The whole log is kept, including blocks that this node does not know to be committed, because a quorum may have
+//! acknowledged them. All of it is re-executed into a new data directory. The old one is kept beside it as evidence.
 
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -12,7 +11,7 @@ use raftbank_service::Failure;
 use raftbank_store::{Expected, Reader, SledStore, Store};
 
 use crate::config::Config;
-use crate::config::genesis::Bank;
+use crate::config::genesis::GenesisBlock;
 use crate::data_dir;
 use crate::data_dir::corruption_flag;
 use crate::failure::{invalid, of_store};
@@ -21,11 +20,11 @@ use crate::offline::progress::Progress;
 use crate::offline::staging;
 use crate::random;
 
-/// Bytes of records that are read at a time.
+/// The bytes of records that are read at a time.
 const READ_BYTES: usize = 1 << 20;
 
-/// Founds the bank anew. Returns what there is to tell.
-pub fn refound(config: &Config, bank: &Bank) -> Result<String, Failure> {
+/// Forces the new cluster. Returns the text for standard output.
+pub fn refound(config: &Config, genesis: &GenesisBlock) -> Result<String, Failure> {
     let dir = &config.node.data_dir;
     let (old, new) = (staging::beside(dir, "before-refounding")?, staging::beside(dir, "refounding")?);
     if data_dir::exists(&old) {
@@ -33,32 +32,32 @@ pub fn refound(config: &Config, bank: &Bank) -> Result<String, Failure> {
         return Err(Failure::Usage(text));
     }
     corruption_flag::check(dir)?;
-    let (state, identity) = staging::build(&new, |new| fill(config, bank, new))?;
+    let (state, identity) = staging::build(&new, |new| fill(config, genesis, new))?;
     staging::rename(dir, &old)?;
     staging::rename(&new, dir)?;
     let (node, height, old) = (&config.node.id, state.tip().height, old.display());
     Ok(format!(
-        "the bank is founded anew: {node} is its only member, at block {height}\nits new identity   {identity}\n\
-         the old folder     {old}\n\n\
+        "forced a new cluster: {node} is its only member, at block {height}\nits new identity   {identity}\n\
+         the old directory  {old}\n\n\
          next: stop each relay, delete the file `members` in its directory, and restart it. \
          Then start this node and add members with `bankctl member add`"
     ))
 }
 
-/// Fills a new folder with the chain of the old one and the block that founds the bank anew.
-fn fill(config: &Config, bank: &Bank, new: &Path) -> Result<(State, Hash), Failure> {
+/// Fills a new data directory with the old chain, followed by the block that forces the new cluster.
+fn fill(config: &Config, genesis: &GenesisBlock, new: &Path) -> Result<(State, Hash), Failure> {
     let dir = &config.node.data_dir;
-    let expected = Expected { cluster_id: bank.cluster_id, node: config.node.id.clone() };
+    let expected = Expected { cluster_id: genesis.cluster_id, node: config.node.id.clone() };
     let (old_store, reader, found) = SledStore::open(dir, &expected).map_err(of_store)?;
     let (number, committed) = (found.meta.number, found.state.tip().height);
     let (mut writer, mut progress) =
-        (ChainWriter::create(new, config, bank)?, Progress::new("copied", Some(committed)));
+        (ChainWriter::create(new, config, genesis)?, Progress::new("copied", Some(committed)));
     for record in reader.walk(1, READ_BYTES) {
         let Some(entry) = record.map_err(of_store)?.entry else { continue };
         let block = Block::decode(&entry).map_err(|error| invalid(&error.clone().into(), error.to_string()))?;
         match writer.append(&block) {
             Ok(()) => progress.set(block.header.height),
-            // Stored, but never checked: this node has promised nothing about it.
+            // Stored but never validated, so this node has not acknowledged it.
             Err(Failure::Corrupt(_)) if block.header.height > committed => break,
             Err(failure) => return Err(failure),
         }
@@ -75,7 +74,7 @@ fn fill(config: &Config, bank: &Bank, new: &Path) -> Result<(State, Hash), Failu
         )));
     }
     let identity = Hash(random::seed()?);
-    // The term of the block before: no leader has made this one.
+    // Keep the previous block's term, because no leader proposed this one.
     let term = writer.state().tip().term;
     force(&mut writer, config, term, vec![MemberChange::Refound { number, identity }])?;
     let state = writer.finish(number)?;

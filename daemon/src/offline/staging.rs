@@ -22,7 +22,7 @@ const LOST_AND_FOUND: &str = "lost+found";
 /// mount point, which cannot be replaced: the data is then built inside it.
 ///
 /// # Errors
-/// `dir` holds anything, `fill` fails, or the disk does.
+/// `dir` is not empty, `fill` fails, or the disk does.
 pub fn create<T>(dir: &Path, suffix: &str, fill: impl FnOnce(&Path) -> Result<T, Failure>) -> Result<T, Failure> {
     if dir.is_symlink() {
         let text = format!("{} is a symbolic link: set node.data_dir to the directory itself", dir.display());
@@ -111,7 +111,7 @@ pub fn rename(from: &Path, to: &Path) -> Result<(), Failure> {
     synced.map_err(Failure::io(format!("syncing {}", parent.display())))
 }
 
-/// `dir.suffix`.
+/// Returns the path `dir.suffix`.
 pub fn beside(dir: &Path, suffix: &str) -> Result<PathBuf, Failure> {
     let name =
         dir.file_name().ok_or_else(|| Failure::Usage(format!("{} is not a valid directory name", dir.display())))?;
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fresh_volume_is_filled_once_and_a_failure_leaves_it_fresh() {
+    fn fresh_volume_is_filled_once_and_stays_empty_after_a_failure() {
         let dir = volume();
         create(dir.path(), "x", |staged| fill(staged).and(Err::<(), _>(Failure::Usage(String::new())))).unwrap_err();
         assert_eq!(listing(&dir), "lost+found");
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn an_interrupted_move_starts_no_node_and_can_be_repeated() {
+    fn interrupted_move_starts_no_node_and_can_be_repeated() {
         let dir = volume();
         let staged = dir.path().join(INSIDE);
         fill(&staged).unwrap();

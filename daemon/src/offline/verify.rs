@@ -9,9 +9,9 @@ use raftbank_store::SledStore;
 use crate::args::Output;
 use crate::data_dir::corruption_flag;
 use crate::failure::of_store;
-use crate::verify::{Against, Report, books};
+use crate::verify::{Against, VerifyReport, books};
 
-/// `--verify`: verifies a stopped node's folder, prints the result, and returns the exit code.
+/// Verifies the data directory, prints the result, and returns the exit code.
 pub fn run(dir: &Path, against: Option<Against>, output: Output) -> Result<u8, Failure> {
     if let Some(reason) = corruption_flag::read(dir)? {
         output::note(format_args!("raftbankd: a previous run of this node stopped on corruption: {reason}"));
@@ -25,7 +25,7 @@ pub fn run(dir: &Path, against: Option<Against>, output: Output) -> Result<u8, F
         true
     })
     .map_err(of_store)?
-    .expect("nobody told it to stop");
+    .expect("never cancelled");
     if show {
         output::note("");
     }
@@ -36,7 +36,7 @@ pub fn run(dir: &Path, against: Option<Against>, output: Output) -> Result<u8, F
     Ok(if report.problem.is_none() { 0 } else { EXIT_CORRUPT })
 }
 
-pub(crate) fn json(report: &Report) -> serde_json::Value {
+pub(crate) fn json(report: &VerifyReport) -> serde_json::Value {
     let mut object = serde_json::json!({
         "schema": 1,
         "ok": report.problem.is_none(),
@@ -53,8 +53,8 @@ pub(crate) fn json(report: &Report) -> serde_json::Value {
     object
 }
 
-pub(crate) fn table(report: &Report) -> String {
-    let Report { height, head, log_root, blocks, transactions, uncommitted, problem, .. } = report;
+pub(crate) fn table(report: &VerifyReport) -> String {
+    let VerifyReport { height, head, log_root, blocks, transactions, uncommitted, problem, .. } = report;
     let result = problem.as_ref().map_or("ok".to_owned(), |problem| format!("CORRUPT: {problem}"));
     format!(
         "result        {result}\nheight        {height}\nhead          {head}\nlog root      {log_root}\n\

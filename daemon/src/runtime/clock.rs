@@ -9,7 +9,7 @@ pub fn now(started: Instant) -> Now {
     let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     Now {
         mono_ms: millis(started.elapsed()),
-        // A clock before 1970 is skewed beyond use; the node finds that out by itself.
+        // The node detects a clock before 1970 as skew.
         wall_ms: SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, millis),
     }
 }

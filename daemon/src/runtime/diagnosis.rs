@@ -1,4 +1,4 @@
-//! What the shell around the node adds to its diagnosis: the disk, the file system and the process's memory.
+//! Adds the host's figures to a diagnosis: sync latency, disk usage and memory.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,28 +8,28 @@ use raftbank_api::{Diagnosis, FolderFigures, NodeReply, SyncFigures};
 use raftbank_wire::server::Responder;
 use tokio::sync::Semaphore;
 
-/// Looks at the file system at a time. A disk that hangs holds up one thread and no answer.
-pub const LOOKS_MAX: usize = 1;
-/// Most files of a data folder that are counted, and how deep they may lie.
+/// Concurrent probes of the file system. A hung disk thus blocks one thread, and later requests go without the figures.
+pub const PROBES_MAX: usize = 1;
+/// Limits on the number and the depth of the files that are measured.
 const FILES_MAX: usize = 10_000;
 const DEPTH_MAX: usize = 4;
 
-/// What is known beside the node.
-pub struct Around {
+/// Measures what the node cannot, because it does no I/O.
+pub struct HostProbe {
     data_dir: PathBuf,
-    looks: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
-impl Around {
-    /// Nobody looks yet.
+impl HostProbe {
+    /// Creates a probe for a data directory.
     pub fn new(data_dir: &Path) -> Self {
-        Self { data_dir: data_dir.to_owned(), looks: Arc::new(Semaphore::new(LOOKS_MAX)) }
+        Self { data_dir: data_dir.to_owned(), permits: Arc::new(Semaphore::new(PROBES_MAX)) }
     }
 
-    /// Completes a diagnosis and answers with it, beside the loop.
+    /// Completes a diagnosis on a worker thread, and responds with it.
     pub fn answer(&self, mut diagnosis: Box<Diagnosis>, syncs: SyncFigures, responder: Responder<NodeReply>) {
         diagnosis.syncs = syncs;
-        let Ok(permit) = Arc::clone(&self.looks).try_acquire_owned() else {
+        let Ok(permit) = Arc::clone(&self.permits).try_acquire_owned() else {
             responder.finish(&NodeReply::Diagnosis(diagnosis));
             return;
         };
@@ -43,7 +43,7 @@ impl Around {
     }
 }
 
-/// Looks at a data folder and its file system.
+/// Measures a data directory and its file system.
 fn figures(dir: &Path) -> Option<FolderFigures> {
     let system = rustix::fs::statvfs(dir).ok()?;
     let bytes = |blocks: u64| blocks.saturating_mul(system.f_frsize);
@@ -52,7 +52,7 @@ fn figures(dir: &Path) -> Option<FolderFigures> {
     Some(FolderFigures { used_bytes, free_bytes: bytes(system.f_bavail), total_bytes: bytes(system.f_blocks) })
 }
 
-/// Bytes of memory that this process occupies.
+/// Returns the resident memory of this process, in bytes.
 fn memory() -> Option<u64> {
     let status = fs::read_to_string("/proc/self/status").ok()?;
     let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
@@ -60,7 +60,7 @@ fn memory() -> Option<u64> {
     Some(kib << 10)
 }
 
-/// Bytes of the files below `dir`; what is gone meanwhile does not count.
+/// Sums the sizes of the files under `dir`, skipping those that disappear meanwhile.
 fn used(dir: &Path, depth: usize, left: &mut usize) -> u64 {
     let mut bytes: u64 = 0;
     for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
@@ -83,9 +83,9 @@ mod tests {
     use super::{figures, memory};
 
     #[test]
-    fn a_folder_is_measured() {
-        let dir = tempfile::tempdir().expect("a temporary folder");
-        std::fs::create_dir(dir.path().join("sled")).expect("made");
+    fn measures_a_directory() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        std::fs::create_dir(dir.path().join("sled")).expect("created");
         std::fs::write(dir.path().join("sled/db"), [0; 5_000]).expect("written");
         let found = figures(dir.path()).expect("a file system");
         assert!(found.used_bytes >= 5_000 && found.total_bytes >= found.free_bytes, "{found:?}");
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn memory_is_what_the_process_has() {
+    fn measures_resident_memory() {
         let filled = vec![7_u8; 64 << 20];
         assert!(memory().is_some_and(|bytes| bytes > filled.len() as u64 && bytes < 1 << 40), "{:?}", memory());
         assert_eq!(filled[filled.len() - 1], 7);

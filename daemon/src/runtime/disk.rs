@@ -1,7 +1,7 @@
-//! The store on a thread of its own: all groups that wait are written, then made durable by **one** sync.
+//! The store thread. It writes all queued batches, and makes them durable with one fsync.
 //!
-//! The first error of a write or sync is final: nothing is written, synced or reported as durable after it, and the
-//! loop ends the process. Groups complete in order, so "durable up to" is all the loop has to be told.
+//! The first write or sync error is final: nothing is written, synced or reported durable after it, and the event loop
+//! ends the process. Groups complete in order, so the loop only needs the number of the last durable one.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
@@ -16,15 +16,15 @@ use tokio::sync::Notify;
 
 use super::sync_times::SyncTimes;
 
-/// How often the high-water mark is made durable while something changes.
-const MARK_EVERY: Duration = Duration::from_secs(1);
-/// A sync that takes longer is worth a warning.
+/// The interval at which the watermark is synced while there are writes.
+const WATERMARK_INTERVAL: Duration = Duration::from_secs(1);
+/// A slower sync is logged as a warning.
 const SLOW_SYNC: Duration = Duration::from_secs(1);
-/// With more than this many bytes waiting to be written the loop takes nothing in from peers until it is less.
+/// Above this backlog, the event loop stops taking input from peers and clients.
 pub const BACKLOG_BYTES_MAX: usize = 64 << 20;
-/// Most batches that wait for one sync, so that a stream of them cannot put it off.
+/// The most batches per sync, so that a steady stream cannot postpone it.
 const GROUPS_PER_SYNC_MAX: usize = 256;
-/// What a record costs beside its bytes, roughly.
+/// The approximate overhead of a record.
 const ROW_BYTES: usize = 128;
 
 enum Job {
@@ -32,30 +32,29 @@ enum Job {
     Close,
 }
 
-/// A write or sync that takes longer than this is taken for lost: no disk that can be worked with is that slow, and a
-/// node that waits for ever looks alive and is not.
+/// A write or sync that takes longer counts as failed. No usable disk is that slow, and a node that waited forever
+/// would look alive.
 pub const STALL: Duration = Duration::from_secs(60);
 
-/// What the thread and the loop share. The queue's bound is `backlog_bytes`, which the loop looks at.
+/// The state shared with the event loop, which bounds the queue by checking `backlog_bytes`.
 struct Shared {
     durable: AtomicU64,
     backlog_bytes: AtomicUsize,
     failed: Mutex<Option<StoreError>>,
-    /// When the call into the store that is under way began.
+    /// The start of the store call in progress.
     busy_since: Mutex<Option<Instant>>,
-    /// How long the last syncs took.
     sync_times: Mutex<SyncTimes>,
     wake: Notify,
 }
 
 impl Shared {
-    /// A call into the store begins now, or none is under way.
+    /// Records that a store call begins, or that none is in progress.
     fn busy(&self, begins: bool) {
         *self.busy_since.lock().unwrap_or_else(PoisonError::into_inner) = begins.then(Instant::now);
     }
 }
 
-/// The loop's handle of the store thread.
+/// The event loop's handle on the store thread.
 pub struct Disk {
     jobs: Sender<Job>,
     shared: Arc<Shared>,
@@ -93,14 +92,14 @@ impl Disk {
         self.shared.wake.notified().await;
     }
 
-    /// The newest group that is durable, as are all before it.
+    /// Returns the last durable group. All earlier ones are durable too.
     pub fn durable(&self) -> u64 {
         self.shared.durable.load(Ordering::Acquire)
     }
 
-    /// The error that ended the thread, if one did; or a call that has taken longer than `stall`.
+    /// Returns the error that ended the thread, or a timeout if a call has taken longer than `stall`.
     pub fn failure(&self, stall: Duration) -> Option<StoreError> {
-        // Before the look: whatever ended the thread has been said by then.
+        // Checked first: a finished thread has already stored its error.
         let has_ended = self.thread.is_finished();
         let failed = self.shared.failed.lock().unwrap_or_else(PoisonError::into_inner).take();
         let busy_since = *self.shared.busy_since.lock().unwrap_or_else(PoisonError::into_inner);
@@ -108,21 +107,21 @@ impl Disk {
         failed.or_else(|| has_ended.then(panicked)).or_else(|| is_stalled.then(|| stalled(stall)))
     }
 
-    /// How long the last syncs took.
+    /// Returns the latency of recent syncs.
     pub fn sync_figures(&self) -> SyncFigures {
         self.shared.sync_times.lock().unwrap_or_else(PoisonError::into_inner).figures()
     }
 
-    /// True while more waits than the loop should add to.
+    /// Returns true while the backlog is over its limit.
     pub fn is_behind(&self) -> bool {
         self.shared.backlog_bytes.load(Ordering::Acquire) > BACKLOG_BYTES_MAX
     }
 
-    /// Writes and syncs all that waits, closes the store and ends the thread. Blocks.
+    /// Writes and syncs the queue, closes the store and ends the thread. Blocks.
     pub fn close(self) -> Result<(), StoreError> {
         let _ = self.jobs.send(Job::Close);
         let result = self.thread.join().unwrap_or_else(|_| Err(panicked()));
-        // An error that came before `Close` was put aside for the loop.
+        // An error before `Close` was stored for the event loop.
         let failed = self.shared.failed.lock().unwrap_or_else(PoisonError::into_inner).take();
         failed.map_or(result, Err)
     }
@@ -140,21 +139,21 @@ fn panicked() -> StoreError {
 
 fn work<S: Store>(mut store: S, queue: &Receiver<Job>, shared: &Shared) -> Result<(), StoreError> {
     let Err(error) = run(&mut store, queue, shared) else { return store.close() };
-    // Not closed: what could not be made durable must not be called so now.
+    // Neither closed nor dropped: a failed sync must not be retried.
     std::mem::forget(store);
     *shared.failed.lock().unwrap_or_else(PoisonError::into_inner) = Some(error);
     shared.wake.notify_one();
     Ok(())
 }
 
-/// Works until `Close` or the first error.
+/// Runs until `Close` or the first error.
 fn run<S: Store>(store: &mut S, queue: &Receiver<Job>, shared: &Shared) -> Result<(), StoreError> {
-    let mut marked_at = Instant::now();
-    // Written since the mark was made durable: a node at rest does nothing.
-    let mut unmarked = false;
+    let mut watermark_synced_at = Instant::now();
+    // Set by a write, and cleared by a sync of the watermark, so that an idle node does no I/O.
+    let mut is_watermark_stale = false;
     loop {
-        let first = if unmarked {
-            match queue.recv_timeout(MARK_EVERY.saturating_sub(marked_at.elapsed())) {
+        let first = if is_watermark_stale {
+            match queue.recv_timeout(WATERMARK_INTERVAL.saturating_sub(watermark_synced_at.elapsed())) {
                 Ok(job) => Some(job),
                 Err(RecvTimeoutError::Timeout) => None,
                 Err(RecvTimeoutError::Disconnected) => return Ok(()),
@@ -173,7 +172,7 @@ fn run<S: Store>(store: &mut S, queue: &Receiver<Job>, shared: &Shared) -> Resul
                     shared.busy(true);
                     store.write(&batch)?;
                     newest = group.or(newest);
-                    unmarked = true;
+                    is_watermark_stale = true;
                     shared.backlog_bytes.fetch_sub(bytes, Ordering::AcqRel);
                 }
                 Job::Close => {
@@ -198,11 +197,11 @@ fn run<S: Store>(store: &mut S, queue: &Receiver<Job>, shared: &Shared) -> Resul
             shared.durable.store(group, Ordering::Release);
             shared.wake.notify_one();
         }
-        if !closing && unmarked && marked_at.elapsed() >= MARK_EVERY {
+        if !closing && is_watermark_stale && watermark_synced_at.elapsed() >= WATERMARK_INTERVAL {
             shared.busy(true);
             store.sync_mark()?;
-            marked_at = Instant::now();
-            unmarked = false;
+            watermark_synced_at = Instant::now();
+            is_watermark_stale = false;
         }
         shared.busy(false);
         if closing {
@@ -211,7 +210,7 @@ fn run<S: Store>(store: &mut S, queue: &Receiver<Job>, shared: &Shared) -> Resul
     }
 }
 
-/// Roughly the bytes of a batch.
+/// Estimates the size of a batch.
 fn weight(batch: &Batch) -> usize {
     let records: usize = batch
         .writes

@@ -20,13 +20,13 @@ use super::relays::{self, roster};
 use super::{Report, notices};
 use crate::failure::of_store;
 
-/// Most events of one source that are stepped before their actions are performed.
+/// The most events taken from one source per iteration.
 const EVENTS_MAX: usize = 256;
-/// How often clients that have gone away are looked for.
+/// The interval at which disconnected clients are cleaned up.
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
 
-/// What a verification's finding means for this node.
-fn damaged(problem: &str) -> String {
+/// Adds the remedy to a problem that a verification found.
+fn with_remedy(problem: &str) -> String {
     format!(
         "verification found corruption: {problem}. Compare with the other nodes: run `bankctl verify` on each. If \
          only this node is corrupt, keep its data directory as evidence and re-add the node (`bankctl member add`)"
@@ -37,26 +37,26 @@ fn damaged(problem: &str) -> String {
 pub async fn run(runtime: Runtime, driver: Driver) -> (Result<Ended, Failure>, Disk) {
     let pace = Pace::new(Duration::from_millis(runtime.tick_ms), runtime.started.elapsed());
     let members_version = runtime.node.members_version();
-    let mut event_loop = Turn { runtime, driver, pace, members_version, paused_since: None };
+    let mut event_loop = EventLoop { runtime, driver, pace, members_version, paused_since: None };
     let result = event_loop.run().await;
-    event_loop.say().await;
-    event_loop.runtime.notices.sum_up(true);
+    event_loop.log_notices().await;
+    event_loop.runtime.notices.log_summary(true);
     (result, event_loop.runtime.disk)
 }
 
-/// The loop's working state.
-struct Turn {
+/// The state of the event loop.
+struct EventLoop {
     runtime: Runtime,
     driver: Driver,
     pace: Pace,
-    /// Of the members that the relays were told.
+    /// The version of the roster that the relays have.
     members_version: u64,
     /// Since when the node has waited for a lookup.
     paused_since: Option<Instant>,
 }
 
-/// What ended a wait.
-enum Woken {
+/// The reason for a wakeup.
+enum Wakeup {
     /// A sync has completed, or it is time for a tick.
     Due,
     Report(Report),
@@ -64,9 +64,9 @@ enum Woken {
     Client(Incoming<NodeRequest>),
 }
 
-impl Turn {
+impl EventLoop {
     async fn run(&mut self) -> Result<Ended, Failure> {
-        // A relay that is never reached causes no event, and must be listed all the same.
+        // A relay that is never reached causes no event, but must still be listed.
         self.driver.link(LinkChange::Relays(self.runtime.paths.relays()), now(self.runtime.started));
         let (mut swept, mut lag_log) = (Instant::now(), LagLog::default());
         loop {
@@ -74,14 +74,14 @@ impl Turn {
                 return Ok(ended);
             }
             self.runtime.paths.send_copies(Instant::now());
-            self.say().await;
-            self.runtime.status.node(&self.runtime.node);
-            let woken = if self.driver.is_idle() { self.wait().await } else { Woken::Due };
-            self.drain(woken)?;
-            self.look().await?;
+            self.log_notices().await;
+            self.runtime.supervisor.update(&self.runtime.node);
+            let wakeup = if self.driver.is_idle() { self.wait().await } else { Wakeup::Due };
+            self.drain(wakeup)?;
+            self.end_group_commit().await?;
             if swept.elapsed() >= SWEEP_EVERY {
                 swept = Instant::now();
-                self.runtime.notices.sum_up(false);
+                self.runtime.notices.log_summary(false);
                 lag_log.update(self.runtime.reader.index().lag());
                 for event in self.runtime.clients.sweep() {
                     self.driver.push(event);
@@ -94,91 +94,93 @@ impl Turn {
                 self.members_version = self.runtime.node.members_version();
                 self.runtime.paths.set_members(roster(self.runtime.node.members()));
             }
-            // Last, and nowhere else: a loop that hangs anywhere above is ended by the supervisor. A disk that hangs does
-            // not hold the loop up; that has a rule of its own ([`disk::STALL`]) and an exit code that names it.
+            // Fed only here, so that the supervisor kills a loop that hangs anywhere above. A hung disk does not block
+            // the loop; it has its own timeout ([`disk::STALL`]) and exit code.
             self.runtime.watchdog.feed();
         }
     }
 
-    /// Logs what the node had to say, after the answers of the same turn: a log that is slow must hold up nobody's payment.
-    async fn say(&mut self) {
+    /// Logs the node's notices after the responses of the same iteration, so that a slow log delays no payment.
+    async fn log_notices(&mut self) {
         if self.runtime.notices.is_waiting() {
-            // Other tasks write the answers to the sockets.
+            // Let the socket tasks write the responses first.
             tokio::task::yield_now().await;
             self.runtime.notices.log(&self.runtime.node);
         }
     }
 
-    /// Waits for the first thing to happen. What is durable comes first, then time, then peers, then clients.
-    async fn wait(&mut self) -> Woken {
+    /// Waits for the next event. Syncs take priority, then timers, then peers, then clients.
+    async fn wait(&mut self) -> Wakeup {
         let tick = self.runtime.started + self.pace.rest(self.driver.quiet_ticks(&self.runtime.node));
-        let open = self.takes_input();
-        let Runtime { disk, reports, link_events, incoming, watchdog, look, paths, .. } = &mut self.runtime;
-        let wake =
-            [watchdog.due(), paths.copies_due(), look.map(|(_, at)| at)].into_iter().flatten().fold(tick, Instant::min);
+        let open = self.accepts_input();
+        let Runtime { disk, reports, link_events, incoming, watchdog, gather_deadline, paths, .. } = &mut self.runtime;
+        let wake = [watchdog.due(), paths.copies_due(), gather_deadline.map(|(_, at)| at)]
+            .into_iter()
+            .flatten()
+            .fold(tick, Instant::min);
         tokio::select! {
             biased;
-            () = disk.changed() => Woken::Due,
-            () = sleep_until(wake.into()) => Woken::Due,
-            Some(report) = reports.recv() => Woken::Report(report),
-            Some(event) = link_events.recv(), if open => Woken::Link(event),
-            Some(request) = incoming.recv(), if open => Woken::Client(request),
+            () = disk.changed() => Wakeup::Due,
+            () = sleep_until(wake.into()) => Wakeup::Due,
+            Some(report) = reports.recv() => Wakeup::Report(report),
+            Some(event) = link_events.recv(), if open => Wakeup::Link(event),
+            Some(request) = incoming.recv(), if open => Wakeup::Client(request),
         }
     }
 
-    /// False while peers and clients have to wait in their bounded queues.
-    fn takes_input(&self) -> bool {
+    /// Returns false to apply backpressure: peers and clients then wait in their bounded queues.
+    fn accepts_input(&self) -> bool {
         !self.runtime.disk.is_behind() && !self.runtime.node.is_paused()
     }
 
-    /// Takes what else is ready, so that it is worked off together.
-    fn drain(&mut self, woken: Woken) -> Result<(), Failure> {
-        self.synced()?;
+    /// Collects all other ready events, so that they are processed as one batch.
+    fn drain(&mut self, wakeup: Wakeup) -> Result<(), Failure> {
+        self.poll_disk()?;
         for _ in 0..self.pace.pass(self.runtime.started.elapsed()) {
             self.driver.tick(now(self.runtime.started));
         }
-        // Before any question about them.
+        // Update the count before any status request reads it.
         if let Some(event) = self.runtime.clients.old_clients() {
             self.driver.push(event);
         }
-        match woken {
-            Woken::Due => {}
-            Woken::Report(report) => self.report(report)?,
-            Woken::Link(event) => self.linked(event),
-            Woken::Client(request) => self.asked(request),
+        match wakeup {
+            Wakeup::Due => {}
+            Wakeup::Report(report) => self.on_report(report)?,
+            Wakeup::Link(event) => self.on_link_event(event),
+            Wakeup::Client(request) => self.on_request(request),
         }
         for _ in 0..EVENTS_MAX {
             let Ok(report) = self.runtime.reports.try_recv() else { break };
-            self.report(report)?;
+            self.on_report(report)?;
         }
-        if !self.takes_input() {
+        if !self.accepts_input() {
             return Ok(());
         }
         for _ in 0..EVENTS_MAX {
             let Ok(event) = self.runtime.link_events.try_recv() else { break };
-            self.linked(event);
+            self.on_link_event(event);
         }
         for _ in 0..EVENTS_MAX {
             let Ok(request) = self.runtime.incoming.try_recv() else { break };
-            self.asked(request);
+            self.on_request(request);
         }
         Ok(())
     }
 
-    /// Lets the node look at those for whom its next block waits: after all that clients have sent until now.
-    async fn look(&mut self) -> Result<(), Failure> {
+    /// Ends a group commit window that is due, after taking in all requests that have arrived.
+    async fn end_group_commit(&mut self) -> Result<(), Failure> {
         let now = Instant::now();
-        if let Some((turn, _)) = self.runtime.look.take_if(|(_, at)| *at <= now) {
-            // What lies in the sockets is read by other tasks.
+        if let Some((turn, _)) = self.runtime.gather_deadline.take_if(|(_, at)| *at <= now) {
+            // Let the socket tasks read first.
             tokio::task::yield_now().await;
-            self.drain(Woken::Due)?;
+            self.drain(Wakeup::Due)?;
             self.driver.push(Event::Gathered { turn });
         }
         Ok(())
     }
 
-    /// Tells the node what has become durable, or ends the process if the disk failed.
-    fn synced(&mut self) -> Result<(), Failure> {
+    /// Reports completed syncs and flushes to the node. Fails if the disk has failed or stalled.
+    fn poll_disk(&mut self) -> Result<(), Failure> {
         if let Some(error) = self.runtime.disk.failure(disk::STALL) {
             return Err(of_store(error));
         }
@@ -195,7 +197,7 @@ impl Turn {
         Ok(())
     }
 
-    fn report(&mut self, report: Report) -> Result<(), Failure> {
+    fn on_report(&mut self, report: Report) -> Result<(), Failure> {
         match report {
             Report::Event(event) => {
                 if let Event::Fetched { .. } = event {
@@ -204,20 +206,20 @@ impl Turn {
                 self.driver.push(event);
             }
             Report::Shutdown => {
-                self.runtime.status.stopping();
+                self.runtime.supervisor.stopping();
                 self.driver.push(Event::Shutdown);
             }
             Report::ReadFailed(error) => return Err(of_store(error)),
-            Report::Damaged(problem) => return Err(Failure::Corrupt(damaged(&problem))),
+            Report::Damaged(problem) => return Err(Failure::Corrupt(with_remedy(&problem))),
         }
         Ok(())
     }
 
-    fn linked(&mut self, (relay, event): (usize, LinkEvent)) {
+    fn on_link_event(&mut self, (relay, event): (usize, LinkEvent)) {
         relays::on_event(&mut self.runtime.paths, &mut self.driver, relay, event, now(self.runtime.started));
     }
 
-    fn asked(&mut self, request: Incoming<NodeRequest>) {
+    fn on_request(&mut self, request: Incoming<NodeRequest>) {
         if let Some(event) = self.runtime.clients.admit(request, &self.runtime.node) {
             self.driver.push(event);
         }

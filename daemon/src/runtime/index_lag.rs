@@ -10,7 +10,7 @@ use crate::format::grouped;
 /// Longer than a flush and a snapshot should take, and well below the 30 s that a query waits for the index.
 const DELAY_MAX: Duration = Duration::from_secs(10);
 
-/// The finding, if the lag is worth one.
+/// Returns the finding if the lag exceeds [`DELAY_MAX`].
 pub fn finding(lag: Option<Lag>) -> Option<Finding> {
     let Lag { delay, blocks } = lag.filter(|lag| lag.delay >= DELAY_MAX)?;
     let message = format!(
@@ -48,7 +48,7 @@ mod tests {
     use super::{Duration, Lag, finding};
 
     #[test]
-    fn only_a_long_lag_is_a_finding() {
+    fn only_long_lag_is_a_finding() {
         let behind = |seconds| finding(Some(Lag { delay: Duration::from_secs(seconds), blocks: 1_200 }));
         assert_eq!((finding(None), behind(9)), (None, None));
         let found = behind(21).expect("a finding");

@@ -12,10 +12,10 @@ use super::Report;
 /// Longer lookups go to a thread even if the filters would settle them, to leave the node's thread to execution.
 const INLINE_IDS_MAX: usize = 512;
 
-/// The way from the node to the index.
+/// Runs the node's index lookups.
 pub struct Lookups {
     index: Index,
-    /// What the node was last told.
+    /// The archived height last reported to the node.
     archived: Option<u64>,
     /// The node bounds both queues. Blocks have a thread of their own, so that they never wait for clients' reads.
     urgent: Sender<Lookup>,
@@ -39,7 +39,7 @@ impl Lookups {
                         Err(error) => Report::ReadFailed(of_index(error)),
                     };
                     drop(view);
-                    // Nobody listens once the node has stopped.
+                    // The receiver is gone once the node has stopped.
                     let _ = reports.blocking_send(report);
                 }
             });
@@ -48,7 +48,7 @@ impl Lookups {
         Ok(Self { urgent: start("lookup-blocks")?, other: start("lookup-clients")?, archived: None, index })
     }
 
-    /// Answers at once if no disk is needed.
+    /// Returns the result at once if it needs no disk read. Otherwise it arrives as a report.
     pub fn lookup(&self, lookup: Lookup) -> Option<Event> {
         if lookup.ids.len() <= INLINE_IDS_MAX
             && let view = self.index.view()
@@ -62,7 +62,7 @@ impl Lookups {
         None
     }
 
-    /// The event for a flush since the last call.
+    /// Returns an event if the index has flushed since the last call.
     ///
     /// # Errors
     /// The index has stopped.

@@ -1,21 +1,20 @@
-//! Proof-of-work beside the loop, so that timers and heartbeats go on while a nonce is searched.
+//! Proof of work on a worker thread, so that timers and heartbeats continue during the search.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use raftbank_ledger::{Header, pow};
 
-/// Up to this difficulty a search is so short (some 1,000 hashes, 0.2 ms on a common machine) that handing it to
-/// another thread and back is not worth it.
+/// Up to this difficulty a search is too short to be worth a thread switch: about 1,000 hashes, or 0.2 ms.
 pub const INLINE_DIFFICULTY_MAX: u8 = 10;
 
-/// Nonces tried between two looks at whether the result is still wanted: half a millisecond on a common machine.
+/// The nonces tried between two checks for cancellation: about half a millisecond.
 const CHUNK: u64 = 1 << 13;
 
 /// No job is wanted.
 const NONE: u64 = 0;
 
-/// Searches `header`'s nonce from the one it has, until it is found or `wanted` says no.
+/// Searches from the header's nonce upwards, until one is found or `wanted` returns false.
 pub fn search(header: &Header, wanted: impl Fn() -> bool) -> Option<u64> {
     let mut start = header.nonce;
     while wanted() {
@@ -31,10 +30,10 @@ pub fn search(header: &Header, wanted: impl Fn() -> bool) -> Option<u64> {
     None
 }
 
-/// Searches for one job at a time: a new one replaces the one before.
+/// Runs one search at a time. A new job replaces the previous one.
 #[derive(Default)]
 pub struct Miner {
-    /// The job that is wanted; the search for any other ends at its next chunk.
+    /// The current job. The search for any other ends at its next chunk.
     wanted: Arc<AtomicU64>,
 }
 
@@ -56,7 +55,7 @@ impl Miner {
 
     /// Drops `job`, unless another has replaced it.
     pub fn cancel(&self, job: u64) {
-        // A failed exchange means that another job is wanted: nothing to do.
+        // A failed exchange means that the job was already replaced.
         let _ = self.wanted.compare_exchange(job, NONE, Ordering::AcqRel, Ordering::Acquire);
     }
 }
@@ -96,10 +95,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_last_job_is_found_and_what_was_replaced_or_cancelled_is_not_reported() {
+    async fn only_the_current_job_is_reported() {
         let (sender, mut found) = mpsc::unbounded_channel();
         let miner = Miner::default();
-        // The first three have a difficulty that no search of a test's length meets.
+        // The first three have an unreachable difficulty.
         for (job, difficulty) in [(1, 64), (2, 64), (3, 64), (4, 12)] {
             let sender = sender.clone();
             miner.mine(job, header(difficulty), move |nonce| sender.send((job, nonce)).expect("the test listens"));
@@ -116,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn a_search_ends_when_it_is_not_wanted_or_out_of_nonces() {
+    fn search_ends_when_cancelled_or_out_of_nonces() {
         assert_eq!(search(&header(64), || false), None);
         assert_eq!(search(&Header { nonce: u64::MAX - 3, ..header(64) }, || true), None);
     }

@@ -1,7 +1,7 @@
-//! What a node has to say, as log lines.
+//! Logs the node's notices.
 //!
-//! They are written after the answers of the same turn: whoever waits for a payment does not wait for a log. Blocks are
-//! details. What shows at level info that a bank is at work is one line a minute.
+//! They are written after the responses of the same iteration, so that no payment waits for the log. Single blocks are
+//! logged at debug level; at info level there is one summary a minute.
 
 use std::time::{Duration, Instant};
 
@@ -10,17 +10,17 @@ use raftbank_service::log::NOTICE;
 
 use raftbank_node::{Node, Notice};
 
-/// Between two lines about the blocks that were committed.
+/// The interval between summaries of committed blocks.
 const SUMMARY_EVERY: Duration = Duration::from_secs(60);
 
-/// What is to be logged.
+/// The notices that are not logged yet.
 #[derive(Debug, Default)]
 pub struct Notices {
     waiting: Vec<Notice>,
     blocks: Option<Blocks>,
 }
 
-/// Blocks that no line at level info has told of.
+/// The blocks committed since the last summary.
 #[derive(Debug)]
 struct Blocks {
     since: Instant,
@@ -30,7 +30,7 @@ struct Blocks {
 }
 
 impl Notices {
-    /// Keeps a notice until [`Notices::log`]. Blocks are only counted, unless they are logged one by one.
+    /// Queues a notice for [`Notices::log`]. Below debug level, blocks are only counted.
     pub fn add(&mut self, notice: Notice) {
         if let Notice::Committed { height, requests, .. } = notice {
             let blocks =
@@ -45,18 +45,18 @@ impl Notices {
         self.waiting.push(notice);
     }
 
-    /// True if there is something for [`Notices::log`].
+    /// Returns true if any notice is queued.
     pub fn is_waiting(&self) -> bool {
         !self.waiting.is_empty()
     }
 
-    /// Logs what waits.
+    /// Logs the queued notices.
     pub fn log(&mut self, node: &Node) {
         self.waiting.drain(..).for_each(|notice| log(&notice, node));
     }
 
-    /// Sums up the blocks since the last time, if it was long ago or the node has ended.
-    pub fn sum_up(&mut self, has_ended: bool) {
+    /// Logs a summary of the committed blocks, if one is due or the node has stopped.
+    pub fn log_summary(&mut self, has_ended: bool) {
         if let Some(Blocks { blocks, requests, height, .. }) =
             self.blocks.take_if(|blocks| has_ended || blocks.since.elapsed() >= SUMMARY_EVERY)
         {
@@ -65,7 +65,7 @@ impl Notices {
     }
 }
 
-/// Whether each request of a client and each block has a line of its own.
+/// Returns true if each request and each block is logged.
 pub fn logs_details() -> bool {
     tracing::enabled!(tracing::Level::DEBUG)
 }
@@ -89,10 +89,10 @@ fn log(notice: &Notice, node: &Node) {
         Notice::Committed { height, hash, requests, balances } => {
             tracing::debug!(height, %hash, requests, "block committed");
             for (account, before, after) in balances {
-                let (account, counts) = (account.as_str(), after.asset);
-                let asset = (!counts.is_none()).then(|| counts.code());
-                let after = counts.show(after.balance);
-                match before.map(|before| counts.show(before)) {
+                let (account, unit) = (account.as_str(), after.asset);
+                let asset = (!unit.is_none()).then(|| unit.code());
+                let after = unit.show(after.balance);
+                match before.map(|before| unit.show(before)) {
                     Some(before) => tracing::debug!(height, account, %before, %after, asset, "balance"),
                     None => tracing::debug!(height, account, %after, asset, "balance of a new account"),
                 }
@@ -103,7 +103,7 @@ fn log(notice: &Notice, node: &Node) {
     }
 }
 
-/// A role as `status` spells it.
+/// Returns the name of a role in `status`.
 pub fn role_name(role: Role) -> &'static str {
     match role {
         Role::Leader => "leader",

@@ -1,7 +1,7 @@
-//! The state at the past height of the last balance proof.
+//! Caches the state at the past height of the last balance proof.
 //!
-//! Rebuilding a state costs in all accounts, and after an attestation every customer asks for the same height. One
-//! state is kept, because it is as large as the node's own, and only while it is in use.
+//! Rebuilding a state takes time in proportion to all accounts, and after an attestation every customer asks for the
+//! same height. Only one state is kept, because it is as large as the node's own, and only while it is in use.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -102,7 +102,7 @@ mod tests {
     use super::PastState;
 
     #[test]
-    fn a_height_is_built_once_and_only_one_state_is_alive() {
+    fn builds_a_height_once_and_keeps_only_one_state() {
         let (cache, alive, builds) = (PastState::empty(), Arc::new(()), Cell::new(0));
         let prove = |height: u64| {
             let build = || {
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_state_is_dropped_after_a_period_without_a_proof() {
+    fn drops_the_state_after_an_idle_period() {
         let cache = PastState::empty();
         assert_eq!(cache.read_or_build(7, || Err("gone"), |()| Ok(())), Err("gone"));
         assert!(!cache.end_period());

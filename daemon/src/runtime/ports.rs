@@ -16,20 +16,20 @@ use raftbank_wire::server::Incoming;
 use tokio::sync::{Semaphore, mpsc};
 
 use super::clients::Clients;
-use super::diagnosis::Around;
+use super::diagnosis::HostProbe;
 use super::disk::Disk;
 use super::lookups::Lookups;
 use super::miner::{self, Miner};
 use super::notices::Notices;
-use super::supervisor::Status;
+use super::supervisor::Supervisor;
 use super::{Report, index_lag};
 
-/// Reads of old records for peers at a time; the engine asks for one chunk for each peer.
+/// Concurrent reads of old records for peers. Consensus requests one chunk per peer at a time.
 pub const LOADS_MAX: usize = 6;
-/// A frame is known in the log by so many bytes of its end, which no other has.
-const FRAME_NAME_BYTES: usize = 16;
+/// The trace log identifies a frame by this many of its last bytes, which are unique.
+const FRAME_ID_BYTES: usize = 16;
 
-/// Everything the loop works with. Made by [`crate::server`].
+/// The node and all of its I/O resources.
 pub struct Runtime {
     /// The node.
     pub node: Node,
@@ -37,36 +37,36 @@ pub struct Runtime {
     pub tick_ms: u64,
     /// The store thread.
     pub disk: Disk,
-    /// What the disk holds.
+    /// Reads the log and the index.
     pub reader: SledReader,
-    /// How many more may read old records.
+    /// Limits the concurrent reads of old records.
     pub loads: Arc<Semaphore>,
-    /// Reads of the index for the node.
+    /// Index lookups for the node.
     pub lookups: Lookups,
-    /// Proof-of-work.
+    /// Proof of work.
     pub miner: Miner,
-    /// The turn for which the next block waits, and when to look at who has come.
-    pub look: Option<(u64, Instant)>,
-    /// The ways to the peers.
+    /// The open group commit window: its turn and its deadline.
+    pub gather_deadline: Option<(u64, Instant)>,
+    /// The links to the relays.
     pub paths: Paths,
-    /// What comes over them.
+    /// Events from those links, with the relay's number.
     pub link_events: mpsc::Receiver<(usize, LinkEvent)>,
-    /// What comes from clients.
+    /// Requests from clients.
     pub incoming: mpsc::Receiver<Incoming<NodeRequest>>,
-    /// Who waits for an answer.
+    /// The clients that wait for a response.
     pub clients: Clients,
-    /// What the node has said and is not logged yet.
+    /// The node's notices that are not logged yet.
     pub notices: Notices,
-    /// What comes from the node's own threads, and the way there.
+    /// Reports from the worker threads.
     pub reports: mpsc::Receiver<Report>,
-    /// For those threads.
+    /// The sender for `reports`.
     pub reporter: mpsc::Sender<Report>,
-    /// What the supervisor is told.
-    pub status: Status,
-    /// What the loop tells the supervisor each time it has gone round.
+    /// The status for the supervisor.
+    pub supervisor: Supervisor,
+    /// The supervisor's watchdog, fed once per iteration.
     pub watchdog: Watchdog,
-    /// What a diagnosis needs beside the node.
-    pub around: Around,
+    /// Adds the host's figures to a diagnosis.
+    pub host: HostProbe,
     /// The origin of the monotonic clock.
     pub started: Instant,
 }
@@ -82,7 +82,7 @@ impl Ports for Runtime {
 
     fn says(&mut self, to: NodeId, content: &[u8], sealed: Option<&[u8]>) {
         if let Some(sealed) = sealed.filter(|_| tracing::enabled!(tracing::Level::TRACE)) {
-            let end = sealed.len().saturating_sub(FRAME_NAME_BYTES);
+            let end = sealed.len().saturating_sub(FRAME_ID_BYTES);
             tracing::trace!(
                 frame = hex::encode(&sealed[end..]),
                 content = hex::encode(content),
@@ -107,7 +107,7 @@ impl Ports for Runtime {
                 Err(error) => Report::ReadFailed(error),
             };
             drop(permit);
-            // The loop has ended if nobody listens.
+            // The receiver is gone once the loop has ended.
             let _ = reporter.blocking_send(report);
         });
         true
@@ -130,7 +130,7 @@ impl Ports for Runtime {
             diagnosis.findings.extend(index_lag::finding(self.reader.index().lag()));
             diagnosis.round_trips_us = self.paths.round_trips_us();
             let Some(responder) = self.clients.take(token) else { return false };
-            self.around.answer(diagnosis, self.disk.sync_figures(), responder);
+            self.host.answer(diagnosis, self.disk.sync_figures(), responder);
             return true;
         }
         self.clients.reply(token, reply, last)
@@ -141,7 +141,7 @@ impl Ports for Runtime {
             return Some(Event::Mined { job, nonce: miner::search(&header, || true) });
         }
         let reporter = self.reporter.clone();
-        // The loop has ended if nobody listens.
+        // The receiver is gone once the loop has ended.
         self.miner.mine(job, header, move |nonce| {
             let _ = reporter.blocking_send(Report::Event(Event::Mined { job, nonce }));
         });
@@ -153,7 +153,7 @@ impl Ports for Runtime {
     }
 
     fn gather(&mut self, turn: u64) {
-        self.look = Some((turn, Instant::now() + GATHER_WINDOW));
+        self.gather_deadline = Some((turn, Instant::now() + GATHER_WINDOW));
     }
 
     fn notice(&mut self, notice: Notice) {

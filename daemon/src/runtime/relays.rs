@@ -10,10 +10,11 @@ use raftbank_wire::admission::{Place, Roster};
 use raftbank_wire::link::LinkEvent;
 use raftbank_wire::paths::{PathEvent, Paths};
 
-/// Longest refusal of the relay that is kept, in bytes: whoever listens at its address has written it.
+/// A relay's rejection is untrusted text, and is truncated to this many bytes.
 const REFUSAL_BYTES_MAX: usize = 1_000;
 
-/// The members as relays have to know them. Who has left stays until that is signed: its own signature may be needed for it.
+/// Returns the members for the relays. A removed member stays until its removal is signed, which may need its
+/// signature.
 pub fn roster(members: &Members) -> Roster {
     let before = members.unsigned().map(|height| members.voters_before(height)).unwrap_or_default();
     let leaving = before.into_iter().filter(|(number, _)| members.get(*number).is_none());
@@ -33,7 +34,7 @@ pub fn on_event(paths: &mut Paths, driver: &mut Driver, relay: usize, event: Lin
         LinkEvent::Disconnected => {
             tracing::warn!("lost the connection to the relay at {}; reconnecting", address())
         }
-        // It is tried again and again, and told once.
+        // The link retries forever, so log each reason once.
         LinkEvent::Refused(why) if paths.relays()[relay].refused.as_ref() != Some(why) => {
             tracing::warn!("the relay at {} rejected this node: {}", address(), printable(why, REFUSAL_BYTES_MAX));
         }

@@ -3,17 +3,17 @@
 use raftbank_node::Event;
 use raftbank_store::StoreError;
 
-/// Messages of the node's own threads that may wait; each thread has one or two at a time.
+/// The capacity of the report queue. Each thread has at most two in flight.
 pub const REPORTS_MAX: usize = 64;
 
-/// What the node's own threads and tasks report.
+/// A message to the event loop.
 #[derive(Debug)]
 pub enum Report {
     /// An event for the node.
     Event(Event),
     /// Old records could not be read.
     ReadFailed(StoreError),
-    /// A verification found damage.
+    /// A verification found corruption.
     Damaged(String),
     /// Stop cleanly.
     Shutdown,

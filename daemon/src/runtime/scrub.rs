@@ -1,4 +1,4 @@
-//! The scrub: a throttled, periodic read of all sealed files, which a start no longer checks.
+//! The scrub: a throttled, periodic read of all sealed files, whose contents a start does not check.
 //!
 //! The last result is kept in the file `scrub` (finish time in Unix milliseconds, bytes, corrupt snapshots), so a
 //! restart does not repeat it.
@@ -53,7 +53,7 @@ impl Scrubber {
         let worker = Worker { reader: reader.clone(), status: Arc::clone(&status), stop, file, settings };
         std::thread::Builder::new().name("scrub".to_owned()).spawn(move || {
             if let Err(error) = worker.run() {
-                // Nobody listens once the node has stopped.
+                // The receiver is gone once the node has stopped.
                 let _ = reports.blocking_send(Report::ReadFailed(error));
             }
         })?;
@@ -65,7 +65,7 @@ impl Scrubber {
         &self.data_dir
     }
 
-    /// What the data directory holds. Reads the disk.
+    /// Returns the usage of the data directory. Reads the disk.
     pub fn status(&self) -> Result<StorageReply, StoreError> {
         let ((ranges, log_bytes), index) = (self.reader.log_usage(), self.reader.index().usage().map_err(of_index)?);
         Ok(StorageReply {

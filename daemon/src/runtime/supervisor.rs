@@ -1,4 +1,4 @@
-//! What the supervisor is told: ready, one line of status, stopping. Without a supervisor nothing happens.
+//! Notifies the supervisor of readiness, status and shutdown. Does nothing without a supervisor.
 
 use std::time::{Duration, Instant};
 
@@ -9,49 +9,49 @@ use raftbank_service::notify;
 
 use crate::format::grouped;
 
-/// A node that finds no leader for this long is ready all the same: it runs, and waits.
-const PATIENCE: Duration = Duration::from_secs(3);
-/// What changes with every block is told at most this often.
+/// A node without a leader reports ready after this long anyway.
+const READY_TIMEOUT: Duration = Duration::from_secs(3);
+/// The minimum interval between updates that only change the height, term or wording.
 const REFRESH_EVERY: Duration = Duration::from_secs(1);
 
-/// What of a node its status line is made of.
+/// The inputs of the status line.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Picture {
-    /// Its part in the term.
+pub struct StatusLine {
+    /// The node's role.
     pub role: Role,
-    /// Whom it takes for the leader.
+    /// The known leader.
     pub leader: Option<NodeId>,
-    /// That leader serves.
+    /// Whether that leader serves requests.
     pub serving: bool,
-    /// What is wrong, as `status` tells it first.
-    pub trouble: Option<Finding>,
-    /// The term.
+    /// The first finding that `status` would show.
+    pub finding: Option<Finding>,
+    /// The current term.
     pub term: Term,
-    /// The last block.
+    /// The height of the tip.
     pub height: u64,
 }
 
-impl Picture {
-    /// As things are now.
+impl StatusLine {
+    /// Reads the node's current state.
     pub fn of(node: &Node) -> Self {
         let (role, leader, term) = node.role();
-        let (serving, trouble, height) =
+        let (serving, finding, height) =
             (node.has_leader(), node.findings().into_iter().next(), node.state().tip().height);
-        Self { role, leader, serving, trouble, term, height }
+        Self { role, leader, serving, finding, term, height }
     }
 
-    /// Differs in what an operator waits for.
-    fn turned(&self, other: &Self) -> bool {
+    /// Returns true for a change that is reported at once.
+    fn is_transition_from(&self, other: &Self) -> bool {
         (self.role, self.leader, self.serving, self.check()) != (other.role, other.leader, other.serving, other.check())
     }
 
     fn check(&self) -> Option<&str> {
-        self.trouble.as_ref().map(|trouble| trouble.check.as_str())
+        self.finding.as_ref().map(|finding| finding.check.as_str())
     }
 
     /// As in `follower of n2, term 7, height 1,204`.
     fn line(&self, leader: &str) -> String {
-        let part = match (self.role, self.leader) {
+        let role_text = match (self.role, self.leader) {
             (Role::Leader, _) if self.serving => "leader".to_owned(),
             (Role::Leader, _) => "becoming leader".to_owned(),
             (_, Some(_)) if self.serving => format!("follower of {leader}"),
@@ -59,38 +59,37 @@ impl Picture {
             (Role::Candidate, None) => "candidate, waiting for a leader".to_owned(),
             (Role::Follower, None) => "waiting for a leader".to_owned(),
         };
-        let trouble = self.trouble.as_ref().map(|trouble| format!("; {}", trouble.message)).unwrap_or_default();
-        format!("{part}, term {}, height {}{trouble}", grouped(self.term), grouped(self.height))
+        let finding = self.finding.as_ref().map(|finding| format!("; {}", finding.message)).unwrap_or_default();
+        format!("{role_text}, term {}, height {}{finding}", grouped(self.term), grouped(self.height))
     }
 }
 
-/// The supervisor's picture of this node.
-pub struct Status {
+/// The status last reported to the supervisor.
+pub struct Supervisor {
     started: Instant,
-    /// The supervisor was told that the node is ready.
+    /// Readiness has been reported.
     ready: bool,
     stopping: bool,
-    shown: Option<(Picture, Instant)>,
+    shown: Option<(StatusLine, Instant)>,
 }
 
-impl Status {
-    /// Nothing has been told yet. `started` is when the node began to look for a leader.
+impl Supervisor {
+    /// `started` is when the node began to look for a leader.
     pub fn new(started: Instant) -> Self {
         Self { started, ready: false, stopping: false, shown: None }
     }
 
-    /// Tells what has changed. Ready is told with the first leader that serves, or after a while without, together with the
-    /// line that says so.
-    pub fn node(&mut self, node: &Node) {
-        let picture = &Picture::of(node);
+    /// Reports any change. The node is ready once a leader serves, or after [`READY_TIMEOUT`] without one.
+    pub fn update(&mut self, node: &Node) {
+        let status_line = &StatusLine::of(node);
         let now = Instant::now();
-        let ready = !self.ready && (picture.serving || now.duration_since(self.started) >= PATIENCE);
-        if self.stopping || !(ready || self.is_news(picture, now)) {
+        let ready = !self.ready && (status_line.serving || now.duration_since(self.started) >= READY_TIMEOUT);
+        if self.stopping || !(ready || self.is_due(status_line, now)) {
             return;
         }
-        let line = picture.line(picture.leader.map_or("", |leader| node.name(leader)));
+        let line = status_line.line(status_line.leader.map_or("", |leader| node.name(leader)));
         if ready {
-            if !picture.serving {
+            if !status_line.serving {
                 tracing::warn!("still waiting for a leader (are the relay and a quorum of nodes running?)");
             }
             notify::ready(&line);
@@ -98,20 +97,20 @@ impl Status {
         } else {
             notify::status(&line);
         }
-        self.shown = Some((picture.clone(), now));
+        self.shown = Some((status_line.clone(), now));
     }
 
-    /// True if this has to be told now.
-    fn is_news(&self, picture: &Picture, now: Instant) -> bool {
+    fn is_due(&self, status_line: &StatusLine, now: Instant) -> bool {
         match &self.shown {
             None => true,
             Some((shown, at)) => {
-                picture.turned(shown) || (picture != shown && now.duration_since(*at) >= REFRESH_EVERY)
+                status_line.is_transition_from(shown)
+                    || (status_line != shown && now.duration_since(*at) >= REFRESH_EVERY)
             }
         }
     }
 
-    /// The node was asked to stop.
+    /// Reports that the node is shutting down.
     pub fn stopping(&mut self) {
         if !self.stopping {
             self.stopping = true;
@@ -127,38 +126,43 @@ mod tests {
     use raftbank_api::Finding;
     use raftbank_consensus::{NodeId, Role};
 
-    use super::{Picture, Status};
+    use super::{StatusLine, Supervisor};
 
-    fn picture(role: Role, leader: Option<u16>, trouble: Option<&str>) -> Picture {
-        let (leader, trouble) = (leader.map(NodeId), trouble.map(|message| Finding::note("a.b", message)));
-        Picture { role, leader, serving: leader.is_some(), trouble, term: 7, height: 1_204 }
+    fn status_line(role: Role, leader: Option<u16>, finding: Option<&str>) -> StatusLine {
+        let (leader, finding) = (leader.map(NodeId), finding.map(|message| Finding::note("a.b", message)));
+        StatusLine { role, leader, serving: leader.is_some(), finding, term: 7, height: 1_204 }
     }
 
     #[test]
-    fn a_line_names_role_leader_term_height_and_what_is_wrong() {
+    fn status_line_names_role_leader_term_height_and_finding() {
         for (shown, line) in [
-            (picture(Role::Follower, Some(1), None), "follower of n2, term 7, height 1,204"),
-            (picture(Role::Leader, Some(0), None), "leader, term 7, height 1,204"),
-            (picture(Role::Follower, None, Some("no relay")), "waiting for a leader, term 7, height 1,204; no relay"),
+            (status_line(Role::Follower, Some(1), None), "follower of n2, term 7, height 1,204"),
+            (status_line(Role::Leader, Some(0), None), "leader, term 7, height 1,204"),
+            (
+                status_line(Role::Follower, None, Some("no relay")),
+                "waiting for a leader, term 7, height 1,204; no relay",
+            ),
         ] {
             assert_eq!(shown.line("n2"), line);
         }
     }
 
     #[test]
-    fn turns_are_told_at_once_and_blocks_once_a_second() {
-        let mut status = Status::new(Instant::now());
-        let (follower, now) = (picture(Role::Follower, Some(1), None), Instant::now());
-        assert!(status.is_news(&follower, now));
+    fn transitions_are_reported_at_once_and_heights_once_a_second() {
+        let mut status = Supervisor::new(Instant::now());
+        let (follower, now) = (status_line(Role::Follower, Some(1), None), Instant::now());
+        assert!(status.is_due(&follower, now));
         status.shown = Some((follower.clone(), now));
-        assert!(!status.is_news(&follower, now + Duration::from_secs(60)));
-        let higher = Picture { height: 1_205, ..follower.clone() };
-        assert!(!status.is_news(&higher, now + Duration::from_millis(999)));
-        assert!(status.is_news(&higher, now + Duration::from_secs(1)));
-        let wrong =
-            |seconds| Picture { trouble: Some(Finding::note("a.b", format!("for {seconds} s"))), ..follower.clone() };
-        assert!(status.is_news(&wrong(1), now));
-        status.shown = Some((wrong(1), now));
-        assert!(!status.is_news(&wrong(2), now + Duration::from_millis(999)));
+        assert!(!status.is_due(&follower, now + Duration::from_secs(60)));
+        let higher = StatusLine { height: 1_205, ..follower.clone() };
+        assert!(!status.is_due(&higher, now + Duration::from_millis(999)));
+        assert!(status.is_due(&higher, now + Duration::from_secs(1)));
+        let with_finding = |seconds| StatusLine {
+            finding: Some(Finding::note("a.b", format!("for {seconds} s"))),
+            ..follower.clone()
+        };
+        assert!(status.is_due(&with_finding(1), now));
+        status.shown = Some((with_finding(1), now));
+        assert!(!status.is_due(&with_finding(2), now + Duration::from_millis(999)));
     }
 }

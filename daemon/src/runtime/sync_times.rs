@@ -1,13 +1,13 @@
-//! How long the last syncs took.
+//! The latency of recent fsyncs.
 
 use std::time::Duration;
 
 use raftbank_api::SyncFigures;
 
-/// So many of the last syncs are remembered.
+/// The number of samples kept.
 pub const WINDOW: usize = 512;
 
-/// The last syncs, in a ring.
+/// A ring buffer of sync durations.
 #[derive(Debug, Default)]
 pub struct SyncTimes {
     count: u64,
@@ -15,22 +15,22 @@ pub struct SyncTimes {
 }
 
 impl SyncTimes {
-    /// A sync has ended.
+    /// Records a sync.
     pub fn add(&mut self, took: Duration) {
         let took_us = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
-        let place = usize::try_from(self.count % WINDOW as u64).unwrap_or(0);
-        match self.last_us.get_mut(place) {
+        let slot = usize::try_from(self.count % WINDOW as u64).unwrap_or(0);
+        match self.last_us.get_mut(slot) {
             Some(old) => *old = took_us,
             None => self.last_us.push(took_us),
         }
         self.count += 1;
     }
 
-    /// The figures of the last syncs.
+    /// Returns the percentiles of the samples.
     pub fn figures(&self) -> SyncFigures {
         let mut sorted = self.last_us.clone();
         sorted.sort_unstable();
-        // The least value that so many of a hundred do not exceed.
+        // Nearest-rank percentile.
         let at = |percent: usize| {
             let rank = (sorted.len() * percent).div_ceil(100).max(1);
             sorted.get(rank - 1).copied().unwrap_or(0)
@@ -52,7 +52,7 @@ mod tests {
     use super::{SyncTimes, WINDOW};
 
     #[test]
-    fn figures_are_those_of_the_last_syncs() {
+    fn figures_cover_only_recent_syncs() {
         let mut times = SyncTimes::default();
         assert_eq!((times.figures().count, times.figures().max_us), (0, 0));
         times.add(Duration::from_secs(9));

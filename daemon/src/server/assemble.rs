@@ -23,7 +23,7 @@ use crate::config::Config;
 use crate::failure::of_store;
 use crate::random;
 use crate::runtime::clients::{Clients, LISTS_MAX, READS_MAX, REPLAYS_MAX, VERIFICATIONS_MAX, Ways};
-use crate::runtime::diagnosis::{Around, LOOKS_MAX};
+use crate::runtime::diagnosis::{HostProbe, PROBES_MAX};
 use crate::runtime::disk::Disk;
 use crate::runtime::lookups::Lookups;
 use crate::runtime::miner::Miner;
@@ -32,21 +32,21 @@ use crate::runtime::ports::{LOADS_MAX, Runtime};
 use crate::runtime::relays::roster;
 use crate::runtime::rights::{self, Rights};
 use crate::runtime::scrub::Scrubber;
-use crate::runtime::supervisor::Status;
+use crate::runtime::supervisor::Supervisor;
 use crate::runtime::{Report, clock, event_loop};
 
-/// Requests of clients that may wait for the loop.
+/// The capacity of the queue of client requests.
 const INCOMING_MAX: usize = 1_024;
-/// How long clients may take to read their last answers.
-const GOODBYE: Duration = Duration::from_millis(500);
-/// Threads beside the loop: what may be read at a time, a search for a nonce, and one that was replaced.
-pub const THREADS_MAX: usize = READS_MAX + VERIFICATIONS_MAX + REPLAYS_MAX + 2 * LISTS_MAX + LOOKS_MAX + LOADS_MAX + 2;
+/// How long clients may take to read their last responses at shutdown.
+const SHUTDOWN_GRACE: Duration = Duration::from_millis(500);
+/// Blocking threads: all concurrent reads, plus the current nonce search and one that it replaced.
+pub const THREADS_MAX: usize = READS_MAX + VERIFICATIONS_MAX + REPLAYS_MAX + 2 * LISTS_MAX + PROBES_MAX + LOADS_MAX + 2;
 
-/// Name and version, as peers, the relay and `status` see it.
+/// Name and version, as reported to peers, relays and `status`.
 pub const SOFTWARE: &str = concat!("raftbankd/", env!("CARGO_PKG_VERSION"));
 
-/// What a run begins with.
-pub struct Parts {
+/// The inputs of [`run_node`].
+pub struct NodeParts {
     pub store: SledStore,
     pub reader: SledReader,
     pub opened: Opened,
@@ -58,10 +58,10 @@ pub struct Parts {
     pub started: Instant,
 }
 
-/// Puts node, threads and sockets together, and takes them apart when the node has ended.
+/// Starts the threads and sockets, runs the node, and shuts them down.
 pub async fn run_node(
     config: Config,
-    parts: Parts,
+    parts: NodeParts,
     reporter: mpsc::Sender<Report>,
     reports: mpsc::Receiver<Report>,
 ) -> Result<Ended, Failure> {
@@ -69,7 +69,7 @@ pub async fn run_node(
         BindError::Io { path, source } => Failure::of_setting("node.socket", &path, source),
         error => Failure::Usage(format!("node.socket: {error}")),
     })?;
-    let Parts { store, reader, genesis, opened, signers, joined, relays, secret, started } = parts;
+    let NodeParts { store, reader, genesis, opened, signers, joined, relays, secret, started } = parts;
     let disk = Disk::start(store).map_err(Failure::io("cannot start the store thread"))?;
     let Opened { meta, durable, applied, state, peers, .. } = opened;
     let now = clock::now(started);
@@ -93,9 +93,9 @@ pub async fn run_node(
     let (requests, incoming) = mpsc::channel(INCOMING_MAX);
     let user_names = Some(UserNames::new(rights::name_of));
     let cluster = Some(node.cluster().0);
-    let bounds =
+    let server_config =
         ServerConfig { patience: config.timers.patience(), user_names, cluster, ..ServerConfig::new(SOFTWARE) };
-    let server = socket::spawn(bound, bounds, requests);
+    let server = socket::spawn(bound, server_config, requests);
     let (ways, rights) = (Ways { relays, secret, genesis }, Rights::new(config.node.gateways));
     let lookups =
         Lookups::start(reader.index().clone(), &reporter).map_err(Failure::io("starting the lookup threads"))?;
@@ -110,7 +110,7 @@ pub async fn run_node(
         disk,
         loads: Arc::new(Semaphore::new(LOADS_MAX)),
         miner: Miner::default(),
-        look: None,
+        gather_deadline: None,
         paths,
         link_events,
         incoming,
@@ -119,18 +119,18 @@ pub async fn run_node(
         notices: Notices::default(),
         reports,
         reporter,
-        // From here on, not from the start of the process: the chain may have taken minutes to load.
-        status: Status::new(Instant::now()),
+        // Timed from here, because loading the chain may have taken minutes.
+        supervisor: Supervisor::new(Instant::now()),
         watchdog: Watchdog::from_env(),
-        around: Around::new(&config.node.data_dir),
+        host: HostProbe::new(&config.node.data_dir),
         started,
     };
     let (result, disk) = event_loop::run(runtime, driver).await;
-    server.shutdown(GOODBYE).await;
+    server.shutdown(SHUTDOWN_GRACE).await;
     match &result {
-        // Whatever was promised is durable already; this writes the rest, so that the next start has less to do.
+        // Everything acknowledged is already durable. This writes the rest, to shorten the next start.
         Ok(Ended { exit_code: 0, .. }) => disk.close().map_err(of_store)?,
-        // Damage or a failed disk: nothing more is written on purpose.
+        // After corruption or a disk failure, write nothing more.
         _ => std::mem::forget(disk),
     }
     result

@@ -1,5 +1,5 @@
-//! What the supervisor is told while the chain is loaded, which may take minutes: a line of status, and that the start
-//! may take longer. Only the loading itself calls this, so a loading that hangs gets no more time.
+//! Reports startup progress to the supervisor, and extends its start timeout: loading a chain may take minutes. Only
+//! the loading thread reports, so a hung start gets no more time.
 
 use std::time::{Duration, Instant};
 
@@ -8,27 +8,27 @@ use raftbank_store::Progress;
 
 use crate::format::grouped;
 
-/// The start may take this much longer from now on.
+/// The time that each report asks for.
 const EXTENSION: Duration = Duration::from_secs(30);
-/// How often that is said.
-const TELL_EVERY: Duration = Duration::from_secs(5);
-/// sled opens its files in one call, which tells nothing; a disk that reads slower than this, per second, hangs.
+/// The minimum interval between reports.
+const REPORT_INTERVAL: Duration = Duration::from_secs(5);
+/// sled opens its files in one call, without progress. A disk that reads slower than this counts as hung.
 const SLED_BYTES_PER_SECOND: u64 = 4 << 20;
 
-/// The same for the state root: a processor that makes less of it per second hangs.
+/// Likewise for computing the state root.
 const LEAVES_PER_SECOND: u64 = 50_000;
 
-/// Tells how the loading goes on.
+/// Throttles the progress reports.
 #[derive(Debug, Default)]
-pub struct Loading {
-    told: Option<Instant>,
+pub struct StartupProgress {
+    reported: Option<Instant>,
 }
 
-impl Loading {
-    /// The loading has come so far.
-    pub fn on(&mut self, progress: &Progress) {
-        // Most chains are loaded before anybody could read this.
-        let is_long = self.told.is_some();
+impl StartupProgress {
+    /// Reports progress, if a report is due.
+    pub fn report(&mut self, progress: &Progress) {
+        // Skip the first log line: most chains load in a moment.
+        let is_long = self.reported.is_some();
         if let Some(extension) = self.extension(progress, Instant::now()) {
             let line = line(progress);
             if is_long {
@@ -38,17 +38,17 @@ impl Loading {
         }
     }
 
-    /// How much more time is to be asked for, if it is time to ask.
+    /// Returns the extension to ask for, if a report is due.
     fn extension(&mut self, progress: &Progress, now: Instant) -> Option<Duration> {
         let silence = Duration::from_secs(match progress {
             Progress::Opening { bytes } => bytes / SLED_BYTES_PER_SECOND,
             Progress::Hashing { leaves } => leaves / LEAVES_PER_SECOND,
             Progress::Reading { .. } | Progress::Writing { .. } => 0,
         });
-        if silence < TELL_EVERY && self.told.is_some_and(|told| now < told + TELL_EVERY) {
+        if silence < REPORT_INTERVAL && self.reported.is_some_and(|reported| now < reported + REPORT_INTERVAL) {
             return None;
         }
-        self.told = Some(now);
+        self.reported = Some(now);
         Some(EXTENSION + silence)
     }
 }
@@ -74,26 +74,26 @@ mod tests {
 
     use raftbank_store::Progress;
 
-    use super::{EXTENSION, Loading};
+    use super::{EXTENSION, StartupProgress};
 
     fn reading(done: u64) -> Progress {
         Progress::Reading { what: "request ids", done, total: Some(1_000_000) }
     }
 
     #[test]
-    fn time_is_asked_for_every_five_seconds() {
-        let (mut loading, start) = (Loading::default(), Instant::now());
-        // Four words a second for half a minute.
-        let asked = (0..120_u64).filter(|quarter| {
+    fn extends_the_timeout_every_five_seconds() {
+        let (mut loading, start) = (StartupProgress::default(), Instant::now());
+        // Four updates a second for half a minute.
+        let extensions = (0..120_u64).filter(|quarter| {
             let now = start + Duration::from_millis(quarter * 250);
             loading.extension(&reading(quarter * 1_000), now).is_some_and(|extension| extension == EXTENSION)
         });
-        assert!(asked.eq((0..120).step_by(20)));
+        assert!(extensions.eq((0..120).step_by(20)));
     }
 
     #[test]
-    fn a_long_silent_step_gets_its_time_at_once_and_a_merge_keeps_asking() {
-        let (mut loading, start) = (Loading::default(), Instant::now());
+    fn long_silent_step_extends_at_once_and_merge_keeps_extending() {
+        let (mut loading, start) = (StartupProgress::default(), Instant::now());
         let merging = Progress::Writing { what: "merging index segments", bytes: 3 << 20 };
         assert_eq!(loading.extension(&merging, start), Some(EXTENSION));
         assert_eq!(loading.extension(&Progress::Opening { bytes: 1 << 20 }, start), None);
@@ -103,12 +103,12 @@ mod tests {
     }
 
     #[test]
-    fn lines_say_how_much_of_what() {
+    fn status_lines_name_the_step_and_its_progress() {
         let opening = Progress::Opening { bytes: 40 << 20 };
-        assert_eq!(Loading::default().extension(&opening, Instant::now()), Some(Duration::from_secs(40)));
+        assert_eq!(StartupProgress::default().extension(&opening, Instant::now()), Some(Duration::from_secs(40)));
         assert_eq!(super::line(&opening), "loading: opening 40,960 KiB");
         let hashing = Progress::Hashing { leaves: 10_000_000 };
-        assert_eq!(Loading::default().extension(&hashing, Instant::now()), Some(Duration::from_secs(230)));
+        assert_eq!(StartupProgress::default().extension(&hashing, Instant::now()), Some(Duration::from_secs(230)));
         assert_eq!(super::line(&hashing), "loading: computing the state root of 10,000,000 accounts and values");
         assert_eq!(super::line(&reading(120_000)), "loading: 120,000 of 1,000,000 request ids");
         let accounts = Progress::Reading { what: "accounts", done: 1_204, total: None };

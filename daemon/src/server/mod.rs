@@ -18,59 +18,59 @@ use raftbank_service::{EXIT_CORRUPT, Failure};
 use raftbank_store::{Expected, Opened, Reader, SledReader, SledStore};
 use tokio::sync::mpsc;
 
-use self::assemble::{Parts, SOFTWARE, THREADS_MAX, run_node};
-use self::loading::Loading;
+use self::assemble::{NodeParts, SOFTWARE, THREADS_MAX, run_node};
+use self::loading::StartupProgress;
 use crate::args::Args;
-use crate::config::genesis::Bank;
+use crate::config::genesis::GenesisBlock;
 use crate::config::{Config, node_key, relays};
 use crate::data_dir::corruption_flag;
 use crate::failure::of_store;
 use crate::runtime::{REPORTS_MAX, Report};
 
-/// Who a node is when it starts.
+/// The node's identity and credentials.
 pub struct Start {
-    pub bank: Bank,
+    pub genesis: GenesisBlock,
     pub join: Option<Join>,
     pub keys: Vec<SignerKey>,
 }
 
-/// A node's life.
+/// Runs the node until it stops, and returns the exit code.
 pub fn serve(args: &Args, config: &Config, start: Start) -> Result<u8, Failure> {
     let about = [("NODE", config.node.id.as_str())];
     let logging = log::init("raftbankd", &about, config.log.level, &config.log.dir)?;
     let data_dir = &config.node.data_dir;
-    let (exit_code, reason, is_damaged) = match live(args, config, start, &logging) {
+    let (exit_code, reason, is_corrupt) = match open_and_run(args, config, start, &logging) {
         Ok(Ended { exit_code, reason }) => (exit_code, reason, exit_code == EXIT_CORRUPT),
         Err(failure) => {
             let failure = failure.at("node.data_dir", data_dir);
             (failure.exit_code(), failure.to_string(), matches!(failure, Failure::Corrupt(_)))
         }
     };
-    // No supervisor and no impatient hand starts from this folder again.
-    if is_damaged && let Err(error) = corruption_flag::write(data_dir, &reason) {
+    // Keeps both a supervisor and an operator from restarting on this directory.
+    if is_corrupt && let Err(error) = corruption_flag::write(data_dir, &reason) {
         tracing::error!("cannot write the corruption flag in {}: {error}", data_dir.display());
     }
     Ok(logging.end(exit_code, &reason))
 }
 
-/// Opens the data folder and runs the node on it.
-fn live(args: &Args, config: &Config, start: Start, logging: &Logging) -> Result<Ended, Failure> {
+/// Opens the data directory and runs the node on it.
+fn open_and_run(args: &Args, config: &Config, start: Start, logging: &Logging) -> Result<Ended, Failure> {
     let started = Instant::now();
     let (relays, secret) = relays::resolve(config, start.join.as_ref())?;
     let dir = &config.node.data_dir;
     corruption_flag::check(dir)?;
-    let expected = Expected { cluster_id: start.bank.cluster_id, node: config.node.id.clone() };
-    let mut loading = Loading::default();
+    let expected = Expected { cluster_id: start.genesis.cluster_id, node: config.node.id.clone() };
+    let mut loading = StartupProgress::default();
     let (store, reader, opened) =
-        SledStore::open_watched(dir, &expected, config.storage.limits(), |progress| loading.on(&progress))
+        SledStore::open_watched(dir, &expected, config.storage.limits(), |progress| loading.report(&progress))
             .map_err(of_store)?;
-    greet(config, &start.bank, &reader, &opened)?;
-    if let Some(note) = node_key::narrow(&config.node.key) {
+    announce(config, &start.genesis, &reader, &opened)?;
+    if let Some(note) = node_key::restrict_mode(&config.node.key) {
         tracing::warn!("{note}");
     }
     let joined = start.join.map(|join| join.members);
-    let genesis = start.bank.block;
-    let parts = Parts { store, reader, genesis, signers: start.keys, joined, relays, secret, opened, started };
+    let genesis = start.genesis.block;
+    let parts = NodeParts { store, reader, genesis, signers: start.keys, joined, relays, secret, opened, started };
     let (reporter, reports) = mpsc::channel(REPORTS_MAX);
     watch_signals(args, logging, reporter.clone())?;
     let executor = tokio::runtime::Builder::new_current_thread()
@@ -78,18 +78,18 @@ fn live(args: &Args, config: &Config, start: Start, logging: &Logging) -> Result
         .max_blocking_threads(THREADS_MAX)
         .build()
         .map_err(Failure::io("cannot start the async runtime"))?;
-    // A task of its own: what wakes the future that the runtime blocks on is written to a descriptor first, even on this
-    // very thread, and costs another turn of it.
+    // Spawned as a task: waking the future in `block_on` writes to a descriptor, even from this thread, and costs an
+    // extra turn of the runtime.
     let node = executor.spawn(run_node(config.clone(), parts, reporter, reports));
     let result = executor.block_on(node).unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));
     executor.shutdown_background();
     result
 }
 
-/// Says who this is, and checks that the chain's ends are readable.
-fn greet(config: &Config, bank: &Bank, reader: &SledReader, opened: &Opened) -> Result<(), Failure> {
+/// Checks that the first and last blocks are readable, and logs the node's identity.
+fn announce(config: &Config, genesis: &GenesisBlock, reader: &SledReader, opened: &Opened) -> Result<(), Failure> {
     let tip = opened.state.tip();
-    for (height, hash) in [(0, bank.cluster_id), (tip.height, tip.hash)] {
+    for (height, hash) in [(0, genesis.cluster_id), (tip.height, tip.hash)] {
         let found = reader
             .block(height)
             .map_err(of_store)?
@@ -104,8 +104,8 @@ fn greet(config: &Config, bank: &Bank, reader: &SledReader, opened: &Opened) -> 
     }
     tracing::info!(
         node = %config.node.id,
-        bank = bank.name,
-        cluster = %bank.cluster_id,
+        bank = genesis.name,
+        cluster = %genesis.cluster_id,
         number = opened.meta.number,
         feature_level = opened.state.level(),
         height = tip.height,
@@ -120,7 +120,7 @@ fn greet(config: &Config, bank: &Bank, reader: &SledReader, opened: &Opened) -> 
     Ok(())
 }
 
-/// `SIGHUP` takes over only `[log]`. A configuration that is wrong changes nothing.
+/// `SIGHUP` reloads only `[log]`. An invalid configuration changes nothing.
 fn watch_signals(args: &Args, logging: &Logging, reporter: mpsc::Sender<Report>) -> Result<(), Failure> {
     let (path, logging) = (args.config.clone(), logging.clone());
     let reload = move || {
@@ -131,7 +131,7 @@ fn watch_signals(args: &Args, logging: &Logging, reporter: mpsc::Sender<Report>)
     };
     signals::watch(move |signal| match signal {
         Signal::Stop => {
-            // The loop has ended if nobody listens.
+            // The receiver is gone once the loop has ended.
             let _ = reporter.blocking_send(Report::Shutdown);
         }
         Signal::Reload => reload().unwrap_or_else(|error| tracing::error!("reload failed: {error}")),

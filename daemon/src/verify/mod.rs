@@ -1,38 +1,37 @@
-//! Verification: every applied block is executed again from genesis, and compared with what it says came of it.
+//! Verifies a chain: re-executes every applied block from genesis, and compares the results with those recorded.
 //!
-//! The same for a running node (over its socket) and a stopped one (`--verify`, on a copy, so that not one byte of the
-//! folder changes).
+//! A running node does this for `bankctl verify`, and `--verify` does it on a copy of a stopped node's data directory.
 
 use raftbank_ledger::{Block, Fetched, Hash, LogTree, Verifier};
 use raftbank_store::{Reader, StoreError};
 
 /// The verifier evicts its ids at this many, if the archive has them. Small in debug builds, so that tests get there.
 const IDS_IN_MEMORY_MAX: usize = if cfg!(debug_assertions) { 16 } else { 1 << 17 };
-/// Blocks between two reports of progress.
+/// The number of blocks between progress reports.
 const PROGRESS_EVERY: u64 = 256;
 
-/// What a verification has found.
+/// The result of a verification.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Report {
+pub struct VerifyReport {
     /// Height of the last block that was verified.
     pub height: u64,
     /// Its hash.
     pub head: Hash,
-    /// Root of the log tree over the blocks that were verified: what a checkpoint of this size must say.
+    /// Root of the log tree over the verified blocks, which a checkpoint of this size must have.
     pub log_root: Hash,
-    /// Blocks that were executed again, block 0 included.
+    /// The number of re-executed blocks, including block 0.
     pub blocks: u64,
-    /// Requests in them.
+    /// The number of requests in them.
     pub transactions: u64,
     /// Blocks in the log that are not known to be committed; not verified.
     pub uncommitted: u64,
-    /// What is wrong; `None` if nothing is.
+    /// The first problem found, if any.
     pub problem: Option<String>,
-    /// What is wrong is that the chain is not the checkpoint's; its books were in order as far as they were executed.
+    /// The problem is a mismatch with the checkpoint; the blocks that were executed are valid.
     pub contradicted: bool,
 }
 
-/// What the chain must begin with: the head that a checkpoint speaks of.
+/// A checkpoint that the chain must contain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Against {
     /// Number of blocks.
@@ -41,17 +40,17 @@ pub struct Against {
     pub root: Hash,
 }
 
-/// Verifies all that `reader` holds, and that the chain is that of the checkpoint, if there is one. `progress` is called now
-/// and then with blocks done and blocks in all, and says whether to go on; `None`: it said no.
+/// Verifies the chain in `reader`, and checks it against the checkpoint if one is given. `progress` periodically
+/// receives the number of verified and of all blocks. If it returns false, this stops and returns `None`.
 ///
 /// # Errors
-/// The store's, if it cannot be read. Whatever reads well and is wrong stands in the report.
+/// The store cannot be read. Readable but invalid data is a problem in the report instead.
 pub fn books<R: Reader>(
     reader: &R,
     against: Option<&Against>,
     progress: &mut dyn FnMut(u64, u64) -> bool,
-) -> Result<Option<Report>, StoreError> {
-    let mut report = Report {
+) -> Result<Option<VerifyReport>, StoreError> {
+    let mut report = VerifyReport {
         height: 0,
         head: Hash::ZERO,
         log_root: LogTree::default().root(),
@@ -69,13 +68,13 @@ pub fn books<R: Reader>(
     Ok(ended.then_some(report))
 }
 
-/// Walks the chain and fills the report. `false`: `progress` said no.
+/// Walks the chain and fills in the report. Returns false if `progress` cancelled it.
 fn walk<R: Reader>(
     reader: &R,
     against: Option<&Against>,
     progress: &mut dyn FnMut(u64, u64) -> bool,
     verifier: &mut Option<Verifier>,
-    report: &mut Report,
+    report: &mut VerifyReport,
 ) -> Result<bool, StoreError> {
     let (applied, total) = reader.applied();
     let mut ended = None;
@@ -100,11 +99,11 @@ fn walk<R: Reader>(
     }
     // Evicted ids were not looked up one by one. This finds any that occurs twice.
     let mut steps = 0_u64;
-    let mut go_on = || {
+    let mut keep_going = || {
         steps += 1;
         !steps.is_multiple_of(PROGRESS_EVERY) || progress(report.blocks, total)
     };
-    if !reader.audit(&mut go_on)? || !progress(report.blocks, total) {
+    if !reader.audit(&mut keep_going)? || !progress(report.blocks, total) {
         return Ok(false);
     }
     report.contradicted = verifier.is_some() && against.is_some_and(|against| against.size > report.blocks);
@@ -122,13 +121,13 @@ fn walk<R: Reader>(
     Ok(true)
 }
 
-/// Executes one more block and compares it with what the store derives from it. A finding goes into the report.
+/// Executes the next block and compares it with the store's derived data. A mismatch goes into the report.
 fn check_block<R: Reader>(
     reader: &R,
     against: Option<&Against>,
     verifier: &mut Option<Verifier>,
     (index, term, entry): (u64, u64, &[u8]),
-    report: &mut Report,
+    report: &mut VerifyReport,
 ) -> Result<(), StoreError> {
     let verifier = match execute(reader, verifier, entry, term)? {
         Ok(verifier) => verifier,
@@ -140,10 +139,10 @@ fn check_block<R: Reader>(
     let tip = verifier.state().tip();
     (report.height, report.head) = (tip.height, tip.hash);
     (report.blocks, report.transactions) = (verifier.blocks(), verifier.transactions());
-    report.problem = begins_with(verifier.state().log(), against).err();
+    report.problem = check_checkpoint(verifier.state().log(), against).err();
     report.contradicted = report.problem.is_some();
     if report.problem.is_none() {
-        report.problem = log_nodes(reader, verifier)?.err();
+        report.problem = check_log_nodes(reader, verifier)?.err();
     }
     if report.problem.is_none() && reader.block(report.height)?.as_deref() != Some(entry) {
         report.problem =
@@ -155,8 +154,8 @@ fn check_block<R: Reader>(
     Ok(())
 }
 
-/// Once the chain has as many blocks as the checkpoint, it must have its root. Nothing that comes later can change it.
-fn begins_with(log: &LogTree, against: Option<&Against>) -> Result<(), String> {
+/// Compares the root with the checkpoint's, once the chain has reached its size.
+fn check_checkpoint(log: &LogTree, against: Option<&Against>) -> Result<(), String> {
     match against {
         Some(against) if against.size == 0 => Err("a checkpoint of zero blocks matches no chain".to_owned()),
         Some(against) if against.size == log.size() && against.root != log.root() => Err(format!(
@@ -167,8 +166,8 @@ fn begins_with(log: &LogTree, against: Option<&Against>) -> Result<(), String> {
     }
 }
 
-/// Compares the nodes of the log tree that are complete with the last block, as the store has them.
-fn log_nodes<R: Reader>(reader: &R, verifier: &Verifier) -> Result<Result<(), String>, StoreError> {
+/// Compares the log tree nodes that the last block completed with the stored ones.
+fn check_log_nodes<R: Reader>(reader: &R, verifier: &Verifier) -> Result<Result<(), String>, StoreError> {
     for node in verifier.log_nodes() {
         let (level, index) = (node.level, node.index);
         match reader.log_node(level, index) {
@@ -188,7 +187,7 @@ fn log_nodes<R: Reader>(reader: &R, verifier: &Verifier) -> Result<Result<(), St
     Ok(Ok(()))
 }
 
-/// Executes one more block. The inner error says what is wrong with it.
+/// Executes the next block. The inner error describes why it is invalid.
 fn execute<'a>(
     reader: &impl Reader,
     verifier: &'a mut Option<Verifier>,

@@ -12,9 +12,9 @@ pub struct Tip {
     pub hash: Hash,
 }
 
-/// The blocks seen so far.
+/// Follows the blocks seen so far.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Chain {
+pub(crate) struct ChainTracker {
     pub tip: Option<Tip>,
     /// Whether any of them changed the membership.
     pub members_changed: bool,
@@ -27,11 +27,11 @@ struct Origin {
     cluster_id: Hash,
     difficulty: u8,
     members: Members,
-    /// The members when the cluster got its present identity.
+    /// The members when the cluster got its current identity.
     first: Members,
 }
 
-impl Chain {
+impl ChainTracker {
     pub fn after(tip: Option<Tip>) -> Self {
         Self { tip, ..Self::default() }
     }
@@ -80,7 +80,7 @@ impl Chain {
         Ok(())
     }
 
-    /// The keys of the first voters under the chain's present identity; `None` unless it began with block 0.
+    /// Returns the keys of the first voters under the current identity, or `None` unless the chain began with block 0.
     pub fn first_keys(&self) -> Option<Result<Keys, ProofError>> {
         let Origin { cluster_id, first, .. } = self.origin.as_ref()?;
         let identity = first.identity(*cluster_id);

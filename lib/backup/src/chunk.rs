@@ -9,7 +9,7 @@ use flate2::bufread::GzDecoder;
 use flate2::write::GzEncoder;
 use raftbank_ledger::{BLOCK_BYTES_MAX, Block, DecodeError};
 
-use crate::Error;
+use crate::error::Error;
 
 const SUFFIX: &str = ".blocks.gz";
 
@@ -17,7 +17,7 @@ fn name(first: u64, last: u64) -> String {
     format!("{first:012}-{last:012}{SUFFIX}")
 }
 
-/// The heights in the chunk of this name.
+/// Parses the heights in a chunk's file name.
 pub(crate) fn span(file: &str) -> Option<RangeInclusive<u64>> {
     let (first, last) = file.strip_suffix(SUFFIX)?.split_once('-')?;
     let (first, last) = (first.parse().ok()?, last.parse().ok()?);
@@ -44,13 +44,13 @@ impl Encoder {
         (self.blocks, self.bytes) = (self.blocks + 1, self.bytes + block.len());
     }
 
-    /// The file's name and content. At least one block must have been pushed.
+    /// Returns the file's name and content. At least one block must have been pushed.
     pub fn finish(self) -> (String, Vec<u8>) {
         (name(self.first, self.first + self.blocks - 1), self.gzip.finish().expect("writing to memory"))
     }
 }
 
-/// Hands each block of a chunk to `each`, with its encoding.
+/// Calls `each` with every block of a chunk and its encoding.
 pub(crate) fn decode<E: From<Error>>(
     path: &Path,
     content: &[u8],

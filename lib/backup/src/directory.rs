@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 use raftbank_ledger::Hash;
 use raftbank_proofs::{Checkpoint, Keys, ProofError};
 
-use crate::manifest::{CHECKPOINT, KEYS, MANIFEST};
-use crate::{Error, Manifest, Tip};
+use crate::chain::Tip;
+use crate::error::Error;
+use crate::manifest::{CHECKPOINT, KEYS, MANIFEST, Manifest};
 
 /// A backup whose manifests are intact and whose files have the right sizes. Their contents are not checked yet.
 #[derive(Clone, Debug)]
@@ -16,7 +17,7 @@ pub struct Backup {
     increments: Vec<Increment>,
 }
 
-/// What one run has added to a backup.
+/// The files that one run has added to a backup.
 #[derive(Clone, Debug)]
 pub struct Increment {
     /// Its directory.
@@ -99,7 +100,7 @@ impl Backup {
         Ok((count > 0).then_some(Self { increments }))
     }
 
-    /// Tells this backup from all others, also of the same cluster. Later increments and copying do not change it.
+    /// Identifies this backup, even among those of the same cluster. Later increments and copying do not change it.
     pub fn id(&self) -> Hash {
         self.increments[0].checksum
     }
@@ -121,7 +122,7 @@ impl Increment {
         Tip { height: self.manifest.height, hash: self.manifest.head }
     }
 
-    /// Where the keys file is. It covers every set of voters up to this increment.
+    /// The path of the keys file, which covers every set of voters up to this increment.
     pub fn keys_path(&self) -> PathBuf {
         self.dir.join(KEYS)
     }

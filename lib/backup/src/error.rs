@@ -1,10 +1,10 @@
-//! Why a backup cannot be written or read.
+//! The errors of writing and reading a backup.
 
 use std::fmt::Display;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Why a backup cannot be written or read.
+/// An error in writing or reading a backup.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A file is changed, truncated or missing.
@@ -12,19 +12,19 @@ pub enum Error {
     Corrupt {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The problem.
         why: String,
     },
     /// The backup is intact, but the given keys do not vouch for it.
     #[error("{0}")]
     Untrusted(String),
-    /// The blocks handed to a writer do not continue the backup.
+    /// The blocks given to a writer do not continue the backup.
     #[error("{0}")]
     Diverged(String),
-    /// This version cannot judge the backup.
+    /// A newer version wrote the backup.
     #[error("{}: written by a newer version of raftbank", .0.display())]
     Newer(PathBuf),
-    /// The directory cannot be used as asked.
+    /// The directory cannot be used for this operation.
     #[error("{message}")]
     Refused {
         /// A stable code for programs.
@@ -32,12 +32,12 @@ pub enum Error {
         /// The reason.
         message: String,
     },
-    /// The operating system refused.
+    /// An I/O error.
     #[error("{what}: {source}")]
     Io {
-        /// What was attempted.
+        /// The operation and its path.
         what: String,
-        /// Why it failed.
+        /// The operating system's error.
         source: io::Error,
     },
 }
@@ -51,7 +51,7 @@ impl Error {
         move |source| Self::Io { what: format!("cannot {verb} {}", path.display()), source }
     }
 
-    /// For a file that the backup must have.
+    /// Converts an error in reading a file that the backup must have.
     pub(crate) fn reading(path: &Path) -> impl FnOnce(io::Error) -> Self {
         move |source| match source.kind() {
             io::ErrorKind::NotFound => Self::corrupt(path, "it is missing"),

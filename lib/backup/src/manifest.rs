@@ -7,7 +7,8 @@ use std::path::Path;
 use raftbank_ledger::Hash;
 use serde::{Deserialize, Serialize};
 
-use crate::{Error, chunk};
+use crate::chunk;
+use crate::error::Error;
 
 pub(crate) const MANIFEST: &str = "manifest.toml";
 pub(crate) const KEYS: &str = "keys.txt";
@@ -18,7 +19,7 @@ const CHECKSUM_PREFIX: &str = "# sha256 ";
 /// No file of a backup is larger, so each can be read into memory.
 pub(crate) const FILE_BYTES_MAX: u64 = 64 << 20;
 
-/// What an increment holds.
+/// The description of an increment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Manifest {

@@ -1,8 +1,9 @@
 //! `partial/`, the increment that is being written.
 //!
-//! Root may back up into the service user's directory. What it creates there goes to that user at once, so that the
-//! service can continue wherever root stops. That user can also swap any name for a link at any time, so every change
-//! is made relative to an open directory, follows no link, and gives away only files that this process has created.
+//! Root may back up into the service user's directory. Whatever it creates there is handed to that user at once, so
+//! that the service can resume wherever root stops. That user can also replace any name with a link at any time. Every
+//! change is therefore made relative to an open directory, follows no link, and changes the owner only of files that
+//! this process has created.
 
 use std::fs::File;
 use std::io::{self, Read, Write};
@@ -12,8 +13,8 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{AtFlags, Gid, Mode, OFlags, Uid, fchmod, fchown, mkdirat, openat, renameat, unlinkat};
 use rustix::io::Errno;
 
-use crate::Error;
 use crate::directory::list;
+use crate::error::Error;
 use crate::manifest::FILE_BYTES_MAX;
 
 pub(crate) const PARTIAL: &str = "partial";
@@ -27,7 +28,7 @@ pub(crate) struct Partial {
     /// The backup directory, with its lock.
     backup: File,
     path: PathBuf,
-    /// Who gets what root creates. `None` for other users, who keep their files.
+    /// The user who receives the files that root creates. `None` if this process is not root.
     owner: Option<Owner>,
 }
 
@@ -42,8 +43,8 @@ struct Owner {
 impl Partial {
     /// `backup` is the open directory `dir`.
     pub fn new(backup: File, dir: &Path) -> Result<Self, Error> {
-        let about = backup.metadata().map_err(Error::io("read", dir))?;
-        let owner = Owner { uid: about.uid(), gid: about.gid(), mode: about.mode() };
+        let metadata = backup.metadata().map_err(Error::io("read", dir))?;
+        let owner = Owner { uid: metadata.uid(), gid: metadata.gid(), mode: metadata.mode() };
         Ok(Self { backup, path: dir.join(PARTIAL), owner: rustix::process::geteuid().is_root().then_some(owner) })
     }
 
@@ -53,7 +54,7 @@ impl Partial {
 
     /// The names that an interrupted run has left, sorted.
     pub fn leftovers(&self) -> Result<Vec<String>, Error> {
-        // If it is empty, root may have been killed before it gave the directory away.
+        // If it is empty, root may have been killed before it changed the owner.
         let _ = unlinkat(&self.backup, PARTIAL, AtFlags::REMOVEDIR);
         match self.open() {
             Ok(_) => list(&self.path),
@@ -67,13 +68,13 @@ impl Partial {
         }
     }
 
-    /// The content of a leftover. `None` if it is not worth keeping: not a plain file, unreadable, or one that root
-    /// could use but the directory's owner perhaps not.
+    /// Reads a leftover. Returns `None` if it is not a regular file, is unreadable, or belongs to root and might be
+    /// unusable for the directory's owner.
     pub fn read(&self, name: &str) -> Option<Vec<u8>> {
         let flags = OFlags::RDONLY | OFlags::NONBLOCK | NO_LINK;
         let file = File::from(openat(self.open().ok()?, name, flags, Mode::empty()).ok()?);
         let is_roots = |uid| uid == 0 && self.owner.is_some_and(|owner| owner.uid != 0);
-        file.metadata().ok().filter(|about| about.is_file() && !is_roots(about.uid()))?;
+        file.metadata().ok().filter(|metadata| metadata.is_file() && !is_roots(metadata.uid()))?;
         let mut content = Vec::new();
         file.take(FILE_BYTES_MAX).read_to_end(&mut content).ok()?;
         Some(content)
@@ -96,7 +97,7 @@ impl Partial {
             Ok(renameat(&dir, TEMPORARY, &dir, name)?)
         };
         write().map_err(|error| {
-            // Gives a full disk its last bytes back.
+            // Free the space, in case the disk is full.
             let _ = unlinkat(&dir, TEMPORARY, AtFlags::empty());
             Error::io("write", &self.path.join(name))(error)
         })
@@ -130,9 +131,9 @@ impl Partial {
     /// Whatever root's umask, the owner gets `mode`, and the group those bits of `inherited` that it has on the backup.
     fn hand_over(&self, file: &File, mode: u32, inherited: u32) -> io::Result<()> {
         let Some(owner) = self.owner else { return Ok(()) };
-        let given = fchown(file, Some(Uid::from_raw(owner.uid)), Some(Gid::from_raw(owner.gid)))
+        let changed = fchown(file, Some(Uid::from_raw(owner.uid)), Some(Gid::from_raw(owner.gid)))
             .and_then(|()| fchmod(file, Mode::from_raw_mode(mode | owner.mode & inherited)));
-        match given {
+        match changed {
             // The file system has no owners, or maps root to another user.
             Ok(()) | Err(Errno::PERM | Errno::ACCESS | Errno::INVAL | Errno::NOTSUP | Errno::NOSYS) => Ok(()),
             Err(error) => Err(error.into()),

@@ -1,4 +1,4 @@
-//! Backups of a small chain: increments, interruptions, damage and forgery.
+//! Backups of a small chain: increments, interruptions, corruption and forgery.
 #![allow(clippy::unwrap_used)]
 
 use std::fs;
@@ -90,7 +90,7 @@ fn files(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     paths.into_iter().map(|path| (path.clone(), fs::read(path).unwrap())).collect()
 }
 
-fn blamed(error: Error) -> PathBuf {
+fn corrupt_path(error: Error) -> PathBuf {
     let Error::Corrupt { path, .. } = error else { panic!("not corruption: {error}") };
     path
 }
@@ -108,7 +108,7 @@ fn two_increments() -> (TempDir, Ledger) {
 }
 
 #[test]
-fn an_increment_adds_only_new_blocks_and_changes_no_file() {
+fn increment_adds_only_new_blocks_and_changes_no_file() {
     let (dir, mut ledger) = two_increments();
     let before = files(dir.path());
     assert_eq!(ledger.grow(3, "").back_up(dir.path()).unwrap(), 3);
@@ -118,7 +118,7 @@ fn an_increment_adds_only_new_blocks_and_changes_no_file() {
 }
 
 #[test]
-fn every_changed_truncated_extended_or_missing_file_is_named() {
+fn errors_name_the_changed_truncated_extended_or_missing_file() {
     let (dir, _) = two_increments();
     for (path, content) in files(dir.path()) {
         let flipped = (0..content.len()).step_by(23).map(|at| {
@@ -127,20 +127,20 @@ fn every_changed_truncated_extended_or_missing_file_is_named() {
             content
         });
         let resized = [Vec::new(), content[..content.len() - 1].to_vec(), [&content[..], b"\n"].concat()];
-        for damaged in flipped.chain(resized) {
-            fs::write(&path, damaged).unwrap();
-            assert_eq!(blamed(read(dir.path(), None).unwrap_err()), path);
+        for corrupt in flipped.chain(resized) {
+            fs::write(&path, corrupt).unwrap();
+            assert_eq!(corrupt_path(read(dir.path(), None).unwrap_err()), path);
         }
         fs::remove_file(&path).unwrap();
-        assert_eq!(blamed(read(dir.path(), None).unwrap_err()), path);
+        assert_eq!(corrupt_path(read(dir.path(), None).unwrap_err()), path);
         fs::write(&path, content).unwrap();
     }
     fs::remove_dir_all(dir.path().join("000001")).unwrap();
-    assert_eq!(blamed(read(dir.path(), None).unwrap_err()), dir.path().join("000001").join(MANIFEST));
+    assert_eq!(corrupt_path(read(dir.path(), None).unwrap_err()), dir.path().join("000001").join(MANIFEST));
 }
 
 #[test]
-fn an_interrupted_run_keeps_its_intact_chunks_and_the_earlier_backup() {
+fn interrupted_run_keeps_intact_chunks_and_earlier_increments() {
     let (dir, mut ledger) = two_increments();
     let partial = dir.path().join("partial");
     drop(ledger.grow(30, "").write(dir.path()).unwrap());
@@ -172,7 +172,7 @@ fn foreign_and_busy_directories_are_refused() {
 }
 
 #[test]
-fn a_rewritten_chain_does_not_continue_a_backup() {
+fn rewritten_chain_does_not_continue_a_backup() {
     let (dir, _) = two_increments();
     let result = Ledger::new("s").grow(20, "rewritten").back_up(dir.path());
     assert!(matches!(result, Err(Error::Diverged(_))), "{result:?}");
@@ -183,13 +183,13 @@ fn forged_blocks_with_matching_checksums_fail_at_the_signature() {
     let (dir, mut honest, mut forged) = (TempDir::new().unwrap(), Ledger::new("s"), Ledger::new("s"));
     let (writer, _) = forged.grow(5, "forged").write(dir.path()).unwrap();
     writer.finish(&honest.keys(), Some(&honest.grow(5, "").checkpoint()), false, 7).unwrap();
-    assert!(blamed(read(dir.path(), None).unwrap_err()).ends_with("checkpoint.txt"));
+    assert!(corrupt_path(read(dir.path(), None).unwrap_err()).ends_with("checkpoint.txt"));
 
     // The forger's own key, in a keys file that names the right cluster.
     let dir = TempDir::new().unwrap();
     forged.key = SignerKey::new(honest.key.verifier().name(), KeyKind::Node, &[2; 32]).unwrap();
     forged.write(dir.path()).unwrap().0.finish(&forged.keys(), Some(&forged.checkpoint()), false, 7).unwrap();
-    assert!(blamed(read(dir.path(), None).unwrap_err()).ends_with("keys.txt"));
+    assert!(corrupt_path(read(dir.path(), None).unwrap_err()).ends_with("keys.txt"));
     assert!(matches!(read(dir.path(), Some(&honest.keys())), Err(Error::Untrusted(_))));
 }
 
@@ -206,14 +206,14 @@ fn trusted_keys_do_not_vouch_for_unsigned_blocks() {
 }
 
 #[test]
-fn a_manifest_cannot_name_other_paths_and_may_be_newer() {
+fn manifest_with_foreign_paths_or_a_newer_version_is_rejected() {
     let (dir, _) = two_increments();
     let path = dir.path().join("000002").join(MANIFEST);
     let (mut manifest, _) = Manifest::read(&path).unwrap();
     let keys = fs::read(dir.path().join("000001/keys.txt")).unwrap();
     manifest.files.push(FileEntry::of("../000001/keys.txt".to_owned(), &keys));
     fs::write(&path, manifest.encode()).unwrap();
-    assert_eq!(blamed(Backup::open(dir.path()).unwrap_err()), path);
+    assert_eq!(corrupt_path(Backup::open(dir.path()).unwrap_err()), path);
 
     let body = "# raftbank backup v2\nanything\n";
     fs::write(&path, format!("{body}# sha256 {}\n", Hash::of(&[body.as_bytes()]))).unwrap();
@@ -221,7 +221,7 @@ fn a_manifest_cannot_name_other_paths_and_may_be_newer() {
 }
 
 #[test]
-fn what_root_writes_belongs_to_the_owner_of_the_directory() {
+fn files_written_by_root_belong_to_the_directory_owner() {
     let (dir, mut ledger) = (TempDir::new().unwrap(), Ledger::new("s"));
     if chown(dir.path(), Some(4_242), Some(4_243)).is_err() {
         return raftbank_codec::skipped("only root can write for another user");

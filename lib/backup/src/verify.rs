@@ -4,11 +4,13 @@
 use raftbank_ledger::{Block, LogTree};
 use raftbank_proofs::{Checkpoint, Keys};
 
-use crate::chain::Chain;
+use crate::chain::ChainTracker;
+use crate::chunk;
+use crate::directory::{Backup, Increment};
+use crate::error::Error;
 use crate::manifest::{CHECKPOINT, MANIFEST};
-use crate::{Backup, Error, Increment, chunk};
 
-/// What a backup was found to hold.
+/// The result of verifying a backup.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Verified {
     /// Requests in all blocks.
@@ -22,11 +24,12 @@ pub struct Verified {
 }
 
 impl Backup {
-    /// Checks everything, and hands each block to `each` with its encoding, after [`Block::check_static`]. A block may be
-    /// handed over before a later check fails.
+    /// Verifies the backup, and calls `each` with every block and its encoding, after [`Block::check_static`]. A later
+    /// check may still fail.
     ///
-    /// With `trusted` keys, the last block must be signed by their voters, or by successors that these have signed in.
-    /// Without, the backup is checked against the members in its own chain, which shows damage but not forgery.
+    /// With `trusted` keys, the last block must be signed by their voters, or by successors that these have endorsed.
+    /// Without them, the backup is checked against the members in its own chain, which detects corruption but not
+    /// forgery.
     ///
     /// # Errors
     /// `Corrupt` with the first file that is wrong; `Untrusted`, `Newer`, `Io`; that of `each`.
@@ -38,7 +41,7 @@ impl Backup {
         if let Some(keys) = trusted {
             self.last().authenticate(keys)?;
         }
-        let (mut chain, mut log, mut verified) = (Chain::default(), LogTree::default(), Verified::default());
+        let (mut chain, mut log, mut verified) = (ChainTracker::default(), LogTree::default(), Verified::default());
         for increment in self.increments() {
             let (keys, mut checkpoint) = (increment.keys()?, increment.checkpoint()?);
             let mut compare = |log: &LogTree, verified: &mut Verified| {
@@ -67,7 +70,7 @@ impl Backup {
             if checkpoint.is_some() || !is_signed && !increment.manifest.local {
                 return Err(Error::corrupt(&increment.dir.join(CHECKPOINT), "it does not cover these blocks").into());
             }
-            // Later voters are signed in by the first ones, so this authenticates the whole keys file.
+            // The first voters endorse the later ones, so this authenticates the whole keys file.
             let first = chain.first_keys().and_then(Result::ok);
             if keys.cluster_id() != increment.manifest.cluster
                 || first.is_none_or(|first| first.nodes() != keys.voters_of(0))

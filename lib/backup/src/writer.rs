@@ -9,12 +9,12 @@ use std::path::{Path, PathBuf};
 use raftbank_ledger::{Block, Hash};
 use raftbank_proofs::{Checkpoint, Keys, origin};
 
-use crate::chain::Chain;
+use crate::chain::{ChainTracker, Tip};
 use crate::chunk::{self, Encoder};
-use crate::directory::{increment_name, list};
-use crate::manifest::{CHECKPOINT, FileEntry, KEYS, MANIFEST};
+use crate::directory::{Backup, Increment, increment_name, list};
+use crate::error::Error;
+use crate::manifest::{CHECKPOINT, FileEntry, KEYS, MANIFEST, Manifest};
 use crate::partial::{DIRECTORY_MODE, PARTIAL, Partial, TEMPORARY};
-use crate::{Backup, Error, Increment, Manifest, Tip};
 
 /// A chunk ends at this many bytes of blocks, before compression.
 pub const CHUNK_BYTES: usize = 16 << 20;
@@ -25,7 +25,7 @@ pub struct Writer {
     partial: Partial,
     cluster: Hash,
     earlier: Option<Backup>,
-    chain: Chain,
+    chain: ChainTracker,
     files: Vec<FileEntry>,
     chunk: Option<Encoder>,
     chunk_bytes: usize,
@@ -63,7 +63,7 @@ impl Writer {
             return refused("backup_running", "is being written by another backup".to_owned());
         }
         let (dir, partial) = (dir.to_owned(), Partial::new(lock, dir)?);
-        let chain = Chain::after(earlier.as_ref().map(|earlier| earlier.last().tip()));
+        let chain = ChainTracker::after(earlier.as_ref().map(|earlier| earlier.last().tip()));
         Ok(Self { dir, partial, cluster, earlier, chain, files: Vec::new(), chunk: None, chunk_bytes })
     }
 
@@ -77,13 +77,14 @@ impl Writer {
         self.chain.tip
     }
 
-    /// Starts over from the previous increment, and takes up the intact chunks of an interrupted run that end at or below
-    /// `height_max`. `None` takes up none. `progress` hears the height reached.
+    /// Restarts from the previous increment, and reuses the intact chunks of an interrupted run that end at or below
+    /// `height_max`. `None` reuses none. `progress` receives the height reached.
     ///
     /// # Errors
     /// `Io`.
     pub fn resume(&mut self, height_max: Option<u64>, mut progress: impl FnMut(u64)) -> Result<(), Error> {
-        (self.chain, self.files, self.chunk) = (Chain::after(self.previous().map(Increment::tip)), Vec::new(), None);
+        (self.chain, self.files, self.chunk) =
+            (ChainTracker::after(self.previous().map(Increment::tip)), Vec::new(), None);
         let is_leftover =
             |name: &str| chunk::span(name).is_some() || [TEMPORARY, KEYS, CHECKPOINT, MANIFEST].contains(&name);
         let names = self.partial.leftovers()?;

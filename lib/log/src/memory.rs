@@ -89,7 +89,7 @@ impl MemoryDisk {
     /// `Mismatch` if `meta` and `genesis` name different clusters; `Corrupt` if `genesis` does not execute.
     pub fn create(meta: &Meta, genesis: &Block) -> Result<MemoryDisk, StoreError> {
         meta.check_genesis(&name(), genesis)?;
-        let record = Record { index: 0, term: 0, entry: Some(Entry::from(genesis.encode())), incarnations: None };
+        let record = Record { index: 0, term: 0, entry: Some(Entry::from(genesis.encode())), members: None };
         let (hard, incarnations) = (HardState::default(), Incarnations::default());
         let image = MemoryImage { meta: meta.clone(), hard, incarnations, records: vec![record] };
         let watermark = Watermark { hard, incarnations: 0, last_index: 0, committed: 0 };

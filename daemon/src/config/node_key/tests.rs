@@ -2,7 +2,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::path::Path;
 
-use super::{line, load, narrow, public, renew};
+use super::{line, load, public, renew, restrict_mode};
 use raftbank_ledger::NodeName;
 
 fn mode(path: &Path) -> u32 {
@@ -10,12 +10,12 @@ fn mode(path: &Path) -> u32 {
 }
 
 #[test]
-fn a_key_is_made_for_its_owner_only_and_the_one_before_stays() {
-    let dir = tempfile::tempdir().expect("a temporary folder");
+fn new_key_is_private_and_keeps_previous_keys() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join("node.key");
     let failure = load(&path).expect_err("there is none");
     assert!(failure.exit_code() == 2 && failure.to_string().contains("--new-key"), "{failure}");
-    let keys: Vec<_> = (0..10).map(|_| public(&renew(&path).expect("made"))).collect();
+    let keys: Vec<_> = (0..10).map(|_| public(&renew(&path).expect("created"))).collect();
     assert_eq!(mode(&path), 0o600);
     let known: Vec<_> = load(&path).expect("read").iter().map(public).collect();
     assert_eq!(known, keys[2..].iter().rev().copied().collect::<Vec<_>>());
@@ -23,43 +23,43 @@ fn a_key_is_made_for_its_owner_only_and_the_one_before_stays() {
 }
 
 #[test]
-fn a_new_key_belongs_to_whom_the_one_before_did() {
-    let dir = tempfile::tempdir().expect("a temporary folder");
+fn new_key_keeps_the_file_owner() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join("node.key");
-    renew(&path).expect("made");
-    // Only root can give it away, and only root can renew it then.
+    renew(&path).expect("created");
+    // Only root can change the owner, and then renew the key.
     let owner = if chown(&path, Some(4_242), None).is_ok() { 4_242 } else { fs::metadata(&path).expect("there").uid() };
-    renew(&path).expect("made");
+    renew(&path).expect("created");
     assert_eq!((fs::metadata(&path).expect("there").uid(), mode(&path)), (owner, 0o600));
 }
 
 #[test]
-fn what_others_may_do_with_it_is_taken_away() {
-    let dir = tempfile::tempdir().expect("a temporary folder");
+fn wide_file_mode_is_restricted() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join("node.key");
-    renew(&path).expect("made");
+    renew(&path).expect("created");
     for wide in [0o640, 0o604, 0o777, 0o660] {
         fs::set_permissions(&path, Permissions::from_mode(wide)).expect("widened");
-        let told = narrow(&path).expect("it was too wide");
-        assert!(told.contains(&format!("{wide:04o}")), "{told}");
+        let warning = restrict_mode(&path).expect("it was too wide");
+        assert!(warning.contains(&format!("{wide:04o}")), "{warning}");
         assert_eq!(mode(&path), 0o600);
     }
     fs::set_permissions(&path, Permissions::from_mode(0o400)).expect("narrowed");
-    assert_eq!(narrow(&path), None);
+    assert_eq!(restrict_mode(&path), None);
 }
 
 #[test]
-fn every_altered_bit_and_every_cut_is_found_and_shows_nothing_of_the_secret() {
-    let dir = tempfile::tempdir().expect("a temporary folder");
+fn corrupt_key_file_is_detected_without_leaking_the_secret() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join("node.key");
-    renew(&path).expect("made");
+    renew(&path).expect("created");
     let good = fs::read(&path).expect("read");
-    // PRIVATE+KEY+name+hash+base64, and `+` is a letter of base64.
+    // The format is PRIVATE+KEY+name+hash+base64, and base64 may contain `+`.
     let secret = String::from_utf8_lossy(&good).trim().splitn(5, '+').last().expect("base64").to_owned();
     assert!(secret.len() > 40, "{}", secret.len());
     let refused = |bytes: &[u8]| {
         fs::write(&path, bytes).expect("written");
-        let failure = load(&path).expect_err("damaged");
+        let failure = load(&path).expect_err("corrupt");
         let text = failure.to_string();
         assert!(text.contains("restore it from a backup") && !text.contains(&secret[4..]), "{text}");
     };
@@ -76,9 +76,9 @@ fn every_altered_bit_and_every_cut_is_found_and_shows_nothing_of_the_secret() {
 }
 
 #[test]
-fn a_line_for_the_genesis_file_is_one() {
-    let dir = tempfile::tempdir().expect("a temporary folder");
-    let key = renew(&dir.path().join("node.key")).expect("made");
+fn genesis_line_is_valid_toml() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let key = renew(&dir.path().join("node.key")).expect("created");
     for name in ["n1", "a.b-c_d"] {
         let line = line(&NodeName::parse(name).expect("a name"), &key);
         let table: toml::Table = toml::from_str(&line).expect("valid");

@@ -1,4 +1,4 @@
-//! A folder is told as it is, damaged or not.
+//! A dump prints a data directory whether or not it is corrupt.
 #![allow(clippy::unwrap_used)]
 
 use raftbank_store::{Meta, SledStore};
@@ -14,25 +14,25 @@ fn lines(dir: &Path) -> Vec<Value> {
 }
 
 #[test]
-fn blocks_and_damage_are_told_though_no_node_would_start() {
+fn dumps_blocks_and_problems_of_a_directory_that_cannot_start() {
     let base = TempDir::new().unwrap();
     let dir = base.path().join("data");
     let block = genesis();
     let meta = Meta { cluster_id: block.hash(), node: n1(), number: 1, incarnation: 1 };
     SledStore::create(&dir, &meta, &block).unwrap();
-    let told = lines(&dir);
-    assert_eq!((told[0]["height"].as_u64(), &told[0]["uncommitted"]), (Some(0), &Value::Null));
-    assert_eq!(told[1], json!({ "stored": "tip", "height": 0, "stopped": "why", "damage": [] }));
+    let dumped = lines(&dir);
+    assert_eq!((dumped[0]["height"].as_u64(), &dumped[0]["uncommitted"]), (Some(0), &Value::Null));
+    assert_eq!(dumped[1], json!({ "stored": "tip", "height": 0, "stopped": "why", "damage": [] }));
 
     let db = raftbank_store::sled_for_tests(&dir).unwrap();
     db.remove("o").unwrap().unwrap();
     db.flush().unwrap();
     drop(db);
     assert!(SledStore::open_copy(&dir).is_err(), "no node starts from it");
-    let told = lines(&dir);
-    assert_eq!(told[0]["height"].as_u64(), Some(0));
+    let dumped = lines(&dir);
+    assert_eq!(dumped[0]["height"].as_u64(), Some(0));
     assert!(
-        told.last().unwrap()["damage"][0].as_str().unwrap().contains("identifies the database's owner"),
-        "{told:?}"
+        dumped.last().unwrap()["damage"][0].as_str().unwrap().contains("identifies the database's owner"),
+        "{dumped:?}"
     );
 }

@@ -1,4 +1,4 @@
-//! An export becomes a folder with the same books, and anything less becomes nothing.
+//! A valid export becomes a data directory with the same ledger, and an invalid one leaves nothing.
 #![allow(clippy::unwrap_used)]
 
 use std::fs;
@@ -18,27 +18,27 @@ const GENESIS: &str = "name = \"test\"\nsalt = \"salt\"\ndifficulty = 2\ntime_ms
                        n2 = \"0202020202020202020202020202020202020202020202020202020202020202\"\n\
                        [[accounts]]\nname = \"alice\"\nbalance = 100\n[[accounts]]\nname = \"bob\"\nbalance = 0\n";
 
-pub(crate) struct Place {
+pub(crate) struct Fixture {
     pub dir: TempDir,
     pub config: Config,
-    pub bank: Bank,
+    pub genesis: GenesisBlock,
 }
 
-pub(crate) fn place() -> Place {
+pub(crate) fn fixture() -> Fixture {
     let dir = TempDir::new().unwrap();
     let text = format!(
         "[node]\nid = \"n1\"\ndata_dir = {:?}\ngenesis = \"g\"\nsocket = \"s\"\n[relay]\naddresses = [\"127.0.0.1:1\"]\n",
         dir.path().join("data")
     );
     let config = Config::parse(Path::new("n1.toml"), &text, &[]).unwrap();
-    let bank = Bank::parse(Path::new("genesis.toml"), GENESIS).unwrap();
-    Place { dir, config, bank }
+    let genesis = GenesisBlock::parse(Path::new("genesis.toml"), GENESIS).unwrap();
+    Fixture { dir, config, genesis }
 }
 
 /// A chain of `blocks` blocks after block 0, in two terms, and the state after it.
-pub(crate) fn chain(bank: &Bank, blocks: u64) -> (Vec<Block>, State) {
-    let (mut state, _) = State::new(&bank.block).unwrap();
-    let mut chain = vec![bank.block.clone()];
+pub(crate) fn chain(genesis: &GenesisBlock, blocks: u64) -> (Vec<Block>, State) {
+    let (mut state, _) = State::new(&genesis.block).unwrap();
+    let mut chain = vec![genesis.block.clone()];
     for number in 0..blocks {
         let operation = Operation::Transfer {
             from: Account::parse("alice").unwrap(),
@@ -57,54 +57,58 @@ pub(crate) fn chain(bank: &Bank, blocks: u64) -> (Vec<Block>, State) {
     (chain, state)
 }
 
-pub(crate) fn write_export(place: &Place, blocks: &[Block]) -> PathBuf {
-    let path = place.dir.path().join("chain.jsonl");
+pub(crate) fn write_export(fixture: &Fixture, blocks: &[Block]) -> PathBuf {
+    let path = fixture.dir.path().join("chain.jsonl");
     let lines: String = blocks.iter().map(|block| format!("{}\n", block_json(block))).collect();
     fs::write(&path, lines).unwrap();
     path
 }
 
 #[test]
-fn an_imported_node_has_the_same_books() {
-    let place = place();
-    let (blocks, state) = chain(&place.bank, 40);
-    let export = write_export(&place, &blocks);
-    let imported = import(&place.config, &place.bank, &export).unwrap();
+fn imported_node_has_the_same_ledger() {
+    let fixture = fixture();
+    let (blocks, state) = chain(&fixture.genesis, 40);
+    let export = write_export(&fixture, &blocks);
+    let imported = import(&fixture.config, &fixture.genesis, &export).unwrap();
     assert_eq!((imported.height, imported.state.tip()), (40, state.tip()));
-    let copy = SledStore::open_copy(&place.config.node.data_dir).unwrap();
+    let copy = SledStore::open_copy(&fixture.config.node.data_dir).unwrap();
     let report = verify::books(&copy.reader, None, &mut |_, _| true).unwrap().unwrap();
     assert_eq!((report.problem, report.head, report.blocks), (None, state.tip().hash, 41));
     assert_eq!(report.log_root, state.log().root());
     let hard = copy.opened.durable.hard;
     assert_eq!((copy.opened.applied, hard.term, hard.vote), (40, blocks[40].header.term, None));
     drop(copy);
-    // And it is opened as any other folder.
+    // It opens like any other data directory.
     let node = NodeName::parse("n1").unwrap();
-    let expected = Expected { cluster_id: place.bank.cluster_id, node };
-    let (_store, _reader, opened) = SledStore::open(&place.config.node.data_dir, &expected).unwrap();
+    let expected = Expected { cluster_id: fixture.genesis.cluster_id, node };
+    let (_store, _reader, opened) = SledStore::open(&fixture.config.node.data_dir, &expected).unwrap();
     assert_eq!(opened.state.tip(), state.tip());
 }
 
 #[test]
-fn what_is_not_a_chain_leaves_nothing() {
-    let place = place();
-    let (blocks, _) = chain(&place.bank, 5);
+fn invalid_export_leaves_nothing() {
+    let fixture = fixture();
+    let (blocks, _) = chain(&fixture.genesis, 5);
     let mut gap = blocks.clone();
     gap.remove(3);
     let mut altered = blocks.clone();
     altered[2].header.time_ms += 1;
     for (wrong, code) in [(&gap[..], 6), (&altered[..], 6), (&blocks[1..], 2), (&[][..], 2)] {
-        let export = write_export(&place, wrong);
-        let failure = import(&place.config, &place.bank, &export).unwrap_err();
+        let export = write_export(&fixture, wrong);
+        let failure = import(&fixture.config, &fixture.genesis, &export).unwrap_err();
         assert_eq!(failure.exit_code(), code, "{failure}");
-        let left: Vec<_> = fs::read_dir(place.dir.path()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+        let left: Vec<_> = fs::read_dir(fixture.dir.path()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
         assert_eq!(left.len(), 1, "{left:?}");
     }
-    let export = write_export(&place, &blocks);
+    let export = write_export(&fixture, &blocks);
     let text = fs::read_to_string(&export).unwrap();
     fs::write(&export, &text[..text.len() - 30]).unwrap();
-    assert_eq!(import(&place.config, &place.bank, &export).unwrap_err().exit_code(), 6);
+    assert_eq!(import(&fixture.config, &fixture.genesis, &export).unwrap_err().exit_code(), 6);
     fs::write(&export, &text).unwrap();
-    import(&place.config, &place.bank, &export).unwrap();
-    assert_eq!(import(&place.config, &place.bank, &export).unwrap_err().exit_code(), 2, "not over a folder");
+    import(&fixture.config, &fixture.genesis, &export).unwrap();
+    assert_eq!(
+        import(&fixture.config, &fixture.genesis, &export).unwrap_err().exit_code(),
+        2,
+        "an existing directory is kept"
+    );
 }

@@ -14,25 +14,25 @@ use crate::data_dir::corruption_flag;
 use crate::failure::of_store;
 
 const META_PREFIX: &[u8] = b"RAFTBANK\0\0\0\x03";
-const MARK_MAGIC: &[u8] = b"RBMARK01";
+const WATERMARK_MAGIC: &[u8] = b"RBMARK01";
 /// `mark` has two slots that are written in turn, each at the start of a page.
-const MARK_PAGE_BYTES: usize = 4_096;
-const MARK_SLOT_BYTES: usize = 87;
+const WATERMARK_PAGE_BYTES: usize = 4_096;
+const WATERMARK_SLOT_BYTES: usize = 87;
 const RECORD_DOMAIN: &[u8] = b"raftbank/record/1\n";
 /// Longer than any record that format 3 stored.
 const RECORD_BYTES_MAX: usize = 9 << 20;
 
-/// An opened copy of a stopped node's directory.
-pub struct Directory {
+/// An open copy of a stopped node's directory.
+pub struct OldDirectory {
     pub path: PathBuf,
-    pub meta: Meta,
-    mark: Mark,
+    pub meta: OldMeta,
+    watermark: Watermark,
     rows: RawRows,
 }
 
-/// Whose directory it is.
+/// The directory's identity.
 #[derive(Clone, Debug)]
-pub struct Meta {
+pub struct OldMeta {
     pub cluster_id: Hash,
     pub node: String,
     /// The node lost its disk and has not caught up, so it may lack records that it once acknowledged.
@@ -49,8 +49,8 @@ pub struct LogEnd {
     pub unconfirmed_blocks: u64,
 }
 
-/// What the node had synced. sled drops a damaged tail silently, so only this reveals the loss.
-struct Mark {
+/// The watermark. sled drops a corrupt tail silently, so only this reveals the loss.
+struct Watermark {
     sequence: u64,
     incarnation: u64,
     last_index: u64,
@@ -70,7 +70,7 @@ pub fn is_format3(dir: &Path) -> bool {
     read_small(&dir.join("meta")).is_ok_and(|bytes| checked(&bytes).is_some_and(|body| body.starts_with(META_PREFIX)))
 }
 
-impl Meta {
+impl OldMeta {
     pub fn read(dir: &Path) -> Result<Self, Failure> {
         let path = dir.join("meta");
         let bytes = read_small(&path).map_err(|error| match error.kind() {
@@ -86,7 +86,7 @@ impl Meta {
         let prefix: [u8; 12] = take(&mut body).ok_or_else(corrupt)?;
         if prefix != META_PREFIX {
             let format = u32::from_be_bytes([prefix[8], prefix[9], prefix[10], prefix[11]]);
-            let advice = if format < 3 { "start release 9810521 on it once" } else { "it needs no migration" };
+            let advice = if format < 3 { "start a node of format 3 on it once" } else { "it needs no migration" };
             return Err(Failure::Usage(format!("{} has format {format}, not 3: {advice}", dir.display())));
         }
         Self::decode(body).ok_or_else(corrupt)
@@ -100,47 +100,50 @@ impl Meta {
     }
 }
 
-impl Directory {
+impl OldDirectory {
     /// Copies the log to `scratch`. The original is only read, and its node cannot start while this exists.
     pub fn open(path: &Path, scratch: &Path) -> Result<Self, Failure> {
-        let meta = Meta::read(path)?;
+        let meta = OldMeta::read(path)?;
         if let Some(reason) = corruption_flag::read(path)? {
             let text =
                 format!("the node on {} stopped on corruption; migrate another member: {reason}", path.display());
             return Err(Failure::Corrupt(text));
         }
-        // First, because it takes the lock that keeps the mark from changing.
+        // First, because it takes the lock that keeps the watermark from changing.
         let rows = RawRows::open(path, scratch).map_err(of_store)?;
         let file = path.join("mark");
         let bytes = match read_small(&file) {
             Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
             read => read.map_err(Failure::io(format!("cannot read {}", file.display())))?,
         };
-        let marks = bytes.chunks(MARK_PAGE_BYTES).filter_map(Mark::decode);
-        let mark = marks.max_by_key(|mark| mark.sequence).filter(|mark| mark.incarnation == meta.incarnation);
-        let mark = mark.ok_or_else(|| corrupt(path, "the file `mark` is missing, damaged or another node's"))?;
-        Ok(Self { path: path.to_owned(), meta, mark, rows })
+        let slots = bytes.chunks(WATERMARK_PAGE_BYTES).filter_map(Watermark::decode);
+        let watermark = slots
+            .max_by_key(|watermark| watermark.sequence)
+            .filter(|watermark| watermark.incarnation == meta.incarnation);
+        let watermark =
+            watermark.ok_or_else(|| corrupt(path, "the file `mark` is missing, corrupt or another node's"))?;
+        Ok(Self { path: path.to_owned(), meta, watermark, rows })
     }
 
-    /// Passes on every block of the log, including those that the node did not know to be committed: the leader may
-    /// have acknowledged them.
+    /// Visits every block of the log, including those that the node did not know to be committed: the leader may have
+    /// acknowledged them.
     pub fn each_block(&self, mut each: impl FnMut(&[u8]) -> Result<(), Failure>) -> Result<LogEnd, Failure> {
         let (mut end, mut next) = (LogEnd::default(), 0);
         self.each_record(|index, bytes| {
-            // A damaged record at the very end is a torn write. Anywhere else, it leaves a gap that is reported below.
+            // A corrupt record at the very end is a torn write. Anywhere else, it leaves a gap that is reported below.
             let Some(record) = Record::decode(index, bytes) else { return Ok(()) };
             if index != next {
-                return Err(corrupt(&self.path, &format!("record {next} is missing or damaged")));
+                return Err(corrupt(&self.path, &format!("record {next} is missing or corrupt")));
             }
-            if index == self.mark.last_index && record.digest != self.mark.last_digest {
+            if index == self.watermark.last_index && record.digest != self.watermark.last_digest {
                 return Err(corrupt(&self.path, &format!("record {index} is not the one that the node synced")));
             }
             (end.term, end.index, next) = (record.term, index, index + 1);
-            end.unconfirmed_blocks += u64::from(record.block.is_some() && index > self.mark.committed);
+            end.unconfirmed_blocks += u64::from(record.block.is_some() && index > self.watermark.committed);
             record.block.map_or(Ok(()), &mut each)
         })?;
-        if next <= self.mark.last_index {
-            let why = format!("the node synced records up to {}, but record {next} is lost", self.mark.last_index);
+        if next <= self.watermark.last_index {
+            let why = format!("the node synced records up to {}, but record {next} is lost", self.watermark.last_index);
             return Err(corrupt(&self.path, &why));
         }
         Ok(end)
@@ -165,9 +168,9 @@ impl Directory {
     }
 }
 
-impl Mark {
+impl Watermark {
     fn decode(page: &[u8]) -> Option<Self> {
-        let mut slot = checked(page.get(..MARK_SLOT_BYTES)?)?.strip_prefix(MARK_MAGIC)?;
+        let mut slot = checked(page.get(..WATERMARK_SLOT_BYTES)?)?.strip_prefix(WATERMARK_MAGIC)?;
         let (sequence, incarnation) = (number(&mut slot)?, number(&mut slot)?);
         let _term_and_vote: [u8; 10] = take(&mut slot)?;
         let (last_index, last_digest) = (number(&mut slot)?, Hash(take(&mut slot)?));
@@ -194,7 +197,7 @@ fn read_small(path: &Path) -> std::io::Result<Vec<u8>> {
         return Err(ErrorKind::NotFound.into());
     }
     let mut bytes = Vec::new();
-    File::open(path)?.take(2 * MARK_PAGE_BYTES as u64).read_to_end(&mut bytes)?;
+    File::open(path)?.take(2 * WATERMARK_PAGE_BYTES as u64).read_to_end(&mut bytes)?;
     Ok(bytes)
 }
 

@@ -1,4 +1,4 @@
-//! Makes the new block 0 from the old one.
+//! Converts the old block 0 into a new one.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use raftbank_service::Failure;
 
 use super::names::Renames;
 use super::survey::Survey;
-use crate::config::genesis::Bank;
+use crate::config::genesis::GenesisBlock;
 
 /// The value of `raftbank/genesis` in the old block 0.
 pub struct Parameters {
@@ -37,7 +37,7 @@ impl Parameters {
 /// A ledger with the old accounts and transfers, whose only member is this node.
 ///
 /// It starts at the first feature level, whose rules are closest to those of format 3 and never change.
-pub fn convert(old: &Survey, renames: &Renames, node: &NodeName, key: MemberKey) -> Result<Bank, Failure> {
+pub fn convert(old: &Survey, renames: &Renames, node: &NodeName, key: MemberKey) -> Result<GenesisBlock, Failure> {
     let entries = &old.genesis.entries;
     let requests: Vec<_> = entries[1..].iter().map(|entry| renames.apply(entry.request.clone())).collect();
     let (mut accounts, mut balances, mut transfers) = (Vec::new(), BTreeMap::new(), Vec::new());
@@ -75,7 +75,7 @@ pub fn convert(old: &Survey, renames: &Renames, node: &NodeName, key: MemberKey)
     if !is_committed || !block.entries[2..].iter().map(|entry| &entry.request).eq(&requests) {
         return Err(invalid("it was not made from a genesis file".to_owned()));
     }
-    Bank::of_block(block)
+    GenesisBlock::of_block(block)
 }
 
 /// Binds the old chain into the new cluster id. The last part keeps the salt as hard to guess as the old one.

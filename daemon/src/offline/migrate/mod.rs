@@ -1,4 +1,4 @@
-//! `--migrate`: re-executes a ledger of format 3 (release 9810521) into a new chain. See `docs/guide/migration.md`.
+//! `--migrate`: re-executes a ledger of format 3 into a new chain. See `docs/guide/migration.md`.
 //!
 //! Block 0 now holds the members' keys, so no hash can stay the same. The old chain is read twice: the `survey`
 //! verifies its hashes and finds its head, which goes into the new genesis, and the `replay` executes it under
@@ -22,7 +22,7 @@ use raftbank_proofs::{CHECKPOINT_BYTES_MAX, Checkpoint, Export, ExportError, Hea
 use raftbank_service::config::Settings;
 use raftbank_service::{Failure, disk, output};
 
-use self::report::Report;
+use self::report::{MigrationReport, REPORT_NAME};
 use self::source::{Scratch, Source};
 use self::survey::Survey;
 use crate::args::Args;
@@ -31,9 +31,6 @@ use crate::config::node_key;
 use crate::data_dir;
 use crate::offline::chain_writer::ChainWriter;
 use crate::offline::staging;
-
-/// The report's name in the new data directory.
-const REPORT_NAME: &str = "migration.json";
 
 /// Migrates or inspects `old`, a data directory or an export. Returns the text for standard output.
 pub fn run(args: &Args, old: &Path) -> Result<String, Failure> {
@@ -67,7 +64,7 @@ pub fn refuse_directory(dir: &Path, config_file: &Path) -> Result<(), Failure> {
         return Ok(());
     }
     Err(Failure::Usage(format!(
-        "{} has format 3 (release 9810521) and must be migrated; it was not modified. On the member with the most \
+        "{} has format 3 and must be migrated; it was not modified. On the member with the most \
          recent log, run `{}`. On the others, move the directory aside and join that member (migration.md)",
         dir.display(),
         setup::commands(dir, config_file)
@@ -85,20 +82,20 @@ pub fn refuse_export(export: &Path) -> Result<(), Failure> {
     }
 }
 
-fn migrate(config: &Config, old: &Path, checkpoint: Option<&Head>, staged: &Path) -> Result<Report, Failure> {
+fn migrate(config: &Config, old: &Path, checkpoint: Option<&Head>, staged: &Path) -> Result<MigrationReport, Failure> {
     let scratch = Scratch::beside(&config.node.data_dir)?;
     let source = Source::open(old, &scratch)?;
     let survey = Survey::of(&source, checkpoint)?;
     let comparison = peers::compare(&source, &survey, &scratch)?;
     let (key, created) = setup::credentials(config)?;
     let renames = survey.names.renames();
-    let bank = genesis::convert(&survey, &renames, &config.node.id, node_key::public(&key))?;
+    let genesis = genesis::convert(&survey, &renames, &config.node.id, node_key::public(&key))?;
 
-    let mut writer = ChainWriter::create(staged, config, &bank)?;
+    let mut writer = ChainWriter::create(staged, config, &genesis)?;
     replay::replay(&source, &survey, &renames, &mut writer)?;
     let state = writer.finish(1)?;
-    data_dir::keep_genesis(staged, &bank.block)?;
-    let report = Report::new(config, &state, survey, comparison, renames, created);
+    data_dir::keep_genesis(staged, &genesis.block)?;
+    let report = MigrationReport::new(config, &state, survey, comparison, renames, created);
     data_dir::write_new(staged, REPORT_NAME, format!("{:#}\n", report.json()).as_bytes())?;
     Ok(report)
 }

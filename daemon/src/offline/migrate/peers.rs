@@ -1,6 +1,6 @@
 //! Checks that a member's log is complete, as far as the other members' directories beside it can show.
 //!
-//! Among any majority of the members, the most up-to-date log contains every committed record (Raft thesis §3.6.1).
+//! Among any quorum of the members, the most up-to-date log contains every committed record (Raft thesis §3.6.1).
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -8,16 +8,16 @@ use std::path::{Path, PathBuf};
 
 use raftbank_service::{Failure, output};
 
-use super::directory::{Directory, Meta};
+use super::directory::{OldDirectory, OldMeta};
 use super::source::{Scratch, Source};
 use super::survey::Survey;
 
-/// What is known about the completeness of a chain.
+/// The evidence that a chain is complete.
 #[derive(Default)]
 pub struct Comparison {
     /// The members whose logs were read, including the source.
     pub members: BTreeSet<String>,
-    /// They are a majority, so no acknowledged request is missing.
+    /// They are a quorum, so no acknowledged request is missing.
     pub is_complete: bool,
 }
 
@@ -61,15 +61,15 @@ pub fn compare(source: &Source, survey: &Survey, scratch: &Scratch) -> Result<Co
 }
 
 /// The other directories of the same cluster in the parent of `dir`.
-fn siblings(dir: &Path, meta: &Meta) -> BTreeSet<PathBuf> {
+fn siblings(dir: &Path, meta: &OldMeta) -> BTreeSet<PathBuf> {
     let Ok(dir) = dir.canonicalize() else { return BTreeSet::new() };
     let entries = dir.parent().and_then(|parent| fs::read_dir(parent).ok()).into_iter().flatten().flatten();
     let paths = entries.filter_map(|entry| entry.path().canonicalize().ok()).filter(|path| *path != dir);
-    paths.filter(|path| Meta::read(path).is_ok_and(|other| other.cluster_id == meta.cluster_id)).collect()
+    paths.filter(|path| OldMeta::read(path).is_ok_and(|other| other.cluster_id == meta.cluster_id)).collect()
 }
 
 fn read(path: &Path, scratch: &Scratch) -> Result<Survey, Failure> {
     let copy = Scratch::new(&scratch.0)?;
-    let directory = Directory::open(path, &copy.0.join("peer"))?;
+    let directory = OldDirectory::open(path, &copy.0.join("peer"))?;
     Survey::of(&Source::Directory(Box::new(directory)), None)
 }

@@ -14,13 +14,13 @@ use raftbank_service::Failure;
 
 use super::names::Renames;
 use super::source::Source;
-use super::survey::{Chain, Survey};
+use super::survey::{ChainChecker, Survey};
 use crate::offline::chain_writer::ChainWriter;
 use crate::offline::progress::Progress;
 
 /// Appends every block after block 0.
 pub fn replay(source: &Source, survey: &Survey, renames: &Renames, writer: &mut ChainWriter) -> Result<(), Failure> {
-    let (mut chain, mut holds) = (Chain::default(), FinishedHolds::default());
+    let (mut chain, mut holds) = (ChainChecker::default(), FinishedHolds::default());
     let mut progress = Progress::new("migrated", Some(survey.head.height));
     source.each_block(|old| {
         chain.push(&old).map_err(|why| source.invalid(why))?;

@@ -8,18 +8,19 @@ use base64::engine::general_purpose::STANDARD;
 use raftbank_ledger::{Hash, NodeName, State, Tip};
 use serde_json::{Value, json};
 
-use super::REPORT_NAME;
 use super::names::Renames;
 use super::peers::Comparison;
 use super::survey::Survey;
 use crate::args::Output;
 use crate::config::Config;
 
+/// The report's name in the new data directory.
+pub const REPORT_NAME: &str = "migration.json";
 /// The table lists at most this many renames; the JSON has all.
 const RENAMES_SHOWN_MAX: usize = 20;
 
 /// The result of a migration.
-pub struct Report {
+pub struct MigrationReport {
     data_dir: PathBuf,
     node: NodeName,
     relay_secret: PathBuf,
@@ -34,7 +35,7 @@ pub struct Report {
     created: Vec<PathBuf>,
 }
 
-impl Report {
+impl MigrationReport {
     pub fn new(
         config: &Config,
         state: &State,
@@ -66,7 +67,7 @@ impl Report {
         }
     }
 
-    /// What the operator still has to rule out, unless a majority's logs or a checkpoint of the head were seen.
+    /// Returns what the operator must still rule out, unless a quorum's logs or a checkpoint of the head were seen.
     pub fn warning(&self) -> Option<String> {
         let height = self.old.head.height;
         if self.comparison.is_complete || self.old.checkpoint_size == Some(height + 1) {

@@ -1,4 +1,4 @@
-//! What a configuration of format 3 lacks: a place for the new data directory, a node key and a relay secret.
+//! Supplies what a configuration of format 3 lacks: a path for the new data directory, a node key and a relay secret.
 
 use std::fs::{File, OpenOptions};
 use std::io::Write;

@@ -1,4 +1,4 @@
-//! Where the old chain comes from: a data directory or an export.
+//! The source of the old chain: a data directory or an export.
 
 use std::fs::{self, DirBuilder, File, TryLockError};
 use std::io::{self, BufReader};
@@ -9,13 +9,13 @@ use raftbank_ledger::Block;
 use raftbank_proofs::{Export, ExportError, format3};
 use raftbank_service::Failure;
 
-use super::directory::{Directory, LogEnd};
+use super::directory::{LogEnd, OldDirectory};
 use crate::offline::staging;
 use crate::random;
 
 /// An old chain that can be read more than once.
 pub enum Source {
-    Directory(Box<Directory>),
+    Directory(Box<OldDirectory>),
     /// `file` is a copy if `path` is a pipe.
     Export {
         path: PathBuf,
@@ -29,7 +29,7 @@ impl Source {
             |error| Failure::unreadable(path, error, |why| Failure::Usage(format!("{} {why}", path.display())));
         let kind = fs::metadata(path).map_err(unreadable)?;
         if kind.is_dir() {
-            return Ok(Self::Directory(Box::new(Directory::open(path, &scratch.0.join("source"))?)));
+            return Ok(Self::Directory(Box::new(OldDirectory::open(path, &scratch.0.join("source"))?)));
         }
         let (mut export, mut file) = (File::open(path).map_err(unreadable)?, path.to_owned());
         if !kind.is_file() {
@@ -47,7 +47,7 @@ impl Source {
         }
     }
 
-    /// Passes on the blocks in order, without checking their hashes. An export has no log end.
+    /// Visits the blocks in order, without checking their hashes. An export has no log end.
     pub fn each_block(&self, mut each: impl FnMut(Block) -> Result<(), Failure>) -> Result<Option<LogEnd>, Failure> {
         let file = match self {
             Self::Directory(directory) => {
@@ -67,12 +67,12 @@ impl Source {
         Ok(None)
     }
 
-    /// The chain contradicts itself.
+    /// Creates the error for an inconsistent chain.
     pub fn invalid(&self, why: impl std::fmt::Display) -> Failure {
         Failure::Corrupt(format!("{} is not a valid chain of format 3: {why}", self.path().display()))
     }
 
-    /// A file whose first line is no block is more likely the wrong file than a damaged one.
+    /// A file whose first line is not a block is more likely the wrong file than a corrupt one.
     fn not_format3(&self, file: &Path, error: &ExportError) -> Failure {
         let is_current =
             File::open(file).is_ok_and(|file| matches!(Export::new(BufReader::new(file)).next(), Some(Ok(_))));
@@ -80,7 +80,7 @@ impl Source {
         Failure::Usage(match is_current {
             true => format!("{path} is an export of the current format and needs no migration: use --import"),
             false => format!(
-                "{path} is not the unmodified output of `bankctl export` of release 9810521 (uncompressed UTF-8 with \
+                "{path} is not the unmodified output of `bankctl export` in format 3 (uncompressed UTF-8 with \
                  LF line ends): {error}"
             ),
         })
@@ -91,13 +91,13 @@ impl Source {
 pub struct Scratch(pub PathBuf, #[expect(dead_code, reason = "holds a lock")] File);
 
 impl Scratch {
-    /// A new one in `parent`.
+    /// Creates one in `parent`.
     pub fn new(parent: &Path) -> Result<Self, Failure> {
         Self::at(parent.join(format!("raftbank-inspect-{:016x}", random::number()?)))
     }
 
-    /// The one beside a data directory, where there is room for a log. Its name is fixed, so that the next run removes
-    /// what a killed one left.
+    /// Creates one beside a data directory, where there is room for a log. Its name is fixed, so that the next run
+    /// removes what a killed one left.
     pub fn beside(data_dir: &Path) -> Result<Self, Failure> {
         Self::at(staging::beside(data_dir, "migration-scratch")?)
     }

@@ -6,17 +6,17 @@ use raftbank_ledger::{Block, Hash, Header, LogTree, pow};
 use raftbank_proofs::{Head, format3};
 use raftbank_service::Failure;
 
-use super::directory::{LogEnd, Meta};
+use super::directory::{LogEnd, OldMeta};
 use super::genesis::Parameters;
 use super::names::Names;
 use super::source::Source;
 use crate::offline::progress::Progress;
 
-/// What an old chain contains.
+/// A summary of an old chain.
 pub struct Survey {
     pub path: PathBuf,
-    /// Of a data directory.
-    pub node: Option<(Meta, LogEnd)>,
+    /// Set if the source is a data directory.
+    pub node: Option<(OldMeta, LogEnd)>,
     pub genesis: Block,
     pub parameters: Parameters,
     pub head: Header,
@@ -30,7 +30,7 @@ pub struct Survey {
 impl Survey {
     /// Fails unless the blocks form a chain that contains `checkpoint`.
     pub fn of(source: &Source, checkpoint: Option<&Head>) -> Result<Self, Failure> {
-        let (mut chain, mut names, mut requests) = (Chain::default(), Names::default(), 0);
+        let (mut chain, mut names, mut requests) = (ChainChecker::default(), Names::default(), 0);
         let (mut genesis, mut checkpoint_root) = (None, None);
         let mut progress = Progress::new("verified", None);
         let end = source.each_block(|block| {
@@ -84,16 +84,16 @@ impl Survey {
     }
 }
 
-/// Checks all that needs no execution.
+/// Runs the checks that need no execution.
 #[derive(Default)]
-pub struct Chain {
+pub struct ChainChecker {
     pub head: Option<Header>,
     cluster_id: Hash,
     log: LogTree,
 }
 
-impl Chain {
-    /// Appends the next block, or says what is wrong with it.
+impl ChainChecker {
+    /// Appends the next block, or returns why it is invalid.
     pub fn push(&mut self, block: &Block) -> Result<(), String> {
         let (header, hash, height) = (&block.header, block.hash(), self.log.size());
         if header.height != height {

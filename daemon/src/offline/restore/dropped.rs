@@ -1,4 +1,4 @@
-//! The requests after the cut of a restore. Their ids are free again, so a client's retry would execute them anew.
+//! The requests after the cut of a restore. Their ids are free again, so a client's retry would execute them again.
 
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
@@ -10,13 +10,13 @@ use raftbank_service::Failure;
 
 /// In the restored data directory: every dropped request, one JSON object per line.
 pub const FILE_NAME: &str = "dropped.jsonl";
-/// So many ids are also kept for the report.
+/// The most ids that the report lists.
 const LISTED_MAX: usize = 1_000;
 
-/// What was dropped.
+/// The dropped requests, for the report.
 #[derive(Debug, Default)]
 pub struct Summary {
-    /// How many requests.
+    /// Their number.
     pub count: u64,
     /// The first ids.
     pub ids: Vec<RequestId>,

@@ -18,7 +18,7 @@ use raftbank_service::{EXIT_DISK, Failure, output};
 use self::dropped::Dropped;
 pub use self::report::Restored;
 use crate::config::Config;
-use crate::config::genesis::Bank;
+use crate::config::genesis::GenesisBlock;
 use crate::config::node_key;
 use crate::data_dir;
 use crate::offline::chain_writer::ChainWriter;
@@ -105,7 +105,7 @@ fn replay(
                 (Some(writer), true) => writer.append_checked(&block, bytes)?,
                 (Some(_), false) => dropped.push(&block)?,
                 (None, true) => {
-                    writer = Some(ChainWriter::create(staged, config, &Bank::of_block(block.clone())?)?);
+                    writer = Some(ChainWriter::create(staged, config, &GenesisBlock::of_block(block.clone())?)?);
                     data_dir::keep_genesis(staged, &block)?;
                 }
                 (None, false) => {

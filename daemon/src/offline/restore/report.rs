@@ -1,4 +1,4 @@
-//! What a restore prints.
+//! The output of a restore.
 
 use std::time::{Duration, UNIX_EPOCH};
 

@@ -6,20 +6,20 @@ use raftbank_store::{Batch, Store, StoreError};
 
 use super::Disk;
 
-/// Long enough for any machine; never waited for when the code is right.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// Long enough for any machine. Only a failing test waits for it.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What a store was asked to do.
+/// The calls that the store received.
 #[derive(Debug, Default)]
 struct Seen {
     written: Vec<u64>,
     /// Number of batches written at the time of each sync.
     syncs: Vec<usize>,
-    marks: usize,
+    watermark_syncs: usize,
     closed: bool,
 }
 
-/// A store that remembers, and fails when told to.
+/// A store that records its calls, and can be made to fail.
 struct Spy {
     seen: Arc<Mutex<Seen>>,
     gate: Arc<Mutex<()>>,
@@ -53,7 +53,7 @@ impl Store for Spy {
     }
 
     fn sync_mark(&mut self) -> Result<(), StoreError> {
-        self.seen.lock().expect("not poisoned").marks += 1;
+        self.seen.lock().expect("not poisoned").watermark_syncs += 1;
         Ok(())
     }
 
@@ -79,19 +79,19 @@ fn spy() -> (Spy, Arc<Mutex<Seen>>, Arc<Mutex<()>>) {
 fn wait_until(what: &str, done: impl Fn() -> bool) {
     let started = Instant::now();
     while !done() {
-        assert!(started.elapsed() < PATIENCE, "never happened: {what}");
+        assert!(started.elapsed() < TIMEOUT, "never happened: {what}");
         std::thread::sleep(Duration::from_millis(1));
     }
 }
 
 #[test]
-fn all_that_waits_shares_one_sync() {
+fn queued_batches_share_one_sync() {
     let (spy, seen, gate) = spy();
     let held = gate.lock().expect("not poisoned");
     let disk = Disk::start(spy).expect("started");
     disk.persist(Some(1), batch(1));
     wait_until("the first write", || !seen.lock().expect("not poisoned").written.is_empty());
-    // The first sync hangs; meanwhile these pile up.
+    // These queue up while the first sync is blocked.
     disk.persist(Some(2), batch(2));
     disk.persist(None, batch(3));
     disk.persist(Some(3), batch(4));
@@ -108,21 +108,21 @@ fn all_that_waits_shares_one_sync() {
 }
 
 #[test]
-fn a_batch_without_a_group_is_written_and_not_waited_for() {
+fn batch_without_a_group_is_written_but_not_synced() {
     let (spy, seen, _gate) = spy();
     let disk = Disk::start(spy).expect("started");
     disk.persist(None, batch(1));
     wait_until("the write", || seen.lock().expect("not poisoned").written == [1]);
     assert_eq!(disk.durable(), 0);
     assert!(!disk.is_behind());
-    wait_until("the mark", || seen.lock().expect("not poisoned").marks == 1);
-    std::thread::sleep(Duration::from_millis(1_500)); // a wrong driver would make it durable once more by then
-    assert_eq!(seen.lock().expect("not poisoned").marks, 1);
+    wait_until("the watermark", || seen.lock().expect("not poisoned").watermark_syncs == 1);
+    std::thread::sleep(Duration::from_millis(1_200)); // a second, needless sync would be due by then
+    assert_eq!(seen.lock().expect("not poisoned").watermark_syncs, 1);
     disk.close().expect("closed");
 }
 
 #[test]
-fn after_a_failed_write_nothing_is_durable_any_more() {
+fn nothing_is_durable_after_a_failed_write() {
     let (mut spy, seen, _gate) = spy();
     spy.fail_write = Some(2);
     let disk = Disk::start(spy).expect("started");
@@ -138,7 +138,7 @@ fn after_a_failed_write_nothing_is_durable_any_more() {
 }
 
 #[test]
-fn a_failed_sync_is_reported_once_and_never_tried_again() {
+fn failed_sync_is_reported_once_and_never_retried() {
     let (mut spy, seen, _gate) = spy();
     spy.fail_sync = Some(1);
     let disk = Disk::start(spy).expect("started");
@@ -146,8 +146,8 @@ fn a_failed_sync_is_reported_once_and_never_tried_again() {
     let mut failure = None;
     let started = Instant::now();
     while failure.is_none() {
-        assert!(started.elapsed() < PATIENCE, "the failure was never reported");
-        failure = disk.failure(PATIENCE);
+        assert!(started.elapsed() < TIMEOUT, "the failure was never reported");
+        failure = disk.failure(TIMEOUT);
     }
     assert_eq!(failure.expect("just checked").exit_code(), 7);
     assert_eq!(disk.durable(), 0);
@@ -157,14 +157,14 @@ fn a_failed_sync_is_reported_once_and_never_tried_again() {
 }
 
 #[test]
-fn a_sync_that_never_ends_is_a_failure_of_the_disk() {
+fn stalled_sync_is_a_disk_failure() {
     let (spy, _, gate) = spy();
     let held = gate.lock().expect("not poisoned");
     let disk = Disk::start(spy).expect("a thread");
     assert!(disk.failure(Duration::ZERO).is_none(), "nothing is under way");
     disk.persist(Some(1), batch(1));
     wait_until("the sync is under way", || disk.failure(Duration::ZERO).is_some());
-    assert!(disk.failure(PATIENCE).is_none(), "it may still end");
+    assert!(disk.failure(TIMEOUT).is_none(), "it may still end");
     let error = disk.failure(Duration::ZERO).expect("it is late");
     assert_eq!(error.exit_code(), 7);
     drop(held);
