@@ -1,11 +1,14 @@
 //! Requests and times in words.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use raftbank_api::{ApiError, HELD_ROWS_MAX};
 use raftbank_client::text::visible;
+use raftbank_client::{Moved, NodeClient};
 use raftbank_ledger::{
-    Attestation, Effect, Entry, Leg, Line, MemberChange, Metadata, Movement, Operation, Original, Request, Step, Total,
-    Transaction, movements,
+    Attestation, Effect, Entry, EntryLine, Leg, LineKind, MemberChange, Metadata, Movement, Operation, Outcome,
+    Pending, PendingStatus, Request, RequestId, Step, StepSummary, Total, Transaction, movements,
 };
 
 /// A time span, in words.
@@ -13,12 +16,8 @@ pub fn duration(ms: u64) -> String {
     humantime::format_duration(Duration::from_millis(ms)).to_string()
 }
 
-/// What a request is about, for a column of a table: a line for each transfer of a linked one, else one line.
+/// The arguments of a request, for a column of a table: one line for each leg or step.
 pub fn about(operation: &Operation) -> Vec<String> {
-    let with = |text: String, memo: &str| match memo {
-        "" => text,
-        memo => format!("{text}  {memo:?}"),
-    };
     vec![match operation {
         Operation::Open { account, asset, overdraft } | Operation::Overdraft { account, asset, overdraft } => {
             let terms = match overdraft {
@@ -45,23 +44,23 @@ pub fn about(operation: &Operation) -> Vec<String> {
             movements(operation, None, |Movement { from, to, amount, .. }| {
                 lines.push(format!("{from} -> {to}  {amount}  back from {}", original.id));
             });
-            lines.last_mut().into_iter().for_each(|last| *last = with(last.clone(), memo));
+            lines.last_mut().into_iter().for_each(|last| *last = with_memo(last.clone(), memo));
             return lines;
         }
-        Operation::Transfer { from, to, amount, memo } => with(format!("{from} -> {to}  {amount}"), memo),
+        Operation::Transfer { from, to, amount, memo } => with_memo(format!("{from} -> {to}  {amount}"), memo),
         Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes } => {
             let eyes = if *four_eyes { ", to be posted by somebody else" } else { "" };
-            with(format!("{from} -> {to}  {amount}  for {}{eyes}", duration(*timeout_ms)), memo)
+            with_memo(format!("{from} -> {to}  {amount}  for {}{eyes}", duration(*timeout_ms)), memo)
         }
         Operation::Linked { legs } => {
-            let leg = |Leg { from, to, amount, memo }: &Leg| with(format!("{from} -> {to}  {amount}"), memo);
+            let leg = |Leg { from, to, amount, memo }: &Leg| with_memo(format!("{from} -> {to}  {amount}"), memo);
             return legs.iter().map(leg).collect();
         }
-        Operation::Post { pending, amount: Some(amount), memo } => with(format!("{amount} of {pending}"), memo),
-        Operation::Post { pending, amount: None, memo } => with(format!("all of {pending}"), memo),
+        Operation::Post { pending, amount: Some(amount), memo } => with_memo(format!("{amount} of {pending}"), memo),
+        Operation::Post { pending, amount: None, memo } => with_memo(format!("all of {pending}"), memo),
         Operation::Void { pending } => pending.to_string(),
         Operation::Credit { account, amount, memo } | Operation::Debit { account, amount, memo } => {
-            with(format!("{account}  {amount}"), memo)
+            with_memo(format!("{account}  {amount}"), memo)
         }
         Operation::Member(change) => member(change),
         Operation::Put { key, value } => format!("{:?}  {} bytes", String::from_utf8_lossy(key), value.len()),
@@ -74,49 +73,102 @@ pub fn total(Total { asset, accounts, positive, negative }: &Total) -> String {
     format!("{accounts} {noun}: {} positive, {} negative", asset.tell(*positive), asset.tell(*negative))
 }
 
-/// A line for each step, and one more for each movement that it caused.
+/// A line for each step, and one more for each movement that execution recorded for it.
 fn steps(transaction: &Transaction) -> Vec<String> {
     let mut lines = Vec::new();
     for (number, step) in transaction.steps.iter().enumerate() {
-        let what = match step {
-            Step::Refund { request, step, amount, memo } => {
-                let amount = amount.map_or("the rest".to_owned(), |amount| amount.to_string());
-                let step = step.map(|step| format!(", step {step}")).unwrap_or_default();
-                let memo = if memo.is_empty() { String::new() } else { format!("  {memo:?}") };
-                format!("{amount} of {request}{step}{memo}")
-            }
-            other => other.operation().iter().flat_map(about).collect(),
-        };
-        let id = if let Step::Hold { id, .. } = step { format!(" {id}") } else { String::new() };
-        lines.push(format!("{number}: {}{id}  {what}", step.op()));
-        let released = if step.moves_money() { "" } else { "  released" };
+        let StepSummary { kind, related } = step.summary();
+        let id = related.filter(|_| kind == LineKind::Hold).map(|id| format!(" {id}")).unwrap_or_default();
+        lines.push(format!("{number}: {}{id}  {}", step.op(), arguments(step)));
+        let note = if kind.moves_money() { String::new() } else { format!("  {}", kind.participle()) };
         let effects = transaction.effects.iter().filter(|effect| usize::from(effect.step) == number);
-        lines.extend(effects.map(|Effect { from, to, amount, .. }| format!("   {from} -> {to}  {amount}{released}")));
+        lines.extend(effects.map(|Effect { from, to, amount, .. }| format!("   {from} -> {to}  {amount}{note}")));
     }
     lines
 }
 
-/// What the posts, voids and refunds of an executed transaction did, a line each.
-pub fn effects(transaction: &Transaction) -> Vec<String> {
-    let line = |Line { number, step, part, from, to, amount, .. }: Line<'_>| {
-        let done = match step {
-            Step::Post { .. } => format!("posted {amount}"),
-            Step::Void { .. } => format!("released {amount}"),
-            Step::Refund { request, .. } if transaction.original(request).is_some_and(Original::has_parts) => {
-                format!("refunded {amount} of {request}, step {part}")
-            }
-            Step::Refund { request, .. } => format!("refunded {amount} of {request}"),
-            Step::Transfer(_) | Step::Hold { .. } => return None,
-        };
-        let own = if transaction.steps.len() > 1 { format!("step {number} ") } else { String::new() };
-        Some(format!("{own}{done}: {from} -> {to}"))
+/// The arguments of a step, as those of its single verb are printed.
+fn arguments(step: &Step) -> String {
+    let Step::Refund { request, step, amount, memo } = step else {
+        return step.operation().iter().flat_map(about).collect();
     };
-    transaction.lines().into_iter().filter_map(line).collect()
+    let amount = amount.map_or("the rest".to_owned(), |amount| amount.to_string());
+    let step = step.map(|step| format!(", step {step}")).unwrap_or_default();
+    with_memo(format!("{amount} of {request}{step}"), memo)
+}
+
+/// The movements of a transaction that only execution could determine, such as those of captures and refunds.
+pub fn effects(entry: &Entry) -> Vec<String> {
+    let Some(transaction) = entry.request.transaction() else { return Vec::new() };
+    let is_effect =
+        |line: &EntryLine<'_>| transaction.effects.iter().any(|effect| usize::from(effect.step) == line.step);
+    let text = |EntryLine { step, kind, from, to, amount, refunds, refunded_step, .. }: EntryLine<'_>| {
+        let own = if transaction.steps.len() > 1 { format!("step {step} ") } else { String::new() };
+        let payment = refunds.map(|id| format!(" of {id}")).unwrap_or_default();
+        let part = refunded_step.map(|step| format!(", step {step}")).unwrap_or_default();
+        format!("{own}{} {amount}{payment}{part}: {from} -> {to}", kind.participle())
+    };
+    entry.lines(&[]).into_iter().filter(is_effect).map(text).collect()
+}
+
+/// The memo and inherited metadata of each line that belongs to an earlier hold or payment.
+pub fn inherited(row: &Moved) -> Vec<String> {
+    let has_steps = row.entry.request.operation.has_steps();
+    let text = |line: EntryLine<'_>| {
+        let id = line.related().filter(|_| line.kind != LineKind::Hold)?;
+        let pairs = BTreeSet::from_iter(line.inherited()).into_iter().map(|pair| format!("  {}", self::pair(pair)));
+        let details = with_memo(String::new(), line.memo) + &String::from_iter(pairs);
+        let step = if has_steps { format!("step {} ", line.step) } else { String::new() };
+        (!details.is_empty()).then(|| format!("{step}{} of {id}{details}", line.kind.label().to_lowercase()))
+    };
+    let mut lines = Vec::from_iter(row.lines().into_iter().filter_map(text));
+    lines.dedup();
+    lines
+}
+
+/// For each row, its outcome, or else what became of the holds that it placed.
+///
+/// # Errors
+/// No node answers.
+#[allow(dead_code, reason = "`find` is about to use it")]
+pub async fn states(node: &NodeClient, rows: &[Moved]) -> Result<Vec<String>, ApiError> {
+    let placed = |row: &Moved| -> Vec<RequestId> {
+        let lines = row.lines().into_iter().filter(|_| row.entry.outcome == Outcome::Committed);
+        lines.filter(|line| line.kind == LineKind::Hold).filter_map(|line| line.hold.cloned()).collect()
+    };
+    let ids = Vec::from_iter(rows.iter().flat_map(placed).map(|id| id.to_string()));
+    let mut holds = BTreeMap::new();
+    for ids in ids.chunks(HELD_ROWS_MAX) {
+        holds.extend(node.held_by_id(ids.to_vec()).await?.rows);
+    }
+    let state = |row: &Moved| match Vec::from_iter(placed(row).iter().filter_map(|id| holds.get(id)).map(hold_state)) {
+        none if none.is_empty() => row.entry.outcome.code().to_owned(),
+        states => states.join("; "),
+    };
+    Ok(rows.iter().map(state).collect())
+}
+
+fn hold_state(Pending { status, ended_by, .. }: &Pending) -> String {
+    let by = ended_by.as_ref().map(|id| format!(" by {id}")).unwrap_or_default();
+    match status {
+        PendingStatus::Pending => "open".to_owned(),
+        PendingStatus::Posted => format!("captured{by}"),
+        PendingStatus::Voided => format!("voided{by}"),
+        PendingStatus::Expired => "expired".to_owned(),
+    }
+}
+
+fn with_memo(text: String, memo: &str) -> String {
+    if memo.is_empty() { text } else { format!("{text}  {memo:?}") }
+}
+
+fn pair((key, value): (&str, &str)) -> String {
+    format!("{}={value:?}", visible(key))
 }
 
 /// Each pair of metadata, safe for a terminal.
 pub fn pairs(metadata: &Metadata) -> Vec<String> {
-    metadata.iter().map(|(key, value)| format!("{}={value:?}", visible(key))).collect()
+    metadata.iter().map(pair).collect()
 }
 
 /// [`about`] a request's operation, and a last line with its metadata if it has any.
@@ -138,7 +190,7 @@ fn member(change: &MemberChange) -> String {
     }
 }
 
-/// A request and what became of it, for a sentence.
+/// A request and its outcome, for use in a sentence.
 pub fn entry(Entry { request, outcome }: &Entry) -> String {
     let outcome = match outcome.code() {
         "committed" => "committed".to_owned(),

@@ -14,7 +14,7 @@ mod tests;
 mod transaction;
 
 use raftbank_client::Found;
-use raftbank_client::ledger::{Account, Prefix};
+use raftbank_client::ledger::{Account, EntryLine, Prefix, Request};
 
 pub use self::denied::Denied;
 pub use self::limit::Limit;
@@ -75,6 +75,18 @@ impl Rights {
     /// It may read this account.
     pub fn sees(&self, account: &Account) -> bool {
         self.sees_name(account.as_str())
+    }
+
+    /// Whether it may read the payer or the payee of a line.
+    pub fn sees_line(&self, line: &EntryLine<'_>) -> bool {
+        line.accounts().into_iter().any(|account| self.sees(account))
+    }
+
+    /// Whether a request with these lines concerns an account that it may read.
+    pub fn sees_request(&self, request: &Request, lines: &[EntryLine<'_>]) -> bool {
+        lines.iter().any(|line| self.sees_line(line))
+            || request.operation.managed_account().is_some_and(|account| self.sees(account))
+            || request.attestation().is_some_and(|attestation| self.sees_prefix(&attestation.prefix))
     }
 
     /// It may read all accounts, and so whatever is in the chain.

@@ -1,10 +1,11 @@
-//! `show`: one request, with its outcome and its place.
+//! `show`: one request, with its outcome and its position.
 
 use clap::Args;
 use raftbank_client::bodies::RequestBody;
 use raftbank_client::{Culprit, Hold, RefundablePart, Returned, Shown, request_id, when};
-use raftbank_ledger::{Operation, Pending, PendingStatus};
+use raftbank_ledger::{Pending, PendingStatus};
 
+use crate::args::Format;
 use crate::context::Context;
 use crate::describe;
 use crate::failure::Failure;
@@ -24,15 +25,17 @@ pub struct ShowArgs {
 
 pub async fn run(context: &mut Context, args: ShowArgs) -> Result<(), Failure> {
     let shown = context.node.show(&request_id(&args.id)?, progress("blocks")).await?;
-    context.out.result(RequestBody::from(&shown), || text_of(&shown));
+    let is_text = context.out.format == Format::Table;
+    let inherited = if is_text { describe::inherited(&context.node.resolved(&shown.found).await?) } else { Vec::new() };
+    context.out.result(RequestBody::from(&shown), || text_of(&shown, &inherited));
     Ok(())
 }
 
-fn text_of(Shown { found, hold, returned, refundable }: &Shown) -> String {
+fn text_of(Shown { found, hold, returned, refundable, .. }: &Shown, inherited: &[String]) -> String {
     let header = &found.block.header;
     let request = &found.entry.request;
     let verb = request.verb();
-    // Transfers that are linked stand below each other.
+    // Legs and steps are aligned below the first.
     let about = describe::about(&request.operation).join(&format!("\n{:1$}", "", "request    ".len() + verb.len()));
     let mut lines = vec![
         format!("id       {}", request.id),
@@ -48,11 +51,12 @@ fn text_of(Shown { found, hold, returned, refundable }: &Shown) -> String {
         lines.push(format!("by       {by}"));
     }
     lines.extend(describe::pairs(&request.metadata).iter().map(|pair| format!("meta     {pair}")));
+    lines.extend(inherited.iter().map(|line| format!("related  {line}")));
     if let Some(Returned { amount, parts, .. }) = returned {
         lines.push(format!("returned {amount}"));
         lines.extend(parts.iter().map(|(id, amount)| format!("         {amount} by {id}")));
-        // A linked transfer that went back as a whole needs no details.
-        if amount != "all" && matches!(request.operation, Operation::Linked { .. } | Operation::Transaction(_)) {
+        // A linked transfer that was refunded in full needs no details.
+        if amount != "all" && request.operation.has_steps() {
             lines.extend(refundable.iter().map(|RefundablePart { step, from, to, amount, refunded, .. }| {
                 format!("step {step:<3} {from} -> {to}  {} of {amount} refunded", amount.asset.show((*refunded).into()))
             }));
@@ -69,7 +73,7 @@ fn text_of(Shown { found, hold, returned, refundable }: &Shown) -> String {
     lines.join("\n")
 }
 
-/// What became of a pending transfer, in words.
+/// The status of a hold, in words.
 fn status(hold: &Hold) -> String {
     let Pending { status, expires_ms, amount, posted, ended_by, .. } = &hold.pending;
     let by = match (ended_by, hold.ended) {

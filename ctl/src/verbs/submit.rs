@@ -104,9 +104,8 @@ async fn print(
     let warnings = context.node.warnings(request).await;
     warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
     let effects = match entry.map(|entry| &entry.request.operation) {
-        Some(Operation::Transaction(transaction)) => describe::effects(transaction),
         Some(Operation::Attest(attestation)) => attested(attestation),
-        _ => Vec::new(),
+        _ => entry.map(describe::effects).unwrap_or_default(),
     };
     context
         .out

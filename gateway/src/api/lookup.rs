@@ -4,7 +4,7 @@
 //! not even why it cannot be refunded or which asset it has, until the caller is known to have access to it.
 
 use axum::http::StatusCode;
-use raftbank_client::ledger::{Account, Operation, Pending, RequestId, accounts_named};
+use raftbank_client::ledger::{Pending, RelatedHold, RequestId};
 use raftbank_client::{Found, Shown, request_id};
 
 use crate::caller::Caller;
@@ -40,16 +40,16 @@ pub async fn has_access(caller: &Caller, id: &RequestId, found: &Found) -> Resul
     if rights.sees_all() || caller.wrote(found) {
         return Ok(true);
     }
-    let hold = match &request.operation {
-        Operation::Attest(attestation) => return Ok(rights.sees_prefix(&attestation.prefix)),
-        Operation::Post { pending, .. } | Operation::Void { pending } => any_hold(caller, pending).await?,
-        _ => None,
-    };
+    let mut holds = Vec::new();
+    if let Some(id) = request.operation.ended_hold_of_single_verb() {
+        holds.extend(any_hold(caller, id).await?.map(|hold| RelatedHold::new(id.clone(), hold)));
+    }
+    let mut lines = found.entry.lines(&holds);
     // The id of a transaction's hold leads to the transaction, of which a confined token sees only some steps.
-    let step = request.placed_hold(id).filter(|_| rights.is_confined());
-    let mut sees = false;
-    accounts_named(step.as_ref().unwrap_or(&request.operation), hold.as_ref(), |account| sees |= rights.sees(account));
-    Ok(sees)
+    if rights.is_confined() && request.id != *id {
+        lines.retain(|line| line.hold == Some(id));
+    }
+    Ok(rights.sees_request(request, &lines))
 }
 
 /// The hold that the caller wants to post or void, in any status.
@@ -81,16 +81,14 @@ pub async fn check_refundable(caller: &Caller, id: &RequestId, step: Option<u8>)
     if rights.sees_all() {
         return Ok(());
     }
-    let request = visible(caller, id).await?.ok_or_else(|| caller.deny(Denied::Foreign))?.entry.request;
-    let sees = |from: &Account, to: &Account| rights.sees(from) || rights.sees(to);
-    let mut parts: Vec<(usize, bool)> = match &request.operation {
-        _ if !rights.is_confined() || request.id != *id => return Ok(()),
-        Operation::Linked { legs } => legs.iter().map(|leg| sees(&leg.from, &leg.to)).enumerate().collect(),
-        Operation::Transaction(all) => all.lines().iter().map(|line| (line.number, sees(line.from, line.to))).collect(),
-        _ => return Ok(()),
-    };
-    parts.retain(|(number, _)| step.is_none_or(|step| usize::from(step) == *number));
-    if !parts.is_empty() && parts.iter().all(|(_, sees)| *sees) { Ok(()) } else { Err(caller.deny(Denied::Foreign)) }
+    let entry = visible(caller, id).await?.ok_or_else(|| caller.deny(Denied::Foreign))?.entry;
+    if !rights.is_confined() || entry.request.id != *id || !entry.request.operation.has_steps() {
+        return Ok(());
+    }
+    let mut lines = entry.lines(&[]);
+    lines.retain(|line| step.is_none_or(|step| usize::from(step) == line.step));
+    let sees_all = !lines.is_empty() && lines.iter().all(|line| rights.sees_line(line));
+    if sees_all { Ok(()) } else { Err(caller.deny(Denied::Foreign)) }
 }
 
 /// `None` if the caller has no access to it.

@@ -6,7 +6,7 @@ use axum::extract::Query;
 use axum::response::Response;
 use raftbank_client::api::{SEARCH_ROWS_MAX, SearchQuery};
 use raftbank_client::bodies::{EntryBody, LegBody};
-use raftbank_client::ledger::{Day, Movement, Outcome, accounts_named, movements};
+use raftbank_client::ledger::Day;
 use raftbank_client::{Moved, SearchPage, account};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -49,7 +49,8 @@ struct Criteria {
     from: Option<String>,
     /// End of the period, in the same formats.
     to: Option<String>,
-    /// `KEY:VALUE`, a pair of the request's metadata. Repeatable; the first is served by an index.
+    /// `KEY:VALUE`, a pair of the request's metadata. A capture, void or refund also matches the pairs of its hold or
+    /// payment. Repeatable. Served by an index.
     meta: Option<Vec<String>>,
     /// Page size. Default: 50.
     #[param(minimum = 1, maximum = 1000)]
@@ -138,12 +139,7 @@ pub async fn find(caller: &Caller, mut query: SearchQuery) -> Result<SearchPage,
     let mut rows = Vec::new();
     let mut end = loop {
         let mut page = bank.search(asked.clone()).await?;
-        page.rows.retain_mut(|row| {
-            let mut sees = row.entry.request.attestation().is_some_and(|attested| rights.sees_prefix(&attested.prefix));
-            let hold = row.hold.as_ref().map(|(hold, _)| hold);
-            accounts_named(&row.entry.request.operation, hold, |account| sees |= rights.sees(account));
-            sees && redact_and_match(row, &query, rights)
-        });
+        page.rows.retain_mut(|row| redact_and_match(row, &query, rights));
         rows.append(&mut page.rows);
         (asked.before, pages_left) = (page.end.next, pages_left - 1);
         if page.end.next.is_none() || rows.len() >= wanted || pages_left == 0 {
@@ -194,46 +190,19 @@ impl Criteria {
 
 impl SearchHit {
     fn new(moved: &Moved, token: &Token) -> Self {
-        let (Moved { height, index, time_ms, entry, hold, .. }, rights) = (moved, &token.rights);
+        let (Moved { height, index, time_ms, entry, .. }, rights) = (moved, &token.rights);
         let (request, mut body) = (&entry.request, EntryBody::from(entry));
         body.operation.date = Some(request.date.unwrap_or_else(|| Day::of(*time_ms)).to_string());
-        let (mut legs, mut hides) = (Vec::new(), false);
-        let mut add = |movement: Movement<'_>, moves: bool, hold_memo: &str| {
-            let sees = rights.sees(movement.from) || rights.sees(movement.to);
-            hides |= !sees;
-            if sees && moves && entry.outcome == Outcome::Committed {
-                legs.push(leg_body(movement, hold_memo));
-            }
-        };
-        if let Some(transaction) = request.transaction() {
-            for line in transaction.lines() {
-                let movement =
-                    Movement { from: line.from, to: line.to, amount: line.amount, memo: moved.memo_of(&line) };
-                add(movement, line.step.moves_money(), "");
-            }
-        } else {
-            let (hold, hold_memo) = hold.as_ref().map(|(hold, memo)| (hold, memo.as_str())).unzip();
-            movements(&request.operation, hold, |movement| add(movement, true, hold_memo.unwrap_or_default()));
-        }
+        let (visible, hidden): (Vec<_>, Vec<_>) = moved.lines().into_iter().partition(|line| rights.sees_line(line));
+        let movements = visible.iter().filter(|line| line.moved).map(LegBody::from).collect();
         rights.redact_entry(&mut body, token.is_author(request.by.as_ref(), *time_ms));
-        if hides && !rights.is_confined() {
+        if !hidden.is_empty() && !rights.is_confined() {
             let parts = &mut body.operation;
             (parts.steps, parts.transfers, parts.effects, parts.failure) = (None, None, None, None);
         }
         if !rights.sees_all() {
             body.operation.originals = None;
         }
-        Self { entry: body, height: *height, index: *index, time_ms: *time_ms, movements: legs }
-    }
-}
-
-/// A movement. A post without a memo has that of its hold.
-pub(crate) fn leg_body(Movement { from, to, amount, memo }: Movement<'_>, hold_memo: &str) -> LegBody {
-    LegBody {
-        from: from.to_string(),
-        to: to.to_string(),
-        amount: amount.number(),
-        memo: if memo.is_empty() { hold_memo } else { memo }.to_owned(),
-        asset: (!amount.asset.is_none()).then(|| amount.asset.to_string()),
+        Self { entry: body, height: *height, index: *index, time_ms: *time_ms, movements }
     }
 }

@@ -2,9 +2,10 @@
 //! `api::events`.
 
 mod block;
+mod body;
 pub(crate) mod cursor;
 mod feed;
-mod steps;
+mod holds;
 
-pub use block::EventBody;
+pub use body::EventBody;
 pub use feed::Feed;

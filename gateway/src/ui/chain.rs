@@ -1,6 +1,5 @@
 //! The chain: the newest requests, those of a block, receipts, and the keys that verify them.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::Router;
@@ -10,7 +9,7 @@ use axum::routing::get;
 use maud::{DOCTYPE, Markup, html};
 use raftbank_client::bodies::{EntryBody, ReceiptBody};
 use raftbank_client::ledger::{Block, Header};
-use raftbank_client::{ApiError, Moved, NodeClient, keys_of};
+use raftbank_client::{Moved, keys_of};
 use serde::Deserialize;
 
 use super::activity;
@@ -80,7 +79,7 @@ async fn newest(visitor: Visitor, Query(Before { before }): Query<Before>) -> Re
             break;
         }
     }
-    add_holds(&bank, &mut rows).await?;
+    bank.resolve_holds(&mut rows).await?;
     let body = html! {
         section.card {
             (activity::table(&visitor, &rows))
@@ -113,26 +112,13 @@ fn requests(block: &Block) -> impl DoubleEndedIterator<Item = Moved> + ExactSize
     })
 }
 
-/// A capture or a void names no accounts, so its hold has to be read.
-async fn add_holds(bank: &NodeClient, rows: &mut [Moved]) -> Result<(), ApiError> {
-    let ended = |row: &Moved| row.entry.request.operation.ended_hold().cloned();
-    let ids = Vec::from_iter(rows.iter().filter_map(ended).map(|id| id.to_string()));
-    if !ids.is_empty() {
-        let holds = BTreeMap::from_iter(bank.held_by_id(ids).await?.rows);
-        for row in rows {
-            row.hold = ended(row).and_then(|id| holds.get(&id)).map(|hold| (hold.clone(), String::new()));
-        }
-    }
-    Ok(())
-}
-
 async fn block(visitor: Visitor, Query(OfBlock { height, from }): Query<OfBlock>) -> Result<Markup, ErrorPage> {
     visitor.caller.see_all()?;
     let bank = visitor.caller.bank();
     let block = bank.block(height).await.map_err(ErrorPage::of_lookup)?;
     let (header, next) = (&block.header, from.saturating_add(ROWS_MAX));
     let mut rows = Vec::from_iter(requests(&block).skip(from).take(ROWS_MAX));
-    add_holds(&bank, &mut rows).await?;
+    bank.resolve_holds(&mut rows).await?;
     let body = html! {
         section.card {
             dl {

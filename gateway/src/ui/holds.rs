@@ -7,11 +7,11 @@ use axum::extract::Query;
 use axum::response::Redirect;
 use axum::routing::{get, post};
 use maud::{Markup, html};
-use raftbank_client::ledger::{Account, Block, Operation, Pending, RequestId};
+use raftbank_client::ledger::{Account, Operation, Pending, RequestId};
 use raftbank_client::{account as name, request_id};
 use serde::Deserialize;
 
-use super::activity::{hold_memo, parties};
+use super::activity::parties;
 use super::amounts::money;
 use super::error_page::ErrorPage;
 use super::form_id::fresh_id;
@@ -148,20 +148,12 @@ async fn listing(
         holds.truncate(ROWS_MAX);
         next = holds.last().map(|(id, hold)| (hold.expires_ms, id.to_string()));
     }
-    let (bank, mut rows, mut block) = (visitor.caller.bank(), Vec::new(), None::<Block>);
-    for (id, hold) in holds {
-        // Neighbours in the list were often placed in the same block.
-        let known = block.iter().flat_map(|block| &block.entries).find(|entry| entry.ids().any(|own| *own == id));
-        let memo = match known {
-            Some(entry) => hold_memo(entry, &id),
-            None => {
-                let found = bank.look_up(&id).await?;
-                block = Some(found.block);
-                hold_memo(&found.entry, &id)
-            }
-        };
-        rows.push((id, hold, memo));
-    }
+    let mut placed = visitor.caller.bank().placed_holds(holds.iter().map(|(id, _)| id.clone()).collect()).await?;
+    let with_memo = |(id, hold)| {
+        let memo = placed.remove(&id).map(|placed| placed.memo).unwrap_or_default();
+        (id, hold, memo)
+    };
+    let rows = holds.into_iter().map(with_memo).collect();
     Ok(Listing { rows, next })
 }
 

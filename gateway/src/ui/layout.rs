@@ -108,7 +108,12 @@ pub fn badge(tone: &str, words: &str) -> Markup {
 
 /// Metadata as rows of a `dl`. Each value leads to everything else that has it.
 pub fn metadata(metadata: &Metadata) -> Markup {
-    html! { @for (key, value) in metadata.iter() {
+    pairs(metadata.iter())
+}
+
+/// Pairs as in [`metadata`].
+pub fn pairs<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Markup {
+    html! { @for (key, value) in pairs {
         dt.name { (text(key)) }
         dd { @if !value.is_empty() { a href=(url("/search", &[("q", value)])) { (text(value)) } } }
     } }

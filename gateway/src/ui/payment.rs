@@ -1,5 +1,6 @@
 //! The page of one request: its present state, its movements, what relates to it, and what can be done about it.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::Router;
@@ -7,14 +8,14 @@ use axum::extract::Query;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use maud::{Markup, html};
-use raftbank_client::ledger::{Operation, Outcome, Pending, RequestId};
+use raftbank_client::ledger::{EntryLine, LineKind, Outcome, Pending, RequestId, StepSummary};
 use raftbank_client::{ApiError, Moved, RefundablePart, Shown};
 use serde::Deserialize;
 
-use super::activity::{self, Flow, kind, parties, step_kind, visible_flows, with_hold};
+use super::activity::{self, kind, parties, visible_lines};
 use super::amounts::{balance, money};
 use super::error_page::ErrorPage;
-use super::layout::{badge, count, metadata, page, request, text, time, url};
+use super::layout::{badge, count, metadata, page, pairs, request, text, time, url};
 use super::payment_state::PaymentState;
 use super::session::Visitor;
 use super::timeline::timeline;
@@ -40,23 +41,23 @@ async fn payment(visitor: Visitor, Query(Which { id, refund }): Query<Which>) ->
         return Ok(Redirect::to(&url("/refund", &[("payment", id), ("id", &key)])).into_response());
     }
     let shown = shown(&visitor.caller, id).await?;
-    let moved = with_hold(&visitor.caller.bank(), &shown.found).await?;
+    let moved = visitor.caller.bank().resolved(&shown.found).await?;
     let (entry, own) = (&moved.entry, &moved.entry.request);
-    let mut flows = visible_flows(&visitor, &moved);
-    let hidden_flows = activity::flows(&moved).len() - flows.len();
+    let mut lines = visible_lines(&visitor, &moved);
+    let hidden_lines = moved.lines().len() - lines.len();
     // The id of a hold that a transaction has placed: the page is about that hold alone.
     let is_step = own.id.as_str() != id;
     if is_step {
-        flows.retain(|flow| flow.kind == "Hold" && flow.related.as_ref().is_some_and(|hold| hold.as_str() == id));
-        if flows.is_empty() {
+        lines.retain(|line| line.kind == LineKind::Hold && line.hold.is_some_and(|hold| hold.as_str() == id));
+        if lines.is_empty() {
             let why = format!("hold {id} involves only accounts that your token has no access to");
             return Err(Denied::Id(why).into());
         }
     }
-    let holds = holds_of(&visitor, &shown, &flows).await?;
+    let holds = holds_of(&visitor, &shown, &lines).await?;
     let rights = &visitor.caller.token.rights;
     let mut parts = shown.refundable.clone();
-    parts.retain(|part| flows.iter().any(|flow| flow.from == part.from && flow.to == part.to));
+    parts.retain(|part| lines.iter().any(|line| line.accounts() == [&part.from, &part.to]));
     let state = match (&holds[..], parts.iter().any(|part| part.refunded > 0)) {
         ([(_, hold)], false) if is_step => PaymentState::of_hold(hold),
         _ => PaymentState::of(entry, &Vec::from_iter(holds.iter().map(|(_, hold)| hold)), &parts, rights),
@@ -74,19 +75,19 @@ async fn payment(visitor: Visitor, Query(Which { id, refund }): Query<Which>) ->
         section.card.state.(state.tone) {
             div.row {
                 p.big #state { (state.name) }
-                @if let [flow] = &flows[..] && is_whole { p.big.amount { (money(flow.amount)) } }
+                @if let [line] = &lines[..] && is_whole { p.big.amount { (money(line.amount)) } }
             }
             @if !state.detail.is_empty() { p.sentence { (state.detail) } }
             (actions)
             @if is_committed { (refund::button(&visitor, id, &parts)) }
         }
-        @if !flows.is_empty() || own.transaction().is_some() {
+        @if !lines.is_empty() || own.transaction().is_some() {
             section.card {
                 h2 { "Movements" }
-                @if !flows.is_empty() { (movements(&visitor, &moved, &flows, &parts, &holds)) }
+                @if !lines.is_empty() { (movements(&visitor, &moved, &lines, &parts, &holds)) }
                 @if !is_committed { (steps_without_movements(&visitor, &moved)) }
-                @if hidden_flows > 0 && !is_step && !rights.is_confined() {
-                    p.faint { "Not shown: " (count(hidden_flows as u64, "movement")) " between other accounts." }
+                @if hidden_lines > 0 && !is_step && !rights.is_confined() {
+                    p.faint { "Not shown: " (count(hidden_lines as u64, "movement")) " between other accounts." }
                 }
             }
         }
@@ -98,7 +99,7 @@ async fn payment(visitor: Visitor, Query(Which { id, refund }): Query<Which>) ->
                 dl {
                     dt { "Id" } dd { code { (id) } }
                     @if is_step { dt { "Placed by" } dd { (request(own.id.as_str())) } }
-                    @if flows.is_empty() { dt { "Subject" } dd { (activity::subject(&visitor, entry)) } }
+                    @if lines.is_empty() { dt { "Subject" } dd { (activity::subject(&visitor, entry)) } }
                     @if let Some(by) = &own.by { dt { "Author" } dd { (by) } }
                     dt { "Time" } dd { (time(moved.time_ms)) }
                     @if own.operation.moves_money() { dt { "Value date" } dd { (shown.found.date()) } }
@@ -108,6 +109,7 @@ async fn payment(visitor: Visitor, Query(Which { id, refund }): Query<Which>) ->
                     } @else { (moved.height) } }
                 }
                 @if !own.metadata.is_empty() { h2 { "Metadata" } dl { (metadata(&own.metadata)) } }
+                (inherited_metadata(&visitor, &lines))
             }
         }
         @if rights.check_receipt(&shown.found, visitor.caller.wrote(&shown.found)).is_ok() { section.card {
@@ -124,12 +126,16 @@ async fn payment(visitor: Visitor, Query(Which { id, refund }): Query<Which>) ->
     Ok(page(&visitor, "/payments", &title, &body).into_response())
 }
 
-/// The holds that these flows place or end, as they are now.
-async fn holds_of(visitor: &Visitor, shown: &Shown, flows: &[Flow]) -> Result<Vec<(RequestId, Pending)>, ApiError> {
+/// The holds that these lines place or end, as they are now.
+async fn holds_of(
+    visitor: &Visitor,
+    shown: &Shown,
+    lines: &[EntryLine<'_>],
+) -> Result<Vec<(RequestId, Pending)>, ApiError> {
     if let Some(hold) = &shown.hold {
-        return Ok(Vec::from_iter((!flows.is_empty()).then(|| (hold.id.clone(), hold.pending.clone()))));
+        return Ok(Vec::from_iter((!lines.is_empty()).then(|| (hold.id.clone(), hold.pending.clone()))));
     }
-    let of_holds = flows.iter().filter(|flow| flow.kind != "Refund").filter_map(|flow| flow.related.as_ref());
+    let of_holds = lines.iter().filter(|line| line.refunds.is_none()).filter_map(|line| line.hold);
     let mut ids = Vec::from_iter(of_holds.map(ToString::to_string));
     // The hold of a declined transaction does not exist, and its id may be somebody else's by now.
     if ids.is_empty() || shown.found.entry.outcome != Outcome::Committed {
@@ -140,45 +146,58 @@ async fn holds_of(visitor: &Visitor, shown: &Shown, flows: &[Flow]) -> Result<Ve
     Ok(visitor.caller.bank().held_by_id(ids).await?.rows)
 }
 
+/// The pairs by which a search also finds this request, under the id of the hold or payment that they come from.
+fn inherited_metadata(visitor: &Visitor, lines: &[EntryLine<'_>]) -> Markup {
+    let mut sources: BTreeMap<&RequestId, BTreeSet<(&str, &str)>> = BTreeMap::new();
+    for line in lines.iter().filter(|line| visitor.caller.token.rights.sees_line(line)) {
+        if let Some(id) = line.related().filter(|_| line.inherited().next().is_some()) {
+            sources.entry(id).or_default().extend(line.inherited());
+        }
+    }
+    html! { @for (id, inherited) in sources {
+        h2 { "Metadata of " (request(id.as_str())) }
+        dl { (pairs(inherited)) }
+    } }
+}
+
 fn movements(
     visitor: &Visitor,
     moved: &Moved,
-    flows: &[Flow],
+    lines: &[EntryLine<'_>],
     parts: &[RefundablePart],
     holds: &[(RequestId, Pending)],
 ) -> Markup {
     let operation = &moved.entry.request.operation;
     // The numbers of a refund's own steps would be taken for those of the payment.
-    let has_steps =
-        matches!(operation, Operation::Linked { .. } | Operation::Transaction(_)) && kind(operation) != "Refund";
-    let refunded = |flow: &Flow| {
-        let part = parts.iter().find(|part| flows.len() == 1 || usize::from(part.step) == flow.step)?;
+    let has_steps = operation.has_steps() && operation.steps().any(|step| step.kind != LineKind::Refund);
+    let refunded = |line: &EntryLine<'_>| {
+        let part = parts.iter().find(|part| lines.len() == 1 || usize::from(part.step) == line.step)?;
         (part.refunded > 0).then(|| balance(part.amount.asset, part.refunded.into()))
     };
-    let placed = |flow: &Flow| {
-        let hold = holds.iter().find(|(id, _)| flow.kind == "Hold" && flow.related.as_ref() == Some(id));
-        hold.filter(|_| flows.len() > 1).map(|(_, hold)| PaymentState::of_hold(hold))
+    let placed = |line: &EntryLine<'_>| {
+        let hold = holds.iter().find(|(id, _)| line.kind == LineKind::Hold && line.hold == Some(id));
+        hold.filter(|_| lines.len() > 1).map(|(_, hold)| PaymentState::of_hold(hold))
     };
     html! { div.table { table.stacked {
         thead { tr { th { "Type" } th { "From → to" } th.number { "Amount" } } }
-        tbody { @for flow in flows { tr {
+        tbody { @for line in lines { tr {
             td.lead {
-                @if has_steps { span.step { "Step " (flow.step) } " " }
-                (flow.kind)
-                @if let Some(id) = &flow.related {
-                    @if flow.kind == "Hold" { " " } @else { " of " }
+                @if has_steps { span.step { "Step " (line.step) } " " }
+                (line.kind.label())
+                @if let Some(id) = line.related() {
+                    @if line.kind == LineKind::Hold { " " } @else { " of " }
                     (request(id.as_str()))
-                    @if let Some(step) = flow.refunded_step { ", step " (step) }
+                    @if let Some(step) = line.refunded_step { ", step " (step) }
                 }
-                @if let Some(state) = placed(flow) { " " (badge(state.tone, state.name)) }
+                @if let Some(state) = placed(line) { " " (badge(state.tone, state.name)) }
             }
             td.name {
-                (parties(visitor, &flow.from, &flow.to))
-                @if !flow.memo.is_empty() { span.faint { (text(&flow.memo)) } }
+                (parties(visitor, &line.from, &line.to))
+                @if !line.memo.is_empty() { span.faint { (text(line.memo)) } }
             }
             td.number {
-                (money(flow.amount))
-                @if let Some(refunded) = refunded(flow) { span.faint { (refunded) " refunded" } }
+                (money(line.amount))
+                @if let Some(refunded) = refunded(line) { span.faint { (refunded) " refunded" } }
             }
         } } }
     } } }
@@ -188,10 +207,10 @@ fn movements(
 fn steps_without_movements(visitor: &Visitor, moved: &Moved) -> Markup {
     let (own, token) = (&moved.entry.request, &visitor.caller.token);
     let may_see = token.rights.sees_all() || token.is_author(own.by.as_ref(), moved.time_ms);
-    let steps = own.transaction().filter(|_| may_see).into_iter().flat_map(|all| &all.steps).map(step_kind);
-    html! { @for (number, (kind, related)) in steps.enumerate() {
-        @if let Some(id) = related.filter(|_| kind != "Hold") {
-            p { span.step { "Step " (number) } " " (kind) " of " (request(id.as_str())) ", with no recorded amount" }
+    let steps = own.transaction().filter(|_| may_see).into_iter().flat_map(|all| &all.steps).map(|step| step.summary());
+    html! { @for (number, StepSummary { kind, related }) in steps.enumerate() {
+        @if let Some(id) = related.filter(|_| kind != LineKind::Hold) {
+            p { span.step { "Step " (number) } " " (kind.label()) " of " (request(id.as_str())) ", with no recorded amount" }
         }
     } }
 }

@@ -3,9 +3,9 @@
 use maud::{Markup, html};
 use raftbank_client::api::UNSUPPORTED;
 use raftbank_client::ledger::{Entry, Operation, Outcome};
-use raftbank_client::{AccountAfter, Moved, when};
+use raftbank_client::{AccountAfter, when};
 
-use super::activity::{flows, parties};
+use super::activity::parties;
 use super::amounts::{available, balance, money};
 use super::layout::{account, count, guard, hidden, request, text, url};
 use super::session::Visitor;
@@ -41,18 +41,17 @@ pub async fn review(visitor: &Visitor, write: &Write<'_>, reviewed: Reviewed<'_>
         true => format!("this is back-dated: it changes statements from {date} on"),
         false => format!("the money moves now, but statements show it on {date}"),
     }));
-    let moved = Moved { height: 0, index: 0, time_ms: 0, entry, hold: None, related: Vec::new() };
-    let (flows, operation) = (flows(&moved), &moved.entry.request.operation);
-    let pays = |after: &&AccountAfter| flows.iter().any(|flow| flow.from == after.name) && !after.name.is_world();
+    let (lines, operation) = (entry.lines(&[]), &entry.request.operation);
+    let pays = |after: &&AccountAfter| lines.iter().any(|line| *line.from == after.name) && !after.name.is_world();
     let overdrawn = balances.iter().filter(pays).filter(|after| after.available() < 0);
     warnings.extend(overdrawn.map(|after| format!("account {} will be overdrawn", after.name)));
     Ok(html! {
         @for warning in &warnings { p.says.open role="status" { (warning) "." } }
         section.card.narrow {
-            @for flow in &flows { div {
-                p.big { (money(flow.amount)) }
-                p { (parties(visitor, &flow.from, &flow.to)) }
-                @if !flow.memo.is_empty() { p.faint { (text(&flow.memo)) } }
+            @for line in &lines { div {
+                p.big { (money(line.amount)) }
+                p { (parties(visitor, &line.from, &line.to)) }
+                @if !line.memo.is_empty() { p.faint { (text(line.memo)) } }
             } }
             dl {
                 @if let Operation::Pending { timeout_ms, four_eyes, .. } = operation {

@@ -9,11 +9,11 @@ use axum::routing::get;
 use maud::{Markup, html};
 use raftbank_client::api::{AccountQuery, SearchEnd, SearchQuery, UNSUPPORTED};
 use raftbank_client::ledger::{Account, RequestId};
-use raftbank_client::{AccountPage, Moved, SearchPage};
+use raftbank_client::{AccountPage, Matcher, Moved, SearchPage};
 use serde::Deserialize;
 
 use super::accounts;
-use super::activity::{self, with_hold};
+use super::activity;
 use super::amounts::{grouped, ungrouped};
 use super::error_page::ErrorPage;
 use super::layout::{count, page_with_query, request, text, time, url};
@@ -60,10 +60,10 @@ async fn search(
     let exact = by_id(&visitor, q).await?;
     let named = if is_first { by_name(&app, &visitor, q).await? } else { None };
 
+    let by_value = SearchQuery { metadata: vec![(String::new(), q.to_owned())], ..SearchQuery::default() };
     let mut tagged = None;
     if scanned_after.is_none() {
-        let query = SearchQuery { metadata: vec![(String::new(), q.to_owned())], ..SearchQuery::default() };
-        tagged = requests(&visitor, query, tagged_after).await?;
+        tagged = requests(&visitor, by_value.clone(), tagged_after).await?;
     }
     let mut scanned = None;
     if tagged_after.is_none() {
@@ -73,8 +73,8 @@ async fn search(
     // Each request is in one section only, on whichever page.
     let is_exact =
         |row: &Moved| exact.as_ref().is_some_and(|(_, exact)| exact.entry.request.id == row.entry.request.id);
-    let is_tagged =
-        |row: &Moved| row.entry.request.metadata.iter().any(|(_, value)| value.to_lowercase() == q.to_lowercase());
+    let sees = |account: &Account| visitor.caller.token.rights.sees(account);
+    let is_tagged = |row: &Moved| Matcher::new(&by_value).restricted(&sees, false).matches_row(row);
     tagged.iter_mut().for_each(|page| page.rows.retain(|row| !is_exact(row)));
     scanned.iter_mut().for_each(|page| page.rows.retain(|row| !is_exact(row) && !is_tagged(row)));
     let is_too_old = tagged.is_none() && scanned.is_none();
@@ -141,7 +141,7 @@ async fn by_id(visitor: &Visitor, q: &str) -> Result<Option<(RequestId, Moved)>,
     spellings.extend([q.to_lowercase(), q.to_uppercase()].into_iter().filter(|other| other != q));
     for id in spellings.iter().filter_map(|text| RequestId::parse(text).ok()) {
         match found(&visitor.caller, &id).await {
-            Ok(found) => return Ok(Some((id, with_hold(&visitor.caller.bank(), &found).await?))),
+            Ok(found) => return Ok(Some((id, visitor.caller.bank().resolved(&found).await?))),
             Err(problem) if [403, 404].contains(&problem.status) => {}
             Err(problem) => return Err(problem),
         }

@@ -6,7 +6,7 @@ use maud::{Markup, html};
 use raftbank_client::ledger::{Outcome, Pending, PendingStatus, RequestId};
 use raftbank_client::{ApiError, Moved, Shown};
 
-use super::activity::{kind, related, summary, visible_flows, with_hold};
+use super::activity::{kind, summary, visible_lines};
 use super::amounts::money;
 use super::layout::{badge, count, request, time, url};
 use super::session::Visitor;
@@ -25,8 +25,8 @@ pub async fn timeline(
     holds: &[(RequestId, Pending)],
 ) -> Result<Markup, ApiError> {
     let own = &this.entry.request;
-    let mut ids = Vec::from_iter(related(&own.operation).map(RequestId::as_str));
-    ids.extend(own.transaction().into_iter().flat_map(|all| all.refunded_ids()).map(RequestId::as_str));
+    let mut ids = Vec::from_iter(own.operation.ended_hold_of_single_verb().map(RequestId::as_str));
+    ids.extend(own.operation.refunded_ids().into_iter().map(RequestId::as_str));
     ids.extend(holds.iter().flat_map(|(id, hold)| [Some(id), hold.ended_by.as_ref()]).flatten().map(RequestId::as_str));
     // The newest refunds first, in case there are too many.
     ids.extend(shown.returned.iter().flat_map(|returned| returned.parts.iter().rev()).map(|(id, _)| id.as_str()));
@@ -41,8 +41,8 @@ pub async fn timeline(
             Err(error) if error.code == "unknown_request" => continue,
             found => found?,
         };
-        let moved = with_hold(&bank, &found).await?;
-        let is_visible = visitor.caller.token.rights.sees_all() || !visible_flows(visitor, &moved).is_empty();
+        let moved = bank.resolved(&found).await?;
+        let is_visible = visitor.caller.token.rights.sees_all() || !visible_lines(visitor, &moved).is_empty();
         if is_visible && positions.insert((moved.height, moved.index)) {
             events.push(((moved.time_ms, moved.height, moved.index), event(visitor, &moved, false)));
         }

@@ -39,6 +39,7 @@ mod node;
 mod pin;
 mod proving;
 mod refusals;
+mod related;
 mod relay;
 mod reports;
 mod requests;
@@ -67,7 +68,7 @@ pub use raftbank_api as api;
 pub use raftbank_api::{ApiError, PAGE_ROWS_MAX, PostingFilter, Turnover};
 pub use raftbank_ledger as ledger;
 pub use raftbank_query::{
-    Around, Moved, Part, Payment, Posting, Report, Search, check_height, matches_search, mistaken_height,
+    Around, Matcher, Moved, Part, Payment, Posting, Report, Search, check_height, matches_search, mistaken_height,
 };
 pub use refusals::{Culprit, Decided};
 pub use reports::{

@@ -10,7 +10,7 @@ use std::sync::{Arc, PoisonError};
 use raftbank_ledger::{Block, Fetched, Replay, State, Touched};
 
 use crate::progress::{OnProgress, Progress, meter};
-use crate::rows::{OpenRows, Replayed};
+use crate::rows::{OpenRows, Replayed, metadata};
 use crate::segment::Span;
 use crate::snapshot::{Restored, Snapshot, broken, work_of};
 use crate::{Error, Index, Limits, View, blocks, keys, merge, value_dates};
@@ -101,18 +101,20 @@ impl Indexer {
                 (empty.insert(replay), Fetched::default(), (delta, Touched::default()))
             }
         };
+        // Before the memtable is locked, because this reads it and may read the disk.
+        let metadata = metadata::rows(&view, &block)?;
+        // A metadata pair of a few bytes becomes two rows, and a capture inherits rows.
+        self.bytes += (bytes.len() + metadata.iter().map(|(_, value)| 128 + value.len()).sum::<usize>()) as u64;
         {
             let mut memtable = view.memtable.write().unwrap_or_else(PoisonError::into_inner);
             blocks::write(&mut memtable, height, bytes, &delta.log)?;
             self.rows.write(&mut memtable, Replayed { block: &block, replay, fetched: &fetched, touched: &touched });
+            metadata.into_iter().for_each(|(key, value)| _ = memtable.insert(key, value));
             if let Some(note) = note {
                 memtable.insert(keys::with(&[keys::NOTE], height), note);
             }
         }
         self.requests += block.entries.len() as u64;
-        // A metadata pair of a few bytes becomes two rows.
-        let pairs: usize = block.entries.iter().map(|entry| entry.request.metadata.iter().count()).sum();
-        self.bytes += (bytes.len() + 256 * pairs) as u64;
         self.work += work_of(&block);
         let mut current = self.index.lock();
         current.view.blocks += 1;

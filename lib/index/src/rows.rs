@@ -1,5 +1,7 @@
 //! Turns a replayed block into rows of the memtable.
 
+pub mod metadata;
+
 use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashMap};
 use std::hash::BuildHasher;
@@ -9,7 +11,7 @@ use hashbrown::HashTable;
 use raftbank_ledger::{
     Account, Block, Day, Entry, Fetched, MemberChange, Operation, Outcome, PendingStatus, Replay, RequestId, Touched,
 };
-use raftbank_query::{Mention, Position, indexed_pairs};
+use raftbank_query::{Mention, Position};
 
 use crate::memtable::{Handle, Memtable};
 use crate::{keys, mention, postings, value_dates};
@@ -57,9 +59,7 @@ impl OpenRows {
             before
         });
         // A post that precedes its hold in the block refers to nothing.
-        let may_hold = |(_, entry): &(u32, &Entry)| {
-            matches!(entry.request.operation, Operation::Pending { .. } | Operation::Transaction(_))
-        };
+        let may_hold = |(_, entry): &(u32, &Entry)| entry.request.operation.may_place_holds();
         let placing = (0..).zip(&block.entries).filter(may_hold);
         let placed: HashMap<&RequestId, u32> =
             placing.flat_map(|(index, entry)| entry.ids().map(move |id| (id, index))).collect();
@@ -71,30 +71,16 @@ impl OpenRows {
                 self.prefetch(memtable, &block.entries[index as usize..]);
             }
             self.write_id(memtable, &request.id, position);
-            if !request.metadata.is_empty() {
-                self.write_metadata(memtable, entry, position);
-            }
-            let mut hold = None;
-            match &request.operation {
-                Operation::Post { pending, .. } | Operation::Void { pending } => {
-                    let is_placed = placed.get(pending).is_none_or(|placed| *placed < index);
-                    hold = replay.state().hold_with(fetched, pending).filter(|_| is_placed);
-                }
-                Operation::Reverse { original, .. } if is_committed => {
-                    memtable
-                        .insert(keys::with(&keys::named(keys::REFUND, original.id.as_str()), position.0), Vec::new());
-                }
-                Operation::Transaction(transaction) if is_committed => {
-                    transaction.hold_ids().for_each(|id| self.write_id(memtable, id, position));
-                    for id in BTreeSet::from_iter(transaction.refunded_ids()) {
-                        memtable.insert(keys::with(&keys::named(keys::REFUND, id.as_str()), position.0), Vec::new());
-                    }
-                }
-                Operation::Member(MemberChange::Signed { .. }) if is_committed => {
+            entry.hold_ids().for_each(|id| self.write_id(memtable, id, position));
+            if is_committed {
+                write_refunds(memtable, entry, position);
+                if matches!(request.operation, Operation::Member(MemberChange::Signed { .. })) {
                     memtable.insert(keys::with(&[keys::SIGNED], height), Vec::new());
                 }
-                _ => {}
             }
+            let ended = request.operation.ended_hold_of_single_verb();
+            let ended = ended.filter(|id| placed.get(id).is_none_or(|placed| *placed < index));
+            let hold = ended.and_then(|id| replay.state().hold_with(fetched, id));
             let date = request.date.filter(|date| *date != day);
             if let Some(date) = date.filter(|_| is_committed) {
                 self.dates.push(memtable, None, date, &Mention::bare(position, day));
@@ -152,11 +138,14 @@ impl OpenRows {
         let row = *self.buckets[bucket].get_or_insert_with(new);
         memtable.value_mut(row).extend_from_slice([hash.to_be_bytes(), position.0.to_be_bytes()].as_flattened());
     }
+}
 
-    fn write_metadata(&self, memtable: &mut Memtable, entry: &Entry, position: Position) {
-        let prefixes = indexed_pairs(entry).map(|(key, value)| keys::metadata(self.salt, key, value));
-        for prefix in BTreeSet::from_iter(prefixes) {
-            memtable.insert(keys::with(&prefix, position.0), Vec::new());
+/// Lists a committed entry under each payment and hold that it refunds.
+fn write_refunds(memtable: &mut Memtable, entry: &Entry, position: Position) {
+    let refunded = entry.request.operation.refunded_ids();
+    if !refunded.is_empty() {
+        for id in BTreeSet::from_iter(refunded) {
+            memtable.insert(keys::with(&keys::named(keys::REFUND, id.as_str()), position.0), Vec::new());
         }
     }
 }

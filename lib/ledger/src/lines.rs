@@ -105,6 +105,13 @@ impl Entry {
         lines
     }
 
+    /// The holds whose capture it refunds. Their [`RelatedHold::capture_metadata`] is needed.
+    pub fn refunded_holds(&self) -> BTreeSet<&RequestId> {
+        let mut ids = BTreeSet::new();
+        self.for_each_line(|_| None, |line| ids.extend(line.refunds.and(line.hold)));
+        ids
+    }
+
     /// The holds that its lines depend on: those that it captures or voids, and those whose capture it refunds.
     pub fn related_holds(&self) -> BTreeSet<&RequestId> {
         let mut ids = BTreeSet::from_iter(self.request.operation.ended_hold_of_single_verb());

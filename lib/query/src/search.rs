@@ -3,19 +3,17 @@
 
 use std::ops::RangeInclusive;
 
-use raftbank_api::{ACCOUNT_METADATA_KEY, FailKind, NodeReply, SEARCH_ROWS_MAX, SearchEnd, SearchQuery};
-use raftbank_ledger::{
-    Account, Day, Entry, METADATA_PAIRS_MAX, Money, Operation, Outcome, Pending, accounts_named, movements,
-};
+use raftbank_api::{FailKind, NodeReply, SEARCH_ROWS_MAX, SearchEnd, SearchQuery};
+use raftbank_ledger::{Account, Day, Entry, METADATA_PAIRS_MAX, RelatedHold};
 
 use crate::blocks::decoded;
-use crate::movements::{Rows, ended_hold};
+use crate::movements::Rows;
 use crate::span::{Bounds, Span};
-use crate::{Error, Moved, Position, Sink, Source};
+use crate::{Error, Matcher, Position, Sink, Source, related_holds};
 
 /// The work of one call, in requests that are read in sequence: about a fifth of a second.
 const BUDGET: u64 = 200_000;
-/// What a random read costs, in the same unit.
+/// The cost of a random read, in the same unit.
 const READ_COST: u64 = 40;
 /// No text in a request is longer.
 const TEXT_BYTES_MAX: usize = 1_024;
@@ -25,7 +23,7 @@ const PROBE_ROWS_MAX: u64 = 2_000;
 struct Search<'a, S, K> {
     source: &'a S,
     query: &'a SearchQuery,
-    text: String,
+    matcher: Matcher<'a>,
     account: Option<&'a Account>,
     bounds: Bounds,
     rows: Rows<'a, S, K>,
@@ -54,7 +52,7 @@ pub fn search(source: &impl Source, query: &SearchQuery, sink: &impl Sink) -> Re
     let mut search = Search {
         source,
         query,
-        text: query.text.to_lowercase(),
+        matcher: Matcher::new(query).without_inherited_metadata(),
         account: account.as_ref(),
         bounds,
         rows: Rows::new(source, sink),
@@ -144,104 +142,18 @@ impl<S: Source, K: Sink> Search<'_, S, K> {
 
     /// Returns whether to go on.
     fn visit(&mut self, position: Position, time_ms: u64, entry: &Entry) -> Result<bool, Error> {
-        if self.matches(position, time_ms, entry)? {
-            self.rows.push(position, time_ms, entry)?;
-            self.found += 1;
+        let date = entry.request.date.unwrap_or_else(|| Day::of(time_ms));
+        if self.bounds.admits(Some(date)) && self.matcher.has_author(entry) {
+            let holds = related_holds(self.source, entry, position)?;
+            self.spent += READ_COST * holds.len() as u64;
+            if self.matcher.matches(entry, |id| RelatedHold::find(&holds, id)) {
+                self.rows.push(position, time_ms, entry)?;
+                self.found += 1;
+            }
         }
         self.spent += 1;
         self.end =
             SearchEnd { next: Some((position.height(), position.index())), time_ms, examined: self.end.examined + 1 };
         Ok(!self.is_spent())
     }
-
-    fn matches(&mut self, position: Position, time_ms: u64, entry: &Entry) -> Result<bool, Error> {
-        if !self.bounds.admits(Some(entry.request.date.unwrap_or_else(|| Day::of(time_ms))))
-            || !has_labels(entry, self.query)
-        {
-            return Ok(false);
-        }
-        if self.text.is_empty() && self.query.amount.is_none() && self.account.is_none() {
-            return Ok(true);
-        }
-        let hold = ended_hold(self.source, entry, position)?;
-        self.spent += if hold.is_some() { READ_COST } else { 0 };
-        Ok(has_content(entry, hold.as_ref(), &self.text, self.query))
-    }
-}
-
-/// Whether a request meets every criterion of a search, apart from its period.
-pub fn matches_search(row: &Moved, query: &SearchQuery) -> bool {
-    has_labels(&row.entry, query) && has_content(&row.entry, row.hold.as_ref(), &query.text.to_lowercase(), query)
-}
-
-/// The criteria that need no further read: metadata and author.
-fn has_labels(entry: &Entry, query: &SearchQuery) -> bool {
-    let request = &entry.request;
-    let has_pair = |(key, value): &(String, String)| match key.as_str() {
-        "" => request.metadata.iter().any(|(_, found)| found.to_lowercase() == value.to_lowercase()),
-        ACCOUNT_METADATA_KEY => described_account(entry).is_some_and(|account| account.as_str() == value),
-        key => request.metadata.get(key) == Some(value),
-    };
-    query.metadata.iter().all(has_pair)
-        && query.author.as_ref().is_none_or(|author| request.by.as_ref().is_some_and(|by| by.as_str() == author))
-}
-
-/// Text, account and amount. `hold` is the one that the request ends, with its memo; `text` is in lower case.
-fn has_content(entry: &Entry, hold: Option<&(Pending, String)>, text: &str, query: &SearchQuery) -> bool {
-    let request = &entry.request;
-    let (pending, memo) = hold.map(|(pending, memo)| (pending, memo.as_str())).unzip();
-    let contains = |found: &str| contains_ignoring_case(found, text);
-    let mut has_text = entry.ids().any(|id| contains(id.as_str()))
-        || request.metadata.iter().any(|(_, value)| contains(value))
-        || memo.is_some_and(contains);
-    let (mut has_account, mut has_amount) = (query.account.is_none(), query.amount.is_none());
-    accounts_named(&request.operation, pending, |account| {
-        has_account |= Some(account.as_str()) == query.account.as_deref();
-        has_text = has_text || contains(account.as_str());
-    });
-    let may_be_amount = text.starts_with(|c: char| c.is_ascii_digit());
-    amounts(&request.operation, pending, |money, memo| {
-        let is_amount = |text: &str| money.asset.amount(text).is_ok_and(|amount| amount == money.amount);
-        has_amount = has_amount || query.amount.as_deref().is_some_and(is_amount);
-        has_text = has_text || contains(memo) || may_be_amount && is_amount(text);
-    });
-    has_text = has_text
-        || match &request.operation {
-            Operation::Post { pending, .. } | Operation::Void { pending } => contains(pending.as_str()),
-            Operation::Reverse { original, .. } => contains(original.id.as_str()),
-            Operation::Attest(attestation) => contains(attestation.prefix.as_str()),
-            Operation::Transaction(all) => all.ended_holds().chain(all.refunded_ids()).any(|id| contains(id.as_str())),
-            _ => false,
-        };
-    has_text && has_account && has_amount
-}
-
-/// The account that an entry opens with metadata.
-fn described_account(entry: &Entry) -> Option<&Account> {
-    let Operation::Open { account, .. } = &entry.request.operation else { return None };
-    (entry.outcome == Outcome::Committed && !entry.request.metadata.is_empty()).then_some(account)
-}
-
-/// The pairs under which an entry must be indexed, for [`Source::with_metadata`].
-pub fn indexed_pairs(entry: &Entry) -> impl Iterator<Item = (&str, &str)> {
-    let pairs = entry.request.metadata.iter().flat_map(|(key, value)| [(key, value), ("", value)]);
-    pairs.chain(described_account(entry).map(|account| (ACCOUNT_METADATA_KEY, account.as_str())))
-}
-
-/// Every amount that a request moves, holds or releases, with its memo.
-fn amounts(operation: &Operation, hold: Option<&Pending>, mut each: impl FnMut(Money, &str)) {
-    match operation {
-        Operation::Pending { amount, memo, .. } => each(*amount, memo),
-        Operation::Void { .. } => hold.iter().for_each(|hold| each(hold.amount, "")),
-        Operation::Transaction(transaction) => transaction.lines().iter().for_each(|line| each(line.amount, line.memo)),
-        _ => movements(operation, hold, |movement| each(movement.amount, movement.memo)),
-    }
-}
-
-/// `part` is in lower case. Most texts are ASCII, and need no copy.
-fn contains_ignoring_case(text: &str, part: &str) -> bool {
-    if part.is_empty() || !text.is_ascii() {
-        return text.to_lowercase().contains(part);
-    }
-    text.as_bytes().windows(part.len()).any(|window| window.eq_ignore_ascii_case(part.as_bytes()))
 }

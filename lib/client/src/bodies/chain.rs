@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use raftbank_api::Written;
-use raftbank_ledger::{Balance, Block, Entry, Leg, Operation, RequestId};
+use raftbank_ledger::{Balance, Block, Entry, EntryLine, Leg, Operation, RequestId};
 use raftbank_proofs::{block_json, entry_json};
 
 use super::TotalBody;
@@ -386,8 +386,7 @@ impl From<&Shown> for RequestBody {
             Operation::Linked { legs } if amount == "all" => total(legs),
             _ => Some(amount.clone()).filter(|amount| amount != "all" && amount != "part"),
         };
-        let has_parts = hold.is_none()
-            && matches!(found.entry.request.operation, Operation::Linked { .. } | Operation::Transaction(_));
+        let has_parts = hold.is_none() && found.entry.request.operation.has_steps();
         let part = |(id, amount): &(String, String)| ReversalBody {
             id: id.clone(),
             amount: amount.clone(),
@@ -438,6 +437,18 @@ impl From<&Hold> for HeldBody {
             ended_by: pending.ended_by.as_ref().map(RequestId::to_string),
             ended_height,
             ended_ms,
+        }
+    }
+}
+
+impl From<&EntryLine<'_>> for LegBody {
+    fn from(line: &EntryLine<'_>) -> Self {
+        Self {
+            from: line.from.to_string(),
+            to: line.to.to_string(),
+            amount: line.amount.number(),
+            memo: line.memo.to_owned(),
+            asset: super::code(line.amount.asset),
         }
     }
 }

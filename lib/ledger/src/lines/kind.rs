@@ -125,6 +125,22 @@ impl Operation {
         Some(StepSummary { kind, related })
     }
 
+    /// Whether it can place holds. Cheaper than looking at its steps.
+    #[inline]
+    pub fn may_place_holds(&self) -> bool {
+        matches!(self, Self::Pending { .. } | Self::Transaction(_))
+    }
+
+    /// The payments that it refunds, and the holds behind the captures among them. Ids may repeat.
+    #[inline]
+    pub fn refunded_ids(&self) -> Vec<&RequestId> {
+        match self {
+            Self::Reverse { original, .. } => vec![&original.id],
+            Self::Transaction(transaction) => transaction.refunded_ids(),
+            _ => Vec::new(),
+        }
+    }
+
     /// The hold of a single post or void, without which it has no line.
     #[inline]
     pub fn ended_hold_of_single_verb(&self) -> Option<&RequestId> {

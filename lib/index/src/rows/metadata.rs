@@ -1,0 +1,56 @@
+//! The rows that find a request by its metadata, or by the metadata that it inherits from a hold or payment.
+//!
+//! A refund quotes its payment, but a capture names only its hold. So a request with metadata that places or captures a
+//! hold is also indexed under the pair ([`HOLD_METADATA_KEY`], the hold's id), and that row's value lists the key
+//! prefixes of its own pairs. Later requests copy them from there without reading an old block, and a hold without
+//! metadata costs only a probe of the segments' filters.
+
+use std::collections::{BTreeSet, HashMap};
+
+use raftbank_ledger::{Block, Entry, LineKind, Outcome, RequestId};
+use raftbank_query::{HOLD_METADATA_KEY, Position, indexed_pairs};
+
+use crate::{Error, View, keys};
+
+/// The keys and values that a block adds to `view`, which ends just before it.
+pub fn rows(view: &View, block: &Block) -> Result<Vec<(Vec<u8>, Vec<u8>)>, Error> {
+    let mut rows = Vec::new();
+    let prefix = |key: &str, value: &str| keys::metadata(view.salt, key, value);
+    // A value is also indexed under any key.
+    let prefixes_of = |(key, value)| [prefix(key, value), prefix("", value)];
+    let mut of_this_block: HashMap<&RequestId, BTreeSet<Vec<u8>>> = HashMap::new();
+    for (index, entry) in (0..).zip(&block.entries) {
+        let request = &entry.request;
+        if request.metadata.is_empty() && request.operation.steps().all(|step| step.related.is_none()) {
+            continue;
+        }
+        let position = Position::new(block.header.height, index);
+        let mut prefixes = BTreeSet::from_iter(indexed_pairs(entry).map(|(key, value)| prefix(key, value)));
+        for id in tagged_holds(entry) {
+            let row = prefixes.iter().flatten().copied().collect();
+            rows.push((keys::with(&prefix(HOLD_METADATA_KEY, id.as_str()), position.0), row));
+            of_this_block.entry(id).or_default().extend(prefixes.iter().cloned());
+        }
+        entry.for_each_line(|_| None, |line| prefixes.extend(line.inherited().flat_map(prefixes_of)));
+        for id in entry.related_holds() {
+            prefixes.extend(of_this_block.get(id).into_iter().flatten().cloned());
+            let of_hold = prefix(HOLD_METADATA_KEY, id.as_str());
+            view.scan_prefix(&of_hold, view.height(), |(_, row)| {
+                // All prefixes of pairs have the same length.
+                prefixes.extend(row.chunks_exact(of_hold.len()).map(<[u8]>::to_vec));
+                Ok(())
+            })?;
+        }
+        rows.extend(prefixes.iter().map(|prefix| (keys::with(prefix, position.0), Vec::new())));
+    }
+    Ok(rows)
+}
+
+/// The holds to which an entry attaches metadata, by placing or capturing them.
+fn tagged_holds(entry: &Entry) -> BTreeSet<&RequestId> {
+    let request = &entry.request;
+    let is_tagging = entry.outcome == Outcome::Committed && !request.metadata.is_empty();
+    let steps =
+        request.operation.steps().filter(|step| is_tagging && matches!(step.kind, LineKind::Hold | LineKind::Capture));
+    steps.map(|step| step.related.unwrap_or(&request.id)).collect()
+}

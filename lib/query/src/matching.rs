@@ -1,0 +1,141 @@
+//! Decides whether an entry meets the criteria of a search, apart from its period.
+
+use raftbank_api::{ACCOUNT_METADATA_KEY, SearchQuery};
+use raftbank_ledger::{Account, Entry, EntryLine, HoldRef, Operation, Outcome, RequestId};
+
+use crate::Moved;
+
+/// The criteria of a search, and how much of an entry they may be tested against. A match on something that the
+/// searcher may not read would confirm a guess about it.
+pub struct Matcher<'a> {
+    query: &'a SearchQuery,
+    /// In lower case.
+    text: String,
+    sees: &'a (dyn Fn(&Account) -> bool + Sync),
+    reads_foreign_lines: bool,
+    inherits_metadata: bool,
+}
+
+impl<'a> Matcher<'a> {
+    /// A matcher for a searcher who may read everything.
+    pub fn new(query: &'a SearchQuery) -> Self {
+        let text = query.text.to_lowercase();
+        Self { query, text, sees: &|_| true, reads_foreign_lines: true, inherits_metadata: true }
+    }
+
+    /// Restricts it to a searcher who may read only some accounts. A line between other accounts inherits nothing, and
+    /// is tested at all only with `reads_foreign_lines`.
+    #[must_use]
+    pub fn restricted(self, sees: &'a (dyn Fn(&Account) -> bool + Sync), reads_foreign_lines: bool) -> Self {
+        Self { sees, reads_foreign_lines, ..self }
+    }
+
+    /// Ignores inherited metadata.
+    pub(crate) fn without_inherited_metadata(self) -> Self {
+        Self { inherits_metadata: false, ..self }
+    }
+
+    /// Whether a row matches.
+    pub fn matches_row(&self, row: &Moved) -> bool {
+        self.matches(&row.entry, |id| row.related_hold(id))
+    }
+
+    /// Whether an entry matches. For `holds`, see [`Entry::for_each_line`].
+    pub fn matches<'e>(&self, entry: &'e Entry, holds: impl Fn(&RequestId) -> Option<HoldRef<'e>>) -> bool {
+        let (request, query) = (&entry.request, self.query);
+        let operation = &request.operation;
+        let contains = |found: &str| contains_ignoring_case(found, &self.text);
+        let managed = operation.managed_account();
+        let mut has_metadata = has_pairs(entry, &query.metadata, std::iter::empty);
+        let mut has_account = query.account.is_none() || managed.is_some_and(|account| self.is_wanted(account));
+        let mut has_amount = query.amount.is_none();
+        let mut has_text = contains(request.id.as_str())
+            || request.metadata.iter().any(|(_, value)| contains(value))
+            || managed.is_some_and(|account| contains(account.as_str()))
+            || request.attestation().is_some_and(|attestation| contains(attestation.prefix.as_str()))
+            // Also the steps that have no line.
+            || self.reads_foreign_lines && operation.steps().filter_map(|step| step.related).any(|id| contains(id.as_str()));
+        let may_be_amount = self.text.starts_with(|c: char| c.is_ascii_digit());
+        let holds = |id: &RequestId| holds(id).filter(|hold| self.inherits([&hold.pending.from, &hold.pending.to]));
+        entry.for_each_line(holds, |line| {
+            let accounts = line.accounts();
+            if !self.reads_foreign_lines && !accounts.into_iter().any(self.sees) {
+                return;
+            }
+            let inherits = self.inherits_metadata && self.inherits(accounts);
+            let is_amount = |text: &str| line.amount.asset.amount(text) == Ok(line.amount.amount);
+            has_metadata = has_metadata || inherits && line_has_metadata(entry, &line, &query.metadata);
+            has_account = has_account || accounts.into_iter().any(|account| self.is_wanted(account));
+            has_amount = has_amount || query.amount.as_deref().is_some_and(is_amount);
+            has_text = has_text
+                || contains(line.memo)
+                || accounts.into_iter().any(|account| contains(account.as_str()))
+                || line.hold.into_iter().chain(line.refunds).any(|id| contains(id.as_str()))
+                || inherits && line.inherited().any(|(_, value)| contains(value))
+                || may_be_amount && is_amount(&self.text);
+        });
+        has_metadata && has_account && has_amount && has_text && self.has_author(entry)
+    }
+
+    /// The criterion that needs no lookup.
+    pub(crate) fn has_author(&self, entry: &Entry) -> bool {
+        let by = entry.request.by.as_ref();
+        self.query.author.as_ref().is_none_or(|author| by.is_some_and(|by| by.as_str() == author))
+    }
+
+    fn is_wanted(&self, account: &Account) -> bool {
+        self.query.account.as_deref().is_none_or(|wanted| wanted == account.as_str())
+    }
+
+    /// Whether a line between these accounts is matched by what it inherits.
+    fn inherits(&self, accounts: [&Account; 2]) -> bool {
+        accounts.into_iter().any(self.sees) && accounts.into_iter().any(|account| self.is_wanted(account))
+    }
+}
+
+/// Whether a request meets every criterion of a search, apart from its period.
+pub fn matches_search(row: &Moved, query: &SearchQuery) -> bool {
+    Matcher::new(query).matches_row(row)
+}
+
+/// Whether a line has all pairs of [`SearchQuery::metadata`], each either from its entry or inherited.
+pub fn line_has_metadata(entry: &Entry, line: &EntryLine<'_>, wanted: &[(String, String)]) -> bool {
+    has_pairs(entry, wanted, || line.inherited())
+}
+
+fn has_pairs<'a, I: Iterator<Item = (&'a str, &'a str)>>(
+    entry: &Entry,
+    wanted: &[(String, String)],
+    inherited: impl Fn() -> I,
+) -> bool {
+    wanted.iter().all(|(key, value)| {
+        let is_match = |(found_key, found): (&str, &str)| match key.as_str() {
+            "" => found.to_lowercase() == value.to_lowercase(),
+            key => found_key == key && found == value,
+        };
+        match key.as_str() {
+            ACCOUNT_METADATA_KEY => described_account(entry).is_some_and(|account| account.as_str() == value),
+            _ => entry.request.metadata.iter().any(is_match) || inherited().any(is_match),
+        }
+    })
+}
+
+/// The account that an entry opens with metadata.
+fn described_account(entry: &Entry) -> Option<&Account> {
+    let Operation::Open { account, .. } = &entry.request.operation else { return None };
+    (entry.outcome == Outcome::Committed && !entry.request.metadata.is_empty()).then_some(account)
+}
+
+/// The entry's own pairs for [`Source::with_metadata`](crate::Source::with_metadata).
+pub fn indexed_pairs(entry: &Entry) -> impl Iterator<Item = (&str, &str)> {
+    let pairs = entry.request.metadata.iter().flat_map(|(key, value)| [(key, value), ("", value)]);
+    pairs.chain(described_account(entry).map(|account| (ACCOUNT_METADATA_KEY, account.as_str())))
+}
+
+/// `part` is in lower case. Most texts are ASCII, and need no copy.
+fn contains_ignoring_case(text: &str, part: &str) -> bool {
+    if part.is_empty() || !text.is_ascii() {
+        return part.is_empty() || text.to_lowercase().contains(part);
+    }
+    text.as_bytes().windows(part.len()).any(|window| window.eq_ignore_ascii_case(part.as_bytes()))
+}
