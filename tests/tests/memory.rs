@@ -15,7 +15,7 @@ use raftbank_ledger::{
     Account, AccountState, Amount, Asset, Assets, Block, Engine, Entry, Genesis, GenesisAccount, Operation, Original,
     Outcome, Pending, Request, RequestId,
 };
-use raftbank_node::message::{Body, CallName, Envelope};
+use raftbank_node::message::{Body, CallId, Envelope};
 use raftbank_tests::members::founders;
 use raftbank_wire::admission::{Answer, Hello, Place, Roster};
 use raftbank_wire::faults::Faults;
@@ -171,7 +171,7 @@ fn requests_and_replies() {
 #[test]
 fn frames_between_nodes() {
     let envelope = |body| encode(&Envelope { incarnation: 2, wall_ms: 3, body });
-    let call = CallName { life: 1, number: 2 };
+    let call = CallId { process: 1, ticket: 2 };
     let accounts = NodeReply::Accounts(AccountsReply { height: 1, accounts: vec![("alice".into(), state()); 3] });
     // An append with two records, spelled by hand: nobody outside of consensus can make one.
     let list = (vec![1_u16, 2], vec![3_u16]);

@@ -1,104 +1,105 @@
-//! Drives a [`Node`]: the order in which events are stepped and actions are performed, without any I/O of its own.
+//! The order in which a [`Node`]'s events are handled and its actions performed, without any I/O.
 //!
-//! The runtime and the simulator drive their nodes with this same code; they differ in their [`Ports`]. All events that
-//! are ready are stepped before the actions are performed, so that requests that arrive together travel together and
-//! one sync serves all that waits.
+//! The daemon and the simulator share this code and differ only in their [`Ports`]. All ready events are handled before
+//! any action is performed, so requests that arrive together share a block and an fsync.
 //!
-//! It also seals what a node sends to the others, and opens what they send ([`raftbank_channel`]). Small messages for the
-//! same peer share a frame: to seal, carry and open one costs more than what stands in it.
+//! The driver also encrypts and decrypts peer messages ([`raftbank_channel`]). Small messages to the same peer share a
+//! frame, whose overhead would otherwise exceed their size.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use raftbank_api::NodeReply;
 use raftbank_channel::{Channels, Identity, Rejected};
-pub use raftbank_consensus::Load;
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Header;
 use raftbank_log::Batch;
 use raftbank_proofs::encryption_key;
 
-use crate::{Action, Event, LinkChange, Lookup, Node, Notice, Now};
+use crate::action::{Action, Lookup, Notice};
+use crate::event::{Event, LinkChange, Now};
+use crate::node::Node;
 
-/// The first pause between two attempts to find a session with another node, in heartbeats.
-const PAUSE_BEATS: u64 = 5;
+pub use raftbank_consensus::Load;
 
-/// Messages of so many bytes in all share a frame. Sealed, it is still one that takes all ways.
+/// The initial delay between handshake attempts.
+const HANDSHAKE_RETRY_HEARTBEATS: u64 = 5;
+
+/// Messages share a frame up to this total size. Encrypted, such a frame is still small enough to go through all
+/// relays.
 const SHARED_BYTES_MAX: usize = 440;
 
-/// How a node's run ended by its own decision.
+/// A node's own decision to exit.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Ended {
-    /// The exit code that the node chose.
+    /// The exit code.
     pub exit_code: u8,
-    /// Why.
+    /// The reason, for the log.
     pub reason: String,
 }
 
-/// The world as a node can act on it. None of these waits.
+/// The effects that a node can have. No method may block.
 pub trait Ports {
-    /// Sends a sealed frame; it may be lost.
+    /// Sends an encrypted frame, which may be lost.
     fn send(&mut self, to: NodeId, payload: Vec<u8>);
-    /// Sends what was sent before and seems to be lost: on other ways, where there are some.
+    /// Retransmits a frame, through other relays if there are any.
     fn send_again(&mut self, to: NodeId, payload: Vec<u8>) {
         self.send(to, payload);
     }
-    /// For those who look on: what the node says, and the frame in which it is sent; none if there is no session.
+    /// Observes an outgoing message and its encrypted frame, which is `None` without a session.
     fn says(&mut self, _to: NodeId, _content: &[u8], _sealed: Option<&[u8]>) {}
-    /// Queues a write; [`Driver::synced`] is called with the group's number or a later one once it is durable.
+    /// Queues a write. Once it is durable, call [`Driver::synced`] with its group or a later one.
     fn persist(&mut self, group: Option<u64>, batch: Batch);
-    /// Queues a read, answered by [`Event::Loaded`]. False: it cannot be queued now.
+    /// Queues a read that ends in [`Event::Loaded`]. Returns false if it cannot be queued now.
     fn load(&mut self, load: Load) -> bool;
-    /// Reads the archive: at once (`Some`), or later, answered by [`Event::Fetched`].
+    /// Reads the archive. Returns the [`Event::Fetched`], or delivers it later.
     fn lookup(&mut self, lookup: Lookup) -> Option<Event>;
-    /// Answers a client. False: the client is gone.
+    /// Responds to a client. Returns false if the client has disconnected.
     fn reply(&mut self, token: u64, reply: NodeReply, last: bool) -> bool;
-    /// Searches a nonce: at once (`Some`), or later, answered by [`Event::Mined`].
+    /// Searches for a nonce. Returns the [`Event::Mined`], or delivers it later.
     fn mine(&mut self, job: u64, header: Header) -> Option<Event>;
-    /// The result of this job is no longer wanted.
+    /// Abandons a search for a nonce.
     fn cancel_mine(&mut self, job: u64);
-    /// Answered by [`Event::Gathered`] a moment later, unless the turn has ended by then.
+    /// Starts the timer of a group commit window, which ends in [`Event::Gathered`] unless the window closes first.
     fn gather(&mut self, turn: u64);
-    /// Logs.
+    /// Logs a notice.
     fn notice(&mut self, notice: Notice);
 }
 
-/// The working state between a node and its ports.
+/// The queues and encrypted channels between a node and its ports.
 #[derive(Debug)]
 pub struct Driver {
     channels: Channels,
-    /// As of which the channels know the others.
+    /// The version of the peer list that the channels have.
     others_version: u64,
-    /// Handshakes, to be sent.
+    /// Outgoing handshake frames.
     handshakes: Vec<(NodeId, Vec<u8>)>,
-    /// Ready to be stepped.
     events: VecDeque<Event>,
-    /// To be stepped at the next tick.
-    later: Vec<Event>,
-    /// To be performed.
+    /// Events to handle at the next tick.
+    after_tick: Vec<Event>,
     actions: Vec<Action>,
-    /// The last group that the node was told to be durable.
+    /// The last group reported to the node as durable.
     synced: u64,
 }
 
 impl Driver {
-    /// `opening` are the actions of [`Node::open`], and `seed` is random: nobody else knows it.
+    /// Takes the `opening` actions of [`Node::open`], and a random, secret `seed`.
     pub fn new(node: &Node, opening: Vec<Action>, seed: [u8; 32], now: Now) -> Self {
         let own = Identity { cluster: node.cx.cluster().0, id: node.cx.id().0, keys: node.decryption_keys() };
         let mut driver = Self {
-            channels: Channels::new(own, seed, PAUSE_BEATS * node.cx.heartbeat_ms()),
+            channels: Channels::new(own, seed, HANDSHAKE_RETRY_HEARTBEATS * node.cx.heartbeat_ms()),
             others_version: 0,
             handshakes: Vec::new(),
             events: VecDeque::new(),
-            later: Vec::new(),
+            after_tick: Vec::new(),
             actions: opening,
             synced: 0,
         };
-        driver.meet(node, now);
+        driver.update_peers(node, now);
         driver
     }
 
-    /// The node may talk with others now.
-    fn meet(&mut self, node: &Node, now: Now) {
+    /// Updates the channels if the node's peers or keys have changed.
+    fn update_peers(&mut self, node: &Node, now: Now) {
         if self.others_version != node.others_version() {
             self.others_version = node.others_version();
             self.channels.set_keys(node.decryption_keys());
@@ -107,7 +108,7 @@ impl Driver {
         }
     }
 
-    /// A frame has arrived that is said to come from this node. Returns whether it brings something new.
+    /// Decrypts a frame and queues its messages. Returns whether it carried new content.
     pub fn frame(&mut self, from: NodeId, payload: &[u8], now: Now) -> bool {
         let arrival = match self.channels.open(from.0, payload, now.mono_ms) {
             Ok(arrival) => arrival,
@@ -129,16 +130,16 @@ impl Driver {
         true
     }
 
-    /// For tests: seals what a member that lies wants to say beside its honest process.
+    /// Encrypts an arbitrary message, for tests that play a lying member.
     #[cfg(any(test, feature = "fuzzing"))]
     pub fn seal(&mut self, to: NodeId, content: &[u8]) -> Option<Vec<u8>> {
         self.channels.seal(to.0, &pack(vec![content.to_vec()]))
     }
 
-    /// Something has happened on the way to the others.
+    /// Reports a change in connectivity.
     pub fn link(&mut self, change: LinkChange, now: Now) {
         match change {
-            // The node hears of it once there is a session.
+            // The node is told once there is a session.
             LinkChange::Up(peer) => self.channels.wake(peer.0, now.mono_ms),
             change => self.events.push_back(Event::Link(change)),
         }
@@ -149,15 +150,15 @@ impl Driver {
         self.events.push_back(event);
     }
 
-    /// Queues a tick, and what was put off until then.
+    /// Queues a tick, and the events deferred until then.
     pub fn tick(&mut self, now: Now) {
-        let questions = self.channels.tick(now.mono_ms);
-        self.handshakes.extend(questions.into_iter().map(|(to, question)| (NodeId(to), question)));
+        let handshakes = self.channels.tick(now.mono_ms);
+        self.handshakes.extend(handshakes.into_iter().map(|(to, handshake)| (NodeId(to), handshake)));
         self.events.push_back(Event::Tick);
-        self.events.extend(self.later.drain(..));
+        self.events.extend(self.after_tick.drain(..));
     }
 
-    /// Tells the node that all groups up to this one are durable.
+    /// Reports that all groups up to this one are durable.
     pub fn synced(&mut self, durable: u64) {
         while self.synced < durable {
             self.synced += 1;
@@ -165,27 +166,27 @@ impl Driver {
         }
     }
 
-    /// True if there is nothing to step.
+    /// Returns whether no event is queued.
     pub fn is_idle(&self) -> bool {
         self.events.is_empty()
     }
 
-    /// So many of the next ticks may be held back until something else happens: see [`Node::quiet_ticks`].
+    /// Returns how many of the next ticks may be delayed: see [`Node::quiet_ticks`].
     pub fn quiet_ticks(&self, node: &Node) -> u32 {
-        let is_idle = self.events.is_empty() && self.later.is_empty();
+        let is_idle = self.events.is_empty() && self.after_tick.is_empty();
         if is_idle && self.actions.is_empty() && self.handshakes.is_empty() { node.quiet_ticks() } else { 0 }
     }
 
-    /// Steps all events that are queued; `now` reads the clocks for each.
+    /// Handles all queued events, reading the clocks with `now` for each.
     pub fn step(&mut self, node: &mut Node, mut now: impl FnMut() -> Now) {
         while let Some(event) = self.events.pop_front() {
             let more = !self.events.is_empty();
             self.actions.extend(node.step_in_turn(now(), event, more));
         }
-        self.meet(node, now());
+        self.update_peers(node, now());
     }
 
-    /// Performs all actions, in order. `Some`: the node has stopped, and nothing after that is performed.
+    /// Performs all actions in order. Returns `Some` if the node has stopped, in which case later actions are dropped.
     pub fn perform(&mut self, ports: &mut impl Ports) -> Option<Ended> {
         for (to, handshake) in self.handshakes.drain(..) {
             ports.send(to, handshake);
@@ -195,22 +196,22 @@ impl Driver {
         for action in std::mem::take(&mut self.actions) {
             match action {
                 Action::Send { to, payload, again } => {
-                    let others = shared.entry(to).or_default();
-                    let bytes: usize = others.iter().map(Vec::len).sum();
+                    let pending = shared.entry(to).or_default();
+                    let bytes: usize = pending.iter().map(Vec::len).sum();
                     if bytes + payload.len() > SHARED_BYTES_MAX {
-                        let before = std::mem::take(others);
+                        let before = std::mem::take(pending);
                         self.send(to, before, false, ports);
                     }
                     if payload.len() > SHARED_BYTES_MAX {
                         self.send(to, vec![payload], again, ports);
                     } else {
-                        others.push(payload);
+                        pending.push(payload);
                     }
                 }
                 Action::Persist { group, batch } => ports.persist(group, batch),
                 Action::Load { peer, from, bytes_max } => {
                     if !ports.load(Load { peer, from, bytes_max }) {
-                        self.later.push(Event::Loaded { peer, from, records: Vec::new() });
+                        self.after_tick.push(Event::Loaded { peer, from, records: Vec::new() });
                     }
                 }
                 Action::Reply { token, reply, last } => {
@@ -249,7 +250,7 @@ impl Driver {
     }
 }
 
-/// Messages one behind the other, then the lengths of all but the first, then how many those are.
+/// Concatenates messages, followed by the lengths of all but the first and the number of those lengths.
 fn pack(messages: Vec<Vec<u8>>) -> Vec<u8> {
     let mut messages = messages.into_iter();
     let mut packed = messages.next().unwrap_or_default();
@@ -264,7 +265,7 @@ fn pack(messages: Vec<Vec<u8>>) -> Vec<u8> {
     packed
 }
 
-/// The messages in a frame; `None` if nobody packs like that.
+/// Splits a packed frame into its messages. Returns `None` if it is malformed.
 fn parts(packed: &[u8]) -> Option<Vec<&[u8]>> {
     let (more, rest) = packed.split_last()?;
     let (mut messages, lengths) = rest.split_at_checked(rest.len().checked_sub(2 * usize::from(*more))?)?;
@@ -280,7 +281,7 @@ fn parts(packed: &[u8]) -> Option<Vec<&[u8]>> {
     Some(parts)
 }
 
-/// The same, without a copy where there is only one.
+/// Like [`parts`], but owned, and without a copy for a single message.
 fn unpack(mut packed: Vec<u8>) -> Option<Vec<Vec<u8>>> {
     if packed.pop_if(|more| *more == 0).is_some() {
         return Some(vec![packed]);
@@ -294,13 +295,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn messages_that_share_a_frame_come_out_as_they_were() {
+    fn packed_messages_round_trip() {
         for lengths in [&[0][..], &[5], &[70_000], &[1, 2, 3], &[440, 0, 0], &[0, 0]] {
             let messages: Vec<Vec<u8>> = lengths.iter().map(|length| vec![*length as u8; *length]).collect();
             assert_eq!(unpack(pack(messages.clone())), Some(messages));
         }
-        for wrong in [&[][..], &[1], &[0, 1], &[7, 0, 9, 1], &[0, 0, 0, 0, 200]] {
-            assert_eq!(unpack(wrong.to_vec()), None, "{wrong:?}");
+        for malformed in [&[][..], &[1], &[0, 1], &[7, 0, 9, 1], &[0, 0, 0, 0, 200]] {
+            assert_eq!(unpack(malformed.to_vec()), None, "{malformed:?}");
         }
     }
 }

@@ -1,7 +1,7 @@
-//! What nodes say to each other. Every frame stands for itself, so a lost, late or reordered one does no harm.
+//! Messages between nodes. Each is self-contained, so loss, delay and reordering are harmless.
 //!
-//! Whoever drives the node seals these frames ([`crate::driver`]): what arrives here was surely sent by that member, and
-//! arrives once.
+//! The [driver](crate::driver) encrypts and authenticates them: a message that reaches the node is from the member it
+//! names, and is not a replay.
 
 use std::fmt;
 
@@ -10,15 +10,13 @@ use raftbank_codec::{CodecError, decode, encode};
 use raftbank_consensus::Message;
 use serde::{Deserialize, Serialize};
 
-use super::peers::Refusal;
-
-/// Longest frame a node accepts from a peer, in bytes.
+/// The longest frame that a node accepts from a peer.
 pub const FRAME_BYTES_MAX: u64 = 8 << 20;
 
-/// One frame between two nodes.
+/// One message between two nodes.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Envelope {
-    /// The random number the sender's data folder was born with.
+    /// The random number that identifies the sender's data directory.
     pub incarnation: u64,
     /// The sender's wall clock, in Unix milliseconds.
     pub wall_ms: u64,
@@ -27,129 +25,128 @@ pub struct Envelope {
 }
 
 impl Envelope {
-    /// The frame's bytes.
+    /// Encodes the message.
     pub fn encode(&self) -> Vec<u8> {
         encode(self)
     }
 
-    /// For a frame with a variant that this build does not know: the call that waits for an answer to it, if any.
-    pub(crate) fn unknown_call(frame: &[u8]) -> Option<CallName> {
-        /// Incarnation, clock, the body's variant, and the call of a `Forward`.
+    /// Extracts the call id from a `Forward` whose request this build cannot decode, so that it can still be refused.
+    pub(crate) fn forwarded_call(frame: &[u8]) -> Option<CallId> {
+        /// The incarnation, the clock, the body's variant and the call id.
         const HEAD_BYTES: usize = 8 + 8 + 4 + 16;
         const FORWARD: u32 = 1;
-        let (_, _, variant, call): (u64, u64, u32, CallName) =
-            decode(frame.get(..HEAD_BYTES)?, FRAME_BYTES_MAX).ok()?;
+        let (_, _, variant, call): (u64, u64, u32, CallId) = decode(frame.get(..HEAD_BYTES)?, FRAME_BYTES_MAX).ok()?;
         (variant == FORWARD).then_some(call)
     }
 
-    /// Reads a frame.
+    /// Decodes a message.
     ///
     /// # Errors
-    /// It is none that this program knows.
+    /// The bytes are malformed, or use a variant that this build does not know.
     pub fn decode(frame: &[u8]) -> Result<Self, CodecError> {
         decode(frame, FRAME_BYTES_MAX)
     }
 }
 
-/// The content of a frame. Append-only, like everything in it.
+/// The content of a message. Append-only, like every type in it.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Body {
-    /// Consensus.
+    /// A consensus message at feature level 1.
     Consensus(Message),
     /// A client's request on its way to the leader.
     Forward {
-        /// The sender's number for it.
-        call: CallName,
-        /// What is asked, and how long the client still waits.
+        /// Identifies the request in the response.
+        call: CallId,
+        /// The request, with the remainder of the client's timeout.
         request: NodeRequest,
     },
-    /// The leader's answer to `Forward`.
+    /// The leader's response to `Forward`.
     Answer {
-        /// The asker's number.
-        call: CallName,
-        /// `None`: not led here, and not executed through this frame.
+        /// The id from `Forward`.
+        call: CallId,
+        /// `None` if the sender is not the leader and did not execute this attempt.
         reply: Option<NodeReply>,
     },
-    /// Sent to every peer now and then, so that each knows who is there.
+    /// A periodic liveness message to every peer.
     Beacon {
         /// The sender's applied height.
         height: u64,
-        /// Name, version and feature level of its program ([`raftbank_api::software`]).
+        /// The name, version and feature level of its program ([`raftbank_api::software`]).
         software: String,
-        /// The version of the newest list of members that it knows.
+        /// The version of its latest member list.
         members: u64,
     },
-    /// To whoever knows an older list: those who lead now may be strangers to it, and it would hear nobody.
+    /// Sent to a peer with an older member list, which might otherwise know none of the current leaders.
     Members {
         /// The list as the ledger encodes it.
         list: Vec<u8>,
     },
-    /// "Sign this head with this key of yours, if it is one of your chain."
+    /// Requests a signature for a chain head, if it matches the receiver's chain.
     SignHead {
-        /// Size of the log tree.
+        /// The size of the log tree.
         size: u64,
         /// Its root.
         root: [u8; 32],
-        /// A public key: a member that gets a new one signs with the old one for a while, too.
+        /// The public key to sign with. During a rotation, a member signs with both its old and its new key.
         key: [u8; 32],
     },
-    /// The answer.
+    /// The response to `SignHead` and `HaveHead`.
     HeadSigned {
-        /// Size of the log tree.
+        /// The size of the log tree.
         size: u64,
-        /// As asked.
+        /// The key that signed.
         key: [u8; 32],
-        /// What stands in the signature line after the key's id.
+        /// The part of the signature line after the key id.
         signature: Vec<u8>,
     },
-    /// A head that a majority has signed.
+    /// A checkpoint.
     Head {
         /// A signed note, see docs/reference/formats.md.
         note: String,
     },
-    /// "I do not accept your frames." Sent rarely. It is shown to people and changes nothing else, so it is taken from any
-    /// folder, and never answered.
+    /// Tells a peer that its messages are dropped. It serves diagnostics only, so it is accepted from any incarnation
+    /// and gets no response.
     Refused {
-        /// The incarnation that is refused: a late word about one that is gone says nothing.
+        /// The refused incarnation, so that a late message about an earlier one is ignored.
         incarnation: u64,
-        /// Why.
-        why: Refusal,
+        /// The reason.
+        why: DropReason,
     },
-    /// "Is this head one of your chain? I was told so, and cannot believe it." Answered with `HeadSigned`, if it is.
+    /// Like `SignHead`, for a head that the sender does not vouch for: a mismatch is not an error.
     HaveHead {
-        /// Size of the log tree.
+        /// The size of the log tree.
         size: u64,
         /// Its root.
         root: [u8; 32],
         /// As in `SignHead`.
         key: [u8; 32],
     },
-    /// Consensus about a chain above level 1. A binary that supports less drops it, and one of level 1 cannot even decode
-    /// it. So it never sees a block that it would take for corruption, and it gets no votes.
+    /// A consensus message above feature level 1. A binary that supports less drops it, and one of level 1 cannot
+    /// decode it. Such a binary thus never sees a block that it would mistake for corruption, and gets no votes.
     ConsensusAt {
         /// The level that the receiver must support.
         level: u32,
         /// As in `Consensus`.
         message: Message,
     },
-    /// "What do you support, and which old clients do you serve?" Sent only to peers above level 1.
+    /// Queries a peer's feature level and its outdated clients. Sent only to peers above level 1.
     Survey {
-        /// The sender's monotonic clock, which tells a fresh answer from an old one.
+        /// The sender's monotonic time, which distinguishes a fresh response from a stale one.
         asked_ms: u64,
     },
-    /// The answer to `Survey`.
+    /// The response to `Survey`.
     Surveyed {
-        /// As asked.
+        /// The time from `Survey`.
         asked_ms: u64,
         /// The highest feature level that the sender supports.
         level: u32,
-        /// Clients of its socket that support less.
+        /// Its connected clients that support a lower level.
         old_clients: Vec<OldClient>,
     },
 }
 
 impl Body {
-    /// The lowest feature level that can make sense of it.
+    /// Returns the lowest feature level that understands this message.
     pub fn level(&self) -> u32 {
         match self {
             Self::Consensus(_)
@@ -167,7 +164,7 @@ impl Body {
         }
     }
 
-    /// Its kind in words, as [`Message::kind`] has it for consensus.
+    /// Returns the message's name, like [`Message::kind`].
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Consensus(message) | Self::ConsensusAt { message, .. } => message.kind(),
@@ -186,7 +183,7 @@ impl Body {
     }
 }
 
-/// What it says, for people who follow a drill. Nobody but nodes speaks of it, so sizes and names are all that is told.
+/// A summary for message traces. It shows only sizes and names, never a request's content.
 impl fmt::Display for Body {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -213,12 +210,75 @@ impl fmt::Display for Body {
     }
 }
 
-/// A call between two nodes. A process numbers its calls from 1, so it takes a random number of the process as well: a
-/// late answer to an earlier process must not be taken for one of ours.
+/// Identifies a forwarded request. Each process numbers its requests from 1, so the id includes the process: a late
+/// response to an earlier process must not match a new request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct CallName {
-    /// Random, drawn when the asking process began.
-    pub life: u64,
-    /// The asker's number, unique in that life.
-    pub number: u64,
+pub struct CallId {
+    /// A random number, drawn when the forwarding process started.
+    pub process: u64,
+    /// The request's number within that process.
+    pub ticket: u64,
+}
+
+/// The reason why a peer's message was dropped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum DropReason {
+    /// It was corrupted in transit, or forged.
+    Damaged,
+    /// It carries a record that no leader can have.
+    WrongRecord,
+    /// It makes an impossible claim.
+    Impossible,
+    /// It could not be decoded.
+    Unreadable,
+    /// The sender has a different data directory than before.
+    OtherIncarnation,
+    /// It carries a block whose timestamp is far ahead of every other clock.
+    TimeAhead,
+}
+
+impl DropReason {
+    /// Returns the stable code that `doctor` reports.
+    pub(crate) fn code(self) -> &'static str {
+        self.texts().0
+    }
+
+    /// Describes what the sender did.
+    pub fn reason(self) -> &'static str {
+        self.texts().1
+    }
+
+    /// Describes what to do on the sender's machine.
+    pub fn remedy(self) -> &'static str {
+        self.texts().2
+    }
+
+    /// Returns whether the cause is the sender's data directory or binary, and so applies to all its messages.
+    pub fn is_persistent(self) -> bool {
+        matches!(self, Self::Unreadable | Self::OtherIncarnation)
+    }
+
+    fn texts(self) -> (&'static str, &'static str, &'static str) {
+        let on_both = "run bankctl doctor on both machines";
+        match self {
+            Self::Damaged => ("damaged", "its frame was corrupted in transit", on_both),
+            Self::WrongRecord => {
+                ("wrong_record", "it sent a record that no leader of this cluster could have produced", on_both)
+            }
+            Self::Impossible => ("impossible", "it made an impossible claim", on_both),
+            Self::TimeAhead => ("time_ahead", "its block's timestamp is far ahead of every other clock", on_both),
+            Self::Unreadable => (
+                "unreadable",
+                "its last frame could not be decoded",
+                "compare versions with `bankctl upgrade`, and upgrade the oldest",
+            ),
+            Self::OtherIncarnation => (
+                "other_incarnation",
+                "it restarted with a different data directory",
+                "check that the disk with its data directory is mounted. If the directory is lost, stop the node, \
+                 move its current directory aside, and re-add it by running `bankctl member add` on another member \
+                 (runbook.md, Lost or corrupt disk)",
+            ),
+        }
+    }
 }

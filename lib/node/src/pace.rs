@@ -1,37 +1,37 @@
-//! When a node has to tick, and how many ticks it is owed when it wakes up: quiet ticks are slept through.
+//! Schedules a node's ticks, so that an idle node can sleep through the quiet ones.
 //!
-//! A node at rest says how many of the next ticks can wait ([`Driver::quiet_ticks`](crate::driver::Driver::quiet_ticks)).
-//! It sleeps until the first one that cannot, and whatever wakes it earlier, such as a frame, comes after the ticks that
-//! have passed by then: a frame that is stepped before them would seem to be as old as they are.
+//! An idle node reports how many ticks can wait ([`Driver::quiet_ticks`](crate::driver::Driver::quiet_ticks)), and
+//! sleeps until the first that cannot. If a frame wakes it earlier, the elapsed ticks are delivered first; otherwise
+//! the frame would appear as old as they are.
 //!
-//! After a pause (a stopped process, a starved machine) time goes on from there: what was missed is not made up for, or a
-//! node would campaign before it has read what waits for it. Quiet ticks are owed in any case, for they campaign nowhere.
+//! Ticks missed during a pause (a stopped process, a starved machine) are skipped, or the node would campaign before
+//! reading its pending messages. Quiet ticks are always delivered, since they never start an election.
 
 use std::time::Duration;
 
-/// The pace of one node's ticks. All moments are durations since any one origin of a monotonic clock.
+/// The tick schedule of one node. Times are durations since any fixed origin of a monotonic clock.
 #[derive(Clone, Copy, Debug)]
 pub struct Pace {
     tick: Duration,
-    /// When the next tick that was not given yet was or is due.
+    /// When the next undelivered tick is due.
     next: Duration,
-    /// So many ticks from that one on are quiet, unless something else happens.
+    /// How many ticks from that one on are quiet, unless another event occurs.
     quiet: u32,
 }
 
 impl Pace {
-    /// The first tick is due `now`. `tick` is above zero.
+    /// Starts with a tick that is due `now`. `tick` must be above zero.
     pub fn new(tick: Duration, now: Duration) -> Self {
         Self { tick, next: now, quiet: 0 }
     }
 
-    /// The node waits, and the next `quiet` ticks do nothing. Returns when it has to be woken at the latest.
+    /// Records that the next `quiet` ticks do nothing. Returns the latest time to wake the node.
     pub fn rest(&mut self, quiet: u32) -> Duration {
         self.quiet = quiet;
         self.next + self.tick * quiet
     }
 
-    /// The ticks that are to be given now, before anything else that has happened. None of them is quiet any more after that.
+    /// Returns how many ticks to deliver now, before any other event. Afterwards no tick counts as quiet.
     pub fn pass(&mut self, now: Duration) -> u32 {
         let quiet = std::mem::take(&mut self.quiet);
         let Some(late) = now.checked_sub(self.next) else { return 0 };
@@ -59,15 +59,15 @@ mod tests {
     }
 
     #[test]
-    fn without_rest_every_tick_is_given_in_its_time() {
+    fn busy_node_gets_every_tick_on_time() {
         let mut pace = Pace::new(TICK, ms(100));
-        let given: Vec<u32> = (95..135).step_by(5).map(|now| pace.pass(ms(now))).collect();
-        assert_eq!(given, [0, 1, 0, 1, 0, 1, 0, 1]);
+        let delivered: Vec<u32> = (95..135).step_by(5).map(|now| pace.pass(ms(now))).collect();
+        assert_eq!(delivered, [0, 1, 0, 1, 0, 1, 0, 1]);
         assert_eq!(pace.rest(0), ms(140));
     }
 
     #[test]
-    fn quiet_ticks_are_slept_through_and_given_with_the_first_that_is_not() {
+    fn quiet_ticks_are_delivered_with_the_next_active_tick() {
         let mut pace = Pace::new(TICK, ms(100));
         assert_eq!(pace.rest(4), ms(140));
         assert_eq!(pace.pass(ms(141)), 5);
@@ -75,28 +75,28 @@ mod tests {
     }
 
     #[test]
-    fn what_wakes_a_node_early_comes_after_the_ticks_that_have_passed() {
+    fn early_wakeup_delivers_elapsed_ticks_first() {
         let mut pace = Pace::new(TICK, ms(100));
         pace.rest(8);
         assert_eq!(pace.pass(ms(133)), 4);
-        // What has happened may have made the others matter.
+        // The event may have made the remaining ticks matter.
         assert_eq!(pace.rest(0), ms(140));
         assert_eq!(pace.pass(ms(140)), 1);
-        // Before the first: nothing has passed, and the rest is over all the same.
+        // Woken before the first tick: none has elapsed, but the rest is still over.
         pace.rest(8);
         assert_eq!((pace.pass(ms(149)), pace.pass(ms(171))), (0, 1));
     }
 
     #[test]
-    fn a_pause_is_not_made_up_for_and_never_reaches_the_tick_that_does_something() {
+    fn ticks_missed_in_a_pause_are_skipped() {
         let mut pace = Pace::new(TICK, ms(100));
         assert_eq!(pace.pass(ms(100)), 1);
-        // Without rest one tick is given, as if the process had been stopped right before it.
+        // A busy node gets one tick, as if it had been stopped right before it.
         assert_eq!((pace.pass(ms(5_003)), pace.rest(0)), (1, ms(5_013)));
-        // At rest only what is quiet: the next comes when everything that waits has been read.
+        // An idle node gets only the quiet ticks. The next follows after its pending messages are read.
         assert_eq!(pace.rest(6), ms(5_073));
         assert_eq!((pace.pass(ms(9_000)), pace.rest(0)), (6, ms(9_010)));
-        // Late by less than a tick is in time.
+        // Less than one tick late counts as on time.
         pace.rest(6);
         assert_eq!((pace.pass(ms(9_079)), pace.rest(0)), (7, ms(9_080)));
     }

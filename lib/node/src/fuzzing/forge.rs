@@ -9,11 +9,11 @@ use raftbank_log::{MemoryReader, Reader};
 use raftbank_proofs::{Checkpoint, Head};
 
 use super::super::Node;
-use super::super::members::roster;
-use super::super::message::{Body, CallName};
-use super::super::peers::Refusal;
+use super::super::message::{Body, CallId};
 use super::machine::{Machine, Process, signer};
 use super::{MEMBERS, Program, rules};
+use crate::message::DropReason;
+use crate::roster;
 
 /// The bytes of a frame around the bytes of its body.
 pub(super) fn envelope(incarnation: u64, wall_ms: u64, body: &[u8]) -> Vec<u8> {
@@ -47,11 +47,11 @@ impl Victim<'_> {
         let body = match program.byte() % 23 {
             0..14 => return self.forge_raft(from, wall_ms, program),
             14 => Body::Forward {
-                call: CallName { life: program.byte().into(), number: program.byte().into() },
+                call: CallId { process: program.byte().into(), ticket: program.byte().into() },
                 request: rules::request(program),
             },
             15 => Body::Answer {
-                call: CallName { life: program.near(self.life), number: program.byte().into() },
+                call: CallId { process: program.near(self.life), ticket: program.byte().into() },
                 reply: reply(program),
             },
             16 => Body::Beacon {
@@ -59,7 +59,7 @@ impl Victim<'_> {
                 software: String::from_utf8_lossy(program.chunk()).into_owned(),
                 members: program.byte().into(),
             },
-            17 => Body::Refused { incarnation: program.near(self.incarnation), why: Refusal::OtherIncarnation },
+            17 => Body::Refused { incarnation: program.near(self.incarnation), why: DropReason::OtherIncarnation },
             _ => forge_head(self.node, from, program),
         };
         raftbank_codec::encode(&body)

@@ -6,8 +6,8 @@ use raftbank_ledger::{MemberChange, MemberKey, Original, Pending, PendingStatus}
 use super::bank::{money, request, signer, write};
 use super::many::pack;
 use super::*;
+use crate::archive::lookups::LOOKUPS_MAX;
 use crate::fuzzing::machine::name;
-use crate::lookups::LOOKUPS_MAX;
 
 fn id(id: &str) -> RequestId {
     RequestId::parse(id).unwrap()

@@ -5,9 +5,9 @@ use raftbank_consensus::NodeId;
 
 use super::super::fuzzing::linked;
 use super::super::message::{Body, Envelope};
-use super::super::peers::Refusal;
 use super::super::{Event, LinkChange};
 use super::bank::{Bank, account, credit, is_committed};
+use crate::message::DropReason;
 
 /// What `status` tells, which is what `doctor` tells, without what is in order.
 fn findings(bank: &mut Bank, at: usize) -> Vec<Finding> {
@@ -64,7 +64,7 @@ fn two_nodes_that_refuse_each_other_tell_it_rarely() {
     bank.leader();
     for (at, other) in [(0, 1), (1, 0)] {
         let node = &mut bank.nodes[at];
-        node.peers.met(NodeId::at(other), 9, &node.cx);
+        node.peers.incarnation_stored(NodeId::at(other), 9, &node.cx);
     }
     let mut told = 0;
     for _ in 0..6_000 {
@@ -87,7 +87,7 @@ fn a_refusal_is_shown_whoever_sends_it_and_is_never_answered() {
     bank.leader();
     let before = format!("{:?}", bank.nodes[0].engine_status());
     for _ in 0..150 {
-        bank.say_as(999, (1, 0), Body::Refused { incarnation: 100, why: Refusal::OtherIncarnation });
+        bank.say_as(999, (1, 0), Body::Refused { incarnation: 100, why: DropReason::OtherIncarnation });
         assert!(bank.wire.is_empty(), "{:?}", bank.wire);
         bank.run_ms(10);
     }

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use raftbank_api::NodeRequest;
 use raftbank_codec::hostile::{assert_one_spelling, assert_survives_damage};
 
-use super::super::message::{Body, CallName, Envelope, FRAME_BYTES_MAX};
+use super::super::message::{Body, CallId, Envelope, FRAME_BYTES_MAX};
 use crate::fuzzing;
 
 fn respell(bytes: &[u8]) -> Option<Vec<u8>> {
@@ -14,7 +14,7 @@ fn respell(bytes: &[u8]) -> Option<Vec<u8>> {
 }
 
 fn any_body() -> impl Strategy<Value = Body> {
-    let call = || (any::<u64>(), any::<u64>()).prop_map(|(life, number)| CallName { life, number });
+    let call = || (any::<u64>(), any::<u64>()).prop_map(|(life, number)| CallId { process: life, ticket: number });
     let request =
         prop_oneof![
             (vec(any::<u8>(), 0..30), "\\PC{0,9}", any::<u32>())

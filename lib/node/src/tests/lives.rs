@@ -5,7 +5,7 @@ use raftbank_ledger::{AccountState, Asset};
 
 use super::*;
 use crate::fuzzing::linked;
-use crate::message::CallName;
+use crate::message::CallId;
 
 #[test]
 fn a_late_answer_to_an_earlier_process_answers_nobody() {
@@ -134,7 +134,7 @@ fn an_answer_to_another_question_answers_nobody() {
     for (right, question) in questions.into_iter().enumerate() {
         let token = bank.ask(asker, question);
         let number = right as u64 + 1;
-        let call = CallName { life: bank.nodes[asker].cx.config().seed, number };
+        let call = CallId { process: bank.nodes[asker].cx.config().seed, ticket: number };
         let say = |bank: &mut Bank, reply: &NodeReply| {
             bank.say(leader, asker, Body::Answer { call, reply: Some(reply.clone()) });
         };

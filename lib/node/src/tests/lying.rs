@@ -7,7 +7,7 @@ use raftbank_ledger::{Hash, Header, pow};
 
 use super::many::pack;
 use super::*;
-use crate::message::CallName;
+use crate::message::CallId;
 
 /// An append of this term behind a record, with one entry more, that says so much is committed.
 fn append(term: Term, (prev_index, prev_term): (Index, Term), commit: Index, entry: Vec<u8>) -> Message {
@@ -71,14 +71,14 @@ fn one_member_cannot_end_another_by_calling_its_block_committed() {
     say(&mut bank, liar, follower, append(term + 1, end, end.0 + 1, lie));
     assert_eq!(bank.stops, [None, None, None]);
     assert_eq!(bank.nodes[follower].applied(), end.0);
-    assert!(bank.nodes[follower].doubts.stands_still());
+    assert!(bank.nodes[follower].divergence.is_stalled());
     // The others do not have that block, and so it is forgotten.
     bank.run_ms(3_000);
     let at = bank.leader();
     assert!(is_committed(&bank.outcome(at, "b", credit("alice", 1))));
     assert!(is_committed(&bank.outcome(follower, "c", credit("alice", 1))));
     bank.run_ms(3_000);
-    assert!(!bank.nodes[follower].doubts.stands_still());
+    assert!(!bank.nodes[follower].divergence.is_stalled());
     assert_eq!(bank.stops, [None, None, None]);
     bank.same_heads();
 }
@@ -136,7 +136,7 @@ fn a_payment_that_no_chain_has_is_not_confirmed() {
     let batch = bank.ask(follower, pack(&[("c", credit("alice", 5))]));
     let life = bank.nodes[follower].cx.config().seed;
     let lie = |bank: &mut Bank, number: u64, reply: NodeReply| {
-        bank.say(leader, follower, Body::Answer { call: CallName { life, number }, reply: Some(reply) });
+        bank.say(leader, follower, Body::Answer { call: CallId { process: life, ticket: number }, reply: Some(reply) });
     };
     let (outcome, height, index, duplicate) = (WriteOutcome::Committed, 9_999, 0, false);
     let result = Ok(Written { outcome: outcome.clone(), height, index, duplicate });

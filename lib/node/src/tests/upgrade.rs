@@ -6,7 +6,7 @@ use raftbank_ledger::{MemberChange, MemberKey, Request, RequestId};
 use super::bank::{request, signer};
 use super::*;
 use crate::fuzzing::machine::name;
-use crate::message::{CallName, Envelope};
+use crate::message::{CallId, Envelope};
 
 fn answer(bank: &mut Bank, at: usize, request: NodeRequest) -> NodeReply {
     let token = bank.ask(at, request);
@@ -179,7 +179,7 @@ fn an_unknown_verb_is_unsupported() {
 #[test]
 fn an_unknown_message_of_a_peer_is_no_fault_and_a_forwarded_one_is_answered() {
     let (mut bank, leader) = Bank::led(3);
-    let (peer, call) = ((leader + 1) % 3, CallName { life: 1, number: 2 });
+    let (peer, call) = ((leader + 1) % 3, CallId { process: 1, ticket: 2 });
     let body = Body::Forward { call, request: NodeRequest::Status };
     let frame = Envelope { incarnation: peer as u64 + 100, wall_ms: bank.true_ms(), body }.encode();
     // The variant of the body, and that of the request in it.

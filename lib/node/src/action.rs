@@ -1,0 +1,131 @@
+//! The outputs of a [`Node`](crate::Node).
+
+use raftbank_api::NodeReply;
+use raftbank_consensus::{NodeId, Role, Term};
+use raftbank_ledger::{Account, AccountState, Balance, Hash, Header, RequestId};
+use raftbank_log::Batch;
+
+/// An effect for the runtime to perform. Actions must be performed in order.
+#[derive(Debug)]
+pub enum Action {
+    /// Encrypt a message and send it to a peer. It may be lost.
+    Send {
+        /// The peer.
+        to: NodeId,
+        /// An encoded [`Envelope`](crate::message::Envelope).
+        payload: Vec<u8>,
+        /// Whether this is a retransmission, for which another relay may be better.
+        again: bool,
+    },
+    /// Write `batch` to the store. With a `group`, sync it and report `Event::Synced`.
+    Persist {
+        /// Numbered 1, 2, 3…; `None` if the write needs no fsync.
+        group: Option<u64>,
+        /// The writes.
+        batch: Batch,
+    },
+    /// Report `Event::Gathered` after [`GATHER_WINDOW`](crate::GATHER_WINDOW). The timer may be dropped once another
+    /// window opens, or [`Node::gathering`](crate::Node::gathering) returns `None`.
+    Gather {
+        /// The window's number.
+        turn: u64,
+    },
+    /// Read records from the store and report `Event::Loaded`.
+    Load {
+        /// The peer that needs them.
+        peer: NodeId,
+        /// The first index.
+        from: u64,
+        /// Stop after this many bytes (at least one record is returned).
+        bytes_max: usize,
+    },
+    /// Look up ids in the archive and report `Event::Fetched`. If that fails, the process must exit: a missing id would
+    /// be taken for a new one.
+    Lookup(Lookup),
+    /// Respond to a client.
+    Reply {
+        /// The token of its request.
+        token: u64,
+        /// The response.
+        reply: NodeReply,
+        /// Whether this is the final response for the token.
+        last: bool,
+    },
+    /// Search for a nonce, starting at `header.nonce`, and report `Event::Mined`.
+    Mine {
+        /// The job's number.
+        job: u64,
+        /// The header to be mined.
+        header: Header,
+    },
+    /// Abandon a search for a nonce.
+    CancelMine {
+        /// The job's number.
+        job: u64,
+    },
+    /// Log something.
+    Notice(Notice),
+    /// Exit the process. No later action may be performed.
+    Stop {
+        /// An exit code: 0, 1 or 6 (docs/reference/exit-codes.md).
+        exit_code: u8,
+        /// For the log and for systemd's status line.
+        reason: String,
+    },
+}
+
+/// A read of the archive.
+#[derive(Debug)]
+pub struct Lookup {
+    /// The lookup's number, to be repeated in its result.
+    pub job: u64,
+    /// The request ids.
+    pub ids: Vec<RequestId>,
+    /// Whether a block waits for it. If so, it must not queue behind client reads.
+    pub is_urgent: bool,
+}
+
+/// An event for the log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Notice {
+    /// The role, the leader or the term changed.
+    Role {
+        /// The new role.
+        role: Role,
+        /// The leader, if known.
+        leader: Option<NodeId>,
+        /// The term.
+        term: Term,
+    },
+    /// This leader has told a member to take over, on shutdown or at a client's request.
+    HandingOver {
+        /// The successor.
+        to: NodeId,
+    },
+    /// A client has received its response. Emitted only with [`Node::tell_details`](crate::Node::tell_details), and
+    /// only after the response, so that a blocked log cannot delay an accepted request.
+    Answered {
+        /// The verb, and the request's id or subject.
+        what: String,
+        /// The leader to which it was forwarded.
+        forwarded_to: Option<NodeId>,
+        /// How long the client waited.
+        waited_ms: u64,
+    },
+    /// A block was committed and applied.
+    Committed {
+        /// Its height.
+        height: u64,
+        /// Its hash.
+        hash: Hash,
+        /// The number of requests in it.
+        requests: usize,
+        /// The accounts it changed, sorted by name, with the previous balance (`None` if just opened) and the new
+        /// state. Empty unless [`Node::tell_details`](crate::Node::tell_details) or a watcher asks for them.
+        balances: Vec<(Account, Option<Balance>, AccountState)>,
+    },
+    /// A warning for the operator.
+    Warning(String),
+    /// Information for the operator.
+    Info(String),
+}

@@ -1,0 +1,89 @@
+//! Applies committed blocks and responds to their requests.
+
+use raftbank_consensus::{Index, Input, NodeId, Record, Term};
+use raftbank_ledger::Violation;
+
+use crate::blocks::batcher::Waiters;
+use crate::node::Node;
+use crate::requests::tracked::Origin;
+use crate::rules;
+
+impl Node {
+    /// Applies committed records in order, and responds to the requests that waited for them.
+    pub(crate) fn apply_committed(&mut self, records: &[Record]) {
+        for record in records {
+            let version = self.chain.state().members().version();
+            let want_balances = self.cx.is_verbose() || self.watchers.wants_balances();
+            let (write, notice) = match self.chain.commit(record, want_balances, &self.cx) {
+                Ok(committed) => committed,
+                Err(violation) => return self.cannot_apply(record.index, &violation),
+            };
+            self.writer.applied(write);
+            if let Some(notice) = notice {
+                self.checkpoints.append_root(self.chain.state().log());
+                self.tracker.capture_balances(self.chain.state(), None);
+                self.watchers.committed(&notice, &mut self.cx);
+                self.cx.notice(notice);
+            } else if self.leadership.begin_serving(record.term) {
+                self.cx.info(format!("leader in term {}", record.term));
+                self.reroute();
+            }
+            if self.chain.state().level() != self.cx.level() {
+                self.cx.set_level(self.chain.state().level());
+                self.cx.info(format!("the feature level is now {}", self.cx.level()));
+            }
+            if self.chain.state().members().version() != version {
+                self.members_changed();
+            }
+            self.resolve_proposal(record.index, record.term);
+            self.tracker.confirm_decided(self.chain.state(), &mut self.cx);
+            self.serve_reads();
+        }
+    }
+
+    fn cannot_apply(&mut self, index: Index, violation: &Violation) {
+        let leader = self.leadership.leader().map_or("an earlier leader", |leader| self.cx.name(leader));
+        self.stop(
+            6,
+            format!(
+                "compare with the other nodes first: run `bankctl verify` on each. This node executed the block in \
+                 record {index} from {leader} but can no longer apply it ({violation}): its in-memory state has \
+                 changed since. `raftbankd --verify` shows whether its data directory is also corrupt"
+            ),
+        );
+    }
+
+    /// Settles this node's proposal at a newly committed index, if there is one.
+    fn resolve_proposal(&mut self, index: Index, term: Term) {
+        let Some(proposal) = self.batcher.decided(index) else { return };
+        if !rules::is_own_proposal(proposal.term, term) {
+            // Another record has taken the index for good, so the block's requests can safely be retried.
+            return self.route_again(&proposal.waiters);
+        }
+        let responded = self.respond_to_block(proposal.height, &proposal.waiters);
+        if self.leadership.may_propose() {
+            self.batcher.open_window(responded, &self.tracker, &mut self.cx);
+        }
+    }
+
+    /// Responds to the requests of a block. Returns how many came from this node's own clients.
+    pub(crate) fn respond_to_block(&mut self, height: u64, waiters: &Waiters) -> usize {
+        let mut clients = 0;
+        for (ticket, decisions) in waiters.each() {
+            match self.tracker.decide(ticket, height, decisions, &mut self.cx) {
+                Some(Origin::Client { .. }) => clients += 1,
+                Some(Origin::Peer { peer, .. }) => self.announce_commit(peer),
+                Some(Origin::Internal) | None => {}
+            }
+        }
+        clients
+    }
+
+    /// Sends the commit index to a peer, which responds to its client only after applying the block itself.
+    pub(crate) fn announce_commit(&mut self, peer: NodeId) {
+        let input = Input::TellCommits(peer);
+        if !self.inputs.contains(&input) {
+            self.inputs.push_back(input);
+        }
+    }
+}

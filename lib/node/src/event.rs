@@ -1,0 +1,102 @@
+//! The inputs of a [`Node`](crate::Node).
+
+use raftbank_api::{NodeRequest, OldClient, RelayConnection};
+use raftbank_consensus::{NodeId, Record};
+use raftbank_ledger::Fetched;
+
+/// The time of an event. The monotonic clock drives every deadline. The wall clock only stamps blocks and is compared
+/// with the peers' clocks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Now {
+    /// Milliseconds of a monotonic clock with any origin.
+    pub mono_ms: u64,
+    /// Milliseconds since the Unix epoch.
+    pub wall_ms: u64,
+}
+
+/// A change in connectivity.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LinkChange {
+    /// The current state of all relay connections.
+    Relays(Vec<RelayConnection>),
+    /// A peer is reachable again. Recent messages to it may have been lost.
+    Up(NodeId),
+    /// A peer no longer shares a relay with this node.
+    Down(NodeId),
+}
+
+/// An input to the node.
+#[derive(Debug)]
+pub enum Event {
+    /// `tick_ms` have passed.
+    Tick,
+    /// A decrypted message from a peer, not yet validated.
+    Frame {
+        /// The sender.
+        from: NodeId,
+        /// An encoded [`Envelope`](crate::message::Envelope).
+        payload: Vec<u8>,
+    },
+    /// A frame was dropped because it was corrupted or forged.
+    Damaged {
+        /// The claimed sender.
+        from: NodeId,
+    },
+    /// Connectivity changed.
+    Link(LinkChange),
+    /// A client request. The node responds with one or more `Action::Reply` that carry the same token.
+    Api {
+        /// Chosen by the runtime, and never reused.
+        token: u64,
+        /// The request. Queries that read the store are served by the runtime instead.
+        request: NodeRequest,
+    },
+    /// A client has disconnected.
+    ApiGone {
+        /// The token of its request.
+        token: u64,
+    },
+    /// The connected clients that support a lower feature level than this node.
+    OldClients(Vec<OldClient>),
+    /// This `Action::Persist` group and all earlier ones are durable.
+    Synced {
+        /// The group's number.
+        group: u64,
+    },
+    /// The result of `Action::Load`.
+    Loaded {
+        /// The peer that needs the records.
+        peer: NodeId,
+        /// The first index requested.
+        from: u64,
+        /// Consecutive records starting at `from`; empty if they could not be read.
+        records: Vec<Record>,
+    },
+    /// The result of `Action::Lookup`.
+    Fetched {
+        /// The lookup's number.
+        job: u64,
+        /// The archive's entries for the ids.
+        fetched: Fetched,
+    },
+    /// The archive holds the blocks up to this height, and every later lookup reflects them. The node may evict them.
+    Archived {
+        /// The height of an applied block.
+        height: u64,
+    },
+    /// The result of `Action::Mine`.
+    Mined {
+        /// The job's number.
+        job: u64,
+        /// The nonce; `None` if the search ended without one.
+        nonce: Option<u64>,
+    },
+    /// The window opened by `Action::Gather` has expired.
+    Gathered {
+        /// The window's number.
+        turn: u64,
+    },
+    /// Shut down gracefully: finish the block in flight, transfer leadership and respond to this node's clients.
+    /// `Action::Stop` with exit code 0 follows within two seconds.
+    Shutdown,
+}

@@ -1,0 +1,314 @@
+//! The health checks, in order of cause before effect.
+
+use raftbank_api::relay_problem::RelayProblem;
+use raftbank_api::{Finding, RelayConnection};
+use raftbank_consensus::{NodeId, Status};
+
+use crate::health::clocks::format_duration;
+use crate::message::DropReason;
+use crate::node::Node;
+use crate::peers::table::Peer;
+use crate::requests::tracked::Stage;
+use crate::rules;
+
+/// The shortest grace period before a finding is reported, however short the election timeout is.
+const GRACE_MS_MIN: u64 = 1_000;
+
+impl Node {
+    /// Returns the current findings, causes first.
+    pub fn findings(&self) -> Vec<Finding> {
+        self.health.reported.clone()
+    }
+
+    /// Returns the checks that pass, for `doctor`.
+    pub(crate) fn passing_checks(&self) -> Vec<Finding> {
+        let members = self.cx.members().iter().count();
+        let leader = self
+            .leadership
+            .leader()
+            .map(|leader| Finding::ok("cluster.leader", format!("{} is the leader", self.cx.name(leader))));
+        let all = self.peers.missing(&self.cx).is_empty();
+        let all = all.then(|| Finding::ok("cluster.majority", format!("all {members} members are reachable")));
+        let relays = self.peers.relays();
+        let relay = (!relays.is_empty() && relays.iter().all(is_healthy) && members > 1)
+            .then(|| Finding::ok("relay.link", format!("the node is connected to {}", relay_noun(relays.len()))));
+        [relay, all, leader].into_iter().flatten().collect()
+    }
+
+    /// Runs all checks, at most once per heartbeat.
+    pub(crate) fn check_health(&mut self) {
+        if !self.health.begin_check(self.chain.applied(), &self.cx) {
+            return;
+        }
+        let engine = self.engine.status();
+        let disputed = self.disputed(&engine);
+        let commit_stalled = if disputed.is_none() { self.commit_stalled(&engine) } else { None };
+        let behind = self.behind();
+        if behind.is_none() {
+            self.health.caught_up(self.highest().map_or(0, |(_, height)| height));
+        }
+        let [other_cluster, stale_relay, wrong_secret] = RelayProblem::ALL.map(|problem| self.relay_problem(problem));
+        let found = [
+            self.disputes_committed(),
+            disputed,
+            commit_stalled,
+            self.below_level(),
+            self.refused_by_others(),
+            self.refuses_others(),
+            self.removed(),
+            self.lacks_listed_key(),
+            other_cluster,
+            stale_relay,
+            wrong_secret,
+            self.relay_down(),
+            self.members_missing(),
+            self.no_leader(),
+            self.leader_unresponsive(),
+            self.unsigned_change(),
+            behind,
+            self.peers.ledger_time_frozen(self.chain.state().tip().time_ms, &self.cx),
+            self.peers.clocks_apart(&self.cx),
+            self.health.clock.jumped(&self.cx),
+        ];
+        self.health.report(found.into_iter().flatten().collect(), self.grace_ms(), &mut self.cx);
+    }
+
+    fn grace_ms(&self) -> u64 {
+        self.cx.election_ms().max(GRACE_MS_MIN)
+    }
+
+    fn removed(&self) -> Option<Finding> {
+        let message = "this node is no longer a member of the cluster and receives no new blocks";
+        let remedy = "stop it with systemctl disable --now and its unit name, or re-add it by running bankctl member add on \
+             a member";
+        let is_member = self.cx.members().get(self.cx.id().0).is_some();
+        (!is_member).then(|| Finding::problem("cluster.removed", message, remedy))
+    }
+
+    /// Reports a block that a follower and the leader disagree on, until a quorum has decided.
+    fn disputed(&self, engine: &Status) -> Option<Finding> {
+        let undecided = |index: Option<u64>| index.filter(|index| rules::is_open_dispute(*index, engine.committed));
+        let (index, who, leader) = if self.leadership.is_leader() {
+            let index = engine.peers.iter().filter_map(|peer| undecided(peer.disputes)).min()?;
+            let who = engine.peers.iter().filter(|peer| peer.disputes == Some(index)).map(|peer| peer.id);
+            (index, self.join_names(who), "this node")
+        } else {
+            (undecided(engine.disputes)?, "this node".to_owned(), self.cx.name(self.leadership.leader()?))
+        };
+        let height = self.chain.height_at(index);
+        let message = format!(
+            "the cluster is stalled: {who} and the leader, {leader}, computed different results for block {height}"
+        );
+        let missing = self.peers.missing(&self.cx);
+        let first = match missing.is_empty() {
+            true => String::new(),
+            false => format!(
+                "start {} so that a quorum can decide which node is wrong. Alternatively, ",
+                self.join_names(missing)
+            ),
+        };
+        let remedy = format!(
+            "{first}stop the two nodes one at a time, run raftbankd --verify on each data directory, and replace \
+             the faulty node (runbook.md, Disputed block)"
+        );
+        Some(Finding::problem("cluster.disputed", message, remedy))
+    }
+
+    /// Reports a block that the leader calls committed and that conflicts with this node's state.
+    fn disputes_committed(&self) -> Option<Finding> {
+        let message = "this node and its leader computed different results for a block that is reported as committed. This \
+             node is querying the other members and is stalled until one of them confirms the block";
+        let remedy = "compare the nodes before taking action: run bankctl verify on each";
+        self.divergence.is_stalled().then(|| Finding::problem("cluster.denied", message, remedy))
+    }
+
+    /// Reports that this leader's latest block has not reached a quorum.
+    fn commit_stalled(&self, engine: &Status) -> Option<Finding> {
+        let is_advancing = self.health.applied.1 == self.cx.now_ms();
+        if !self.leadership.is_leader() || is_advancing || engine.last_index <= engine.committed {
+            return None;
+        }
+        let behind = engine.peers.iter().filter(|peer| peer.matched < engine.last_index).map(|peer| peer.id);
+        let message = format!(
+            "the cluster is stalled: this node is the leader, and {} did not store its latest block",
+            self.join_names(behind)
+        );
+        Some(Finding::problem("cluster.commit", message, "run bankctl doctor on their machines"))
+    }
+
+    fn refused_by_others(&self) -> Option<Finding> {
+        let (who, why) = self.latest_refusal(|peer| peer.refuses_us)?;
+        let verb = if who.len() == 1 { "refuses" } else { "refuse" };
+        let message = format!("{} {verb} this node: {}", self.join_names(who), why.reason());
+        Some(Finding::problem("cluster.refused", message, why.remedy()))
+    }
+
+    fn refuses_others(&self) -> Option<Finding> {
+        let (who, why) = self.latest_refusal(|peer| peer.last_drop.filter(|(why, _)| why.is_persistent()))?;
+        let who = self.join_names(who);
+        let message = format!("this node refuses {who}: {}", why.reason());
+        Some(Finding::problem("cluster.refuses", message, format!("on the machine of {who}: {}", why.remedy())))
+    }
+
+    /// Returns the most recent reason for a refusal, and all peers to which it applies.
+    fn latest_refusal(&self, select: impl Fn(&Peer) -> Option<(DropReason, u64)>) -> Option<(Vec<NodeId>, DropReason)> {
+        let recent = |peer| select(peer).filter(|(_, when)| self.cx.is_recent(*when));
+        let (why, _) = self.peers.all().filter_map(|(_, peer)| recent(peer)).max_by_key(|(_, when)| *when)?;
+        let same = self.peers.all().filter(|(_, peer)| recent(peer).is_some_and(|(other, _)| other == why));
+        Some((same.map(|(id, _)| id).collect(), why))
+    }
+
+    /// Also runs on a lone member, which needs no relay: after `--refound` it may be the only node that sees the old
+    /// cluster.
+    fn relay_problem(&self, problem: RelayProblem) -> Option<Finding> {
+        let relays = self.peers.relays();
+        let affected = relays.iter().filter_map(|relay| Some((&relay.address, relay.refused.as_deref()?)));
+        let affected = affected.filter(|(_, why)| RelayProblem::of(why) == Some(problem));
+        let lines: Vec<String> = affected.map(|(address, why)| format!("{address}: {why}")).collect();
+        if lines.is_empty() {
+            return None;
+        }
+        // Two clusters may be accepting payments from the same accounts, however well this one works.
+        let finding = match problem != RelayProblem::OtherCluster && relays.iter().any(is_healthy) {
+            true => Finding::warning,
+            false => Finding::problem,
+        };
+        Some(finding(problem.check(), lines.join("; "), problem.remedy()))
+    }
+
+    fn relay_down(&self) -> Option<Finding> {
+        let lost: Vec<_> = self.peers.relays().iter().filter(|relay| !relay.connected).collect();
+        let is_alone = self.cx.contacts().len() <= 1;
+        if is_alone || lost.is_empty() && self.peers.is_linked() {
+            return None;
+        }
+        let check = "relay.link";
+        let remedy = match lost.iter().find_map(|relay| RelayProblem::of(relay.refused.as_deref()?)) {
+            Some(problem) => problem.remedy(),
+            None => "on the relay's machine: systemctl status raftbank-relayd".to_owned(),
+        };
+        let names: Vec<&str> = lost.iter().map(|relay| relay.address.as_str()).collect();
+        let why =
+            lost.iter().find_map(|relay| relay.refused.as_deref()).map(|why| format!(": {why}")).unwrap_or_default();
+        let message = format!(
+            "this node is not connected to {}{why}",
+            match lost.len() {
+                0 => "a relay".to_owned(),
+                count => format!("{} at {}", relay_noun(count), names.join(" and ")),
+            }
+        );
+        Some(match self.peers.is_linked() {
+            true => Finding::warning(check, format!("{message}. The remaining relays carry all traffic"), remedy),
+            false => Finding::problem(check, message, remedy),
+        })
+    }
+
+    fn members_missing(&self) -> Option<Finding> {
+        let check = "cluster.majority";
+        let missing = self.peers.missing(&self.cx);
+        if missing.is_empty() {
+            return None;
+        }
+        let all = self.cx.members().iter().count();
+        let (reachable, voters) = (all - missing.len(), self.cx.voters());
+        let voters_reachable = voters - missing.iter().filter(|id| self.cx.is_voter(**id)).count();
+        let describe = |id: &NodeId| match self.peers.get(*id).and_then(|peer| peer.last_heard_ms) {
+            Some(heard_ms) => {
+                format!("{} (last seen {} ago)", self.cx.name(*id), format_duration(self.cx.since_ms(heard_ms)))
+            }
+            None => format!("{} (never seen)", self.cx.name(*id)),
+        };
+        let missing: Vec<String> = missing.iter().map(describe).collect();
+        let (missing, remedy) = (missing.join(", "), "run bankctl doctor on their machines");
+        if voters_reachable * 2 > voters {
+            let message = format!("{reachable} of {all} members are reachable; missing: {missing}");
+            return Some(Finding::warning(check, message, remedy));
+        }
+        let message = format!(
+            "the cluster is stalled or is running without this node: {voters_reachable} of {voters} voters are \
+             reachable; missing: {missing}"
+        );
+        Some(Finding::problem(check, message, remedy))
+    }
+
+    fn no_leader(&self) -> Option<Finding> {
+        let check = "cluster.leader";
+        if self.leadership.leader().is_some() || !self.peers.has_quorum(&self.cx) {
+            return None; // the missing quorum is reported instead
+        }
+        // A peer last heard from before the leader was lost may be down as well.
+        let since_ms = self.health.history.get(check).and_then(|record| record.since_ms);
+        let senders =
+            self.peers.reachable(&self.cx).filter(|(_, peer)| peer.last_heard_ms > since_ms).map(|(id, _)| id);
+        let message = match self.join_names(senders) {
+            names if names.is_empty() => "this node has no contact with a leader".to_owned(),
+            who => format!("this node has no contact with a leader, although it receives messages from {who}"),
+        };
+        let remedy = "run bankctl status on the other nodes: if they have a leader, the link from it to this node is down \
+             (run bankctl link show on the relay)";
+        Some(Finding::problem(check, message, remedy))
+    }
+
+    /// Reports a leader that sends heartbeats but leaves forwarded requests unanswered.
+    fn leader_unresponsive(&self) -> Option<Finding> {
+        let leader = self.leadership.leader()?;
+        let is_overdue = |stage: &Stage| match stage {
+            Stage::Forwarded { to, since_ms, .. } => {
+                *to == leader && self.cx.now_ms().saturating_sub(*since_ms) >= self.grace_ms()
+            }
+            _ => false,
+        };
+        if !self.tracker.all().any(|tracked| is_overdue(&tracked.stage)) {
+            return None;
+        }
+        let leader = self.cx.name(leader);
+        let message = format!("the leader, {leader}, does not respond to this node");
+        let remedy = format!(
+            "use another node for now. If {leader} is healthy, the link from this node to it is down (run bankctl \
+             link show on the relay)"
+        );
+        Some(Finding::problem("cluster.answers", message, remedy))
+    }
+
+    /// Reports that this node has not reached a height that others had a while ago.
+    fn behind(&self) -> Option<Finding> {
+        let check = "cluster.behind";
+        let height = self.chain.height();
+        let (who, highest) = self.highest()?;
+        if height >= self.health.target_height.min(highest) {
+            return None;
+        }
+        let message = format!("this node is at block {height} and {} at {highest}", self.cx.name(who));
+        let is_stalled = self.cx.now_ms().saturating_sub(self.health.applied.1) >= self.grace_ms();
+        Some(match is_stalled {
+            true => Finding::problem(
+                check,
+                format!("{message}: it is stalled"),
+                "it needs a reachable leader and a disk that keeps up: run bankctl doctor",
+            ),
+            false => Finding::note(check, format!("{message}: it is catching up")),
+        })
+    }
+
+    /// Returns the reachable peer with the greatest height.
+    fn highest(&self) -> Option<(NodeId, u64)> {
+        self.peers.reachable(&self.cx).map(|(id, peer)| (id, peer.height)).max_by_key(|(_, height)| *height)
+    }
+
+    /// Formats names as in `n1, n2 and n3`.
+    pub(crate) fn join_names(&self, ids: impl IntoIterator<Item = NodeId>) -> String {
+        let names: Vec<&str> = ids.into_iter().map(|id| self.cx.name(id)).collect();
+        match &names[..] {
+            [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
+            _ => names.concat(),
+        }
+    }
+}
+
+fn is_healthy(relay: &RelayConnection) -> bool {
+    relay.connected && relay.refused.is_none()
+}
+
+fn relay_noun(count: usize) -> &'static str {
+    if count == 1 { "the relay" } else { "the relays" }
+}

@@ -1,0 +1,104 @@
+//! Tracks findings over time: delays new ones, and logs when they begin and end.
+
+use std::collections::BTreeMap;
+
+use raftbank_api::{Finding, Level};
+
+use crate::context::Context;
+use crate::health::clocks::{ClockJumpDetector, format_duration};
+
+/// A recurring finding is logged at most this often, and only counted in between.
+const LOG_INTERVAL_MS: u64 = 600_000;
+
+#[derive(Debug, Default)]
+pub(crate) struct Health {
+    checked_ms: u64,
+    /// The last applied index, and when a check first saw it.
+    pub(super) applied: (u64, u64),
+    /// The greatest height among the peers when this node was last caught up.
+    pub(super) target_height: u64,
+    /// Indexed by the name of the check.
+    pub(super) history: BTreeMap<String, FindingHistory>,
+    /// The result of the last check, causes first.
+    pub(super) reported: Vec<Finding>,
+    pub(super) clock: ClockJumpDetector,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct FindingHistory {
+    /// When it began; `None` once it is resolved.
+    pub since_ms: Option<u64>,
+    /// Whether it has outlasted the grace period.
+    is_reported: bool,
+    /// Whether its start was logged, in which case its end will be too.
+    is_logged: bool,
+    /// When its start was last logged.
+    logged_ms: Option<u64>,
+    /// How often it has recurred since then.
+    recurrences: u64,
+}
+
+impl Health {
+    /// Returns whether the next round of checks is due.
+    pub(super) fn begin_check(&mut self, applied: u64, cx: &Context) -> bool {
+        if cx.since_ms(self.checked_ms) < cx.heartbeat_ms() {
+            return false;
+        }
+        self.checked_ms = cx.now_ms();
+        if self.applied.0 != applied {
+            self.applied = (applied, cx.now_ms());
+        }
+        true
+    }
+
+    pub(super) fn caught_up(&mut self, height: u64) {
+        self.target_height = height;
+    }
+
+    /// Replaces the findings, and logs those that have begun or ended.
+    pub(super) fn report(&mut self, found: Vec<Finding>, grace_ms: u64, cx: &mut Context) {
+        let now_ms = cx.now_ms();
+        for (check, record) in &mut self.history {
+            if found.iter().any(|finding| finding.check == *check) {
+                continue;
+            }
+            if let Some(since_ms) = record.since_ms.take().filter(|_| record.is_logged) {
+                cx.info(format!("{check}: resolved after {}", format_duration(now_ms - since_ms)));
+            }
+            (record.is_reported, record.is_logged) = (false, false);
+        }
+        self.reported.clear();
+        for mut finding in found {
+            let record = self.history.entry(finding.check.clone()).or_default();
+            let lasted_ms = now_ms - *record.since_ms.get_or_insert(now_ms);
+            if lasted_ms < grace_ms {
+                continue;
+            }
+            if finding.level >= Level::Warning && !std::mem::replace(&mut record.is_reported, true) {
+                record.log(&finding, now_ms).into_iter().for_each(|text| cx.warn(text));
+            }
+            // The list of missing members already has durations.
+            if !finding.message.ends_with(')') {
+                finding.message += &format!(" (for {})", format_duration(lasted_ms));
+            }
+            self.reported.push(finding);
+        }
+    }
+}
+
+impl FindingHistory {
+    /// Returns the log line for a finding that has begun, unless it was logged recently.
+    fn log(&mut self, finding: &Finding, now_ms: u64) -> Option<String> {
+        if self.logged_ms.is_some_and(|logged_ms| now_ms - logged_ms < LOG_INTERVAL_MS) {
+            self.recurrences += 1;
+            return None;
+        }
+        (self.is_logged, self.logged_ms) = (true, Some(now_ms));
+        let recurrences = match std::mem::take(&mut self.recurrences) {
+            0 => String::new(),
+            recurrences => format!(" (recurred {recurrences} times since it was last logged)"),
+        };
+        let remedy = finding.remedy.as_deref().unwrap_or_default();
+        Some(format!("{}: {}{recurrences} -> {remedy}", finding.check, finding.message))
+    }
+}

@@ -1,0 +1,16 @@
+//! Diagnostics: the findings about this node and its cluster, and the responses to `status`, `doctor`, `queue` and
+//! `watch`.
+//!
+//! # Invariants
+//!
+//! - Findings are computed in one place, `checks.rs`, so `status`, `doctor`, the log and systemd always agree.
+//! - A finding is reported only after it has outlasted an election timeout, since shorter faults heal themselves.
+//! - Nothing here affects consensus or the ledger.
+
+mod checks;
+mod clocks;
+pub(crate) mod findings;
+mod member_checks;
+mod queue;
+mod status;
+pub(crate) mod watchers;

@@ -1,0 +1,107 @@
+//! The leader's checks of membership changes, and the two changes that it makes itself:
+//!
+//! - It records the previous voters' signatures for a change of the voters.
+//! - It promotes a new member once that has caught up.
+
+use raftbank_api::{ApiError, FailKind};
+use raftbank_consensus::NodeId;
+use raftbank_ledger::{Author, MemberChange, MemberRole, Metadata, Operation, Request, RequestId};
+
+use crate::membership::roster::is_caught_up;
+use crate::node::Node;
+use crate::requests::kind::RequestKind;
+use crate::requests::parse::ParsedRequest;
+use crate::requests::tracked::{Origin, Ticket};
+
+/// The timeout of the leader's own requests.
+const TIMEOUT_MS: u32 = 10_000;
+
+impl Node {
+    /// Reacts to a change in the applied member list.
+    pub(crate) fn members_changed(&mut self) {
+        let members = self.chain.state().members();
+        let is_new = !self.cx.members().iter().eq(members.iter());
+        self.cx.set_members(members, self.chain.members_ahead());
+        self.peers.members_changed(&self.cx);
+        if !is_new {
+            return;
+        }
+        let name = |(_, member): (_, &raftbank_ledger::Member)| match member.role {
+            MemberRole::Voter => member.name.to_string(),
+            MemberRole::Joining | MemberRole::Learner => format!("{} (learner)", member.name),
+        };
+        let names: Vec<String> = members.iter().map(name).collect();
+        self.cx.info(format!("the members are now {}", names.join(", ")));
+    }
+
+    /// Submits the next automatic change, if one is due.
+    pub(crate) fn advance_membership(&mut self) {
+        if !self.leadership.may_propose() || self.tracker.has_origin(&Origin::Internal) {
+            return;
+        }
+        let members = self.chain.state().members();
+        let change = match members.unsigned() {
+            Some(height) => {
+                self.checkpoints.change_signed(height).map(|signed| MemberChange::Signed { note: signed.to_string() })
+            }
+            None => self.promotion(),
+        };
+        let Some(change) = change else { return };
+        // The seed is random, so this id is unused.
+        let id = format!("members-{:016x}-{}", self.cx.config().seed, self.chain.height());
+        let id = RequestId::parse(&id).expect("letters, digits and hyphens");
+        let by = Author::parse(self.cx.config().name.as_str()).ok();
+        let request =
+            Request { id, by, date: None, metadata: Metadata::default(), operation: Operation::Member(change) };
+        let kind = RequestKind::Write { request, force: false };
+        let parsed = ParsedRequest { kind, bytes: 0, local: false, balances: false, timeout_ms: TIMEOUT_MS };
+        let ticket = self.tracker.add(parsed, Origin::Internal, self.chain.height(), &self.cx);
+        self.route(ticket);
+    }
+
+    /// Returns the promotion of a new member that has caught up.
+    fn promotion(&self) -> Option<MemberChange> {
+        let engine = self.engine.status();
+        let has_caught_up =
+            |id: NodeId| engine.peers.iter().any(|peer| peer.id == id && peer.active && is_caught_up(peer, &engine));
+        let mut joining = self.chain.state().members().iter().filter(|(_, member)| member.role == MemberRole::Joining);
+        let (number, _) = joining.find(|(number, _)| has_caught_up(NodeId(*number)))?;
+        let change = MemberChange::Promote { number };
+        self.loses_quorum(&change).is_none().then_some(change)
+    }
+
+    /// Returns the reason to refuse an operator's membership change in the cluster's current state.
+    pub(crate) fn membership_refusal(&self, ticket: Ticket) -> Option<ApiError> {
+        let RequestKind::Write { request, force: false } = &self.tracker.get(ticket)?.kind else { return None };
+        let Operation::Member(change) = &request.operation else { return None };
+        if let MemberChange::Add { name, .. } = change
+            && let Some((number, _)) = self.chain.state().members().named(name)
+            && self.peers.is_reachable(NodeId(number), &self.cx)
+        {
+            let message = format!(
+                "{name} is running and would be locked out: re-adding is for a member that has lost its disk. Stop \
+                 it first"
+            );
+            return Some(ApiError::new(FailKind::Refused, "member_running", message));
+        }
+        let message = self.loses_quorum(change)?;
+        Some(ApiError::new(FailKind::Refused, "no_majority_left", message))
+    }
+
+    /// Returns an error message if a change would leave no reachable quorum.
+    pub(crate) fn loses_quorum(&self, change: &MemberChange) -> Option<String> {
+        // The previous change's signature may commit first, and the ledger would then accept this one.
+        let members = self.chain.state().members();
+        let signed = members.with(&MemberChange::Signed { note: String::new() });
+        let members = signed.as_ref().unwrap_or(members).with(change).ok()?;
+        let voters = members.voters().count();
+        let is_reachable = |number: u16| self.peers.is_reachable(NodeId(number), &self.cx);
+        let reachable = members.voters().filter(|(number, _)| is_reachable(*number)).count();
+        (2 * reachable <= voters).then(|| {
+            format!(
+                "the cluster would stall: only {reachable} of the resulting {voters} voters are reachable. Start the \
+                 others first"
+            )
+        })
+    }
+}

@@ -1,0 +1,126 @@
+//! Before the leader accepts a key rotation, the member must prove that it holds the new key.
+//!
+//! The proof is a signature of a chain head, requested with `HaveHead`, which nodes of every release answer with any
+//! key that they hold. A node that lacks the key stays silent, so the leader also requests a signature with the listed
+//! key: getting only that one distinguishes a missing key from a lost frame.
+
+use raftbank_api::{ApiError, FailKind};
+use raftbank_consensus::NodeId;
+use raftbank_ledger::{Member, MemberChange, MemberKey, Operation};
+
+use crate::membership::key_check::{KeyCheck, key_check_timeout_ms};
+use crate::message::Body;
+use crate::node::Node;
+use crate::requests::kind::RequestKind;
+use crate::requests::tracked::Ticket;
+
+/// The most rotations that wait for a proof at a time.
+const WAITING_MAX: usize = 16;
+/// A member lacks the new key once it has answered this many challenges with the listed key only.
+const MISSES_MAX: u32 = 3;
+
+impl Node {
+    /// Returns the check that a request needs, if it is an unforced rotation that the ledger could accept.
+    pub(crate) fn key_check(&self, ticket: Ticket) -> Option<KeyCheck> {
+        let RequestKind::Write { request, force: false } = &self.tracker.get(ticket)?.kind else { return None };
+        let Operation::Member(MemberChange::Rekey { name, key }) = &request.operation else { return None };
+        let members = self.chain.state().members();
+        let (number, member) = members.named(name)?;
+        members.iter().all(|(_, member)| member.key != *key).then(|| KeyCheck {
+            ticket,
+            id: NodeId(number),
+            rekeyed: Member { key: *key, ..member.clone() },
+            listed: member.key,
+            since_ms: self.cx.now_ms(),
+            challenged_ms: None,
+            unanswered: None,
+            misses: 0,
+            is_proven: NodeId(number) == self.cx.id() && self.cx.has_key(key),
+        })
+    }
+
+    pub(crate) fn begin_key_check(&mut self, check: KeyCheck) {
+        if self.key_checks.len() == WAITING_MAX {
+            let message = "too many key rotations are in flight; retry shortly";
+            self.tracker.decline(check.ticket, "overloaded", message, &mut self.cx);
+            return;
+        }
+        self.key_checks.push(check);
+        self.advance_key_checks();
+    }
+
+    /// Handles a member's signature of a chain head.
+    pub(crate) fn key_proof_received(&mut self, from: NodeId, size: u64, key: MemberKey, signature: &[u8]) {
+        for check in self.key_checks.iter_mut().filter(|check| check.id == from) {
+            if key == check.rekeyed.key {
+                let signed = self.checkpoints.own_head(size, &self.cx).zip(self.cx.verifier(&check.rekeyed));
+                check.is_proven |= signed.is_some_and(|(head, verifier)| verifier.verify(&head.text(), signature));
+            } else if key == check.listed && check.unanswered.take_if(|challenged| *challenged == size).is_some() {
+                check.misses += 1;
+            }
+        }
+        self.advance_key_checks();
+    }
+
+    /// Queues or refuses the rotations that are decided, and repeats the other challenges.
+    pub(crate) fn advance_key_checks(&mut self) {
+        for mut check in std::mem::take(&mut self.key_checks) {
+            let Some(tracked) = self.tracker.get(check.ticket) else { continue };
+            // The client must get the verdict before its deadline.
+            let timeout_ms =
+                key_check_timeout_ms(&self.cx).min(tracked.deadline_ms.saturating_sub(tracked.received_ms) * 2 / 3);
+            match self.verdict(&check, timeout_ms) {
+                Some(Ok(())) => self.batcher.queue(check.ticket),
+                Some(Err(error)) => _ = self.tracker.finish(check.ticket, error.into(), &mut self.cx),
+                None => {
+                    self.challenge(&mut check);
+                    self.key_checks.push(check);
+                }
+            }
+        }
+    }
+
+    /// Returns `None` while the member may still respond.
+    fn verdict(&self, check: &KeyCheck, timeout_ms: u64) -> Option<Result<(), ApiError>> {
+        let (name, key) = (&check.rekeyed.name, check.rekeyed.key);
+        let refused = |code, message: String| Some(Err(ApiError::new(FailKind::Refused, code, message)));
+        if check.is_proven {
+            return Some(self.membership_refusal(check.ticket).map_or(Ok(()), Err));
+        }
+        if check.id == self.cx.id() || check.misses >= MISSES_MAX {
+            let message = format!(
+                "{name} is running without this key and would be locked out. Restart {name} after `raftbankd \
+                 --new-key`, and pass the key that `raftbankd --key` prints on its machine"
+            );
+            return refused("member_running", message);
+        }
+        let waited_ms = self.cx.since_ms(check.since_ms);
+        if self.peers.is_reachable(check.id, &self.cx) {
+            let message = format!(
+                "{name} is running but has not shown that it holds this key, so it might be locked out. Retry once \
+                 `bankctl member` shows that it has caught up"
+            );
+            return if waited_ms < timeout_ms { None } else { refused("member_running", message) };
+        }
+        // It may have lost its key, or may just be restarting with the new one.
+        match self.loses_quorum(&MemberChange::Rekey { name: name.clone(), key }) {
+            None => (waited_ms >= timeout_ms / 2).then_some(Ok(())),
+            Some(_) if waited_ms < timeout_ms => None,
+            Some(message) => refused("no_majority_left", message),
+        }
+    }
+
+    /// Sends the challenge once per heartbeat, because frames get lost.
+    fn challenge(&mut self, check: &mut KeyCheck) {
+        if check.challenged_ms.is_some_and(|challenged_ms| self.cx.since_ms(challenged_ms) < self.cx.heartbeat_ms()) {
+            return;
+        }
+        // A member signs only heads of its own chain, and under load it is always a little behind.
+        let height = self.peers.get(check.id).map_or(0, |peer| peer.height).min(self.chain.height());
+        let Some(head) = self.checkpoints.own_head(height + 1, &self.cx) else { return };
+        (check.challenged_ms, check.unanswered) = (Some(self.cx.now_ms()), Some(head.size));
+        for key in [check.rekeyed.key, check.listed] {
+            self.cx.send(check.id, Body::HaveHead { size: head.size, root: head.root.0, key: key.0 });
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! The [`Node`]: its components, startup and accessors. Event handling is in `step.rs`.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use raftbank_consensus::{self as consensus, Input, NodeId, Protocol, Replica, Role, Term};
+use raftbank_ledger::{self as ledger, Hash, MemberKey, Members, State};
+use raftbank_proofs::{Checkpoint, SignerKey};
+
+use crate::action::Action;
+use crate::archive::lookups::Lookups;
+use crate::blocks::batcher::Batcher;
+use crate::blocks::chain::Chain;
+use crate::blocks::log_writer::LogWriter;
+use crate::checkpoints::state::Checkpoints;
+use crate::config::NodeConfig;
+use crate::context::Context;
+use crate::event::Now;
+use crate::health::findings::Health;
+use crate::health::watchers::Watchers;
+use crate::leadership::state::{LeaderTransfer, Leadership};
+use crate::membership::key_check::KeyCheck;
+use crate::membership::roster::roster;
+use crate::membership::survey::Survey;
+use crate::peers::divergence::Divergence;
+use crate::peers::table::Peers;
+use crate::reads::read_index::ReadIndex;
+use crate::requests::tracker::RequestTracker;
+
+/// The most bytes of records in one catch-up message.
+const CHUNK_BYTES_MAX: usize = 1 << 20;
+/// The most bytes of recent records that consensus caches for its followers.
+const CACHE_BYTES_MAX: usize = 32 << 20;
+
+/// Maps the engine named in the genesis block to its consensus protocol.
+pub fn protocol(engine: ledger::Engine) -> Protocol {
+    match engine {
+        ledger::Engine::Raft => Protocol::Raft,
+        ledger::Engine::Paxos => Protocol::Paxos,
+    }
+}
+
+/// One node of a cluster. See the [crate documentation](crate).
+#[derive(Debug)]
+pub struct Node {
+    pub(crate) cx: Context,
+    pub(crate) engine: Replica,
+    /// Inputs that consensus has yet to process.
+    pub(crate) inputs: VecDeque<Input>,
+    pub(crate) leadership: Leadership,
+    pub(crate) transfer: Option<LeaderTransfer>,
+    pub(crate) chain: Chain,
+    pub(crate) writer: LogWriter,
+    pub(crate) tracker: RequestTracker,
+    pub(crate) batcher: Batcher,
+    pub(crate) reads: ReadIndex,
+    pub(crate) lookups: Lookups,
+    pub(crate) peers: Peers,
+    pub(crate) divergence: Divergence,
+    pub(crate) checkpoints: Checkpoints,
+    pub(crate) survey: Survey,
+    pub(crate) key_checks: Vec<KeyCheck>,
+    pub(crate) watchers: Watchers,
+    pub(crate) health: Health,
+}
+
+impl Node {
+    /// Starts a node from its stored state and its peers' stored `incarnations`. Perform the returned actions before
+    /// the first event.
+    pub fn open(
+        config: NodeConfig,
+        mut durable: consensus::Durable,
+        applied: u64,
+        mut state: State,
+        incarnations: BTreeMap<NodeId, u64>,
+        now: Now,
+    ) -> (Self, Vec<Action>) {
+        assert_eq!(durable.committed, applied, "the engine hands out exactly the records that are not applied yet");
+        state.salt_tables(config.seed);
+        state.set_secret(config.secret);
+        durable.members = roster(state.members());
+        let (genesis, unapplied) = (state.cluster_id(), durable.tail.clone());
+        let chain = Chain::new(state, applied, unapplied);
+        let mut cx = Context::new(config, genesis, chain.state().members(), chain.members_ahead(), now);
+        cx.set_level(chain.state().level());
+        let config = cx.config();
+        let engine_config = consensus::Config {
+            protocol: protocol(chain.state().engine()),
+            id: config.id,
+            seed: config.seed,
+            timers: config.timers,
+            chunk_bytes_max: CHUNK_BYTES_MAX,
+            cache_bytes_max: CACHE_BYTES_MAX,
+            tells_commits_late: true,
+        };
+        let leadership = Leadership::new(durable.hard.term);
+        let (engine, output) = Replica::open(engine_config, durable);
+        let mut node = Self {
+            engine,
+            inputs: VecDeque::new(),
+            leadership,
+            transfer: None,
+            checkpoints: Checkpoints::new(chain.state().log()),
+            chain,
+            writer: LogWriter::default(),
+            tracker: RequestTracker::default(),
+            batcher: Batcher::default(),
+            reads: ReadIndex::default(),
+            lookups: Lookups::default(),
+            peers: Peers::new(incarnations, &cx),
+            divergence: Divergence::default(),
+            survey: Survey::default(),
+            key_checks: Vec::new(),
+            watchers: Watchers::default(),
+            health: Health::default(),
+            cx,
+        };
+        node.handle_output(output);
+        node.run_consensus();
+        let actions = node.cx.take_actions();
+        (node, actions)
+    }
+
+    /// Enables [`Notice::Answered`] for each client request, and the balances in [`Notice::Committed`].
+    pub fn tell_details(&mut self, verbose: bool) {
+        self.cx.set_verbose(verbose);
+    }
+
+    /// Returns the applied ledger state.
+    pub fn state(&self) -> &State {
+        self.chain.state()
+    }
+
+    /// Returns the index of the last applied record.
+    pub fn applied(&self) -> u64 {
+        self.chain.applied()
+    }
+
+    /// Returns this node's role, the leader it knows and its term.
+    pub fn role(&self) -> (Role, Option<NodeId>, Term) {
+        (self.leadership.role(), self.leadership.leader(), self.leadership.term())
+    }
+
+    /// Returns whether this node is a serving leader, or knows another leader.
+    pub fn has_leader(&self) -> bool {
+        self.leadership.is_serving() || !self.leadership.is_leader() && self.leadership.leader().is_some()
+    }
+
+    /// Returns this node's peers and their keys. [`Node::others_version`] tracks changes.
+    pub fn others(&self) -> impl Iterator<Item = (NodeId, MemberKey)> {
+        self.cx.contacts().iter().filter(|(id, _)| **id != self.cx.id()).map(|(id, member)| (*id, member.key))
+    }
+
+    /// Increases whenever [`Node::others`] or the order of [`Node::decryption_keys`] changes.
+    pub fn others_version(&self) -> u64 {
+        self.cx.contacts_version()
+    }
+
+    /// Returns this node's X25519 private keys, starting with the one in the member list.
+    pub fn decryption_keys(&self) -> Vec<[u8; 32]> {
+        let listed = self.cx.members().get(self.cx.id().0).map(|member| member.key.0);
+        let mut keys: Vec<_> = self.cx.config().signers.iter().collect();
+        keys.sort_by_key(|signer| Some(signer.verifier().public()) != listed);
+        keys.into_iter().map(SignerKey::decryption_key).collect()
+    }
+
+    /// Returns the version of the applied member list.
+    pub fn members_version(&self) -> u64 {
+        self.chain.state().members().version()
+    }
+
+    /// Returns the cluster's identity, as relays, peers and verifiers know it.
+    pub fn cluster(&self) -> Hash {
+        self.cx.cluster()
+    }
+
+    /// Returns the latest member list that this node knows.
+    pub fn members(&self) -> &Members {
+        self.cx.members()
+    }
+
+    /// Returns a member's name.
+    pub fn name(&self, id: NodeId) -> &str {
+        self.cx.name(id)
+    }
+
+    /// Returns the latest checkpoint of this node's chain.
+    pub fn head(&self) -> Option<&Checkpoint> {
+        self.checkpoints.latest()
+    }
+
+    /// Returns the open group commit window, which still needs its [`Event::Gathered`].
+    pub fn gathering(&self) -> Option<u64> {
+        self.batcher.open_window_id()
+    }
+
+    /// Returns the status of consensus, for tests.
+    #[cfg(any(test, feature = "fuzzing"))]
+    pub fn engine_status(&self) -> consensus::Status {
+        self.engine.status()
+    }
+
+    /// Corrupts a balance in memory, as a flipped bit would, for simulations.
+    #[cfg(any(test, feature = "fuzzing"))]
+    pub fn corrupt_balance_for_tests(&mut self, account: &ledger::Account, balance: ledger::Balance) {
+        self.chain.corrupt_balance_for_tests(account, balance);
+    }
+}

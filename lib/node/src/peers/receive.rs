@@ -1,0 +1,143 @@
+//! Validates and dispatches peer messages, and reacts to changes in connectivity.
+
+use raftbank_api::ApiError;
+use raftbank_consensus::{Input, Message, NodeId};
+use raftbank_ledger::{Hash, MemberKey};
+use raftbank_log::Batch;
+
+use crate::blocks::log_writer::SyncWaiter;
+use crate::event::LinkChange;
+use crate::health::watchers::relay_event;
+use crate::message::{Body, DropReason};
+use crate::node::Node;
+use crate::peers::table::Inbound;
+
+impl Node {
+    pub(crate) fn receive(&mut self, from: NodeId, payload: &[u8]) {
+        match self.peers.open(from, payload, &mut self.cx) {
+            Some(Inbound::Message(body)) => self.dispatch(from, body),
+            Some(Inbound::NewIncarnation { incarnation }) => {
+                let batch = Batch { peers: vec![(from, incarnation)], ..Batch::default() };
+                self.writer.write(batch, SyncWaiter::Peer { peer: from, incarnation }, &mut self.cx);
+            }
+            Some(Inbound::Unsupported(call)) => {
+                let error = ApiError::unsupported(&self.cx.config().software);
+                self.cx.respond_to_peer(from, call, Some(error.into()));
+            }
+            None => {}
+        }
+    }
+
+    fn dispatch(&mut self, from: NodeId, body: Body) {
+        let cx = &mut self.cx;
+        match body {
+            Body::Consensus(message) | Body::ConsensusAt { message, .. } => self.receive_consensus(from, message),
+            Body::Forward { call, request } => self.forwarded(from, call, request),
+            Body::Answer { call, reply } => {
+                self.tracker.peer_responded(from, call, reply, self.chain.state(), cx);
+                if self.tracker.is_decided_by_peer(call.ticket) {
+                    self.look_up_request(call.ticket);
+                }
+            }
+            Body::SignHead { size, root, key } => {
+                let claim = self.checkpoints.sign(from, size, Hash(root), key, cx);
+                self.impossible(from, claim);
+            }
+            Body::HaveHead { size, root, key } => self.checkpoints.confirm(from, size, Hash(root), key, cx),
+            Body::HeadSigned { size, key, signature } => {
+                if self.divergence.is_confirmed_by(from, size, &signature, cx) {
+                    return self.outvoted(from);
+                }
+                self.key_proof_received(from, size, MemberKey(key), &signature);
+                self.checkpoints.add_signature(size, key, signature, self.chain.state().members(), &mut self.cx);
+            }
+            Body::Head { note } => {
+                let claim = self.checkpoints.receive(from, &note, self.chain.state().members(), cx);
+                self.impossible(from, claim);
+            }
+            Body::Beacon { members, .. } if members < cx.members().version() => {
+                let list = cx.members().encode();
+                cx.send(from, Body::Members { list });
+            }
+            Body::Members { list } => {
+                if cx.learn_members(from, &list) {
+                    cx.set_members(self.chain.state().members(), self.chain.members_ahead());
+                    self.peers.members_changed(cx);
+                }
+            }
+            Body::Survey { asked_ms } => self.survey.respond(from, asked_ms, cx),
+            Body::Surveyed { asked_ms, level, old_clients } => {
+                self.survey.record(from, asked_ms, level, old_clients, cx);
+                self.conclude_surveys();
+            }
+            Body::Beacon { .. } | Body::Refused { .. } => {} // handled by `Peers::open`
+        }
+    }
+
+    fn impossible(&mut self, from: NodeId, claim: Option<String>) {
+        if let Some(claim) = claim {
+            self.peers.impossible(from, &claim, &mut self.cx);
+        }
+    }
+
+    /// Passes a message to consensus if its records are plausible. Otherwise it is counted and treated as lost.
+    fn receive_consensus(&mut self, from: NodeId, message: Message) {
+        // Consensus rejects an older term without looking at the records.
+        let is_accepted = message.term() < self.leadership.term() || self.is_plausible(from, &message);
+        if is_accepted {
+            self.inputs.push_back(Input::Receive { from, message });
+        }
+    }
+
+    fn is_plausible(&mut self, from: NodeId, message: &Message) -> bool {
+        let (term, Some(commit)) = (message.term(), message.committed()) else { return true };
+        if !self.divergence.accepts(from, term, commit) {
+            return false;
+        }
+        if let Err((index, violation)) = self.chain.precheck(message) {
+            self.peers.record_drop(from, DropReason::WrongRecord, &self.cx);
+            if (self.leadership.leader(), self.leadership.term()) == (Some(from), term) {
+                self.divergence.ignore_leader(from, term, index);
+            }
+            self.cx.warn(format!("record {index} from {} was dropped: {violation}", self.cx.name(from)));
+            return false;
+        }
+        // A learner decides nothing, so it accepts any timestamp that the voters do.
+        let advance =
+            self.chain.time_advance(message.records(), term, commit).filter(|_| self.cx.is_voter(self.cx.id()));
+        let latest_ms = self.peers.latest_clock_except(from, &self.cx);
+        let Some(ahead_ms) = self.divergence.check_time(from, term, advance, latest_ms) else { return true };
+        self.peers.record_drop(from, DropReason::TimeAhead, &self.cx);
+        self.cx.warn(format!(
+            "a block of {} was rejected: its timestamp is {} s ahead of every other clock. Compare the members' \
+             clocks with bankctl doctor",
+            self.cx.name(from),
+            ahead_ms / 1_000
+        ));
+        false
+    }
+
+    pub(crate) fn link_changed(&mut self, change: LinkChange) {
+        let height = self.chain.height();
+        match change {
+            LinkChange::Relays(relays) => {
+                for (now, before) in relays.iter().zip(self.peers.relays()) {
+                    if now.connected != before.connected {
+                        self.watchers.broadcast(&relay_event(now), &mut self.cx);
+                    }
+                }
+                if self.peers.set_relays(relays) {
+                    self.peers.announce_height(height, &mut self.cx);
+                }
+            }
+            LinkChange::Up(peer) if self.peers.get(peer).is_some() => {
+                self.cx.send_beacon(peer, height);
+                self.checkpoints.send_latest(peer, &mut self.cx);
+                self.inputs.push_back(Input::LinkReset(peer));
+            }
+            LinkChange::Up(_) => {}
+            LinkChange::Down(peer) => self.peers.disconnected(peer),
+        }
+        self.reroute();
+    }
+}

@@ -1,0 +1,252 @@
+//! The table of peers: incarnations, liveness, relays and dropped messages.
+
+use std::collections::BTreeMap;
+
+use raftbank_api::RelayConnection;
+use raftbank_api::software::Software;
+use raftbank_consensus::NodeId;
+
+use crate::context::Context;
+use crate::message::{Body, CallId, DropReason, Envelope};
+use crate::rules;
+
+#[derive(Debug, Default)]
+pub(crate) struct Peer {
+    /// An incarnation whose fsync is pending.
+    storing: Option<u64>,
+    /// When its last valid message arrived. Cleared when it disconnects.
+    heard_ms: Option<u64>,
+    /// Its height as of its last beacon.
+    pub height: u64,
+    /// Its wall clock as of its last message.
+    pub wall_ms: u64,
+    /// Its program as of its last beacon.
+    pub software: Option<Software>,
+    /// A feature level that it requires and this node does not support, and when it last did.
+    pub needs_level: Option<(u32, u64)>,
+    /// Like `heard_ms`, but never cleared.
+    pub last_heard_ms: Option<u64>,
+    /// Why and when its last message was dropped. Cleared by a valid one.
+    pub last_drop: Option<(DropReason, u64)>,
+    /// The messages dropped since this process started.
+    pub drops: BTreeMap<DropReason, DropCount>,
+    /// When it was last told that its incarnation is refused.
+    notified_ms: Option<u64>,
+    /// Why it drops this node's messages, and when it said so.
+    pub refuses_us: Option<(DropReason, u64)>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct DropCount {
+    pub times: u64,
+    pub last_ms: u64,
+}
+
+/// The result of decoding a peer's message.
+#[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "it is destructured at once")]
+pub(crate) enum Inbound {
+    /// A message to dispatch.
+    Message(Body),
+    /// The first contact with a peer, whose incarnation must be stored before its messages are accepted.
+    NewIncarnation { incarnation: u64 },
+    /// The peer has forwarded a request that this build does not know.
+    Unsupported(CallId),
+}
+
+#[derive(Debug)]
+pub(crate) struct Peers {
+    all: BTreeMap<NodeId, Peer>,
+    /// The incarnation first seen for each member, as stored durably.
+    incarnations: BTreeMap<NodeId, u64>,
+    relays: Vec<RelayConnection>,
+    /// The height in the last round of beacons, and its time.
+    announced: (u64, u64),
+}
+
+impl Peers {
+    pub fn new(incarnations: BTreeMap<NodeId, u64>, cx: &Context) -> Self {
+        let mut peers = Self { all: BTreeMap::new(), incarnations, relays: Vec::new(), announced: (0, 0) };
+        peers.members_changed(cx);
+        peers
+    }
+
+    pub fn members_changed(&mut self, cx: &Context) {
+        let mut before = std::mem::take(&mut self.all);
+        self.all = cx.others().into_iter().map(|id| (id, before.remove(&id).unwrap_or_default())).collect();
+    }
+
+    pub fn get(&self, id: NodeId) -> Option<&Peer> {
+        self.all.get(&id)
+    }
+
+    pub fn all(&self) -> impl Iterator<Item = (NodeId, &Peer)> {
+        self.all.iter().map(|(id, peer)| (*id, peer))
+    }
+
+    pub fn incarnation(&self, id: NodeId) -> Option<u64> {
+        self.incarnations.get(&id).copied()
+    }
+
+    pub fn relays(&self) -> &[RelayConnection] {
+        &self.relays
+    }
+
+    /// Returns whether this node is connected to a relay.
+    pub fn is_linked(&self) -> bool {
+        self.relays.iter().any(|relay| relay.connected)
+    }
+
+    /// Returns the highest feature level that a peer supports, if it has sent a beacon.
+    pub fn level(&self, id: NodeId) -> Option<u32> {
+        Some(self.get(id)?.software.as_ref()?.level)
+    }
+
+    /// Returns the live peers that support the cluster's feature level.
+    pub fn reachable(&self, cx: &Context) -> impl Iterator<Item = (NodeId, &Peer)> {
+        self.live(cx).filter(|(id, _)| self.level(*id).is_none_or(|level| level >= cx.level()))
+    }
+
+    /// Returns the peers heard from within the last four beacon intervals.
+    pub fn live(&self, cx: &Context) -> impl Iterator<Item = (NodeId, &Peer)> {
+        self.all().filter(|(_, peer)| peer.heard_ms.is_some_and(|heard_ms| cx.is_recent(heard_ms)))
+    }
+
+    pub fn is_reachable(&self, id: NodeId, cx: &Context) -> bool {
+        id == cx.id() || self.reachable(cx).any(|(other, _)| other == id)
+    }
+
+    /// Returns the members that are not reachable.
+    pub fn missing(&self, cx: &Context) -> Vec<NodeId> {
+        let members = cx.members().iter().map(|(number, _)| NodeId(number));
+        members.filter(|id| !self.is_reachable(*id, cx)).collect()
+    }
+
+    /// Returns whether a quorum is reachable that includes at least one other voter.
+    pub fn has_quorum(&self, cx: &Context) -> bool {
+        let others = self.reachable(cx).filter(|(id, _)| cx.is_voter(*id)).count();
+        others > 0 && others + usize::from(cx.is_voter(cx.id())) >= cx.quorum()
+    }
+
+    /// Decodes a message and records its sender's liveness. Returns `None` if there is nothing more to do with it.
+    pub fn open(&mut self, from: NodeId, frame: &[u8], cx: &mut Context) -> Option<Inbound> {
+        let peer = self.all.get_mut(&from)?;
+        let Envelope { incarnation, wall_ms, body } = match Envelope::decode(frame) {
+            Ok(envelope) => envelope,
+            // A later version has added the variant, which is not the peer's fault.
+            Err(error) if error.is_unknown_variant() => {
+                return Envelope::forwarded_call(frame).map(Inbound::Unsupported);
+            }
+            Err(error) => {
+                self.record_drop(from, DropReason::Unreadable, cx);
+                cx.warn(format!("a frame from {} was dropped: {error}", cx.name(from)));
+                return None;
+            }
+        };
+        if body.level() > cx.config().level_max {
+            if let Body::ConsensusAt { level, .. } = body {
+                peer.needs_level = Some((level, cx.now_ms()));
+            }
+            return None;
+        }
+        if let Body::Refused { incarnation, why } = body {
+            if incarnation == cx.config().incarnation {
+                peer.refuses_us = Some((why, cx.now_ms()));
+            }
+            return None;
+        }
+        match self.incarnations.get(&from) {
+            Some(stored) if rules::is_same_incarnation(*stored, incarnation) => {}
+            Some(_) => {
+                self.refuse_incarnation(from, incarnation, cx);
+                return None;
+            }
+            // First contact. The message is dropped until the incarnation is durable; the peer will retransmit.
+            None => {
+                let is_being_stored = peer.storing.replace(incarnation) == Some(incarnation);
+                return (!is_being_stored).then_some(Inbound::NewIncarnation { incarnation });
+            }
+        }
+        (peer.heard_ms, peer.last_heard_ms) = (Some(cx.now_ms()), Some(cx.now_ms()));
+        (peer.wall_ms, peer.last_drop) = (wall_ms, None);
+        if let Body::Beacon { height, software, .. } = &body {
+            peer.height = *height;
+            peer.software = Some(Software::parse(software));
+        }
+        Some(Inbound::Message(body))
+    }
+
+    pub fn incarnation_stored(&mut self, id: NodeId, incarnation: u64, cx: &Context) {
+        self.incarnations.insert(id, incarnation);
+        if let Some(peer) = self.all.get_mut(&id) {
+            peer.storing = None;
+            // The message that carried it was valid.
+            peer.heard_ms = Some(cx.now_ms());
+        }
+    }
+
+    /// Updates the relay connections. Returns whether more are up than before.
+    pub fn set_relays(&mut self, relays: Vec<RelayConnection>) -> bool {
+        let count = |relays: &[RelayConnection]| relays.iter().filter(|relay| relay.connected).count();
+        let before = count(&std::mem::replace(&mut self.relays, relays));
+        if !self.is_linked() {
+            self.all.values_mut().for_each(|peer| peer.heard_ms = None);
+        }
+        count(&self.relays) > before
+    }
+
+    /// Records that a peer no longer shares a relay with this node.
+    pub fn disconnected(&mut self, id: NodeId) {
+        if let Some(peer) = self.all.get_mut(&id) {
+            peer.heard_ms = None;
+        }
+    }
+
+    /// Sends beacons every ten heartbeats, and within one heartbeat of a change in height.
+    pub fn beacon(&mut self, height: u64, cx: &mut Context) {
+        let heartbeats = if self.has_announced(height) { 10 } else { 1 };
+        if self.is_linked() && cx.since_ms(self.announced.1) >= heartbeats * cx.heartbeat_ms() {
+            self.announce_height(height, cx);
+        }
+    }
+
+    pub fn announce_height(&mut self, height: u64, cx: &mut Context) {
+        self.announced = (height, cx.now_ms());
+        cx.others().into_iter().for_each(|id| cx.send_beacon(id, height));
+    }
+
+    pub fn has_announced(&self, height: u64) -> bool {
+        self.announced.0 == height
+    }
+
+    pub fn record_drop(&mut self, from: NodeId, why: DropReason, cx: &Context) {
+        if let Some(peer) = self.all.get_mut(&from) {
+            peer.last_drop = Some((why, cx.now_ms()));
+            let count = peer.drops.entry(why).or_default();
+            count.times += 1;
+            count.last_ms = cx.now_ms();
+        }
+    }
+
+    /// Counts and logs an impossible claim.
+    pub fn impossible(&mut self, from: NodeId, what: &str, cx: &mut Context) {
+        self.record_drop(from, DropReason::Impossible, cx);
+        cx.warn(format!(
+            "impossible: {} claimed {what}; the message was ignored. One of the two nodes has lost or corrupt \
+             records: stop them one at a time and run `raftbankd --verify` to find out which",
+            cx.name(from)
+        ));
+    }
+
+    /// Drops a message from an unknown incarnation, and tells its sender why once per beacon interval.
+    fn refuse_incarnation(&mut self, from: NodeId, incarnation: u64, cx: &mut Context) {
+        let why = DropReason::OtherIncarnation;
+        self.record_drop(from, why, cx);
+        let Some(peer) = self.all.get_mut(&from) else { return };
+        let since_last_ms = peer.notified_ms.map(|last_ms| cx.since_ms(last_ms));
+        if rules::notifies_refused_peer(since_last_ms, 10 * cx.heartbeat_ms()) {
+            peer.notified_ms = Some(cx.now_ms());
+            cx.send(from, Body::Refused { incarnation, why });
+        }
+    }
+}

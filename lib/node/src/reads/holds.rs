@@ -1,0 +1,79 @@
+//! Lists holds and assets from the applied state.
+
+use raftbank_api::{ASSETS_ASKED_MAX, FailKind, HELD_ROWS_MAX, HeldReply, HeldRow, NodeReply};
+use raftbank_ledger::{Account, Fetched, Pending, RequestId};
+
+use crate::context::failed;
+use crate::node::Node;
+
+/// The most holds that one query scans, since it blocks the node's thread.
+const SCANNED_MAX: usize = 10_000;
+
+impl Node {
+    /// Lists the open holds after `after` in order of expiry, optionally only those of one payer or payee.
+    pub(crate) fn list_holds(&self, account: Option<&str>, after: Option<(u64, String)>) -> NodeReply {
+        let account = match account.map(Account::parse).transpose() {
+            Ok(account) => account,
+            Err(error) => return failed(FailKind::Usage, "bad_name", &error.to_string()),
+        };
+        if let Some(account) = account.as_ref().filter(|account| self.chain.state().balance(account).is_none()) {
+            let message = format!("account {account} does not exist; open it first");
+            return failed(FailKind::Refused, "unknown_account", &message);
+        }
+        let after = match after.map(|(at, id)| RequestId::parse(&id).map(|id| (at, id))).transpose() {
+            Ok(after) => after,
+            Err(error) => return failed(FailKind::Usage, "bad_id", &error.to_string()),
+        };
+        let (mut rows, mut next) = (Vec::new(), None);
+        for (scanned, (id, hold)) in self.chain.state().pendings().open_after(after.as_ref()).enumerate() {
+            if rows.len() == HELD_ROWS_MAX || scanned == SCANNED_MAX {
+                return self.holds_page(rows, next);
+            }
+            next = Some((hold.expires_ms, id.as_str().to_owned()));
+            if account.as_ref().is_none_or(|account| [&hold.from, &hold.to].contains(&account)) {
+                rows.push(row(id, hold));
+            }
+        }
+        self.holds_page(rows, None)
+    }
+
+    /// Lists the holds that expired after `after` and up to `until_ms`. Omits those that are evicted: the caller adds
+    /// them from the archive.
+    pub fn expired(&self, (after_ms, id): (u64, String), until_ms: u64) -> NodeReply {
+        let id = match Some(id).filter(|id| !id.is_empty()).map(|id| RequestId::parse(&id)).transpose() {
+            Ok(id) => id,
+            Err(error) => return failed(FailKind::Usage, "bad_id", &error.to_string()),
+        };
+        let state = self.chain.state();
+        let mut expired = state.pendings().expired((after_ms, id), until_ms.min(state.tip().time_ms));
+        let page: Vec<_> = expired.by_ref().take(HELD_ROWS_MAX).collect();
+        let next = expired.next().and(page.last()).map(|(id, last)| (last.expires_ms, id.as_str().to_owned()));
+        self.holds_page(page.into_iter().map(|(id, hold)| row(id, hold)).collect(), next)
+    }
+
+    /// Returns the holds with these ids, open or finished.
+    pub(crate) fn holds_by_id(&self, ids: &[RequestId], fetched: &Fetched) -> NodeReply {
+        let rows = ids.iter().filter_map(|id| self.chain.state().hold_with(fetched, id).map(|hold| row(id, hold)));
+        self.holds_page(rows.collect(), None)
+    }
+
+    /// Returns the ledger's assets, and the asset of each of these accounts.
+    pub(crate) fn assets(&self, accounts: &[String]) -> NodeReply {
+        if accounts.len() > ASSETS_ASKED_MAX {
+            let message = format!("{} accounts; at most {ASSETS_ASKED_MAX} at a time", accounts.len());
+            return failed(FailKind::Usage, "too_many", &message);
+        }
+        let state = self.chain.state();
+        let code = |name: &String| Some(state.account(&Account::parse(name).ok()?)?.asset.to_string());
+        NodeReply::Assets { assets: state.assets().encode(), of: accounts.iter().map(code).collect() }
+    }
+
+    fn holds_page(&self, rows: Vec<HeldRow>, next: Option<(u64, String)>) -> NodeReply {
+        let tip = self.chain.state().tip();
+        NodeReply::Held(HeldReply { height: tip.height, time_ms: tip.time_ms, rows, next })
+    }
+}
+
+fn row(id: &RequestId, hold: &Pending) -> HeldRow {
+    HeldRow { id: id.as_str().to_owned(), pending: hold.encode() }
+}

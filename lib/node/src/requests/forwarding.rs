@@ -1,0 +1,124 @@
+//! A follower's side of forwarding: when to retry, and how far to trust the leader's response.
+
+use raftbank_api::{ApiError, FailKind, NodeReply, Reply};
+use raftbank_consensus::NodeId;
+use raftbank_ledger::State;
+
+use crate::context::Context;
+use crate::leadership::state::Leadership;
+use crate::membership::key_check::key_check_timeout_ms;
+use crate::membership::survey::survey_timeout_ms;
+use crate::message::CallId;
+use crate::requests::kind::RequestKind;
+use crate::requests::responses::{duplicate_flags, matches_request, recorded, set_duplicate_flags};
+use crate::requests::tracked::{Stage, Ticket};
+use crate::requests::tracker::RequestTracker;
+use crate::rules;
+
+/// Election timeouts after which an unanswered batch is forwarded again; a single request waits for one. A batch can be
+/// a megabyte, and a busy leader may need longer for it.
+const BATCH_RETRY_ELECTIONS: u64 = 5;
+
+impl RequestTracker {
+    /// Returns the requests to route again after the leader or the connectivity has changed.
+    pub fn misrouted(&self, leadership: &Leadership) -> Vec<Ticket> {
+        let (is_leader, leader) = (leadership.is_leader(), leadership.leader());
+        self.select(|tracked| match tracked.stage {
+            Stage::Waiting => true,
+            Stage::Forwarded { to, .. } => is_leader || leader.is_some_and(|leader| leader != to),
+            Stage::Declined { .. } | Stage::Queued | Stage::InBlock => false,
+        })
+    }
+
+    /// Returns the requests that are waiting, or whose frame may have been lost. Checks once per heartbeat.
+    pub fn due_for_retry(&mut self, cx: &Context) -> Vec<Ticket> {
+        if cx.since_ms(self.retried_ms) < cx.heartbeat_ms() {
+            return Vec::new();
+        }
+        self.retried_ms = cx.now_ms();
+        self.select(|tracked| match tracked.stage {
+            Stage::Waiting => true,
+            Stage::Forwarded { at_ms, .. } => {
+                let elections = if matches!(tracked.kind, RequestKind::Batch(_)) { BATCH_RETRY_ELECTIONS } else { 1 };
+                // The leader may first wait for a silent member. A retry would turn its refusal into "unknown".
+                let survey_ms = tracked.kind.raises_level().map_or(0, |_| survey_timeout_ms(cx));
+                let proof_ms = if tracked.kind.is_rekey() { key_check_timeout_ms(cx) } else { 0 };
+                cx.since_ms(at_ms) >= elections * cx.election_ms() + survey_ms + proof_ms
+            }
+            _ => false,
+        })
+    }
+
+    /// Handles a peer's response to a forwarded request.
+    pub fn peer_responded(
+        &mut self,
+        from: NodeId,
+        call: CallId,
+        reply: Option<NodeReply>,
+        state: &State,
+        cx: &mut Context,
+    ) {
+        let ticket = call.ticket;
+        let is_ours = rules::is_for_this_process(call, cx.config().seed);
+        let Some(tracked) = self.all.get_mut(&ticket).filter(|_| is_ours) else { return };
+        // No honest member sends a response of the wrong shape, so that counts as none.
+        match reply.filter(|reply| matches_request(&tracked.kind, reply)) {
+            // Whatever the peer's reason (not the leader, overloaded), the request is retried until its deadline.
+            None | Some(NodeReply::Failed(ApiError { kind: FailKind::NotExecuted, .. })) => {
+                tracked.attempts = rules::attempts_after_return(tracked.attempts);
+                if matches!(tracked.stage, Stage::Forwarded { to, .. } if to == from) {
+                    tracked.stage = Stage::Waiting;
+                }
+            }
+            // This node has become the leader since, so its own log decides the request.
+            Some(_) if !matches!(tracked.stage, Stage::Forwarded { .. } | Stage::Waiting) => {}
+            Some(reply) => {
+                let needs_no_confirmation = matches!(tracked.kind, RequestKind::Read(_))
+                    || reply.error().is_some_and(|error| tracked.kind.is_unrecorded_refusal(error));
+                if needs_no_confirmation || matches!(reply, NodeReply::Failed(ApiError { kind: FailKind::Unknown, .. }))
+                {
+                    self.finish_forwarded(ticket, reply, cx);
+                } else if let Some(duplicates) = self.confirm(ticket, duplicate_flags(&reply), state, cx) {
+                    self.decided_by_peer.insert(ticket, duplicates);
+                }
+            }
+        }
+    }
+
+    /// Responds from this node's own ledger, because a peer may lie about an outcome. An honest leader announces the
+    /// commit just before it responds. Returns the flags if the write is not applied here yet.
+    fn confirm(&mut self, ticket: Ticket, duplicates: Vec<bool>, state: &State, cx: &mut Context) -> Option<Vec<bool>> {
+        let tracked = self.all.get(&ticket)?;
+        let Some(mut reply) = recorded(&tracked.kind, state, tracked.fetched()) else { return Some(duplicates) };
+        // Only the node that executed it knows whether it was a duplicate.
+        set_duplicate_flags(&mut reply, &duplicates);
+        self.finish_forwarded(ticket, reply, cx);
+        None
+    }
+
+    /// Responds to the writes that the leader has answered and `state` now contains.
+    pub fn confirm_decided(&mut self, state: &State, cx: &mut Context) {
+        for (ticket, duplicates) in std::mem::take(&mut self.decided_by_peer) {
+            if let Some(duplicates) = self.confirm(ticket, duplicates, state, cx) {
+                self.decided_by_peer.insert(ticket, duplicates);
+            }
+        }
+    }
+
+    fn finish_forwarded(&mut self, ticket: Ticket, reply: NodeReply, cx: &mut Context) {
+        if let Some(tracked) = self.all.get_mut(&ticket) {
+            // The attempt that was answered is accounted for.
+            tracked.attempts = tracked.attempts.saturating_sub(1);
+        }
+        self.finish(ticket, reply, cx);
+    }
+
+    /// Returns whether the leader has answered this write, but this node cannot confirm that yet.
+    pub fn is_decided_by_peer(&self, ticket: Ticket) -> bool {
+        self.decided_by_peer.contains_key(&ticket)
+    }
+
+    pub fn decided_by_peer(&self) -> Vec<Ticket> {
+        self.decided_by_peer.keys().copied().collect()
+    }
+}

@@ -1,0 +1,106 @@
+//! Parses a request from the wire and rejects malformed ones.
+
+use std::fmt::Display;
+
+use raftbank_api::{ApiError, FailKind, NodeRequest};
+use raftbank_ledger::{Account, Author, LEVEL_MIN, MemberChange, NodeName, Operation, Request, RequestId};
+use raftbank_proofs::is_key;
+
+use crate::requests::batch::ClientBatch;
+use crate::requests::decode::{decode_error, needs_dedicated_request};
+use crate::requests::kind::{Read, RequestKind};
+
+/// A well-formed request, with its options.
+#[derive(Debug)]
+pub(crate) struct ParsedRequest {
+    pub kind: RequestKind,
+    /// Its approximate size in memory.
+    pub bytes: usize,
+    /// Whether a read may be served from this node's possibly stale state.
+    pub local: bool,
+    /// Whether to also return the resulting balances.
+    pub balances: bool,
+    pub timeout_ms: u32,
+}
+
+impl ParsedRequest {
+    /// Parses a request from a client or a peer.
+    ///
+    /// # Errors
+    /// The request is malformed, or is not one that a leader serves.
+    pub fn parse(request: NodeRequest) -> Result<Self, ApiError> {
+        let usage = |code, error: &dyn Display| ApiError::new(FailKind::Usage, code, error.to_string());
+        let balances = matches!(request, NodeRequest::WriteWithBalances { .. });
+        let (kind, bytes, local, timeout_ms) = match request {
+            NodeRequest::Write { request: bytes, by, timeout_ms }
+            | NodeRequest::WriteWithBalances { request: bytes, by, timeout_ms } => {
+                let request = Request::decode(&bytes).map_err(decode_error)?.by(author(&by)?);
+                if let Some(why) = needs_dedicated_request(&request) {
+                    return Err(usage("bad_request", &why));
+                }
+                // A block must have room for what execution adds.
+                let bytes = bytes.len() + request.result_bytes_max();
+                (RequestKind::Write { request, force: false }, bytes, false, timeout_ms)
+            }
+            NodeRequest::ChangeMembers { request: bytes, by, force, timeout_ms } => {
+                let request = Request::decode(&bytes).map_err(decode_error)?.by(author(&by)?);
+                match &request.operation {
+                    Operation::Member(MemberChange::Add { key, .. } | MemberChange::Rekey { key, .. })
+                        if !is_key(&key.0) =>
+                    {
+                        return Err(usage(
+                            "bad_key",
+                            &"invalid public key: run `raftbankd --key` on that machine to print it",
+                        ));
+                    }
+                    Operation::Member(
+                        MemberChange::Add { .. } | MemberChange::Rekey { .. } | MemberChange::Remove { .. },
+                    ) => {}
+                    _ => {
+                        return Err(usage("bad_request", &"this membership change cannot be requested by an operator"));
+                    }
+                }
+                (RequestKind::Write { request, force }, bytes.len(), false, timeout_ms)
+            }
+            NodeRequest::Finalize { id, level, force, timeout_ms } => {
+                let id = RequestId::parse(&id).map_err(|error| usage("bad_id", &error))?;
+                if level <= LEVEL_MIN {
+                    return Err(usage("bad_request", &format!("expected a feature level above {LEVEL_MIN}")));
+                }
+                (RequestKind::Write { request: Request::raise_level(id, level), force }, 128, false, timeout_ms)
+            }
+            NodeRequest::WriteMany { requests, by, timeout_ms } => {
+                // Counted twice: as received, and decoded.
+                let bytes = 2 * requests.len();
+                let batch = ClientBatch::new(requests, author(&by)?)?;
+                let bytes = bytes + batch.len() * size_of::<Request>();
+                (RequestKind::Batch(batch), bytes, false, timeout_ms)
+            }
+            NodeRequest::Balance { account, local, timeout_ms } => {
+                let account = Account::parse(&account).map_err(|error| usage("bad_name", &error))?;
+                (RequestKind::Read(Read::Balance(account)), 64, local, timeout_ms)
+            }
+            NodeRequest::Accounts { local, timeout_ms } => (RequestKind::Read(Read::Accounts), 64, local, timeout_ms),
+            NodeRequest::Get { key, local, timeout_ms } => {
+                let bytes = key.len();
+                (RequestKind::Read(Read::Get(key)), bytes, local, timeout_ms)
+            }
+            NodeRequest::Keys { prefix, after, local, timeout_ms } => {
+                let bytes = prefix.len() + after.as_ref().map_or(0, Vec::len);
+                (RequestKind::Read(Read::Keys(prefix, after)), bytes, local, timeout_ms)
+            }
+            NodeRequest::Lead { node, timeout_ms } => {
+                let node = NodeName::parse(&node).map_err(|error| usage("bad_name", &error))?;
+                (RequestKind::Read(Read::Leads(node)), 64, false, timeout_ms)
+            }
+            _ => return Err(usage("not_here", &"this query is served from the store, not by the node")),
+        };
+        Ok(Self { kind, bytes, local, balances, timeout_ms })
+    }
+}
+
+/// Parses the name of a request's author, which is empty if there is none.
+fn author(name: &str) -> Result<Option<Author>, ApiError> {
+    let author = (!name.is_empty()).then(|| Author::parse(name)).transpose();
+    author.map_err(|error| ApiError::new(FailKind::Usage, "bad_name", error.to_string()))
+}

@@ -1,0 +1,134 @@
+//! Builds responses from the ledger's decisions, and checks the responses of peers.
+
+use std::collections::BTreeSet;
+
+use raftbank_api::{
+    ApiError, BalanceAfter, BalanceReply, FailKind, KeysReply, NodeReply, ValueReply, WriteOutcome, WriteResult,
+    Written,
+};
+use raftbank_ledger::{
+    Account, AccountState, Decision, Fetched, Outcome, Refundable, Request, State, Step, accounts_named,
+};
+
+use crate::context::failed;
+use crate::requests::kind::{Read, RequestKind};
+
+/// Returns the response to writes that are already in the ledger, or that can never be.
+pub(crate) fn recorded(kind: &RequestKind, state: &State, fetched: &Fetched) -> Option<NodeReply> {
+    if let RequestKind::Batch(batch) = kind
+        && let Err(message) = batch.requests()
+    {
+        return Some(failed(FailKind::Usage, "bad_request", &message));
+    }
+    let decisions: Option<Vec<Decision>> =
+        kind.requests().iter().map(|request| state.decide_with(fetched, request)).collect();
+    decisions.filter(|all| !all.is_empty()).map(|all| decided(kind, state.tip().height, &all))
+}
+
+/// Returns the response to writes that were decided in the block at `height`.
+pub(crate) fn decided(kind: &RequestKind, height: u64, decisions: &[Decision]) -> NodeReply {
+    let mut results =
+        kind.requests().iter().zip(decisions).map(|(request, decision)| write_result(request, height, decision));
+    match kind {
+        RequestKind::Write { .. } => results.next().expect("one decision for each request").into(),
+        _ => NodeReply::WrittenMany { results: results.collect() },
+    }
+}
+
+fn write_result(request: &Request, height: u64, decision: &Decision) -> WriteResult {
+    let (height, index, outcome, duplicate) = match decision {
+        Decision::Included { index, outcome } => (height, *index, outcome, false),
+        Decision::Duplicate { height, index, outcome } => (*height, *index, outcome, true),
+        Decision::IdReused => {
+            let id = &request.id;
+            let message =
+                format!("the request id {id} was already used for a different request; a new request needs a new id");
+            return Err(ApiError::new(FailKind::Refused, "id_reused", message));
+        }
+    };
+    let outcome = match outcome {
+        Outcome::Committed => WriteOutcome::Committed,
+        Outcome::Refused(refusal) => {
+            WriteOutcome::Refused { code: refusal.code().to_owned(), message: refusal.to_string() }
+        }
+    };
+    Ok(Written { outcome, height, index, duplicate })
+}
+
+/// Returns the balances of the accounts that a write affects, sorted by name. The list is empty if the write was
+/// refused, and `None` if `state` does not contain it.
+pub(crate) fn balances(kind: &RequestKind, state: &State, fetched: &Fetched) -> Option<Vec<BalanceAfter>> {
+    let [request] = kind.requests() else { return Some(Vec::new()) };
+    let Decision::Duplicate { outcome: Outcome::Committed, .. } = state.decide_with(fetched, request)? else {
+        return Some(Vec::new());
+    };
+    let mut accounts = BTreeSet::new();
+    let hold = request.operation.ended_hold().and_then(|id| state.hold_with(fetched, id));
+    // Unlike its entry, a submitted transaction does not name the accounts of its captures, voids and refunds.
+    if let Some(transaction) = request.transaction() {
+        let holds =
+            transaction.ended_holds().chain(transaction.refunded_ids()).filter_map(|id| state.hold_with(fetched, id));
+        accounts.extend(holds.flat_map(|hold| [hold.from.clone(), hold.to.clone()]));
+        for step in &transaction.steps {
+            let Step::Refund { request, step, .. } = step else { continue };
+            for (_, part) in transaction.refunded(request, *step) {
+                if let Refundable::Moved { from, to, .. } = part {
+                    accounts.extend([from, to]);
+                }
+            }
+        }
+    }
+    accounts_named(&request.operation, hold, |account| _ = accounts.insert(account.clone()));
+    let row = |account: Account| {
+        let (current, held) = (state.account(&account)?, state.pendings().held(&account));
+        Some(BalanceAfter { account: account.as_str().to_owned(), state: current.encode(), held })
+    };
+    Some(accounts.into_iter().filter_map(row).collect())
+}
+
+/// Returns whether a response has the right shape for a request.
+pub(crate) fn matches_request(kind: &RequestKind, reply: &NodeReply) -> bool {
+    match (kind, reply) {
+        (_, NodeReply::Failed(_))
+        | (RequestKind::Write { .. }, NodeReply::Written(_))
+        | (RequestKind::Read(Read::Accounts), NodeReply::Accounts(_)) => true,
+        (RequestKind::Batch(batch), NodeReply::WrittenMany { results }) => batch.len() == results.len(),
+        (
+            RequestKind::Read(Read::Balance(requested)),
+            NodeReply::Balance(BalanceReply { account, state, local: false, .. }),
+        ) => requested.as_str() == account && AccountState::decode(state).is_ok(),
+        (RequestKind::Read(Read::Get(requested)), NodeReply::Value(ValueReply { key, .. })) => requested == key,
+        (RequestKind::Read(Read::Keys(prefix, _)), NodeReply::Keys(KeysReply { keys, .. })) => {
+            keys.iter().all(|(key, _)| key.starts_with(prefix))
+        }
+        (RequestKind::Read(Read::Leads(requested)), NodeReply::Leads { node, .. }) => requested.as_str() == node,
+        _ => false,
+    }
+}
+
+/// Returns the `duplicate` flag of each write in a response.
+pub(crate) fn duplicate_flags(reply: &NodeReply) -> Vec<bool> {
+    match reply {
+        NodeReply::Written(written) => vec![written.duplicate],
+        NodeReply::WrittenMany { results } => {
+            results.iter().map(|result| matches!(result, Ok(Written { duplicate: true, .. }))).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Overwrites the `duplicate` flag of each write in a response.
+pub(crate) fn set_duplicate_flags(reply: &mut NodeReply, flags: &[bool]) {
+    let is_duplicate = |position: usize| flags.get(position).copied().unwrap_or(false);
+    match reply {
+        NodeReply::Written(written) => written.duplicate = is_duplicate(0),
+        NodeReply::WrittenMany { results } => {
+            for (position, result) in results.iter_mut().enumerate() {
+                if let Ok(written) = result {
+                    written.duplicate = is_duplicate(position);
+                }
+            }
+        }
+        _ => {}
+    }
+}

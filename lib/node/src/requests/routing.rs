@@ -1,0 +1,183 @@
+//! The entry point for requests: each is answered at once, or tracked and routed to the leader.
+
+use raftbank_api::{ApiError, FailKind, NodeRequest, Question, STOPPING};
+use raftbank_consensus::NodeId;
+use raftbank_ledger::{Executed, RequestId};
+
+use crate::archive::lookups::IdQuery;
+use crate::context::{IS_STOPPING, failed};
+use crate::membership::survey::Requester;
+use crate::message::CallId;
+use crate::node::Node;
+use crate::requests::kind::{LevelCheck, Read, RequestKind};
+use crate::requests::parse::ParsedRequest;
+use crate::requests::tracked::{Origin, Stage, Ticket};
+use crate::requests::tracker::Route;
+use crate::rules;
+
+const IS_OVERLOADED: &str = "too many requests are in flight on this node; retry shortly";
+
+impl Node {
+    /// Handles a request from a client of this node.
+    pub(crate) fn client_request(&mut self, token: u64, request: NodeRequest) {
+        let reply = match request {
+            _ if self.leadership.is_stopping() && !request.writes() => {
+                failed(FailKind::NotExecuted, STOPPING, IS_STOPPING)
+            }
+            _ if request.level() > self.cx.config().level_max => {
+                ApiError::unsupported(&self.cx.config().software).into()
+            }
+            NodeRequest::Watch(interest) => return self.watch(token, interest),
+            NodeRequest::Checkpoint { size_min, timeout_ms } => {
+                return self.checkpoints.request(token, size_min, timeout_ms, self.has_leader(), &mut self.cx);
+            }
+            NodeRequest::Held { account, after } => self.list_holds(account.as_deref(), after),
+            NodeRequest::HeldById { ids } => return self.query_ids(token, IdQuery::Holds, &ids),
+            NodeRequest::Expired { after, until_ms } => self.expired(after, until_ms),
+            NodeRequest::Returned { ids } => return self.query_ids(token, IdQuery::Refunds, &ids),
+            NodeRequest::RefundTotals { ids } => return self.query_ids(token, IdQuery::RefundTotals, &ids),
+            NodeRequest::DryRun { request, by, height_min } => {
+                return self.begin_dry_run(token, request, by, height_min);
+            }
+            NodeRequest::Assets { accounts } => self.assets(&accounts),
+            NodeRequest::Status => self.status(),
+            NodeRequest::Diagnose => self.diagnosis(),
+            NodeRequest::Find { id } => match RequestId::parse(&id) {
+                Ok(parsed) => return self.query(token, IdQuery::Position, vec![parsed]),
+                Err(error) => failed(FailKind::Usage, "bad_id", &error.to_string()),
+            },
+            NodeRequest::Queue => self.queue_status(),
+            NodeRequest::Upgrade => return self.begin_survey(Requester::Status { token }),
+            _ => return self.admit(request, Origin::Client { token }),
+        };
+        self.cx.reply(token, reply);
+    }
+
+    /// Handles a request that a follower has forwarded.
+    pub(crate) fn forwarded(&mut self, peer: NodeId, call: CallId, request: NodeRequest) {
+        let origin = Origin::Peer { peer, call };
+        if self.tracker.has_origin(&origin) {
+            return; // a retry of a request that is still in progress
+        }
+        if !self.leadership.is_leader() || self.leadership.is_stopping() {
+            return self.cx.respond_to_peer(peer, call, None);
+        }
+        self.admit(request, origin);
+    }
+
+    /// Parses a request, serves it if it is a local read, and tracks it otherwise.
+    fn admit(&mut self, request: NodeRequest, origin: Origin) {
+        let parsed = match ParsedRequest::parse(request) {
+            Ok(parsed) => parsed,
+            Err(error) => return origin.respond(error.into(), &mut self.cx),
+        };
+        if let RequestKind::Read(read) = &parsed.kind
+            && rules::reads_locally(parsed.local)
+        {
+            return origin.respond(self.read(read, parsed.local), &mut self.cx);
+        }
+        if let RequestKind::Read(read) = &parsed.kind
+            && let Some(refusal) = self.refuse_oversized(read)
+        {
+            return origin.respond(refusal, &mut self.cx);
+        }
+        let ticket = self.tracker.add(parsed, origin, self.chain.height(), &self.cx);
+        let (code, message) = match () {
+            () if self.tracker.is_overloaded() => ("overloaded", IS_OVERLOADED),
+            () if self.leadership.is_stopping() => (STOPPING, IS_STOPPING),
+            () => return self.route(ticket),
+        };
+        if self.tracker.decline(ticket, code, message, &mut self.cx) {
+            self.expire_requests();
+        }
+    }
+
+    /// Moves a request to its next stage: the leader's queue, a read barrier, the leader, or waiting for one.
+    pub(crate) fn route(&mut self, ticket: Ticket) {
+        match self.check_level(ticket) {
+            LevelCheck::Open => {}
+            // It is routed again when this node begins to serve.
+            LevelCheck::Wait => return,
+            LevelCheck::Refused(error) => {
+                self.tracker.finish(ticket, error.into(), &mut self.cx);
+                return;
+            }
+        }
+        match self.tracker.route(ticket, &self.leadership, self.peers.is_linked(), self.chain.state(), &mut self.cx) {
+            Some(Route::Block)
+                if self.tracker.get(ticket).is_some_and(|tracked| tracked.kind.raises_level().is_some()) =>
+            {
+                if self.waits_for_archive(ticket) {
+                    return;
+                }
+                self.begin_survey(Requester::Finalize(ticket));
+            }
+            Some(Route::Block) => match (self.key_check(ticket), self.membership_refusal(ticket)) {
+                (None, None) if self.tracker.get(ticket).is_some_and(|tracked| tracked.kind.attests()) => {
+                    self.batcher.attestations.add(ticket);
+                    self.queue_attestation();
+                }
+                (None, None) => self.batcher.queue(ticket),
+                // A retry of a recorded request gets its original outcome instead of a refusal.
+                _ if self.waits_for_archive(ticket) => {}
+                (Some(check), _) => self.begin_key_check(check),
+                (None, Some(error)) => _ = self.tracker.finish(ticket, error.into(), &mut self.cx),
+            },
+            Some(Route::Read) => match self.tracker.get(ticket).map(|tracked| &tracked.kind) {
+                Some(RequestKind::Read(Read::Leads(name))) => {
+                    let name = name.clone();
+                    self.transfer_leadership(ticket, &name);
+                }
+                _ => self.reads.add(ticket),
+            },
+            Some(Route::Respond(reply)) => {
+                if let Some(Origin::Peer { peer, .. }) = self.tracker.finish(ticket, reply, &mut self.cx) {
+                    self.announce_commit(peer);
+                }
+            }
+            // Even without a leader, this node can recognize a duplicate.
+            None if self
+                .tracker
+                .get(ticket)
+                .is_some_and(|tracked| tracked.stage == Stage::Waiting && tracked.kind.count() == 1) =>
+            {
+                self.look_up_request(ticket)
+            }
+            None => {}
+        }
+    }
+
+    /// Routes the waiting requests again, after the leader or the connectivity has changed.
+    pub(crate) fn reroute(&mut self) {
+        for ticket in self.tracker.misrouted(&self.leadership) {
+            self.route(ticket);
+        }
+    }
+
+    /// Forwards again the requests whose frame may have been lost.
+    pub(crate) fn retry_requests(&mut self) {
+        if !self.leadership.is_leader() && self.leadership.leader().is_some() {
+            for ticket in self.tracker.due_for_retry(&self.cx) {
+                self.route(ticket);
+            }
+        }
+    }
+
+    /// Fails the requests whose deadline has passed.
+    pub(crate) fn expire_requests(&mut self) {
+        let due = self.tracker.expired(self.cx.now_ms());
+        self.time_out(due);
+    }
+
+    /// Fails requests that have no outcome.
+    pub(crate) fn time_out(&mut self, tickets: Vec<Ticket>) {
+        if tickets.is_empty() {
+            return;
+        }
+        // A record that is not validated yet could contain any request.
+        let has_decoded_all = self.engine.status().last_index <= self.chain.last_validated();
+        let uncommitted = self.chain.uncommitted().map(|(_, executed)| executed);
+        let blocks: Vec<&Executed> = uncommitted.chain(self.batcher.unproposed()).collect();
+        self.tracker.time_out(tickets, has_decoded_all.then_some(&blocks), self.leadership.leader(), &mut self.cx);
+    }
+}

@@ -1,0 +1,125 @@
+//! Requests that end without an outcome, and the choice between "not executed" and "unknown".
+
+use std::collections::BTreeSet;
+
+use raftbank_api::{FailKind, NodeReply};
+use raftbank_consensus::NodeId;
+use raftbank_ledger::{Executed, RequestId};
+
+use crate::context::{Context, failed};
+use crate::requests::kind::{Read, RequestKind};
+use crate::requests::tracked::{Stage, Ticket, TrackedRequest};
+use crate::requests::tracker::RequestTracker;
+use crate::rules;
+
+impl RequestTracker {
+    /// Returns the requests whose deadline has passed.
+    pub fn expired(&mut self, now_ms: u64) -> Vec<Ticket> {
+        if now_ms < self.due_ms {
+            return Vec::new();
+        }
+        let mut due = Vec::new();
+        self.due_ms = u64::MAX;
+        for (ticket, tracked) in &self.all {
+            if tracked.deadline_ms <= now_ms {
+                due.push(*ticket);
+            } else {
+                self.due_ms = self.due_ms.min(tracked.deadline_ms);
+            }
+        }
+        due
+    }
+
+    /// On exit, returns to their senders the forwarded requests that are in no block, so that they go to the next
+    /// leader. Returns the requests of this node's own clients.
+    pub fn return_all(&mut self, cx: &mut Context) -> Vec<Ticket> {
+        for ticket in self.select(|tracked| !tracked.origin.is_client()) {
+            if self.get(ticket).is_some_and(|tracked| tracked.stage == Stage::InBlock) {
+                self.remove(ticket);
+            } else {
+                self.return_to_sender(ticket, cx);
+            }
+        }
+        self.all.keys().copied().collect()
+    }
+
+    /// Fails requests as "not executed" if no copy can remain, and as "unknown" otherwise. `blocks` are all blocks that
+    /// may still commit, or `None` if some of them have not been decoded.
+    pub fn time_out(
+        &mut self,
+        tickets: Vec<Ticket>,
+        blocks: Option<&[&Executed]>,
+        leader: Option<NodeId>,
+        cx: &mut Context,
+    ) {
+        let expired: Vec<Box<TrackedRequest>> = tickets.into_iter().filter_map(|ticket| self.remove(ticket)).collect();
+        let unsent = expired.iter().filter(|tracked| !tracked.may_commit());
+        let ids = unsent.flat_map(|tracked| tracked.kind.requests()).map(|request| &request.id);
+        let copies = self.copies(ids.collect(), &expired, blocks);
+        let leader = match leader {
+            Some(leader) => format!("the leader is {}", cx.name(leader)),
+            None if cx.members().get(cx.id().0).is_none() => {
+                "this node has left the cluster: use another node".to_owned()
+            }
+            None => "this node knows of no leader".to_owned(),
+        };
+        for tracked in &expired {
+            let reply = without_outcome(tracked, &copies, &leader);
+            tracked.respond(reply, cx);
+        }
+    }
+
+    /// Returns the ids that have another copy: in a block, in a tracked request, or in an expired one that was sent.
+    fn copies<'a>(
+        &self,
+        mut ids: BTreeSet<&'a RequestId>,
+        expired: &[Box<TrackedRequest>],
+        blocks: Option<&[&Executed]>,
+    ) -> BTreeSet<&'a RequestId> {
+        if !rules::searches_for_copies(&ids) {
+            return BTreeSet::new();
+        }
+        let Some(blocks) = blocks else { return ids };
+        let sent = expired.iter().filter(|tracked| tracked.may_commit());
+        let requests = self.all.values().chain(sent).flat_map(|tracked| tracked.kind.requests());
+        let tracked_ids: BTreeSet<&RequestId> =
+            requests.map(|request| &request.id).filter(|id| ids.contains(id)).collect();
+        ids.retain(|id| tracked_ids.contains(id) || blocks.iter().any(|block| block.includes(id)));
+        ids
+    }
+}
+
+/// Builds the error for a request without an outcome. `leader` describes what this node knows of the leader.
+fn without_outcome(tracked: &TrackedRequest, copies: &BTreeSet<&RequestId>, leader: &str) -> NodeReply {
+    let declined = match tracked.stage {
+        Stage::Declined { code, message } => Some((code, message)),
+        _ => None,
+    };
+    let what = match &tracked.kind {
+        RequestKind::Read(Read::Leads(name)) => {
+            let message = format!("{name} is not the leader yet ({leader})");
+            let (code, message) = declined.unwrap_or(("timeout", &message));
+            return failed(FailKind::NotExecuted, code, message);
+        }
+        RequestKind::Read(_) => {
+            let message = format!("no majority of voters responded in time ({leader})");
+            let (code, message) = declined.unwrap_or(("timeout", &message));
+            return failed(FailKind::NotExecuted, code, message);
+        }
+        RequestKind::Write { .. } => "request",
+        RequestKind::Batch(_) => "batch",
+    };
+    let has_copy = tracked.kind.requests().iter().any(|request| copies.contains(&request.id));
+    if rules::is_not_executed(tracked.may_commit(), has_copy) {
+        let message = format!("not executed: this attempt did not reach a leader in time ({leader})");
+        let (code, message) = declined.unwrap_or(("no_leader", &message));
+        return failed(FailKind::NotExecuted, code, message);
+    }
+    let (code, why) = declined.unwrap_or(("outcome_unknown", leader));
+    let advice = match &tracked.kind {
+        RequestKind::Write { request, .. } => format!("retry with --id {}", request.id),
+        _ => "retry with the same ids".to_owned(),
+    };
+    let message = format!("the outcome of the {what} is not known yet ({why}); it may still commit: {advice}");
+    failed(FailKind::Unknown, code, &message)
+}

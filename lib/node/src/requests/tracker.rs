@@ -1,0 +1,297 @@
+//! The table of tracked requests. Its methods for forwarding and timeouts are in the files of those names.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use raftbank_api::NodeReply;
+use raftbank_ledger::{Account, Balance, Decision, Fetched, Request, RequestId, State, postings};
+
+use crate::context::Context;
+use crate::leadership::state::Leadership;
+use crate::requests::kind::RequestKind;
+use crate::requests::parse::ParsedRequest;
+use crate::requests::responses::{balances, decided, recorded};
+use crate::requests::tracked::{LookupState, Origin, Stage, TIMEOUT_MS_MAX, Ticket, TrackedRequest};
+use crate::rules;
+
+/// The most requests that a node tracks.
+const REQUESTS_MAX: usize = 65_536;
+/// The most bytes of requests that a node tracks.
+const REQUESTS_BYTES_MAX: usize = 64 << 20;
+/// The most requests beyond that limit. They are declined, and fail together at the next tick.
+const DECLINED_MAX: usize = 4_096;
+/// The most bytes of declined requests.
+const DECLINED_BYTES_MAX: usize = 8 << 20;
+
+/// The next step for a request that this node serves itself.
+#[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "it is destructured at once")]
+pub(crate) enum Route {
+    /// Queue it for a block.
+    Block,
+    /// Serve it once a quorum has confirmed this node's leadership.
+    Read,
+    /// The response is already known.
+    Respond(NodeReply),
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct RequestTracker {
+    /// Boxed, because removing the oldest entry shifts the others in its B-tree node.
+    pub(super) all: BTreeMap<Ticket, Box<TrackedRequest>>,
+    by_origin: BTreeMap<Origin, Ticket>,
+    /// No deadline passes before this time.
+    pub(super) due_ms: u64,
+    bytes: usize,
+    batches: BTreeSet<Ticket>,
+    /// Writes that the leader has answered but this node has not applied yet, with the leader's duplicate flags.
+    pub(super) decided_by_peer: BTreeMap<Ticket, Vec<bool>>,
+    /// Unapplied writes whose clients want the resulting balances.
+    awaiting_balances: BTreeSet<Ticket>,
+    /// The net effect of the single writes on each balance, where it is not zero.
+    pending: BTreeMap<Account, Balance>,
+    last: Ticket,
+    pub(super) retried_ms: u64,
+}
+
+impl RequestTracker {
+    pub fn get(&self, ticket: Ticket) -> Option<&TrackedRequest> {
+        self.all.get(&ticket).map(|tracked| &**tracked)
+    }
+
+    pub fn all(&self) -> impl Iterator<Item = &TrackedRequest> {
+        self.all.values().map(|tracked| &**tracked)
+    }
+
+    pub fn len(&self) -> usize {
+        self.all.len()
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub fn has_batches(&self) -> bool {
+        !self.batches.is_empty()
+    }
+
+    /// Returns whether a client of this node is waiting. Clients sort first among the origins.
+    pub fn has_clients(&self) -> bool {
+        matches!(self.by_origin.first_key_value(), Some((Origin::Client { .. }, _)))
+    }
+
+    pub fn has_origin(&self, origin: &Origin) -> bool {
+        self.by_origin.contains_key(origin)
+    }
+
+    /// Starts tracking a request. `height` is the applied height.
+    pub fn add(&mut self, parsed: ParsedRequest, origin: Origin, height: u64, cx: &Context) -> Ticket {
+        let ParsedRequest { kind, bytes, balances, timeout_ms, .. } = parsed;
+        self.last += 1;
+        let ticket = self.last;
+        match &kind {
+            RequestKind::Write { request, .. } => self.add_pending(request, 1),
+            RequestKind::Batch(_) => _ = self.batches.insert(ticket),
+            RequestKind::Read(_) => {}
+        }
+        let deadline_ms = cx.now_ms().saturating_add(u64::from(timeout_ms).min(TIMEOUT_MS_MAX));
+        self.bytes += bytes;
+        self.by_origin.insert(origin, ticket);
+        self.due_ms = self.due_ms.min(deadline_ms);
+        if balances {
+            self.awaiting_balances.insert(ticket);
+        }
+        let balances = balances.then(Vec::new);
+        let received_ms = cx.now_ms();
+        let tracked = TrackedRequest {
+            kind,
+            origin,
+            received_ms,
+            deadline_ms,
+            stage: Stage::Waiting,
+            attempts: 0,
+            height,
+            bytes,
+            balances,
+            archive: LookupState::NotStarted,
+        };
+        self.all.insert(ticket, Box::new(tracked));
+        ticket
+    }
+
+    pub fn is_overloaded(&self) -> bool {
+        self.all.len() > REQUESTS_MAX || self.bytes > REQUESTS_BYTES_MAX
+    }
+
+    /// Marks a request to fail at the next tick, so that one costly search for copies serves many. Returns whether so
+    /// many are declined that they must fail now.
+    pub fn decline(&mut self, ticket: Ticket, code: &'static str, message: &'static str, cx: &mut Context) -> bool {
+        let Some(tracked) = self.all.get_mut(&ticket) else { return false };
+        if !tracked.origin.is_client() {
+            self.return_to_sender(ticket, cx);
+            return false;
+        }
+        (tracked.deadline_ms, tracked.stage) = (cx.now_ms(), Stage::Declined { code, message });
+        self.due_ms = cx.now_ms();
+        self.all.len() > REQUESTS_MAX + DECLINED_MAX || self.bytes > REQUESTS_BYTES_MAX + DECLINED_BYTES_MAX
+    }
+
+    /// Returns the next step if this node serves the request. Otherwise forwards it, returns it to its sender or leaves
+    /// it waiting.
+    pub fn route(
+        &mut self,
+        ticket: Ticket,
+        leadership: &Leadership,
+        is_linked: bool,
+        state: &State,
+        cx: &mut Context,
+    ) -> Option<Route> {
+        let tracked = self.all.get_mut(&ticket)?;
+        // Only the leader decodes a batch.
+        if (leadership.is_leader() || matches!(tracked.kind, RequestKind::Write { .. }))
+            && let Some(reply) = recorded(&tracked.kind, state, tracked.fetched())
+        {
+            if self.awaiting_balances.remove(&ticket) {
+                tracked.balances = balances(&tracked.kind, state, tracked.fetched());
+            }
+            return Some(Route::Respond(reply));
+        }
+        if leadership.is_leader() {
+            tracked.stage = Stage::Queued;
+            return Some(if matches!(tracked.kind, RequestKind::Read(_)) { Route::Read } else { Route::Block });
+        }
+        if !tracked.origin.is_client() {
+            self.return_to_sender(ticket, cx);
+        } else if let Some(leader) = leadership.leader().filter(|_| is_linked) {
+            tracked.forward(ticket, leader, cx);
+        } else {
+            tracked.stage = Stage::Waiting;
+        }
+        None
+    }
+
+    /// Returns the ids to look up for a write, unless nothing is evicted or its lookup is in flight or still current.
+    pub fn begin_lookup(&mut self, ticket: Ticket, state: &State) -> Option<Vec<RequestId>> {
+        state.archived()?;
+        let tracked = self.all.get_mut(&ticket)?;
+        let requests = || tracked.kind.requests().iter();
+        if matches!(tracked.archive, LookupState::InFlight) || state.is_covered(tracked.fetched(), requests()) {
+            return None;
+        }
+        let ids = state.lookup(requests());
+        tracked.archive = LookupState::InFlight;
+        Some(ids)
+    }
+
+    /// Parks a request if its lookup is in flight, and returns whether it is.
+    pub fn waits_for_lookup(&mut self, ticket: Ticket) -> bool {
+        let tracked = self.all.get_mut(&ticket).filter(|tracked| matches!(tracked.archive, LookupState::InFlight));
+        tracked.map(|tracked| tracked.stage = Stage::Waiting).is_some()
+    }
+
+    /// Stores the result of a request's lookup. Returns whether the request must be routed again.
+    pub fn lookup_done(&mut self, ticket: Ticket, fetched: Fetched, state: &State, cx: &mut Context) -> bool {
+        let Some(tracked) = self.all.get_mut(&ticket) else { return false };
+        let has_found = !fetched.found.is_empty();
+        tracked.archive = LookupState::Done(Box::new(fetched));
+        if has_found {
+            self.capture_balances(state, None);
+            self.confirm_decided(state, cx);
+        }
+        self.get(ticket).is_some_and(|tracked| tracked.stage == Stage::Waiting)
+    }
+
+    pub fn mark_in_block(&mut self, ticket: Ticket) {
+        if let Some(tracked) = self.all.get_mut(&ticket) {
+            tracked.stage = Stage::InBlock;
+        }
+    }
+
+    pub(super) fn select(&self, predicate: impl Fn(&TrackedRequest) -> bool) -> Vec<Ticket> {
+        self.all.iter().filter(|(_, tracked)| predicate(tracked)).map(|(ticket, _)| *ticket).collect()
+    }
+
+    /// Captures the balances of the writes that `state` now contains. Called after each block, so that a response shows
+    /// the balances as of its own block however late it is sent.
+    pub fn capture_balances(&mut self, state: &State, fetched: Option<&Fetched>) {
+        let Self { all, awaiting_balances, .. } = self;
+        awaiting_balances.retain(|ticket| {
+            let Some(tracked) = all.get_mut(ticket) else { return false };
+            let after = balances(&tracked.kind, state, fetched.unwrap_or(tracked.fetched()));
+            let is_known = after.is_some();
+            tracked.balances = after.or(tracked.balances.take());
+            !is_known
+        });
+    }
+
+    /// Responds to a request and stops tracking it. Returns its origin, or `None` if it has timed out.
+    pub fn finish(&mut self, ticket: Ticket, reply: NodeReply, cx: &mut Context) -> Option<Origin> {
+        self.remove(ticket).map(|mut tracked| tracked.finish(reply, cx))
+    }
+
+    /// Like [`Self::finish`], with the decisions of the block committed at `height`.
+    pub fn decide(&mut self, ticket: Ticket, height: u64, decisions: &[Decision], cx: &mut Context) -> Option<Origin> {
+        let mut tracked = self.remove(ticket)?;
+        let reply = decided(&tracked.kind, height, decisions);
+        Some(tracked.finish(reply, cx))
+    }
+
+    /// Tells a peer that its request had no effect here and never will. An internal request is dropped: the next leader
+    /// creates it again.
+    pub(super) fn return_to_sender(&mut self, ticket: Ticket, cx: &mut Context) {
+        if let Some(tracked) = self.remove(ticket)
+            && let Origin::Peer { peer, call } = tracked.origin
+        {
+            cx.respond_to_peer(peer, call, None);
+        }
+    }
+
+    /// Drops the request of a disconnected client, unless it is a write that may already be in a log.
+    pub fn forget_client(&mut self, token: u64) {
+        let Some(ticket) = self.by_origin.get(&Origin::Client { token }).copied() else { return };
+        let is_droppable = |tracked: &TrackedRequest| {
+            matches!(tracked.kind, RequestKind::Read(_))
+                || !matches!(tracked.stage, Stage::Forwarded { .. } | Stage::InBlock)
+        };
+        if self.get(ticket).is_some_and(is_droppable) {
+            self.remove(ticket);
+        }
+    }
+
+    pub(super) fn remove(&mut self, ticket: Ticket) -> Option<Box<TrackedRequest>> {
+        let tracked = self.all.remove(&ticket)?;
+        self.decided_by_peer.remove(&ticket);
+        self.awaiting_balances.remove(&ticket);
+        self.by_origin.remove(&tracked.origin);
+        self.bytes -= tracked.bytes;
+        match &tracked.kind {
+            RequestKind::Write { request, .. } => {
+                if let Some(request) = rules::pending_to_release(request) {
+                    self.add_pending(request, -1);
+                }
+            }
+            RequestKind::Batch(_) => _ = self.batches.remove(&ticket),
+            RequestKind::Read(_) => {}
+        }
+        Some(tracked)
+    }
+
+    fn add_pending(&mut self, request: &Request, sign: Balance) {
+        // A capture is not counted: its accounts are certain only once it has executed.
+        postings(&request.operation, None, |account, change| {
+            let entry = self.pending.entry(account.clone()).or_insert(0);
+            *entry += change * sign;
+            if *entry == 0 {
+                self.pending.remove(account);
+            }
+        });
+    }
+
+    /// Returns the net effect on a balance of the writes in flight at this node.
+    pub fn pending(&self, account: &Account) -> Balance {
+        let in_batches = self.batches.iter().filter_map(|ticket| match &self.all.get(ticket)?.kind {
+            RequestKind::Batch(batch) => Some(batch.pending(account)),
+            RequestKind::Write { .. } | RequestKind::Read(_) => None,
+        });
+        in_batches.sum::<Balance>() + self.pending.get(account).copied().unwrap_or(0)
+    }
+}

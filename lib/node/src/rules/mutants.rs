@@ -1,0 +1,125 @@
+//! Every mutant of this crate. Each function returns the result of its namesake in `plain.rs`, unless the mutation
+//! suite has enabled a mutant that breaks the rule.
+
+use std::collections::BTreeSet;
+
+use raftbank_api::{MemberVersion, NodeRequest};
+use raftbank_consensus::{Index, Message, Record, Term};
+use raftbank_ledger::{AccountState, Hash, Header, Request, RequestId, Violation};
+use raftbank_planted::planted;
+
+use crate::message::CallId;
+use crate::requests::kind::RequestKind;
+use crate::rules::plain;
+
+// Responses.
+
+pub fn is_not_executed(may_commit: bool, has_copy: bool) -> bool {
+    plain::is_not_executed(may_commit && !planted!(NotExecutedLie), has_copy)
+}
+
+pub fn searches_for_copies(ids: &BTreeSet<&RequestId>) -> bool {
+    plain::searches_for_copies(ids) && !planted!(CopiesForgotten)
+}
+
+pub fn responds_before_commit() -> bool {
+    plain::responds_before_commit() || planted!(AnswerBeforeCommit)
+}
+
+pub fn is_own_proposal(proposed: Term, committed: Term) -> bool {
+    plain::is_own_proposal(proposed, committed) || planted!(AnyCommitAnswers)
+}
+
+pub fn pending_to_release(request: &Request) -> Option<&Request> {
+    plain::pending_to_release(request).filter(|_| !planted!(PendingStays))
+}
+
+// Forwarding.
+
+pub fn retry(kind: &mut RequestKind, timeout_ms: u32) -> NodeRequest {
+    if planted!(RetryNewId)
+        && let RequestKind::Write { request, .. } = kind
+    {
+        let hash = request.id.as_str().bytes().fold(0_u64, |hash, byte| hash.wrapping_mul(257) ^ u64::from(byte));
+        request.id = RequestId::parse(&format!("retry-{hash:x}-{timeout_ms}")).expect("a valid id");
+    }
+    plain::retry(kind, timeout_ms)
+}
+
+pub fn attempts_after_return(attempts: u32) -> u32 {
+    if planted!(GiveBackTrusted) { 0 } else { plain::attempts_after_return(attempts) }
+}
+
+pub fn may_have_own_copy(attempts: u32) -> bool {
+    plain::may_have_own_copy(attempts) && !planted!(OwnCopyIsDuplicate)
+}
+
+pub fn is_for_this_process(call: CallId, process: u64) -> bool {
+    plain::is_for_this_process(call, process) || planted!(LateAnswerTaken)
+}
+
+// Reads.
+
+pub fn reads_locally(accepts_stale: bool) -> bool {
+    plain::reads_locally(accepts_stale) || planted!(LocalReads)
+}
+
+pub fn is_listed(account: &AccountState) -> bool {
+    plain::is_listed(account) && (account.balance != 0 || !planted!(AccountsDropRow))
+}
+
+// Blocks.
+
+pub fn records_to_check(message: &Message) -> &[Record] {
+    if planted!(RecordsNotChecked) { &[] } else { plain::records_to_check(message) }
+}
+
+pub fn extends(header: &Header, previous: Hash) -> bool {
+    plain::extends(header, previous) || planted!(PreviousNotVerified)
+}
+
+pub fn executes_before_acknowledging() -> bool {
+    plain::executes_before_acknowledging() && !planted!(StateNotChecked | WrongResultIgnored)
+}
+
+pub fn applied_or_fatal<T>(applied: Result<Option<T>, Violation>) -> Result<Option<T>, Violation> {
+    if planted!(WrongResultIgnored) { applied.or(Ok(None)) } else { plain::applied_or_fatal(applied) }
+}
+
+// Time.
+
+pub fn block_time_ms(own_ms: u64, quorum_ms: Option<u64>, skew_ms: u64) -> u64 {
+    if planted!(ClockNotCompared) { own_ms } else { plain::block_time_ms(own_ms, quorum_ms, skew_ms) }
+}
+
+pub fn is_time_plausible(ahead_ms: u64, limit_ms: u64) -> bool {
+    plain::is_time_plausible(ahead_ms, limit_ms) || planted!(TimeNotChecked)
+}
+
+// Peers.
+
+pub fn is_same_incarnation(stored: u64, claimed: u64) -> bool {
+    plain::is_same_incarnation(stored, claimed) || planted!(IncarnationNotChecked)
+}
+
+pub fn notifies_refused_peer(since_last_ms: Option<u64>, interval_ms: u64) -> bool {
+    plain::notifies_refused_peer(since_last_ms, interval_ms) && !planted!(OutcastNotTold)
+}
+
+pub fn is_open_dispute(index: Index, committed: Index) -> bool {
+    plain::is_open_dispute(index, committed) && !planted!(DisputeNotTold)
+}
+
+// Upgrades and shutdown.
+
+pub fn announces_level(level: u32) -> bool {
+    plain::announces_level(level) && !planted!(LevelNotAnnounced)
+}
+
+pub fn is_ready_for_level(member: &MemberVersion, level: u32) -> bool {
+    plain::is_ready_for_level(member, level) || planted!(FinalizeTooEarly)
+}
+
+pub fn transfers_before_exit(is_possible: bool) -> bool {
+    plain::transfers_before_exit(is_possible) && !planted!(LeavesWithoutHandover)
+}

@@ -1,0 +1,274 @@
+//! Event dispatch, and the loop that feeds consensus and carries out its output.
+
+use raftbank_consensus::{self as consensus, Input, NodeId, Output, Record, Role, Term};
+use raftbank_ledger::{Violation, header_hash_of};
+
+use crate::action::{Action, Notice};
+use crate::archive::lookups::LookupPurpose;
+use crate::blocks::chain::Validation;
+use crate::blocks::log_writer::SyncWaiter;
+use crate::event::{Event, Now};
+use crate::message::DropReason;
+use crate::node::Node;
+use crate::rules;
+
+impl Node {
+    /// Handles one event and returns the resulting actions, in order.
+    pub fn step(&mut self, now: Now, event: Event) -> Vec<Action> {
+        self.step_in_turn(now, event, false)
+    }
+
+    /// Like [`Node::step`]. `more` promises another event before the actions are performed, so reads can wait to share
+    /// one barrier.
+    pub fn step_in_turn(&mut self, now: Now, event: Event, more: bool) -> Vec<Action> {
+        let mut next = self.lookups.admit(event);
+        while let Some(event) = next.filter(|_| !self.cx.has_stopped()) {
+            self.cx.begin(now, more || self.lookups.has_deferred());
+            self.handle_event(event);
+            next = self.lookups.resume();
+        }
+        self.cx.take_actions()
+    }
+
+    /// Returns whether the node is deferring all events until a lookup completes. The driver should then hold back what
+    /// it can.
+    pub fn is_paused(&self) -> bool {
+        self.lookups.is_paused()
+    }
+
+    fn handle_event(&mut self, event: Event) {
+        match event {
+            Event::Tick => self.tick(),
+            Event::Frame { from, payload } => self.receive(from, &payload),
+            Event::Damaged { from } => self.peers.record_drop(from, DropReason::Damaged, &self.cx),
+            Event::Link(change) => self.link_changed(change),
+            Event::Api { token, request } => self.client_request(token, request),
+            Event::ApiGone { token } => {
+                self.watchers.forget(token, &mut self.cx);
+                self.checkpoints.forget_client(token);
+                self.tracker.forget_client(token);
+            }
+            Event::OldClients(clients) => self.survey.set_old_clients(clients),
+            Event::Synced { group } => self.synced(group),
+            Event::Loaded { peer, from, records } => self.inputs.push_back(Input::Loaded { peer, from, records }),
+            Event::Fetched { job, fetched } => self.fetched(job, fetched),
+            Event::Archived { height } => self.archived(height),
+            Event::Mined { job, nonce } => self.mined(job, nonce),
+            Event::Gathered { turn } => self.batcher.window_expired(turn),
+            Event::Shutdown => self.leadership.begin_shutdown(self.cx.now_ms()),
+        }
+        self.run_consensus();
+        if !self.cx.has_stopped() {
+            self.watchers.publish_trace(&mut self.cx);
+        }
+    }
+
+    fn tick(&mut self) {
+        // Consensus goes first, so that peers learn the commit index before they are asked to sign that head.
+        self.inputs.push_back(Input::Tick);
+        self.run_consensus();
+        if self.cx.has_stopped() {
+            return;
+        }
+        self.build_empty_block();
+        self.expire_requests();
+        self.retry_requests();
+        self.peers.beacon(self.chain.height(), &mut self.cx);
+        self.survey.tick(&self.peers, &mut self.cx);
+        self.conclude_surveys();
+        self.advance_key_checks();
+        self.checkpoints.expire(self.has_leader(), &mut self.cx);
+        if self.leadership.is_leader() {
+            self.checkpoints.collect_signatures(self.chain.state().members(), &mut self.cx);
+            self.advance_membership();
+        } else {
+            self.checkpoints.stop_collecting();
+        }
+        self.check_health();
+        if let Some(index) = self.divergence.disputed_index() {
+            if index <= self.chain.applied() {
+                self.divergence.resolve();
+            }
+            self.divergence.query_peers(self.leader_that_committed(index), &mut self.cx);
+        }
+    }
+
+    /// Returns how many of the next ticks may be delayed and delivered together, right before the next other event. It
+    /// is zero unless consensus and the node are both idle, and at most two heartbeats.
+    pub fn quiet_ticks(&self) -> u32 {
+        let is_idle = self.tracker.len() == 0
+            && self.writer.is_idle()
+            && self.checkpoints.is_idle()
+            && self.survey.is_idle()
+            && self.divergence.disputed_index().is_none()
+            && !self.leadership.is_stopping()
+            && self.peers.has_announced(self.chain.height());
+        let max = 2 * self.cx.config().timers.heartbeat_ticks;
+        if is_idle { self.engine.quiet_ticks().min(max) } else { 0 }
+    }
+
+    /// Runs consensus until it has no input left. Each output is handled in full before the next input.
+    pub(crate) fn run_consensus(&mut self) {
+        while let Some(input) = self.next_input() {
+            let output = self.engine.step(input);
+            self.handle_output(output);
+        }
+        if self.cx.has_stopped() {
+            return;
+        }
+        // During a pause the log write is still held back, and it may contain records that are applied already.
+        if !self.is_paused() {
+            self.chain.end_step();
+            self.writer.write_state(&mut self.cx);
+        }
+        self.batcher.end_step();
+        self.checkpoints.adopt_reached(self.chain.state().members(), &mut self.cx);
+        self.stop_if_done();
+    }
+
+    fn next_input(&mut self) -> Option<Input> {
+        if self.cx.has_stopped() || self.is_paused() {
+            return None;
+        }
+        // New log records are validated first, one at a time. A committed record is thus applied as soon as it passes,
+        // and the next block executes on the applied state instead of on a stack of uncommitted blocks.
+        match self.chain.validate_next(&self.cx) {
+            Some(Validation::Passed(index)) => return Some(Input::Checked(index)),
+            Some(Validation::Failed(record, violation)) => return self.dispute(&record, &violation),
+            Some(Validation::NeedsLookup(ids)) => {
+                self.look_up(LookupPurpose::Validate, ids);
+                return None;
+            }
+            None => self.writer.write_log(&mut self.cx),
+        }
+        if self.inputs.is_empty() {
+            self.build_block();
+            if self.leadership.is_serving() && !self.cx.more_follows() {
+                self.inputs.extend(self.reads.next_barrier());
+            }
+            if self.leadership.is_stopping() {
+                let is_possible = !self.batcher.is_busy() && self.peers.has_quorum(&self.cx);
+                self.inputs.extend(self.leadership.step_down(rules::transfers_before_exit(is_possible)));
+            }
+        }
+        self.inputs.pop_front()
+    }
+
+    /// Carries out one output of consensus. Commits come before writes, so new records are validated on the latest
+    /// state.
+    pub(crate) fn handle_output(&mut self, output: Output) {
+        let Output { group, writes, eager, gated, loads, events } = output;
+        for (to, message) in eager {
+            self.cx.send_consensus(to, message);
+        }
+        for event in events {
+            if self.cx.has_stopped() {
+                return;
+            }
+            self.consensus_event(event);
+        }
+        if self.chain.log_changed(&writes) {
+            self.cx.set_members(self.chain.state().members(), self.chain.members_ahead());
+        }
+        if let Some(group) = group {
+            self.writer.stage(group, writes, gated);
+        }
+        for consensus::Load { peer, from, bytes_max } in loads {
+            self.cx.act(Action::Load { peer, from, bytes_max });
+        }
+    }
+
+    fn consensus_event(&mut self, event: consensus::Event) {
+        match event {
+            consensus::Event::Committed(records) => self.apply_committed(&records),
+            consensus::Event::ReadReady { id, index } => {
+                self.reads.confirmed(id, index);
+                self.serve_reads();
+            }
+            consensus::Event::ReadRefused(id) => {
+                self.reads.refused(id).into_iter().for_each(|ticket| self.route(ticket))
+            }
+            consensus::Event::Refused(_) => self.proposal_refused(),
+            consensus::Event::Role { role, leader, term } => self.role_changed(role, leader, term),
+            consensus::Event::Impossible { from, what } => self.peers.impossible(from, &what, &mut self.cx),
+            consensus::Event::Contradicted(index) => self.stop(
+                6,
+                format!(
+                    "compare with the other nodes first: run `bankctl verify` on each. This node was the leader, \
+                     and a quorum computed a different result for its record {index}. If their ledger is correct, \
+                     this node's state is corrupt; `raftbankd --verify` shows whether its data directory is too"
+                ),
+            ),
+            consensus::Event::HandingOver(to) => {
+                self.transfer_sent();
+                self.cx.notice(Notice::HandingOver { to });
+            }
+            consensus::Event::TransferFailed => match self.transfer.take() {
+                Some(transfer) => self.transfer_timed_out(transfer),
+                None => {
+                    self.cx.info("no member took over leadership; stepping down".to_owned());
+                    self.inputs.extend(self.leadership.transfer_failed());
+                }
+            },
+        }
+    }
+
+    fn role_changed(&mut self, role: Role, leader: Option<NodeId>, term: Term) {
+        let was_deposed = self.leadership.update(role, leader, term);
+        self.cx.notice(Notice::Role { role, leader, term });
+        self.watchers.broadcast(&self.role_event(), &mut self.cx);
+        self.reroute();
+        if was_deposed {
+            // Queued requests go to the next leader. A block that was proposed waits until its log index is decided.
+            let transfers = self.transfer.take().map_or_else(Vec::new, |transfer| transfer.tickets);
+            let rekeys = self.key_checks.drain(..).map(|check| check.ticket).collect();
+            let tickets =
+                [self.batcher.abandon(&mut self.cx), self.reads.abandon(), self.survey.abandon(), transfers, rekeys];
+            tickets.concat().into_iter().for_each(|ticket| self.route(ticket));
+        }
+    }
+
+    /// Refuses a record whose result differs from the leader's.
+    fn dispute(&mut self, record: &Record, violation: &Violation) -> Option<Input> {
+        let (index, term) = (record.index, record.term);
+        let leader = self.leadership.leader().map_or("?", |leader| self.cx.name(leader));
+        self.cx.warn(format!("not acknowledging record {index} of term {term} from {leader}: {violation}"));
+        if let Some(Ok(block)) = record.entry.as_ref().map(|entry| header_hash_of(entry)) {
+            let by = self.leader_that_committed(index);
+            if self.divergence.dispute(index, self.chain.head_with(block), violation.to_string(), by) {
+                by.into_iter().for_each(|by| self.outvoted(by));
+            }
+        }
+        if self.cx.has_stopped() {
+            return None;
+        }
+        self.writer.discard_from(index);
+        self.writer.write_log(&mut self.cx);
+        Some(Input::Dispute(index))
+    }
+
+    /// Returns the leader, if it reports this record as committed.
+    fn leader_that_committed(&self, index: u64) -> Option<NodeId> {
+        self.leadership.leader().filter(|_| self.engine.status().decided >= index)
+    }
+
+    /// Stops the node, because a second member has confirmed the block that it disputes.
+    pub(crate) fn outvoted(&mut self, other: NodeId) {
+        if let Some(reason) = self.divergence.outvoted(other, &self.cx) {
+            self.stop(6, reason);
+        }
+    }
+
+    fn synced(&mut self, group: u64) {
+        match self.writer.synced(group) {
+            Some(SyncWaiter::Engine { group, gated }) => {
+                for (to, message) in gated {
+                    self.cx.send_consensus(to, message);
+                }
+                self.inputs.push_back(Input::Synced(group));
+            }
+            Some(SyncWaiter::Peer { peer, incarnation }) => self.peers.incarnation_stored(peer, incarnation, &self.cx),
+            None => {}
+        }
+    }
+}
