@@ -45,6 +45,17 @@ impl View {
         Ok(Fetched { as_of, asked: ids, found })
     }
 
+    /// Like [`View::fetch`], but for any indexed block, including those that are not in a segment yet.
+    pub(crate) fn fetch_indexed(&self, ids: Vec<RequestId>, as_of: u64) -> Result<Fetched, Error> {
+        let mut found = BTreeMap::new();
+        for id in &ids {
+            if let Some((position, _, entry)) = self.find(id)?.filter(|(position, ..)| position.height() <= as_of) {
+                found.insert(id.clone(), self.archived_row(id, position, &entry, as_of)?);
+            }
+        }
+        Ok(Fetched { as_of, asked: ids, found })
+    }
+
     fn archived_row(
         &self,
         id: &RequestId,

@@ -2,7 +2,9 @@
 
 use std::ops::RangeInclusive;
 
-use raftbank_ledger::{Account, AccountState, Balance, Day, Entry, Hash, Header, Pending, RequestId, Returned, State};
+use raftbank_ledger::{
+    Account, AccountState, Balance, Day, Entry, Fetched, Hash, Header, Pending, RequestId, Returned, State,
+};
 use raftbank_query::{Error as QueryError, Mentions, Position, Source};
 
 use crate::view::Scan;
@@ -63,6 +65,10 @@ impl Source for View {
 
     fn names_after(&self, after: Option<&Account>, limit: usize) -> Result<Vec<Account>, QueryError> {
         Ok(self.names_after(after, limit)?)
+    }
+
+    fn fetch(&self, ids: Vec<RequestId>, as_of: u64) -> Result<Fetched, QueryError> {
+        Ok(self.fetch_indexed(ids, as_of)?)
     }
 
     fn mentions(

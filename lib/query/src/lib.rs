@@ -5,6 +5,7 @@
 //! socket or a disk.
 #![forbid(unsafe_code)]
 
+mod account_metadata;
 mod balances;
 mod blocks;
 mod dated;
@@ -18,6 +19,8 @@ mod payment;
 mod position;
 mod posting;
 mod proofs;
+mod refund;
+mod refusals;
 mod related;
 mod report;
 mod row;
@@ -30,6 +33,7 @@ pub mod wire;
 use raftbank_api::{FailKind, NodeReply, NodeRequest};
 use raftbank_ledger::{Account, RequestId};
 
+pub use self::account_metadata::account_metadata;
 pub use self::balances::{accounts_at, totals_at};
 pub use self::error::Error;
 pub use self::holds::expired;
@@ -39,6 +43,8 @@ pub use self::payment::{Part, Payment, Search, payments_of};
 pub use self::position::Position;
 pub use self::posting::{Posting, Report, add_up, post};
 pub use self::proofs::{balance_now, salted_balance_now, state_at};
+pub use self::refund::{RefundFacts, resolve_refund};
+pub use self::refusals::{explain, recorded_cause};
 pub use self::related::{HOLD_METADATA_KEY, related_holds};
 pub use self::row::{Around, Moved};
 pub use self::sink::Sink;

@@ -2,7 +2,9 @@
 
 use std::ops::RangeInclusive;
 
-use raftbank_ledger::{Account, AccountState, Balance, Day, Entry, Hash, Header, Pending, RequestId, Returned, State};
+use raftbank_ledger::{
+    Account, AccountState, Balance, Day, Entry, Fetched, Hash, Header, Pending, RequestId, Returned, State,
+};
 
 use crate::{Error, Position};
 
@@ -58,6 +60,9 @@ pub trait Source {
 
     /// The entry with this request id or hold id, with its position and its block's time.
     fn find(&self, id: &RequestId) -> Result<Option<(Position, u64, Entry)>, Error>;
+
+    /// The records, finished holds and refund totals under these ids, as of a block.
+    fn fetch(&self, ids: Vec<RequestId>, as_of: u64) -> Result<Fetched, Error>;
 
     /// An account after the request at this position. Its terms are exact only at the end of a block.
     fn account_state(&self, account: &Account, through: Position) -> Result<Option<AccountState>, Error>;

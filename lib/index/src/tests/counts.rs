@@ -83,6 +83,10 @@ impl Source for Counting {
         self.count().names_after(after, limit)
     }
 
+    fn fetch(&self, ids: Vec<RequestId>, as_of: u64) -> Result<raftbank_ledger::Fetched, Error> {
+        Source::fetch(self.count(), ids, as_of)
+    }
+
     fn mentions(
         &self,
         account: &Account,

@@ -11,6 +11,7 @@ mod golden;
 mod model;
 mod proofs;
 mod random;
+mod refusals;
 mod replayed;
 mod reports;
 mod search;
