@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, OldClient};
+use raftbank_api::{AccountReply, ApiError, FailKind, MANY_REQUESTS_MAX, NodeReply, NodeRequest, OldClient};
 use raftbank_ledger::{Account, Block, NodeName, Prefix, State};
 use raftbank_proofs::Join;
 use raftbank_query::listing::{self, NameOrder};
@@ -32,6 +32,10 @@ pub const REPLAYS_MAX: usize = 1;
 pub const QUERIES_MAX: usize = 16;
 /// Streams of all accounts at a time, and as many pages: a slow reader of a stream must not hold up pages.
 pub const LISTS_MAX: usize = 2;
+/// Reads of a few index rows at a time, which complete a balance or resolve a refund. They never wait for a report.
+const POINT_READS_MAX: usize = 8;
+/// Explanations of old refusals at a time.
+const EXPLANATIONS_MAX: usize = 4;
 /// Accounts in all snapshots that are being read or wait for it. Each may keep a copy of its rows alive.
 const SNAPSHOT_ROWS_MAX: u32 = 16 << 20;
 
@@ -47,6 +51,8 @@ pub struct Clients {
     verifications: Arc<Semaphore>,
     replays: Arc<Semaphore>,
     queries: Arc<Semaphore>,
+    point_reads: Arc<Semaphore>,
+    explanations: Arc<Semaphore>,
     name_order: Arc<NameOrder>,
     past_state: Arc<PastState<State>>,
     scrubber: Scrubber,
@@ -92,6 +98,8 @@ impl Clients {
             verifications: Arc::new(Semaphore::new(VERIFICATIONS_MAX)),
             replays: Arc::new(Semaphore::new(REPLAYS_MAX)),
             queries: Arc::new(Semaphore::new(QUERIES_MAX)),
+            point_reads: Arc::new(Semaphore::new(POINT_READS_MAX)),
+            explanations: Arc::new(Semaphore::new(EXPLANATIONS_MAX)),
             name_order,
             past_state: PastState::start(),
             scrubber,
@@ -145,6 +153,7 @@ impl Clients {
         let head = node.state().tip().height;
         if let NodeRequest::AllAccounts { height_min, .. }
         | NodeRequest::AccountPage { height_min, .. }
+        | NodeRequest::ResolveRefund { height_min, .. }
         | NodeRequest::Totals { height_min, .. } = &request
             && let Err(error) = ApiError::unless_reached(head, *height_min)
         {
@@ -210,6 +219,17 @@ impl Clients {
                 self.prove(account, *height, raftbank_query::salted_balance_now, responder, node.state());
                 return None;
             }
+            NodeRequest::ResolveRefund { query, .. } => {
+                let (query, reader) = (query.clone(), self.reader.clone());
+                self.spawn(&self.point_reads, responder, false, move |_| {
+                    direct::view(&reader, head).and_then(|view| raftbank_query::resolve_refund(&view, &query)).into()
+                });
+                return None;
+            }
+            NodeRequest::Explain { positions } => {
+                self.explain(positions, responder, node);
+                return None;
+            }
             NodeRequest::Voters => &self.replays,
             NodeRequest::Report(_)
             | NodeRequest::Movements { .. }
@@ -238,6 +258,47 @@ impl Clients {
         work: impl FnOnce(&Caller) -> Answer + Send + 'static,
     ) {
         tokio::spawn(background::run(Arc::clone(turn), responder, sends_progress, self.reports.clone(), work));
+    }
+
+    /// Names the causes of refusals: at once if the node remembers all of them, and otherwise from the index.
+    fn explain(&self, positions: &[(u64, u32)], responder: Responder<NodeReply>, node: &Node) {
+        if positions.len() > MANY_REQUESTS_MAX {
+            let message = format!("{} positions; at most {MANY_REQUESTS_MAX} at a time", positions.len());
+            responder.finish(&failed(FailKind::Usage, "too_many", message));
+            return;
+        }
+        let known: Vec<_> = positions.iter().map(|position| node.refusal_cause(*position)).collect();
+        let missing: Vec<_> =
+            positions.iter().zip(&known).filter(|(_, cause)| cause.is_none()).map(|(at, _)| *at).collect();
+        if missing.is_empty() {
+            responder.finish(&NodeReply::Explained { causes: known.into_iter().flatten().collect() });
+            return;
+        }
+        let (reader, replays, head) = (self.reader.clone(), Arc::clone(&self.replays), node.state().tip().height);
+        self.spawn(&self.explanations, responder, true, move |caller| {
+            let derived = direct::view(&reader, head)
+                .and_then(|view| raftbank_query::explain(&view, &missing, || replays.try_acquire().ok(), caller));
+            let merge = |derived: Vec<_>| {
+                let mut derived = derived.into_iter();
+                let causes = known.into_iter().filter_map(|cause| cause.or_else(|| derived.next())).collect();
+                NodeReply::Explained { causes }
+            };
+            derived.map(merge).into()
+        });
+    }
+
+    /// Adds an account's metadata as of the height of its balance, and responds.
+    fn complete_account(&self, mut reply: AccountReply, responder: Responder<NodeReply>) {
+        let reader = self.reader.clone();
+        self.spawn(&self.point_reads, responder, false, move |_| {
+            let complete = || -> Result<NodeReply, raftbank_query::Error> {
+                let (account, height) = (Account::parse(&reply.balance.account)?, reply.balance.height);
+                let metadata = raftbank_query::account_metadata(&direct::view(&reader, height)?, &account, height)?;
+                reply.metadata = metadata.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
+                Ok(NodeReply::Account(reply))
+            };
+            complete().into()
+        });
     }
 
     /// Answers a request for a balance proof: at once if that state is at hand, or else once it is rebuilt.
@@ -304,6 +365,9 @@ impl Clients {
 
     /// Hands an answer on. False: the client is gone, or was dropped because it does not keep up.
     pub fn reply(&mut self, token: u64, reply: NodeReply, last: bool) -> bool {
+        if let NodeReply::Account(account) = reply {
+            return self.waiting.remove(&token).map(|responder| self.complete_account(account, responder)).is_some();
+        }
         if last {
             return self.waiting.remove(&token).is_some_and(|responder| responder.finish(&reply));
         }

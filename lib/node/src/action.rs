@@ -112,6 +112,11 @@ pub enum Notice {
         /// How long the client waited.
         waited_ms: u64,
     },
+    /// A client is about to be told `duplicate`, although an earlier attempt by this node may have recorded its request.
+    PossibleDuplicate {
+        /// Identifies the client's request.
+        token: u64,
+    },
     /// A block was committed and applied.
     Committed {
         /// Its height.

@@ -143,6 +143,15 @@ pub enum Body {
         /// Its connected clients that support a lower level.
         old_clients: Vec<OldClient>,
     },
+    /// Tells a follower which entries of a proposed block are its forwarded requests. Sent only to peers of level 3.
+    Proposed {
+        /// The index of the block's record.
+        index: u64,
+        /// The term of that record.
+        term: u64,
+        /// In block order.
+        inclusions: Vec<Inclusion>,
+    },
 }
 
 impl Body {
@@ -160,6 +169,7 @@ impl Body {
             | Self::HaveHead { .. } => 1,
             Self::Forward { request, .. } => request.level(),
             Self::Survey { .. } | Self::Surveyed { .. } => 2,
+            Self::Proposed { .. } => 3,
             Self::ConsensusAt { level, .. } => *level,
         }
     }
@@ -179,6 +189,7 @@ impl Body {
             Self::HaveHead { .. } => "have-head",
             Self::Survey { .. } => "survey",
             Self::Surveyed { .. } => "surveyed",
+            Self::Proposed { .. } => "proposed",
         }
     }
 }
@@ -206,6 +217,7 @@ impl fmt::Display for Body {
             Self::HaveHead { size, .. } => write!(f, "requests a comparison of its chain of {size} blocks"),
             Self::Survey { .. } => write!(f, "queries the supported feature level"),
             Self::Surveyed { level, .. } => write!(f, "supports feature level {level}"),
+            Self::Proposed { index, .. } => write!(f, "has put forwarded requests into record {index}"),
         }
     }
 }
@@ -218,6 +230,17 @@ pub struct CallId {
     pub process: u64,
     /// The request's number within that process.
     pub ticket: u64,
+}
+
+/// The entries that a forwarded request has added to a block.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Inclusion {
+    /// The id from `Forward`.
+    pub call: CallId,
+    /// The index of its first entry.
+    pub first: u32,
+    /// The index of its last entry. Only a batch has several.
+    pub last: u32,
 }
 
 /// The reason why a peer's message was dropped.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use raftbank_api::RefusalCause;
 use raftbank_consensus::{self as consensus, Input, NodeId, Protocol, Replica, Role, Term};
 use raftbank_ledger::{self as ledger, Hash, MemberKey, Members, State};
 use raftbank_proofs::{Checkpoint, SignerKey};
@@ -128,6 +129,11 @@ impl Node {
     /// Returns the applied ledger state.
     pub fn state(&self) -> &State {
         self.chain.state()
+    }
+
+    /// Returns the cause of the refusal at this height and index, if the node still remembers it from executing it.
+    pub fn refusal_cause(&self, position: (u64, u32)) -> Option<RefusalCause> {
+        self.chain.refusals().get(position)
     }
 
     /// Returns the index of the last applied record.

@@ -86,8 +86,8 @@ pub struct Client {
     old: Vec<(Request, Fate)>,
     /// Copy, node, epoch and token of the request that a node is working on.
     pub token: Option<(u64, NodeId, u64, u64)>,
-    /// The height of that node when the request came.
-    pub height: u64,
+    /// Its node could not tell whether its own earlier attempt had recorded the current request.
+    pub is_in_doubt: bool,
     /// Writes acknowledged, and reads answered.
     pub served: (u64, u64),
 }
@@ -115,7 +115,7 @@ impl World {
                 next_number: 0,
                 old: Vec::new(),
                 token: None,
-                height: 0,
+                is_in_doubt: false,
                 served: (0, 0),
             });
             self.later(pauses_us, Event::Client(at));
@@ -140,6 +140,7 @@ impl World {
         let timeout_us = self.kernel.dice.pick(&[200_000, 1_000_000, 3_000_000]);
         let client = &mut self.clients[at];
         client.next_number += 1;
+        client.is_in_doubt = false;
         // One client in two knows a second node.
         let others = at % 2;
         client.command = Some(Command {
@@ -333,7 +334,7 @@ impl World {
         self.kernel.line(format_args!("client {at} hears from {node:?}: {reply:?}"));
         let Some(command) = &self.clients[at].command else { return Ok(()) };
         let reply = match command.task.request() {
-            Some(_) => many::first(command.retry.told(reply), self.known_height(at, command))?,
+            Some(_) => many::first(reply)?,
             None => reply,
         };
         self.client_heard(at, Some(reply))
@@ -341,12 +342,6 @@ impl World {
 
     pub(super) fn client_broken(&mut self, at: usize, copy: u64) -> Result<(), Violation> {
         if self.waits_for(at, copy) { self.client_heard(at, None) } else { Ok(()) }
-    }
-
-    /// A repeat of what stands in the chain up to here must be told as one. Above, the node may take it for a copy of its
-    /// own, and so may the command line if it has sent several.
-    fn known_height(&self, at: usize, command: &Command) -> u64 {
-        if command.retry.is_unknown() { 0 } else { self.clients[at].height }
     }
 
     /// The node has answered, or the connection broke.
@@ -413,7 +408,8 @@ impl World {
     /// A writing command ends, with an answer or with none.
     fn write_ended(&mut self, at: usize, reply: Option<NodeReply>) -> Result<(), Violation> {
         let Some(command) = self.clients[at].command.take() else { return Ok(()) };
-        let known_height = self.known_height(at, &command);
+        // After a lost response, nobody can tell the command's own copy from an earlier submission.
+        self.clients[at].is_in_doubt |= command.retry.is_unknown();
         let fate = match reply {
             Some(NodeReply::Written(Written { outcome, height, index, duplicate })) => {
                 let outcome = match outcome {
@@ -436,7 +432,7 @@ impl World {
         };
         match command.task {
             Task::Write(_) => self.fate_known(at, fate),
-            Task::Repeat(request, first) => same_again(&request, &first, &fate, known_height),
+            Task::Repeat(request, first) => same_again(&request, &first, &fate),
             Task::Reuse(request) => match fate {
                 Fate::Surprise(text) if text.contains("id_reused") => {
                     self.counts.id_reused += 1;
@@ -467,6 +463,7 @@ impl World {
         let Some(open) = client.open.take() else { return Ok(()) };
         if let Fate::Acknowledged { duplicate: true, .. } = fate
             && !open.exposed
+            && !client.is_in_doubt
         {
             violated!("client {at} asked for {} for the first time and hears of a repeat: {fate:?}", open.request.id);
         }
@@ -547,18 +544,14 @@ fn is_committed(fate: &Fate) -> bool {
     matches!(fate, Fate::Acknowledged { outcome, .. } if outcome == "committed")
 }
 
-/// The same request gets the same answer for ever. If it stands in the chain up to the known height, it is told as a repeat.
-fn same_again(request: &Request, first: &Fate, now: &Fate, known_height: u64) -> Result<(), Violation> {
+/// A retry of an acknowledged request gets the same outcome and is a duplicate, at any node and whatever has failed.
+fn same_again(request: &Request, first: &Fate, now: &Fate) -> Result<(), Violation> {
     let place = |fate: &Fate| match fate {
         Fate::Acknowledged { height, index, outcome, .. } => Some((*height, *index, outcome.clone())),
         _ => None,
     };
     match now {
-        Fate::Acknowledged { height, duplicate, .. }
-            if place(now) == place(first) && (*duplicate || *height > known_height) =>
-        {
-            Ok(())
-        }
+        Fate::Acknowledged { duplicate: true, .. } if place(now) == place(first) => Ok(()),
         Fate::NotExecuted | Fate::Unknown => Ok(()),
         other => violated!("{request:?} was {first:?}, and asked again it is {other:?}"),
     }

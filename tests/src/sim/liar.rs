@@ -117,7 +117,7 @@ fn is_boast(body: &Body, liar: &Machine, victim: &Victim<'_>) -> bool {
         Body::Consensus(message) | Body::ConsensusAt { message, .. } => is_raft_boast(message, liar, victim),
         // Who may ask for a change of the members does not lie: it has the bank in its hands.
         Body::Forward { request: NodeRequest::ChangeMembers { .. } | NodeRequest::Finalize { .. }, .. } => false,
-        Body::Answer { .. } | Body::HeadSigned { .. } | Body::Surveyed { .. } => false,
+        Body::Answer { .. } | Body::Proposed { .. } | Body::HeadSigned { .. } | Body::Surveyed { .. } => false,
         _ => true,
     }
 }

@@ -25,9 +25,8 @@ pub(super) fn by(request: &Request) -> String {
     request.by.as_ref().map(ToString::to_string).unwrap_or_default()
 }
 
-/// What a batch's answer says of the request at its front. What stands in the chain up to the known height must be told
-/// as a repeat.
-pub(super) fn first(reply: NodeReply, known_height: u64) -> Result<NodeReply, Violation> {
+/// Returns the result of a batch's first request, and checks that the others are duplicates.
+pub(super) fn first(reply: NodeReply) -> Result<NodeReply, Violation> {
     let NodeReply::WrittenMany { results } = reply else { return Ok(reply) };
     let [first, second, rest @ ..] = &results[..] else {
         violated!("a batch of at least two is answered by {results:?}");
@@ -43,10 +42,7 @@ pub(super) fn first(reply: NodeReply, known_height: u64) -> Result<NodeReply, Vi
     if !is_repeat {
         violated!("the second of two equal requests of a batch is no repeat of the first: {results:?}");
     }
-    let is_told = |old: &&WriteResult| match old {
-        Ok(Written { height, duplicate, .. }) => *duplicate || *height > known_height,
-        Err(_) => false,
-    };
+    let is_told = |old: &&WriteResult| matches!(old, Ok(Written { duplicate: true, .. }));
     if let Some(old) = rest.iter().find(|old| !is_told(old)) {
         violated!("an old request at the end of a batch is told as {old:?}");
     }

@@ -337,7 +337,6 @@ impl World {
                     process.tokens.insert(token, client);
                     if let Some(client) = self.clients.get_mut(client) {
                         client.token = Some((copy, node, epoch, token));
-                        client.height = process.node.state().tip().height;
                     }
                 }
                 process.driver.push(node::Event::Api { token, request });
@@ -478,6 +477,10 @@ impl World {
             self.counts.transfers += u64::from(elected && self.successors.remove(&(node, *term)));
             let role = self.observer.role(node, *role, *term);
             self.judged(role)?;
+        }
+        if let Notice::PossibleDuplicate { token } = notice {
+            let is_asking = |client: &&mut Client| client.token.is_some_and(|(.., open)| open == *token);
+            self.clients.iter_mut().filter(is_asking).for_each(|client| client.is_in_doubt = true);
         }
         if let Notice::HandingOver { to } = notice
             && let Some(process) = &self.machine(node).process

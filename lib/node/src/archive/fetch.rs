@@ -78,10 +78,10 @@ impl Node {
                 }
             }
             // Which ids it needs depends on the state, which may have changed meanwhile.
-            Some(LookupPurpose::IdQuery { token, query: IdQuery::DryRun(kind) })
-                if !self.chain.state().is_covered(&fetched, kind.requests().iter()) =>
+            Some(LookupPurpose::IdQuery { token, query: IdQuery::DryRun(run) })
+                if !self.chain.state().is_covered(&fetched, run.kind.requests().iter()) =>
             {
-                self.dry_run(token, kind);
+                self.dry_run(token, run);
             }
             Some(LookupPurpose::IdQuery { token, query }) if Some(fetched.as_of) < self.chain.state().archived() => {
                 self.look_up(LookupPurpose::IdQuery { token, query }, fetched.asked);

@@ -16,7 +16,16 @@ pub(crate) enum IdQuery {
     Holds,
     Refunds,
     RefundTotals,
-    DryRun(Box<RequestKind>),
+    DryRun(Box<DryRun>),
+}
+
+/// A write to execute without recording it.
+#[derive(Debug)]
+pub(crate) struct DryRun {
+    pub kind: RequestKind,
+    pub is_remainder: bool,
+    /// Whether the client knows the response that has the cause of a refusal.
+    pub is_explained: bool,
 }
 
 #[derive(Debug)]

@@ -12,6 +12,7 @@ use crate::blocks::attestations::AttestationPacer;
 use crate::blocks::group_commit::GroupCommit;
 use crate::context::Context;
 use crate::requests::kind::RequestKind;
+use crate::requests::remainders::RefundedInBlock;
 use crate::requests::tracked::Ticket;
 use crate::requests::tracker::RequestTracker;
 
@@ -187,6 +188,7 @@ impl Batcher {
         let (count_max, bytes_max) = (cx.config().batch_requests_max, cx.config().batch_bytes_max);
         let room = self.queue.len().min(count_max);
         let (mut tickets, mut requests, mut bytes) = (Vec::with_capacity(room), Vec::with_capacity(room), 0);
+        let mut refunded = tracker.has_remainders().then(RefundedInBlock::default);
         while let Some(ticket) =
             self.queue.front().copied().filter(|_| requests.len() < count_max && self.queue.len() > left_min)
         {
@@ -197,6 +199,9 @@ impl Batcher {
                 let is_full = bytes + size > bytes_max || requests.len() + tracked.kind.count() > count_max;
                 // A level record counts only as the first request of its block.
                 if (is_full || tracked.kind.raises_level().is_some()) && !tickets.is_empty() {
+                    break;
+                }
+                if refunded.as_mut().is_some_and(|refunded| !refunded.admit(tracked)) {
                     break;
                 }
                 bytes += size;

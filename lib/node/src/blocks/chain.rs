@@ -16,6 +16,7 @@ use raftbank_proofs::Head;
 use crate::action::Notice;
 use crate::blocks::member_checks::check_members;
 use crate::context::Context;
+use crate::reads::refusals::RecentRefusals;
 use crate::rules;
 
 type ExecutedBlock = (Header, Executed);
@@ -62,6 +63,7 @@ pub(crate) struct Chain {
     member_changes: Vec<(Index, Members)>,
     /// The archive's entries for the next unvalidated record.
     fetched: Fetched,
+    refusals: RecentRefusals,
 }
 
 impl Chain {
@@ -75,6 +77,7 @@ impl Chain {
             cached,
             member_changes: Vec::new(),
             fetched: Fetched::default(),
+            refusals: RecentRefusals::default(),
         };
         chain.push(&unapplied);
         chain
@@ -107,6 +110,10 @@ impl Chain {
 
     pub fn state(&self) -> &State {
         &self.state
+    }
+
+    pub fn refusals(&self) -> &RecentRefusals {
+        &self.refusals
     }
 
     pub fn height(&self) -> u64 {
@@ -335,7 +342,7 @@ impl Chain {
             self.validated.clear();
             self.execute(record, cx)?
         };
-        let Some((header, executed)) = block else { return Ok(None) };
+        let Some((header, mut executed)) = block else { return Ok(None) };
         let requests = executed.requests();
         let mut balances: Vec<(Account, Option<Balance>, AccountState)> = Vec::new();
         if with_balances {
@@ -343,7 +350,9 @@ impl Chain {
             balances.extend(changed.map(|(account, before, after)| (account.clone(), before, after)));
             balances.sort_unstable_by(|(one, ..), (other, ..)| one.cmp(other));
         }
+        let blames = std::mem::take(&mut executed.blames);
         let delta = self.state.commit(executed, &header)?;
+        self.refusals.push_block(header.height, blames);
         let (height, hash) = (delta.tip.height, delta.tip.hash);
         Ok(Some((delta, Notice::Committed { height, hash, requests, balances })))
     }

@@ -21,6 +21,7 @@ impl Node {
             self.writer.applied(write);
             if let Some(notice) = notice {
                 self.checkpoints.append_root(self.chain.state().log());
+                self.tracker.record_committed(record.index, record.term, self.chain.height());
                 self.tracker.capture_balances(self.chain.state(), None);
                 self.watchers.committed(&notice, &mut self.cx);
                 self.cx.notice(notice);
@@ -37,6 +38,7 @@ impl Node {
             }
             self.resolve_proposal(record.index, record.term);
             self.tracker.confirm_decided(self.chain.state(), &mut self.cx);
+            self.tracker.serve_accounts(self.chain.state(), &mut self.cx);
             self.serve_reads();
         }
     }

@@ -115,7 +115,18 @@ impl Node {
             return None;
         }
         let time_ms = self.peers.block_time_ms(&self.cx);
-        let executed = match self.chain.uncommitted().next().filter(|_| is_speculative) {
+        let in_flight = self.chain.uncommitted().next().filter(|_| is_speculative);
+        let requests = if self.tracker.has_remainders() {
+            let selected = || tickets.iter().map(|(ticket, _)| *ticket);
+            self.tracker.reduce_remainders(selected(), state, &fetched, in_flight.map(|(_, parent)| parent));
+            selected()
+                .filter_map(|ticket| self.tracker.get(ticket))
+                .flat_map(|tracked| tracked.kind.requests())
+                .collect()
+        } else {
+            requests
+        };
+        let executed = match in_flight {
             Some((header, parent)) => state.execute_behind_with(&fetched, (header, parent), requests, time_ms),
             None => state.execute_with(&fetched, requests, time_ms),
         };
@@ -172,7 +183,9 @@ impl Node {
         if rules::responds_before_commit() {
             self.respond_to_block(height, &waiters);
         }
-        self.batcher.propose(Proposal { index: applied + 1, term, height, waiters });
+        let proposal = Proposal { index: applied + 1, term, height, waiters };
+        self.tracker.announce_proposal(&proposal, &self.peers, &mut self.cx);
+        self.batcher.propose(proposal);
         self.inputs.push_back(Input::Propose { term, last_index: applied, entry, members });
     }
 

@@ -54,7 +54,14 @@ impl Node {
         let request =
             Request { id, by, date: None, metadata: Metadata::default(), operation: Operation::Member(change) };
         let kind = RequestKind::Write { request, force: false };
-        let parsed = ParsedRequest { kind, bytes: 0, local: false, balances: false, timeout_ms: TIMEOUT_MS };
+        let parsed = ParsedRequest {
+            kind,
+            bytes: 0,
+            local: false,
+            balances: false,
+            is_remainder: false,
+            timeout_ms: TIMEOUT_MS,
+        };
         let ticket = self.tracker.add(parsed, Origin::Internal, self.chain.height(), &self.cx);
         self.route(ticket);
     }

@@ -39,6 +39,7 @@ impl Node {
                     self.look_up_request(call.ticket);
                 }
             }
+            Body::Proposed { index, term, inclusions } => self.tracker.proposal_announced(index, term, inclusions, cx),
             Body::SignHead { size, root, key } => {
                 let claim = self.checkpoints.sign(from, size, Hash(root), key, cx);
                 self.impossible(from, claim);

@@ -29,7 +29,7 @@ impl Node {
                 let totals = |id| self.chain.state().returned_with(fetched, id).map(Returned::encode);
                 NodeReply::RefundTotals { rows: ids.iter().map(totals).collect() }
             }
-            IdQuery::DryRun(kind) => self.answer_dry_run(&kind, fetched),
+            IdQuery::DryRun(run) => self.answer_dry_run(*run, fetched),
         }
     }
 

@@ -2,58 +2,66 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_api::{ApiError, BalanceAfter, FailKind, NodeReply, NodeRequest, UPGRADE_REQUIRED};
+use raftbank_api::{ApiError, BalanceAfter, FailKind, NodeReply, NodeRequest, RefusalCause, UPGRADE_REQUIRED};
 use raftbank_ledger::{Fetched, Outcome, accounts_named};
 
-use crate::archive::lookups::IdQuery;
+use crate::archive::lookups::{DryRun, IdQuery};
 use crate::node::Node;
+use crate::reads::refusals::cause;
 use crate::requests::kind::{RequestKind, level_too_low};
 use crate::requests::parse::ParsedRequest;
 use crate::requests::responses::{balances, decided};
 
 impl Node {
-    /// Starts a dry run, after the same checks as for a write.
-    pub(crate) fn begin_dry_run(&mut self, token: u64, request: Vec<u8>, by: String, height_min: u64) {
-        let checked = ParsedRequest::parse(NodeRequest::Write { request, by, timeout_ms: 0 }).and_then(
-            |ParsedRequest { kind, .. }| {
-                ApiError::unless_reached(self.chain.height(), height_min)?;
-                let (needed, level) = (kind.level(), self.chain.state().level());
-                if needed > level {
-                    return Err(ApiError::new(FailKind::Refused, UPGRADE_REQUIRED, level_too_low(needed, level)));
-                }
-                let accounts = self.chain.state().account_count();
-                if kind.attests() && !self.batcher.attestations.admits_dry_run(self.cx.now_ms(), accounts) {
-                    let message = "this node has just summed all accounts for another dry run; retry shortly";
-                    return Err(ApiError::new(FailKind::NotExecuted, "overloaded", message));
-                }
-                Ok(kind)
-            },
-        );
+    /// Starts a dry run, after the same checks as for the `write` itself.
+    pub(crate) fn begin_dry_run(&mut self, token: u64, write: NodeRequest, height_min: u64, is_explained: bool) {
+        let checked = ParsedRequest::parse(write).and_then(|ParsedRequest { kind, is_remainder, .. }| {
+            ApiError::unless_reached(self.chain.height(), height_min)?;
+            let (needed, level) = (kind.level(), self.chain.state().level());
+            if needed > level {
+                return Err(ApiError::new(FailKind::Refused, UPGRADE_REQUIRED, level_too_low(needed, level)));
+            }
+            let accounts = self.chain.state().account_count();
+            if kind.attests() && !self.batcher.attestations.admits_dry_run(self.cx.now_ms(), accounts) {
+                let message = "this node has just summed all accounts for another dry run; retry shortly";
+                return Err(ApiError::new(FailKind::NotExecuted, "overloaded", message));
+            }
+            Ok(DryRun { kind, is_remainder, is_explained })
+        });
         match checked {
-            Ok(kind) => self.dry_run(token, Box::new(kind)),
+            Ok(run) => self.dry_run(token, Box::new(run)),
             Err(error) => self.cx.reply(token, error.into()),
         }
     }
 
-    pub(crate) fn dry_run(&mut self, token: u64, kind: Box<RequestKind>) {
-        let ids = self.chain.state().lookup(kind.requests().iter());
-        self.query(token, IdQuery::DryRun(kind), ids);
+    pub(crate) fn dry_run(&mut self, token: u64, run: Box<DryRun>) {
+        let ids = self.chain.state().lookup(run.kind.requests().iter());
+        self.query(token, IdQuery::DryRun(run), ids);
     }
 
     /// `fetched` must cover the request.
-    pub(crate) fn answer_dry_run(&self, kind: &RequestKind, fetched: &Fetched) -> NodeReply {
-        let state = self.chain.state();
+    pub(crate) fn answer_dry_run(&self, run: DryRun, fetched: &Fetched) -> NodeReply {
+        let (state, DryRun { mut kind, is_remainder, is_explained }) = (self.chain.state(), run);
+        if let (true, RequestKind::Write { request, .. }) = (is_remainder, &mut kind)
+            && let Some(reduced) = state.remainder(fetched, None, request).and_then(|left| request.reduced_to(left))
+        {
+            *request = reduced;
+        }
+        let kind = &kind;
         let executed = state.execute_with(fetched, kind.requests(), self.cx.wall_ms());
         let written = match decided(kind, state.tip().height + 1, &executed.decisions) {
             NodeReply::Written(written) => written,
             refusal => return refusal,
         };
+        let reply = |entry, balances| match is_explained {
+            true => {
+                let cause = executed.blames.first().map_or_else(RefusalCause::default, |(_, blame)| cause(blame));
+                NodeReply::ExplainedDryRun { written, entry, balances, cause }
+            }
+            false => NodeReply::DryRun { written, entry, balances },
+        };
         let Some(entry) = executed.entries().pop() else {
-            return NodeReply::DryRun {
-                written,
-                entry: Vec::new(),
-                balances: balances(kind, state, fetched).unwrap_or_default(),
-            };
+            return reply(Vec::new(), balances(kind, state, fetched).unwrap_or_default());
         };
         let changed: BTreeMap<_, _> = executed.accounts_changed().map(|(account, _, after)| (account, after)).collect();
         let mut rows = BTreeMap::new();
@@ -68,6 +76,6 @@ impl Node {
                 );
             });
         }
-        NodeReply::DryRun { written, entry: entry.encode(), balances: rows.into_values().collect() }
+        reply(entry.encode(), rows.into_values().collect())
     }
 }

@@ -1,12 +1,12 @@
 //! Serves balances, account listings and key-value reads from the applied state.
 
-use raftbank_api::{
-    AccountsReply, BalanceReply, FailKind, KEYS_ROWS_MAX, KeysReply, NodeReply, REPLY_BYTES_MAX, ValueReply,
-};
+use raftbank_api::{AccountsReply, FailKind, KEYS_ROWS_MAX, KeysReply, NodeReply, REPLY_BYTES_MAX, ValueReply};
 
 use crate::context::failed;
 use crate::node::Node;
 use crate::requests::kind::{Read, RequestKind};
+use crate::requests::responses::{account_details, balance};
+use crate::requests::tracked::Origin;
 use crate::rules;
 
 /// More accounts than this never fit into one response, as a row has over 40 bytes. Only 0.2.0 clients list them all.
@@ -22,7 +22,13 @@ impl Node {
                 // Its deadline may have passed.
                 if let Some(RequestKind::Read(read)) = self.tracker.get(ticket).map(|tracked| &tracked.kind) {
                     let reply = self.read(&read.clone(), false);
-                    self.tracker.finish(ticket, reply, &mut self.cx);
+                    let is_balance = matches!(reply, NodeReply::Balance(_));
+                    // The follower may wait to apply this height.
+                    if let Some(Origin::Peer { peer, .. }) = self.tracker.finish(ticket, reply, &mut self.cx)
+                        && is_balance
+                    {
+                        self.announce_commit(peer);
+                    }
                 }
             }
         }
@@ -44,26 +50,9 @@ impl Node {
         }
         let (state, height) = (self.chain.state(), self.chain.height());
         match read {
-            Read::Balance(account) => match state.account(account) {
-                Some(current) => {
-                    let (held, pending) = (state.pendings().held(account), self.tracker.pending(account));
-                    NodeReply::Balance(BalanceReply {
-                        account: account.to_string(),
-                        state: current.encode(),
-                        held,
-                        pending,
-                        height,
-                        local,
-                    })
-                }
-                None => {
-                    let message = match account.is_world() {
-                        true => format!("account {account} does not exist; each asset has its own, such as world:EUR"),
-                        false => format!("account {account} does not exist; open it first"),
-                    };
-                    failed(FailKind::Refused, "unknown_account", &message)
-                }
-            },
+            Read::Balance(account) => balance(state, account, self.tracker.pending(account), local)
+                .map_or_else(NodeReply::Failed, NodeReply::Balance),
+            Read::Account(account) => account_details(state, account, self.tracker.pending(account), local),
             Read::Accounts => {
                 let (second, (counted, listed)) = (self.cx.now_ms() / 1_000, self.reads.listed);
                 let listed = state.account_count() + if second == counted { listed } else { 0 };

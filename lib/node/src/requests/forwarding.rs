@@ -2,15 +2,15 @@
 
 use raftbank_api::{ApiError, FailKind, NodeReply, Reply};
 use raftbank_consensus::NodeId;
-use raftbank_ledger::State;
+use raftbank_ledger::{Amount, Remainder, State};
 
 use crate::context::Context;
 use crate::leadership::state::Leadership;
 use crate::membership::key_check::key_check_timeout_ms;
 use crate::membership::survey::survey_timeout_ms;
 use crate::message::CallId;
-use crate::requests::kind::RequestKind;
-use crate::requests::responses::{duplicate_flags, matches_request, recorded, set_duplicate_flags};
+use crate::requests::kind::{Read, RequestKind};
+use crate::requests::responses::{account_details, duplicate_flags, matches_request, recorded, set_duplicate_flags};
 use crate::requests::tracked::{Stage, Ticket};
 use crate::requests::tracker::RequestTracker;
 use crate::rules;
@@ -72,17 +72,57 @@ impl RequestTracker {
             }
             // This node has become the leader since, so its own log decides the request.
             Some(_) if !matches!(tracked.stage, Stage::Forwarded { .. } | Stage::Waiting) => {}
+            Some(NodeReply::Balance(balance)) if matches!(tracked.kind, RequestKind::Read(Read::Account(_))) => {
+                // The first response counts, or retries would keep raising the height for a node that is behind.
+                self.awaiting_height.entry(ticket).or_insert(balance);
+                self.serve_account(ticket, state, cx);
+            }
             Some(reply) => {
                 let needs_no_confirmation = matches!(tracked.kind, RequestKind::Read(_))
                     || reply.error().is_some_and(|error| tracked.kind.is_unrecorded_refusal(error));
                 if needs_no_confirmation || matches!(reply, NodeReply::Failed(ApiError { kind: FailKind::Unknown, .. }))
                 {
                     self.finish_forwarded(ticket, reply, cx);
-                } else if let Some(duplicates) = self.confirm(ticket, duplicate_flags(&reply), state, cx) {
-                    self.decided_by_peer.insert(ticket, duplicates);
+                } else {
+                    self.peer_decided(ticket, &reply, state, cx);
                 }
             }
         }
+    }
+
+    fn peer_decided(&mut self, ticket: Ticket, reply: &NodeReply, state: &State, cx: &mut Context) {
+        if let NodeReply::RemainderWritten { amount, .. } = reply {
+            let amount = amount.and_then(|units| Amount::new(units).ok());
+            self.adopt_reduction(ticket, amount.map_or(Remainder::Legs, Remainder::Amount), state);
+        }
+        let mut duplicates = duplicate_flags(reply);
+        // A later attempt is a duplicate of the one that an earlier response has reported as new.
+        let earlier = self.decided_by_peer.remove(&ticket).unwrap_or_default();
+        duplicates.iter_mut().zip(earlier).for_each(|(flag, earlier)| *flag &= earlier);
+        if let Some(duplicates) = self.confirm(ticket, duplicates, state, cx) {
+            self.decided_by_peer.insert(ticket, duplicates);
+        }
+    }
+
+    /// Responds to the account reads whose height `state` has reached.
+    pub fn serve_accounts(&mut self, state: &State, cx: &mut Context) {
+        for ticket in Vec::from_iter(self.awaiting_height.keys().copied()) {
+            self.serve_account(ticket, state, cx);
+        }
+    }
+
+    fn serve_account(&mut self, ticket: Ticket, state: &State, cx: &mut Context) {
+        let height = state.tip().height;
+        let Some(leaders) = self.awaiting_height.get(&ticket).filter(|balance| balance.height <= height) else {
+            return;
+        };
+        let Some(RequestKind::Read(Read::Account(account))) = self.get(ticket).map(|tracked| &tracked.kind) else {
+            return;
+        };
+        // The leader sees the writes of all nodes, but a later block may contain those that it counted as pending.
+        let pending = if leaders.height == height { leaders.pending } else { self.pending(account) };
+        let reply = account_details(state, account, pending, false);
+        self.finish(ticket, reply, cx);
     }
 
     /// Responds from this node's own ledger, because a peer may lie about an outcome. An honest leader announces the

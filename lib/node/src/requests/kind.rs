@@ -24,6 +24,8 @@ pub(crate) enum RequestKind {
 pub(crate) enum Read {
     /// An account's balance and the amount on hold.
     Balance(Account),
+    /// The same with its freeze. A follower forwards it as `Balance`, only to learn the height that it must reach.
+    Account(Account),
     Accounts,
     Get(Vec<u8>),
     /// Keys with a prefix, starting after a key.
@@ -38,7 +40,7 @@ impl Display for RequestKind {
         match self {
             Self::Write { request, .. } => write!(f, "{} {}", request.verb(), request.id),
             Self::Batch(batch) => write!(f, "batch of {}", batch.len()),
-            Self::Read(Read::Balance(account)) => write!(f, "balance {account}"),
+            Self::Read(Read::Balance(account) | Read::Account(account)) => write!(f, "balance {account}"),
             Self::Read(Read::Accounts) => f.write_str("accounts"),
             Self::Read(Read::Get(key)) => write!(f, "get {:?}", String::from_utf8_lossy(key)),
             Self::Read(Read::Keys(prefix, _)) => write!(f, "get --list {:?}", String::from_utf8_lossy(prefix)),
@@ -66,7 +68,7 @@ impl RequestKind {
             Self::Batch(batch) => {
                 NodeRequest::WriteMany { requests: batch.packed().to_vec(), by: name(batch.author()), timeout_ms }
             }
-            Self::Read(Read::Balance(account)) => {
+            Self::Read(Read::Balance(account) | Read::Account(account)) => {
                 NodeRequest::Balance { account: account.as_str().to_owned(), local, timeout_ms }
             }
             Self::Read(Read::Accounts) => NodeRequest::Accounts { local, timeout_ms },

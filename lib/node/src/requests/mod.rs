@@ -7,13 +7,16 @@
 //! - "Not executed" means that this attempt had no effect and never will, and that the node holds no other copy.
 //! - A request keeps its id through every retry, so it cannot execute twice.
 //! - An outcome comes from this node's own ledger, never from a peer's word.
+//! - A request that was acknowledged before it arrived is reported as a duplicate.
 //! - The number of requests, their bytes and their timeouts are bounded.
 
 pub(crate) mod batch;
 mod decode;
+mod duplicates;
 mod forwarding;
 pub(crate) mod kind;
 pub(crate) mod parse;
+pub(crate) mod remainders;
 pub(crate) mod responses;
 mod routing;
 mod timeouts;

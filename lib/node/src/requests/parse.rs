@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use raftbank_api::{ApiError, FailKind, NodeRequest};
-use raftbank_ledger::{Account, Author, LEVEL_MIN, MemberChange, NodeName, Operation, Request, RequestId};
+use raftbank_ledger::{Account, Author, LEVEL_MIN, MemberChange, NodeName, Operation, Remainder, Request, RequestId};
 use raftbank_proofs::is_key;
 
 use crate::requests::batch::ClientBatch;
@@ -20,6 +20,8 @@ pub(crate) struct ParsedRequest {
     pub local: bool,
     /// Whether to also return the resulting balances.
     pub balances: bool,
+    /// Whether it is a refund that the leader may reduce to what is left of its payment.
+    pub is_remainder: bool,
     pub timeout_ms: u32,
 }
 
@@ -30,16 +32,21 @@ impl ParsedRequest {
     /// The request is malformed, or is not one that a leader serves.
     pub fn parse(request: NodeRequest) -> Result<Self, ApiError> {
         let usage = |code, error: &dyn Display| ApiError::new(FailKind::Usage, code, error.to_string());
-        let balances = matches!(request, NodeRequest::WriteWithBalances { .. });
+        let is_remainder = matches!(request, NodeRequest::WriteRemainder { .. });
+        let balances = is_remainder || matches!(request, NodeRequest::WriteWithBalances { .. });
         let (kind, bytes, local, timeout_ms) = match request {
             NodeRequest::Write { request: bytes, by, timeout_ms }
+            | NodeRequest::WriteRemainder { request: bytes, by, timeout_ms }
             | NodeRequest::WriteWithBalances { request: bytes, by, timeout_ms } => {
                 let request = Request::decode(&bytes).map_err(decode_error)?.by(author(&by)?);
                 if let Some(why) = needs_dedicated_request(&request) {
                     return Err(usage("bad_request", &why));
                 }
                 // A block must have room for what execution adds.
-                let bytes = bytes.len() + request.result_bytes_max();
+                let bytes = match is_remainder.then(|| request.reduced_to(Remainder::Legs)).flatten() {
+                    Some(transaction) => transaction.encode().len() + transaction.result_bytes_max(),
+                    None => bytes.len() + request.result_bytes_max(),
+                };
                 (RequestKind::Write { request, force: false }, bytes, false, timeout_ms)
             }
             NodeRequest::ChangeMembers { request: bytes, by, force, timeout_ms } => {
@@ -80,6 +87,10 @@ impl ParsedRequest {
                 let account = Account::parse(&account).map_err(|error| usage("bad_name", &error))?;
                 (RequestKind::Read(Read::Balance(account)), 64, local, timeout_ms)
             }
+            NodeRequest::Account { account, local, timeout_ms } => {
+                let account = Account::parse(&account).map_err(|error| usage("bad_name", &error))?;
+                (RequestKind::Read(Read::Account(account)), 64, local, timeout_ms)
+            }
             NodeRequest::Accounts { local, timeout_ms } => (RequestKind::Read(Read::Accounts), 64, local, timeout_ms),
             NodeRequest::Get { key, local, timeout_ms } => {
                 let bytes = key.len();
@@ -95,7 +106,7 @@ impl ParsedRequest {
             }
             _ => return Err(usage("not_here", &"this query is served from the store, not by the node")),
         };
-        Ok(Self { kind, bytes, local, balances, timeout_ms })
+        Ok(Self { kind, bytes, local, balances, is_remainder, timeout_ms })
     }
 }
 

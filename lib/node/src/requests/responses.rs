@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use raftbank_api::{
-    ApiError, BalanceAfter, BalanceReply, FailKind, KeysReply, NodeReply, ValueReply, WriteOutcome, WriteResult,
-    Written,
+    AccountReply, ApiError, BalanceAfter, BalanceReply, FailKind, KeysReply, NodeReply, ValueReply, WriteOutcome,
+    WriteResult, Written,
 };
 use raftbank_ledger::{
-    Account, AccountState, Decision, Fetched, Outcome, Refundable, Request, State, Step, accounts_named,
+    Account, AccountState, Balance, Decision, Fetched, Outcome, Refundable, Request, State, Step, accounts_named,
 };
 
 use crate::context::failed;
@@ -86,15 +86,39 @@ pub(crate) fn balances(kind: &RequestKind, state: &State, fetched: &Fetched) -> 
     Some(accounts.into_iter().filter_map(row).collect())
 }
 
+/// Reads an account's balance. `pending` is the net effect of the writes in flight.
+pub(crate) fn balance(
+    state: &State,
+    account: &Account,
+    pending: Balance,
+    local: bool,
+) -> Result<BalanceReply, ApiError> {
+    let Some(current) = state.account(account) else {
+        let message = match account.is_world() {
+            true => format!("account {account} does not exist; each asset has its own, such as world:EUR"),
+            false => format!("account {account} does not exist; open it first"),
+        };
+        return Err(ApiError::new(FailKind::Refused, "unknown_account", message));
+    };
+    let (held, height) = (state.pendings().held(account), state.tip().height);
+    Ok(BalanceReply { account: account.to_string(), state: current.encode(), held, pending, height, local })
+}
+
+/// Reads an account's balance and freeze. Its metadata is not in the state, so the daemon adds it for the same height.
+pub(crate) fn account_details(state: &State, account: &Account, pending: Balance, local: bool) -> NodeReply {
+    let details = |balance| AccountReply { balance, is_frozen: state.is_frozen(account), metadata: Vec::new() };
+    balance(state, account, pending, local).map(details).map_or_else(NodeReply::Failed, NodeReply::Account)
+}
+
 /// Returns whether a response has the right shape for a request.
 pub(crate) fn matches_request(kind: &RequestKind, reply: &NodeReply) -> bool {
     match (kind, reply) {
         (_, NodeReply::Failed(_))
-        | (RequestKind::Write { .. }, NodeReply::Written(_))
+        | (RequestKind::Write { .. }, NodeReply::Written(_) | NodeReply::RemainderWritten { .. })
         | (RequestKind::Read(Read::Accounts), NodeReply::Accounts(_)) => true,
         (RequestKind::Batch(batch), NodeReply::WrittenMany { results }) => batch.len() == results.len(),
         (
-            RequestKind::Read(Read::Balance(requested)),
+            RequestKind::Read(Read::Balance(requested) | Read::Account(requested)),
             NodeReply::Balance(BalanceReply { account, state, local: false, .. }),
         ) => requested.as_str() == account && AccountState::decode(state).is_ok(),
         (RequestKind::Read(Read::Get(requested)), NodeReply::Value(ValueReply { key, .. })) => requested == key,
@@ -109,7 +133,7 @@ pub(crate) fn matches_request(kind: &RequestKind, reply: &NodeReply) -> bool {
 /// Returns the `duplicate` flag of each write in a response.
 pub(crate) fn duplicate_flags(reply: &NodeReply) -> Vec<bool> {
     match reply {
-        NodeReply::Written(written) => vec![written.duplicate],
+        NodeReply::Written(written) | NodeReply::RemainderWritten { written, .. } => vec![written.duplicate],
         NodeReply::WrittenMany { results } => {
             results.iter().map(|result| matches!(result, Ok(Written { duplicate: true, .. }))).collect()
         }

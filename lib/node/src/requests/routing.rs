@@ -37,7 +37,14 @@ impl Node {
             NodeRequest::Returned { ids } => return self.query_ids(token, IdQuery::Refunds, &ids),
             NodeRequest::RefundTotals { ids } => return self.query_ids(token, IdQuery::RefundTotals, &ids),
             NodeRequest::DryRun { request, by, height_min } => {
-                return self.begin_dry_run(token, request, by, height_min);
+                return self.begin_dry_run(token, NodeRequest::Write { request, by, timeout_ms: 0 }, height_min, false);
+            }
+            NodeRequest::ExplainedDryRun { request, by, height_min, is_remainder } => {
+                let write = match is_remainder {
+                    true => NodeRequest::WriteRemainder { request, by, timeout_ms: 0 },
+                    false => NodeRequest::Write { request, by, timeout_ms: 0 },
+                };
+                return self.begin_dry_run(token, write, height_min, true);
             }
             NodeRequest::Assets { accounts } => self.assets(&accounts),
             NodeRequest::Status => self.status(),
@@ -103,7 +110,7 @@ impl Node {
                 return;
             }
         }
-        match self.tracker.route(ticket, &self.leadership, self.peers.is_linked(), self.chain.state(), &mut self.cx) {
+        match self.tracker.route(ticket, &self.leadership, &self.peers, self.chain.state(), &mut self.cx) {
             Some(Route::Block)
                 if self.tracker.get(ticket).is_some_and(|tracked| tracked.kind.raises_level().is_some()) =>
             {
@@ -174,6 +181,7 @@ impl Node {
         if tickets.is_empty() {
             return;
         }
+        tickets.iter().for_each(|ticket| self.tracker.finish_before_timeout(*ticket, self.chain.state(), &mut self.cx));
         // A record that is not validated yet could contain any request.
         let has_decoded_all = self.engine.status().last_index <= self.chain.last_validated();
         let uncommitted = self.chain.uncommitted().map(|(_, executed)| executed);

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use raftbank_api::{FailKind, NodeReply};
+use raftbank_api::{ApiError, FailKind, NodeReply};
 use raftbank_consensus::NodeId;
-use raftbank_ledger::{Executed, RequestId};
+use raftbank_ledger::{Executed, RequestId, State};
 
 use crate::context::{Context, failed};
 use crate::requests::kind::{Read, RequestKind};
+use crate::requests::responses::recorded;
 use crate::requests::tracked::{Stage, Ticket, TrackedRequest};
 use crate::requests::tracker::RequestTracker;
 use crate::rules;
@@ -41,6 +42,22 @@ impl RequestTracker {
             }
         }
         self.all.keys().copied().collect()
+    }
+
+    /// Responds to an expiring request for which there is something better to say than that it timed out.
+    pub fn finish_before_timeout(&mut self, ticket: Ticket, state: &State, cx: &mut Context) {
+        let Some(tracked) = self.get(ticket) else { return };
+        let reply = match (&tracked.kind, self.awaiting_height.get(&ticket)) {
+            (_, Some(leaders)) => {
+                ApiError::unless_reached(state.tip().height, leaders.height).err().map(NodeReply::from)
+            }
+            // It was forwarded again only to learn whether it is a duplicate.
+            (RequestKind::Write { .. }, _) if tracked.attempts > 1 => recorded(&tracked.kind, state, tracked.fetched()),
+            _ => None,
+        };
+        if let Some(reply) = reply {
+            self.finish(ticket, reply, cx);
+        }
     }
 
     /// Fails requests as "not executed" if no copy can remain, and as "unknown" otherwise. `blocks` are all blocks that

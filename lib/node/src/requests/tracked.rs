@@ -1,13 +1,14 @@
 //! One request that awaits its response.
 
-use raftbank_api::{ApiError, BalanceAfter, FailKind, NodeReply};
+use raftbank_api::{ApiError, BalanceAfter, FailKind, NodeReply, NodeRequest};
 use raftbank_consensus::NodeId;
-use raftbank_ledger::Fetched;
+use raftbank_ledger::{Fetched, Remainder};
 
 use crate::action::Notice;
 use crate::context::Context;
 use crate::message::{Body, CallId};
 use crate::requests::kind::RequestKind;
+use crate::requests::remainders::RemainderRefund;
 use crate::rules;
 
 /// Numbers the requests that a node tracks, in order of arrival. Unrelated to the client's request id.
@@ -15,6 +16,9 @@ pub(crate) type Ticket = u64;
 
 /// The cap on a client's timeout.
 pub(crate) const TIMEOUT_MS_MAX: u64 = 3_600_000;
+
+/// The lowest feature level of a binary that knows `WriteRemainder`.
+const REMAINDER_LEVEL: u32 = 3;
 
 /// The source of a request, which receives the response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -59,6 +63,7 @@ pub(crate) struct TrackedRequest {
     /// The resulting balances, captured when it is applied; `None` if the client did not ask for them.
     pub balances: Option<Vec<BalanceAfter>>,
     pub(super) archive: LookupState,
+    pub(super) remainder: Option<Box<RemainderRefund>>,
 }
 
 /// The progress of a request's archive lookup. Most requests need none, because the leader looks up whole blocks.
@@ -79,7 +84,7 @@ impl TrackedRequest {
         self.attempts > 0 || self.stage == Stage::InBlock
     }
 
-    pub(super) fn forward(&mut self, ticket: Ticket, to: NodeId, cx: &mut Context) {
+    pub(super) fn forward(&mut self, ticket: Ticket, to: NodeId, its_level: Option<u32>, cx: &mut Context) {
         let now_ms = cx.now_ms();
         self.attempts = self.attempts.saturating_add(1);
         let since_ms = match self.stage {
@@ -90,17 +95,26 @@ impl TrackedRequest {
         let timeout_ms = u32::try_from(self.deadline_ms.saturating_sub(now_ms)).unwrap_or(u32::MAX);
         let is_retry = self.attempts > 1;
         let request = if is_retry { rules::retry(&mut self.kind, timeout_ms) } else { self.kind.to_wire(timeout_ms) };
+        let request = match request {
+            // An older leader executes the refund as it is.
+            NodeRequest::Write { request, by, timeout_ms }
+                if self.remainder.is_some() && its_level >= Some(REMAINDER_LEVEL) =>
+            {
+                NodeRequest::WriteRemainder { request, by, timeout_ms }
+            }
+            request => request,
+        };
         let call = CallId { process: cx.config().seed, ticket };
         cx.transmit(to, Body::Forward { call, request }, is_retry);
     }
 
-    /// Sends the final response, corrected for this node's own retries and completed with the balances.
+    /// Sends the final response, completed with the balances or the reduction of a refund.
     pub(super) fn finish(&mut self, reply: NodeReply, cx: &mut Context) -> Origin {
-        let has_own_copy = rules::may_have_own_copy(self.attempts);
+        let reduced_to = self.remainder.as_ref().and_then(|refund| refund.reduced_to);
         let reply = match reply {
             // A leader's refusal applies to one attempt only.
             NodeReply::Failed(error)
-                if has_own_copy && error.kind == FailKind::Refused && self.kind.is_unrecorded_refusal(&error) =>
+                if self.attempts > 0 && error.kind == FailKind::Refused && self.kind.is_unrecorded_refusal(&error) =>
             {
                 let message =
                     format!("{}. However, an earlier copy of this request may still be executed", error.message);
@@ -109,9 +123,14 @@ impl TrackedRequest {
             NodeReply::Written(written) if self.balances.is_some() => {
                 NodeReply::WrittenWithBalances { written, balances: self.balances.take().unwrap_or_default() }
             }
+            NodeReply::Written(written) => match reduced_to {
+                Some(Remainder::Amount(amount)) => NodeReply::RemainderWritten { written, amount: Some(amount.get()) },
+                Some(Remainder::Legs) => NodeReply::RemainderWritten { written, amount: None },
+                None => NodeReply::Written(written),
+            },
             reply => reply,
         };
-        self.respond(if has_own_copy { reply.without_own_copies(self.height) } else { reply }, cx);
+        self.respond(reply, cx);
         self.origin
     }
 

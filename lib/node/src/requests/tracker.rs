@@ -2,13 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftbank_api::NodeReply;
+use raftbank_api::{BalanceReply, NodeReply};
 use raftbank_ledger::{Account, Balance, Decision, Fetched, Request, RequestId, State, postings};
 
+use crate::action::Notice;
 use crate::context::Context;
 use crate::leadership::state::Leadership;
+use crate::peers::table::Peers;
+use crate::requests::duplicates::Inclusions;
 use crate::requests::kind::RequestKind;
 use crate::requests::parse::ParsedRequest;
+use crate::requests::remainders::RemainderRefund;
 use crate::requests::responses::{balances, decided, recorded};
 use crate::requests::tracked::{LookupState, Origin, Stage, TIMEOUT_MS_MAX, Ticket, TrackedRequest};
 use crate::rules;
@@ -45,6 +49,11 @@ pub(crate) struct RequestTracker {
     batches: BTreeSet<Ticket>,
     /// Writes that the leader has answered but this node has not applied yet, with the leader's duplicate flags.
     pub(super) decided_by_peer: BTreeMap<Ticket, Vec<bool>>,
+    /// Account reads that wait until this node has applied the height of the leader's response.
+    pub(super) awaiting_height: BTreeMap<Ticket, BalanceReply>,
+    pub(super) inclusions: Inclusions,
+    /// The number of tracked refunds of a remainder.
+    pub(super) remainders: usize,
     /// Unapplied writes whose clients want the resulting balances.
     awaiting_balances: BTreeSet<Ticket>,
     /// The net effect of the single writes on each balance, where it is not zero.
@@ -85,7 +94,12 @@ impl RequestTracker {
 
     /// Starts tracking a request. `height` is the applied height.
     pub fn add(&mut self, parsed: ParsedRequest, origin: Origin, height: u64, cx: &Context) -> Ticket {
-        let ParsedRequest { kind, bytes, balances, timeout_ms, .. } = parsed;
+        let ParsedRequest { kind, bytes, balances, is_remainder, timeout_ms, .. } = parsed;
+        // A follower reads the balances from its own state.
+        let balances = balances && origin.is_client();
+        let remainder = is_remainder.then(|| kind.requests().first().cloned()).flatten();
+        let remainder = remainder.map(|submitted| Box::new(RemainderRefund { submitted, reduced_to: None }));
+        self.remainders += usize::from(remainder.is_some());
         self.last += 1;
         let ticket = self.last;
         match &kind {
@@ -113,6 +127,7 @@ impl RequestTracker {
             bytes,
             balances,
             archive: LookupState::NotStarted,
+            remainder,
         };
         self.all.insert(ticket, Box::new(tracked));
         ticket
@@ -141,28 +156,36 @@ impl RequestTracker {
         &mut self,
         ticket: Ticket,
         leadership: &Leadership,
-        is_linked: bool,
+        peers: &Peers,
         state: &State,
         cx: &mut Context,
     ) -> Option<Route> {
-        let tracked = self.all.get_mut(&ticket)?;
+        if !self.is_decided_by_peer(ticket) {
+            self.reduce(ticket, None);
+        }
+        let leader = leadership.leader().filter(|_| peers.is_linked() && !leadership.is_leader());
+        let tracked = self.all.get(&ticket)?;
         // Only the leader decodes a batch.
         if (leadership.is_leader() || matches!(tracked.kind, RequestKind::Write { .. }))
             && let Some(reply) = recorded(&tracked.kind, state, tracked.fetched())
+            // The leader may know whether an earlier attempt of this very request has recorded it.
+            && !(leader.is_some() && self.clear_own_copies(ticket, &mut reply.clone(), cx))
         {
+            let tracked = self.all.get_mut(&ticket)?;
             if self.awaiting_balances.remove(&ticket) {
                 tracked.balances = balances(&tracked.kind, state, tracked.fetched());
             }
             return Some(Route::Respond(reply));
         }
+        let tracked = self.all.get_mut(&ticket)?;
         if leadership.is_leader() {
             tracked.stage = Stage::Queued;
             return Some(if matches!(tracked.kind, RequestKind::Read(_)) { Route::Read } else { Route::Block });
         }
         if !tracked.origin.is_client() {
             self.return_to_sender(ticket, cx);
-        } else if let Some(leader) = leadership.leader().filter(|_| is_linked) {
-            tracked.forward(ticket, leader, cx);
+        } else if let Some(leader) = leader {
+            tracked.forward(ticket, leader, peers.level(leader), cx);
         } else {
             tracked.stage = Stage::Waiting;
         }
@@ -224,15 +247,19 @@ impl RequestTracker {
     }
 
     /// Responds to a request and stops tracking it. Returns its origin, or `None` if it has timed out.
-    pub fn finish(&mut self, ticket: Ticket, reply: NodeReply, cx: &mut Context) -> Option<Origin> {
+    pub fn finish(&mut self, ticket: Ticket, mut reply: NodeReply, cx: &mut Context) -> Option<Origin> {
+        if self.clear_own_copies(ticket, &mut reply, cx)
+            && let Origin::Client { token } = self.get(ticket)?.origin
+        {
+            cx.notice(Notice::PossibleDuplicate { token });
+        }
         self.remove(ticket).map(|mut tracked| tracked.finish(reply, cx))
     }
 
     /// Like [`Self::finish`], with the decisions of the block committed at `height`.
     pub fn decide(&mut self, ticket: Ticket, height: u64, decisions: &[Decision], cx: &mut Context) -> Option<Origin> {
-        let mut tracked = self.remove(ticket)?;
-        let reply = decided(&tracked.kind, height, decisions);
-        Some(tracked.finish(reply, cx))
+        let reply = decided(&self.get(ticket)?.kind, height, decisions);
+        self.finish(ticket, reply, cx)
     }
 
     /// Tells a peer that its request had no effect here and never will. An internal request is dropped: the next leader
@@ -260,6 +287,8 @@ impl RequestTracker {
     pub(super) fn remove(&mut self, ticket: Ticket) -> Option<Box<TrackedRequest>> {
         let tracked = self.all.remove(&ticket)?;
         self.decided_by_peer.remove(&ticket);
+        self.awaiting_height.remove(&ticket);
+        self.remainders -= usize::from(tracked.remainder.is_some());
         self.awaiting_balances.remove(&ticket);
         self.by_origin.remove(&tracked.origin);
         self.bytes -= tracked.bytes;
@@ -275,7 +304,7 @@ impl RequestTracker {
         Some(tracked)
     }
 
-    fn add_pending(&mut self, request: &Request, sign: Balance) {
+    pub(super) fn add_pending(&mut self, request: &Request, sign: Balance) {
         // A capture is not counted: its accounts are certain only once it has executed.
         postings(&request.operation, None, |account, change| {
             let entry = self.pending.entry(account.clone()).or_insert(0);

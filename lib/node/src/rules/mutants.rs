@@ -50,8 +50,8 @@ pub fn attempts_after_return(attempts: u32) -> u32 {
     if planted!(GiveBackTrusted) { 0 } else { plain::attempts_after_return(attempts) }
 }
 
-pub fn may_have_own_copy(attempts: u32) -> bool {
-    plain::may_have_own_copy(attempts) && !planted!(OwnCopyIsDuplicate)
+pub fn is_own_copy(is_proven: bool, is_possible: bool) -> bool {
+    plain::is_own_copy(is_proven, is_possible) && !planted!(OwnCopyIsDuplicate)
 }
 
 pub fn is_for_this_process(call: CallId, process: u64) -> bool {

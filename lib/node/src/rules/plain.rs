@@ -48,10 +48,10 @@ pub fn attempts_after_return(attempts: u32) -> u32 {
     attempts
 }
 
-/// While an attempt is unaccounted for, the chain may hold the request through this node's own retry, which is not a
-/// duplicate from the client's point of view.
-pub fn may_have_own_copy(attempts: u32) -> bool {
-    attempts > 0
+/// A recorded request is this request's own copy, and so no duplicate, only if the leader has executed it for this very
+/// request. That it could be is not enough: it could equally have been acknowledged to an earlier submission.
+pub fn is_own_copy(is_proven: bool, _is_possible: bool) -> bool {
+    is_proven
 }
 
 /// Tickets restart with each process, so a response counts only if it names this one.

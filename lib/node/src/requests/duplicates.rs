@@ -1,0 +1,138 @@
+//! Decides the `duplicate` flag of a request that was forwarded more than once.
+//!
+//! Its later attempts find the request in the chain, put there either by its own first attempt or by an earlier
+//! submission that may have been acknowledged long ago. The flag must be set in the second case, so it is cleared only
+//! on proof of the first. The leader has that proof for the blocks that it built. It also announces each block's
+//! forwarded requests to their senders, who can then tell even if the leader fails before it responds.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use raftbank_api::{NodeReply, Written};
+use raftbank_consensus::{Index, NodeId, Term};
+use raftbank_ledger::Decision;
+
+use crate::blocks::batcher::Proposal;
+use crate::context::Context;
+use crate::message::{Body, CallId, Inclusion};
+use crate::peers::table::Peers;
+use crate::requests::tracked::{Origin, Ticket};
+use crate::requests::tracker::RequestTracker;
+use crate::rules;
+
+/// The most inclusions that are remembered. It matches the limit on tracked requests.
+const COMMITTED_MAX: usize = 65_536;
+/// The most announcements that await their commit. A leader has one block in flight, with one for each follower.
+const ANNOUNCED_MAX: usize = 64;
+
+/// The requests of one follower in a proposed block.
+#[derive(Debug)]
+struct Announcement {
+    index: Index,
+    term: Term,
+    sender: NodeId,
+    inclusions: Vec<Inclusion>,
+}
+
+/// Maps recent entries to the forwarded requests that they were executed for.
+#[derive(Debug, Default)]
+pub(super) struct Inclusions {
+    announced: VecDeque<Announcement>,
+    /// Sorted by height and first index.
+    committed: VecDeque<(u64, NodeId, Inclusion)>,
+}
+
+impl Inclusions {
+    fn announce(&mut self, announcement: Announcement) {
+        if self.announced.len() == ANNOUNCED_MAX {
+            self.announced.pop_front();
+        }
+        self.announced.push_back(announcement);
+    }
+
+    /// Returns the follower and the request that an entry was executed for.
+    fn source(&self, height: u64, index: u32) -> Option<(NodeId, CallId)> {
+        let after = self.committed.partition_point(|(at, _, inclusion)| (*at, inclusion.first) <= (height, index));
+        let (at, sender, inclusion) = self.committed.get(after.checked_sub(1)?)?;
+        (*at == height && index <= inclusion.last).then_some((*sender, inclusion.call))
+    }
+}
+
+impl RequestTracker {
+    /// On the leader: remembers which entries of a proposal belong to forwarded requests, and tells their senders.
+    pub fn announce_proposal(&mut self, proposal: &Proposal, peers: &Peers, cx: &mut Context) {
+        let mut by_sender: BTreeMap<NodeId, Vec<Inclusion>> = BTreeMap::new();
+        for (ticket, decisions) in proposal.waiters.each() {
+            let Some(Origin::Peer { peer, call }) = self.get(ticket).map(|tracked| tracked.origin) else { continue };
+            let mut included = decisions.iter().filter_map(|decision| match decision {
+                Decision::Included { index, .. } => Some(*index),
+                Decision::Duplicate { .. } | Decision::IdReused => None,
+            });
+            let Some(first) = included.next() else { continue };
+            let last = included.next_back().unwrap_or(first);
+            by_sender.entry(peer).or_default().push(Inclusion { call, first, last });
+        }
+        let Proposal { index, term, .. } = *proposal;
+        for (sender, inclusions) in by_sender {
+            let body = Body::Proposed { index, term, inclusions: inclusions.clone() };
+            if peers.level(sender).is_some_and(|level| level.min(cx.config().level_max) >= body.level()) {
+                cx.send(sender, body);
+            }
+            self.inclusions.announce(Announcement { index, term, sender, inclusions });
+        }
+    }
+
+    /// On a follower: the leader has proposed a block with requests of this node.
+    pub fn proposal_announced(&mut self, index: Index, term: Term, mut inclusions: Vec<Inclusion>, cx: &Context) {
+        inclusions.retain(|inclusion| self.all.contains_key(&inclusion.call.ticket));
+        inclusions.truncate(self.all.len());
+        self.inclusions.announce(Announcement { index, term, sender: cx.id(), inclusions });
+    }
+
+    /// Accepts the announcements of a committed record, whose block is at `height`. Those of a lost proposal prove
+    /// nothing: a deposed leader may have executed a request that its successor had already acknowledged.
+    pub fn record_committed(&mut self, index: Index, term: Term, height: u64) {
+        let Inclusions { announced, committed } = &mut self.inclusions;
+        let mut block = Vec::new();
+        announced.retain(|announcement| {
+            if (announcement.index, announcement.term) == (index, term) {
+                block.extend(announcement.inclusions.iter().map(|inclusion| (height, announcement.sender, *inclusion)));
+            }
+            announcement.index > index
+        });
+        block.sort_unstable_by_key(|(.., inclusion)| inclusion.first);
+        committed.extend(block);
+        committed.drain(..committed.len().saturating_sub(COMMITTED_MAX));
+    }
+
+    /// Clears `duplicate` on the entries that this very request has put into the chain. Returns whether the flag remains
+    /// on one for which that cannot be ruled out.
+    pub(super) fn clear_own_copies(&self, ticket: Ticket, reply: &mut NodeReply, cx: &Context) -> bool {
+        match reply {
+            NodeReply::Written(written) if written.duplicate => self.clear_each(ticket, [written], cx),
+            NodeReply::WrittenMany { results } if results.iter().flatten().any(|written| written.duplicate) => {
+                self.clear_each(ticket, results.iter_mut().flatten(), cx)
+            }
+            _ => false,
+        }
+    }
+
+    fn clear_each<'a>(&self, ticket: Ticket, results: impl IntoIterator<Item = &'a mut Written>, cx: &Context) -> bool {
+        let Some(tracked) = self.get(ticket) else { return false };
+        let source = match tracked.origin {
+            Origin::Peer { peer, call } => (peer, call),
+            Origin::Client { .. } | Origin::Internal => (cx.id(), CallId { process: cx.config().seed, ticket }),
+        };
+        let (mut seen, mut is_in_doubt) = (BTreeSet::new(), false);
+        for written in results {
+            // A row that repeats an earlier row of its batch is a duplicate in any case.
+            if !seen.insert((written.height, written.index)) || !written.duplicate {
+                continue;
+            }
+            let is_proven = self.inclusions.source(written.height, written.index) == Some(source);
+            let is_possible = tracked.attempts > 0 && written.height > tracked.height;
+            written.duplicate = !rules::is_own_copy(is_proven, is_possible);
+            is_in_doubt |= is_possible && !is_proven;
+        }
+        is_in_doubt
+    }
+}
