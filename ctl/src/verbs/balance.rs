@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use raftbank_api::When;
-use raftbank_client::bodies::{AccountBody, BalanceProofBody, BalanceThenBody};
+use raftbank_client::bodies::{AccountBody, BalanceBody, BalanceProofBody, BalanceThenBody};
 use raftbank_client::text::visible;
 use raftbank_client::{AccountNow, Span, account};
 use raftbank_ledger::Account;
@@ -67,11 +67,11 @@ pub async fn run(context: &mut Context, args: BalanceArgs) -> Result<(), Failure
 }
 
 async fn now(context: &mut Context, account: &Account, local: bool) -> Result<(), Failure> {
-    let found = context.answer(context.node.balance(account.as_str(), local)).await?;
+    let details = context.answer(context.node.account_details(account, local)).await?;
     if local {
         context.say_who().await;
     }
-    let body = context.node.balance_body(&found).await?;
+    let (body, found) = (BalanceBody::from(&details), details.balance);
     context.out.result(&body, || {
         let AccountNow { name, state, held, pending, height, local } = &found;
         let show = |units| state.asset.show(units);

@@ -1,8 +1,7 @@
 //! `reverse`: money goes back along a payment.
 
 use clap::Args;
-use raftbank_client::bodies::{Amount, NewStep};
-use raftbank_client::{ApiError, money, request_id};
+use raftbank_client::{PreparedRefund, request_id};
 use raftbank_ledger::{Money, Operation, Step};
 
 use super::submit;
@@ -44,26 +43,7 @@ pub struct ReverseArgs {
 pub async fn run(context: &mut Context, args: ReverseArgs) -> Result<(), Failure> {
     let payment = request_id(&args.payment)?;
     let id = args.write.id.id.as_deref().map(request_id).transpose()?;
-    let as_step = || async {
-        let step = NewStep::Reverse {
-            request: payment.to_string(),
-            step: args.step,
-            amount: args.amount.clone().map(Amount),
-            asset: args.asset.asset.clone(),
-            memo: args.memo.memo.clone(),
-        };
-        Ok::<_, ApiError>(context.node.transaction(&[step]).await.map_err(|failed| failed.error)?.operation())
-    };
-    let reversal = match args.step {
-        Some(_) => as_step().await,
-        None => {
-            match context.node.reversal(id.as_ref(), &payment, args.amount.as_deref(), args.memo.memo.clone()).await {
-                // Its amounts are known only after execution, so the asset is checked while the step is built.
-                Ok(Operation::Transaction(_)) if args.asset.asset.is_some() => as_step().await,
-                other => other,
-            }
-        }
-    };
+    let reversal = context.node.refund(id.as_ref(), &payment, args.step, args.amount.as_deref(), args.memo.memo).await;
     if let Err(error) = &reversal
         && error.code == "not_reversible"
         && let Ok(found) = context.node.look_up(&payment).await
@@ -73,15 +53,16 @@ pub async fn run(context: &mut Context, args: ReverseArgs) -> Result<(), Failure
             format!("to pay it again, use bankctl transfer; to see the original payment: bankctl show {}", original.id);
         return Err(Failure::from(error.clone()).hint(hint));
     }
-    let operation = reversal.map_err(|error| match error.message.contains(" leg") {
+    let refund = reversal.map_err(|error| match error.message.contains(" leg") {
         true => Failure::from(error).hint(format!("bankctl show {payment} lists its steps; select one with --step N")),
         false => error.into(),
     })?;
-    money::check_assets(args.asset.asset.as_deref(), &operation, None)?;
+    refund.check_asset(args.asset.asset.as_deref())?;
+    let PreparedRefund { operation, is_remainder, .. } = refund;
     if let Some((typed, amount)) = args.amount.as_deref().zip(partial_amount(&operation)) {
         check_amount(typed, amount.asset)?;
     }
-    submit::submit(context, args.write, args.date, operation, args.amount.is_none()).await.map_err(|mut failure| {
+    submit::submit(context, args.write, args.date, operation, is_remainder).await.map_err(|mut failure| {
         // The refund may be sent as a transaction of one step, whose number is not the one given with --step.
         if let Some(step) = failure.culprit.step.take() {
             failure.message = failure.message.replacen(&format!("step {step}: "), "", 1);

@@ -1,9 +1,9 @@
-//! What every write does: it is sent under an id, or only tried, and its outcome is printed.
+//! Sends or dry-runs a write, and prints its outcome.
 
 use raftbank_api::{ApiError, FailKind, WriteOutcome, Written};
 use raftbank_client::bodies::{NewMetadata, WrittenBody};
-use raftbank_client::{AccountAfter, Culprit, Decided, request, request_id, with_metadata};
-use raftbank_ledger::{Entry, Operation, Request, RequestId};
+use raftbank_client::{AccountAfter, WriteOptions, WriteReport, request, request_id, with_metadata};
+use raftbank_ledger::{Operation, Refusal, Request, RequestId};
 
 use super::accounts::terms;
 use super::totals::attested;
@@ -36,97 +36,59 @@ pub async fn submit(
     is_remainder: bool,
 ) -> Result<(), Failure> {
     let request = build(&write, date, operation)?;
-    if write.dry_run.dry_run {
-        return dry_run(context, &request).await;
+    let options =
+        WriteOptions { is_dry_run: write.dry_run.dry_run, is_remainder, has_generated_id: write.id.id.is_none() };
+    let id = request.id.as_str();
+    if options.has_generated_id && !options.is_dry_run {
+        output::new_id(id);
     }
-    let (id, random) = (request.id.as_str().to_owned(), write.id.id.is_none());
-    if random {
-        output::new_id(&id);
+    let report = context.answer(context.node.execute(&request, options)).await;
+    let report = report.map_err(|error| without_outcome(id, error, options))?;
+    let text = match written(id, report.written.clone(), &[]) {
+        Ok((_, text)) if !report.is_dry_run => text,
+        Ok((_, text)) if report.written.duplicate => format!("dry run: this id was already {text}"),
+        Ok(_) => "dry run: it would commit; nothing was recorded".to_owned(),
+        Err(failure) => return Err(refused(context, &request.operation, report, failure).await),
+    };
+    print(context, text, report);
+    Ok(())
+}
+
+fn without_outcome(id: &str, error: ApiError, options: WriteOptions) -> Failure {
+    if options.is_dry_run {
+        return error.into();
     }
-    let node = &context.node;
-    let asked = context.answer(async {
-        if is_remainder { node.submit_remainder(&request).await } else { node.write_with_balances(&request).await }
-    });
-    let mut reply = asked.await.map_err(|error| failed(&id, error));
-    if let Err(failure) = &mut reply
-        && failure.kind == FailKind::NotExecuted
-        && !random
-    {
+    let mut failure = failed(id, error);
+    if failure.kind == FailKind::NotExecuted && !options.has_generated_id {
         let next = "if an earlier attempt with this id exited with code 5, retry until the exit code is 0 or 3";
         failure.next.push(next.to_owned());
     }
-    let (reply, balances) = reply?;
-    let (body, text) = match written(&id, reply.clone(), &balances) {
-        Ok(done) => done,
-        Err(failure) => return Err(explained(context, &request.operation, &reply, failure).await),
-    };
-    // The write has committed, so a failure to read its entry must not look like a failure of the write.
-    let entry = match request.operation {
-        Operation::Transaction(_) => node.recorded(&reply).await.ok(),
-        Operation::Attest(_) => Some(node.attested(&reply).await.map_err(|error| failed(&id, error))?),
-        _ => None,
-    };
-    let body = if let Some(entry) = &entry { body.with_effects(entry) } else { body };
-    print(context, &request, body, text, entry.as_ref(), balances).await;
-    Ok(())
-}
-
-/// Prints what a write would do, or fails as it would.
-async fn dry_run(context: &Context, request: &Request) -> Result<(), Failure> {
-    let run = context.answer(context.node.dry_run(request)).await?;
-    let id = request.id.as_str();
-    let text = match written(id, run.written.clone(), &[]) {
-        Ok((_, text)) if run.written.duplicate => format!("dry run: this id was already {text}"),
-        Ok(_) => "dry run: it would commit; nothing was recorded".to_owned(),
-        Err(mut failure) => {
-            if !run.written.duplicate {
-                failure.recorded = None;
-                // The last advice is to use a new id, but this one is still free.
-                failure.next.pop();
-            }
-            let failure = Failure { is_dry_run: true, ..failure };
-            return Err(blamed(context, &request.operation, run.culprit, failure).await);
-        }
-    };
-    print(context, request, WrittenBody::of_dry_run(&run), text, Some(&run.entry), run.balances.clone()).await;
-    Ok(())
+    failure
 }
 
 /// Prints a write that commits, with its warnings, the effects of its steps or its totals, and the balances.
-async fn print(
-    context: &Context,
-    request: &Request,
-    body: WrittenBody,
-    text: String,
-    entry: Option<&Entry>,
-    balances: Vec<AccountAfter>,
-) {
-    let warnings = context.node.warnings(request).await;
-    warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
-    let effects = match entry.map(|entry| &entry.request.operation) {
+fn print(context: &Context, text: String, report: WriteReport) {
+    report.warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
+    let effects = match report.entry.as_ref().map(|entry| &entry.request.operation) {
         Some(Operation::Attest(attestation)) => attested(attestation),
-        _ => entry.map(describe::effects).unwrap_or_default(),
+        _ => report.entry.as_ref().map(describe::effects).unwrap_or_default(),
     };
-    context
-        .out
-        .result(body.with_warnings(warnings), || [vec![text], effects, balances_text(balances)].concat().join("\n"));
+    let body = WrittenBody::from(&report);
+    context.out.result(body, || [vec![text], effects, balances_text(report.balances)].concat().join("\n"));
 }
 
-/// A refusal with the leg or step and the account that it is about. People also hear how much money there is.
-async fn explained(context: &Context, operation: &Operation, written: &Written, failure: Failure) -> Failure {
-    let node = &context.node;
-    let hold = match operation {
-        Operation::Post { pending, .. } => {
-            node.held_by_id(vec![pending.to_string()]).await.ok().and_then(|mut held| held.rows.pop())
-        }
-        _ => None,
-    };
-    let culprit = node.culprit(Decided { operation, hold: hold.as_ref().map(|(_, hold)| hold), written }).await;
-    blamed(context, operation, culprit, failure).await
-}
-
-async fn blamed(context: &Context, operation: &Operation, culprit: Culprit, failure: Failure) -> Failure {
+/// Adds the leg or step and the account to a refusal. The text output also says how much money there was.
+async fn refused(context: &Context, operation: &Operation, report: WriteReport, mut failure: Failure) -> Failure {
+    let WriteReport { written, is_dry_run, culprit, funds, .. } = report;
+    if is_dry_run && !written.duplicate {
+        failure.recorded = None;
+        // The last advice is to use a new id, but this one is still free.
+        failure.next.pop();
+    }
     let detail = match context.out.format {
+        Format::Table if failure.code == Refusal::InsufficientFunds.code() => {
+            funds.map(|payer| format!("{} has {} available", payer.name, payer.state.asset.tell(payer.available())))
+        }
         Format::Table if culprit.leg.is_none() && culprit.step.is_none() => {
             context.node.refusal_detail(operation, &failure.code).await
         }
@@ -134,7 +96,7 @@ async fn blamed(context: &Context, operation: &Operation, culprit: Culprit, fail
     };
     let message =
         detail.map_or_else(|| culprit.describe(&failure.message), |detail| format!("{}: {detail}", failure.message));
-    Failure { message, culprit, ..failure }
+    Failure { message, culprit, is_dry_run, ..failure }
 }
 
 /// What the accounts have now, a line each. `world` is nobody's account.

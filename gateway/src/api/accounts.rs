@@ -217,8 +217,7 @@ async fn balance(caller: Caller, At(at): At, Segment(name): Segment) -> Result<R
     caller.see(&account)?;
     let (bank, lookup) = (caller.bank(), |error| Problem::from(error).of_lookup());
     let Some(at) = moment(at.as_deref())? else {
-        let now = bank.balance(account.as_str(), false).await.map_err(lookup)?;
-        let mut body = bank.balance_body(&now).await?;
+        let mut body = BalanceBody::from(&bank.account_details(&account, false).await.map_err(lookup)?);
         // It is that of the request that opened the account.
         body.metadata.take_if(|_| caller.token.rights.is_confined());
         return Ok(json(&body, None));

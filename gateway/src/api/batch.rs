@@ -158,7 +158,7 @@ async fn send(caller: &Caller, parts: Vec<Many>) -> Result<Vec<WriteResult>, Api
     for part in parts.into_iter().filter(|part| !part.is_empty()) {
         let count = part.len();
         let sent = match failed {
-            false => caller.bank().submit_many(part).await,
+            false => caller.bank().write_many(part).await,
             true => Err(ApiError::new(
                 FailKind::NotExecuted,
                 "not_sent",

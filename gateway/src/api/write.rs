@@ -5,7 +5,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use raftbank_client::bodies::{Amount, NewMetadata, NewStep, WrittenBody};
 use raftbank_client::ledger::{Day, Operation, Request, RequestId, Step};
-use raftbank_client::{Culprit, Decided, DryRun, Prepared, money};
+use raftbank_client::{Culprit, Prepared, WriteOptions, WriteReport, money};
 
 use super::json::json;
 use super::query::Mode;
@@ -30,11 +30,9 @@ pub struct Write<'a> {
     caller: &'a Caller,
     /// The request.
     pub request: Request,
-    /// The hold that a single post or void ends.
-    hold: Option<&'a Hold>,
-    /// It is a single refund for which the caller gave no amount.
+    /// It is a refund for which the caller gave no amount.
     is_remainder: bool,
-    /// It is a transaction that the caller did not write as one, so its step number would only confuse.
+    /// The caller did not write it as a transaction, so a step number would only confuse.
     hides_step: bool,
 }
 
@@ -63,10 +61,10 @@ impl<'a> Write<'a> {
         id: RequestId,
         date: Option<Day>,
         operation: Operation,
-        hold: Option<&'a Hold>,
+        hold: Option<&Hold>,
     ) -> Result<Self, Problem> {
         caller.may(&id, &operation, hold).map_err(|problem| problem.of(id.as_str()))?;
-        Ok(Self { hold, ..Self::authorized(caller, id, date, operation)? })
+        Self::authorized(caller, id, date, operation)
     }
 
     /// A transaction from its steps.
@@ -103,28 +101,30 @@ impl<'a> Write<'a> {
     /// There is no such payment, it cannot be refunded, or not by this caller.
     pub async fn refund(caller: &'a Caller, id: RequestId, date: Option<Day>, refund: Refund) -> Result<Self, Problem> {
         let Refund { payment, step, amount, asset, memo } = refund;
-        if step.is_none() {
-            // The refund of a step is checked as a transaction.
-            caller.may_use(&id).map_err(|problem| problem.of(id.as_str()))?;
-            lookup::check_refundable(caller, &payment, None).await.map_err(|problem| problem.of(id.as_str()))?;
-            let text = amount.as_ref().map(|amount| amount.0.as_str());
-            let operation = caller.bank().reversal(Some(&id), &payment, text, memo.clone()).await;
-            let operation = operation.map_err(|error| Problem::from(error).of_lookup().of(id.as_str()))?;
-            if !matches!(operation, Operation::Transaction(_)) {
-                check_asset(caller, &id, asset.as_deref(), &operation, None)?;
-                return Ok(Self { is_remainder: amount.is_none(), ..Self::new(caller, id, date, operation, None)? });
+        let in_request = |problem: Problem| problem.of(id.as_str());
+        caller.may_use(&id).map_err(in_request)?;
+        lookup::check_refundable(caller, &payment, step).await.map_err(in_request)?;
+        let amount = amount.as_ref().map(|amount| amount.0.as_str());
+        let refund = caller.bank().refund(Some(&id), &payment, step, amount, memo).await;
+        let refund = refund.map_err(|error| in_request(Problem::from(error).of_lookup()))?;
+        let wrong_asset = refund.check_asset(asset.as_deref()).map_err(|error| in_request(error.into()));
+        let write = match refund.operation {
+            Operation::Transaction(transaction) => {
+                let prepared = Prepared { transaction: *transaction, holds: refund.holds };
+                Self::prepared(caller, id, date, prepared).await.map_err(Problem::without_step)?
             }
-        }
-        let steps = [NewStep::Reverse { request: payment.to_string(), step, amount, asset, memo }];
-        let write = Self::transaction(caller, id, date, &steps).await.map_err(Problem::without_step)?;
-        Ok(Self { hides_step: true, ..write })
+            single => Self::new(caller, id, date, single, None)?,
+        };
+        // Rights first, so that nobody learns the asset of a foreign account.
+        wrong_asset?;
+        Ok(Self { is_remainder: refund.is_remainder, hides_step: true, ..write })
     }
 
     fn authorized(caller: &'a Caller, id: RequestId, date: Option<Day>, operation: Operation) -> Result<Self, Problem> {
         caller.token.rights.check_date(date).map_err(|denied| caller.deny(denied).of(id.as_str()))?;
         let request = raftbank_client::request(id.clone(), date, operation);
         let request = request.map_err(|error| Problem::from(error).of(id.as_str()))?;
-        Ok(Self { caller, request, hold: None, is_remainder: false, hides_step: false })
+        Ok(Self { caller, request, is_remainder: false, hides_step: false })
     }
 
     /// Adds metadata.
@@ -145,10 +145,7 @@ impl<'a> Write<'a> {
     /// # Errors
     /// As [`Write::send`].
     pub async fn run(&self, mode: Mode) -> Result<Done, Problem> {
-        match mode {
-            Mode::Commit => self.send().await,
-            Mode::DryRun => Ok(Done(Box::pin(self.dry_run()).await?.0)),
-        }
+        Ok(Done(WrittenBody::from(&self.execute(mode == Mode::DryRun).await?)))
     }
 
     /// Sends it, and waits for its outcome.
@@ -156,53 +153,32 @@ impl<'a> Write<'a> {
     /// # Errors
     /// The ledger refuses it, or there is no outcome.
     pub async fn send(&self) -> Result<Done, Problem> {
-        let Self { caller, request, hold, .. } = self;
-        let sent = async {
-            let (bank, operation) = (caller.bank(), &request.operation);
-            // Boxed, so that the rare cases do not enlarge the future of every payment.
-            let (written, mut balances) = match self.is_remainder {
-                true => Box::pin(bank.submit_remainder(request)).await?,
-                false => bank.submit(request).await?,
-            };
-            if let Err(problem) = Problem::unless_committed(&written) {
-                let hold = hold.map(|hold| &hold.pending);
-                let culprit = Box::pin(bank.culprit(Decided { operation, hold, written: &written })).await;
-                return Err(problem.blaming(&self.visible(culprit)));
-            }
-            // A payer does not learn the payee's balance.
-            balances.retain(|after| caller.token.rights.sees(&after.name));
-            let mut body = WrittenBody::new(request.id.as_str(), &written, &balances);
-            // The write has committed, so a failure to read it back must not turn into an error.
-            if request.transaction().is_some_and(|transaction| transaction.steps.iter().any(is_by_id))
-                && let Ok(entry) = Box::pin(bank.recorded(&written)).await
-            {
-                body = body.with_effects(&entry);
-            }
-            if request.attestation().is_some() {
-                body = body.with_effects(&Box::pin(bank.attested(&written)).await?);
-            }
-            // A plain transfer has no warnings, and should not pay for the box.
-            if !matches!(operation, Operation::Transfer { .. }) {
-                body = body.with_warnings(Box::pin(bank.warnings(request)).await);
-            }
-            Ok(Done(body))
-        };
-        sent.await.map_err(|problem: Problem| problem.of(request.id.as_str()))
+        self.run(Mode::Commit).await
     }
 
-    /// What [`Write::send`] would answer, and the run itself with only the balances that the caller may see.
+    /// The report that [`Write::send`] would lead to.
     ///
     /// # Errors
-    /// The refusal that it would get, or nobody answers.
-    pub async fn dry_run(&self) -> Result<(WrittenBody, DryRun), Problem> {
-        let Self { caller, request, .. } = self;
-        let (bank, id) = (caller.bank(), request.id.as_str());
-        let mut run = bank.dry_run(request).await.map_err(|error| Problem::from(error).of(id).of_dry_run())?;
-        if let Err(problem) = Problem::unless_committed(&run.written) {
-            return Err(problem.blaming(&self.visible(run.culprit)).of(id).of_dry_run());
+    /// The refusal that it would get, or no node responds.
+    pub async fn dry_run(&self) -> Result<WriteReport, Problem> {
+        self.execute(true).await
+    }
+
+    /// Runs the client's write pipeline, and removes what the caller may not see.
+    async fn execute(&self, is_dry_run: bool) -> Result<WriteReport, Problem> {
+        let Self { caller, request, is_remainder, .. } = self;
+        let in_request = |problem: Problem| {
+            let problem = problem.of(request.id.as_str());
+            if is_dry_run { problem.of_dry_run() } else { problem }
+        };
+        let options = WriteOptions { is_dry_run, is_remainder: *is_remainder, has_generated_id: false };
+        let mut report = caller.bank().execute(request, options).await.map_err(|error| in_request(error.into()))?;
+        if let Err(problem) = Problem::unless_committed(&report.written) {
+            return Err(in_request(problem.blaming(&self.visible(report.culprit))));
         }
-        run.balances.retain(|after| caller.token.rights.sees(&after.name));
-        Ok((WrittenBody::of_dry_run(&run).with_warnings(bank.warnings(request).await), run))
+        // A payer does not learn the payee's balance.
+        report.balances.retain(|after| caller.token.rights.sees(&after.name));
+        Ok(report)
     }
 
     /// A write that refers to another one by id does not reveal that one's accounts to a token without access to them.

@@ -36,8 +36,8 @@ async fn show(visitor: Visitor, Query(which): Query<Which>) -> Result<Markup, Er
     // First, because it checks that the visitor may see the account.
     let statement = statement::sections(&visitor, &which).await?;
     let (bank, account) = (visitor.caller.bank(), name(&which.name)?);
-    let now = bank.balance(account.as_str(), false).await.map_err(ErrorPage::of_lookup)?;
-    let (is_frozen, described) = (bank.is_frozen(&account, true).await?, bank.account_metadata(&account).await?);
+    let raftbank_client::AccountDetails { balance: now, is_frozen, metadata: described } =
+        bank.account_details(&account, false).await.map_err(ErrorPage::of_lookup)?;
     let (asset, is_closed) = (now.state.asset, now.state.is_closed());
     let body = html! {
         @if is_frozen {

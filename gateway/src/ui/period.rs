@@ -77,7 +77,7 @@ impl Change {
 
 async fn review(visitor: Visitor, Query(change): Query<Change>) -> Result<Markup, ErrorPage> {
     let change = Change { id: fresh_id(&visitor), ..change };
-    let (tried, _) = change.write(&visitor)?.dry_run().await?;
+    let tried = change.write(&visitor)?.dry_run().await?;
     let Change { id, how, day } = &change;
     let (title, effect) = match how.as_str() {
         "close" => (
@@ -96,7 +96,7 @@ async fn review(visitor: Visitor, Query(change): Query<Change>) -> Result<Markup
         ),
     };
     let body = html! { form.card.narrow method="post" action="/period" {
-        @if let Some(why) = tried.warnings.iter().flatten().next() {
+        @if let Some(why) = tried.warnings.first() {
             p.says.open role="status" { "This changes nothing: " (why) "." }
         } @else { p { (effect) } }
         p.faint { "The ledger records this under your token's name." }

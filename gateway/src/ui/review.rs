@@ -28,11 +28,12 @@ pub struct Reviewed<'a> {
 /// # Errors
 /// The refusal that the write would get.
 pub async fn review(visitor: &Visitor, write: &Write<'_>, reviewed: Reviewed<'_>) -> Result<Markup, Problem> {
+    let unchecked = || Entry { request: write.request.clone(), outcome: Outcome::Committed };
     let (entry, balances, mut warnings) = match write.dry_run().await {
-        Ok((body, run)) => (run.entry, run.balances, Vec::from_iter(body.warnings.into_iter().flatten())),
+        Ok(report) => (report.entry.unwrap_or_else(unchecked), report.balances, report.warnings),
         Err(problem) if problem.code == UNSUPPORTED => {
-            let entry = Entry { request: write.request.clone(), outcome: Outcome::Committed };
-            (entry, Vec::new(), vec!["this node is too old for dry runs, so the outcome was not checked".to_owned()])
+            let warning = "this node is too old for dry runs, so the outcome was not checked";
+            (unchecked(), Vec::new(), vec![warning.to_owned()])
         }
         Err(problem) => return Err(problem),
     };

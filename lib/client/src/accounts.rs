@@ -135,9 +135,7 @@ impl NodeClient {
     /// An account.
     pub async fn balance(&self, account: impl Into<String>, local: bool) -> Result<AccountNow, ApiError> {
         let request = NodeRequest::Balance { account: account.into(), local, timeout_ms: 0 };
-        let BalanceReply { account, state, held, pending, height, local } =
-            answer!(self.ask(request).await?, NodeReply::Balance(balance) => balance)?;
-        Ok(AccountNow { name: name(&account)?, state: account_state(&state)?, held, pending, height, local })
+        account_now(answer!(self.ask(request).await?, NodeReply::Balance(balance) => balance)?)
     }
 
     /// An account after a block, or after this node's last one, with its proof. For `progress` see
@@ -269,6 +267,11 @@ pub(crate) fn moved(MovementRow { height, index, time_ms, entry, hold }: Movemen
 
 fn around(MovedReply { from, to, before, after, state }: MovedReply) -> Result<Around, ApiError> {
     Ok(Around { from, to, before, after, state: state.map(|state| account_state(&state)).transpose()? })
+}
+
+pub(crate) fn account_now(reply: BalanceReply) -> Result<AccountNow, ApiError> {
+    let BalanceReply { account, state, held, pending, height, local } = reply;
+    Ok(AccountNow { name: name(&account)?, state: account_state(&state)?, held, pending, height, local })
 }
 
 /// Accounts after a write.

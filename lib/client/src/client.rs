@@ -14,7 +14,6 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::pin::{ClusterPin, OTHER_CLUSTER, is_other_cluster};
 use crate::retry::{Heard, Next, Retry};
-use crate::submit::Barrier;
 
 /// Between two tries to reach a daemon.
 const RETRY_EVERY: Duration = Duration::from_millis(50);
@@ -40,9 +39,6 @@ pub struct Client<Q: Question> {
     patient: bool,
     /// Who writes, if not the user of this process.
     author: Option<Arc<str>>,
-    /// The part of the timeout that an earlier step of the same call has used.
-    spent: Duration,
-    pub(crate) barrier: Arc<Mutex<Barrier>>,
 }
 
 /// Milliseconds that an answer may take, as the daemon says that was asked last.
@@ -72,17 +68,7 @@ impl<Q: Question> Client<Q> {
         assert!(!sockets.is_empty(), "a client has somebody to ask");
         let (daemons, pin) = (sockets.len(), Some(Arc::new(ClusterPin::new(sockets.clone()))));
         let way = Way { sockets, connection: None, failed: None };
-        Self {
-            way: Arc::new(Mutex::new(way)),
-            pin,
-            daemons,
-            timeout,
-            pace: None,
-            patient: false,
-            author: None,
-            spent: Duration::ZERO,
-            barrier: Arc::default(),
-        }
+        Self { way: Arc::new(Mutex::new(way)), pin, daemons, timeout, pace: None, patient: false, author: None }
     }
 
     /// Like [`Client::new`], with a connection of its own, but bound to the same cluster as this client.
@@ -125,11 +111,6 @@ impl<Q: Question> Client<Q> {
     #[must_use]
     pub fn on_behalf_of(&self, author: &str) -> Self {
         Self { author: Some(author.into()), ..self.clone() }
-    }
-
-    /// On the same connection, for the last step of a call that has used `spent` of its timeout.
-    pub(crate) fn after(&self, spent: Duration) -> Self {
-        Self { spent, ..self.clone() }
     }
 
     /// How long a request may take.
@@ -216,7 +197,7 @@ impl<Q: Question> Client<Q> {
         }
         let begun = Instant::now();
         // The daemon's word on how long it takes comes with the connection.
-        let left = || self.timeout().saturating_sub(self.spent + begun.elapsed());
+        let left = || self.timeout().saturating_sub(begun.elapsed());
         let tries = u32::try_from(self.daemons).unwrap_or(u32::MAX).min(TRIES_MAX);
         let (mut patient, mut failed) = (self.patient, None);
         while !left().is_zero() {

@@ -24,21 +24,21 @@
 //! ([`NodeClient::show`]) or a receipt ([`NodeClient::receipt`]). [`bodies`] defines their JSON representations.
 #![forbid(unsafe_code)]
 
+mod account_details;
 mod account_scan;
 mod accounts;
 mod balances;
 pub mod bodies;
 mod client;
 mod controls;
-mod dry_run;
 pub mod journal;
 mod json_writer;
+mod legacy;
 mod listing;
 pub mod money;
 mod node;
 mod pin;
 mod proving;
-mod refusals;
 mod related;
 mod relay;
 mod reports;
@@ -46,18 +46,17 @@ mod requests;
 pub mod retry;
 mod search;
 mod shown;
-mod submit;
 pub mod text;
 mod totals;
-mod transactions;
 mod upgrade;
 pub mod when;
+mod write;
 
+pub use account_details::AccountDetails;
 pub use account_scan::{ScanAt, ScannedAccount};
 pub use accounts::{AccountAfter, AccountNow, AccountProven, Accounts, Held, Movements, account_state};
 pub use balances::TrialBalance;
 pub use client::{Client, Stream};
-pub use dry_run::DryRun;
 pub use journal::JournalFormat;
 pub use json_writer::{JsonStyle, JsonWriter};
 pub use listing::AccountPage;
@@ -70,7 +69,6 @@ pub use raftbank_ledger as ledger;
 pub use raftbank_query::{
     Around, Matcher, Moved, Part, Payment, Posting, Report, Search, check_height, matches_search, mistaken_height,
 };
-pub use refusals::{Culprit, Decided};
 pub use reports::{
     AccountStream, AccountSummary, ChartPoint, PaymentFilter, PaymentStream, PostingStream, RequestStream, SpanAccount,
     StatementHeader, StatementPage, payments_of,
@@ -79,8 +77,8 @@ pub use requests::{Found, account, request, request_id, with_metadata};
 pub use search::SearchPage;
 pub use shown::{Hold, RefundablePart, Returned, Shown};
 pub use totals::{TotalsAt, attest, prefix};
-pub use transactions::{Prepared, StepError};
 pub use when::Span;
+pub use write::{Culprit, Decided, DryRun, Prepared, PreparedRefund, StepError, WriteOptions, WriteReport};
 
 /// A client for one or more nodes.
 pub type NodeClient = Client<api::NodeRequest>;

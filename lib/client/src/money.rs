@@ -112,10 +112,15 @@ impl NodeClient {
     /// What the first of these accounts counts that is known.
     pub async fn asset_of(&self, account: &Account, other: Option<&Account>) -> Result<Asset, ApiError> {
         let accounts: Vec<&Account> = [account].into_iter().chain(other).collect();
-        let (assets, found) = self.assets(&accounts).await?;
-        match only(&assets).or_else(|| found.into_iter().flatten().next()) {
+        let (mut assets, mut found) = self.assets(&accounts).await?;
+        if assets != Assets::default() && found.iter().all(Option::is_none) {
+            // A node that is behind may lack the account and its asset, and the wrong asset would be refused for good.
+            self.catch_up().await?;
+            (assets, found) = self.assets(&accounts).await?;
+        }
+        match found.into_iter().flatten().next().or_else(|| only(&assets)) {
             Some(asset) => Ok(asset),
-            // This node may be behind: a majority knows.
+            // This yields the node's own error for an unknown account.
             None => Ok(self.balance(account.as_str(), false).await?.state.asset),
         }
     }
@@ -123,7 +128,12 @@ impl NodeClient {
     /// What an account is going to count: the asset with this code, or the only one. One that was closed counts what it did
     /// before.
     pub async fn asset_to_open(&self, account: &Account, code: Option<&str>) -> Result<Asset, ApiError> {
-        let (assets, mut found) = self.assets(&[account]).await?;
+        let (mut assets, mut found) = self.assets(&[account]).await?;
+        if assets != Assets::default() && code.is_some_and(|code| assets.get(code).is_none()) {
+            // Only a node that has caught up can say that there is no such asset.
+            self.catch_up().await?;
+            (assets, found) = self.assets(&[account]).await?;
+        }
         let codes = || assets.iter().map(|asset| asset.to_string()).collect::<Vec<_>>().join(", ");
         match code {
             Some(code) => assets.get(code).ok_or_else(|| match codes() {
@@ -145,8 +155,8 @@ impl NodeClient {
     /// The asset of a pending transfer.
     pub async fn asset_held(&self, pending: &RequestId) -> Result<Asset, ApiError> {
         let (assets, _) = self.assets(&[]).await?;
-        if let Some(only) = only(&assets) {
-            return Ok(only);
+        if assets == Assets::default() {
+            return Ok(Asset::NONE);
         }
         let held = async || Ok::<_, ApiError>(self.held_by_id(vec![pending.to_string()]).await?.rows.pop());
         let mut found = held().await?;
@@ -156,7 +166,7 @@ impl NodeClient {
             found = held().await?;
         }
         let unknown = || ApiError::new(FailKind::Refused, "unknown_pending", "no hold has this id");
-        Ok(found.ok_or_else(unknown)?.1.amount.asset)
+        found.map(|(_, hold)| hold.amount.asset).or_else(|| only(&assets)).ok_or_else(unknown)
     }
 }
 

@@ -1,12 +1,11 @@
 //! What a node is asked.
 
 use raftbank_api::{
-    ApiError, BackupVerification, Diagnosis, FailKind, Interest, KeysReply, Many, NodeReply, NodeRequest, QueueReply,
-    StatusReply, StorageReply, ValueReply, VerifiedReply, WatchEvent, When, WriteResult, Written,
+    ApiError, BackupVerification, Diagnosis, FailKind, Interest, KeysReply, NodeReply, NodeRequest, QueueReply,
+    StatusReply, StorageReply, ValueReply, VerifiedReply, WatchEvent, When,
 };
-use raftbank_ledger::{Block, Hash, Request};
+use raftbank_ledger::{Block, Hash};
 
-use crate::accounts::{self, AccountAfter};
 use crate::client::{answer, newer, unexpected};
 use crate::{NodeClient, Stream};
 
@@ -14,43 +13,6 @@ use crate::{NodeClient, Stream};
 /// its own state at once, which may be a moment behind; otherwise a read sees every payment that was confirmed before it.
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
-    /// Executes a request, exactly once per id, and tells its outcome.
-    pub async fn write(&self, request: &Request) -> WriteResult {
-        self.write_encoded(request.encode()).await
-    }
-
-    /// As [`NodeClient::write`], of a request that is encoded already.
-    pub async fn write_encoded(&self, request: Vec<u8>) -> WriteResult {
-        let mut retry = self.retry();
-        let reply = self
-            .ask_until_settled(NodeRequest::Write { request, by: String::new(), timeout_ms: 0 }, &mut retry)
-            .await?;
-        answer!(retry.told(reply), NodeReply::Written(written) => written)
-    }
-
-    /// As [`NodeClient::write`], and tells what the accounts concerned have right after the block in which it committed.
-    /// Where the chain had the request before this question, they are those of now.
-    pub async fn write_with_balances(&self, request: &Request) -> Result<(Written, Vec<AccountAfter>), ApiError> {
-        let mut retry = self.retry();
-        let request = NodeRequest::WriteWithBalances { request: request.encode(), by: String::new(), timeout_ms: 0 };
-        let reply = self.ask_until_settled(request, &mut retry).await?;
-        let (written, balances) =
-            answer!(retry.told(reply), NodeReply::WrittenWithBalances { written, balances } => (written, balances))?;
-        Ok((written, accounts::after(balances)?))
-    }
-
-    /// Executes many requests, each exactly once per id and with an outcome of its own, in their order. An error speaks of
-    /// all of them.
-    pub async fn write_many(&self, requests: Many) -> Result<Vec<WriteResult>, ApiError> {
-        let (mut retry, count) = (self.retry(), requests.len());
-        let request = NodeRequest::WriteMany { requests: requests.into_bytes(), by: String::new(), timeout_ms: 0 };
-        let reply = self.ask_until_settled(request, &mut retry).await?;
-        match retry.told(reply) {
-            NodeReply::WrittenMany { results } if results.len() == count => Ok(results),
-            other => Err(unexpected(&other)),
-        }
-    }
-
     /// The value under a key.
     pub async fn get(&self, key: impl Into<Vec<u8>>, local: bool) -> Result<ValueReply, ApiError> {
         let request = NodeRequest::Get { key: key.into(), local, timeout_ms: 0 };
@@ -172,14 +134,6 @@ impl NodeClient {
     pub async fn checkpoint(&self, size_min: u64) -> Result<String, ApiError> {
         let reply = self.ask(NodeRequest::Checkpoint { size_min, timeout_ms: 0 }).await?;
         answer!(reply, NodeReply::Checkpoint { note } => note)
-    }
-
-    /// Changes the members. With `force`, whatever the leader thinks of it.
-    pub async fn change_members(&self, request: &Request, force: bool) -> WriteResult {
-        let mut retry = self.retry();
-        let request = NodeRequest::ChangeMembers { request: request.encode(), by: String::new(), force, timeout_ms: 0 };
-        let reply = self.ask_until_settled(request, &mut retry).await.map_err(|error| retry.objection(error))?;
-        answer!(retry.told(reply), NodeReply::Written(written) => written)
     }
 
     /// The join file of a member that was added.

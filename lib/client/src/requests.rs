@@ -3,13 +3,11 @@
 use std::time::Duration;
 
 use raftbank_api::{ApiError, FailKind};
-use raftbank_ledger::{
-    Account, Amount, Asset, Block, Day, Entry, Money, Operation, Original, Outcome, PendingStatus, Request, RequestId,
-};
+use raftbank_ledger::{Account, Asset, Block, Day, Entry, Operation, Request, RequestId};
 use tokio::time::{Instant, sleep};
 
-use crate::bodies::{self, NewMetadata, NewStep};
-use crate::{NodeClient, money};
+use crate::NodeClient;
+use crate::bodies::NewMetadata;
 
 /// Between two looks at a node that is behind.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
@@ -121,125 +119,18 @@ impl NodeClient {
     pub async fn caught_up_height(&self) -> Result<u64, ApiError> {
         let begun = Instant::now();
         let newest = self.newest_height().await?;
+        self.wait_for_height(newest, begun).await?;
+        Ok(newest)
+    }
+
+    /// Waits until this node has applied a block. The timeout counts from `begun`.
+    pub(crate) async fn wait_for_height(&self, height: u64, begun: Instant) -> Result<(), ApiError> {
         loop {
-            let reached = ApiError::unless_reached(self.status().await?.height, newest);
+            let reached = ApiError::unless_reached(self.status().await?.height, height);
             if reached.is_ok() || begun.elapsed() >= self.timeout() {
-                return reached.map(|()| newest);
+                return reached;
             }
             sleep(LOOK_EVERY).await;
         }
-    }
-
-    /// What gives money back along a payment: so much of it, or all that has not gone back yet. For a pending transfer that was
-    /// posted, either of its two ids will do. The refund of a transaction, or of a
-    /// linked transfer that was refunded in part, is a transaction. `under` is the id that it will have: asked again, it is the same as before. Send
-    /// a refund without an amount with [`NodeClient::submit_remainder`].
-    ///
-    /// # Errors
-    /// `not_reversible`, `unknown_request`, `bad_amount`, `id_reused`. As [`Client::ask`](crate::Client::ask).
-    pub async fn reversal(
-        &self,
-        under: Option<&RequestId>,
-        id: &RequestId,
-        amount: Option<&str>,
-        memo: String,
-    ) -> Result<Operation, ApiError> {
-        amount.map_or(Ok(()), money::check)?;
-        let Some((original, whole)) = self.current(|| self.reversible(id)).await? else {
-            return self.reversal_of_step(id, None, amount, memo).await;
-        };
-        let amount = match (whole, amount) {
-            (Some(whole), Some(text)) => Some(money::read(text, whole.asset)?),
-            (Some(whole), None) => Some(self.rest(under, &original.id, whole).await?),
-            (None, None) => None,
-            (None, Some(_)) => {
-                return Err(misused(
-                    "bad_amount",
-                    "to refund part of a linked transfer, name the leg; otherwise omit the amount",
-                ));
-            }
-        };
-        Ok(Operation::Reverse { original: Box::new(original), amount, memo })
-    }
-
-    /// A refund as a transaction of one step: of one step or leg of a payment, or of whatever only a transaction can refund.
-    /// Needs feature level 2.
-    pub async fn reversal_of_step(
-        &self,
-        id: &RequestId,
-        step: Option<u8>,
-        amount: Option<&str>,
-        memo: String,
-    ) -> Result<Operation, ApiError> {
-        let amount = amount.map(|text| bodies::Amount(text.to_owned()));
-        let step = NewStep::Reverse { request: id.to_string(), step, amount, asset: None, memo };
-        Ok(self.transaction(&[step]).await.map_err(|failed| failed.error)?.operation())
-    }
-
-    /// What is left to give back of a payment that moved so much.
-    async fn rest(&self, under: Option<&RequestId>, payment: &RequestId, whole: Money) -> Result<Money, ApiError> {
-        self.catch_up().await?;
-        let returned = async || Ok::<_, ApiError>(self.returned(std::slice::from_ref(payment)).await?.pop().flatten());
-        let so_far = returned().await?.map_or(0, |(units, _)| units);
-        // Asked for after that: if it was done meanwhile, it is found.
-        let before = match under {
-            Some(id) => match self.look_up(id).await {
-                Err(error) if error.code == "unknown_request" => None,
-                before => Some((id, before?)),
-            },
-            None => None,
-        };
-        if let Some((id, before)) = before
-            && let Operation::Reverse { original, amount: Some(amount), .. } = before.entry.request.operation
-            && original.id == *payment
-        {
-            let was_the_rest = returned().await? == Some((whole.amount.get(), id.to_string()));
-            if was_the_rest || before.entry.outcome != Outcome::Committed {
-                return Ok(amount);
-            }
-            let message =
-                format!("request id {id} already refunded {amount} of {payment}; use a new id to refund the rest");
-            return Err(ApiError::new(FailKind::Refused, "id_reused", message));
-        }
-        // If nothing is left, the bank says so.
-        let rest = Amount::new(whole.amount.get().saturating_sub(so_far)).unwrap_or(whole.amount);
-        Ok(Money { amount: rest, ..whole })
-    }
-
-    /// The payment as the chain has it, and how much it moved, unless it is several transfers. `None` if the single
-    /// verb cannot refund it.
-    async fn reversible(&self, id: &RequestId) -> Result<Option<(Original, Option<Money>)>, ApiError> {
-        let not = |why: &str| ApiError::new(FailKind::Refused, "not_reversible", format!("{id}: {why}"));
-        let mut entry = self.look_up(id).await?.entry;
-        // Whoever posts a pending transfer names the one who reserved the money.
-        if let Operation::Post { pending, .. } = &entry.request.operation {
-            entry = self.look_up(pending).await?.entry;
-        }
-        if entry.outcome != Outcome::Committed {
-            return Err(not("it was refused, so there is nothing to refund"));
-        }
-        let Request { id: payment, date, metadata, operation, .. } = entry.request;
-        let whole = match &operation {
-            Operation::Transfer { amount, .. } | Operation::Credit { amount, .. } | Operation::Debit { amount, .. } => {
-                Some(*amount)
-            }
-            Operation::Transaction(_) => return Ok(None),
-            Operation::Linked { .. } => match self.refund_totals(std::slice::from_ref(&payment)).await?.pop().flatten()
-            {
-                Some(total) if !total.parts.is_empty() => return Ok(None),
-                _ => None,
-            },
-            Operation::Pending { .. } => {
-                let held = self.held_by_id(vec![payment.to_string()]).await?.rows.pop();
-                let posted = held.filter(|(_, pending)| pending.status == PendingStatus::Posted);
-                let posted = posted.and_then(|(_, pending)| {
-                    Some(Money { amount: Amount::new(pending.posted).ok()?, asset: pending.amount.asset })
-                });
-                Some(posted.ok_or_else(|| not("the hold was never posted, so there is nothing to refund"))?)
-            }
-            Operation::Reverse { .. } => return Err(not("a refund cannot be refunded")),
-            _ => return Err(not("it moved no money")),
-        };
-        Ok(Some((Original { id: payment, date, metadata, operation }, whole)))
     }
 }

@@ -81,11 +81,11 @@ impl Retry {
         }
     }
 
-    /// The answer with which it is done, for who asked: what an earlier copy did is no repeat.
+    /// The final reply, unchanged. After a lost response, the client cannot tell whether its own earlier copy or an
+    /// earlier call recorded the request, so `duplicate` must stay set.
     #[must_use]
     pub fn told(&self, reply: NodeReply) -> NodeReply {
-        // Of the chain before the question nothing is known here.
-        if self.handed { reply.without_own_copies(0) } else { reply }
+        reply
     }
 
     /// The error with which it is done, where a leader may object to a request as things stand: that speaks of one copy.
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn what_an_earlier_copy_did_is_no_repeat() {
+    fn a_lost_response_does_not_clear_duplicate() {
         let outcome = WriteOutcome::Committed;
         let reply =
             |duplicate| NodeReply::Written(Written { outcome: outcome.clone(), height: 7, index: 0, duplicate });
@@ -165,7 +165,7 @@ mod tests {
         assert_eq!(retry.heard(Heard::NotSent), Next::Again);
         assert_eq!(retry.told(reply(true)), reply(true), "sent once");
         assert_eq!(retry.heard(Heard::Nothing), Next::Again);
-        assert_eq!(retry.told(reply(true)), reply(false), "its first copy may have done it");
+        assert_eq!(retry.told(reply(true)), reply(true), "it may have been acknowledged before this call");
     }
 
     #[test]

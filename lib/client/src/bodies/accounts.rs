@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use raftbank_ledger::{Account, AccountState, Asset, Assets};
 
 use super::code;
-use crate::{AccountNow, ApiError, NodeClient, TrialBalance};
+use crate::{AccountDetails, AccountNow, ApiError, NodeClient, TrialBalance};
 
 bodies! {
     /// An account.
@@ -117,15 +117,19 @@ impl From<&AccountNow> for BalanceBody {
     }
 }
 
+impl From<&AccountDetails> for BalanceBody {
+    fn from(AccountDetails { balance, is_frozen, metadata }: &AccountDetails) -> Self {
+        Self { frozen: is_frozen.then_some(true), metadata: super::pairs(metadata), ..balance.into() }
+    }
+}
+
 impl NodeClient {
-    /// A balance with the account's freeze and metadata, which take two more reads at this node.
+    /// Reads this account again with [`NodeClient::account_details`], with the same consistency.
     ///
     /// # Errors
     /// As [`Client::ask`](crate::Client::ask).
     pub async fn balance_body(&self, now: &AccountNow) -> Result<BalanceBody, ApiError> {
-        let (is_frozen, metadata) =
-            tokio::try_join!(self.is_frozen(&now.name, true), self.account_metadata(&now.name))?;
-        Ok(BalanceBody { frozen: is_frozen.then_some(true), metadata: super::pairs(&metadata), ..now.into() })
+        Ok(BalanceBody::from(&self.account_details(&now.name, now.local).await?))
     }
 }
 

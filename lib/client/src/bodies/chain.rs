@@ -364,6 +364,15 @@ impl WrittenBody {
     }
 }
 
+impl From<&crate::WriteReport> for WrittenBody {
+    /// For a write that commits.
+    fn from(report: &crate::WriteReport) -> Self {
+        let body = Self::new(report.id.as_str(), &report.written, &report.balances);
+        let body = if let Some(entry) = &report.entry { body.with_effects(entry) } else { body };
+        Self { dry_run: report.is_dry_run.then_some(true), ..body.with_warnings(report.warnings.clone()) }
+    }
+}
+
 // What is hashed is written down in one place, which is not here.
 impl From<&Entry> for EntryBody {
     fn from(entry: &Entry) -> Self {

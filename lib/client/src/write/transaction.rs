@@ -4,11 +4,10 @@
 use std::collections::BTreeMap;
 
 use raftbank_api::{ApiError, FailKind};
-use raftbank_ledger::{
-    Asset, Leg, Money, Operation, Original, Outcome, Pending, Refundable, RequestId, STEPS_MAX, Step, Transaction,
-};
+use raftbank_ledger::{Asset, Leg, Money, Operation, Original, Pending, RequestId, STEPS_MAX, Step, Transaction};
 
 use crate::bodies::{Amount, NewStep};
+use crate::client::unexpected;
 use crate::requests::misused;
 use crate::{NodeClient, account, money, request_id};
 
@@ -98,20 +97,7 @@ impl Builder<'_> {
                 Step::Void { hold }
             }
             NewStep::Reverse { request, step, amount, asset, memo } => {
-                let request = request_id(request)?;
-                let assets = self.refundable(&request, *step).await?;
-                if assets.len() > 1 && amount.is_some() {
-                    let message =
-                        format!("{request} moved money several times, so a partial refund must name its step or leg");
-                    return Err(misused("bad_amount", message));
-                }
-                assets.iter().try_for_each(|found| money::check_asset(asset.as_deref(), *found))?;
-                Step::Refund {
-                    amount: read(amount.as_ref(), None, assets[0])?,
-                    request,
-                    step: *step,
-                    memo: memo.clone(),
-                }
+                self.refund(request_id(request)?, *step, amount.as_ref(), asset.as_deref(), memo.clone()).await?
             }
         };
         step.check().map_err(|error| misused("bad_argument", error))?;
@@ -147,33 +133,30 @@ impl Builder<'_> {
         Ok(self.holds[id].amount.asset)
     }
 
-    /// Fetches a payment, and returns the asset of each part that would be refunded. There is at least one.
-    async fn refundable(&mut self, id: &RequestId, step: Option<u8>) -> Result<Vec<Asset>, ApiError> {
-        let not = |why: &str| ApiError::new(FailKind::Refused, "not_reversible", format!("{id}: {why}"));
-        let is_own_hold = self.holds.get(id).is_some_and(|hold| hold.expires_ms == 0);
-        if !is_own_hold && !self.originals.contains_key(id) {
-            let entry = self.node.current(|| self.node.look_up(id)).await?.entry;
-            if entry.outcome != Outcome::Committed {
-                return Err(not("it was refused, so there is nothing to refund"));
+    async fn refund(
+        &mut self,
+        request: RequestId,
+        step: Option<u8>,
+        amount: Option<&Amount>,
+        asset: Option<&str>,
+        memo: String,
+    ) -> Result<Step, ApiError> {
+        // The node knows nothing of a hold that an earlier step places.
+        if let Some(hold) = self.holds.get(&request).filter(|hold| hold.expires_ms == 0) {
+            if let Some(step @ 1..) = step {
+                let message =
+                    format!("{request}: it has no step or leg {step} that can be refunded; they count from 0");
+                return Err(ApiError::new(FailKind::Refused, "not_reversible", message));
             }
-            // Otherwise it is a hold that a transaction has created, which the ledger knows by its id.
-            if entry.request.id == *id {
-                self.originals.insert(id.clone(), Original::of(&entry.request));
-            }
+            return Ok(Step::Refund { amount: read(amount, asset, hold.amount.asset)?, request, step, memo });
         }
-        let alone = Transaction::new(Vec::new(), Vec::from_iter(self.originals.get(id).cloned()));
-        let mut assets = Vec::new();
-        for (_, part) in alone.refunded(id, step) {
-            assets.push(match part {
-                Refundable::Moved { amount, .. } => amount.asset,
-                Refundable::Hold(hold) => self.hold(hold).await?,
-            });
+        let refund = self.node.refund_step(&request, step, amount.map(|amount| &*amount.0), asset, memo).await?;
+        let Operation::Transaction(mut single) = refund.operation else { return Err(unexpected(&refund.operation)) };
+        self.originals.extend(single.originals.drain(..).map(|original| (original.id.clone(), original)));
+        for (id, hold) in refund.holds {
+            self.holds.entry(id).or_insert(hold);
         }
-        match step {
-            _ if !assets.is_empty() => Ok(assets),
-            Some(step) => Err(not(&format!("it has no step or leg {step} that can be refunded; they count from 0"))),
-            None => Err(not("it moved no money, or only refunded some, which cannot be refunded again")),
-        }
+        Ok(single.steps.remove(0))
     }
 }
 

@@ -1,50 +1,14 @@
-//! What a write would do, and what is odd about it.
+//! Warnings about writes that the ledger allows, but that are probably mistakes.
 
-use raftbank_api::{ApiError, NodeReply, NodeRequest, Written};
-use raftbank_ledger::{Day, Entry, Operation, Request, RequestId};
+use raftbank_ledger::{Day, Operation, Request, RequestId};
 
-use crate::accounts::{after, damaged};
-use crate::client::{answer, unexpected};
-use crate::{AccountAfter, Culprit, NodeClient};
+use crate::NodeClient;
 
 /// Pages of open holds that are searched for a warning.
 const HOLD_PAGES_MAX: usize = 20;
 
-/// What a write would do if it were executed now. Another write may get in before the real one.
-#[derive(Clone, Debug)]
-pub struct DryRun {
-    /// The outcome. The position is that of the next block, unless the id is recorded already.
-    pub written: Written,
-    /// The entry that would be recorded, or that is. That of a transaction has the amounts of its posts and refunds.
-    pub entry: Entry,
-    /// The accounts involved, afterwards; empty if it would be refused.
-    pub balances: Vec<AccountAfter>,
-    /// What a refusal would be about.
-    pub culprit: Culprit,
-}
-
-#[allow(clippy::missing_errors_doc)]
 impl NodeClient {
-    /// Executes a write after everything that was acknowledged before this call, and records nothing: its id stays free.
-    pub async fn dry_run(&self, request: &Request) -> Result<DryRun, ApiError> {
-        let height_min = self.caught_up_height().await?;
-        let reply = self.ask(NodeRequest::DryRun { request: request.encode(), by: String::new(), height_min }).await?;
-        let (written, entry, balances) =
-            answer!(reply, NodeReply::DryRun { written, entry, balances } => (written, entry, balances))?;
-        let entry =
-            if entry.is_empty() { self.recorded(&written).await? } else { Entry::decode(&entry).map_err(damaged)? };
-        let culprit = self.culprit_of_dry_run(&entry, &written).await;
-        Ok(DryRun { written, entry, balances: after(balances)?, culprit })
-    }
-
-    /// The entry that a write has left in the chain.
-    pub async fn recorded(&self, written: &Written) -> Result<Entry, ApiError> {
-        let block = self.current(|| self.block(written.height)).await?;
-        let entry = block.entries.into_iter().nth(written.index as usize);
-        entry.ok_or_else(|| unexpected(&NodeReply::Written(written.clone())))
-    }
-
-    /// Things that the ledger allows, but that are probably mistakes. What cannot be found out is left out.
+    /// Returns the probable mistakes in a request. A check that the node does not answer is skipped.
     pub async fn warnings(&self, request: &Request) -> Vec<String> {
         let refunded: Vec<&RequestId> = match &request.operation {
             Operation::Close { account } => return Vec::from_iter(self.incoming_holds(account).await),

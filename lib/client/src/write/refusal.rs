@@ -1,0 +1,134 @@
+//! The cause of a refusal, as the node names it.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use raftbank_api::{ApiError, MANY_REQUESTS_MAX, NodeReply, NodeRequest, RefusalCause, WriteOutcome, Written};
+use raftbank_ledger::{Account, Entry, Operation, Pending, accounts_named};
+use raftbank_query::recorded_cause;
+use tokio::time::{Instant, timeout_at};
+
+use crate::accounts::after;
+use crate::client::answer;
+use crate::{AccountAfter, NodeClient};
+
+/// The refusal is already known, so its caller waits no longer than this for the explanation.
+const EXPLANATION_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The leg or step and the account that caused a refusal, as far as they are known.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Culprit {
+    /// The zero-based leg of a linked transfer. For its refund, the leg of the original.
+    pub leg: Option<usize>,
+    /// The account that lacked the funds, did not exist, was closed, and so on.
+    pub account: Option<Account>,
+    /// The zero-based step of a transaction.
+    pub step: Option<usize>,
+}
+
+impl Culprit {
+    /// The step and account that the entry of a transaction records.
+    pub fn of_transaction(entry: &Entry) -> Self {
+        decode(recorded_cause(entry)).0
+    }
+
+    /// Adds the leg or step and the account to a refusal's message.
+    pub fn describe(&self, message: &str) -> String {
+        let leg = self.leg.map(|leg| format!("leg {leg}: "));
+        let leg = leg.or(self.step.map(|step| format!("step {step}: "))).unwrap_or_default();
+        let account = self.account.as_ref().map(|account| format!(": {account}")).unwrap_or_default();
+        format!("{leg}{message}{account}")
+    }
+}
+
+/// A write with its outcome.
+#[derive(Clone, Copy, Debug)]
+pub struct Decided<'a> {
+    /// The operation.
+    pub operation: &'a Operation,
+    /// The hold that it captures. Optional: the node looks it up.
+    pub hold: Option<&'a Pending>,
+    /// The outcome.
+    pub written: &'a Written,
+}
+
+/// The culprit, and its funds if it lacked them. An explanation never fails its write, so malformed parts are dropped.
+pub(super) fn decode(RefusalCause { leg, step, account, funds }: RefusalCause) -> (Culprit, Option<AccountAfter>) {
+    let account = account.and_then(|name| Account::parse(&name).ok());
+    let funds = after(Vec::from_iter(funds)).ok().and_then(|mut accounts| accounts.pop());
+    (Culprit { leg: leg.map(usize::from), account, step: step.map(usize::from) }, funds)
+}
+
+impl NodeClient {
+    /// The cause of a refusal. Empty for a write that committed, and if the node cannot name it in time.
+    pub async fn culprit(&self, write: Decided<'_>) -> Culprit {
+        self.explain_one(write.written).await.0
+    }
+
+    /// [`NodeClient::culprit`] for each write of a batch.
+    pub async fn culprits(&self, writes: &[Decided<'_>]) -> Vec<Culprit> {
+        let outcomes: Vec<&Written> = writes.iter().map(|write| write.written).collect();
+        self.explain(&outcomes).await.into_iter().map(|cause| decode(cause).0).collect()
+    }
+
+    pub(super) async fn explain_one(&self, written: &Written) -> (Culprit, Option<AccountAfter>) {
+        decode(self.explain(&[written]).await.pop().unwrap_or_default())
+    }
+
+    /// Returns one cause per outcome.
+    async fn explain(&self, outcomes: &[&Written]) -> Vec<RefusalCause> {
+        let deadline = Instant::now() + EXPLANATION_TIMEOUT;
+        let mut causes = vec![RefusalCause::default(); outcomes.len()];
+        let refused: Vec<usize> =
+            (0..outcomes.len()).filter(|at| outcomes[*at].outcome != WriteOutcome::Committed).collect();
+        for chunk in refused.chunks(MANY_REQUESTS_MAX) {
+            let positions = chunk.iter().map(|at| (outcomes[*at].height, outcomes[*at].index)).collect();
+            let Ok(Ok(found)) = timeout_at(deadline, self.causes_at(positions)).await else { break };
+            chunk.iter().zip(found).for_each(|(at, cause)| causes[*at] = cause);
+        }
+        causes
+    }
+
+    /// A stream, so that the node stops working when the client gives up.
+    async fn causes_at(&self, positions: Vec<(u64, u32)>) -> Result<Vec<RefusalCause>, ApiError> {
+        let reply = self.last(NodeRequest::Explain { positions }, |_, _| {}).await?;
+        answer!(reply, NodeReply::Explained { causes } => causes)
+    }
+
+    /// A remark for people on a refusal with this code, from the node's current state. `None` if there is nothing to
+    /// add, or the node does not respond.
+    pub async fn refusal_detail(&self, operation: &Operation, code: &str) -> Option<String> {
+        match code {
+            "unknown_account" => self.missing_accounts(operation).await,
+            "insufficient_funds" => self.available_now(operation).await,
+            "exceeds_original" => self.refunded_so_far(operation).await,
+            _ => None,
+        }
+    }
+
+    async fn missing_accounts(&self, operation: &Operation) -> Option<String> {
+        let mut named = BTreeSet::new();
+        accounts_named(operation, None, |account| _ = named.insert(account.clone()));
+        let named: Vec<&Account> = named.iter().collect();
+        let (_, found) = self.assets(&named).await.ok()?;
+        let missing = named.iter().zip(found).filter(|(_, asset)| asset.is_none());
+        let missing: Vec<String> = missing.map(|(name, _)| name.to_string()).collect();
+        (!missing.is_empty()).then(|| missing.join(", "))
+    }
+
+    async fn available_now(&self, operation: &Operation) -> Option<String> {
+        let payer = match operation {
+            Operation::Transfer { from, .. } | Operation::Pending { from, .. } => from,
+            Operation::Debit { account, .. } => account,
+            _ => return None,
+        };
+        let now = self.balance(payer.as_str(), true).await.ok()?;
+        Some(format!("{payer} has {} available", now.state.asset.tell(now.available())))
+    }
+
+    async fn refunded_so_far(&self, operation: &Operation) -> Option<String> {
+        let Operation::Reverse { original, amount: Some(amount), .. } = operation else { return None };
+        let (refunded, _) = self.returned(std::slice::from_ref(&original.id)).await.ok()?.pop()??;
+        Some(format!("{} already refunded", amount.asset.tell(refunded.into())))
+    }
+}
