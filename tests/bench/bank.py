@@ -9,6 +9,9 @@ import time
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "tests"))
+from launcher import DevCluster
+
 PATIENCE = 60
 ACCOUNTS = 10_000
 # Whoever is told to end ends its processes first, and removes its folders.
@@ -59,39 +62,20 @@ def figure(path, name):
     return int(line.split()[1])
 
 
-class Bank:
+class Bank(DevCluster):
     """`bankctl dev up` on a folder, for a `with` statement."""
 
-    def __init__(self, programs, folder, environment=None, flags=("--no-http",)):
-        self.programs, self.folder, self.flags, self.process = programs, Path(folder), flags, None
-        self.environment = {**os.environ, **(environment or {})}
+    def __init__(self, programs, folder, flags=("--no-http",)):
+        self.folder = Path(folder)
+        super().__init__(programs, self.folder, "--no-restart", *flags)
 
-    def __enter__(self):
-        self.start()
-        return self
-
-    def __exit__(self, *_):
-        self.stop()
-
-    def start(self, patience=PATIENCE):
-        """Seconds until it has answered a question that takes a leader."""
-        begun = time.monotonic()
-        up = [self.programs / "bankctl", "dev", "up", "--no-restart", *self.flags, "--dir", self.folder]
-        with open(f"{self.folder}.log", "ab") as log:
-            self.process = subprocess.Popen(up, stdout=log, stderr=log, env=self.environment)
-        while "height" not in self.ctl("--timeout", "1s", "balance", "world"):
-            if self.process.poll() is not None or time.monotonic() > begun + patience:
-                self.stop()
-                raise RuntimeError(f"the bank does not start:\n{Path(f'{self.folder}.log').read_text()[-2000:]}")
-            time.sleep(0.01)
-        return time.monotonic() - begun
-
-    def stop(self):
-        self.process.send_signal(signal.SIGTERM)
-        self.process.wait()
+    def wait_until_ready(self, timeout_s=PATIENCE):
+        """Until it has answered a question that takes a leader."""
+        serves = lambda: "height" in self.ctl("--timeout", "1s", "balance", "world")
+        self.process.wait_for("the first read", serves, timeout_s, interval_s=0.01)
 
     def nodes(self):
-        return json.loads((self.folder / "cluster.json").read_text())["nodes"]
+        return self.description()["nodes"]
 
     def pids(self):
         return [node["pid"] for node in self.nodes()]
@@ -130,6 +114,6 @@ class Bank:
 
     def http(self, tools, *words):
         """Load through the gateway, between the accounts that `bench` has opened."""
-        gateway = json.loads((self.folder / "cluster.json").read_text())["http"]
+        gateway = self.description()["http"]
         command = [tools / "raftbank-tests", "http", gateway["url"].removeprefix("http://"), gateway["token"], *words]
         return json.loads(subprocess.run(command, capture_output=True, check=True).stdout)

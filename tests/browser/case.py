@@ -3,14 +3,14 @@
 import unittest
 from pathlib import Path
 
-from bank import Bank
 from driver import Browser
+from launcher import DevCluster
 
 PHONE, DESKTOP = 390, 1280
 
 
 class Case(unittest.TestCase):
-    bank: Bank
+    bank: DevCluster
     browser: Browser
     pictures: Path | None = None
 

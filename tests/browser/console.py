@@ -107,7 +107,7 @@ class Console(Case):
         self.shoot("market-attested")
         browser.click("a.button[href^='/receipt']")
         browser.until(lambda: browser.run("return document.getElementById('receipt').value"))
-        browser.run("document.getElementById('keys').value = arguments[0]", self.bank.ctl("keys"))
+        browser.run("document.getElementById('keys').value = arguments[0]", self.bank.bankctl("keys"))
         browser.click("#check button.main")
         browser.says(f"{len(market.SELLERS)} accounts: ", "#result")
 

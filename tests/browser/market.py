@@ -5,7 +5,7 @@ import random
 from datetime import UTC, datetime, timedelta
 from http.client import HTTPConnection
 
-from bank import Bank
+from launcher import DevCluster
 
 OPTIONS = ("--nodes", "1", "--asset", "EUR", "--asset", "USD")
 SELLER, BUYER, FEES = "seller:oak-and-iron", "buyer:10482", "platform:fees"
@@ -19,7 +19,7 @@ def day(offset: int) -> str:
     return (datetime.now(UTC).date() + timedelta(days=offset)).isoformat()
 
 
-def write(bank: Bank, route: str, key: str, body: dict[str, object], status: int = 201) -> None:
+def write(bank: DevCluster, route: str, key: str, body: dict[str, object], status: int = 201) -> None:
     connection = HTTPConnection(bank.url.removeprefix("http://"), timeout=60)
     headers = {"Authorization": f"Bearer {bank.token}", "Idempotency-Key": key}
     connection.request("POST", f"/v1/{route}", json.dumps(body), headers)
@@ -28,7 +28,7 @@ def write(bank: Bank, route: str, key: str, body: dict[str, object], status: int
     connection.close()
 
 
-def order(bank: Bank, number: int, buyer: str, seller: str, euros: int, date: str | None) -> None:
+def order(bank: DevCluster, number: int, buyer: str, seller: str, euros: int, date: str | None) -> None:
     """A hold, and with a date its capture with a commission of 10 %."""
     metadata = {"order": f"SO-{number}", "channel": "web"}
     hold = {"from": buyer, "to": seller, "amount": str(euros), "memo": GOODS[number % len(GOODS)]}
@@ -39,7 +39,7 @@ def order(bank: Bank, number: int, buyer: str, seller: str, euros: int, date: st
         write(bank, "transactions", f"capture-{number}", {"steps": steps, "date": date, "metadata": metadata})
 
 
-def fill(bank: Bank) -> None:
+def fill(bank: DevCluster) -> None:
     chance = random.Random(1)
     for name in [*SELLERS, *BUYERS, FEES]:
         metadata = {"crm": f"C-{chance.randrange(10_000, 99_999)}", "country": "DE"}

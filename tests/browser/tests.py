@@ -43,7 +43,7 @@ class Page(Case):
         return self.browser.text("code")
 
     def balance(self, account):
-        return int(json.loads(self.bank.ctl("-o", "json", "balance", account))["balance"])
+        return int(json.loads(self.bank.bankctl("-o", "json", "balance", account))["balance"])
 
     def test_only_who_has_a_token_sees_anything(self):
         browser = self.browser
@@ -135,12 +135,12 @@ class Page(Case):
         browser = self.browser
         self.go("/pay")
         form = browser.url()
-        self.bank.ctl("credit", "bob", "1")
+        self.bank.bankctl("credit", "bob", "1")
         browser.fill(**{"from": "bob"}, to="alice", amount=str(self.balance("bob")))
         browser.click("button.main")
         # The money is gone between the review and the confirmation.
         browser.says("Confirm transfer")
-        self.bank.ctl("debit", "bob", "1")
+        self.bank.bankctl("debit", "bob", "1")
         browser.click("button.main")
         browser.find("[role=alert]")
         browser.fill(**{"from": "alice"}, to="bob", amount="1")
@@ -171,7 +171,7 @@ class Page(Case):
 
     def test_names_and_dates_stay_whole_on_a_phone(self):
         for name in ("customer:north-17", "merchant:south-42"):
-            self.bank.ctl("open", name, "--overdraft", "9000000")
+            self.bank.bankctl("open", name, "--overdraft", "9000000")
         self.pay(**{"from": "customer:north-17"}, to="merchant:south-42", amount="1250000", how="eyes")
         self.browser.size(PHONE)
         self.go("/holds?account=customer:north-17")
@@ -184,8 +184,8 @@ class Page(Case):
         self.assertEqual(broken, [])
 
     def test_the_receipt_page_explains_an_insecure_context(self):
-        browser, keys = self.browser, self.bank.ctl("keys")
-        receipt = self.bank.ctl("receipt", self.pay(**{"from": "alice"}, to="bob", amount="1", memo=HOSTILE))
+        browser, keys = self.browser, self.bank.bankctl("keys")
+        receipt = self.bank.bankctl("receipt", self.pay(**{"from": "alice"}, to="bob", amount="1", memo=HOSTILE))
         for host, says in [("127.0.0.1", "\\u{202e}"), (INSECURE_HOST, "only on https pages")]:
             browser.go(self.bank.url.replace("127.0.0.1", host) + "/check")
             for field, text in {"receipt": receipt, "keys": keys}.items():
@@ -194,9 +194,9 @@ class Page(Case):
             browser.says(says, "#result")
 
     def test_a_long_receipt_reaches_the_page_that_checks_it(self):
-        legs = self.bank.folder / "legs.csv"
+        legs = self.bank.dir / "legs.csv"
         legs.write_text(f"alice,bob,1,{'m' * 200}\n" * 20)
-        self.bank.ctl("linked", legs, "--id", "long")
+        self.bank.bankctl("linked", legs, "--id", "long")
         self.go("/receipt?id=long")
         self.browser.until(lambda: "m" * 200 in self.browser.run("return document.getElementById('request').value"))
 
@@ -301,7 +301,7 @@ class Page(Case):
             browser.says("The receipt is valid", "#result")
 
     def test_a_receipt_is_checked_and_a_forged_one_refused_also_offline(self):
-        browser, keys = self.browser, self.bank.ctl("keys")
+        browser, keys = self.browser, self.bank.bankctl("keys")
         self.pay(**{"from": "alice"}, to="bob", amount="3", memo="tea")
         browser.click("a[href^='/receipt?id=']")
         browser.says("Verify a receipt")

@@ -8,30 +8,18 @@ import json
 import os
 import re
 import subprocess
-import time
-from collections.abc import Callable, Sequence
+import sys
+from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
-T = TypeVar("T")
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from launcher import TIMEOUT_S, DevCluster, Failure, Process, succeeded, wait_for
 
-# Far above what a busy machine needs; only a failing run waits this long.
-TIMEOUT_S = 60
+# Importing this module puts the launcher on the path, so the release suites take its names from here.
+__all__ = ["GATEWAY", "TIMEOUT_S", "Cluster", "DevCluster", "Failure", "Process", "succeeded", "wait_for"]
+
 GATEWAY = "http"
-
-
-class Failure(Exception):
-    """The programs did not do what was expected."""
-
-
-def wait_for(what: str, probe: Callable[[], T | None]) -> T:
-    """Polls until `probe` returns something true."""
-    deadline = time.monotonic() + TIMEOUT_S
-    while not (result := probe()):
-        if time.monotonic() > deadline:
-            raise Failure(f"timed out waiting for {what}")
-        time.sleep(0.05)
-    return result
 
 
 class Cluster:
@@ -43,7 +31,7 @@ class Cluster:
         self.relays = list(relays)
         self.node_settings = ""  # appended to the configuration of each new node
         self.nodes: list[str] = []
-        self.processes: dict[str, subprocess.Popen[bytes]] = {}
+        self.processes: dict[str, Process] = {}
         self.addresses: dict[str, str] = {}
 
     def __enter__(self) -> "Cluster":
@@ -130,21 +118,11 @@ class Cluster:
             program, settings = "raftbank-httpd", {"RAFTBANK_HTTPD_HTTP__LISTEN": listen}
         else:
             program, settings = "raftbankd", {"RAFTBANKD_RELAY__ADDRESSES": ",".join(self.relay_addresses())}
-        log = self.dir / f"{name}.log"
-        with log.open("ab") as output:
-            offset = output.tell()
-            self.processes[name] = subprocess.Popen(
-                [(programs or self.programs) / program, "--config", f"{name}.toml"],
-                cwd=self.dir,
-                env=os.environ | settings,
-                stdin=subprocess.DEVNULL,
-                stdout=output,
-                stderr=output,
-            )
+        command = [(programs or self.programs) / program, "--config", f"{name}.toml"]
+        process = self.processes[name] = Process(command, self.dir / f"{name}.log", self.dir, settings)
         if program != "raftbankd":
-            address = re.compile(rb"(127\.0\.0\.1:[1-9]\d*)\D")
-            found = wait_for(f"{name} to listen", lambda: address.search(log.read_bytes(), offset))
-            self.addresses[name] = found[1].decode()
+            address = re.compile(r"(127\.0\.0\.1:[1-9]\d*)\D")
+            self.addresses[name] = process.wait_for(f"{name} to listen", lambda: address.search(process.output()))[1]
 
     def start_nodes(self, nodes: Sequence[str], programs: Path | None = None) -> None:
         """Starts nodes and waits until each serves linearizable reads and is connected to every relay."""
@@ -159,13 +137,11 @@ class Cluster:
         """Waits until the node reaches a quorum and is connected to every relay."""
 
         def serves() -> bool:
-            if (code := self.processes[node].poll()) is not None:
-                raise Failure(f"{node} exited with {code}")
             if self.bankctl("accounts", at=node).returncode != 0:
                 return False
             return all(relay["connected"] for relay in self.ctl("status", at=node)["relays"])
 
-        wait_for(f"{node} to serve", serves)
+        self.processes[node].wait_for(f"{node} to serve", serves)
 
     def converge(self) -> int:
         """Waits until all running nodes have applied the same chain, and returns its height."""
@@ -179,17 +155,13 @@ class Cluster:
 
     def stop(self, name: str) -> None:
         """Sends SIGTERM and expects a clean exit."""
-        self.processes[name].terminate()
-        code = self.processes[name].wait(TIMEOUT_S)
-        del self.processes[name]
+        code = self.processes.pop(name).stop()
         if code != 0:
             raise Failure(f"{name} exited with {code} after SIGTERM")
 
     def kill(self, name: str) -> None:
         """Sends SIGKILL."""
-        process = self.processes.pop(name)
-        process.kill()
-        process.wait(TIMEOUT_S)
+        self.processes.pop(name).kill()
 
     def relay_addresses(self) -> list[str]:
         """Where the relays listen."""
@@ -234,10 +206,3 @@ class Cluster:
     def connect(self, gateway: str = GATEWAY) -> http.client.HTTPConnection:
         """A new connection to a gateway."""
         return http.client.HTTPConnection(self.addresses[gateway], timeout=TIMEOUT_S)
-
-
-def succeeded(result: subprocess.CompletedProcess[str]) -> str:
-    """The standard output of a command that exited with 0."""
-    if result.returncode != 0:
-        raise Failure(f"{' '.join(result.args)} exited with {result.returncode}: {result.stdout}{result.stderr}")
-    return result.stdout

@@ -4,8 +4,6 @@ Usage: dev.py OLD_PROGRAMS NEW_PROGRAMS
 """
 
 import json
-import select
-import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
@@ -14,26 +12,17 @@ from pathlib import Path
 from typing import Any
 
 from checks import expect, passed
-from cluster import TIMEOUT_S, Cluster, succeeded, wait_for
+from cluster import Cluster, DevCluster, succeeded, wait_for
 from raftbank import Bank
 
 
 @contextmanager
 def dev_up(programs: Path, directory: Path, *flags: str) -> Iterator[Cluster]:
     """A running development cluster. The `Cluster` only sends requests: `dev up` owns the processes."""
-    command = [str(programs / "bankctl"), "dev", "up", "--dir", str(directory), *flags]
-    terminal = directory.with_suffix(".terminal")
-    with terminal.open("w") as stderr:
-        process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=stderr, text=True)
-    try:
-        readable, _, _ = select.select([process.stdout], [], [], TIMEOUT_S)
-        expect(readable and readable[0].readline(), "ready\n", f"dev up: {terminal.read_text()}")
+    with DevCluster(programs, directory, *flags):
         cluster = Cluster(directory, programs)
         cluster.nodes = ["n1", "n2", "n3"]
         yield cluster
-    finally:
-        process.terminate()
-        process.communicate(timeout=TIMEOUT_S)
 
 
 def fields(value: Any, path: str = "") -> set[str]:

@@ -5,7 +5,6 @@ Usage: rolling.py OLD_PROGRAMS NEW_PROGRAMS ENGINE
 
 import itertools
 import json
-import subprocess
 import sys
 import tempfile
 from pathlib import Path
@@ -13,7 +12,7 @@ from typing import Any
 
 from checks import expect, expect_error, passed
 from client_checks import run_example, use_bankctl, use_gateway
-from cluster import GATEWAY, Cluster, Failure, wait_for
+from cluster import GATEWAY, Cluster, Failure, Process, wait_for
 from load import Listener, Load, chain_ids
 from raftbank import Bank
 from storage import Payment, data_format, expect_refused, set_aside, wait_for_sealed_files, with_small_limits
@@ -147,9 +146,7 @@ class Upgrade:
     def finalize(self) -> None:
         """The released `watch` is connected to the learner only: clients of every member must be named."""
         watch = [str(self.old / "bankctl"), *self.cluster.ctl_flags(LEARNER), "watch"]
-        self.cluster.processes["watch"] = subprocess.Popen(
-            watch, cwd=self.cluster.dir, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
-        )
+        self.cluster.processes["watch"] = Process(watch, self.cluster.dir / "watch.log", self.cluster.dir)
         wait_for("`watch` to be listed", lambda: "bankctl" in json.dumps(self.members()[LEARNER]["old_clients"]))
         error = expect_error(self.cluster.bankctl("-o", "json", "upgrade", "finalize", at="n1"), 3, "old_clients")
         for name in ("raftbank-httpd", "bankctl", LEARNER):
