@@ -3,7 +3,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::sync::{Mutex, PoisonError};
 use std::time::SystemTime;
 
@@ -33,6 +33,13 @@ pub fn program(name: &str) -> Result<PathBuf> {
         cargo_build(&folder)?;
     }
     Ok(known.insert(folder).join(name))
+}
+
+/// The command that runs the daemon `name` with a configuration file.
+pub fn daemon(name: &str, config: &Path) -> Result<Command> {
+    let mut command = Command::new(program(name)?);
+    command.arg("--config").arg(config).stdin(Stdio::null());
+    Ok(command)
 }
 
 /// The workspace's root.

@@ -1,17 +1,18 @@
 //! `bankctl` as people and scripts run it.
 
+mod dev_up;
+
 use std::ffi::OsStr;
-use std::fs::File;
-use std::io::{BufRead, BufReader, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Command, Output, Stdio};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
+pub use self::dev_up::DevUp;
 use crate::binaries::program;
-use crate::cluster::PATIENCE;
-use crate::process::signal_to;
+pub use crate::wait::eventually;
 
 /// The program, and whom it asks.
 #[derive(Clone, Debug)]
@@ -125,86 +126,5 @@ impl Ctl {
         let text = self.text(arguments)?;
         std::fs::write(self.file(name), &text)?;
         Ok(text)
-    }
-}
-
-/// A running `bankctl dev up`; ended when dropped.
-#[derive(Debug)]
-pub struct DevUp {
-    /// The process.
-    pub child: Child,
-    /// Its cluster's folder.
-    pub dir: PathBuf,
-}
-
-impl DevUp {
-    /// Starts it beside its folder, and waits until it is ready.
-    ///
-    /// # Errors
-    /// It does not get there.
-    pub fn start(dir: &Path, arguments: &[&str]) -> Result<Self> {
-        Self::start_with(dir, arguments, &[])
-    }
-
-    /// Like [`DevUp::start`], with more environment variables, which the nodes inherit.
-    ///
-    /// # Errors
-    /// It does not get ready.
-    pub fn start_with(dir: &Path, arguments: &[&str], variables: &[(&str, &str)]) -> Result<Self> {
-        let mut command = Command::new(program("bankctl")?);
-        command.args(["dev", "up", "--dir"]).arg(dir).args(arguments).envs(variables.iter().copied());
-        command.current_dir(dir.parent().context("a folder in a folder")?);
-        let terminal = File::create(dir.with_extension("terminal"))?;
-        let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(terminal).spawn()?;
-        let (out, mut line) = (child.stdout.take().context("its output")?, String::new());
-        let dev = Self { child, dir: dir.to_owned() };
-        BufReader::new(out).read_line(&mut line)?;
-        ensure!(line == "ready\n", "dev up says {line:?}");
-        Ok(dev)
-    }
-
-    /// What it has told people until now.
-    ///
-    /// # Errors
-    /// It cannot be read.
-    pub fn told(&self) -> Result<String> {
-        Ok(std::fs::read_to_string(self.dir.with_extension("terminal"))?)
-    }
-
-    /// `bankctl` for one of its nodes.
-    pub fn ctl(&self, node: &str) -> Ctl {
-        Ctl::new(&self.dir.join(format!("{node}.sock")), &self.dir.join("relay.sock"), &self.dir)
-    }
-
-    /// Asks it to stop, as Ctrl-C or systemd does, and waits.
-    ///
-    /// # Errors
-    /// It does not end well.
-    pub fn stop(mut self) -> Result<()> {
-        signal_to(self.child.id(), libc::SIGTERM)?;
-        let status = self.child.wait()?;
-        ensure!(status.success(), "dev up ended with {status}");
-        Ok(())
-    }
-}
-
-impl Drop for DevUp {
-    fn drop(&mut self) {
-        if matches!(self.child.try_wait(), Ok(None)) {
-            let _ = signal_to(self.child.id(), libc::SIGTERM);
-            let _ = self.child.wait();
-        }
-    }
-}
-
-/// Looks again and again until it holds.
-///
-/// # Panics
-/// It does not in time.
-pub fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
-    let deadline = std::time::Instant::now() + 2 * PATIENCE;
-    while !holds() {
-        assert!(std::time::Instant::now() < deadline, "{what}: not in time");
-        std::thread::sleep(std::time::Duration::from_millis(20));
     }
 }

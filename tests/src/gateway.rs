@@ -6,15 +6,15 @@ use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::PathBuf;
-use std::process::{Child, Command};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
-use crate::binaries::program;
+use crate::binaries::daemon;
 use crate::cluster::{Cluster, PATIENCE};
-use crate::process::{end, free_address, signal_to, spawn, tail};
+use crate::process::{Process, free_address, tail};
+use crate::wait::poll;
 
 /// A gateway of its own. Dropping it ends the process.
 #[derive(Debug)]
@@ -23,7 +23,7 @@ pub struct Gateway {
     pub address: SocketAddr,
     config: PathBuf,
     log: PathBuf,
-    child: Option<Child>,
+    process: Process,
 }
 
 /// An answer.
@@ -54,24 +54,19 @@ impl Gateway {
                 "[http]\nlisten = \"{address}\"\ntokens = {tokens:?}\n[bank]\nnodes = {nodes:?}\nrelays = [{relay:?}]\n"
             ),
         )?;
-        let mut command = Command::new(program("raftbank-httpd")?);
-        command.arg("--config").arg(&config);
-        let mut gateway = Self { address, config, child: Some(spawn(command, &log)?), log };
-        let deadline = Instant::now() + PATIENCE;
-        while gateway.ask("", "GET /readyz", &[], None).map_or(0, |answer| answer.status) != 200 {
-            let ended = gateway.child.as_mut().map(Child::try_wait).transpose()?.flatten();
-            ensure!(ended.is_none() && Instant::now() < deadline, "it does not serve: {}", gateway.log()?);
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        let process = Process::spawn_logged(&mut daemon("raftbank-httpd", &config)?, &log)?;
+        let mut gateway = Self { address, config, log, process };
+        let ready = poll("the gateway to be ready", async || {
+            ensure!(gateway.process.exit_status().is_none(), "the gateway exited");
+            Ok(gateway.ask("", "GET /readyz", &[], None).is_ok_and(|answer| answer.status == 200).then_some(()))
+        });
+        ready.await.with_context(|| gateway.log())?;
         Ok(gateway)
     }
 
     /// The end of its log.
-    ///
-    /// # Errors
-    /// There is none.
-    pub fn log(&self) -> Result<String> {
-        Ok(tail(&self.log)?)
+    pub fn log(&self) -> String {
+        tail(&self.log)
     }
 
     /// Runs `raftbank-httpd token` and returns what it prints.
@@ -79,8 +74,7 @@ impl Gateway {
     /// # Errors
     /// It fails.
     pub fn token(&self, arguments: &[&str]) -> Result<String> {
-        let mut command = Command::new(program("raftbank-httpd")?);
-        let output = command.arg("--config").arg(&self.config).arg("token").args(arguments).output()?;
+        let output = daemon("raftbank-httpd", &self.config)?.arg("token").args(arguments).output()?;
         ensure!(output.status.success(), "token {arguments:?}: {output:?}");
         Ok(String::from_utf8(output.stdout)?.trim().to_owned())
     }
@@ -90,7 +84,7 @@ impl Gateway {
     /// # Errors
     /// It does not run.
     pub fn reload(&self) -> Result<()> {
-        Ok(signal_to(self.child.as_ref().context("it runs")?.id(), libc::SIGHUP)?)
+        self.process.signal(libc::SIGHUP)
     }
 
     /// Opens a connection that gives up after a while.
@@ -143,12 +137,6 @@ impl Gateway {
         lines.read_line(&mut first)?;
         ensure!(first.contains(" 200 "), "{first}");
         Ok(Listener { lines, id: String::new() })
-    }
-}
-
-impl Drop for Gateway {
-    fn drop(&mut self) {
-        let _ = end(&mut self.child);
     }
 }
 

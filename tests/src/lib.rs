@@ -1,7 +1,6 @@
 //! Tests of the whole: simulators, real clusters under every fault, and tools that measure.
 
 pub mod accounting;
-pub mod ask;
 pub mod binaries;
 pub mod cluster;
 pub mod consensus_sim;
@@ -21,9 +20,11 @@ pub mod process;
 pub mod proofs;
 pub mod rules;
 pub mod sim;
+pub mod supervisor;
 pub mod torture;
 pub mod vectors;
 pub mod volume;
+pub mod wait;
 
 /// The seed of a randomised test: `default`, unless `SEED` is set. It is printed, so a failure shows it.
 ///

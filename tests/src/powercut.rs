@@ -88,7 +88,7 @@ pub async fn run(options: Options) -> Result<Report> {
         tool(Command::new("cc").args(["-shared", "-fPIC", "-o"]).arg(&library).arg(source))?;
         plan.environment.push(("LD_PRELOAD".to_owned(), library.display().to_string()));
     }
-    let mut cluster = Cluster::make(plan)?;
+    let mut cluster = Cluster::create(plan)?;
     for disk in &disks {
         // The folders themselves are no part of the question.
         disk.sync()?;
@@ -123,7 +123,7 @@ pub async fn run(options: Options) -> Result<Report> {
         }
         let served = load.progress(20, PATIENCE).await;
         told.extend(load.finish().await?);
-        let casualties = cluster.casualties();
+        let casualties = cluster.unexpected_exits();
         // A node that finds its books damaged ends at once, with exit code 6.
         let damaged = casualties.iter().any(|end| end.ends_with("exit code 6"));
         ensure!(

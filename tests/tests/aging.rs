@@ -78,8 +78,8 @@ async fn evicted_requests_keep_their_meaning_across_restarts_and_a_rebuild() {
     (0..3).for_each(|node| cluster.start_node(node).unwrap());
     cluster.leader().await.unwrap();
     // A new member is filled from the index, because the log's old ranges are never opened for that.
-    let new = cluster.grow(leader).await.unwrap();
-    cluster.votes(new).await.unwrap();
+    let new = cluster.add_member(leader).await.unwrap();
+    cluster.wait_until_voter(new).await.unwrap();
     let heightless = |mut reads: Vec<Value>| {
         reads.iter_mut().for_each(|read| _ = read.as_object_mut().unwrap().remove("to"));
         reads
@@ -176,13 +176,13 @@ async fn the_scrub_stops_a_node_and_a_restart_repairs_only_the_index() {
     eventually("a sealed range", || entries(&cluster.data(0).join("ranges")) >= 1);
 
     corrupt_oldest(&cluster.data(0).join("index"), "tree/tables");
-    assert_eq!(cluster.ended(0).await.unwrap().code(), Some(7), "{}", cluster.logs());
+    assert_eq!(cluster.exited(0).await.unwrap().code(), Some(7), "{}", cluster.logs());
     cluster.start_node(0).unwrap();
     cluster.leader().await.unwrap();
     assert_eq!(ctl.json(&first).unwrap()["duplicate"], true);
     assert_eq!(ctl.json(&["verify"]).unwrap()["ok"], true);
 
     corrupt_oldest(&cluster.data(0).join("ranges"), "db");
-    assert_eq!(cluster.ended(0).await.unwrap().code(), Some(6), "{}", cluster.logs());
+    assert_eq!(cluster.exited(0).await.unwrap().code(), Some(6), "{}", cluster.logs());
     assert!(cluster.log(0).contains("a sealed log range is corrupt"), "{}", cluster.logs());
 }

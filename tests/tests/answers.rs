@@ -5,7 +5,8 @@
 use std::time::Duration;
 
 use raftbank_api::LinkCommand;
-use raftbank_tests::ask::{TIMEOUT, clear, heal, partition};
+use raftbank_tests::cluster::TIMEOUT;
+use raftbank_tests::cluster::network::{clear, heal, partition};
 use raftbank_tests::cluster::{Cluster, Plan, name};
 use raftbank_tests::history::{self, History};
 use raftbank_tests::load::{Fate, transfer, write};

@@ -9,8 +9,8 @@ use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use raftbank_api::LinkCommand;
-use raftbank_tests::ask::{heal, partition};
 use raftbank_tests::binaries::program;
+use raftbank_tests::cluster::network::{heal, partition};
 use raftbank_tests::cluster::{Cluster, PATIENCE, Plan};
 use serde_json::Value;
 

@@ -65,7 +65,7 @@ async fn a_cluster_that_loses_everything_is_restored_and_grows_again() {
     assert_eq!(run(&ctl, "backup backup")["increment"], first["increment"], "nothing is new");
 
     // The voters change twice, and enough follows for the restore to evict the first ids.
-    cluster.grow(0).await.unwrap();
+    cluster.add_member(0).await.unwrap();
     run(&ctl, "member remove n2");
     cluster.retire(1).unwrap();
     for round in 0..4 {
@@ -113,7 +113,7 @@ async fn a_cluster_that_loses_everything_is_restored_and_grows_again() {
     assert!(findings.all(|finding| finding["level"] != "problem"), "{doctor}");
 
     for _ in 0..2 {
-        cluster.grow(0).await.unwrap();
+        cluster.add_member(0).await.unwrap();
     }
     cluster.converged().await.unwrap();
     let joined = cluster.ctl(cluster.size() - 1);
@@ -122,7 +122,7 @@ async fn a_cluster_that_loses_everything_is_restored_and_grows_again() {
     run(&joined, "backup anew");
     assert_eq!(run(&ctl, "backup verify anew --keys new-keys.txt")["cluster"], restored["cluster"]);
     assert_eq!(fails(&ctl, 6, "backup verify anew --keys first-keys.txt").0, "backup_untrusted");
-    assert_eq!(cluster.casualties(), Vec::<String>::new());
+    assert_eq!(cluster.unexpected_exits(), Vec::<String>::new());
 }
 
 #[tokio::test]
@@ -217,7 +217,7 @@ async fn only_a_backup_with_a_quorum_counts() {
 
 #[test]
 fn killing_bankctl_stops_the_restore() {
-    let cluster = Cluster::make(Plan::new(1)).unwrap();
+    let cluster = Cluster::create(Plan::new(1)).unwrap();
     let (ctl, pipe) = (cluster.ctl(0), cluster.file("keys.fifo"));
     assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     let mut bankctl = ctl.command(&words(&restore(&cluster, "backup --keys keys.fifo"))).unwrap().spawn().unwrap();

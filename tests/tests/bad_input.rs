@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use raftbank_api::{FailKind, NodeRequest, Reply};
 use raftbank_ledger::{Account, Amount, Operation, Request, RequestId};
-use raftbank_tests::ask::TIMEOUT;
 use raftbank_tests::binaries::program;
+use raftbank_tests::cluster::TIMEOUT;
 use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::history::{self, History};
 use raftbank_tests::load::{Fate, transfer, write};
@@ -196,7 +196,7 @@ async fn malformed_requests_from_another_client_reach_no_block() {
         assert_eq!(kind, Some(FailKind::Usage), "{bytes:?} got {reply:?}");
     }
     assert_eq!(cluster.converged().await.unwrap().height, 0);
-    assert_eq!(cluster.casualties(), Vec::<String>::new());
+    assert_eq!(cluster.unexpected_exits(), Vec::<String>::new());
 }
 
 #[tokio::test]
@@ -266,7 +266,7 @@ fn check(program: &Path, config: &Path) -> (Option<i32>, String) {
 #[test]
 fn configurations_with_a_mistake() {
     let [node_program, relay_program] = ["raftbankd", "raftbank-relayd"].map(|name| program(name).unwrap());
-    let cluster = Cluster::make(Plan::new(3)).unwrap();
+    let cluster = Cluster::create(Plan::new(3)).unwrap();
     let node = fs::read_to_string(cluster.config(0)).unwrap();
     let relay = fs::read_to_string(cluster.file("relay.toml")).unwrap();
     let genesis = fs::read_to_string(cluster.file("genesis.toml")).unwrap();

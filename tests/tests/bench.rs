@@ -222,9 +222,9 @@ async fn a_stall_is_in_the_latency_of_what_fell_due_in_it() {
     let node = (leader + 1) % 3;
     let arguments = "--timeout 30s bench --accounts 2 --clients 4 --rate 100 --seconds 6";
     let child = begin(&cluster, &[node], arguments);
-    cluster.freeze(node).unwrap();
+    cluster.pause(node).unwrap();
     tokio::time::sleep(Duration::from_secs(2)).await;
-    cluster.thaw(node).unwrap();
+    cluster.resume(node).unwrap();
     let (code, object) = end(&child.wait_with_output().unwrap());
     assert_eq!((code, number(&object, "requests")), (0, 600), "{object}");
     // Of 6 s, 2 are a stall: the last tenth of all requests waited for half of it. Four clients that ask one after the

@@ -6,27 +6,17 @@ use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
 use std::net::TcpStream;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, SystemTime};
 
 use raftbank_tests::binaries::program;
 use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::ctl::eventually;
 use raftbank_tests::gateway::Gateway;
-use raftbank_tests::process::{free_address, signal_to};
+use raftbank_tests::process::{Process, free_address};
 use serde_json::json;
 
 const NGINX: &str = "/usr/sbin/nginx";
-
-/// A child process that ends with the test.
-struct Running(Child);
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        _ = self.0.kill();
-        _ = self.0.wait();
-    }
-}
 
 fn are_installed(programs: &[&str]) -> bool {
     let missing = programs.iter().find(|name| Command::new(name).arg("-h").output().is_err());
@@ -100,7 +90,7 @@ async fn behind_nginx_metrics_are_closed_cookies_secure_and_events_unbuffered() 
         format!("server {{ listen {address} {ssl}; location / {{ proxy_pass http://{upstream}; {directives} }} }}\n")
     }));
     fs::write(dir.join("nginx.conf"), config + "}").unwrap();
-    let _nginx = Running(Command::new(NGINX).arg("-p").arg(&dir).args(["-c", "nginx.conf"]).spawn().unwrap());
+    let _nginx = Process::spawn(Command::new(NGINX).arg("-p").arg(&dir).args(["-c", "nginx.conf"])).unwrap();
 
     let bearer = |token: &str| format!("Authorization: Bearer {token}");
     for (number, (scheme, directives, address)) in sites.into_iter().enumerate() {
@@ -118,8 +108,8 @@ async fn behind_nginx_metrics_are_closed_cookies_secure_and_events_unbuffered() 
         let payment = json!({ "from": "a0", "to": "a1", "amount": "1" });
         let height = gateway.write(&token, "/v1/transfers", &id, &payment).unwrap().json["height"].clone();
         let mut listen = curl(&url(&format!("/v1/events?from={height}")), &["-H", &bearer(&token)]);
-        let mut listener = Running(listen.stdout(Stdio::piped()).spawn().unwrap());
-        let mut lines = BufReader::new(listener.0.stdout.take().unwrap()).lines();
+        let mut listener = Process::spawn(listen.stdout(Stdio::piped())).unwrap();
+        let mut lines = BufReader::new(listener.stdout.take().unwrap()).lines();
         assert!(lines.any(|line| line.unwrap().contains(&id)), "{scheme} {directives}: no event");
     }
     assert_eq!(gateway.ask("", "GET /metrics", &[], None).unwrap().status, 200, "a local client needs no token");
@@ -179,7 +169,7 @@ async fn an_unreadable_tokens_file_is_reported_and_read_once_it_is_repaired() {
     };
     replace(b"\xff");
     assert_eq!((statuses(), is_ok()), ([200, 200], false));
-    eventually("the failure is logged", || gateway.log().unwrap().contains("revoked ones included"));
+    eventually("the failure is logged", || gateway.log().contains("revoked ones included"));
     replace(&without_revoked);
     eventually("the file is read without a request", is_ok);
     assert_eq!(statuses(), [200, 401]);
@@ -228,11 +218,11 @@ fn unusable_certificates_are_refused_with_their_cause() {
     }
 
     let log = dir.join("log");
-    let running = Running(httpd("notepad.pem", "good.key").stderr(File::create(&log).unwrap()).spawn().unwrap());
+    let running = Process::spawn(httpd("notepad.pem", "good.key").stderr(File::create(&log).unwrap())).unwrap();
     let logs = |text: &str| fs::read_to_string(&log).unwrap().contains(text);
     eventually("it serves", || logs("serves https"));
     httpd("expired.pem", "expired.key");
-    signal_to(running.0.id(), libc::SIGHUP).unwrap();
+    running.signal(libc::SIGHUP).unwrap();
     eventually("the reload is refused", || logs("not reloaded: http.certificate expired"));
     let metrics = fetch(&format!("https://{address}/metrics"), &[]);
     let expiry =

@@ -88,7 +88,7 @@ fn a_cluster_comes_up_restarts_what_dies_stops_and_resumes() {
     let opened = over_http(http, "POST /v1/accounts", r#"{"account":"carol"}"#);
     assert!(opened.starts_with("HTTP/1.1 201"), "{opened}");
     assert_eq!(json(&up.ctl("n3"), &["show", "by-http"])["by"], "dev");
-    assert!(up.told().unwrap().contains(http["url"].as_str().unwrap()), "{}", up.told().unwrap());
+    assert!(up.terminal().unwrap().contains(http["url"].as_str().unwrap()), "{}", up.terminal().unwrap());
     kill(process(http).unwrap());
     eventually("the gateway is restarted", || over_http(http, "GET /healthz", "").starts_with("HTTP/1.1 200"));
 
@@ -188,7 +188,7 @@ fn a_killed_leader_stays_down_and_its_successor_can_be_watched() {
     signal_to(listener.id(), libc::SIGINT).unwrap();
     assert!(listener.wait().unwrap().success());
     let told = format!("{} leads in term {}", next["leader"].as_str().unwrap(), next["term"]);
-    eventually("the terminal tells it, too", || up.told().unwrap().lines().any(|line| line == told));
+    eventually("the terminal tells it, too", || up.terminal().unwrap().lines().any(|line| line == told));
     // Long after a node that has died by itself would be back.
     assert_eq!(pid(&up, old), None, "it stays down");
 
@@ -221,8 +221,8 @@ fn what_a_killed_dev_up_leaves_behind_is_stopped_by_the_next() {
     let mut up = DevUp::start(&dir.path().join("bank"), &["-n", "1"]).unwrap();
     json(&up.ctl("n1"), &["open", "alice"]);
     let orphan = pid(&up, 0).unwrap();
-    up.child.kill().unwrap();
-    up.child.wait().unwrap();
+    up.process.kill().unwrap();
+    up.process.wait().unwrap();
     assert!(alive(orphan));
     let again = DevUp::start(&dir.path().join("bank"), &[]).unwrap();
     assert!(!alive(orphan));

@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 
 use raftbank_api::FailKind;
 use raftbank_ledger::Block;
-use raftbank_tests::ask::{TIMEOUT, clear, cut, heal, partition};
+use raftbank_tests::cluster::TIMEOUT;
+use raftbank_tests::cluster::network::{clear, cut, heal, partition};
 use raftbank_tests::cluster::{Cluster, PATIENCE, Plan, name};
 use raftbank_tests::history::{self, History};
 use raftbank_tests::load::{Attempt, Fate, Load, LoadPlan, moment, transfer, write};
@@ -92,7 +93,7 @@ async fn a_leader_that_slept_never_answers_with_the_old_value() {
         let awake = others(&cluster, old);
         let node = cluster.node(old).within(Duration::from_secs(2));
         node.connect().await.unwrap();
-        cluster.freeze(old).unwrap();
+        cluster.pause(old).unwrap();
         cluster.leader_among(&awake).await.unwrap();
         must_pay(&cluster, awake[0], &format!("asleep-{round}"), 1).await;
         paid += 1;
@@ -107,7 +108,7 @@ async fn a_leader_that_slept_never_answers_with_the_old_value() {
             })
             .collect();
         tokio::time::sleep(Duration::from_millis(50)).await;
-        cluster.thaw(old).unwrap();
+        cluster.resume(old).unwrap();
         for read in reads {
             // A refusal is no lie.
             if let Ok(found) = read.await.unwrap() {

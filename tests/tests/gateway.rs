@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::time::{Duration, Instant};
 
-use raftbank_tests::ask::{heal, partition};
+use raftbank_tests::cluster::network::{heal, partition};
 use raftbank_tests::cluster::{Cluster, PATIENCE, Plan, name};
 use raftbank_tests::ctl::eventually;
 use raftbank_tests::gateway::Gateway;
@@ -236,7 +236,7 @@ async fn a_limited_token_sees_and_pays_from_its_accounts_alone() {
     assert_eq!(back(shop, "shop:6", json!({ "amount": 6 })).status, 201);
     assert_eq!(back(shop, "shop:7", json!({})).code(), "above_limit", "89 are left");
     let mut listener = gateway.listen(shop, 0, None).unwrap();
-    let heard: Vec<Value> = (0..5).map(|_| listener.hear().unwrap().unwrap()["id"].clone()).collect();
+    let heard: Vec<Value> = (0..5).map(|_| listener.next_event().unwrap().unwrap()["id"].clone()).collect();
     assert_eq!(heard[2..], ["paid", "plain", "eyes"], "only what is about a1");
 }
 
@@ -405,7 +405,7 @@ async fn a_listener_misses_nothing_and_hears_nothing_twice() {
             201
         );
         let answered = Instant::now();
-        while live.hear().unwrap().unwrap()["id"] != json!(format!("t{at}")) {}
+        while live.next_event().unwrap().unwrap()["id"] != json!(format!("t{at}")) {}
         delays.push((answered.elapsed(), begun.elapsed()));
     }
     delays.sort_unstable();
@@ -414,7 +414,7 @@ async fn a_listener_misses_nothing_and_hears_nothing_twice() {
     let read = |last: Option<&str>| {
         let (mut listener, mut all) = (gateway.listen(ear, 0, last).unwrap(), Vec::new());
         while all.last().is_none_or(|(_, event): &(String, Value)| event["id"] != "t19") {
-            let event = listener.hear().unwrap().unwrap();
+            let event = listener.next_event().unwrap().unwrap();
             all.push((listener.id.clone(), event));
         }
         all
@@ -431,7 +431,7 @@ async fn a_listener_misses_nothing_and_hears_nothing_twice() {
     // Whoever loses the token hears no more.
     gateway.token(&["revoke", "ear"]).unwrap();
     let revoked = Instant::now();
-    while live.hear().unwrap().is_some() {}
+    while live.next_event().unwrap().is_some() {}
     eprintln!("a stream ends {:?} after its token", revoked.elapsed());
     gateway.token(&["revoke", "dev"]).unwrap();
     assert_eq!(gateway.ask(token, "GET /v1/status", &[], None).unwrap().status, 401, "at once");
@@ -447,7 +447,7 @@ async fn a_listener_that_is_cut_off_before_its_first_event_misses_nothing() {
     let id = greeting.find_map(|line| Some(line.strip_prefix("id: ")?.to_owned())).unwrap();
     drop(greeting);
     gateway.write(token, "/v1/transfers", "meanwhile", &transfer("a0", "a1", 1)).unwrap();
-    assert_eq!(gateway.listen(token, 0, Some(&id)).unwrap().hear().unwrap().unwrap()["id"], "meanwhile");
+    assert_eq!(gateway.listen(token, 0, Some(&id)).unwrap().next_event().unwrap().unwrap()["id"], "meanwhile");
 }
 
 #[tokio::test]
@@ -461,7 +461,7 @@ async fn a_listener_holds_up_no_payment_however_many_accounts_a_block_changes() 
         let batch = gateway.ask(token, "POST /v1/transfers/batch", &[], Some(&json!({ "transfers": rows }))).unwrap();
         assert_eq!(batch.status, 200, "{batch:?}");
         assert_eq!(gateway.ask("", "GET /readyz", &[], None).unwrap().status, 200);
-        rows.iter().for_each(|row| assert_eq!(listener.hear().unwrap().unwrap()["id"], row["id"]));
+        rows.iter().for_each(|row| assert_eq!(listener.next_event().unwrap().unwrap()["id"], row["id"]));
     }
 }
 
@@ -472,12 +472,12 @@ async fn a_listener_hears_the_majority_whichever_node_is_cut_off_or_frozen() {
     let mut listener = gateway.listen(token, 1, None).unwrap();
     for (round, away) in [0, 1, 2, 0, 1, 2].into_iter().enumerate() {
         let (others, is_cut) = ([(away + 1) % 3, (away + 2) % 3], round < 3);
-        if is_cut { partition(&cluster, &[&[away], &others]).await } else { cluster.freeze(away) }.unwrap();
+        if is_cut { partition(&cluster, &[&[away], &others]).await } else { cluster.pause(away) }.unwrap();
         // Past the gateway: no payment of its own shows it that a node is away.
         let (leader, id) = (cluster.leader_among(&others).await.unwrap(), format!("round-{round}"));
         cluster.node(leader).within(PATIENCE).write(&load::transfer(&id, "a0", "a1", 1).unwrap()).await.unwrap();
-        assert_eq!(listener.hear().unwrap().unwrap()["id"], id);
-        if is_cut { heal(&cluster).await } else { cluster.thaw(away) }.unwrap();
+        assert_eq!(listener.next_event().unwrap().unwrap()["id"], id);
+        if is_cut { heal(&cluster).await } else { cluster.resume(away) }.unwrap();
         cluster.converged().await.unwrap();
     }
 }

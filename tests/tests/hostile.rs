@@ -127,7 +127,7 @@ async fn strangers_harm_nobody() {
         assert!(!is_told || answered > 0, "{kind:?} was closed without a word");
         assert!(load.progress(1, PATIENCE).await, "others are not served\n{}", cluster.logs());
     }
-    assert_eq!(cluster.casualties(), Vec::<String>::new(), "{}", cluster.logs());
+    assert_eq!(cluster.unexpected_exits(), Vec::<String>::new(), "{}", cluster.logs());
     let attempts = load.finish().await.unwrap();
     let summary = history::check(&mut cluster, &attempts).await.unwrap();
     println!("{summary:?}");

@@ -74,7 +74,7 @@ async fn survives_kills(engine: Engine, rounds: usize) {
                 cluster.start_node(node).unwrap();
             }
         }
-        assert_eq!(cluster.casualties(), Vec::<String>::new(), "round {round}\n{}", cluster.logs());
+        assert_eq!(cluster.unexpected_exits(), Vec::<String>::new(), "round {round}\n{}", cluster.logs());
     }
     assert!(load.progress(50, PATIENCE).await, "no progress\n{}", cluster.logs());
     let attempts = load.finish().await.unwrap();

@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use raftbank_client::api::Many;
 use raftbank_ledger::{Operation, Request, RequestId};
-use raftbank_tests::ask::{heal, partition};
+use raftbank_tests::cluster::network::{heal, partition};
 use raftbank_tests::cluster::{Cluster, PATIENCE, Plan, name};
 use raftbank_tests::ctl::eventually;
 use raftbank_tests::history;

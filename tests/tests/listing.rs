@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use raftbank_api::{AccountQuery, Many, NodeRequest, When};
 use raftbank_ledger::{Account, Asset, Operation, Request, RequestId};
-use raftbank_tests::ask::{heal, partition};
+use raftbank_tests::cluster::network::{heal, partition};
 use raftbank_tests::cluster::{Cluster, Plan};
 
 /// With the longest names, these rows are 8.5 MB: more than a reply or a frame between nodes holds.
@@ -46,7 +46,7 @@ async fn a_follower_lists_more_accounts_than_fit_into_a_message() {
 
     let ahead = NodeRequest::AccountPage { query: AccountQuery::default(), height_min: all.height + 1_000 };
     assert_eq!(node.ask(ahead).await.unwrap_err().code, "lagging");
-    assert_eq!(cluster.casualties(), Vec::<String>::new());
+    assert_eq!(cluster.unexpected_exits(), Vec::<String>::new());
 }
 
 #[tokio::test]

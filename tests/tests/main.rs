@@ -1,4 +1,5 @@
 //! Tests of the programs that ship, as real processes.
+#![allow(clippy::unwrap_used)]
 
 mod accounting;
 mod aging;
@@ -9,6 +10,7 @@ mod bad_input;
 mod bench;
 mod bundle;
 mod console;
+mod daemon;
 mod damage;
 mod deployment;
 mod dev;
@@ -33,6 +35,7 @@ mod powercut;
 mod presentation;
 mod proofs;
 mod receipts;
+mod relay;
 mod relays;
 mod released;
 mod scrub;

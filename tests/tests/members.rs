@@ -38,7 +38,7 @@ async fn a_bank_grows_shrinks_and_replaces_a_member_under_load() {
     cluster.leader().await.unwrap();
     let load = load(&cluster, "members");
     for _ in 0..3 {
-        cluster.grow(0).await.unwrap();
+        cluster.add_member(0).await.unwrap();
     }
     // n3 runs, and n4 votes already: so n3 just goes. The same again changes nothing.
     let key = members::public(4).to_string();
@@ -165,7 +165,7 @@ async fn a_bank_that_has_lost_its_majority_is_founded_anew() {
     fs::remove_file(cluster.file("relay").join("members")).unwrap();
     cluster.start_relay().await.unwrap();
     for _ in 0..2 {
-        cluster.grow(0).await.unwrap();
+        cluster.add_member(0).await.unwrap();
     }
     let ctl = cluster.ctl(0);
     let known = cluster.file("old-keys.txt");
@@ -183,7 +183,7 @@ async fn a_receipt_fits_the_keys_of_today_also_right_after_a_change() {
     ctl.text(&["transfer", "a0", "a1", "1", "--id", "rent"]).unwrap();
     // Signed by two of the three that vote now.
     ctl.text(&["checkpoint", "--min-height", "1"]).unwrap();
-    cluster.grow(0).await.unwrap();
+    cluster.add_member(0).await.unwrap();
     ctl.save("keys.txt", &["keys"]).unwrap();
     ctl.save("rent.txt", &["receipt", "rent"]).unwrap();
     ctl.text(&["verify-receipt", "rent.txt", "--keys", "keys.txt"]).unwrap();

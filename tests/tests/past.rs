@@ -174,7 +174,7 @@ async fn a_node_that_lags_behind_is_no_alarm() -> Result<()> {
     ctl.text(&["transfer", "a0", "a1", "1", "--id", "before"])?;
     ctl.save("keys", &["keys"])?;
     let others: Vec<usize> = (0..3).filter(|node| *node != behind).collect();
-    raftbank_tests::ask::partition(&cluster, &[&[behind], &others]).await?;
+    raftbank_tests::cluster::network::partition(&cluster, &[&[behind], &others]).await?;
     ctl.text(&["transfer", "a0", "a1", "1", "--id", "after"])?;
     let witness = ["witness", "--state", "w.state", "--keys", "keys"];
     let size_min = ["checkpoint", "--min-height", "2"];
@@ -186,7 +186,7 @@ async fn a_node_that_lags_behind_is_no_alarm() -> Result<()> {
     impatient.fails(4, &witness)?;
     impatient.fails(4, &["consistency", "newest"])?;
     // Once it hears the others it is as good as they are.
-    raftbank_tests::ask::heal(&cluster).await?;
+    raftbank_tests::cluster::network::heal(&cluster).await?;
     lagging.text(&witness)?;
     lagging.text(&["consistency", "newest"])?;
     Ok(())

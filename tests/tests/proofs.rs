@@ -11,8 +11,9 @@ use raftbank_ledger::{AccountState, Block, Hash, NodeName, merkle};
 use raftbank_proofs::{
     BalanceProof, Checkpoint, ConsistencyProof, Head, KeyKind, Keys, LogProof, VerifierKey, node_key_name,
 };
-use raftbank_tests::ask::{TIMEOUT, heal, partition};
 use raftbank_tests::binaries::program;
+use raftbank_tests::cluster::TIMEOUT;
+use raftbank_tests::cluster::network::{heal, partition};
 use raftbank_tests::cluster::{Cluster, PATIENCE, Plan, name};
 use raftbank_tests::load::{Fate, transfer, write};
 use raftbank_wire::client::NodeConnection;
@@ -194,7 +195,7 @@ async fn a_damaged_key_is_refused_and_a_new_one_takes_its_place() {
     damaged[70] ^= 1;
     fs::write(&file, &damaged).unwrap();
     cluster.start_node(0).unwrap();
-    assert_eq!(cluster.ended(0).await.unwrap().code(), Some(2));
+    assert_eq!(cluster.exited(0).await.unwrap().code(), Some(2));
     assert!(cluster.log(0).contains("restore it from a backup"), "{}", cluster.log(0));
     fs::write(&file, &secret).unwrap();
 
@@ -263,5 +264,5 @@ async fn questions_that_make_no_sense_are_refused_and_the_node_lives_on() {
         assert_eq!((ok, problem.is_none()), (fits, fits), "{size}: {problem:?}");
     }
     pay(&cluster, 0, "later").await;
-    assert_eq!(cluster.casualties(), Vec::<String>::new());
+    assert_eq!(cluster.unexpected_exits(), Vec::<String>::new());
 }

@@ -263,7 +263,7 @@ async fn what_is_wrong_with_a_damaged_node_is_told_beside_a_healthy_one() {
         db.flush().unwrap();
     }
     bank.cluster.start_node(2).unwrap();
-    assert_eq!(bank.cluster.ended(2).await.unwrap().code(), Some(6));
+    assert_eq!(bank.cluster.exited(2).await.unwrap().code(), Some(6));
     let healthy = bank.cluster.socket(0);
     let (healthy, damaged) = (healthy.to_str().unwrap(), damaged.to_str().unwrap());
     let output = bank.run(&["diff", healthy, damaged]);

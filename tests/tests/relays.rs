@@ -54,13 +54,13 @@ async fn reset_relay(cluster: &mut Cluster, relay: usize, directory: &str) {
 async fn old_and_new_members_report_a_relay_that_missed_member_changes() {
     let mut cluster = Cluster::start(Plan { relays: 2, ..Plan::new(1) }).await.unwrap();
     cluster.leader().await.unwrap();
-    let second = cluster.grow(0).await.unwrap();
+    let second = cluster.add_member(0).await.unwrap();
     for node in [0, second] {
         healthy(&cluster, node).await;
     }
     // The stopped relay knows n1 and n2, and needs both to accept another list.
     cluster.kill_relay_at(1).unwrap();
-    let third = cluster.grow(0).await.unwrap();
+    let third = cluster.add_member(0).await.unwrap();
     let deadline = Instant::now() + PATIENCE;
     while cluster.ctl(0).text(&["member", "remove", &name(second)]).is_err() {
         assert!(Instant::now() < deadline, "{}", cluster.logs());
@@ -84,7 +84,7 @@ async fn old_and_new_members_report_a_relay_that_missed_member_changes() {
 
 #[tokio::test]
 async fn a_wrong_secret_is_reported_from_the_first_start() {
-    let mut cluster = Cluster::make(Plan::new(2)).unwrap();
+    let mut cluster = Cluster::create(Plan::new(2)).unwrap();
     cluster.start_relay().await.unwrap();
     let secret = cluster.file("relay.secret");
     fs::write(&secret, Secret::new([8; 32]).to_text()).unwrap();

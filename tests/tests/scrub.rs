@@ -47,5 +47,5 @@ async fn the_last_scrub_is_in_status_doctor_and_metrics() {
     };
     assert!(metric("scrub_timestamp_seconds") >= (finished_ms / 1_000) as f64, "{metrics}");
     assert!(metric("log_ranges") >= number(&storage["ranges"]) as f64 && metric("index_bytes") > 0.0, "{metrics}");
-    assert_eq!(cluster.casualties(), Vec::<String>::new());
+    assert_eq!(cluster.unexpected_exits(), Vec::<String>::new());
 }

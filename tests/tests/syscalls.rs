@@ -11,7 +11,7 @@ use std::process::Command;
 
 use raftbank_consensus::Message;
 use raftbank_node::message::{Body, Envelope};
-use raftbank_tests::ask::TIMEOUT;
+use raftbank_tests::cluster::TIMEOUT;
 use raftbank_tests::cluster::{Cluster, Plan, name};
 use raftbank_tests::load::{Fate, transfer, write};
 

@@ -68,7 +68,7 @@ async fn a_cluster_is_finalized_once_and_stays_so() {
 
     cluster.kill_node(other).unwrap();
     cluster.start_node(other).unwrap();
-    let new = cluster.grow(leader).await.unwrap();
+    let new = cluster.add_member(leader).await.unwrap();
     ctl.json(&["transfer", "a0", "a1", "5"]).unwrap();
     cluster.converged().await.unwrap();
     for node in [other, new] {

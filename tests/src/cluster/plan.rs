@@ -22,6 +22,8 @@ pub struct Plan {
     pub difficulty: u8,
     /// Accounts `a0`, `a1`, … of the genesis file, each with [`Plan::balance`].
     pub accounts: usize,
+    /// Further accounts of the genesis file, with their balances.
+    pub named_accounts: &'static [(&'static str, u64)],
     /// Codes of assets with two decimals, which the accounts count in turn; none: whole units.
     pub assets: &'static [&'static str],
     /// What each account begins with.
@@ -48,6 +50,7 @@ impl Plan {
             level: raftbank_ledger::LEVEL_MAX,
             difficulty: 8,
             accounts: 4,
+            named_accounts: &[],
             assets: &[],
             balance: 1_000_000,
             timers: None,
@@ -88,6 +91,9 @@ impl Plan {
         for account in 0..self.accounts {
             let _ = write!(text, "\n[[accounts]]\nname = \"a{account}\"\nbalance = {}\n", self.balance);
             text.extend(assets.next().map(|code| format!("asset = \"{code}\"\n")));
+        }
+        for (name, balance) in self.named_accounts {
+            let _ = write!(text, "\n[[accounts]]\nname = \"{name}\"\nbalance = {balance}\n");
         }
         text
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdin, Command, Stdio};
+use std::process::{ChildStdin, Command, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Mutex, PoisonError};
@@ -16,7 +16,7 @@ use super::judge::{Judged, Verdict, judge};
 use super::kinds::damage;
 use super::templates::Templates;
 use super::{files, real};
-use crate::process::{end, told};
+use crate::process::Process;
 
 /// No damage takes this long, however busy the machine is: what does is an endless start.
 const DEADLINE: Duration = Duration::from_secs(90);
@@ -105,7 +105,7 @@ struct Seat<'a> {
 }
 
 struct Worker {
-    child: Option<Child>,
+    process: Process,
     numbers: ChildStdin,
     lines: Receiver<String>,
     judged: u32,
@@ -131,8 +131,8 @@ impl Seat<'_> {
             }
             Err(RecvTimeoutError::Timeout) => "ENDLESS START".to_owned(),
             Err(RecvTimeoutError::Disconnected) => {
-                let status = worker.child.as_mut().context("a child")?.wait()?;
-                format!("the process ended with {}", told(status))
+                let status = worker.process.wait()?;
+                format!("the process exited with {status}")
             }
         };
         self.worker = None;
@@ -161,7 +161,8 @@ impl Seat<'_> {
         }
         std::fs::create_dir_all(&work)?;
         File::create(self.log())?;
-        let mut child = Command::new(&self.bench.program)
+        let mut command = Command::new(&self.bench.program);
+        command
             .args(["damage", "--worker"])
             .arg(&work)
             .arg("--templates")
@@ -170,11 +171,10 @@ impl Seat<'_> {
             .env("TMPDIR", &work)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            .stderr(File::options().append(true).open(self.log())?)
-            .spawn()
-            .context("a worker")?;
-        let numbers = child.stdin.take().context("its input")?;
-        let out = child.stdout.take().context("its output")?;
+            .stderr(File::options().append(true).open(self.log())?);
+        let mut process = Process::spawn(&mut command)?;
+        let numbers = process.stdin.take().context("its input")?;
+        let out = process.stdout.take().context("its output")?;
         let (sender, lines) = mpsc::channel();
         std::thread::spawn(move || {
             for line in BufReader::new(out).lines().map_while(Result::ok) {
@@ -183,16 +183,7 @@ impl Seat<'_> {
                 }
             }
         });
-        Ok(Worker { child: Some(child), numbers, lines, judged: 0 })
-    }
-}
-
-impl Drop for Worker {
-    fn drop(&mut self) {
-        // It may hang for ever: that is one of the findings.
-        if let Err(error) = end(&mut self.child) {
-            eprintln!("a worker stays: {error:#}");
-        }
+        Ok(Worker { process, numbers, lines, judged: 0 })
     }
 }
 

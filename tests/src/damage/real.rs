@@ -1,12 +1,12 @@
 //! The same damages before the real programs: `raftbankd` on the folder, `bankctl verify`, and a bank with it.
 
-use std::fs::{self, File};
+use std::fs;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
-use std::process::{Child, Command, Output, Stdio};
-use std::time::{Duration, Instant};
+use std::process::{Command, Output, Stdio};
+use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use raftbank_api::StatusReply;
 use raftbank_client::NodeClient;
 use raftbank_ledger::Hash;
@@ -16,14 +16,13 @@ use raftbank_wire::admission::Secret;
 use super::judge::{ADVICE, Judged, Verdict};
 use super::kinds::Damage;
 use super::templates::{Template, Templates, plan};
-use crate::binaries::program;
+use crate::binaries::{daemon, program};
 use crate::cluster::{Cluster, PATIENCE, name};
 use crate::history;
 use crate::load::{Load, LoadPlan};
 use crate::members::signer;
-use crate::process::{end, free_address, signal_to, told};
-
-const PAUSE: Duration = Duration::from_millis(10);
+use crate::process::{Process, free_address};
+use crate::wait::poll_blocking;
 
 /// Runs `bankctl verify --data-dir` and then `raftbankd` on a damaged folder. Returns what is wrong, measured by what
 /// was found in-process.
@@ -49,7 +48,7 @@ pub fn start(templates: &Templates, damage: &Damage, judged: &Judged, work: &Pat
         _ => false,
     };
     if !fits {
-        return Ok(Some(format!("bankctl verify --data-dir ended with {}: {said}", told(verified.status))));
+        return Ok(Some(format!("bankctl verify --data-dir ended with {}: {said}", verified.status)));
     }
     let template = templates.get(&damage.template);
     let config = configure(template, work)?;
@@ -125,45 +124,21 @@ fn configure(template: &Template, work: &Path) -> Result<std::path::PathBuf> {
 }
 
 fn run(template: &Template, config: &Path, work: &Path) -> Result<Ended> {
-    let log = File::options().create(true).append(true).open(work.join("log"))?;
-    let mut child = Some(
-        Command::new(program("raftbankd")?)
-            .arg("--config")
-            .arg(config)
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            .spawn()
-            .context("raftbankd")?,
-    );
-    let ended = watch(template, child.as_mut().context("a child")?, &work.join("sock"));
-    end(&mut child)?;
-    ended
-}
-
-fn watch(template: &Template, child: &mut Child, socket: &Path) -> Result<Ended> {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        if let Some(status) = child.try_wait()? {
-            return status.code().map(Ended::Code).with_context(|| told(status));
-        }
-        if UnixStream::connect(socket).is_ok() {
-            break;
-        }
-        ensure!(Instant::now() < deadline, "ENDLESS START of {}", template.name);
-        std::thread::sleep(PAUSE);
+    let mut node = Process::spawn_logged(&mut daemon("raftbankd", config)?, &work.join("log"))?;
+    let socket = work.join("sock");
+    let exit = poll_blocking(&format!("{} to start", template.name), || {
+        let exit = node.exit_status();
+        Ok((exit.is_some() || UnixStream::connect(&socket).is_ok()).then_some(exit))
+    })?;
+    if let Some(exit) = exit {
+        return exit.code().map(Ended::Code).with_context(|| exit.to_string());
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let status = runtime.block_on(NodeClient::new(socket, PATIENCE).status())?;
-    signal_to(child.id(), libc::SIGTERM)?;
-    loop {
-        match child.try_wait()? {
-            Some(exit) if exit.success() => return Ok(Ended::Served(Box::new(status))),
-            Some(exit) => bail!("after it had served, it ended with {}", told(exit)),
-            None => ensure!(Instant::now() < deadline, "it does not stop"),
-        }
-        std::thread::sleep(PAUSE);
-    }
+    node.signal(libc::SIGTERM)?;
+    let exit = runtime.block_on(node.exited())?;
+    ensure!(exit.success(), "the node served, and then exited with {exit}");
+    Ok(Ended::Served(Box::new(status)))
 }
 
 /// A bank of three whose other two nodes are as they were when the template was made. The damaged node is started on its
@@ -174,7 +149,7 @@ fn watch(template: &Template, child: &mut Child, socket: &Path) -> Result<Ended>
 /// # Errors
 /// Whatever did not hold.
 pub async fn in_a_bank(templates: &Templates, damage: &Damage, judged: &Judged) -> Result<Option<bool>> {
-    let mut cluster = Cluster::make(plan())?;
+    let mut cluster = Cluster::create(plan())?;
     let template = templates.get(&damage.template);
     let (stage, victim) = damage.template.split_once('/').context("a template's name")?;
     let victim = (0..cluster.size()).find(|&node| name(node) == victim).context("a node")?;
@@ -203,10 +178,10 @@ pub async fn in_a_bank(templates: &Templates, damage: &Damage, judged: &Judged) 
         Verdict::FoundInUse | Verdict::Failure => return Ok(None),
     };
     if let Some(code) = refuses {
-        let status = cluster.ended(victim).await?;
-        ensure!(status.code() == Some(code), "{} ended with {}\n{}", name(victim), told(status), cluster.logs());
+        let status = cluster.exited(victim).await?;
+        ensure!(status.code() == Some(code), "{} ended with {}\n{}", name(victim), status, cluster.logs());
         fs::rename(cluster.data(victim), cluster.file("evidence"))?;
-        cluster.let_in(victim, others[0]).await?;
+        cluster.admit(victim, others[0]).await?;
         cluster.start_node(victim)?;
     }
     let load = Load::start(&LoadPlan {
@@ -225,7 +200,7 @@ pub async fn in_a_bank(templates: &Templates, damage: &Damage, judged: &Judged) 
     let before: Vec<&[u8]> = applied.filter_map(|record| record.entry.as_deref()).collect();
     let kept = chain.len() >= before.len() && chain.iter().zip(&before).all(|(now, before)| now == before);
     ensure!(kept, "blocks that were committed before the damage are gone\n{}", cluster.logs());
-    cluster.votes(victim).await?;
+    cluster.wait_until_voter(victim).await?;
     let status = cluster.status(victim).await.context("it has just answered")?;
     let same_life = status.incarnation == template.picture.meta.incarnation;
     ensure!(same_life == refuses.is_none(), "the incarnation: {status:?}");

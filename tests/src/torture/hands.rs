@@ -13,9 +13,7 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 use super::faults::Fault;
-use crate::ask;
-use crate::cluster::{Cluster, Plan, name};
-use crate::process::told;
+use crate::cluster::{Cluster, Plan, name, network};
 use crate::volume::{Volume, tool};
 
 /// Size of each node's file system. The file is sparse.
@@ -127,7 +125,7 @@ impl Hands {
                 self.stopping.insert(node);
             }
             Fault::Pause if runs => {
-                self.cluster.freeze(node)?;
+                self.cluster.pause(node)?;
                 self.paused.insert(node);
             }
             Fault::KillRelay if self.cluster.has_relay() => self.kill_relay(rng)?,
@@ -138,18 +136,18 @@ impl Hands {
                 if a.is_empty() || b.is_empty() {
                     return Ok(false);
                 }
-                ask::partition(&self.cluster, &[&a, &b]).await?;
+                network::partition(&self.cluster, &[&a, &b]).await?;
             }
             Fault::Isolate if self.cluster.has_relay() => {
                 let rest: Vec<usize> = (0..size).filter(|&other| other != node).collect();
-                ask::partition(&self.cluster, &[&[node], &rest]).await?;
+                network::partition(&self.cluster, &[&[node], &rest]).await?;
             }
             Fault::OneWay if self.cluster.has_relay() => {
                 let hears = rng.random_bool(0.5);
                 for other in (0..size).filter(|&other| other != node) {
                     if rng.random_bool(0.7) {
                         let (from, to) = if hears { (node, other) } else { (other, node) };
-                        ask::cut(&self.cluster, from, to, true).await?;
+                        network::cut(&self.cluster, from, to, true).await?;
                     }
                 }
             }
@@ -277,7 +275,7 @@ impl Hands {
 
     async fn look(&mut self) -> Result<()> {
         for node in 0..self.cluster.size() {
-            if let Some(status) = self.cluster.end_of(node)? {
+            if let Some(status) = self.cluster.reap(node) {
                 let explained = match (status.code(), status.signal()) {
                     (Some(7), _) if self.failing.contains_key(&node) => true,
                     // Too few files to begin with.
@@ -287,7 +285,7 @@ impl Hands {
                     _ => false,
                 };
                 if !explained {
-                    bail!("{} ended: {}\n{}", name(node), told(status), self.cluster.logs());
+                    bail!("{} ended: {}\n{}", name(node), status, self.cluster.logs());
                 }
                 self.untrace(node)?;
                 self.gone(node, RESTART_AFTER);
@@ -304,7 +302,7 @@ impl Hands {
             self.restart_at.remove(&node);
             self.cluster.start_node(node)?;
         }
-        let casualties = self.cluster.casualties();
+        let casualties = self.cluster.unexpected_exits();
         ensure!(casualties.iter().all(|end| !end.starts_with("the relay")), "{casualties:?}\n{}", self.cluster.logs());
         Ok(())
     }
@@ -324,7 +322,7 @@ impl Hands {
         for node in 0..self.cluster.size() {
             if self.cluster.pid(node).is_some() {
                 // It may have ended just now; the supervisor looks at that.
-                let _ = self.cluster.thaw(node);
+                let _ = self.cluster.resume(node);
             }
         }
         for node in std::mem::take(&mut self.full) {
@@ -338,7 +336,7 @@ impl Hands {
         for node in std::mem::take(&mut self.read_only) {
             // The machine is repaired: the process ends, the file system is checked and mounted again.
             let runs = self.cluster.pid(node).is_some();
-            self.cluster.end_of(node)?;
+            self.cluster.reap(node);
             if runs {
                 self.cluster.kill_node(node)?;
                 self.gone(node, Duration::ZERO);
@@ -361,8 +359,8 @@ impl Hands {
         for node in ending {
             self.settle(node).await?;
         }
-        ask::heal(&self.cluster).await?;
-        ask::clear(&self.cluster).await
+        network::heal(&self.cluster).await?;
+        network::clear(&self.cluster).await
     }
 
     /// A node whose disk failed either answers, and so lives on a disk that works, or ends and is started again.

@@ -140,7 +140,7 @@ async fn an_expired_token_is_refused_and_its_stream_ends() {
             api.gateway.listen(&token, api.height() + 1, None).ok().map(|listener| (token, listener))
         })
         .unwrap();
-    assert_eq!(listener.hear().unwrap(), None);
+    assert_eq!(listener.next_event().unwrap(), None);
     let answer = api.get_as(&token, "/v1/status");
     assert!(answer.status == 401 && answer.text.contains("expired at"), "{}", answer.text);
     assert!(api.gateway.token(&["list"]).unwrap().contains("(expired)"));

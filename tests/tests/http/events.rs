@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use std::process::Command;
 use std::time::Instant;
 
-use raftbank_tests::ask::{heal, partition};
+use raftbank_tests::cluster::network::{heal, partition};
 use raftbank_tests::cluster::{PATIENCE, Plan};
 use serde_json::{Value, json};
 

@@ -4,7 +4,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use raftbank_client::{request, request_id};
-use raftbank_tests::ask::{heal, partition};
+use raftbank_tests::cluster::network::{heal, partition};
 use raftbank_tests::cluster::{Cluster, PATIENCE, Plan};
 use raftbank_tests::load;
 use serde_json::json;

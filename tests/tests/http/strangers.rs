@@ -205,7 +205,7 @@ fn sweep(api: &Api, token: &str, targets: &[(&str, &str)]) -> Vec<String> {
 fn events(api: &Api, token: &str, last: &str) -> String {
     let (mut listener, mut all) = (api.gateway.listen(token, 0, None).unwrap(), String::new());
     while !all.contains(&format!("\"{last}\"")) {
-        all += &listener.hear().unwrap().unwrap().to_string();
+        all += &listener.next_event().unwrap().unwrap().to_string();
     }
     all
 }

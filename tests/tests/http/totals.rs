@@ -121,7 +121,7 @@ async fn only_a_token_that_covers_the_whole_prefix_learns_its_totals() {
         }
         let (mut listener, mut heard) = (api.gateway.listen(&token, 0, None).unwrap(), String::new());
         while !heard.contains("\"last\"") {
-            heard += &listener.hear().unwrap().unwrap().to_string();
+            heard += &listener.next_event().unwrap().unwrap().to_string();
         }
         assert_eq!(heard.contains("\"positive\":\"70.00\""), reads, "{rights}");
         let found = api.get_as(&token, "/v1/search?q=customer:").text;

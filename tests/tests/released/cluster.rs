@@ -2,17 +2,18 @@
 //!
 //! The configuration files are the recorded ones. Only the relay's port is overridden, through the environment.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
-use std::time::{Duration, Instant};
+use std::process::{Command, Output};
 
-use anyhow::{Context, Result, bail, ensure};
-use raftbank_tests::binaries::program;
+use anyhow::{Context, Result, ensure};
+use raftbank_tests::binaries::daemon;
 use raftbank_tests::cluster::PATIENCE;
 use raftbank_tests::ctl::Ctl;
+use raftbank_tests::process::{Process, tail};
+use raftbank_tests::wait::poll_blocking;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -23,8 +24,9 @@ pub const NODES: [&str; 3] = ["n1", "n2", "n4"];
 
 /// Dropping it kills the processes and removes the files.
 pub struct Restored {
+    /// Declared before `dir`, so that they are killed before it is removed.
+    processes: Vec<(String, Process)>,
     dir: TempDir,
-    processes: Vec<(String, Child)>,
     relay: Option<SocketAddr>,
     gateway: Option<SocketAddr>,
 }
@@ -91,9 +93,9 @@ impl Restored {
     }
 
     /// A daemon with the recorded configuration `NAME.toml`.
-    pub fn daemon(&self, daemon: &str, name: &str) -> Result<Command> {
-        let mut command = Command::new(program(daemon)?);
-        command.current_dir(&self.dir).args(["--config", &format!("{name}.toml")]);
+    pub fn daemon(&self, program: &str, name: &str) -> Result<Command> {
+        let mut command = daemon(program, format!("{name}.toml").as_ref())?;
+        command.current_dir(&self.dir);
         command.envs(self.relay.map(|relay| ("RAFTBANKD_RELAY__ADDRESSES", relay.to_string())));
         Ok(command)
     }
@@ -128,24 +130,22 @@ impl Restored {
 
     /// Polls until `probe` returns a value. Fails at once, with the logs, if a process has exited.
     pub fn wait_for<T>(&mut self, what: &str, probe: impl Fn(&Self) -> Option<T>) -> Result<T> {
-        let deadline = Instant::now() + 2 * PATIENCE;
-        loop {
-            if let Some(found) = probe(self) {
-                return Ok(found);
-            }
-            let exited = self.processes.iter_mut().any(|(_, child)| !matches!(child.try_wait(), Ok(None)));
-            if exited || Instant::now() > deadline {
-                let logs = self.processes.iter().map(|(name, _)| format!("--- {name}\n{}", self.log(name)));
-                bail!("gave up waiting for {what}\n{}", logs.collect::<String>());
-            }
-            std::thread::sleep(Duration::from_millis(25));
-        }
+        let found = poll_blocking(what, || {
+            let found = probe(self);
+            let all_run = self.processes.iter_mut().all(|(_, process)| process.exit_status().is_none());
+            ensure!(found.is_some() || all_run, "a process exited while waiting for {what}");
+            Ok(found)
+        });
+        let log = |(name, _): &(String, Process)| format!("--- {name}\n{}", tail(&self.file(&format!("{name}.log"))));
+        found.with_context(|| self.processes.iter().map(log).collect::<String>())
     }
 
-    fn spawn(&mut self, daemon: &str, name: &str) -> Result<()> {
-        let log = File::create(self.file(&format!("{name}.log")))?;
-        let child = self.daemon(daemon, name)?.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()?;
-        self.processes.push((name.to_owned(), child));
+    fn spawn(&mut self, program: &str, name: &str) -> Result<()> {
+        let log = self.file(&format!("{name}.log"));
+        // `listening` must not find the port of an earlier run.
+        fs::write(&log, "")?;
+        let process = Process::spawn_logged(&mut self.daemon(program, name)?, &log)?;
+        self.processes.push((name.to_owned(), process));
         Ok(())
     }
 
@@ -162,15 +162,6 @@ impl Restored {
 
     fn log(&self, name: &str) -> String {
         fs::read_to_string(self.file(&format!("{name}.log"))).unwrap_or_default()
-    }
-}
-
-impl Drop for Restored {
-    fn drop(&mut self) {
-        for (_, child) in &mut self.processes {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
     }
 }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use raftbank_api::{NodeReply, NodeRequest};
-use raftbank_tests::ask::TIMEOUT;
+use raftbank_tests::cluster::TIMEOUT;
 use raftbank_wire::client::NodeConnection;
 
 use super::cluster::{NODES, Restored, succeed};

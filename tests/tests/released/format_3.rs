@@ -71,10 +71,10 @@ async fn rejoin_works_after_the_command_that_it_names() -> Result<()> {
     // It is refused until the others have missed the node.
     eventually("the member is added again", || cluster.ctl(0).save("n3.join", &add).is_ok());
     cluster.start_node_with(2, &["--rejoin"])?;
-    cluster.votes(2).await?;
+    cluster.wait_until_voter(2).await?;
     cluster.kill_node(2)?;
     cluster.start_node_with(2, &["--rejoin"])?;
-    cluster.votes(2).await?;
+    cluster.wait_until_voter(2).await?;
     assert_eq!(cluster.ctl(2).json(&["balance", "before"])?["balance"], "0");
     Ok(())
 }

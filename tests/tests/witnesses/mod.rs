@@ -151,7 +151,7 @@ async fn witnessed_proofs_verify_across_a_member_change() {
         assert!(answer[field].as_str().unwrap().len() <= 4_096);
     }
 
-    bank.cluster.grow(0).await.unwrap();
+    bank.cluster.add_member(0).await.unwrap();
     bank.pay("third");
     bank.save("/v1/requests/third/receipt?witnessed=true", "receipt");
     let followed = ctl.save("new-keys.txt", &["keys", "--since", "keys.txt"]).unwrap();

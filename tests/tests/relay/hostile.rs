@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use raftbank_tests::wait::POLL_TIMEOUT;
 use raftbank_wire::admission::{Answer, Hello, ask};
 use raftbank_wire::frame::{Frame, PEER_BYTES_MAX};
 use raftbank_wire::link::LinkEvent;
@@ -11,14 +12,13 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::common::{Relay, exchange, hello, private, secret};
-use crate::shared::LONG;
+use super::fixture::{Relay, exchange, hello, private, secret};
 
 /// Reads until the relay closes the connection.
 async fn closed(stream: &mut TcpStream) -> Vec<u8> {
     let mut heard = Vec::new();
     // A reset is a close, too.
-    let _ = timeout(LONG, stream.read_to_end(&mut heard)).await.expect("the relay closes it");
+    let _ = timeout(POLL_TIMEOUT, stream.read_to_end(&mut heard)).await.expect("the relay closes it");
     heard
 }
 
@@ -134,7 +134,7 @@ async fn a_node_that_does_not_read_costs_a_bounded_queue() {
     operator.until(|status| !status.members[2].connected).await;
     talking.abort();
     let mut rest = Vec::new();
-    let _ = timeout(LONG, reader.read_to_end(&mut rest)).await.unwrap();
+    let _ = timeout(POLL_TIMEOUT, reader.read_to_end(&mut rest)).await.unwrap();
     n2.send(0, "still here");
     n1.hears(1, "still here").await;
 }
@@ -150,12 +150,12 @@ async fn a_flood_of_refused_connections_is_counted_and_not_logged_line_by_line()
         } else {
             // The name is the node's to choose.
             let hello = Hello { node: format!("x{number}"), ..hello(4) };
-            let answer = ask(&mut stream, (&secret(), &private(9)), &hello, LONG).await.unwrap();
+            let answer = ask(&mut stream, (&secret(), &private(9)), &hello, POLL_TIMEOUT).await.unwrap();
             assert!(matches!(answer.0, Answer::Refuse { .. }), "{answer:?}");
         }
     }
-    relay.signal("TERM");
-    assert!(relay.ended().await.success());
+    relay.signal(libc::SIGTERM);
+    assert!(relay.exited().await.success());
     let lines = relay.rest();
     assert!(lines.len() < 20, "{} lines", lines.len());
     let counts: Vec<&String> = lines.iter().filter(|line| line.contains("more like this")).collect();

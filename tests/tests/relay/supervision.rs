@@ -5,33 +5,34 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raftbank_api::LinkCommand;
+use raftbank_tests::process::wait_until_stopped;
+use raftbank_tests::supervisor::{Supervisor, WATCHDOG};
 
-use crate::common::Relay;
-use crate::shared::{Supervisor, WATCHDOG, freeze};
+use super::fixture::Relay;
 
 #[tokio::test]
 async fn ready_reaches_a_supervisor_that_did_not_read_for_a_while() {
-    let supervisor = Supervisor::new();
+    let supervisor = Supervisor::bind();
     let filler = UnixDatagram::unbound().unwrap();
     filler.set_nonblocking(true).unwrap();
     assert!((0..100_000).any(|_| filler.send_to(b"FULL=1\n", supervisor.variable().1).is_err()));
     let _relay = Relay::start_with(&[supervisor.variable()]);
     // Longer than the relay waits for it with any other word.
     tokio::time::sleep(Duration::from_millis(1_500)).await;
-    supervisor.heard("READY=1");
+    supervisor.wait_for("READY=1");
 }
 
 #[tokio::test]
 async fn the_supervisor_is_told_who_is_connected_and_which_faults_are_set() {
-    let supervisor = Arc::new(Supervisor::new());
+    let supervisor = Arc::new(Supervisor::bind());
     let mut relay = Relay::start_with(&[supervisor.variable()]);
     // The nodes live on this thread, and go on meanwhile.
     let told = async |words: &str| {
         let supervisor = Arc::clone(&supervisor);
-        let told = tokio::task::spawn_blocking(move || supervisor.next()).await.unwrap();
+        let told = tokio::task::spawn_blocking(move || supervisor.receive()).await.unwrap();
         assert!(told.contains(words), "{words:?} is not in {told:?}");
     };
-    let ready = supervisor.next();
+    let ready = supervisor.receive();
     assert!(ready.contains("READY=1") && ready.contains("STATUS=listening on 127.0.0.1:"), "{ready}");
     assert!(ready.contains("no member has connected yet"), "{ready}");
     let node = relay.node(2).await;
@@ -51,25 +52,26 @@ async fn the_supervisor_is_told_who_is_connected_and_which_faults_are_set() {
     told("; n2 of 3 members connected\n").await;
     drop(node);
     told("no member of 3 connected").await;
-    relay.signal("TERM");
+    relay.signal(libc::SIGTERM);
     told("STOPPING=1").await;
     told("STATUS=stopped on request").await;
-    assert_eq!(relay.ended().await.code(), Some(0));
+    assert_eq!(relay.exited().await.code(), Some(0));
 }
 
 #[test]
 fn an_idle_relay_feeds_the_watchdog_and_nothing_does_while_it_hangs() {
-    let supervisor = Supervisor::new();
+    let supervisor = Supervisor::bind();
     let interval = WATCHDOG.as_micros().to_string();
     let relay = Relay::start_with(&[supervisor.variable(), ("WATCHDOG_USEC", &interval)]);
-    assert!(supervisor.next().contains("READY=1"));
+    assert!(supervisor.receive().contains("READY=1"));
     for _ in 0..6 {
-        assert_eq!(supervisor.next(), "WATCHDOG=1\n");
+        assert_eq!(supervisor.receive(), "WATCHDOG=1\n");
     }
-    freeze(relay.pid());
-    assert!(supervisor.hears_nothing(), "a stopped process has fed the watchdog");
-    relay.signal("CONT");
+    relay.signal(libc::SIGSTOP);
+    wait_until_stopped(relay.pid());
+    assert!(supervisor.stays_silent(), "a stopped process has fed the watchdog");
+    relay.signal(libc::SIGCONT);
     for _ in 0..3 {
-        assert_eq!(supervisor.next(), "WATCHDOG=1\n");
+        assert_eq!(supervisor.receive(), "WATCHDOG=1\n");
     }
 }

@@ -1,14 +1,9 @@
 //! What tests order at the relay.
 
-use std::time::Duration;
-
 use anyhow::Result;
 use raftbank_api::{LinkCommand, PartitionCommand};
 
-use crate::cluster::{Cluster, name};
-
-/// How long a node may take, unless a test says otherwise.
-pub const TIMEOUT: Duration = Duration::from_secs(10);
+use super::{Cluster, name};
 
 /// Divides the nodes into groups; messages pass within groups only.
 ///

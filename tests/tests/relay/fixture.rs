@@ -3,11 +3,14 @@
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::sync::mpsc as threads;
 
 use raftbank_api::{LinkCommand, PartitionCommand, PartitionReply, RelayReply, RelayRequest, RelayStatusReply};
 use raftbank_channel::public;
+use raftbank_tests::binaries::daemon;
+use raftbank_tests::process::Process;
+use raftbank_tests::wait::{POLL_TIMEOUT, until};
 use raftbank_wire::admission::{Answer, Hello, Place, Roster, Secret, ask};
 use raftbank_wire::client::Connection;
 use raftbank_wire::faults::Faults;
@@ -16,14 +19,12 @@ use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
-use crate::shared::{LONG, signal, until};
-
 /// The cluster of all nodes that are not strangers.
 pub const CLUSTER: [u8; 32] = [0xc1; 32];
 
 /// A running `raftbank-relayd`.
 pub struct Relay {
-    child: Child,
+    process: Process,
     pub address: SocketAddr,
     pub socket: PathBuf,
     pub config: PathBuf,
@@ -45,8 +46,8 @@ pub fn configure(dir: &Path, log: &str) -> PathBuf {
 
 /// The program with this configuration, and nothing in its environment.
 pub fn program(config: &Path) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftbank-relayd"));
-    command.env_clear().stdin(Stdio::null()).arg("--config").arg(config);
+    let mut command = daemon("raftbank-relayd", config).unwrap();
+    command.env_clear();
     command
 }
 
@@ -63,8 +64,9 @@ impl Relay {
 
     fn start_in(dir: tempfile::TempDir, variables: &[(&str, &str)]) -> Self {
         let (config, socket) = (dir.path().join("relayd.toml"), dir.path().join("relay.sock"));
-        let mut child = program(&config).envs(variables.iter().copied()).stderr(Stdio::piped()).spawn().unwrap();
-        let stderr = BufReader::new(child.stderr.take().unwrap());
+        let mut process =
+            Process::spawn(program(&config).envs(variables.iter().copied()).stderr(Stdio::piped())).unwrap();
+        let stderr = BufReader::new(process.stderr.take().unwrap());
         let (sender, lines) = threads::channel();
         // Ends with the process; a receiver that is gone must not fill the pipe.
         std::thread::spawn(move || {
@@ -72,10 +74,10 @@ impl Relay {
                 let _ = sender.send(line);
             }
         });
-        let line = lines.recv_timeout(LONG).unwrap();
+        let line = lines.recv_timeout(POLL_TIMEOUT).unwrap();
         assert!(line.contains("starting; it forwards no messages"), "{line}");
         let address = line.split("address=").nth(1).unwrap().split(' ').next().unwrap().parse().unwrap();
-        Self { child, address, socket, config, lines, dir }
+        Self { process, address, socket, config, lines, dir }
     }
 
     /// Waits for a line of the log.
@@ -89,27 +91,26 @@ impl Relay {
     }
 
     pub fn pid(&self) -> u32 {
-        self.child.id()
+        self.process.id()
     }
 
-    pub fn signal(&self, name: &str) {
-        signal(self.pid(), name);
+    pub fn signal(&self, signal: libc::c_int) {
+        self.process.signal(signal).unwrap();
     }
 
     /// Waits for the end of the process.
-    pub async fn ended(&mut self) -> ExitStatus {
-        until("the relay's end", async || self.child.try_wait().unwrap()).await
+    pub async fn exited(&mut self) -> ExitStatus {
+        self.process.exited().await.unwrap()
     }
 
     /// Kills the process and starts another one in its place.
-    pub fn restart(mut self) -> Self {
-        self.child.kill().unwrap();
-        self.child.wait().unwrap();
-        Self::start_in(std::mem::replace(&mut self.dir, tempfile::tempdir().unwrap()), &[])
+    pub fn restart(self) -> Self {
+        drop(self.process);
+        Self::start_in(self.dir, &[])
     }
 
     pub async fn operator(&self) -> Operator {
-        Operator(Connection::connect(&self.socket, LONG).await.unwrap())
+        Operator(Connection::connect(&self.socket, POLL_TIMEOUT).await.unwrap())
     }
 
     /// A node that has connected.
@@ -145,17 +146,9 @@ impl Relay {
     pub async fn raw(&self, number: u16) -> TcpStream {
         let mut stream = TcpStream::connect(self.address).await.unwrap();
         let key = private(u8::try_from(number).unwrap());
-        let (answer, _) = ask(&mut stream, (&secret(), &key), &hello(number), LONG).await.unwrap();
+        let (answer, _) = ask(&mut stream, (&secret(), &key), &hello(number), POLL_TIMEOUT).await.unwrap();
         assert!(matches!(answer, Answer::Welcome { .. }), "{answer:?}");
         stream
-    }
-}
-
-impl Drop for Relay {
-    fn drop(&mut self) {
-        // It may have ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 
@@ -198,7 +191,7 @@ pub struct Node {
 
 impl Node {
     pub async fn next(&mut self) -> LinkEvent {
-        timeout(LONG, self.events.recv()).await.expect("an event in time").expect("the link lives").1
+        timeout(POLL_TIMEOUT, self.events.recv()).await.expect("an event in time").expect("the link lives").1
     }
 
     /// The next message, and the place of its sender, from 0; what is told about peers is passed over.
@@ -243,7 +236,7 @@ pub struct Operator(Connection<RelayRequest>);
 
 impl Operator {
     pub async fn ask(&self, request: RelayRequest) -> RelayReply {
-        self.0.call(&request, LONG).await.unwrap()
+        self.0.call(&request, POLL_TIMEOUT).await.unwrap()
     }
 
     pub async fn status(&self) -> RelayStatusReply {

@@ -5,14 +5,14 @@
 use std::time::{Duration, Instant};
 
 use raftbank_api::{ApiError, FailKind, LinkCommand, PartitionCommand, PartitionReply, RelayReply, RelayRequest};
+use raftbank_tests::wait::POLL_TIMEOUT;
 use raftbank_wire::admission::Hello;
 use raftbank_wire::client::{ClientError, NodeConnection};
 use raftbank_wire::control::Control;
 use raftbank_wire::faults::Elsewhere;
 use raftbank_wire::link::LinkEvent;
 
-use crate::common::{CLUSTER, Relay, exchange, hello};
-use crate::shared::LONG;
+use super::fixture::{CLUSTER, Relay, exchange, hello};
 
 #[tokio::test]
 async fn messages_go_where_they_are_sent() {
@@ -135,7 +135,7 @@ async fn what_is_wrong_is_said_and_changes_nothing() {
         assert_eq!(operator.ask(RelayRequest::Partition(PartitionCommand::Show)).await, before);
     }
     // Whoever means a node.
-    let error = NodeConnection::connect(&relay.socket, LONG).await.expect_err("no node");
+    let error = NodeConnection::connect(&relay.socket, POLL_TIMEOUT).await.expect_err("no node");
     let (code, message) = ("wrong_socket".to_owned(), "this is a relay socket; use a node's socket instead".to_owned());
     assert_eq!(error, ClientError::Refused { code, message });
 }

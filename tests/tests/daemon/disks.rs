@@ -6,38 +6,39 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use crate::common::{Bank, ended_with};
-use crate::mount::{Disk, Kind, skipped};
-use crate::shared::until;
+use raftbank_tests::wait::until;
+
+use super::fixture::{Fixture, assert_exit};
+use super::mount::{Disk, Kind, skipped};
 
 /// Each start while the disk is out of order.
 const STARTS: usize = 4;
 
 /// A bank of one node whose data folder is to be on this disk; none if this machine lets no disk be made.
-fn bank_on(kind: Kind, bytes: u64) -> Option<(Bank, Disk)> {
+async fn cluster_on(kind: Kind, bytes: u64) -> Option<(Fixture, Disk)> {
     if skipped() {
         return None;
     }
-    let bank = Bank::new(1);
-    let mount = bank.dir.path().join("disk");
-    let disk = Disk::make(kind, bank.dir.path(), &mount, bytes);
-    move_data(&bank, &mount);
-    Some((bank, disk))
+    let cluster = Fixture::new(1).await;
+    let mount = cluster.file("disk");
+    let disk = Disk::make(kind, cluster.dir(), &mount, bytes);
+    move_data(&cluster, &mount);
+    Some((cluster, disk))
 }
 
 /// Gives the node a data folder on this disk.
-fn move_data(bank: &Bank, mount: &Path) {
-    bank.reconfigure(1, &format!("{:?}", bank.data_dir(1)), &format!("{:?}", mount.join("n1")));
+fn move_data(cluster: &Fixture, mount: &Path) {
+    cluster.reconfigure(0, &format!("{:?}", cluster.data(0)), &format!("{:?}", mount.join("n1")));
 }
 
-fn init(bank: &Bank) {
-    ended_with(&bank.output(1, &["--init"]), 0, &[]);
+fn init(cluster: &Fixture) {
+    assert_exit(&cluster.output(0, &["--init"]), 0, &[]);
 }
 
 /// The node has ended with 7 and said why, and where.
-async fn ended_with_7(bank: &mut Bank, disk: &Disk, word: &str) {
-    let code = bank.ended(1).await;
-    let log = bank.log(1);
+async fn assert_exit_7(cluster: &mut Fixture, disk: &Disk, word: &str) {
+    let code = cluster.exit_code(0).await;
+    let log = cluster.log(0);
     let last = log.lines().rfind(|line| line.contains("exit_code")).unwrap_or_default().to_owned();
     assert_eq!(code, 7, "{log}");
     assert!(last.contains(word) && last.contains("disk/n1"), "{last}");
@@ -46,30 +47,30 @@ async fn ended_with_7(bank: &mut Bank, disk: &Disk, word: &str) {
 }
 
 async fn full(kind: Kind) {
-    let Some((mut bank, disk)) = bank_on(kind, 136 << 20) else { return };
-    init(&bank);
+    let Some((mut cluster, disk)) = cluster_on(kind, 136 << 20).await else { return };
+    init(&cluster);
     // Removing it makes room for the copy of the log that a start works on.
     disk.ballast("ballast", 88 << 20);
-    bank.start(1);
-    let mut acknowledged = bank.write_until_the_end("a", 2_000).await;
-    ended_with_7(&mut bank, &disk, "the disk is full").await;
+    cluster.start(0);
+    let mut acknowledged = cluster.write_until_failure("a", 2_000).await;
+    assert_exit_7(&mut cluster, &disk, "the disk is full").await;
 
     disk.fill("rest");
     for round in 0..STARTS {
-        bank.start(1);
+        cluster.start(0);
         // What little still fits may be served; nothing of it may be lost.
-        if kind == Kind::Ext4 && bank.serves_or_ends(1).await {
-            acknowledged.extend(bank.write_until_the_end(&format!("b{round}"), 2_000).await);
+        if kind == Kind::Ext4 && cluster.serves_or_exits(0).await {
+            acknowledged.extend(cluster.write_until_failure(&format!("b{round}"), 2_000).await);
         }
-        ended_with_7(&mut bank, &disk, "the disk is full").await;
+        assert_exit_7(&mut cluster, &disk, "the disk is full").await;
     }
 
     disk.remove("rest");
     disk.remove("ballast");
-    bank.start(1);
-    bank.all_are_there(&acknowledged).await;
-    bank.pay(1, "after").await;
-    bank.stop(1).await;
+    cluster.start(0);
+    cluster.assert_none_lost(&acknowledged).await;
+    cluster.pay(0, "after").await;
+    cluster.stop(0).await;
 }
 
 #[tokio::test]
@@ -86,42 +87,42 @@ async fn a_full_ext4_ends_the_node_with_7_until_there_is_space() {
 /// of the write.
 #[tokio::test]
 async fn a_file_that_cannot_grow_ends_the_node_with_7() {
-    let mut bank = Bank::new(1);
-    bank.spawn(1, bank.command_within(1, "trap '' XFSZ; ulimit -f 98304; exec \"$@\""));
-    let acknowledged = bank.write_until_the_end("p", 2_000).await;
-    assert_eq!(bank.ended(1).await, 7, "{}", bank.log(1));
-    assert!(!bank.log(1).contains("panicked"), "{}", bank.log(1));
-    bank.start(1);
-    bank.all_are_there(&acknowledged).await;
+    let mut cluster = Fixture::new(1).await;
+    cluster.spawn(0, cluster.command_within(0, "trap '' XFSZ; ulimit -f 98304; exec \"$@\""));
+    let acknowledged = cluster.write_until_failure("p", 2_000).await;
+    assert_eq!(cluster.exit_code(0).await, 7, "{}", cluster.log(0));
+    assert!(!cluster.log(0).contains("panicked"), "{}", cluster.log(0));
+    cluster.start(0);
+    cluster.assert_none_lost(&acknowledged).await;
 }
 
 #[tokio::test]
 async fn a_file_system_that_becomes_read_only_ends_the_node_with_7() {
-    let Some((mut bank, disk)) = bank_on(Kind::Ext4, 64 << 20) else { return };
-    init(&bank);
-    bank.start(1);
-    let mut acknowledged = bank.write_until_the_end("a", 20).await;
+    let Some((mut cluster, disk)) = cluster_on(Kind::Ext4, 64 << 20).await else { return };
+    init(&cluster);
+    cluster.start(0);
+    let mut acknowledged = cluster.write_until_failure("a", 20).await;
     assert_eq!(acknowledged.len(), 20);
     // What the kernel does when it meets an error.
     disk.remount("abort");
-    acknowledged.extend(bank.write_until_the_end("b", 20).await);
-    assert_eq!(bank.ended(1).await, 7, "{}", bank.log(1));
+    acknowledged.extend(cluster.write_until_failure("b", 20).await);
+    assert_eq!(cluster.exit_code(0).await, 7, "{}", cluster.log(0));
     for _ in 0..STARTS {
-        bank.start(1);
-        ended_with_7(&mut bank, &disk, "read-only").await;
+        cluster.start(0);
+        assert_exit_7(&mut cluster, &disk, "read-only").await;
     }
     disk.repair().await;
-    bank.start(1);
-    bank.all_are_there(&acknowledged).await;
-    bank.stop(1).await;
+    cluster.start(0);
+    cluster.assert_none_lost(&acknowledged).await;
+    cluster.stop(0).await;
 
     // Mounted so by hand, before the start.
     disk.remount("ro");
-    bank.start(1);
-    ended_with_7(&mut bank, &disk, "read-only").await;
+    cluster.start(0);
+    assert_exit_7(&mut cluster, &disk, "read-only").await;
     disk.remount("rw");
-    bank.start(1);
-    bank.all_are_there(&acknowledged).await;
+    cluster.start(0);
+    cluster.assert_none_lost(&acknowledged).await;
 }
 
 #[tokio::test]
@@ -129,94 +130,94 @@ async fn a_device_that_fails_ends_the_node_with_7() {
     if skipped() {
         return;
     }
-    let mut bank = Bank::new(1);
+    let mut cluster = Fixture::new(1).await;
     // A disk whose own store is full: each write to the device itself fails.
-    let below = Disk::make(Kind::Tmpfs, bank.dir.path(), &bank.dir.path().join("below"), 24 << 20);
-    let disk = Disk::make(Kind::Ext4, &below.mount, &bank.dir.path().join("disk"), 200 << 20);
-    move_data(&bank, &disk.mount);
-    init(&bank);
-    bank.start(1);
-    let acknowledged = bank.write_until_the_end("a", 2_000).await;
-    assert_eq!(bank.ended(1).await, 7, "{}", bank.log(1));
-    assert!(!disk.mount.join("n1/corrupt").exists(), "{}", bank.log(1));
+    let below = Disk::make(Kind::Tmpfs, cluster.dir(), &cluster.file("below"), 24 << 20);
+    let disk = Disk::make(Kind::Ext4, &below.mount, &cluster.file("disk"), 200 << 20);
+    move_data(&cluster, &disk.mount);
+    init(&cluster);
+    cluster.start(0);
+    let acknowledged = cluster.write_until_failure("a", 2_000).await;
+    assert_eq!(cluster.exit_code(0).await, 7, "{}", cluster.log(0));
+    assert!(!disk.mount.join("n1/corrupt").exists(), "{}", cluster.log(0));
     below.remount("size=400m");
     disk.repair().await;
-    bank.start(1);
-    bank.all_are_there(&acknowledged).await;
+    cluster.start(0);
+    cluster.assert_none_lost(&acknowledged).await;
 }
 
 #[tokio::test]
 async fn a_folder_is_not_made_on_a_full_or_read_only_disk_and_is_made_afterwards() {
     for kind in [Kind::Tmpfs, Kind::Ext4] {
-        let Some((mut bank, disk)) = bank_on(kind, 24 << 20) else { return };
+        let Some((mut cluster, disk)) = cluster_on(kind, 24 << 20).await else { return };
         disk.remount("ro");
-        ended_with(&bank.output(1, &["--init"]), 7, &["read-only", "disk"]);
+        assert_exit(&cluster.output(0, &["--init"]), 7, &["read-only", "disk"]);
         disk.remount("rw");
         disk.fill("rest");
-        ended_with(&bank.output(1, &["--init"]), 7, &["the disk is full"]);
+        assert_exit(&cluster.output(0, &["--init"]), 7, &["the disk is full"]);
         // Ever a little more space: the making ends at another step each time.
         for kib in [4, 8, 16, 32, 64, 128] {
             disk.remove("rest");
             disk.ballast("space", kib << 10);
             disk.fill("rest");
             disk.remove("space");
-            let output = bank.output(1, &["--init"]);
+            let output = cluster.output(0, &["--init"]);
             if output.status.success() {
                 break;
             }
-            ended_with(&output, 7, &[]);
+            assert_exit(&output, 7, &[]);
         }
         disk.remove("rest");
         let data = disk.mount.join("n1");
         if !data.join("meta").exists() || data.join("creating").exists() {
-            init(&bank);
+            init(&cluster);
         }
-        bank.start(1);
-        bank.pay(1, "first").await;
-        assert_eq!(bank.balance(1, "bob").await, 1);
-        bank.stop(1).await;
+        cluster.start(0);
+        cluster.pay(0, "first").await;
+        assert_eq!(cluster.balance(0, "bob").await, 1);
+        cluster.stop(0).await;
     }
 }
 
 #[tokio::test]
 async fn a_disk_without_inodes_is_not_called_full() {
-    let Some((mut bank, disk)) = bank_on(Kind::Tmpfs, 64 << 20) else { return };
+    let Some((mut cluster, disk)) = cluster_on(Kind::Tmpfs, 64 << 20).await else { return };
     disk.remount("nr_inodes=5");
-    let said = ended_with(&bank.output(1, &["--init"]), 7, &["no inodes left", "df -i"]);
+    let said = assert_exit(&cluster.output(0, &["--init"]), 7, &["no inodes left", "df -i"]);
     assert!(!said.contains("is full"), "{said}");
     disk.remount("nr_inodes=500");
-    init(&bank);
-    bank.start(1);
-    bank.pay(1, "first").await;
-    bank.stop(1).await;
+    init(&cluster);
+    cluster.start(0);
+    cluster.pay(0, "first").await;
+    cluster.stop(0).await;
 }
 
 /// Each start gets one more inode or descriptor than the one before, and so fails at a later step.
 #[tokio::test]
 async fn a_rebuild_without_inodes_or_descriptors_ends_with_7_and_the_right_advice() {
-    let Some((mut bank, disk)) = bank_on(Kind::Tmpfs, 256 << 20) else { return };
-    bank.reconfigure(1, "[relay]", "[storage]\nflush_requests = 8\nrange_bytes = 100000\n[relay]");
-    init(&bank);
-    bank.start(1);
-    let acknowledged = bank.write_until_the_end("a", 3).await;
-    bank.stop(1).await;
+    let Some((mut cluster, disk)) = cluster_on(Kind::Tmpfs, 256 << 20).await else { return };
+    cluster.reconfigure(0, "[relay]", "[storage]\nflush_requests = 8\nrange_bytes = 100000\n[relay]");
+    init(&cluster);
+    cluster.start(0);
+    let acknowledged = cluster.write_until_failure("a", 3).await;
+    cluster.stop(0).await;
     let index = disk.mount.join("n1/index");
     fs::remove_dir_all(&index).expect("removed");
     let figures = rustix::fs::statvfs(&disk.mount).expect("a file system");
     for free in 0..20 {
         disk.remount(&format!("nr_inodes={}", figures.f_files - figures.f_ffree + free));
-        bank.start(1);
-        ended_with_7(&mut bank, &disk, "no inodes left").await;
+        cluster.start(0);
+        assert_exit_7(&mut cluster, &disk, "no inodes left").await;
         let _ = fs::remove_dir_all(&index);
     }
     disk.remount("nr_inodes=1000");
     for limit in 6..10 {
-        bank.spawn(1, bank.command_within(1, &format!("ulimit -n {limit}; exec \"$@\"")));
-        ended_with_7(&mut bank, &disk, "LimitNOFILE").await;
+        cluster.spawn(0, cluster.command_within(0, &format!("ulimit -n {limit}; exec \"$@\"")));
+        assert_exit_7(&mut cluster, &disk, "LimitNOFILE").await;
     }
-    bank.start(1);
-    bank.all_are_there(&acknowledged).await;
-    bank.stop(1).await;
+    cluster.start(0);
+    cluster.assert_none_lost(&acknowledged).await;
+    cluster.stop(0).await;
 }
 
 /// One write to sled's file fails on a thread of sled while the node waits for it.
@@ -226,17 +227,17 @@ async fn a_write_that_fails_late_ends_the_node_with_7_at_once() {
     if !traces(Command::new("strace").args(["-qq", "-o", "/dev/null", "true"])) {
         return raftbank_codec::skipped("strace may not trace here");
     }
-    let mut bank = Bank::new(1);
+    let mut cluster = Fixture::new(1).await;
     let mut acknowledged = Vec::new();
     for round in 0..5 {
-        bank.start(1);
-        acknowledged.extend(bank.write_until_the_end(&format!("a{round}"), 5).await);
-        let pid = bank.pid(1).to_string();
+        cluster.start(0);
+        acknowledged.extend(cluster.write_until_failure(&format!("a{round}"), 5).await);
+        let pid = cluster.pid(0).unwrap().to_string();
         let mut tracer = Command::new("strace")
             .args(["-f", "-qq", "-o", "/dev/null", "-e", "trace=pwrite64", "-e"])
             .arg("inject=pwrite64:error=EIO:delay_enter=50000:when=1")
             .arg("-P")
-            .arg(bank.data_dir(1).join("sled/db"))
+            .arg(cluster.data(0).join("sled/db"))
             .args(["-p", &pid])
             .spawn()
             .expect("strace runs");
@@ -247,19 +248,20 @@ async fn a_write_that_fails_late_ends_the_node_with_7_at_once() {
             let wait = Duration::from_secs(5);
             until("the end, or enough", async || (is_over(&pid) || started.elapsed() > wait).then_some(())).await;
         }
-        let answered = if is_over(&pid) { Vec::new() } else { bank.write_until_the_end(&format!("b{round}"), 5).await };
-        assert_eq!(bank.ended(1).await, 7, "{}", bank.log(1));
+        let answered =
+            if is_over(&pid) { Vec::new() } else { cluster.write_until_failure(&format!("b{round}"), 5).await };
+        assert_eq!(cluster.exit_code(0).await, 7, "{}", cluster.log(0));
         let took = started.elapsed();
         tracer.wait().expect("it ends with the node");
         assert!(answered.is_empty(), "acknowledged after a write had failed: {answered:?}");
-        let log = bank.log(1);
+        let log = cluster.log(0);
         let last = log.lines().rfind(|line| line.contains("exit_code")).unwrap_or_default();
         assert!(last.contains("Input/output error") && last.contains("the disk failed"), "{last}");
         assert!(took < Duration::from_secs(10), "{took:?}\n{log}");
     }
-    bank.start(1);
-    bank.all_are_there(&acknowledged).await;
-    bank.stop(1).await;
+    cluster.start(0);
+    cluster.assert_none_lost(&acknowledged).await;
+    cluster.stop(0).await;
 }
 
 /// The process has ended, and nobody has asked for its exit code yet.

@@ -7,7 +7,7 @@ use raftbank_wire::control::Control;
 use raftbank_wire::faults::{Elsewhere, Fault, FaultKind, Faults};
 use raftbank_wire::link::LinkEvent;
 
-use crate::common::{Node, Relay, hello};
+use super::fixture::{Node, Relay, hello};
 
 fn faults(version: u64, kinds: &[FaultKind]) -> Faults {
     Faults { version, set: kinds.iter().map(|kind| Fault { kind: kind.clone(), ends_in_ms: None }).collect() }

@@ -6,7 +6,7 @@ use std::process::Output;
 
 use raftbank_api::LinkCommand;
 
-use crate::common::{Relay, configure, exchange, program};
+use super::fixture::{Relay, configure, exchange, program};
 
 fn run(command: &mut std::process::Command) -> (i32, String) {
     let Output { status, stdout, stderr } = command.output().unwrap();
@@ -62,12 +62,12 @@ async fn a_second_relay_is_refused_and_a_dead_one_replaced() {
 
 #[tokio::test]
 async fn term_and_int_stop_cleanly() {
-    for name in ["TERM", "INT"] {
+    for signal in [libc::SIGTERM, libc::SIGINT] {
         let mut relay = Relay::start();
         let operator = relay.operator().await;
         let nodes = relay.three().await;
-        relay.signal(name);
-        assert_eq!(relay.ended().await.code(), Some(0));
+        relay.signal(signal);
+        assert_eq!(relay.exited().await.code(), Some(0));
         relay.line("stopped on request").await;
         assert!(!relay.socket.exists());
         drop((nodes, operator));
@@ -81,7 +81,7 @@ async fn messages_are_logged_with_their_fate_after_a_reload() {
     let mut nodes = relay.three().await;
     exchange(&mut nodes, "not logged").await;
     configure(relay.config.parent().unwrap(), "messages = true");
-    relay.signal("HUP");
+    relay.signal(libc::SIGHUP);
     let line = relay.line("reloaded").await;
     assert!(line.contains("messages=true"), "{line}");
 
@@ -101,7 +101,7 @@ async fn messages_are_logged_with_their_fate_after_a_reload() {
 
     // A configuration that is wrong changes nothing.
     configure(relay.config.parent().unwrap(), "mesages = true");
-    relay.signal("HUP");
+    relay.signal(libc::SIGHUP);
     relay.line("not reloaded").await;
     nodes[2].send(0, "1");
     relay.line("n3 -> n1, 1 bytes").await;

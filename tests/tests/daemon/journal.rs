@@ -8,8 +8,10 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::Instant;
 
-use crate::common::{Bank, transfer};
-use crate::shared::LONG;
+use raftbank_tests::process::open_log;
+use raftbank_tests::wait::POLL_TIMEOUT;
+
+use super::fixture::{Fixture, transfer};
 
 /// What stands for `/run` and the journal in it.
 struct Place {
@@ -19,30 +21,30 @@ struct Place {
 
 impl Place {
     /// `None`, with the reason printed, where that cannot be had.
-    fn make(bank: &Bank) -> Option<Self> {
+    fn make(cluster: &Fixture) -> Option<Self> {
         let tried = Command::new("unshare").args(["-m", "mount", "--bind", "/tmp", "/run"]).output();
         if !tried.is_ok_and(|output| output.status.success()) {
             raftbank_codec::skipped("no mount namespace can be made here");
             return None;
         }
-        let run = bank.dir.path().join("run");
+        let run = cluster.file("run");
         std::fs::create_dir_all(run.join("systemd/journal")).expect("made");
         let socket = UnixDatagram::bind(run.join("systemd/journal/socket")).expect("bound");
-        socket.set_read_timeout(Some(LONG)).expect("set");
+        socket.set_read_timeout(Some(POLL_TIMEOUT)).expect("set");
         Some(Self { run, socket })
     }
 
     /// Starts the node here. `journaled`: its standard error is a stream of the journal.
-    fn start(&self, bank: &mut Bank, journaled: bool) {
-        let about = bank.stderr(1).metadata().expect("there");
+    fn start(&self, cluster: &mut Fixture, journaled: bool) {
+        let about = open_log(&cluster.log_file(0)).unwrap().metadata().expect("there");
         let inode = if journaled { about.ino() } else { about.ino() + 1 };
         let stream = format!("{}:{inode}", about.dev());
         let mut command = Command::new("unshare");
         command.args(["-m", "sh", "-c", "mount --bind \"$0\" /run && exec \"$@\""]).arg(&self.run);
-        let node = bank.command(1);
+        let node = cluster.command(0);
         command.arg(node.get_program()).args(node.get_args());
         command.env("JOURNAL_STREAM", stream).env("RAFTBANKD_LOG__LEVEL", "debug");
-        bank.spawn(1, command);
+        cluster.spawn(0, command);
     }
 
     /// The next entry whose message has this in it.
@@ -55,7 +57,7 @@ impl Place {
             if entry.get("MESSAGE").is_some_and(|message| message.contains(wanted)) {
                 return entry;
             }
-            assert!(started.elapsed() < LONG, "no {wanted:?}; the last was {entry:?}");
+            assert!(started.elapsed() < POLL_TIMEOUT, "no {wanted:?}; the last was {entry:?}");
         }
     }
 }
@@ -81,9 +83,9 @@ fn entry(mut bytes: &[u8]) -> BTreeMap<String, String> {
 
 #[tokio::test]
 async fn lines_have_priorities_and_fields() {
-    let mut bank = Bank::new(1);
-    let Some(place) = Place::make(&bank) else { return };
-    place.start(&mut bank, true);
+    let mut cluster = Fixture::new(1).await;
+    let Some(place) = Place::make(&cluster) else { return };
+    place.start(&mut cluster, true);
     let is = |entry: &BTreeMap<String, String>, name: &str, value: &str| {
         assert_eq!(entry.get(name).map(String::as_str), Some(value), "{name} of {entry:?}");
     };
@@ -98,7 +100,7 @@ async fn lines_have_priorities_and_fields() {
     is(&role, "RAFTBANK_ROLE", "leader");
     is(&role, "RAFTBANK_TERM", "1");
 
-    bank.pay(1, "j-1").await;
+    cluster.pay(0, "j-1").await;
     let block = place.heard("block committed height=1");
     is(&block, "RAFTBANK_HEIGHT", "1");
     is(&block, "RAFTBANK_REQUESTS", "1");
@@ -106,63 +108,63 @@ async fn lines_have_priorities_and_fields() {
     is(&balance, "PRIORITY", "7");
 
     // The level follows a reload, as everywhere; the variable would overrule the file.
-    bank.signal(1, "HUP");
+    cluster.signal(0, libc::SIGHUP).unwrap();
     is(&place.heard("logging reloaded"), "PRIORITY", "6");
-    bank.reconfigure(1, "[relay]", "[log]\ncolour = 1\n[relay]");
-    bank.signal(1, "HUP");
+    cluster.reconfigure(0, "[relay]", "[log]\ncolour = 1\n[relay]");
+    cluster.signal(0, libc::SIGHUP).unwrap();
     is(&place.heard("reload failed"), "PRIORITY", "3");
-    assert_eq!(bank.log(1), "", "nothing is said twice");
+    assert_eq!(cluster.log(0), "", "nothing is said twice");
 
-    bank.signal(1, "TERM");
+    cluster.signal(0, libc::SIGTERM).unwrap();
     is(&place.heard("stopped on request"), "PRIORITY", "6");
-    assert_eq!(bank.ended(1).await, 0);
+    assert_eq!(cluster.exit_code(0).await, 0);
 
     // The configuration is wrong now: said before there is a log, with its priority all the same.
-    place.start(&mut bank, true);
-    assert_eq!(bank.ended(1).await, 2);
-    assert!(bank.log(1).starts_with("<3>raftbankd: "), "{}", bank.log(1));
+    place.start(&mut cluster, true);
+    assert_eq!(cluster.exit_code(0).await, 2);
+    assert!(cluster.log(0).starts_with("<3>raftbankd: "), "{}", cluster.log(0));
 }
 
 #[tokio::test]
 async fn a_journal_that_hangs_or_goes_away_holds_nothing_up() {
-    let mut bank = Bank::new(1);
-    let Some(place) = Place::make(&bank) else { return };
+    let mut cluster = Fixture::new(1).await;
+    let Some(place) = Place::make(&cluster) else { return };
     // Nobody reads: soon the socket is full.
-    place.start(&mut bank, true);
+    place.start(&mut cluster, true);
     for number in 0..400 {
-        bank.write(1, &format!("h-{number}"), transfer("bob", "bob2", 1)).await;
+        cluster.write(0, &format!("h-{number}"), transfer("bob", "bob2", 1)).await;
     }
     // It is read again: all is there, in order.
     place.heard("starting node=");
-    bank.pay(1, "h-last").await;
+    cluster.pay(0, "h-last").await;
     place.heard("account=\"alice\" before=100 after=99");
     // The journal is gone.
     let Place { run, socket } = place;
     drop(socket);
     std::fs::remove_file(run.join("systemd/journal/socket")).expect("removed");
-    bank.pay(1, "h-alone").await;
-    bank.stop(1).await;
-    assert_eq!(bank.log(1), "");
+    cluster.pay(0, "h-alone").await;
+    cluster.stop(0).await;
+    assert_eq!(cluster.log(0), "");
 
     // None at the start: lines on standard error, with a word about it.
     let socket = UnixDatagram::unbound().expect("made");
     let place = Place { run, socket };
-    place.start(&mut bank, true);
-    bank.client(1).await;
-    bank.stop(1).await;
-    assert!(bank.log(1).contains("logging to standard error"), "{}", bank.log(1));
-    assert!(bank.log(1).contains("starting node="), "{}", bank.log(1));
+    place.start(&mut cluster, true);
+    cluster.connect(0).await;
+    cluster.stop(0).await;
+    assert!(cluster.log(0).contains("logging to standard error"), "{}", cluster.log(0));
+    assert!(cluster.log(0).contains("starting node="), "{}", cluster.log(0));
 }
 
 #[tokio::test]
 async fn another_standard_error_gets_lines_as_before() {
-    let mut bank = Bank::new(1);
-    let Some(place) = Place::make(&bank) else { return };
-    place.start(&mut bank, false);
-    bank.client(1).await;
-    bank.stop(1).await;
-    assert!(bank.log(1).contains("INFO raftbankd::server: raftbankd/"), "{}", bank.log(1));
-    assert!(bank.log(1).contains("INFO raftbank_service::log: stopped on request"), "{}", bank.log(1));
+    let mut cluster = Fixture::new(1).await;
+    let Some(place) = Place::make(&cluster) else { return };
+    place.start(&mut cluster, false);
+    cluster.connect(0).await;
+    cluster.stop(0).await;
+    assert!(cluster.log(0).contains("INFO raftbankd::server: raftbankd/"), "{}", cluster.log(0));
+    assert!(cluster.log(0).contains("INFO raftbank_service::log: stopped on request"), "{}", cluster.log(0));
     place.socket.set_nonblocking(true).expect("set");
     assert!(place.socket.recv(&mut [0; 64]).is_err(), "the journal got something");
 }

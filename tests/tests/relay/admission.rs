@@ -1,6 +1,7 @@
 //! Who may connect: the members of one bank who know the secret, each of them once.
 
 use raftbank_api::{RelayReply, RelayRequest};
+use raftbank_tests::wait::POLL_TIMEOUT;
 use raftbank_wire::admission::{Answer, Hello, Roster, ask};
 use raftbank_wire::control::Control;
 use raftbank_wire::link::LinkEvent;
@@ -8,15 +9,14 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::common::{CLUSTER, Relay, exchange, hello, private, roster, secret};
-use crate::shared::LONG;
+use super::fixture::{CLUSTER, Relay, exchange, hello, private, roster, secret};
 
 async fn refused(relay: &Relay, key: u8, hello: Hello) -> (String, String) {
     let mut stream = TcpStream::connect(relay.address).await.unwrap();
-    let answer = ask(&mut stream, (&secret(), &private(key)), &hello, LONG).await.unwrap();
+    let answer = ask(&mut stream, (&secret(), &private(key)), &hello, POLL_TIMEOUT).await.unwrap();
     let Answer::Refuse { code, message } = answer.0 else { panic!("{answer:?}") };
     // And nothing more: the connection is closed.
-    assert_eq!(timeout(LONG, stream.read(&mut [0; 16])).await.unwrap().unwrap(), 0);
+    assert_eq!(timeout(POLL_TIMEOUT, stream.read(&mut [0; 16])).await.unwrap().unwrap(), 0);
     (code, message)
 }
 
@@ -46,7 +46,7 @@ async fn a_greeting_that_is_repeated_or_damaged_opens_nothing() {
     let relay = Relay::start();
     let mut greeting = Vec::new();
     // Nobody answers.
-    let _ = ask(&mut tokio::io::join(&[][..], &mut greeting), (&secret(), &private(1)), &hello(1), LONG).await;
+    let _ = ask(&mut tokio::io::join(&[][..], &mut greeting), (&secret(), &private(1)), &hello(1), POLL_TIMEOUT).await;
     let mut attempts = vec![greeting.clone()];
     for bit in (4 * 8..greeting.len() * 8).step_by(11) {
         let mut damaged = greeting.clone();
@@ -58,7 +58,7 @@ async fn a_greeting_that_is_repeated_or_damaged_opens_nothing() {
         stream.write_all(&attempt).await.unwrap();
         stream.shutdown().await.unwrap();
         let mut answer = Vec::new();
-        timeout(LONG, stream.read_to_end(&mut answer)).await.unwrap().unwrap();
+        timeout(POLL_TIMEOUT, stream.read_to_end(&mut answer)).await.unwrap().unwrap();
         // What is whole gets the relay's half of the handshake, which nobody else can use.
         assert!(if number == 0 { answer.len() < 80 } else { answer.is_empty() }, "{number}: {answer:?}");
     }
@@ -135,7 +135,7 @@ async fn a_dead_connection_gives_way() {
     relay.line("replacing the unresponsive connection").await;
     let mut rest = Vec::new();
     // The dead one's connection is closed; what it was sent before are the relay's pings.
-    let _ = timeout(LONG, dead.read_to_end(&mut rest)).await.unwrap();
+    let _ = timeout(POLL_TIMEOUT, dead.read_to_end(&mut rest)).await.unwrap();
     let mut n1 = relay.node(1).await;
     assert_eq!(n1.next().await, LinkEvent::PeerUp(2));
     n1.send(1, "hello");

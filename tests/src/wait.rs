@@ -1,0 +1,48 @@
+//! Waiting for conditions. Tests poll with a generous deadline instead of sleeping, so they pass on a busy machine.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+
+/// The limit for a single step that must finish soon; far above what a busy machine needs.
+pub const PATIENCE: Duration = Duration::from_secs(30);
+/// The limit for a polled condition, which may take several steps.
+pub const POLL_TIMEOUT: Duration = Duration::from_secs(60);
+/// The pause between two probes.
+pub const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// Polls until `probe` returns a value or an error. It yields between probes, so other tasks of the test keep running.
+pub async fn poll<T>(what: &str, mut probe: impl AsyncFnMut() -> Result<Option<T>>) -> Result<T> {
+    let deadline = Instant::now() + POLL_TIMEOUT;
+    loop {
+        if let Some(value) = probe().await? {
+            return Ok(value);
+        }
+        ensure!(Instant::now() < deadline, "timed out waiting for {what}");
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Like [`poll`] for a probe that cannot fail. Panics on timeout.
+pub async fn until<T>(what: &str, mut probe: impl AsyncFnMut() -> Option<T>) -> T {
+    poll(what, async || Ok(probe().await)).await.unwrap_or_else(|error| panic!("{error}"))
+}
+
+/// Like [`poll`], but blocks the thread. It probes less often, because such probes usually run a program.
+pub fn poll_blocking<T>(what: &str, mut probe: impl FnMut() -> Result<Option<T>>) -> Result<T> {
+    let deadline = Instant::now() + POLL_TIMEOUT;
+    let mut pause = 2 * POLL_INTERVAL;
+    loop {
+        if let Some(value) = probe()? {
+            return Ok(value);
+        }
+        ensure!(Instant::now() < deadline, "timed out waiting for: {what}");
+        std::thread::sleep(pause);
+        pause = (pause + POLL_INTERVAL).min(10 * POLL_INTERVAL);
+    }
+}
+
+/// Blocks until `condition` holds. Panics on timeout.
+pub fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
+    poll_blocking(what, || Ok(condition().then_some(()))).unwrap_or_else(|error| panic!("{error}"));
+}

@@ -1,0 +1,12 @@
+//! `raftbankd` as a process: startup, signals, logs, supervision and failing disks.
+
+mod cluster;
+mod disks;
+mod fixture;
+mod journal;
+mod logs;
+mod mount;
+mod operations;
+mod refusals;
+mod supervision;
+mod units;
