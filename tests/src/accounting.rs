@@ -1,4 +1,4 @@
-//! What accounting programs make of an export. They count by themselves, and they are strict about what they read.
+//! Runs hledger and beancount on an export. They parse strictly and compute balances independently.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -8,30 +8,24 @@ use anyhow::{Context, Result, ensure};
 
 use crate::ctl::Ctl;
 
-/// Behind all days that a payment can have.
+/// Later than any value date.
 pub const END: &str = "9999-12-31";
 
-/// What each account has, such as `-12.50 EUR`. Those that have nothing are left out.
+/// Each account's balance, such as `-12.50 EUR`. Zero balances are left out.
 pub type Balances = BTreeMap<String, String>;
 
-/// Accounts as `bankctl accounts` tells them.
-///
-/// # Errors
-/// It fails, or the sum of an asset is not 0.
+/// The balances that `bankctl accounts` reports. Fails unless each asset sums to zero.
 pub fn accounts(ctl: &Ctl, arguments: &[&str]) -> Result<Balances> {
-    let told = ctl.json(&[&["accounts"], arguments].concat())?;
-    let sums = told["sums"].as_object().map_or(vec![&told["sum"]], |sums| sums.values().collect());
-    ensure!(sums.iter().all(|sum| sum.as_str().is_some_and(is_nothing)), "{told}");
+    let listing = ctl.json(&[&["accounts"], arguments].concat())?;
+    let sums = listing["sums"].as_object().map_or(vec![&listing["sum"]], |sums| sums.values().collect());
+    ensure!(sums.iter().all(|sum| sum.as_str().is_some_and(is_zero)), "{listing}");
     let text = |value: &serde_json::Value| value.as_str().unwrap_or_default().to_owned();
-    let rows = told["accounts"].as_array().context("accounts")?.iter();
+    let rows = listing["accounts"].as_array().context("accounts")?.iter();
     Ok(balances(rows.map(|row| (text(&row["account"]), text(&row["balance"]), text(&row["asset"])))))
 }
 
-/// Has each accounting program check an export, and count what lies before a day. Those that are missing are left out, with
-/// a printed reason.
-///
-/// # Errors
-/// One refuses the export.
+/// Has each accounting program check an export and compute the balances before a day. A missing program is reported as
+/// skipped.
 pub fn programs(ctl: &Ctl, span: &[&str], before: &str) -> Result<Vec<(&'static str, Balances)>> {
     for name in ["hledger", "beancount"] {
         ctl.save(name, &[&["export", "--format", name], span].concat())?;
@@ -55,7 +49,7 @@ fn hledger(ctl: &Ctl, journal: &str, before: &str) -> Result<Option<Balances>> {
     }))))
 }
 
-/// Accounts get back the names that they have in the bank.
+/// Maps beancount's account names back to the ledger's.
 fn beancount(ctl: &Ctl, ledger: &str, before: &str) -> Result<Option<Balances>> {
     let Some(complaints) = run(ctl, "bean-check", &[ledger])? else { return Ok(None) };
     ensure!(complaints.is_empty(), "{complaints}");
@@ -63,7 +57,7 @@ fn beancount(ctl: &Ctl, ledger: &str, before: &str) -> Result<Option<Balances>> 
         "SELECT getitem(open_meta(account), 'account') AS name, sum(position) AS has WHERE date < {before} GROUP BY name"
     );
     let Some(table) = run(ctl, "bean-query", &[ledger, &query])? else { return Ok(None) };
-    // Two lines are the head.
+    // Skip the two header lines.
     Ok(Some(balances(table.lines().skip(2).filter_map(|line| {
         let mut cells = line.split_whitespace().map(str::to_owned);
         Some((cells.next()?, cells.next()?, cells.next()?))
@@ -71,15 +65,15 @@ fn beancount(ctl: &Ctl, ledger: &str, before: &str) -> Result<Option<Balances>> 
 }
 
 fn balances(rows: impl Iterator<Item = (String, String, String)>) -> Balances {
-    let rows = rows.filter(|(_, number, _)| !is_nothing(number));
+    let rows = rows.filter(|(_, number, _)| !is_zero(number));
     rows.map(|(name, number, code)| (name, format!("{number} {code}").trim_end().to_owned())).collect()
 }
 
-fn is_nothing(number: &str) -> bool {
+fn is_zero(number: &str) -> bool {
     number.trim_matches(['0', '.', '-']).is_empty()
 }
 
-/// What a program prints that must succeed; it runs beside the files of `bankctl`.
+/// Runs a program in `ctl`'s directory and returns its output; `None` if it is not installed.
 fn run(ctl: &Ctl, program: &str, arguments: &[&str]) -> Result<Option<String>> {
     // Haskell reads files in the encoding of the locale.
     let output = Command::new(program).args(arguments).current_dir(ctl.file("")).env("LC_ALL", "C.UTF-8").output();

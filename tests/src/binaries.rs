@@ -1,5 +1,4 @@
-//! The programs under test: found beside the test's own executable, and built first if they are missing or older than
-//! the sources.
+//! The programs under test. They are found beside the test's executable, and rebuilt if they are missing or stale.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,30 +8,27 @@ use std::time::SystemTime;
 
 use anyhow::{Context, Result, ensure};
 
-/// Folders whose files the programs are made of.
+/// The directories with the programs' sources.
 const SOURCES: [&str; 5] = ["ctl", "daemon", "gateway", "lib", "relay"];
 /// What `cargo build` builds.
 const PROGRAMS: [&str; 4] = ["bankctl", "raftbankd", "raftbank-httpd", "raftbank-relayd"];
 
-/// A program of this build's profile, such as `raftbankd`. The first one that a process asks for
-/// brings all of them up to date.
-///
-/// # Errors
-/// They cannot be built.
+/// The path of a program in this build's profile, such as `raftbankd`. The first call in a process brings all programs
+/// up to date.
 pub fn program(name: &str) -> Result<PathBuf> {
-    static FOLDER: Mutex<Option<PathBuf>> = Mutex::new(None);
-    let mut known = FOLDER.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(folder) = &*known {
-        return Ok(folder.join(name));
+    static DIR: Mutex<Option<PathBuf>> = Mutex::new(None);
+    let mut known = DIR.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(dir) = &*known {
+        return Ok(dir.join(name));
     }
-    let folder = folder()?;
+    let dir = profile_dir()?;
     let newest = SOURCES.iter().filter_map(|source| newest(&workspace().join(source))).max();
-    if PROGRAMS.iter().any(|program| changed(&folder.join(program)) < newest) {
-        eprintln!("first the programs are built: their sources are newer");
-        // All that `cargo build` builds, so that nothing is compiled a second time with other features.
-        cargo_build(&folder)?;
+    if PROGRAMS.iter().any(|program| modified(&dir.join(program)) < newest) {
+        eprintln!("rebuilding the programs under test: their sources are newer");
+        // Build all default members, so that nothing is recompiled with other features.
+        cargo_build(&dir)?;
     }
-    Ok(known.insert(folder).join(name))
+    Ok(known.insert(dir).join(name))
 }
 
 /// The command that runs the daemon `name` with a configuration file.
@@ -48,40 +44,40 @@ pub fn workspace() -> PathBuf {
 }
 
 /// `target/PROFILE` of the running test.
-fn folder() -> Result<PathBuf> {
+fn profile_dir() -> Result<PathBuf> {
     let own = std::env::current_exe().context("the test's own path")?;
-    let dir = own.parent().context("the test's folder")?;
-    // Tests lie in `deps`, programs beside it.
+    let dir = own.parent().context("the test's directory")?;
+    // Test executables are in `deps`, and programs in its parent.
     Ok(if dir.ends_with("deps") { dir.parent().unwrap_or(dir) } else { dir }.to_owned())
 }
 
-fn changed(path: &Path) -> Option<SystemTime> {
+fn modified(path: &Path) -> Option<SystemTime> {
     fs::metadata(path).and_then(|meta| meta.modified()).ok()
 }
 
-/// When the youngest source below a folder was changed. Tests are no part of the programs.
+/// The newest modification time of a source file below `dir`, ignoring tests.
 fn newest(dir: &Path) -> Option<SystemTime> {
     let entries = fs::read_dir(dir).ok()?.filter_map(Result::ok).map(|entry| entry.path());
     let times = entries.filter_map(|path| match path.extension() {
         _ if path.is_dir() => (!path.ends_with("tests")).then(|| newest(&path)).flatten(),
-        Some(kind) if ["rs", "toml", "css", "js", "svg"].iter().any(|one| kind == *one) => changed(&path),
+        Some(kind) if ["rs", "toml", "css", "js", "svg"].iter().any(|one| kind == *one) => modified(&path),
         _ => None,
     });
     times.max()
 }
 
-/// Builds into `folder`, which is `TARGET/PROFILE`.
-fn cargo_build(folder: &Path) -> Result<()> {
-    let target = folder.parent().context("the target folder")?;
+/// Builds into `dir`, which is `TARGET/PROFILE`.
+fn cargo_build(dir: &Path) -> Result<()> {
+    let target = dir.parent().context("the target directory")?;
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.current_dir(workspace()).args(["build", "--quiet", "--target-dir"]).arg(target);
-    if folder.ends_with("release") {
+    if dir.ends_with("release") {
         command.arg("--release");
     }
     let status = command.status().context("cargo build")?;
     ensure!(status.success(), "`cargo build` failed");
-    // Cargo leaves a program that needs no change as old as it was.
-    for file in PROGRAMS.iter().filter_map(|program| fs::File::open(folder.join(program)).ok()) {
+    // Cargo does not touch a program that is up to date.
+    for file in PROGRAMS.iter().filter_map(|program| fs::File::open(dir.join(program)).ok()) {
         file.set_modified(SystemTime::now())?;
     }
     Ok(())

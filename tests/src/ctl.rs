@@ -1,4 +1,4 @@
-//! `bankctl` as people and scripts run it.
+//! Runs `bankctl` as users and scripts do.
 
 mod dev_up;
 
@@ -14,82 +14,67 @@ pub use self::dev_up::DevUp;
 use crate::binaries::program;
 pub use crate::wait::eventually;
 
-/// The program, and whom it asks.
+/// `bankctl`, pointed at one node and one relay.
 #[derive(Clone, Debug)]
 pub struct Ctl {
     flags: Vec<String>,
-    /// Where it runs, and its files are.
-    folder: PathBuf,
+    /// The working directory.
+    dir: PathBuf,
     timeout: &'static str,
 }
 
 impl Ctl {
-    /// Asks this node, and this relay about faults.
-    pub fn new(socket: &Path, relay_socket: &Path, folder: &Path) -> Self {
+    /// Targets this node, and this relay for fault commands.
+    pub fn new(socket: &Path, relay_socket: &Path, dir: &Path) -> Self {
         let flags =
             vec![format!("--socket={}", socket.display()), format!("--relay-socket={}", relay_socket.display())];
-        Self { flags, folder: folder.to_owned(), timeout: "20s" }
+        Self { flags, dir: dir.to_owned(), timeout: "20s" }
     }
 
-    /// The same, for an answer that does not come.
+    /// With a short timeout, for a command that is expected to time out.
     #[must_use]
     pub fn impatient(&self) -> Self {
         Self { timeout: "2s", ..self.clone() }
     }
 
-    /// A file in its folder.
+    /// A path in the working directory.
     pub fn file(&self, name: &str) -> PathBuf {
-        self.folder.join(name)
+        self.dir.join(name)
     }
 
-    /// What is run.
-    ///
-    /// # Errors
-    /// The program cannot be built.
+    /// The command line, for callers that spawn it themselves.
     pub fn command<S: AsRef<OsStr>>(&self, arguments: &[S]) -> Result<Command> {
         let mut command = Command::new(program("bankctl")?);
-        command.args(&self.flags).args(["--timeout", self.timeout]).args(arguments).current_dir(&self.folder);
+        command.args(&self.flags).args(["--timeout", self.timeout]).args(arguments).current_dir(&self.dir);
         Ok(command)
     }
 
-    /// Runs it with something on standard input.
-    ///
-    /// # Errors
-    /// It cannot be started.
+    /// Runs a command with `input` on standard input.
     pub fn run_with<S: AsRef<OsStr>>(&self, arguments: &[S], input: &[u8]) -> Result<Output> {
         let mut command = self.command(arguments)?;
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
         let mut stdin = child.stdin.take().context("standard input")?;
         let input = input.to_vec();
-        // It may answer before it has read all, and need not read at all.
+        // On a thread, because it may write before it has read everything, or not read at all.
         let writer = std::thread::spawn(move || drop(stdin.write_all(&input)));
         let output = child.wait_with_output()?;
         let _ = writer.join();
         Ok(output)
     }
 
-    /// Runs it.
-    ///
-    /// # Errors
-    /// It cannot be started.
+    /// Runs a command without input.
     pub fn run<S: AsRef<OsStr>>(&self, arguments: &[S]) -> Result<Output> {
         self.run_with(arguments, b"")
     }
 
-    /// Its standard output, if it succeeds.
-    ///
-    /// # Errors
-    /// It fails.
+    /// The standard output of a command that must succeed.
     pub fn text(&self, arguments: &[&str]) -> Result<String> {
         let output = self.run(arguments)?;
         ensure!(output.status.success(), "bankctl {arguments:?}: {output:?}");
         Ok(String::from_utf8(output.stdout)?)
     }
 
-    /// Its exit code and its JSON object.
-    ///
-    /// # Errors
-    /// It prints none.
+    /// The exit code and JSON output of a command.
     pub fn object(&self, arguments: &[&str]) -> Result<(i32, Value)> {
         let output = self.run(&[&["-o", "json"], arguments].concat())?;
         let value: Value =
@@ -98,30 +83,21 @@ impl Ctl {
         Ok((output.status.code().with_context(|| format!("{arguments:?}: {output:?}"))?, value))
     }
 
-    /// Its JSON object, if it succeeds.
-    ///
-    /// # Errors
-    /// It fails.
+    /// The JSON output of a command that must succeed.
     pub fn json(&self, arguments: &[&str]) -> Result<Value> {
         let (code, value) = self.object(arguments)?;
-        ensure!(code == 0, "bankctl {arguments:?} ends with {code}: {value}");
+        ensure!(code == 0, "bankctl {arguments:?} exited with {code}: {value}");
         Ok(value)
     }
 
-    /// Its error's code, if it fails with this exit code.
-    ///
-    /// # Errors
-    /// It ends otherwise.
+    /// The error code of a command that must fail with `exit_code`.
     pub fn fails(&self, exit_code: i32, arguments: &[&str]) -> Result<String> {
         let (code, value) = self.object(arguments)?;
-        ensure!(code == exit_code, "bankctl {arguments:?} ends with {code}: {value}");
+        ensure!(code == exit_code, "bankctl {arguments:?} exited with {code}: {value}");
         Ok(value["error"]["code"].as_str().context("an error's code")?.to_owned())
     }
 
-    /// Writes its standard output into a file of its folder.
-    ///
-    /// # Errors
-    /// It fails.
+    /// Saves the output of a command that must succeed in the working directory.
     pub fn save(&self, name: &str, arguments: &[&str]) -> Result<String> {
         let text = self.text(arguments)?;
         std::fs::write(self.file(name), &text)?;

@@ -49,7 +49,7 @@ pub struct Options {
     pub hot: bool,
 }
 
-/// What was written.
+/// The size of the generated ledger.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub struct Made {
     /// Blocks after the genesis block.
@@ -61,9 +61,6 @@ pub struct Made {
 }
 
 /// Creates the directory of a development cluster with one node. `on_progress` gets the number of transfers so far.
-///
-/// # Errors
-/// There are fewer than two accounts, or the directory cannot be written.
 pub fn fill(dir: &Path, options: Options, on_progress: impl FnMut(u64)) -> Result<Made> {
     ensure!(options.accounts >= 2, "a transfer needs two accounts");
     let time_ms = END_MS - options.days * DAY_MS;
@@ -103,7 +100,7 @@ fn pair(rng: &mut ChaCha8Rng, accounts: u64) -> (u64, u64) {
     (from, (from + rng.random_range(1..accounts)) % accounts)
 }
 
-/// A data directory that grows.
+/// Appends blocks to a data directory.
 struct Writer {
     store: SledStore,
     reader: SledReader,

@@ -1,5 +1,4 @@
-//! `raftbank-httpd` in front of a cluster, and programs that ask it. They speak HTTP by themselves: what is tested shares no
-//! code with them.
+//! Runs `raftbank-httpd` in front of a cluster. The HTTP client is hand-written, so it shares no code with the gateway.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -16,7 +15,7 @@ use crate::cluster::{Cluster, PATIENCE};
 use crate::process::{Process, free_address, tail};
 use crate::wait::poll;
 
-/// A gateway of its own. Dropping it ends the process.
+/// A gateway process. Dropping it kills the process.
 #[derive(Debug)]
 pub struct Gateway {
     /// Where it listens.
@@ -26,24 +25,21 @@ pub struct Gateway {
     process: Process,
 }
 
-/// An answer.
+/// An HTTP response.
 #[derive(Clone, Debug)]
 pub struct Answer {
     /// The HTTP status.
     pub status: u16,
     /// Names in lower case.
     pub headers: BTreeMap<String, String>,
-    /// The body; null if it is no JSON.
+    /// The parsed body; null if it is not JSON.
     pub json: Value,
-    /// The body as it came.
+    /// The raw body.
     pub text: String,
 }
 
 impl Gateway {
-    /// Starts one in front of all nodes, and waits until the bank answers through it.
-    ///
-    /// # Errors
-    /// It does not.
+    /// Starts a gateway for all nodes, and waits until it is ready.
     pub async fn start(cluster: &Cluster) -> Result<Self> {
         let address = free_address()?;
         let (config, log) = (cluster.file("httpd.toml"), cluster.file("httpd.log"));
@@ -58,7 +54,7 @@ impl Gateway {
         let mut gateway = Self { address, config, log, process };
         let ready = poll("the gateway to be ready", async || {
             ensure!(gateway.process.exit_status().is_none(), "the gateway exited");
-            Ok(gateway.ask("", "GET /readyz", &[], None).is_ok_and(|answer| answer.status == 200).then_some(()))
+            Ok(gateway.ask("", "GET /readyz", &[], None).is_ok_and(|response| response.status == 200).then_some(()))
         });
         ready.await.with_context(|| gateway.log())?;
         Ok(gateway)
@@ -70,37 +66,25 @@ impl Gateway {
     }
 
     /// Runs `raftbank-httpd token` and returns what it prints.
-    ///
-    /// # Errors
-    /// It fails.
     pub fn token(&self, arguments: &[&str]) -> Result<String> {
         let output = daemon("raftbank-httpd", &self.config)?.arg("token").args(arguments).output()?;
         ensure!(output.status.success(), "token {arguments:?}: {output:?}");
         Ok(String::from_utf8(output.stdout)?.trim().to_owned())
     }
 
-    /// Makes it read its files again.
-    ///
-    /// # Errors
-    /// It does not run.
+    /// Sends SIGHUP.
     pub fn reload(&self) -> Result<()> {
         self.process.signal(libc::SIGHUP)
     }
 
-    /// Opens a connection that gives up after a while.
-    ///
-    /// # Errors
-    /// Nobody listens.
+    /// Opens a connection with a read timeout.
     pub fn connect(&self) -> Result<TcpStream> {
         let stream = TcpStream::connect(self.address)?;
         stream.set_read_timeout(Some(PATIENCE))?;
         Ok(stream)
     }
 
-    /// Asks on a connection of its own. `what` is the method and the path; without a token, `token` is empty.
-    ///
-    /// # Errors
-    /// There is no answer.
+    /// Sends a request on a new connection. `what` is the method and path. An empty `token` sends no authorization.
     pub fn ask(&self, token: &str, what: &str, headers: &[(&str, &str)], body: Option<&Value>) -> Result<Answer> {
         let mut stream = self.connect()?;
         let body = body.map(Value::to_string).unwrap_or_default();
@@ -111,23 +95,17 @@ impl Gateway {
         }
         headers.iter().for_each(|(name, value)| head += &format!("{name}: {value}\r\n"));
         stream.write_all(format!("{head}\r\n{body}").as_bytes())?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer)?;
-        Answer::parse(&answer).with_context(|| format!("{what}: {answer:?}"))
+        let mut response = String::new();
+        stream.read_to_string(&mut response)?;
+        Answer::parse(&response).with_context(|| format!("{what}: {response:?}"))
     }
 
-    /// A write under this id.
-    ///
-    /// # Errors
-    /// There is no answer.
+    /// Posts a write with this idempotency key.
     pub fn write(&self, token: &str, path: &str, id: &str, body: &Value) -> Result<Answer> {
         self.ask(token, &format!("POST {path}"), &[("idempotency-key", id)], Some(body))
     }
 
-    /// Listens to events: behind the last one that is known, or from a height on.
-    ///
-    /// # Errors
-    /// It may not.
+    /// Opens the event stream, after the event `last` or else from height `from`.
     pub fn listen(&self, token: &str, from: u64, last: Option<&str>) -> Result<Listener> {
         let mut stream = self.connect()?;
         let last = last.map(|id| format!("last-event-id: {id}\r\n")).unwrap_or_default();
@@ -141,8 +119,8 @@ impl Gateway {
 }
 
 impl Answer {
-    fn parse(answer: &str) -> Option<Self> {
-        let (head, text) = answer.split_once("\r\n\r\n")?;
+    fn parse(response: &str) -> Option<Self> {
+        let (head, text) = response.split_once("\r\n\r\n")?;
         let mut lines = head.lines();
         let status = lines.next()?.split(' ').nth(1)?.parse().ok()?;
         let headers = lines.filter_map(|line| line.split_once(": "));
@@ -151,30 +129,27 @@ impl Answer {
         Some(Self { status, headers, json, text: text.to_owned() })
     }
 
-    /// The code of a problem.
+    /// The code of a problem document.
     pub fn code(&self) -> &str {
         self.json["code"].as_str().unwrap_or_default()
     }
 }
 
-/// Somebody who listens to events.
+/// An open event stream.
 #[derive(Debug)]
 pub struct Listener {
     lines: BufReader<TcpStream>,
-    /// Of the last event.
+    /// The id of the last event.
     pub id: String,
 }
 
 impl Listener {
-    /// The next event; `None`: the gateway has ended the stream.
-    ///
-    /// # Errors
-    /// None comes in time, or it is no event.
-    pub fn hear(&mut self) -> Result<Option<Value>> {
-        // Heartbeats keep the connection from giving up.
+    /// The next event, or `None` if the gateway has closed the stream.
+    pub fn next_event(&mut self) -> Result<Option<Value>> {
+        // The read timeout is not enough, because heartbeats reset it.
         let deadline = Instant::now() + PATIENCE;
         loop {
-            ensure!(Instant::now() < deadline, "no event comes behind {:?}", self.id);
+            ensure!(Instant::now() < deadline, "no event after {:?}", self.id);
             let mut line = String::new();
             if self.lines.read_line(&mut line)? == 0 {
                 return Ok(None);

@@ -1,4 +1,4 @@
-//! Load over HTTP: programs that keep their connections, each with one request under way.
+//! An HTTP load generator with keep-alive connections, each with one request in flight.
 
 use std::fmt::Write;
 use std::num::NonZeroU32;
@@ -13,23 +13,23 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::sync::{Mutex, mpsc};
 
-/// Not counted: the first part of the time.
+/// The initial period that is not measured.
 const WARM_UP: Duration = Duration::from_secs(1);
-/// Accounts that pay each other.
+/// The limit on accounts that pay each other.
 const ACCOUNTS_MAX: usize = 1_000;
 
-/// Whom to ask, and how much.
+/// The target and shape of the load.
 #[derive(Clone, Debug)]
-pub struct Load {
+pub struct HttpLoad {
     /// Host and port of the gateway.
     pub address: String,
     /// A token that may pay from all accounts.
     pub token: String,
     /// Connections.
     pub clients: usize,
-    /// How long is counted.
+    /// The measured duration.
     pub seconds: u64,
-    /// Transfers of a request; 1: each is a request of its own.
+    /// Transfers per request. With 1, the single-transfer route is used.
     pub batch: usize,
     /// Requests per second in an open loop; `None` for a closed loop.
     pub rate: Option<NonZeroU32>,
@@ -54,13 +54,10 @@ fn arrivals(rate: NonZeroU32, until: Instant) -> Arrivals {
     Arc::new(Mutex::new(receiver))
 }
 
-/// Pays until the time is up. Returns the transfers a second and the latencies of requests, as `bankctl bench` names them.
-///
-/// # Errors
-/// A payment fails.
-pub async fn run(load: Load) -> Result<Value> {
+/// Sends transfers until the time is up. Returns throughput and latency under the keys of `bankctl bench`.
+pub async fn run(load: HttpLoad) -> Result<Value> {
     let mut client = Client::connect(&load).await?;
-    let (status, page) = client.ask(&format!("GET /v1/accounts?limit={ACCOUNTS_MAX}"), "", "").await?;
+    let (status, page) = client.send(&format!("GET /v1/accounts?limit={ACCOUNTS_MAX}"), "", "").await?;
     ensure!(status == 200, "{page}");
     let rows = serde_json::from_str::<Value>(&page)?["accounts"].as_array().cloned().unwrap_or_default();
     let names =
@@ -87,14 +84,14 @@ pub async fn run(load: Load) -> Result<Value> {
 }
 
 async fn pay(
-    load: &Load,
+    load: &HttpLoad,
     names: &[String],
     run: &str,
     arrivals: Option<Arrivals>,
     counted: Range<Instant>,
 ) -> Result<Vec<Duration>> {
     let (mut client, mut times) = (Client::connect(load).await?, Vec::new());
-    // The load shares the processors with the bank: it allocates nothing for a row.
+    // The generator shares the CPUs with the cluster, so it allocates nothing per row.
     let mut body = String::new();
     let end_row = |body: &mut String| {
         let mut rng = rand::rng();
@@ -123,12 +120,12 @@ async fn pay(
             Some(arrivals) => arrivals.lock().await.recv().await,
             None => Some(Instant::now()),
         };
-        let Some(asked) = due else { break };
-        let (status, answer) = client.ask(what, &header, &body).await?;
-        // A row of a batch that was not paid has a status of its own.
-        ensure!(matches!(status, 200 | 201) && !answer.contains("\"status\""), "{what}: {status} {answer:.300}");
-        if counted.contains(&asked) {
-            times.push(asked.elapsed());
+        let Some(sent_at) = due else { break };
+        let (status, response) = client.send(what, &header, &body).await?;
+        // A failed row of a batch has its own status.
+        ensure!(matches!(status, 200 | 201) && !response.contains("\"status\""), "{what}: {status} {response:.300}");
+        if counted.contains(&sent_at) {
+            times.push(sent_at.elapsed());
         }
         if Instant::now() >= counted.end {
             break;
@@ -144,14 +141,14 @@ struct Client {
 }
 
 impl Client {
-    async fn connect(load: &Load) -> Result<Self> {
+    async fn connect(load: &HttpLoad) -> Result<Self> {
         let stream = TcpStream::connect(&load.address).await.with_context(|| load.address.clone())?;
         stream.set_nodelay(true)?;
         let head = format!(" HTTP/1.1\r\nhost: bank\r\nauthorization: Bearer {}\r\n", load.token);
         Ok(Self { stream: BufReader::new(stream), head })
     }
 
-    async fn ask(&mut self, what: &str, header: &str, body: &str) -> Result<(u16, String)> {
+    async fn send(&mut self, what: &str, header: &str, body: &str) -> Result<(u16, String)> {
         let request = format!("{what}{}{header}content-length: {}\r\n\r\n{body}", self.head, body.len());
         self.stream.write_all(request.as_bytes()).await?;
         let (mut line, mut status, mut length) = (String::new(), None, 0);

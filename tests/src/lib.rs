@@ -1,4 +1,4 @@
-//! Tests of the whole: simulators, real clusters under every fault, and tools that measure.
+//! The test harness: simulators, clusters of real processes with fault injection, and measuring tools.
 
 pub mod accounting;
 pub mod binaries;
@@ -27,9 +27,6 @@ pub mod volume;
 pub mod wait;
 
 /// The seed of a randomised test: `default`, unless `SEED` is set. It is printed, so a failure shows it.
-///
-/// # Panics
-/// `SEED` is not a number.
 pub fn seed(default: u64) -> u64 {
     let seed = std::env::var("SEED").map_or(default, |seed| seed.parse().expect("SEED is a number"));
     println!("SEED={seed}");

@@ -1,7 +1,7 @@
-//! Clients that transfer money all the time, through all nodes, and remember what they were told.
+//! Clients that write and read continuously through all nodes, and record a history.
 //!
-//! Each has one request under way. An unknown outcome is asked for again with the same id until it is known. Between
-//! its transfers a client reads, linearizably or what one node has.
+//! Each has one request in flight, and retries it with the same id until the outcome is known. Between writes it makes
+//! linearizable and local reads.
 
 mod transactions;
 
@@ -22,40 +22,40 @@ use crate::cluster::Cluster;
 pub use crate::history::{Attempt, Fate};
 use crate::history::{History, Moment, Sight, View};
 
-/// How long a client goes on asking for an unknown outcome after the load was told to end.
-const AFTERWARDS: Duration = Duration::from_secs(30);
-/// Pause before the next attempt when nobody answers.
+/// How long a client keeps retrying an unknown outcome after the load has been stopped.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
+/// The pause before a retry.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// What load there shall be.
+/// The shape of a load.
 #[derive(Clone, Debug)]
 pub struct LoadPlan {
-    /// The nodes' sockets; client k begins at the k-th and goes on to another one when it gets no answer.
+    /// The nodes' sockets. Client k starts at the k-th, and fails over when it gets no response.
     pub sockets: Vec<PathBuf>,
-    /// So many requests are under way at a time.
+    /// The number of concurrent clients.
     pub clients: usize,
-    /// Chooses accounts and amounts.
+    /// Determines accounts and amounts.
     pub seed: u64,
     /// Accounts `a0`, `a1`, …
     pub accounts: usize,
-    /// Most that is transferred at a time. Above the balances: some transfers are refused.
+    /// The largest amount. If it exceeds the balances, some transfers are refused.
     pub amount_max: u64,
-    /// Begin of all ids.
+    /// The prefix of all request ids.
     pub prefix: String,
-    /// Deadline of one attempt.
+    /// The timeout of one attempt.
     pub timeout: Duration,
-    /// Linked and pending transfers, posts, voids and reversals among the transfers.
+    /// Also sends linked transfers, holds, captures, voids and refunds.
     pub mixed: bool,
     /// Half of the writes are transactions, which need feature level 2.
     pub transactions: bool,
-    /// How likely a client reads before a transfer, from 0 to 1.
+    /// The probability of a read before each write.
     pub reads: f64,
-    /// How long a client rests after each transfer.
+    /// The pause after each acknowledged write.
     pub rest: Duration,
 }
 
 impl LoadPlan {
-    /// A few clients of all nodes, on the four accounts of a usual bank.
+    /// Six clients of all nodes, on the four accounts of the default plan.
     pub fn new(cluster: &Cluster, prefix: impl Into<String>) -> Self {
         Self {
             sockets: cluster.sockets(),
@@ -73,16 +73,16 @@ impl LoadPlan {
     }
 }
 
-/// Nanoseconds since this process first asked.
+/// Nanoseconds since the first call in this process.
 pub fn moment() -> Moment {
     static ORIGIN: OnceLock<Instant> = OnceLock::new();
     u64::try_from(ORIGIN.get_or_init(Instant::now).elapsed().as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// Clients at work.
+/// A running load.
 #[derive(Debug)]
 pub struct Load {
-    ending: Arc<AtomicBool>,
+    stopping: Arc<AtomicBool>,
     acknowledged: Arc<AtomicU64>,
     clients: Vec<JoinHandle<History>>,
 }
@@ -90,11 +90,11 @@ pub struct Load {
 impl Load {
     /// Starts all clients.
     pub fn start(plan: &LoadPlan) -> Self {
-        let ending = Arc::new(AtomicBool::new(false));
+        let stopping = Arc::new(AtomicBool::new(false));
         let acknowledged = Arc::new(AtomicU64::new(0));
         let clients = (0..plan.clients)
             .map(|number| {
-                let teller = Teller {
+                let load_client = LoadClient {
                     rng: ChaCha8Rng::seed_from_u64(plan.seed.wrapping_mul(1_000_003).wrapping_add(number as u64)),
                     plan: plan.clone(),
                     number,
@@ -103,21 +103,21 @@ impl Load {
                     held: Vec::new(),
                     paid: None,
                     committed: Vec::new(),
-                    ending: Arc::clone(&ending),
+                    stopping: Arc::clone(&stopping),
                     acknowledged: Arc::clone(&acknowledged),
                 };
-                tokio::spawn(teller.work())
+                tokio::spawn(load_client.run())
             })
             .collect();
-        Self { ending, acknowledged, clients }
+        Self { stopping, acknowledged, clients }
     }
 
-    /// Acknowledged so far.
+    /// The number of acknowledged writes so far.
     pub fn acknowledged(&self) -> u64 {
         self.acknowledged.load(Ordering::Relaxed)
     }
 
-    /// Waits until `count` more are acknowledged, for at most `limit`; false: they were not.
+    /// Waits up to `limit` for `count` more acknowledgements. Returns whether they came.
     pub async fn progress(&self, count: u64, limit: Duration) -> bool {
         let (goal, deadline) = (self.acknowledged() + count, Instant::now() + limit);
         while self.acknowledged() < goal {
@@ -129,12 +129,9 @@ impl Load {
         true
     }
 
-    /// Ends the load: no new requests; unknown ones are resolved as far as that is possible.
-    ///
-    /// # Errors
-    /// A client panicked.
+    /// Stops new requests, resolves unknown outcomes as far as possible, and returns the history.
     pub async fn finish(self) -> Result<History> {
-        self.ending.store(true, Ordering::Relaxed);
+        self.stopping.store(true, Ordering::Relaxed);
         let mut all = History::default();
         for client in self.clients {
             all.extend(client.await.context("a client of the load")?);
@@ -144,33 +141,33 @@ impl Load {
 }
 
 /// One client.
-struct Teller {
+struct LoadClient {
     rng: ChaCha8Rng,
     plan: LoadPlan,
     number: usize,
-    /// The node it talks to.
+    /// The index of its current node.
     at: usize,
     client: Option<NodeConnection>,
-    /// Its pending transfers that it has not asked to end.
+    /// Its holds that it has not tried to capture or void.
     held: Vec<RequestId>,
-    /// Its last transfer that was committed, until it takes it back.
+    /// Its last committed request, until it refunds it.
     paid: Option<Request>,
     /// Its first committed transactions.
     committed: Vec<Request>,
-    ending: Arc<AtomicBool>,
+    stopping: Arc<AtomicBool>,
     acknowledged: Arc<AtomicU64>,
 }
 
-impl Teller {
-    async fn work(mut self) -> History {
+impl LoadClient {
+    async fn run(mut self) -> History {
         let mut history = History::default();
-        while !self.ending.load(Ordering::Relaxed) {
+        while !self.stopping.load(Ordering::Relaxed) {
             if self.rng.random_bool(self.plan.reads) {
-                history.views.extend(self.look().await);
+                history.views.extend(self.read().await);
             }
             let id = format!("{}-{}-{}", self.plan.prefix, self.number, history.attempts.len());
             let attempt = match self.transfer(&id) {
-                Ok(request) => self.ask(id, request).await,
+                Ok(request) => self.submit(id, request).await,
                 Err(error) => {
                     let now = moment();
                     Attempt { id, sent: now, known: now, tries: 0, fate: Fate::Surprise(format!("{error:#}")) }
@@ -183,7 +180,7 @@ impl Teller {
                         tokio::time::sleep(self.plan.rest).await;
                     }
                 }
-                // Nobody is there: do not spin.
+                // Avoid spinning while no node responds.
                 _ => tokio::time::sleep(PAUSE).await,
             }
             history.attempts.push(attempt);
@@ -191,37 +188,37 @@ impl Teller {
         history
     }
 
-    /// Reads something, at the node that it talks to. No answer is no lie.
-    async fn look(&mut self) -> Option<View> {
+    /// Reads at its current node. A failed read is not recorded.
+    async fn read(&mut self) -> Option<View> {
         let client = self.client().await?;
         let (timeout, sent) = (self.plan.timeout, moment());
         let timeout_ms = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX);
         let local = self.rng.random_bool(0.3);
-        let asked = if self.rng.random_bool(0.2) {
+        let message = if self.rng.random_bool(0.2) {
             NodeRequest::Accounts { local, timeout_ms }
         } else {
             let account = format!("a{}", self.rng.random_range(0..self.plan.accounts));
             NodeRequest::Balance { account, local, timeout_ms }
         };
-        let (height, sight) = match client.call(&asked, timeout + Duration::from_secs(1)).await {
+        let (height, sight) = match client.call(&message, timeout + Duration::from_secs(1)).await {
             Ok(NodeReply::Balance(reply)) => (reply.height, Sight::try_from(reply)),
             Ok(NodeReply::Accounts(reply)) => (reply.height, Sight::try_from(reply)),
             _ => {
-                self.elsewhere();
+                self.fail_over();
                 return None;
             }
         };
-        let sight = sight.expect("a node tells canonical bytes");
+        let sight = sight.expect("a node sends canonical bytes");
         let (node, known) = (self.at, moment());
         Some(View { node, sent, known, linearizable: !local, height: Some(height), sight })
     }
 
-    /// The connection, made anew if need be.
+    /// The connection, reopened if necessary.
     async fn client(&mut self) -> Option<NodeConnection> {
         if self.client.is_none() {
             self.client = NodeConnection::connect(&self.plan.sockets[self.at], self.plan.timeout).await.ok();
             if self.client.is_none() {
-                self.elsewhere();
+                self.fail_over();
             }
         }
         self.client.clone()
@@ -247,7 +244,7 @@ impl Teller {
             }
             1 | 2 => {
                 self.held.push(request.id.clone());
-                // Little, and not for long: most of the other transfers are to succeed.
+                // Small and short, so that most other transfers succeed.
                 let amount = money(amount.amount.get().div_ceil(10))?;
                 let timeout_ms = self.rng.random_range(1..3_000);
                 Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes: false }
@@ -273,16 +270,16 @@ impl Teller {
         Ok(request)
     }
 
-    async fn ask(&mut self, id: String, request: Request) -> Attempt {
+    async fn submit(&mut self, id: String, request: Request) -> Attempt {
         let sent = moment();
         let mut attempt = Attempt { id, sent, known: sent, tries: 0, fate: Fate::Unknown };
-        let mut patience = None;
+        let mut draining_since = None;
         loop {
             attempt.tries += 1;
             let fate = self.try_once(&request).await;
             attempt.known = moment();
             match fate {
-                // "Not executed" tells about this attempt; an earlier one may still be under way.
+                // "Not executed" covers only this attempt; an earlier one may still be in flight.
                 Fate::NotExecuted if attempt.tries > 1 => {}
                 Fate::Unknown => {}
                 fate => {
@@ -296,7 +293,9 @@ impl Teller {
                     return attempt;
                 }
             }
-            if self.ending.load(Ordering::Relaxed) && patience.get_or_insert_with(Instant::now).elapsed() > AFTERWARDS {
+            if self.stopping.load(Ordering::Relaxed)
+                && draining_since.get_or_insert_with(Instant::now).elapsed() > DRAIN_TIMEOUT
+            {
                 return attempt;
             }
             tokio::time::sleep(PAUSE).await;
@@ -307,12 +306,12 @@ impl Teller {
         let Some(client) = self.client().await else { return Fate::NotExecuted };
         let fate = write(&client, request, self.plan.timeout).await;
         if matches!(fate, Fate::Unknown | Fate::NotExecuted) {
-            self.elsewhere();
+            self.fail_over();
         }
         fate
     }
 
-    fn elsewhere(&mut self) {
+    fn fail_over(&mut self) {
         self.client = None;
         self.at = (self.at + 1) % self.plan.sockets.len();
     }
@@ -322,10 +321,7 @@ fn money(units: u64) -> Result<Money> {
     Ok(Amount::new(units)?.into())
 }
 
-/// A transfer.
-///
-/// # Errors
-/// A bad id, name or amount.
+/// Builds a transfer request.
 pub fn transfer(id: &str, from: &str, to: &str, amount: u64) -> Result<Request> {
     let operation = Operation::Transfer {
         from: Account::parse(from)?,
@@ -336,12 +332,12 @@ pub fn transfer(id: &str, from: &str, to: &str, amount: u64) -> Result<Request> 
     Ok(Request::new(RequestId::parse(id)?, operation)?)
 }
 
-/// Sends a request once, and tells what the answer says about it.
+/// Sends a request once, and classifies the response.
 pub async fn write(client: &NodeConnection, request: &Request, timeout: Duration) -> Fate {
     let timeout_ms = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX);
-    let asked = NodeRequest::Write { request: request.encode(), by: String::new(), timeout_ms };
-    // The node answers at its deadline; the answer needs a moment to arrive.
-    match client.call(&asked, timeout + Duration::from_secs(1)).await {
+    let message = NodeRequest::Write { request: request.encode(), by: String::new(), timeout_ms };
+    // The node responds at its deadline, so allow time for that response to arrive.
+    match client.call(&message, timeout + Duration::from_secs(1)).await {
         Ok(NodeReply::Written(Written { outcome, height, index, duplicate })) => {
             let outcome = match outcome {
                 WriteOutcome::Committed => "committed".to_owned(),

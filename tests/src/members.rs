@@ -1,4 +1,4 @@
-//! Members whose names and keys every test can make again: n1, n2, …
+//! Deterministic member names and keys for tests: n1, n2, …
 
 use std::collections::BTreeMap;
 
@@ -10,23 +10,23 @@ pub fn name(number: u64) -> NodeName {
     NodeName::parse(&format!("n{number}")).expect("a valid name")
 }
 
-/// A key by its number: that of the member with this number at first.
+/// The key with this number, which is the initial key of the member with that number.
 pub fn signer(number: u64) -> SignerKey {
     let Hash(seed) = Hash::of(&[b"key", &number.to_be_bytes()]);
     SignerKey::new("raftbank", KeyKind::Node, &seed).expect("a name")
 }
 
-/// What others know of it.
+/// Its public half.
 pub fn public(number: u64) -> MemberKey {
     MemberKey(signer(number).verifier().public())
 }
 
-/// So many first members.
+/// The initial members of a cluster of `count` nodes.
 pub fn founders(count: usize) -> BTreeMap<NodeName, MemberKey> {
     (1..=count as u64).map(|number| (name(number), public(number))).collect()
 }
 
-/// The same as a genesis file has them.
+/// The same as the `[members]` table of a genesis file.
 pub fn table(count: usize) -> String {
     let lines = founders(count).iter().map(|(name, key)| format!("{name} = \"{key}\"\n")).collect::<String>();
     format!("[members]\n{lines}")

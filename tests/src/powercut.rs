@@ -1,10 +1,10 @@
-//! Power cuts: each node's data is on a disk of its own, which forgets what was not synced.
+//! Power cuts: each node has its own disk, which loses whatever was not synced.
 //!
-//! The disk is an ext4 file system in a file on another ext4 file system, both on loop devices. The outer one is the
-//! platter, and the kernel's cache of the file on it is the disk's volatile cache: only a flush (what `fdatasync` ends
-//! with) reaches the platter. That matters, because sled's own `sync_file_range` writes to the disk without a flush, and
-//! a simpler model, one file system without such a cache, keeps what it overwrote in place. A cut shuts both down
-//! without flushing their journals (`EXT4_IOC_SHUTDOWN`), kills the node, unmounts and mounts again. It needs root.
+//! The disk is an ext4 image on another ext4 file system, both on loop devices. The outer one is the platter, and the
+//! kernel's cache of the image is the disk's volatile cache: only a flush, as in `fdatasync`, reaches the platter. That
+//! matters because sled's `sync_file_range` writes without a flush, and a single file system without such a cache would
+//! keep what sled overwrote in place. A cut shuts both down without flushing their journals (`EXT4_IOC_SHUTDOWN`),
+//! kills the node, and remounts. It needs root.
 
 use std::path::Path;
 use std::process::Command;
@@ -20,40 +20,40 @@ use crate::history::{self, History};
 use crate::load::{Load, LoadPlan};
 use crate::volume::{Volume, own_mounts, tool};
 
-/// What a node's C library does instead of syncing, if that is wished.
+/// A preloaded library that turns fsync into a no-op.
 const NO_SYNC: &str = "int fsync(int file) { return 0; }\nint fdatasync(int file) { return 0; }\n";
 const NODES: usize = 3;
 /// Size of the file system that a node sees, and of the one that holds it. Both files are sparse.
 const IMAGE_BYTES: u64 = 192 << 20;
 const PLATTER_BYTES: u64 = 320 << 20;
 
-/// What is cut how often.
+/// The parameters of a run.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
-    /// What the nodes agree by.
+    /// The consensus engine.
     pub engine: Engine,
-    /// Cuts in all; every other one takes all nodes, the others one.
+    /// The number of cuts. They alternate between all nodes and one.
     pub cuts: u32,
-    /// Chooses nodes, moments and transfers.
+    /// Determines nodes, timing and transfers.
     pub seed: u64,
-    /// Nodes that do not sync: something must be lost, else this test proves nothing.
+    /// Disables fsync. Data must then be lost, or this test proves nothing.
     pub without_sync: bool,
 }
 
-/// What a run came to.
+/// The results of a run.
 #[derive(Clone, Debug, Default)]
-pub struct Report {
+pub struct PowerCutReport {
     /// Cuts of one node.
     pub single: u32,
     /// Cuts of all nodes.
     pub total: u32,
     /// Transfers that were acknowledged.
     pub acknowledged: u64,
-    /// What was lost: an acknowledged transfer that is gone, or a node that finds its books damaged.
+    /// The first loss: an acknowledged transfer that is gone, or a node that reports corruption.
     pub lost: Option<String>,
 }
 
-/// Why this machine cannot do it, if it cannot.
+/// Why this machine cannot simulate power cuts, if it cannot.
 pub fn obstacle() -> Option<String> {
     let probe = || -> Result<Disk> {
         own_mounts()?;
@@ -65,19 +65,15 @@ pub fn obstacle() -> Option<String> {
     }
 }
 
-/// Cuts the power again and again under load, and compares the books with what was acknowledged after every cut. With
-/// [`Options::without_sync`], ends at the first loss. All of it must run on one thread: the disks are mounted for that
-/// thread alone.
-///
-/// # Errors
-/// Something other than a loss went wrong; the logs are in the error.
-pub async fn run(options: Options) -> Result<Report> {
+/// Cuts the power repeatedly under load, and checks the history after every cut. Stops at the first loss, which is
+/// reported and not an error. It must run on one thread, because the disks are mounted in a namespace of that thread.
+pub async fn run(options: Options) -> Result<PowerCutReport> {
     own_mounts()?;
     let mut rng = ChaCha8Rng::seed_from_u64(options.seed);
     let base = tempfile::Builder::new().prefix("rbcut").tempdir()?;
     let mut disks = Vec::new();
     for node in 0..NODES {
-        disks.push(Disk::in_folder(base.path(), &name(node))?);
+        disks.push(Disk::in_dir(base.path(), &name(node))?);
     }
     let mut plan = Plan { engine: options.engine, ..Plan::new(NODES).aging() };
     plan.data = Some(base.path().to_owned());
@@ -90,14 +86,14 @@ pub async fn run(options: Options) -> Result<Report> {
     }
     let mut cluster = Cluster::create(plan)?;
     for disk in &disks {
-        // The folders themselves are no part of the question.
+        // The creation of the data directories is not under test.
         disk.sync()?;
     }
     cluster.start_relay().await?;
     for node in 0..NODES {
         cluster.start_node(node)?;
     }
-    let (mut report, mut told) = (Report::default(), History::default());
+    let (mut report, mut recorded) = (PowerCutReport::default(), History::default());
     for cut in 0..options.cuts {
         cluster.leader().await?;
         let load = Load::start(&LoadPlan {
@@ -122,21 +118,21 @@ pub async fn run(options: Options) -> Result<Report> {
             cluster.start_node(node)?;
         }
         let served = load.progress(20, PATIENCE).await;
-        told.extend(load.finish().await?);
-        let casualties = cluster.unexpected_exits();
-        // A node that finds its books damaged ends at once, with exit code 6.
-        let damaged = casualties.iter().any(|end| end.ends_with("exit code 6"));
+        recorded.extend(load.finish().await?);
+        let exits = cluster.unexpected_exits();
+        // A node that detects corruption exits at once, with 6.
+        let corrupt = exits.iter().any(|exit| exit.ends_with("exit status: 6"));
         ensure!(
-            damaged || served && casualties.is_empty(),
-            "no service after cut {cut} of {victims:?}; {casualties:?}\n{}",
+            corrupt || served && exits.is_empty(),
+            "no service after cut {cut} of {victims:?}; {exits:?}\n{}",
             cluster.logs()
         );
-        let wrong = if damaged {
-            Some(format!("{casualties:?}\n{}", cluster.logs()))
+        let wrong = if corrupt {
+            Some(format!("{exits:?}\n{}", cluster.logs()))
         } else {
-            history::check(&mut cluster, &told).await.err().map(|error| format!("{error:#}"))
+            history::check(&mut cluster, &recorded).await.err().map(|error| format!("{error:#}"))
         };
-        report.acknowledged = told.acknowledged();
+        report.acknowledged = recorded.acknowledged();
         if let Some(wrong) = wrong {
             report.lost = Some(format!("after cut {cut} of {victims:?}: {wrong}"));
             return Ok(report);
@@ -151,40 +147,40 @@ struct Disk {
     // In this order: the inner one is unmounted first.
     inner: Volume,
     platter: Volume,
-    /// Goes last.
-    _folder: Option<tempfile::TempDir>,
+    /// Dropped last.
+    _dir: Option<tempfile::TempDir>,
 }
 
 impl Disk {
     fn make(name: &str) -> Result<Self> {
-        let folder = tempfile::tempdir()?;
-        let mut disk = Self::in_folder(folder.path(), name)?;
-        disk._folder = Some(folder);
+        let dir = tempfile::tempdir()?;
+        let mut disk = Self::in_dir(dir.path(), name)?;
+        disk._dir = Some(dir);
         Ok(disk)
     }
 
-    fn in_folder(folder: &Path, name: &str) -> Result<Self> {
+    fn in_dir(dir: &Path, name: &str) -> Result<Self> {
         let platter =
-            Volume::make(folder.join(format!("{name}.platter")), folder.join(format!("{name}.mount")), PLATTER_BYTES)?;
-        let inner = Volume::make(platter.mount.join("image"), folder.join(name), IMAGE_BYTES)?;
-        let disk = Self { inner, platter, _folder: None };
+            Volume::make(dir.join(format!("{name}.platter")), dir.join(format!("{name}.mount")), PLATTER_BYTES)?;
+        let inner = Volume::make(platter.mount.join("image"), dir.join(name), IMAGE_BYTES)?;
+        let disk = Self { inner, platter, _dir: None };
         disk.sync()?;
         Ok(disk)
     }
 
-    /// What is there so far is durable.
+    /// Makes everything so far durable.
     fn sync(&self) -> Result<()> {
         tool(Command::new("sync").arg("-f").arg(&self.inner.mount))?;
         tool(Command::new("sync").arg("-f").arg(&self.platter.mount))
     }
 
-    /// From here on nothing reaches the platter any more, and everything fails that was not synced.
+    /// After this, nothing reaches the platter, and every unsynced write fails.
     fn cut(&mut self) -> Result<()> {
         self.platter.cut()?;
         self.inner.cut()
     }
 
-    /// The machine boots: the journals are read as they are on the platter.
+    /// Remounts as a reboot would, replaying the journals on the platter.
     fn restore(&mut self) -> Result<()> {
         self.inner.unmount()?;
         self.platter.unmount()?;

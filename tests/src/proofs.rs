@@ -1,4 +1,4 @@
-//! What the trees, proofs and signatures cost, and how fast a chain is verified, beside this machine's raw SHA-256.
+//! Microbenchmarks of trees, proofs, signatures and chain verification, next to this machine's raw SHA-256.
 
 use std::hint::black_box;
 use std::time::{Duration, Instant};
@@ -7,18 +7,15 @@ use anyhow::Result;
 use raftbank_ledger::{Hash, LogTree, Smt, Verifier, merkle};
 use raftbank_proofs::{Keys, Receipt};
 
-use crate::vectors::Bank;
+use crate::vectors::SampleLedger;
 
-/// Measures and prints all of it. Build with --release.
-///
-/// # Errors
-/// None, if the rules of the bank are as they were.
+/// Measures and prints everything. Build with `--release`.
 pub fn measure() -> Result<()> {
     trees(sha256());
     proofs()
 }
 
-/// Runs `work` until it has taken a while; the time of one run.
+/// The mean time of `work`, over at least 200 ms.
 fn time(mut work: impl FnMut()) -> Duration {
     let mut runs = 1_u32;
     loop {
@@ -36,7 +33,7 @@ fn micros(time: Duration) -> String {
     format!("{:.2} µs", time.as_secs_f64() * 1e6)
 }
 
-/// Raw SHA-256; returns what hashing a node of a tree takes.
+/// Measures raw SHA-256. Returns the time to hash one tree node.
 fn sha256() -> Duration {
     let block = vec![7_u8; 1 << 20];
     let bulk = time(|| {
@@ -51,7 +48,7 @@ fn sha256() -> Duration {
     node
 }
 
-/// What a block's changes cost in trees of different sizes.
+/// Measures the cost of a block's changes in trees of different sizes.
 fn trees(node: Duration) {
     println!(
         "\n{:<28} {:>12} {:>14} {:>14}",
@@ -74,22 +71,22 @@ fn trees(node: Duration) {
 }
 
 fn proofs() -> Result<()> {
-    let mut bank = Bank::new("pepper")?;
-    bank.grow(500)?;
-    let size = bank.blocks.len();
-    let keys: Keys = bank.keys()?;
-    let text = bank.head(size).text();
-    let (signer, public) = (&bank.signers[0], bank.signers[0].verifier());
+    let mut ledger = SampleLedger::new("pepper")?;
+    ledger.grow(500)?;
+    let size = ledger.blocks.len();
+    let keys: Keys = ledger.keys()?;
+    let text = ledger.head(size).text();
+    let (signer, public) = (&ledger.signers[0], ledger.signers[0].verifier());
     let signature = signer.sign(&text, 0);
-    println!("\nsign a head                         {:>10}", micros(time(|| drop(black_box(signer.sign(&text, 0))))));
+    println!("\nsign a checkpoint                   {:>10}", micros(time(|| drop(black_box(signer.sign(&text, 0))))));
     println!("verify a signature                  {:>10}", micros(time(|| assert!(public.verify(&text, &signature)))));
-    let receipt = bank.receipt(300, 0, size).to_string();
+    let receipt = ledger.receipt(300, 0, size).to_string();
     let check = time(|| {
         let receipt = Receipt::parse(&receipt).expect("a receipt");
         receipt.check(None, Some(&keys)).expect("a good one");
     });
     println!("check a receipt of {} bytes       {:>10}", receipt.len(), micros(check));
-    let bytes: Vec<Vec<u8>> = bank.blocks.iter().map(|block| block.encode()).collect();
+    let bytes: Vec<Vec<u8>> = ledger.blocks.iter().map(|block| block.encode()).collect();
     let begun = Instant::now();
     let mut verifier = Verifier::new(&bytes[0])?;
     for block in &bytes[1..] {

@@ -1,11 +1,11 @@
-//! Rules that must hold, and what is said of a broken one.
+//! Invariant violations.
 
-/// A rule that was broken, in words.
+/// The description of a violated invariant.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Violation(pub String);
 
-/// Ends the function: a rule is broken.
+/// Returns a [`Violation`] from the enclosing function.
 macro_rules! violated {
     ($($text:tt)*) => { return Err($crate::rules::Violation(format!($($text)*))) };
 }

@@ -1,4 +1,4 @@
-//! File systems in files, to be cut off, filled and taken away. They need root and loop devices.
+//! File systems on loop devices, to fill, abort and cut off. They need root.
 
 use std::fs;
 use std::os::fd::AsRawFd;
@@ -10,10 +10,10 @@ use anyhow::{Context, Result, ensure};
 
 use crate::cluster::PATIENCE;
 
-/// Pause between two looks at what the kernel still holds.
+/// The pause between two checks whether the kernel has released an image.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// A file system in a file.
+/// An ext4 image and its mount.
 #[derive(Debug)]
 pub struct Volume {
     image: PathBuf,
@@ -23,10 +23,7 @@ pub struct Volume {
 }
 
 impl Volume {
-    /// Makes and mounts one of so many bytes.
-    ///
-    /// # Errors
-    /// What a tool of the system says.
+    /// Creates and mounts an image of this size.
     pub fn make(image: PathBuf, mount: PathBuf, bytes: u64) -> Result<Self> {
         fs::create_dir(&mount)?;
         fs::File::create_new(&image)?.set_len(bytes)?;
@@ -37,20 +34,14 @@ impl Volume {
     }
 
     /// Mounts it.
-    ///
-    /// # Errors
-    /// What `mount` says.
     pub fn mount(&mut self) -> Result<()> {
         tool(Command::new("mount").args(["-t", "ext4", "-o", "loop"]).arg(&self.image).arg(&self.mount))?;
         self.is_mounted = true;
         Ok(())
     }
 
-    /// Unmounts, and waits until the kernel has let go of the file: another mount namespace may hold on to it for a
-    /// moment, and then a new mount would be the old one that was shut down.
-    ///
-    /// # Errors
-    /// What `umount` says in the end.
+    /// Unmounts, and waits until the kernel has released the image. Another mount namespace may keep it for a moment,
+    /// and a new mount would then reuse the file system that was shut down.
     pub fn unmount(&mut self) -> Result<()> {
         let deadline = Instant::now() + PATIENCE;
         let mut unmounted = tool(Command::new("umount").arg(&self.mount));
@@ -67,10 +58,7 @@ impl Volume {
         Ok(())
     }
 
-    /// Checks and mends it, as a machine does that boots after its disk failed.
-    ///
-    /// # Errors
-    /// It cannot be mended.
+    /// Runs fsck, as a reboot after a disk failure would.
     pub fn repair(&self) -> Result<()> {
         let output = Command::new("e2fsck").args(["-f", "-y"]).arg(&self.image).output().context("e2fsck")?;
         // 1: errors were found and corrected.
@@ -79,13 +67,10 @@ impl Volume {
         Ok(())
     }
 
-    /// Ends all writing to it at once, its journal not flushed.
-    ///
-    /// # Errors
-    /// The operating system's.
+    /// Stops all writes at once, without flushing the journal.
     pub fn cut(&self) -> Result<()> {
-        let folder = fs::File::open(&self.mount)?;
-        shut_down(&folder).with_context(|| format!("the power of {}", self.mount.display()))
+        let dir = fs::File::open(&self.mount)?;
+        shut_down(&dir).with_context(|| format!("the power of {}", self.mount.display()))
     }
 }
 
@@ -99,18 +84,15 @@ impl Drop for Volume {
     }
 }
 
-/// A loop device still has this file.
+/// Whether a loop device still uses this image.
 fn is_held(image: &Path) -> Result<bool> {
     let output = Command::new("losetup").arg("-j").arg(image).output().context("losetup cannot be run")?;
     Ok(!output.stdout.is_empty())
 }
 
-/// Gives this thread, and the processes that it starts, a mount namespace of their own. Else a container that is started
-/// meanwhile would inherit the disks and keep them alive through a cut. With the last process the mounts go, too.
+/// Gives this thread and its children their own mount namespace, which needs root. Otherwise a container that starts
+/// meanwhile would inherit the disks and keep them alive through a cut. The mounts vanish with the last process.
 #[allow(unsafe_code)]
-///
-/// # Errors
-/// It takes root.
 pub fn own_mounts() -> Result<()> {
     // SAFETY: unshare() takes one integer and touches no memory of this process.
     if unsafe { libc::unshare(libc::CLONE_NEWNS) } != 0 {
@@ -119,10 +101,7 @@ pub fn own_mounts() -> Result<()> {
     tool(Command::new("mount").args(["--make-rprivate", "/"]))
 }
 
-/// Runs a tool of the system.
-///
-/// # Errors
-/// It failed; with what it said.
+/// Runs a system tool that must succeed.
 pub fn tool(command: &mut Command) -> Result<()> {
     let program = command.get_program().to_string_lossy().into_owned();
     let output = command.output().with_context(|| format!("{program} cannot be run"))?;
@@ -130,13 +109,13 @@ pub fn tool(command: &mut Command) -> Result<()> {
     Ok(())
 }
 
-/// Ends all writing to the file system at once, its journal not flushed.
+/// Shuts the file system down without flushing its journal.
 #[allow(unsafe_code)]
-fn shut_down(folder: &fs::File) -> std::io::Result<()> {
+fn shut_down(dir: &fs::File) -> std::io::Result<()> {
     // EXT4_IOC_SHUTDOWN is _IOR('X', 125, __u32); 2 is EXT4_GOING_FLAGS_NOLOGFLUSH.
     const SHUTDOWN: u32 = 0x8004_587d;
     let no_log_flush: u32 = 2;
     // SAFETY: the descriptor is open, and the kernel reads one u32 through the pointer, which lives until the call ends.
-    let result = unsafe { libc::ioctl(folder.as_raw_fd(), SHUTDOWN as _, &raw const no_log_flush) };
+    let result = unsafe { libc::ioctl(dir.as_raw_fd(), SHUTDOWN as _, &raw const no_log_flush) };
     if result == 0 { Ok(()) } else { Err(std::io::Error::last_os_error()) }
 }

@@ -1,4 +1,4 @@
-//! Accounting programs take our exports, whatever stands in names and memos, and count what the bank counts.
+//! hledger and beancount accept our exports with any name or memo, and compute the ledger's balances.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -24,7 +24,7 @@ const MEMOS: [&str; 14] = [
     "%%%",
 ];
 
-/// Every character that a name can have, and names that differ in little.
+/// Every character that is valid in a name, and names that are easily conflated.
 const NAMES: [&str; 24] = [
     "abcdefghijklmnopqrstuvwxyz0123456789",
     "ABCDEFGHIJKLMNOPQRSTUVWXYZ._:-",
@@ -56,12 +56,12 @@ fn quoted(text: &str) -> String {
     format!("\"{}\"", text.replace('"', "\"\""))
 }
 
-/// All programs take an export, and count what the bank counts.
-fn agree(ctl: &Ctl, span: &[&str]) -> Result<()> {
+/// Asserts that every accounting program computes the ledger's balances from an export.
+fn assert_balances_match(ctl: &Ctl, span: &[&str]) -> Result<()> {
     let expected = accounts(ctl, &[])?;
     for (name, mut found) in programs(ctl, span, END)? {
         for balance in found.values_mut() {
-            // Beancount wants a currency in any case, and keeps some words for itself.
+            // Beancount requires a currency, and reserves some words.
             *balance = balance.replace(" UNITS", "").replace("-ASSET", "");
         }
         ensure!(found == expected, "{name}: {found:?}\nnot {expected:?}");
@@ -70,19 +70,19 @@ fn agree(ctl: &Ctl, span: &[&str]) -> Result<()> {
 }
 
 #[test]
-fn accounting_programs_take_any_name_memo_and_asset() -> Result<()> {
+fn accounting_programs_accept_any_name_memo_and_asset() -> Result<()> {
     let dir = tempfile::tempdir()?;
     let assets = ["EUR:2", "C3:3", "GOLD:0", "WEI:18", "NULL:2", "TRUE:1", "AUTO:2"];
     let assets: Vec<&str> = assets.iter().flat_map(|asset| ["--asset", asset]).collect();
-    let begin = "c:1.000:C3,d:0.001:C3,g:123456789:GOLD,h:1000:GOLD,w:1.223372036854775807:WEI,v:1.000:WEI,\
+    let opening = "c:1.000:C3,d:0.001:C3,g:123456789:GOLD,h:1000:GOLD,w:1.223372036854775807:WEI,v:1.000:WEI,\
                  n:1000:NULL,t:1000:TRUE,u:1000:AUTO,till:1000000:EUR";
-    let up = DevUp::start(&dir.path().join("bank"), &[&["-n", "1", "--accounts", begin], &assets[..]].concat())?;
+    let up = DevUp::start(&dir.path().join("bank"), &[&["-n", "1", "--accounts", opening], &assets[..]].concat())?;
     let ctl = up.ctl("n1");
     ensure!(NAMES.iter().collect::<BTreeSet<_>>().len() == NAMES.len());
     let mut batch = String::new();
     for (number, name) in NAMES.into_iter().enumerate() {
         ctl.text(&["open", "--asset", "EUR", "--", name])?;
-        // Sums that are all different tell accounts apart.
+        // Distinct amounts tell the accounts apart.
         _ = writeln!(batch, "till,{name},{}.07,pay:{number},{}", 1_000 + number, quoted(MEMOS[number % MEMOS.len()]));
     }
     for (from, to, amount) in [("c", "d", "0.999"), ("g", "h", "1000"), ("w", "v", "0.000000000000000001")] {
@@ -90,7 +90,7 @@ fn accounting_programs_take_any_name_memo_and_asset() -> Result<()> {
     }
     let batch = ctl.run_with(&["transfer", "--batch", "-"], batch.as_bytes())?;
     ensure!(batch.status.success(), "{batch:?}");
-    // By value dates, an account can owe more than one payment can move.
+    // In value-date order, an account can owe more than a single payment can move.
     ctl.text(&["open", "mint", "--asset", "WEI", "--overdraft", "unlimited"])?;
     for (from, to, date) in [("mint", "v", "2024-01-01"), ("v", "mint", "2024-01-02"), ("mint", "w", "2024-01-01")] {
         ctl.text(&["transfer", from, to, "8", "--date", date])?;
@@ -104,23 +104,25 @@ fn accounting_programs_take_any_name_memo_and_asset() -> Result<()> {
     ctl.text(&["post", "rent", "--by", "lee"])?;
     for format in ["hledger", "beancount"] {
         let text = ctl.text(&["export", "--format", format])?.replace('"', "");
-        ensure!(text.contains("by: lee") && text.contains("held_by: kim"), "both people of a payment: {text}");
+        ensure!(text.contains("by: lee") && text.contains("held_by: kim"), "the requester and the approver: {text}");
     }
-    let has = accounts(&ctl, &[])?;
+    let balances = accounts(&ctl, &[])?;
     ensure!(
-        has["Alice"] == "1003.00 EUR" && has["v"] == "1.000000000000000001 WEI" && has["d"] == "1.000 C3",
-        "{has:?}"
+        balances["Alice"] == "1003.00 EUR"
+            && balances["v"] == "1.000000000000000001 WEI"
+            && balances["d"] == "1.000 C3",
+        "{balances:?}"
     );
-    agree(&ctl, &[])?;
-    agree(&ctl, &["--from", "2024-01-02"])
+    assert_balances_match(&ctl, &[])?;
+    assert_balances_match(&ctl, &["--from", "2024-01-02"])
 }
 
 #[test]
-fn accounting_programs_take_a_bank_without_assets() -> Result<()> {
+fn accounting_programs_accept_a_ledger_without_assets() -> Result<()> {
     let dir = tempfile::tempdir()?;
     // bean-query cannot show a billion.
     let up = DevUp::start(&dir.path().join("bank"), &["-n", "1", "--accounts", "alice:900000000,bob:1000"])?;
     let ctl = up.ctl("n1");
     ctl.text(&["transfer", "alice", "bob", "1"])?;
-    agree(&ctl, &[])
+    assert_balances_match(&ctl, &[])
 }

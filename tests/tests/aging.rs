@@ -1,5 +1,4 @@
-//! Real nodes whose past has left memory: it lives in sealed log ranges and in the index.
-#![allow(clippy::unwrap_used)]
+//! Nodes whose history has been evicted from memory to sealed log ranges and the index.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -9,7 +8,7 @@ use raftbank_ledger::RequestId;
 use raftbank_store::{Expected, Reader, SledStore, StoreError};
 use raftbank_tests::cluster::{Cluster, Plan};
 use raftbank_tests::ctl::{Ctl, eventually};
-use raftbank_tests::damage::files::{Files, workplace};
+use raftbank_tests::damage::files::{Files, scratch_dir};
 use raftbank_tests::long;
 use serde_json::Value;
 
@@ -28,8 +27,8 @@ fn entries(dir: &Path) -> usize {
     fs::read_dir(dir).map_or(0, Iterator::count)
 }
 
-/// Everything that reads the past of a0.
-fn past(ctl: &Ctl) -> Vec<Value> {
+/// Every kind of read of a0's history.
+fn history_reads(ctl: &Ctl) -> Vec<Value> {
     let reads: [&[&str]; 7] = [
         &["history", "a0"],
         &["history", "a3", "--limit", "3"],
@@ -69,7 +68,7 @@ async fn evicted_requests_keep_their_meaning_across_restarts_and_a_rebuild() {
     ctl.json(&["refund", "room", "20", "--id", "back-3"]).unwrap();
     pay(&ctl, "more", 200);
     assert_eq!(ctl.json(&["balance", "a0"]).unwrap()["balance"], "1000000");
-    let before = past(&ctl);
+    let before = history_reads(&ctl);
     assert_eq!(before[1]["left_out"], 1_199, "{}", before[1]);
 
     cluster.kill_all().unwrap();
@@ -77,7 +76,7 @@ async fn evicted_requests_keep_their_meaning_across_restarts_and_a_rebuild() {
     cluster.start_relay().await.unwrap();
     (0..3).for_each(|node| cluster.start_node(node).unwrap());
     cluster.leader().await.unwrap();
-    // A new member is filled from the index, because the log's old ranges are never opened for that.
+    // A new member catches up from the index; sealed log ranges are never opened for that.
     let new = cluster.add_member(leader).await.unwrap();
     cluster.wait_until_voter(new).await.unwrap();
     let heightless = |mut reads: Vec<Value>| {
@@ -86,7 +85,7 @@ async fn evicted_requests_keep_their_meaning_across_restarts_and_a_rebuild() {
     };
     for node in [leader, follower, new] {
         let ctl = cluster.ctl(node);
-        assert_eq!(heightless(past(&ctl)), heightless(before.clone()), "node {node}");
+        assert_eq!(heightless(history_reads(&ctl)), heightless(before.clone()), "node {node}");
         assert_eq!(ctl.json(&["verify"]).unwrap()["ok"], true);
         let proof = ctl.save("proof.txt", &["balance", "a0", "--at", "2", "--proof"]).unwrap();
         assert!(!proof.is_empty());
@@ -100,31 +99,31 @@ fn known(dir: &Path, ids: &[RequestId]) -> Result<usize, StoreError> {
     let (_store, reader, opened) = SledStore::open(dir, &Expected { cluster_id: meta.cluster_id, node: meta.node })?;
     let fetched = reader.fetch(ids.to_vec(), opened.state.archived().unwrap_or(0))?;
     let known = ids.iter().filter(|id| opened.state.request_with(&fetched, id).is_some()).count();
-    // Before the scrub, because an answer must be right even if the scrub has not come by yet.
+    // Before the scrub, because a lookup must be right even if the scrub has not run yet.
     assert_eq!(known, ids.len(), "ids were forgotten");
     reader.scrub(&mut |_| true)?;
     Ok(known)
 }
 
 #[tokio::test]
-async fn damage_to_a_sealed_range_is_corruption_and_damage_to_the_index_is_repaired() {
+async fn corrupt_sealed_range_is_fatal_and_corrupt_index_is_rebuilt() {
     let mut cluster = Cluster::start(Plan::new(1).aging()).await.unwrap();
     cluster.leader().await.unwrap();
     pay(&cluster.ctl(0), "p", 600);
     eventually("a sealed range", || entries(&cluster.data(0).join("ranges")) >= 1);
     cluster.stop_node(0).await.unwrap();
     let ids: Vec<_> = (0..600).map(|number| RequestId::parse(&format!("p-{number}")).unwrap()).collect();
-    let whole = Files::read(&cluster.data(0)).unwrap();
+    let intact = Files::read(&cluster.data(0)).unwrap();
 
     let kind_of = |name: &str| name.replace(|c: char| c.is_ascii_digit() || c.is_ascii_uppercase(), "");
-    let (work, mut kinds) = (workplace().unwrap(), BTreeSet::new());
+    let (work, mut kinds) = (scratch_dir().unwrap(), BTreeSet::new());
     let is_new = |name: &&String| name.starts_with("ranges/") || name.starts_with("index/") || *name == "scrub";
-    for (number, name) in whole.files.keys().filter(is_new).enumerate() {
+    for (number, name) in intact.files.keys().filter(is_new).enumerate() {
         if !kinds.insert(kind_of(name)) && !long() {
             continue;
         }
         for damage in (0..3).filter(|damage| long() || *damage == 0 || *damage == 1 + number % 2) {
-            let (mut files, dir) = (whole.clone(), work.path().join("data"));
+            let (mut files, dir) = (intact.clone(), work.path().join("data"));
             let bytes = files.files.get_mut(name).unwrap();
             let middle = bytes.len() / 2;
             match damage {
@@ -165,9 +164,7 @@ fn corrupt_oldest(parent: &Path, file: &str) {
 
 #[tokio::test]
 async fn the_scrub_stops_a_node_and_a_restart_repairs_only_the_index() {
-    let mut plan = Plan::new(1).aging();
-    plan.environment.push(("RAFTBANKD_STORAGE__SCRUB_INTERVAL_S".to_owned(), "1".to_owned()));
-    plan.environment.push(("RAFTBANKD_STORAGE__SCRUB_MIB_PER_S".to_owned(), "1000".to_owned()));
+    let plan = Plan::new(1).aging().storage(&[("SCRUB_INTERVAL_S", "1"), ("SCRUB_MIB_PER_S", "1000")]);
     let mut cluster = Cluster::start(plan).await.unwrap();
     cluster.leader().await.unwrap();
     let (ctl, first) = (cluster.ctl(0), ["transfer", "a0", "a1", "5", "--id", "first"]);

@@ -1,5 +1,4 @@
 //! `bankctl backup` and `restore` with real processes. `lib/backup` tests the files themselves.
-#![allow(clippy::unwrap_used)]
 
 mod operation;
 
@@ -20,9 +19,9 @@ fn run(ctl: &Ctl, line: &str) -> Value {
 }
 
 fn fails(ctl: &Ctl, exit_code: i32, line: &str) -> (String, String) {
-    let (code, answer) = ctl.object(&words(line)).unwrap();
-    assert_eq!(code, exit_code, "{line}: {answer}");
-    let text = |field: &str| answer["error"][field].as_str().unwrap().to_owned();
+    let (code, response) = ctl.object(&words(line)).unwrap();
+    assert_eq!(code, exit_code, "{line}: {response}");
+    let text = |field: &str| response["error"][field].as_str().unwrap().to_owned();
     (text("code"), text("message"))
 }
 
@@ -153,8 +152,11 @@ async fn a_restore_to_an_earlier_block_lists_what_it_drops() {
     assert!(fails(&ctl, 2, &restore(&cluster, "backup")).1.contains("is not empty"));
     // A fresh volume.
     fs::rename(cluster.data(0).join("photos"), cluster.data(0).join("lost+found")).unwrap();
-    let said = ctl.text(&words(&restore(&cluster, "backup --to 2099-01-01T00:00+01:00"))).unwrap();
-    assert!(said.contains("the cut is at 2098-12-31T23:00:00Z") && said.contains("nothing was dropped"), "{said}");
+    let printed = ctl.text(&words(&restore(&cluster, "backup --to 2099-01-01T00:00+01:00"))).unwrap();
+    assert!(
+        printed.contains("the cut is at 2098-12-31T23:00:00Z") && printed.contains("nothing was dropped"),
+        "{printed}"
+    );
     assert_eq!(run(&ctl, &format!("verify --data-dir {}", cluster.data(0).display()))["ok"], true);
 
     let time = raftbank_client::when::utc(time_ms);

@@ -1,6 +1,5 @@
-//! What people can get wrong, through `bankctl` and the daemons' own configuration: each ends with the exit code of the
-//! contract and a sentence, in both output formats, and changes nothing.
-#![allow(clippy::unwrap_used)]
+//! Invalid commands and configuration. Each fails with the documented exit code and a readable message, in both output
+//! formats, and changes nothing.
 
 use std::fs;
 use std::path::Path;
@@ -20,7 +19,7 @@ use raftbank_tests::members::public;
 struct Case {
     arguments: Vec<String>,
     exit_code: i32,
-    /// Stands in the message.
+    /// A word that the message must contain.
     word: &'static str,
 }
 
@@ -28,17 +27,17 @@ fn case(exit_code: i32, arguments: &[&str], word: &'static str) -> Case {
     Case { arguments: arguments.iter().map(|argument| (*argument).to_owned()).collect(), exit_code, word }
 }
 
-fn must(cluster: &Cluster, arguments: &[&str]) -> serde_json::Value {
+fn succeeds(cluster: &Cluster, arguments: &[&str]) -> serde_json::Value {
     cluster.ctl(0).json(arguments).unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()))
 }
 
-/// Runs each case in both formats; tells all that are wrong.
-fn refuses(cluster: &Cluster, cases: &[Case]) {
-    let wrong: Vec<String> = cases.iter().flat_map(|case| faults(cluster, case)).collect();
+/// Runs each case in both formats, and reports all that misbehave.
+fn assert_refused(cluster: &Cluster, cases: &[Case]) {
+    let wrong: Vec<String> = cases.iter().flat_map(|case| problems(cluster, case)).collect();
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-fn faults(cluster: &Cluster, Case { arguments, exit_code, word }: &Case) -> Vec<String> {
+fn problems(cluster: &Cluster, Case { arguments, exit_code, word }: &Case) -> Vec<String> {
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let table = cluster.ctl(0).run(&arguments).unwrap();
     let text = String::from_utf8_lossy(&table.stderr).into_owned();
@@ -49,7 +48,7 @@ fn faults(cluster: &Cluster, Case { arguments, exit_code, word }: &Case) -> Vec<
         (table.status.code() == Some(*exit_code), "exit code"),
         (code == *exit_code, "exit code with -o json"),
         (has_word(&text) && has_word(&message), "the word"),
-        // A sentence, of which a person can make something.
+        // A readable sentence, not just a code.
         (text.split_whitespace().count() > 4 && message.split_whitespace().count() >= 3, "a sentence"),
         (!text.contains("panicked"), "no panic"),
         (object["schema"] == 1 && object["error"]["code"].as_str().is_some_and(|code| !code.is_empty()), "the object"),
@@ -64,10 +63,10 @@ fn faults(cluster: &Cluster, Case { arguments, exit_code, word }: &Case) -> Vec<
 }
 
 #[tokio::test]
-async fn commands_that_make_no_sense() {
+async fn invalid_commands_are_rejected() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();
-    let before = must(&cluster, &["accounts"]);
+    let before = succeeds(&cluster, &["accounts"]);
     let long = "x".repeat(65);
     let memo = "x".repeat(257);
     let key = "k".repeat(257);
@@ -97,20 +96,20 @@ async fn commands_that_make_no_sense() {
     cases.push(case(2, &["transfer", "a0", "a1", "5", "--timeout", "soon"], "timeout"));
     cases.push(case(2, &["transferr", "a0"], "transferr"));
     cases.push(case(2, &["block", "minus"], "minus"));
-    refuses(&cluster, &cases);
+    assert_refused(&cluster, &cases);
 
-    let after = must(&cluster, &["accounts"]);
+    let after = succeeds(&cluster, &["accounts"]);
     assert_eq!(before, after, "something changed");
     history::check(&mut cluster, &History::default()).await.unwrap();
 }
 
 #[tokio::test]
-async fn requests_that_the_bank_refuses() {
+async fn ledger_refusals_exit_with_3() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();
-    let first = must(&cluster, &["transfer", "a0", "a1", "5", "--id", "once"]);
+    let first = succeeds(&cluster, &["transfer", "a0", "a1", "5", "--id", "once"]);
     assert_eq!((&first["outcome"], &first["duplicate"]), (&"committed".into(), &false.into()));
-    refuses(
+    assert_refused(
         &cluster,
         &[
             case(3, &["transfer", "a0", "nobody", "5"], "account"),
@@ -126,7 +125,7 @@ async fn requests_that_the_bank_refuses() {
             case(3, &["open", "fresh", "--id", "once"], "id"),
         ],
     );
-    // Refusals are told by their codes.
+    // Each refusal has its own code.
     for (arguments, code) in [
         (["transfer", "a0", "nobody", "5"], "unknown_account"),
         (["transfer", "a0", "a0", "5"], "same_account"),
@@ -136,14 +135,14 @@ async fn requests_that_the_bank_refuses() {
         assert_eq!(refusal["error"]["code"], code, "{refusal}");
         assert!(refusal["height"].is_u64() && refusal["id"].is_string(), "recorded: {refusal}");
     }
-    let again = must(&cluster, &["transfer", "a0", "a1", "5", "--id", "once"]);
+    let again = succeeds(&cluster, &["transfer", "a0", "a1", "5", "--id", "once"]);
     assert_eq!(
         (&again["height"], &again["index"], &again["duplicate"]),
         (&first["height"], &first["index"], &true.into())
     );
-    // To the last unit, and not one more.
-    must(&cluster, &["transfer", "a0", "a1", "999995"]);
-    refuses(&cluster, &[case(3, &["transfer", "a0", "a1", "1"], "")]);
+    // The exact balance can be spent, and nothing more.
+    succeeds(&cluster, &["transfer", "a0", "a1", "999995"]);
+    assert_refused(&cluster, &[case(3, &["transfer", "a0", "a1", "1"], "")]);
     assert_eq!(cluster.node(1).balance("a0", false).await.unwrap().state.balance, 0);
     assert_eq!(cluster.node(1).balance("a1", false).await.unwrap().state.balance, 2_000_000);
     history::check(&mut cluster, &History::default()).await.unwrap();
@@ -155,16 +154,16 @@ async fn no_overdraft_with_many_transfers_in_flight() {
     plan.balance = 1_000;
     let mut cluster = Cluster::start(plan).await.unwrap();
     cluster.leader().await.unwrap();
-    let mut under_way = Vec::new();
+    let mut in_flight = Vec::new();
     for number in 0..100 {
         let client = cluster.client(number % 3).await.unwrap();
-        under_way.push(tokio::spawn(async move {
+        in_flight.push(tokio::spawn(async move {
             let request = transfer(&format!("many-{number}"), "a0", "a1", 30).unwrap();
             write(&client, &request, TIMEOUT).await
         }));
     }
     let (mut paid, mut refused) = (0, 0);
-    for one in under_way {
+    for one in in_flight {
         match one.await.unwrap() {
             Fate::Acknowledged { outcome, .. } if outcome == "committed" => paid += 1,
             Fate::Acknowledged { outcome, .. } if outcome == "insufficient_funds" => refused += 1,
@@ -190,8 +189,8 @@ async fn malformed_requests_from_another_client_reach_no_block() {
     let mut bad = vec![Vec::new(), vec![0; 100], vec![0xff; 100], [&good[..], &[0]].concat()];
     bad.extend((0..good.len()).map(|length| good[..length].to_vec()));
     for bytes in bad {
-        let asked = NodeRequest::Write { request: bytes.clone(), by: String::new(), timeout_ms: 5_000 };
-        let reply = client.call(&asked, Duration::from_secs(10)).await.unwrap();
+        let query = NodeRequest::Write { request: bytes.clone(), by: String::new(), timeout_ms: 5_000 };
+        let reply = client.call(&query, Duration::from_secs(10)).await.unwrap();
         let kind = reply.error().map(|error| error.kind);
         assert_eq!(kind, Some(FailKind::Usage), "{bytes:?} got {reply:?}");
     }
@@ -200,14 +199,14 @@ async fn malformed_requests_from_another_client_reach_no_block() {
 }
 
 #[tokio::test]
-async fn partitions_with_a_mistake_change_nothing() {
+async fn invalid_fault_commands_change_nothing() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     // The relay learns the members' names from them.
     cluster.leader().await.unwrap();
-    must(&cluster, &["partition", "set", "n1,n2/n3"]);
-    let before = must(&cluster, &["partition"]);
+    succeeds(&cluster, &["partition", "set", "n1,n2/n3"]);
+    let before = succeeds(&cluster, &["partition"]);
     assert_eq!(before["groups"], serde_json::json!([["n1", "n2"], ["n3"]]));
-    refuses(
+    assert_refused(
         &cluster,
         &[
             case(2, &["partition", "set", "n1,n2,n1/n3"], "n1"),
@@ -231,20 +230,20 @@ async fn partitions_with_a_mistake_change_nothing() {
             case(2, &["link", "delay", "later"], "later"),
         ],
     );
-    assert_eq!(must(&cluster, &["partition"]), before, "a mistake changed the partition");
-    let links = must(&cluster, &["link"]);
+    assert_eq!(succeeds(&cluster, &["partition"]), before, "a mistake changed the partition");
+    let links = succeeds(&cluster, &["link"]);
     assert_eq!(links["cuts"], serde_json::json!([]));
     assert_eq!(links["delay_ms"], serde_json::json!([0, 0]));
 }
 
 #[tokio::test]
-async fn nobody_is_there() {
+async fn unreachable_daemons_exit_with_4() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();
     cluster.kill_node(0).unwrap();
-    // A socket that its owner left behind, then none at all.
+    // First a stale socket file, then none.
     for _ in 0..2 {
-        refuses(
+        assert_refused(
             &cluster,
             &[
                 case(4, &["transfer", "a0", "a1", "5"], "n1.sock"),
@@ -255,7 +254,7 @@ async fn nobody_is_there() {
         let _ = fs::remove_file(cluster.socket(0));
     }
     cluster.kill_relay().unwrap();
-    refuses(&cluster, &[case(4, &["partition"], "relay.sock"), case(4, &["link"], "relay.sock")]);
+    assert_refused(&cluster, &[case(4, &["partition"], "relay.sock"), case(4, &["link"], "relay.sock")]);
 }
 
 fn check(program: &Path, config: &Path) -> (Option<i32>, String) {
@@ -264,7 +263,7 @@ fn check(program: &Path, config: &Path) -> (Option<i32>, String) {
 }
 
 #[test]
-fn configurations_with_a_mistake() {
+fn invalid_configuration_exits_with_2() {
     let [node_program, relay_program] = ["raftbankd", "raftbank-relayd"].map(|name| program(name).unwrap());
     let cluster = Cluster::create(Plan::new(3)).unwrap();
     let node = fs::read_to_string(cluster.config(0)).unwrap();
@@ -318,7 +317,8 @@ fn configurations_with_a_mistake() {
         fs::write(cluster.file("bad-genesis.toml"), &text).unwrap();
         fs::write(cluster.file("bad.toml"), node.replace("genesis.toml", "bad-genesis.toml")).unwrap();
         let (code, message) = check(&node_program, &cluster.file("bad.toml"));
-        // A bank of two nodes is valid, and n1's folder is not of it: that is found at the start, not here.
+        // A two-member genesis is valid. That n1's data directory belongs to another cluster is detected only at
+        // startup.
         let is_two = text == genesis.replace(&second, "");
         assert_eq!(code, Some(if is_two { 0 } else { 2 }), "{text}\n{message}");
         assert!(is_two || (message.contains("bad-genesis.toml") && message.contains(word)), "{message}");

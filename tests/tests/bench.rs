@@ -1,6 +1,4 @@
-//! `bankctl bench` on a real bank: what it prints adds up with what the chain says, stalls show, and errors decide the
-//! exit code.
-#![allow(clippy::unwrap_used)]
+//! `bankctl bench`: its report agrees with the chain, stalls show in the latency, and errors decide the exit code.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -57,21 +55,21 @@ fn bankctl(cluster: &Cluster, nodes: &[usize], arguments: &str) -> Command {
     command
 }
 
-/// A bank whose nodes all serve.
-async fn bank(nodes: usize) -> Cluster {
+/// Starts a cluster and waits until every node serves.
+async fn start_cluster(nodes: usize) -> Cluster {
     let mut cluster = Cluster::start(Plan::new(nodes)).await.unwrap();
     cluster.converged().await.unwrap();
     cluster
 }
 
-/// The exit code and the object.
-fn end(output: &Output) -> (i32, Value) {
+/// The exit code and the JSON output.
+fn outcome(output: &Output) -> (i32, Value) {
     let object = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
     (output.status.code().unwrap_or_else(|| panic!("{output:?}")), object)
 }
 
 fn bench(cluster: &Cluster, nodes: &[usize], arguments: &str) -> (i32, Value) {
-    end(&bankctl(cluster, nodes, &format!("bench {arguments}")).output().unwrap())
+    outcome(&bankctl(cluster, nodes, &format!("bench {arguments}")).output().unwrap())
 }
 
 fn number(object: &Value, key: &str) -> u64 {
@@ -95,7 +93,7 @@ fn terminal() -> (File, File) {
 
 /// Starts a benchmark and waits until it is past its warm-up and has counted a request. Only the progress lines show
 /// that, and it prints them only to a terminal.
-fn begin(cluster: &Cluster, nodes: &[usize], arguments: &str) -> Child {
+fn start_bench(cluster: &Cluster, nodes: &[usize], arguments: &str) -> Child {
     let (master, slave) = terminal();
     let mut child = bankctl(cluster, nodes, arguments).stdout(Stdio::piped()).stderr(slave).spawn().unwrap();
     let (sender, lines) = mpsc::channel();
@@ -104,28 +102,28 @@ fn begin(cluster: &Cluster, nodes: &[usize], arguments: &str) -> Child {
         BufReader::new(master).lines().map_while(Result::ok).for_each(|line| drop(sender.send(line)));
     });
     let deadline = Instant::now() + PATIENCE;
-    let mut said = Vec::new();
+    let mut printed = Vec::new();
     while let Ok(line) = lines.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
         if line.contains(" p50 ") && !line.contains(" 0/s") {
-            assert!(said.iter().any(|line: &String| line.contains("writes permanently")), "{said:?}");
+            assert!(printed.iter().any(|line: &String| line.contains("writes permanently")), "{printed:?}");
             return child;
         }
-        said.push(line);
+        printed.push(line);
     }
     let _ = child.kill();
-    panic!("it counts no request: {said:?} {:?}", child.wait_with_output());
+    panic!("it counts no request: {printed:?} {:?}", child.wait_with_output());
 }
 
-/// All accounts: their sum, and the number of those of the bench.
-fn books(cluster: &Cluster) -> (String, usize) {
-    let (code, object) = end(&bankctl(cluster, &[0], "--timeout 20s accounts").output().unwrap());
+/// The sum of all balances, and the number of benchmark accounts.
+fn totals(cluster: &Cluster) -> (String, usize) {
+    let (code, object) = outcome(&bankctl(cluster, &[0], "--timeout 20s accounts").output().unwrap());
     assert_eq!(code, 0, "{object}");
     let accounts = object["accounts"].as_array().unwrap();
     let own = accounts.iter().filter(|account| account["account"].as_str().unwrap().starts_with("bench:"));
     (object["sum"].as_str().unwrap().to_owned(), own.count())
 }
 
-/// Ids in the chain that begin so, and how many of them were committed.
+/// The number of request ids with this prefix in the chain, and how many of them committed.
 fn ids(cluster: &Cluster, prefix: &str) -> (usize, usize) {
     let output = bankctl(cluster, &[0], "--timeout 20s export").output().unwrap();
     assert!(output.status.success(), "{output:?}");
@@ -144,8 +142,8 @@ fn ids(cluster: &Cluster, prefix: &str) -> (usize, usize) {
 }
 
 #[tokio::test]
-async fn every_mode_counts_what_the_chain_says() {
-    let cluster = bank(3).await;
+async fn report_of_every_mode_matches_the_chain() {
+    let cluster = start_cluster(3).await;
     for (arguments, nodes) in [
         ("--accounts 50 --clients 6", &[0, 1, 2][..]),
         ("--accounts 50 --clients 3 --mode batch --batch 40 --skew hot", &[0, 1, 2]),
@@ -184,97 +182,97 @@ async fn every_mode_counts_what_the_chain_says() {
             assert!(all as u64 > requests * each, "{all}: {object}");
         }
     }
-    assert_eq!(books(&cluster), ("0".to_owned(), 60));
-    // Accounts of an earlier run are used again.
+    assert_eq!(totals(&cluster), ("0".to_owned(), 60));
+    // Accounts of an earlier run are reused.
     for prefix in ["bench-open-", "bench-credit-"] {
         assert_eq!(ids(&cluster, prefix), (60, 60));
     }
 }
 
 #[tokio::test]
-async fn a_node_that_is_killed_makes_errors_and_the_worst_decides_the_exit_code() {
-    let mut cluster = bank(3).await;
+async fn worst_error_decides_the_exit_code_when_a_node_dies() {
+    let mut cluster = start_cluster(3).await;
     assert_eq!(bench(&cluster, &[0], "--accounts 2 --seconds 1 --timeout 30s").0, 0);
     for (mode, exit_code, code) in [("single", 5, "outcome_unknown"), ("read", 4, "unreachable")] {
         cluster.converged().await.unwrap();
         let arguments = format!("--timeout 2s bench --accounts 2 --clients 40 --seconds 4 --mode {mode}");
-        let child = begin(&cluster, &[1], &arguments);
+        let child = start_bench(&cluster, &[1], &arguments);
         cluster.kill_node(1).unwrap();
-        let (ended, object) = end(&child.wait_with_output().unwrap());
-        assert_eq!(ended, exit_code, "{object}");
+        let (actual, object) = outcome(&child.wait_with_output().unwrap());
+        assert_eq!(actual, exit_code, "{object}");
         let codes = object["error_codes"].as_object().unwrap();
         assert!(codes[code].as_u64().unwrap() > 0, "{object}");
         assert_eq!(codes.values().map(|count| count.as_u64().unwrap()).sum::<u64>(), number(&object, "errors"));
-        assert!(number(&object, "requests") > 0, "what was done before is told: {object}");
+        assert!(number(&object, "requests") > 0, "earlier requests are reported: {object}");
         cluster.start_node(1).unwrap();
     }
     cluster.converged().await.unwrap();
-    assert_eq!(books(&cluster), ("0".to_owned(), 2));
+    assert_eq!(totals(&cluster), ("0".to_owned(), 2));
     cluster.kill_node(1).unwrap();
     let (code, object) = bench(&cluster, &[0, 1], "--seconds 1");
     assert_eq!((code, object["error"]["code"].as_str()), (4, Some("unreachable")), "{object}");
 }
 
 #[tokio::test]
-async fn a_stall_is_in_the_latency_of_what_fell_due_in_it() {
-    let mut cluster = bank(3).await;
+async fn latency_includes_requests_scheduled_during_a_stall() {
+    let mut cluster = start_cluster(3).await;
     let leader = cluster.leader().await.unwrap();
     let node = (leader + 1) % 3;
     let arguments = "--timeout 30s bench --accounts 2 --clients 4 --rate 100 --seconds 6";
-    let child = begin(&cluster, &[node], arguments);
+    let child = start_bench(&cluster, &[node], arguments);
     cluster.pause(node).unwrap();
     tokio::time::sleep(Duration::from_secs(2)).await;
     cluster.resume(node).unwrap();
-    let (code, object) = end(&child.wait_with_output().unwrap());
+    let (code, object) = outcome(&child.wait_with_output().unwrap());
     assert_eq!((code, number(&object, "requests")), (0, 600), "{object}");
-    // Of 6 s, 2 are a stall: the last tenth of all requests waited for half of it. Four clients that ask one after the
-    // other had only four slow answers.
+    // The node stalls for 2 of 6 s, so the slowest tenth waits for at least half of the stall. With coordinated
+    // omission, only four requests would be slow.
     assert!(number(&object, "p90_us") > 800_000, "{object}");
     assert!(number(&object, "max_us") > 1_500_000, "{object}");
 }
 
 #[tokio::test]
 async fn ctrl_c_prints_what_was_measured_so_far() {
-    let cluster = bank(1).await;
-    let child = begin(&cluster, &[0], "bench --accounts 2 --clients 2 --seconds 86400");
+    let cluster = start_cluster(1).await;
+    let child = start_bench(&cluster, &[0], "bench --accounts 2 --clients 2 --seconds 86400");
     kill_process(Pid::from_raw(i32::try_from(child.id()).unwrap()).unwrap(), Signal::INT).unwrap();
-    let (code, object) = end(&child.wait_with_output().unwrap());
+    let (code, object) = outcome(&child.wait_with_output().unwrap());
     assert_eq!((code, &object["interrupted"]), (0, &Value::from(true)), "{object}");
     assert!(number(&object, "transfers") > 0 && object["throughput"].as_f64().unwrap() > 0.0, "{object}");
 }
 
 #[tokio::test]
-async fn accounts_that_were_left_half_set_up_are_finished_by_the_next_run() {
-    let cluster = bank(1).await;
+async fn next_run_completes_an_interrupted_setup() {
+    let cluster = start_cluster(1).await;
     let mut command = bankctl(&cluster, &[0], "bench --accounts 10000000 --timeout 30s");
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let deadline = Instant::now() + PATIENCE;
-    // Into the second of the chunks that are set up one after the other.
-    while books(&cluster).1 < 5_000 {
+    // Wait until the setup is in its second chunk.
+    while totals(&cluster).1 < 5_000 {
         assert!(Instant::now() < deadline, "no accounts are opened");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     kill_process(Pid::from_raw(i32::try_from(child.id()).unwrap()).unwrap(), Signal::INT).unwrap();
-    let (code, object) = end(&child.wait_with_output().unwrap());
+    let (code, object) = outcome(&child.wait_with_output().unwrap());
     assert_eq!((code, object["error"]["code"].as_str()), (4, Some("interrupted")), "{object}");
-    // More than what may still be under way.
-    let all = books(&cluster).1 + 5_000;
+    // More than can still be in flight.
+    let all = totals(&cluster).1 + 5_000;
     let arguments = format!("--accounts {all} --seconds 1 --clients 8 --timeout 30s");
     let (code, object) = bench(&cluster, &[0], &arguments);
     assert_eq!((code, number(&object, "refused")), (0, 0), "{object}");
-    assert_eq!(books(&cluster), ("0".to_owned(), all));
+    assert_eq!(totals(&cluster), ("0".to_owned(), all));
     for prefix in ["bench-open-", "bench-credit-"] {
         assert_eq!(ids(&cluster, prefix), (all, all));
     }
 }
 
 #[tokio::test]
-async fn of_several_sockets_none_is_lost() {
-    let cluster = bank(1).await;
+async fn socket_flag_is_never_silently_ignored() {
+    let cluster = start_cluster(1).await;
     let behind = format!("bench --seconds 1 --socket {}", cluster.socket(0).display());
-    let (code, object) = end(&bankctl(&cluster, &[0], &behind).output().unwrap());
+    let (code, object) = outcome(&bankctl(&cluster, &[0], &behind).output().unwrap());
     assert_eq!((code, object["error"]["code"].as_str()), (2, Some("usage")), "{object}");
     let mut command = bankctl(&cluster, &[], "bench --accounts 2 --seconds 1");
-    let (code, object) = end(&command.env("BANKCTL_SOCKET", cluster.socket(0)).output().unwrap());
+    let (code, object) = outcome(&command.env("BANKCTL_SOCKET", cluster.socket(0)).output().unwrap());
     assert_eq!((code, number(&object, "sockets")), (0, 1), "{object}");
 }

@@ -1,5 +1,4 @@
-//! `bankctl debug bundle`: all of it is there, and no secret is.
-#![allow(clippy::unwrap_used)]
+//! `bankctl debug bundle` is complete and contains no secrets.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -22,7 +21,7 @@ fn bankctl(cluster: &Cluster, arguments: &[&str]) -> Output {
     command.env("RAFTBANKD_LOG__DIR", VALUE).output().unwrap()
 }
 
-/// All files below a folder.
+/// All files below a directory.
 fn files(dir: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs::read_dir(dir).unwrap() {
@@ -38,12 +37,12 @@ fn unpack(bundle: &Path, into: &Path) -> Vec<(String, String)> {
     fs::create_dir(into).unwrap();
     let output = Command::new("tar").arg("-xzf").arg(bundle).arg("-C").arg(into).output().unwrap();
     assert!(output.status.success(), "{output:?}");
-    let folder = fs::read_dir(into).unwrap().next().unwrap().unwrap().path();
-    let name = |path: &Path| path.strip_prefix(&folder).unwrap().to_str().unwrap().to_owned();
-    files(&folder).iter().map(|path| (name(path), fs::read_to_string(path).unwrap())).collect()
+    let root = fs::read_dir(into).unwrap().next().unwrap().unwrap().path();
+    let name = |path: &Path| path.strip_prefix(&root).unwrap().to_str().unwrap().to_owned();
+    files(&root).iter().map(|path| (name(path), fs::read_to_string(path).unwrap())).collect()
 }
 
-/// Words that must not leave the machine.
+/// Strings that must not leave the machine.
 fn secrets(cluster: &Cluster) -> Vec<String> {
     let key = fs::read_to_string(cluster.key(0)).unwrap();
     // PRIVATE+KEY+name+id+base64, whose alphabet has a plus sign, too.
@@ -62,7 +61,7 @@ fn assert_no_secret(parts: &[(String, String)], secrets: &[String]) {
 }
 
 #[tokio::test]
-async fn a_bundle_has_all_its_parts_and_no_secret() {
+async fn bundle_has_all_parts_and_no_secret() {
     let plan = Plan { salt: SALT.to_owned(), ..Plan::new(3) };
     let mut cluster = Cluster::start(plan).await.unwrap();
     let deadline = Instant::now() + Duration::from_secs(60);
@@ -83,13 +82,13 @@ async fn a_bundle_has_all_its_parts_and_no_secret() {
     let output = bankctl(&cluster, &["debug", "bundle", "--out", out]);
     assert!(output.status.success(), "{output:?}");
     assert_eq!(fs::metadata(&bundle).unwrap().permissions().mode() & 0o777, 0o600);
-    let told: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let listing: Value = serde_json::from_slice(&output.stdout).unwrap();
     let parts = unpack(&bundle, &dir.path().join("up"));
 
-    // What is told to be there is there, and what is missing has a reason in the manifest.
+    // Every listed part is present, and the manifest gives a reason for each missing one.
     let mut present: Vec<&str> = Vec::new();
     let manifest = &parts.iter().find(|(name, _)| name == "MANIFEST.txt").unwrap().1;
-    for part in told["parts"].as_array().unwrap() {
+    for part in listing["parts"].as_array().unwrap() {
         let name = part["name"].as_str().unwrap();
         assert!(name == "MANIFEST.txt" || manifest.contains(name), "{name}:\n{manifest}");
         match part["missing"].as_str() {
@@ -115,7 +114,7 @@ async fn a_bundle_has_all_its_parts_and_no_secret() {
         "system/kernel.txt",
         "system/mount.txt",
     ] {
-        assert!(present.contains(&name), "{name} is missing: {told:#}");
+        assert!(present.contains(&name), "{name} is missing: {listing:#}");
     }
     let text = |wanted: &str| &parts.iter().find(|(name, _)| name == wanted).unwrap().1;
     assert!(text("config/environment.txt").contains("RAFTBANKD_LOG__DIR"));
@@ -127,11 +126,11 @@ async fn a_bundle_has_all_its_parts_and_no_secret() {
     let secrets = secrets(&cluster);
     assert_no_secret(&parts, &secrets);
 
-    // An existing file is never written over.
+    // An existing file is never overwritten.
     let again = bankctl(&cluster, &["debug", "bundle", "--out", out]);
     assert_eq!(again.status.code(), Some(2), "{again:?}");
 
-    // A node that has found damage and does not run: its reason may name accounts.
+    // The corruption marker of a stopped node may name accounts.
     cluster.kill_node(0).unwrap();
     let reason = format!("the balance of {ACCOUNT} is {AMOUNT} in the state and 5 by the chain.\n");
     fs::write(cluster.data(0).join("corrupt"), reason).unwrap();
@@ -164,8 +163,8 @@ async fn a_bundle_has_all_its_parts_and_no_secret() {
             .args(["--config", cluster.config(0).to_str().unwrap(), "--check-config"])
             .output()
             .unwrap();
-        let said = String::from_utf8_lossy(&check.stderr).into_owned();
-        assert!(check.status.code() == Some(2) && said.contains("line ") && said.contains(name), "{said}");
-        assert_no_secret(&[("the error".to_owned(), said)], &secrets);
+        let printed = String::from_utf8_lossy(&check.stderr).into_owned();
+        assert!(check.status.code() == Some(2) && printed.contains("line ") && printed.contains(name), "{printed}");
+        assert_no_secret(&[("the error".to_owned(), printed)], &secrets);
     }
 }

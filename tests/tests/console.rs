@@ -1,5 +1,4 @@
 //! The web UI as a console for support and accounting, checked in the HTML that the gateway serves.
-#![allow(clippy::unwrap_used)]
 
 use std::io::{Read, Write};
 
@@ -49,9 +48,9 @@ impl Market {
 
     #[track_caller]
     fn write(&self, route: &str, id: &str, body: Value) {
-        let answer = self.gateway.write(&self.admin, &format!("/v1/{route}"), id, &body).unwrap();
-        let is_as_meant = if id.starts_with("declined") { answer.status == 422 } else { answer.status < 300 };
-        assert!(is_as_meant, "{}", answer.text);
+        let reply = self.gateway.write(&self.admin, &format!("/v1/{route}"), id, &body).unwrap();
+        let is_expected = if id.starts_with("declined") { reply.status == 422 } else { reply.status < 300 };
+        assert!(is_expected, "{}", reply.text);
     }
 
     fn hold(&self, id: &str, amount: &str, four_eyes: bool) {
@@ -101,7 +100,7 @@ impl Market {
 }
 
 impl Page {
-    /// The words of its `main` element.
+    /// The text of its `main` element.
     fn text(&self) -> String {
         let parts = between(&self.html, "<main>", "</main>").split('<');
         let words = parts.flat_map(|part| part.split_once('>').map_or(part, |(_, text)| text).split_whitespace());
@@ -131,7 +130,7 @@ impl Page {
         between(between(&self.html, "id=\"state\"", "/p>"), ">", "<")
     }
 
-    /// Where the link with this text leads.
+    /// The target of the link with this text.
     fn link(&self, text: &str) -> Option<String> {
         let (before, _) = self.html.split_once(&format!("\">{text}</a>"))?;
         Some(before.rsplit_once("href=\"")?.1.split('#').next()?.replace("&amp;", "&"))
@@ -145,7 +144,7 @@ fn between<'a>(text: &'a str, start: &str, end: &str) -> &'a str {
 }
 
 #[tokio::test]
-async fn a_payment_leads_with_its_present_state_and_is_refunded_step_by_step() {
+async fn payment_page_shows_its_state_and_refunds_per_step() {
     let market = Market::start().await;
     let state = |id: &str| market.get(&format!("/request?id={id}")).state().to_owned();
     market.hold("open", "1", false);
@@ -328,15 +327,15 @@ async fn the_forms_of_the_first_release_work_at_level_1() {
     let cluster = Cluster::start(Plan { level: 1, ..Plan::new(1) }).await.unwrap();
     let gateway = Gateway::start(&cluster).await.unwrap();
     let admin = gateway.token(&["add", "admin", "--role", "pay,operate"]).unwrap();
-    let bank = Market { cluster, gateway, admin };
-    let guard = between(&bank.get("/accounts").html, "name=\"guard\" value=\"", "\"").to_owned();
+    let market = Market { cluster, gateway, admin };
+    let guard = between(&market.get("/accounts").html, "name=\"guard\" value=\"", "\"").to_owned();
     for (what, form) in [("POST /pay", "id=p&from=a0&to=a1&amount=9"), ("POST /back", "id=r&payment=p&amount=4")] {
-        assert_eq!(bank.send(&bank.admin, what, &format!("guard={guard}&{form}")).status, 303, "{what}");
+        assert_eq!(market.send(&market.admin, what, &format!("guard={guard}&{form}")).status, 303, "{what}");
     }
-    bank.get("/request?id=p&refund=more").has(&["Up to 5 of 9"]);
-    bank.confirm(&bank.admin, &bank.get("/refund/review?id=more&payment=p"), "/back", "");
-    assert_eq!(bank.get("/request?id=p").state(), "Refunded");
-    bank.get("/search?q=A1").has(&["a1 1,000,000", "a0 → a1 9"]);
-    bank.get("/month-end").has(&["No period is closed", "Trial balance"]);
-    bank.confirm(&bank.admin, &bank.get("/account?name=a0"), "/freeze", "frozen=true").has(&["upgrade"]);
+    market.get("/request?id=p&refund=more").has(&["Up to 5 of 9"]);
+    market.confirm(&market.admin, &market.get("/refund/review?id=more&payment=p"), "/back", "");
+    assert_eq!(market.get("/request?id=p").state(), "Refunded");
+    market.get("/search?q=A1").has(&["a1 1,000,000", "a0 → a1 9"]);
+    market.get("/month-end").has(&["No period is closed", "Trial balance"]);
+    market.confirm(&market.admin, &market.get("/account?name=a0"), "/freeze", "frozen=true").has(&["upgrade"]);
 }

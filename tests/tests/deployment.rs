@@ -1,6 +1,5 @@
 //! The gateway and the node as operators deploy them: behind nginx, with copied token files, renewed certificates and users
 //! from a directory service.
-#![allow(clippy::unwrap_used)]
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
@@ -62,7 +61,7 @@ fn fetch(url: &str, arguments: &[&str]) -> String {
     String::from_utf8(curl(url, arguments).output().unwrap().stdout).unwrap()
 }
 
-async fn bank() -> (Cluster, Gateway) {
+async fn start() -> (Cluster, Gateway) {
     let cluster = Cluster::start(Plan::new(1)).await.unwrap();
     let gateway = Gateway::start(&cluster).await.unwrap();
     (cluster, gateway)
@@ -73,7 +72,7 @@ async fn behind_nginx_metrics_are_closed_cookies_secure_and_events_unbuffered() 
     if !are_installed(&[NGINX, "curl", "openssl"]) {
         return;
     }
-    let (cluster, gateway) = bank().await;
+    let (cluster, gateway) = start().await;
     let token = gateway.token(&["add", "shop", "--role", "pay"]).unwrap();
     let scraper = gateway.token(&["add", "scraper", "--role", "metrics"]).unwrap();
     let dir = cluster.file("");
@@ -117,7 +116,7 @@ async fn behind_nginx_metrics_are_closed_cookies_secure_and_events_unbuffered() 
 
 #[tokio::test]
 async fn a_metrics_token_reads_nothing_else() {
-    let (_cluster, gateway) = bank().await;
+    let (_cluster, gateway) = start().await;
     let token = gateway.token(&["add", "scraper", "--role", "metrics"]).unwrap();
     let proxied = [("x-forwarded-for", "192.0.2.1"), ("idempotency-key", "k")];
     assert_eq!(gateway.ask(&token, "GET /metrics", &proxied, None).unwrap().status, 200);
@@ -127,8 +126,8 @@ async fn a_metrics_token_reads_nothing_else() {
     for (path, methods) in paths {
         for method in methods.as_object().unwrap().keys() {
             let what = format!("{} {}", method.to_uppercase(), path.replace(['{', '}'], ""));
-            let answer = gateway.ask(&token, &what, &proxied, None).unwrap();
-            assert_eq!((answer.status, answer.code()), (403, "not_permitted"), "{what}");
+            let response = gateway.ask(&token, &what, &proxied, None).unwrap();
+            assert_eq!((response.status, response.code()), (403, "not_permitted"), "{what}");
         }
     }
     let cookie = format!("raftbank={token}");
@@ -137,7 +136,7 @@ async fn a_metrics_token_reads_nothing_else() {
 
 #[tokio::test]
 async fn an_approver_posts_a_payout_and_a_maker_withdraws_a_top_up() {
-    let (_cluster, gateway) = bank().await;
+    let (_cluster, gateway) = start().await;
     let [till, approver] = ["cash", "approve"].map(|role| gateway.token(&["add", role, "--role", role]).unwrap());
     for (id, from, to, ender, verb) in [("out", "a0", "world", &approver, "post"), ("in", "world", "a0", &till, "void")]
     {
@@ -151,7 +150,7 @@ async fn an_approver_posts_a_payout_and_a_maker_withdraws_a_top_up() {
 
 #[tokio::test]
 async fn an_unreadable_tokens_file_is_reported_and_read_once_it_is_repaired() {
-    let (cluster, gateway) = bank().await;
+    let (cluster, gateway) = start().await;
     let kept = gateway.token(&["add", "kept", "--role", "read"]).unwrap();
     let path = cluster.file("tokens.toml");
     let without_revoked = fs::read(&path).unwrap();

@@ -1,6 +1,5 @@
-//! `bankctl dev` as a user runs it: the folder, `cluster.json`, restarts, killing and starting nodes, what they say to each
-//! other, resuming, stopping.
-#![allow(clippy::unwrap_used)]
+//! `bankctl dev`: its directory, `cluster.json`, supervision, killing and starting nodes, message traces, stopping and
+//! resuming.
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -31,11 +30,11 @@ fn kill(pid: u32) {
 }
 
 fn alive(pid: u32) -> bool {
-    // A zombie that nobody has waited for yet is dead.
+    // A zombie counts as dead.
     std::fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| !stat.contains(") Z"))
 }
 
-/// `bankctl dev …` on the same folder: its exit code.
+/// The exit code of `bankctl dev …` on the same directory.
 fn dev(on: &DevUp, arguments: &[&str]) -> Option<i32> {
     let dir = on.dir.to_str().unwrap();
     on.ctl("n1").run(&[&["dev"], arguments, &["--dir", dir]].concat()).unwrap().status.code()
@@ -45,7 +44,7 @@ fn json(ctl: &Ctl, arguments: &[&str]) -> Value {
     ctl.json(arguments).unwrap()
 }
 
-/// Asks the gateway that `cluster.json` names, with its token: the whole answer.
+/// The raw response of the gateway that `cluster.json` names, using its token.
 fn over_http(http: &Value, line: &str, body: &str) -> String {
     let address = http["url"].as_str().unwrap().strip_prefix("http://").unwrap();
     let (token, length) = (http["token"].as_str().unwrap(), body.len());
@@ -54,16 +53,16 @@ fn over_http(http: &Value, line: &str, body: &str) -> String {
         let head = format!("{line} HTTP/1.1\r\nHost: {address}\r\nAuthorization: Bearer {token}\r\nConnection: close");
         write!(stream, "{head}\r\nIdempotency-Key: by-http\r\nContent-Type: application/json\r\n")?;
         write!(stream, "Content-Length: {length}\r\n\r\n{body}")?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer)?;
-        Ok(answer)
+        let mut response = String::new();
+        stream.read_to_string(&mut response)?;
+        Ok(response)
     };
     // It may just have been killed.
     ask().unwrap_or_else(|error| error.to_string())
 }
 
 #[test]
-fn a_cluster_comes_up_restarts_what_dies_stops_and_resumes() {
+fn dev_cluster_starts_restarts_crashed_processes_and_resumes() {
     let dir = tempfile::tempdir().unwrap();
     let up = DevUp::start(&dir.path().join("bank"), &[]).unwrap();
     let found = cluster(&up);
@@ -77,7 +76,7 @@ fn a_cluster_comes_up_restarts_what_dies_stops_and_resumes() {
     }
     json(&up.ctl("n1"), &["open", "alice"]);
     json(&up.ctl("n2"), &["credit", "alice", "7"]);
-    assert_eq!(dev(&up, &["up"]), Some(2), "a second one on the same folder is refused and harms nothing");
+    assert_eq!(dev(&up, &["up"]), Some(2), "a second `dev up` on the directory is refused");
 
     let http = &found["http"];
     assert!(process(http).is_some_and(alive));
@@ -108,7 +107,7 @@ fn a_cluster_comes_up_restarts_what_dies_stops_and_resumes() {
     let again = DevUp::start(&dir.path().join("bank"), &[]).unwrap();
     assert_eq!(json(&again.ctl("n3"), &["balance", "alice"])["balance"], "7");
     let now = &cluster(&again)["http"];
-    assert_eq!((&now["url"], &now["token"]), (&http["url"], &http["token"]), "a page that is open goes on");
+    assert_eq!((&now["url"], &now["token"]), (&http["url"], &http["token"]), "an open browser session survives");
     assert_eq!(dev(&again, &["up", "-n", "5"]), Some(2), "another size");
     again.stop().unwrap();
 }
@@ -120,12 +119,12 @@ fn without_restart_a_node_stays_down_until_it_is_started() {
     assert_eq!(cluster(&up).get("http"), None);
     json(&up.ctl("n1"), &["open", "alice"]);
     kill(pid(&up, 2).unwrap());
-    eventually("its death is told", || pid(&up, 2).is_none());
+    eventually("cluster.json shows that it is down", || pid(&up, 2).is_none());
     json(&up.ctl("n1"), &["credit", "alice", "5"]);
     up.ctl("n3").fails(4, &["balance", "alice"]).unwrap();
     assert_eq!(dev(&up, &["start", "n3"]), Some(0));
     eventually("it has caught up", || {
-        up.ctl("n3").json(&["balance", "alice", "--local"]).is_ok_and(|told| told["balance"] == "5")
+        up.ctl("n3").json(&["balance", "alice", "--local"]).is_ok_and(|reported| reported["balance"] == "5")
     });
     assert!(pid(&up, 2).is_some_and(alive));
     assert_eq!(dev(&up, &["start", "n9"]), Some(2));
@@ -139,10 +138,10 @@ fn a_killed_leader_stays_down_and_its_successor_can_be_watched() {
     // The node that leads at first must still lead when it is killed, even on a busy machine.
     let stable = [("RAFTBANKD_TIMERS__ELECTION_MIN_MS", "1000"), ("RAFTBANKD_TIMERS__ELECTION_MAX_MS", "2000")];
     let up = DevUp::start_with(&dir.path().join("bank"), &["--accounts", "alice:100,bob:0"], &stable).unwrap();
-    let folder = up.dir.to_str().unwrap();
+    let dir_text = up.dir.to_str().unwrap();
     assert_eq!(json(&up.ctl("n2"), &["balance", "alice"])["balance"], "100");
     let listen = |arguments: &[&str]| {
-        let arguments = [&["-o", "jsonl", "dev", "messages", "--dir", folder], arguments].concat();
+        let arguments = [&["-o", "jsonl", "dev", "messages", "--dir", dir_text], arguments].concat();
         up.ctl("n1").command(&arguments).unwrap().stdout(Stdio::piped()).spawn().unwrap()
     };
     let mut listener = listen(&["--all", "--for", "2m"]);
@@ -150,32 +149,32 @@ fn a_killed_leader_stays_down_and_its_successor_can_be_watched() {
         .lines()
         .map(|line| serde_json::from_str::<Value>(&line.unwrap()).unwrap());
     let first = events.next().unwrap();
-    assert_eq!(first["event"], "role", "who leads comes first");
+    assert_eq!(first["event"], "role", "the first event names the leader");
     let name = first["leader"].as_str().unwrap();
     let old = ["n1", "n2", "n3"].iter().position(|node| *node == name).unwrap();
     let other = ["n1", "n2", "n3"][(old + 1) % 3];
     let term = first["term"].as_u64().unwrap();
-    // Heartbeats and their answers: it hears all three.
-    let mut heard = BTreeSet::new();
-    while heard.len() < 3 {
-        heard.extend(events.next().unwrap()["from"].as_str().map(str::to_owned));
+    // Heartbeats and their responses come from all three nodes.
+    let mut senders = BTreeSet::new();
+    while senders.len() < 3 {
+        senders.extend(events.next().unwrap()["from"].as_str().map(str::to_owned));
     }
 
     assert_eq!(dev(&up, &["kill", name]), Some(0));
-    assert_eq!(pid(&up, old), None, "cluster.json is true at once");
+    assert_eq!(pid(&up, old), None, "cluster.json is updated at once");
     assert_eq!(dev(&up, &["kill", name]), Some(2), "it is down already");
     assert_eq!(dev(&up, &["kill", "n9"]), Some(2));
     let paid = json(&up.ctl(other), &["transfer", "alice", "bob", "40"]);
     assert_eq!(paid["balances"], serde_json::json!({ "alice": "60", "bob": "40" }));
 
-    // What two nodes say at the same time may come in any order.
+    // Concurrent messages of two nodes may appear in any order.
     let mut seen = Vec::new();
     let next = loop {
         seen.push(events.next().unwrap());
         let role = seen.iter().find(|event| event["event"] == "role" && event["term"].as_u64() > Some(term));
         let says = |kind, says: &str| {
-            let is_said = |event: &&Value| event["says"].as_str().is_some_and(|text| text.starts_with(says));
-            seen.iter().filter(|event| event["kind"] == kind).any(|event| is_said(&event))
+            let matches_text = |event: &&Value| event["says"].as_str().is_some_and(|text| text.starts_with(says));
+            seen.iter().filter(|event| event["kind"] == kind).any(|event| matches_text(&event))
         };
         if let Some(role) = role
             && says("vote", &format!("asks for a vote in term {}, log ends at ", role["term"]))
@@ -187,15 +186,15 @@ fn a_killed_leader_stays_down_and_its_successor_can_be_watched() {
     assert_ne!(next["leader"], first["leader"]);
     signal_to(listener.id(), libc::SIGINT).unwrap();
     assert!(listener.wait().unwrap().success());
-    let told = format!("{} leads in term {}", next["leader"].as_str().unwrap(), next["term"]);
-    eventually("the terminal tells it, too", || up.terminal().unwrap().lines().any(|line| line == told));
-    // Long after a node that has died by itself would be back.
+    let reported = format!("{} leads in term {}", next["leader"].as_str().unwrap(), next["term"]);
+    eventually("the terminal shows the new leader", || up.terminal().unwrap().lines().any(|line| line == reported));
+    // By now a crashed node would have been restarted.
     assert_eq!(pid(&up, old), None, "it stays down");
 
     assert_eq!(dev(&up, &["start", name]), Some(0));
-    assert!(pid(&up, old).is_some_and(alive), "cluster.json is true again");
+    assert!(pid(&up, old).is_some_and(alive), "cluster.json is updated again");
     eventually("it has caught up", || {
-        up.ctl(name).json(&["balance", "bob", "--local"]).is_ok_and(|told| told["balance"] == "40")
+        up.ctl(name).json(&["balance", "bob", "--local"]).is_ok_and(|reported| reported["balance"] == "40")
     });
     assert_eq!(dev(&up, &["messages", "--between", "n1,n9"]), Some(2));
     assert_eq!(dev(&up, &["messages", "--for", "100ms"]), Some(0));
@@ -209,14 +208,18 @@ fn a_killed_leader_stays_down_and_its_successor_can_be_watched() {
     let on = |arguments: &[&str]| ctl.fails(2, &[&["dev"], arguments, &["--dir", dir.to_str().unwrap()]].concat());
     assert_eq!(on(&["messages"]).unwrap(), "no_dev_up");
     assert_eq!(on(&["kill", "n1"]).unwrap(), "no_dev_up");
-    assert_eq!(on(&["up", "--accounts", "alice:99"]).unwrap(), "other_cluster", "the folder has another bank");
+    assert_eq!(
+        on(&["up", "--accounts", "alice:99"]).unwrap(),
+        "other_cluster",
+        "the directory belongs to another cluster"
+    );
     let again = DevUp::start(&dir, &["--accounts", "bob:0,alice:100"]).unwrap();
     assert_eq!(json(&again.ctl("n1"), &["balance", "bob"])["balance"], "40");
     again.stop().unwrap();
 }
 
 #[test]
-fn what_a_killed_dev_up_leaves_behind_is_stopped_by_the_next() {
+fn dev_up_stops_the_orphans_of_a_killed_predecessor() {
     let dir = tempfile::tempdir().unwrap();
     let mut up = DevUp::start(&dir.path().join("bank"), &["-n", "1"]).unwrap();
     json(&up.ctl("n1"), &["open", "alice"]);
@@ -228,14 +231,14 @@ fn what_a_killed_dev_up_leaves_behind_is_stopped_by_the_next() {
     assert!(!alive(orphan));
     let ctl = again.ctl("n1");
     assert_eq!(json(&ctl, &["balance", "alice"])["balance"], "0");
-    // The books of a stopped node are verified without changing a byte.
+    // The ledger of a stopped node can be verified offline.
     again.stop().unwrap();
     let verified = json(&ctl, &["verify", "--data-dir", "n1"]);
     assert_eq!((verified["ok"].as_bool(), verified["height"].as_u64()), (Some(true), Some(1)), "{verified}");
 }
 
 #[test]
-fn the_tour_ends_well() {
+fn demo_succeeds() {
     let output = Command::new(program("bankctl").unwrap()).arg("demo").output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success() && text.contains("every step held"), "{output:?}");

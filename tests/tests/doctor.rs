@@ -1,5 +1,4 @@
-//! `bankctl doctor` on a running bank: content when all is well, and each planted defect is found with a remedy.
-#![allow(clippy::unwrap_used)]
+//! `bankctl doctor` reports nothing on a healthy cluster, and finds each injected defect with a remedy.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -7,27 +6,28 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use raftbank_ledger::{Account, Amount, Operation, Request, RequestId};
 use raftbank_tests::binaries::program;
 use raftbank_tests::cluster::{Cluster, Plan, name};
 use rustix::fs::{FlockOperation, flock};
 use serde_json::Value;
 
+use crate::scrub::node_with_sealed_ranges;
+
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Runs it for a node: the exit code and the object.
+/// The exit code and JSON of `doctor` at a node.
 fn doctor(cluster: &Cluster, node: usize) -> (i32, Value) {
     cluster.ctl(node).object(&["doctor"]).unwrap()
 }
 
-/// Runs it where no cluster is.
+/// Runs `bankctl` without a cluster.
 fn run(arguments: &[&str]) -> (i32, Value) {
     let output = Command::new(program("bankctl").unwrap()).args(["-o", "json"]).args(arguments).output().unwrap();
     let object = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
     (output.status.code().unwrap(), object)
 }
 
-/// The findings of one check that are at this level; each but `ok` and `note` has a remedy.
+/// The messages of one check at this level. Also asserts that every warning and problem has a remedy.
 fn found(object: &Value, check: &str, level: &str) -> Vec<String> {
     let findings = object["findings"].as_array().unwrap();
     for finding in findings {
@@ -42,8 +42,8 @@ fn assert_found(object: &Value, check: &str, level: &str) {
     assert!(!found(object, check, level).is_empty(), "no {level} of {check} in {object:#}");
 }
 
-/// Looks until `holds`: members meet, links are noticed to be gone.
-fn eventually(cluster: &Cluster, node: usize, holds: impl Fn(i32, &Value) -> bool) -> Value {
+/// Runs `doctor` until `holds`, because nodes take a moment to notice a change.
+fn wait_for_doctor(cluster: &Cluster, node: usize, holds: impl Fn(i32, &Value) -> bool) -> Value {
     let deadline = Instant::now() + PATIENCE;
     loop {
         let (code, object) = doctor(cluster, node);
@@ -64,17 +64,17 @@ async fn healthy() -> Cluster {
     let cluster = Cluster::start(Plan::stable(3)).await.unwrap();
     (0..3).for_each(|node| chmod(&cluster.data(node), 0o750));
     let versions = |object: &Value| found(object, "cluster.versions", "ok").concat();
-    eventually(&cluster, 0, |code, object| code == 0 && versions(object).starts_with("n1, n2, n3: raftbankd/"));
-    eventually(&cluster, 0, |_, object| !found(object, "cluster.leader", "ok").is_empty());
+    wait_for_doctor(&cluster, 0, |code, object| code == 0 && versions(object).starts_with("n1, n2, n3: raftbankd/"));
+    wait_for_doctor(&cluster, 0, |_, object| !found(object, "cluster.leader", "ok").is_empty());
     cluster
 }
 
 #[tokio::test]
-async fn a_bank_in_order_has_no_problem_and_defects_of_files_are_found() {
+async fn healthy_cluster_passes_and_file_defects_are_found() {
     let cluster = healthy().await;
     let (code, object) = doctor(&cluster, 0);
     assert_eq!((code, &object["ok"], &object["schema"]), (0, &Value::from(true), &Value::from(1)), "{object:#}");
-    // What the machine under the test is like is not the bank's doing.
+    // Findings about the host are outside the test's control.
     let own = ["config.", "data.", "socket.", "relay.", "cluster."];
     for finding in object["findings"].as_array().unwrap() {
         let check = finding["check"].as_str().unwrap();
@@ -128,17 +128,17 @@ async fn a_bank_in_order_has_no_problem_and_defects_of_files_are_found() {
 }
 
 #[tokio::test]
-async fn a_relay_that_is_down_and_members_that_are_away_are_found() {
+async fn stopped_relay_and_members_are_found() {
     let mut cluster = healthy().await;
     cluster.kill_node(2).unwrap();
-    let object = eventually(&cluster, 0, |_, object| !found(object, "cluster.majority", "warning").is_empty());
+    let object = wait_for_doctor(&cluster, 0, |_, object| !found(object, "cluster.majority", "warning").is_empty());
     assert!(found(&object, "cluster.majority", "warning")[0].contains("n3 (last seen"), "{object:#}");
     assert_eq!(object["ok"], true, "{object:#}");
 
     cluster.kill_relay().unwrap();
-    let object = eventually(&cluster, 0, |_, object| !found(object, "relay.link", "problem").is_empty());
+    let object = wait_for_doctor(&cluster, 0, |_, object| !found(object, "relay.link", "problem").is_empty());
     assert_found(&object, "relay.reachable", "problem");
-    eventually(&cluster, 0, |code, object| code == 1 && !found(object, "cluster.majority", "problem").is_empty());
+    wait_for_doctor(&cluster, 0, |code, object| code == 1 && !found(object, "cluster.majority", "problem").is_empty());
 
     cluster.kill_node(0).unwrap();
     let (code, object) = doctor(&cluster, 0);
@@ -147,7 +147,7 @@ async fn a_relay_that_is_down_and_members_that_are_away_are_found() {
 }
 
 #[tokio::test]
-async fn a_member_of_another_bank_is_seen_from_both_sides() {
+async fn genesis_mismatch_is_reported_on_both_sides() {
     let mut cluster = healthy().await;
     cluster.kill_node(2).unwrap();
     fs::remove_dir_all(cluster.data(2)).unwrap();
@@ -158,20 +158,19 @@ async fn a_member_of_another_bank_is_seen_from_both_sides() {
     cluster.init(2).unwrap();
     cluster.start_node(2).unwrap();
 
-    let object = eventually(&cluster, 0, |_, object| !found(object, "cluster.genesis", "problem").is_empty());
+    let object = wait_for_doctor(&cluster, 0, |_, object| !found(object, "cluster.genesis", "problem").is_empty());
     assert!(found(&object, "cluster.genesis", "problem")[0].contains("the relay rejected n3"), "{object:#}");
     let refused = |object: &Value| found(object, "relay.link", "problem").concat().contains("serves another bank");
-    eventually(&cluster, 2, |_, object| refused(object));
+    wait_for_doctor(&cluster, 2, |_, object| refused(object));
     assert!(refused(&status(&cluster, 2)));
 }
 
-/// `status` of a node.
 fn status(cluster: &Cluster, node: usize) -> Value {
     cluster.ctl(node).object(&["status"]).unwrap().1
 }
 
 #[tokio::test]
-async fn a_member_that_comes_back_with_another_folder_says_so_itself() {
+async fn member_with_a_replaced_data_directory_reports_its_rejection() {
     let mut cluster = healthy().await;
     cluster.kill_node(2).unwrap();
     fs::remove_dir_all(cluster.data(2)).unwrap();
@@ -179,41 +178,43 @@ async fn a_member_that_comes_back_with_another_folder_says_so_itself() {
     cluster.start_node(2).unwrap();
 
     let wanted = "n1 and n2 refuse this node: it restarted with a different data directory";
-    let told = |object: &Value| found(object, "cluster.refused", "problem").concat().starts_with(wanted);
-    eventually(&cluster, 2, |code, object| code == 1 && told(object));
-    assert!(told(&status(&cluster, 2)));
-    eventually(&cluster, 0, |_, object| found(object, "cluster.refuses", "problem").concat().contains("refuses n3"));
+    let reports = |object: &Value| found(object, "cluster.refused", "problem").concat().starts_with(wanted);
+    wait_for_doctor(&cluster, 2, |code, object| code == 1 && reports(object));
+    assert!(reports(&status(&cluster, 2)));
+    wait_for_doctor(&cluster, 0, |_, object| {
+        found(object, "cluster.refuses", "problem").concat().contains("refuses n3")
+    });
     let log = fs::read_to_string(cluster.file("n3.log")).unwrap();
     assert_eq!(log.matches("refuse this node").count(), 1, "{log}");
 }
 
 #[tokio::test]
-async fn who_stands_still_says_so_itself() {
+async fn stalled_follower_reports_its_own_lag() {
     let mut cluster = healthy().await;
     let leader = cluster.leader().await.unwrap();
     let (follower, other) = ((leader + 1) % 3, (leader + 2) % 3);
     let ctl = cluster.ctl(leader);
     ctl.text(&["link", "cut", &name(leader), &name(follower)]).unwrap();
     ctl.text(&["open", "alice"]).unwrap();
-    let told = |object: &Value, check| found(object, check, "problem").concat();
-    // The leader is heard no more after a moment.
+    let reports = |object: &Value, check| found(object, check, "problem").concat();
+    // The follower's election timeout must expire first.
     let alone = format!("this node has no contact with a leader, although it receives messages from {} (", name(other));
-    eventually(&cluster, follower, |code, object| {
-        let behind = told(object, "cluster.behind").contains("it is stalled");
-        code == 1 && behind && told(object, "cluster.leader").starts_with(&alone)
+    wait_for_doctor(&cluster, follower, |code, object| {
+        let behind = reports(object, "cluster.behind").contains("it is stalled");
+        code == 1 && behind && reports(object, "cluster.leader").starts_with(&alone)
     });
     ctl.text(&["link", "clear"]).unwrap();
-    eventually(&cluster, follower, |code, _| code == 0);
+    wait_for_doctor(&cluster, follower, |code, _| code == 0);
 
     cluster.kill_node(follower).unwrap();
     cluster.kill_node(other).unwrap();
-    let alone = |object: &Value| told(object, "cluster.majority").contains("without this node: 1 of 3");
-    eventually(&cluster, leader, |code, object| code == 1 && alone(object));
+    let alone = |object: &Value| reports(object, "cluster.majority").contains("without this node: 1 of 3");
+    wait_for_doctor(&cluster, leader, |code, object| code == 1 && alone(object));
     assert!(alone(&status(&cluster, leader)));
 }
 
 #[test]
-fn a_full_disk_in_memory_is_found_without_a_node() {
+fn full_tmpfs_is_found_without_a_node() {
     let dir = tempfile::tempdir().unwrap();
     let small = dir.path().join("small");
     fs::create_dir(&small).unwrap();
@@ -242,7 +243,7 @@ fn a_full_disk_in_memory_is_found_without_a_node() {
 }
 
 #[test]
-fn where_nothing_is_set_up_it_says_so() {
+fn missing_installation_is_reported() {
     let dir = tempfile::tempdir().unwrap();
     let socket = dir.path().join("no.sock");
     let (code, object) = run(&["--socket", socket.to_str().unwrap(), "doctor"]);
@@ -255,7 +256,7 @@ fn where_nothing_is_set_up_it_says_so() {
 }
 
 #[test]
-fn a_pipe_in_the_place_of_a_configuration_holds_nothing_up() {
+fn fifo_as_configuration_does_not_block() {
     let dir = tempfile::tempdir().unwrap();
     let pipe = dir.path().join("n1.toml");
     assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
@@ -277,18 +278,10 @@ fn a_pipe_in_the_place_of_a_configuration_holds_nothing_up() {
 }
 
 #[tokio::test]
-async fn on_a_stopped_node_it_finds_each_missing_range_and_says_how_to_start() {
-    let environment = [("RAFTBANKD_STORAGE__RANGE_BYTES".to_owned(), "4096".to_owned())].into();
-    let mut cluster = Cluster::start(Plan { environment, ..Plan::stable(1) }).await.unwrap();
-    cluster.leader().await.unwrap();
-    for number in 0..30 {
-        let (account, amount) = (Account::parse("a0").unwrap(), Amount::new(1).unwrap().into());
-        let credit = Operation::Credit { account, amount, memo: "m".repeat(100) };
-        let request = Request::new(RequestId::parse(&format!("c{number}")).unwrap(), credit).unwrap();
-        cluster.node(0).write(&request).await.unwrap();
-    }
+async fn stopped_node_gets_start_advice_and_missing_ranges_are_found() {
+    let mut cluster = node_with_sealed_ranges(&[]).await;
     cluster.stop_node(0).await.unwrap();
-    // Under a name that the socket does not lead to.
+    // A name that `doctor` cannot derive from the socket path.
     let (config, data, aside) = (cluster.file("other.toml"), cluster.data(0), cluster.file("aside"));
     fs::rename(cluster.config(0), &config).unwrap();
     let finding = |check: &str| {

@@ -1,5 +1,4 @@
-//! Partitions, cut links and frozen leaders, with real processes and a real relay.
-#![allow(clippy::unwrap_used)]
+//! Partitions, cut links and paused leaders, with real processes and a real relay.
 
 use std::time::{Duration, Instant};
 
@@ -12,7 +11,7 @@ use raftbank_tests::history::{self, History};
 use raftbank_tests::load::{Attempt, Fate, Load, LoadPlan, moment, transfer, write};
 use raftbank_tests::long;
 
-/// Long enough for a node to notice that nobody hears it, short enough to wait for.
+/// Long enough for a node to notice that it is isolated.
 const SHORT: Duration = Duration::from_secs(1);
 
 async fn cluster(nodes: usize) -> Cluster {
@@ -43,20 +42,20 @@ async fn must_pay(cluster: &Cluster, node: usize, id: &str, amount: u64) -> Atte
 }
 
 #[tokio::test]
-async fn a_leader_alone_refuses_and_the_majority_goes_on() {
+async fn isolated_leader_refuses_while_the_quorum_continues() {
     let mut cluster = cluster(3).await;
     let old = cluster.leader().await.unwrap();
     let majority = others(&cluster, old);
     let mut attempts = vec![must_pay(&cluster, old, "before", 1).await];
     partition(&cluster, &[&[old], &majority]).await.unwrap();
 
-    // Both a write and a read at the lonely leader end, within their timeout, without an effect that anyone can see.
+    // A write and a read at the isolated leader both fail within their timeout, with no visible effect.
     let mut minority = Vec::new();
     for round in 0..3 {
         let id = format!("minority-{round}");
         let node = cluster.node(old).within(SHORT);
-        let written = node.write(&transfer(&id, "a0", "a1", 100).unwrap()).await.expect_err("no majority");
-        let read = node.balance("a1", false).await.expect_err("no majority");
+        let written = node.write(&transfer(&id, "a0", "a1", 100).unwrap()).await.expect_err("no quorum");
+        let read = node.balance("a1", false).await.expect_err("no quorum");
         for error in [&written, &read] {
             assert!([FailKind::NotExecuted, FailKind::Unknown].contains(&error.kind), "a minority answered {error:?}");
         }
@@ -71,7 +70,7 @@ async fn a_leader_alone_refuses_and_the_majority_goes_on() {
     heal(&cluster).await.unwrap();
     cluster.converged().await.unwrap();
     assert_eq!(cluster.node(old).balance("a1", false).await.unwrap().state.balance, 1_000_006);
-    // What was unknown is resolved by its id; what was not executed never was.
+    // A retry resolves each unknown outcome, and a request reported as not executed must be absent.
     let now = moment();
     for (id, kind) in minority {
         if kind == FailKind::Unknown {
@@ -84,10 +83,10 @@ async fn a_leader_alone_refuses_and_the_majority_goes_on() {
 }
 
 #[tokio::test]
-async fn a_leader_that_slept_never_answers_with_the_old_value() {
+async fn resumed_leader_never_serves_a_stale_read() {
     let mut cluster = cluster(3).await;
     let mut paid = 0;
-    let mut answers = 0;
+    let mut responses = 0;
     for round in 0..5 {
         let old = cluster.leader().await.unwrap();
         let awake = others(&cluster, old);
@@ -97,7 +96,8 @@ async fn a_leader_that_slept_never_answers_with_the_old_value() {
         cluster.leader_among(&awake).await.unwrap();
         must_pay(&cluster, awake[0], &format!("asleep-{round}"), 1).await;
         paid += 1;
-        // Some reads wait for the sleeper before it wakes, others come afterwards; all began after the write was known.
+        // Some reads are queued while the leader is paused and others arrive later. All begin after the write was
+        // acknowledged.
         let reads: Vec<_> = (0..40_u64)
             .map(|number| {
                 let node = node.clone();
@@ -110,17 +110,17 @@ async fn a_leader_that_slept_never_answers_with_the_old_value() {
         tokio::time::sleep(Duration::from_millis(50)).await;
         cluster.resume(old).unwrap();
         for read in reads {
-            // A refusal is no lie.
+            // An error is acceptable; a stale value is not.
             if let Ok(found) = read.await.unwrap() {
                 assert_eq!(found.state.balance, 1_000_000 + paid, "round {round}: a stale read\n{}", cluster.logs());
-                answers += 1;
+                responses += 1;
             }
         }
     }
     let read = cluster.node(0).balance("a1", false).await.unwrap().state.balance;
     assert_eq!(read, 1_000_005);
-    println!("{answers} of 200 reads were answered");
-    assert!(answers > 0, "nothing was tested");
+    println!("{responses} of 200 reads were answered");
+    assert!(responses > 0, "nothing was tested");
 }
 
 #[tokio::test]
@@ -139,24 +139,24 @@ async fn many_clients_share_blocks() {
 }
 
 #[tokio::test]
-async fn a_retry_after_a_lost_reply_gets_the_first_place() {
+async fn retry_after_a_lost_response_returns_the_original_position() {
     let mut cluster = cluster(3).await;
     for round in 0..20 {
         let leader = cluster.leader().await.unwrap();
-        let asked = others(&cluster, leader)[0];
-        // The leader hears the node that is asked, and its answers are dropped.
-        cut(&cluster, leader, asked, true).await.unwrap();
+        let follower = others(&cluster, leader)[0];
+        // The leader receives the follower's request, but its responses are dropped.
+        cut(&cluster, leader, follower, true).await.unwrap();
         let id = format!("lost-{round}");
-        let lost = pay(&cluster, asked, &id, 1, SHORT).await;
+        let lost = pay(&cluster, follower, &id, 1, SHORT).await;
         clear(&cluster).await.unwrap();
         cluster.converged().await.unwrap();
-        let chain = history::blocks(&cluster.node(asked)).await.unwrap();
-        let place = chain.iter().enumerate().find_map(|(height, bytes)| {
+        let chain = history::blocks(&cluster.node(follower)).await.unwrap();
+        let position = chain.iter().enumerate().find_map(|(height, bytes)| {
             let entries = Block::decode(bytes).unwrap().entries;
             entries.iter().position(|entry| entry.request.id.as_str() == id).map(|index| (height, index))
         });
-        let (Fate::Unknown, Some((height, index))) = (&lost.fate, place) else {
-            // The node had noticed too early, or was answered after all.
+        let (Fate::Unknown, Some((height, index))) = (&lost.fate, position) else {
+            // The follower noticed the cut too early, or got a response after all.
             continue;
         };
         let expected = Fate::Acknowledged {
@@ -169,7 +169,7 @@ async fn a_retry_after_a_lost_reply_gets_the_first_place() {
             assert_eq!(pay(&cluster, node, &id, 1, TIMEOUT).await.fate, expected, "at {}", name(node));
         }
         // The same id with other content is refused, and changes nothing.
-        let other = pay(&cluster, asked, &id, 2, TIMEOUT).await.fate;
+        let other = pay(&cluster, follower, &id, 2, TIMEOUT).await.fate;
         assert!(matches!(&other, Fate::Surprise(reply) if reply.contains("id_reused")), "{other:?}");
         history::check(&mut cluster, &vec![lost].into()).await.unwrap();
         return;
@@ -186,12 +186,12 @@ async fn five_nodes_serve_through_one_hub() {
     for (round, hub) in [first, (first + 1) % 5, (first + 3) % 5].into_iter().enumerate() {
         cluster.converged().await.unwrap();
         let leaves = others(&cluster, hub);
-        for (place, &a) in leaves.iter().enumerate() {
-            for &b in &leaves[place + 1..] {
+        for (position, &a) in leaves.iter().enumerate() {
+            for &b in &leaves[position + 1..] {
                 cut(&cluster, a, b, false).await.unwrap();
             }
         }
-        // Only the hub reaches a majority. An old leader keeps its role until it has noticed that.
+        // Only the hub reaches a quorum. The old leader keeps its role until it notices that.
         let deadline = Instant::now() + PATIENCE;
         while cluster.leader().await.unwrap() != hub {
             assert!(Instant::now() < deadline, "{} does not lead\n{}", name(hub), cluster.logs());
@@ -208,17 +208,17 @@ async fn five_nodes_serve_through_one_hub() {
 }
 
 #[tokio::test]
-async fn a_node_behind_a_one_way_cut_disturbs_nobody() {
+async fn one_way_cut_does_not_depose_the_leader() {
     let mut cluster = Cluster::start(Plan::stable(3)).await.unwrap();
-    for (round, hears) in [false, true].into_iter().enumerate() {
+    for (round, receives) in [false, true].into_iter().enumerate() {
         cluster.converged().await.unwrap();
         let leader = cluster.leader().await.unwrap();
-        let outcast = others(&cluster, leader)[0];
-        for node in others(&cluster, outcast) {
-            let (from, to) = if hears { (outcast, node) } else { (node, outcast) };
+        let isolated = others(&cluster, leader)[0];
+        for node in others(&cluster, isolated) {
+            let (from, to) = if receives { (isolated, node) } else { (node, isolated) };
             cut(&cluster, from, to, true).await.unwrap();
         }
-        // It misses its leader, or nobody hears it: several election timeouts pass, and nothing may come of them.
+        // The node cannot receive, or cannot send. Several election timeouts pass, and none may depose the leader.
         let before = cluster.status(leader).await.unwrap();
         let rest = Duration::from_millis(20);
         let load = Load::start(&LoadPlan { clients: 3, rest, ..LoadPlan::new(&cluster, format!("oneway-{round}")) });
@@ -232,7 +232,7 @@ async fn a_node_behind_a_one_way_cut_disturbs_nobody() {
         clear(&cluster).await.unwrap();
         let attempts = load.finish().await.unwrap();
         let healed = cluster.converged().await.unwrap();
-        println!("hears: {hears}: term {} before, {} healed", before.term, healed.term);
+        println!("receives: {receives}: term {} before, {} healed", before.term, healed.term);
         history::check(&mut cluster, &attempts).await.unwrap();
     }
 }

@@ -1,6 +1,4 @@
-//! The gateway as programs meet it: who may do what, what a write is answered with, what listeners hear, and what strangers
-//! can do to others.
-#![allow(clippy::unwrap_used)]
+//! The HTTP gateway: permissions, responses to writes, event streams, and resistance to hostile clients.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader, Read, Write};
@@ -17,11 +15,11 @@ use serde_json::{Value, json};
 const ROLES: [&str; 6] = ["read", "pay", "cash", "approve", "audit", "operate"];
 const ALL: &str = "read pay cash approve audit operate";
 
-async fn bank() -> (Cluster, Gateway) {
-    bank_of(Plan::new(1)).await
+async fn start() -> (Cluster, Gateway) {
+    start_with(Plan::new(1)).await
 }
 
-async fn bank_of(plan: Plan) -> (Cluster, Gateway) {
+async fn start_with(plan: Plan) -> (Cluster, Gateway) {
     let cluster = Cluster::start(plan).await.unwrap();
     let gateway = Gateway::start(&cluster).await.unwrap();
     (cluster, gateway)
@@ -35,7 +33,7 @@ fn hold(from: &str, four_eyes: bool) -> Value {
     json!({ "from": from, "to": "a1", "amount": "1", "expires_in_s": 100, "four_eyes": four_eyes })
 }
 
-/// What is asked, and who may. ROLE stands for the role that asks.
+/// Each endpoint with a body and the roles that may call it. `ROLE` is replaced by the caller's role.
 fn endpoints() -> Vec<(&'static str, Option<Value>, &'static str)> {
     let linked = |from: &str| Some(json!({ "transfers": [transfer("a0", "a1", 1), transfer(from, "a2", 1)] }));
     let batch = |from: &str| {
@@ -116,7 +114,7 @@ fn endpoints() -> Vec<(&'static str, Option<Value>, &'static str)> {
     ]
 }
 
-/// What all of it is about.
+/// Creates the requests that the endpoints refer to.
 fn prepare(gateway: &Gateway) {
     let roles = ALL.replace(' ', ",");
     let token = gateway.token(&["add", "somebody", "--role", &roles]).unwrap();
@@ -126,12 +124,12 @@ fn prepare(gateway: &Gateway) {
         ("/v1/holds", "plain", hold("a0", false)),
         ("/v1/holds", "eyes", hold("a0", true)),
     ] {
-        let answer = gateway.write(&token, path, id, &body).unwrap();
-        assert_eq!(answer.status, 201, "{answer:?}");
+        let response = gateway.write(&token, path, id, &body).unwrap();
+        assert_eq!(response.status, 201, "{response:?}");
     }
 }
 
-/// Tokens that count already.
+/// Adds tokens and waits until the gateway has loaded them.
 fn tokens(gateway: &Gateway, names: &[(&str, &[&str])]) -> Vec<String> {
     let add = |(name, arguments): &(&str, &[&str])| gateway.token(&[&["add", name], *arguments].concat()).unwrap();
     let made: Vec<String> = names.iter().map(add).collect();
@@ -142,14 +140,14 @@ fn tokens(gateway: &Gateway, names: &[(&str, &[&str])]) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn every_role_can_do_what_it_is_for_and_nothing_else() {
-    let (_cluster, gateway) = bank_of(Plan { level: 3, ..Plan::new(1) }).await;
+async fn each_role_is_permitted_exactly_its_endpoints() {
+    let (_cluster, gateway) = start_with(Plan { level: 3, ..Plan::new(1) }).await;
     prepare(&gateway);
     let arguments: Vec<[&str; 2]> = ROLES.iter().map(|role| ["--role", *role]).collect();
     let names: Vec<(&str, &[&str])> = ROLES.iter().zip(&arguments).map(|(role, args)| (*role, &args[..])).collect();
     let secrets = tokens(&gateway, &names);
     let mut wrong = Vec::new();
-    for (at, (what, body, may)) in endpoints().into_iter().enumerate() {
+    for (at, (what, body, permitted)) in endpoints().into_iter().enumerate() {
         let ask = |token: &str, role: &str| {
             let body = body.as_ref().map(|body| body.to_string().replace("ROLE", role).parse::<Value>().unwrap());
             let id = format!("{role}-{at}");
@@ -157,23 +155,23 @@ async fn every_role_can_do_what_it_is_for_and_nothing_else() {
         };
         assert_eq!(["", "raftbank_wrong"].map(|token| ask(token, "nobody").status), [401, 401], "{what}");
         for (role, secret) in ROLES.iter().zip(&secrets) {
-            let answer = ask(secret, role);
-            // Each payment of a batch has an answer of its own.
-            let status = answer.json["results"][0]["status"].as_u64().unwrap_or(answer.status.into());
-            assert!(status < 500, "{what} by {role}: {answer:?}");
-            if (status != 403) != may.split(' ').any(|allowed| allowed == *role) {
-                wrong.push(format!("{what} by {role}: {}", answer.text));
+            let response = ask(secret, role);
+            // Each transfer of a batch has its own status.
+            let status = response.json["results"][0]["status"].as_u64().unwrap_or(response.status.into());
+            assert!(status < 500, "{what} by {role}: {response:?}");
+            if (status != 403) != permitted.split(' ').any(|allowed| allowed == *role) {
+                wrong.push(format!("{what} by {role}: {}", response.text));
             }
         }
-        // Wrong secrets of one address are counted by the second.
+        // Stay below the per-second limit on wrong secrets from one address.
         std::thread::sleep(Duration::from_millis(100));
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
 #[tokio::test]
-async fn the_table_of_roles_has_all_that_is_described() {
-    let (_cluster, gateway) = bank().await;
+async fn role_table_covers_every_documented_endpoint() {
+    let (_cluster, gateway) = start().await;
     let description = gateway.ask("", "GET /openapi.json", &[], None).unwrap().json;
     assert_eq!(description["openapi"], "3.1.0");
     let mut described = BTreeSet::new();
@@ -182,20 +180,21 @@ async fn the_table_of_roles_has_all_that_is_described() {
             described.insert(format!("{} {path}", method.to_uppercase()));
         }
     }
-    let is_it = |endpoint: &str, asked: &str| {
-        let asked = asked.split('?').next().unwrap();
-        let (endpoint, asked): (Vec<&str>, Vec<&str>) = (endpoint.split('/').collect(), asked.split('/').collect());
-        endpoint.len() == asked.len()
-            && endpoint.iter().zip(asked).all(|(part, asked)| part.starts_with('{') || *part == asked)
+    let is_route = |endpoint: &str, requested: &str| {
+        let requested = requested.split('?').next().unwrap();
+        let (endpoint, requested): (Vec<&str>, Vec<&str>) =
+            (endpoint.split('/').collect(), requested.split('/').collect());
+        endpoint.len() == requested.len()
+            && endpoint.iter().zip(requested).all(|(part, requested)| part.starts_with('{') || *part == requested)
     };
-    described.retain(|endpoint| !endpoints().iter().any(|(asked, ..)| is_it(endpoint, asked)));
-    // It has a test of its own.
+    described.retain(|endpoint| !endpoints().iter().any(|(requested, ..)| is_route(endpoint, requested)));
+    // The event stream has its own tests.
     assert_eq!(described.into_iter().collect::<Vec<_>>(), ["GET /v1/events"]);
 }
 
 #[tokio::test]
-async fn a_limited_token_sees_and_pays_from_its_accounts_alone() {
-    let (_cluster, gateway) = bank().await;
+async fn scoped_token_reads_and_debits_only_its_accounts() {
+    let (_cluster, gateway) = start().await;
     prepare(&gateway);
     let of_a1 = ["--role", "pay", "--account", "a1", "--up-to", "10", "--ids", "shop:"];
     let secrets = tokens(&gateway, &[("shop", &of_a1), ("other", &["--role", "pay,audit", "--account", "a2"])]);
@@ -224,25 +223,25 @@ async fn a_limited_token_sees_and_pays_from_its_accounts_alone() {
     }
     let stolen = gateway.write(other, "/v1/transfers", "shop:4", &transfer("a2", "a0", 1)).unwrap();
     assert_eq!(stolen.code(), "id_not_permitted");
-    // Whoever pays somebody does not learn what that one has.
+    // The payer does not learn the payee's balance.
     let paid = gateway.write(shop, "/v1/transfers", "shop:1", &transfer("a1", "a0", 10)).unwrap();
     assert_eq!(paid.json["balances"].as_object().unwrap().keys().collect::<Vec<_>>(), ["a1"]);
-    // A refund debits whoever was paid: a0 paid a1 here.
-    let back =
+    // A refund debits the payee: a0 paid a1 here.
+    let refund =
         |token: &str, id: &str, body: Value| gateway.write(token, "/v1/requests/paid/reverse", id, &body).unwrap();
-    let foreign = back(other, "x5", json!({ "amount": 5 }));
-    assert!(foreign.status == 403 && !foreign.text.contains("a1"), "a guessed id tells no names: {foreign:?}");
-    assert_eq!(back(shop, "shop:5", json!({ "amount": 5 })).status, 201);
-    assert_eq!(back(shop, "shop:6", json!({ "amount": 6 })).status, 201);
-    assert_eq!(back(shop, "shop:7", json!({})).code(), "above_limit", "89 are left");
+    let foreign = refund(other, "x5", json!({ "amount": 5 }));
+    assert!(foreign.status == 403 && !foreign.text.contains("a1"), "a guessed id reveals no account: {foreign:?}");
+    assert_eq!(refund(shop, "shop:5", json!({ "amount": 5 })).status, 201);
+    assert_eq!(refund(shop, "shop:6", json!({ "amount": 6 })).status, 201);
+    assert_eq!(refund(shop, "shop:7", json!({})).code(), "above_limit", "89 are left");
     let mut listener = gateway.listen(shop, 0, None).unwrap();
-    let heard: Vec<Value> = (0..5).map(|_| listener.next_event().unwrap().unwrap()["id"].clone()).collect();
-    assert_eq!(heard[2..], ["paid", "plain", "eyes"], "only what is about a1");
+    let received: Vec<Value> = (0..5).map(|_| listener.next_event().unwrap().unwrap()["id"].clone()).collect();
+    assert_eq!(received[2..], ["paid", "plain", "eyes"], "only what is about a1");
 }
 
 #[tokio::test]
-async fn a_write_is_done_once_and_says_how_it_ended() {
-    let (mut cluster, gateway) = bank().await;
+async fn writes_are_idempotent_and_report_their_outcome() {
+    let (mut cluster, gateway) = start().await;
     let token = &tokens(&gateway, &[("dev", &["--role", "pay,cash"])])[0];
     let pay = |id: &str, body: &Value| gateway.write(token, "/v1/transfers", id, body).unwrap();
     let (body, other) = (transfer("a0", "a1", 5), transfer("a0", "a1", 6));
@@ -250,9 +249,9 @@ async fn a_write_is_done_once_and_says_how_it_ended() {
     assert_eq!((first.status, again.status, &again.json["duplicate"]), (201, 200, &json!(true)));
     assert_eq!(first.json["height"], again.json["height"]);
     assert_eq!((pay("o-1", &other).status, pay("o-1", &other).code().to_owned()), (409, "id_reused".to_owned()));
-    let poor = pay("o-2", &transfer("a0", "a1", 1_000_000_000));
+    let overdrawn = pay("o-2", &transfer("a0", "a1", 1_000_000_000));
     assert_eq!(
-        (poor.status, poor.code(), poor.headers["content-type"].as_str()),
+        (overdrawn.status, overdrawn.code(), overdrawn.headers["content-type"].as_str()),
         (422, "insufficient_funds", "application/problem+json")
     );
     for (what, headers, body, code) in [
@@ -274,22 +273,22 @@ async fn a_write_is_done_once_and_says_how_it_ended() {
         ("GET /v1/nothing", vec![], None, "not_found"),
         ("PUT /v1/transfers", vec![], None, "wrong_method"),
     ] {
-        let answer = gateway.ask(token, what, &headers, body.as_ref()).unwrap();
+        let response = gateway.ask(token, what, &headers, body.as_ref()).unwrap();
         let status = match code {
             "unknown_account" | "unknown_request" | "not_found" => 404,
             "wrong_method" => 405,
             _ => 400,
         };
-        assert_eq!((answer.code(), answer.status), (code, status), "{what}");
+        assert_eq!((response.code(), response.status), (code, status), "{what}");
     }
-    // What is left goes back, and the same id stands for the same refund.
-    let back = |id: &str, body: Value| gateway.write(token, "/v1/requests/o-1/reverse", id, &body).unwrap();
-    assert_eq!(back("b-1", json!({ "amount": 2 })).status, 201);
-    assert_eq!(back("b-1", json!({})).code(), "id_reused", "a part is not the rest");
-    let rest = [back("b-2", json!({})), back("b-2", json!({})), back("b-3", json!({}))];
-    assert_eq!(rest.each_ref().map(|answer| answer.status), [201, 200, 422], "{rest:?}");
+    // Without an amount the remainder is refunded, and a retry is a duplicate.
+    let refund = |id: &str, body: Value| gateway.write(token, "/v1/requests/o-1/reverse", id, &body).unwrap();
+    assert_eq!(refund("b-1", json!({ "amount": 2 })).status, 201);
+    assert_eq!(refund("b-1", json!({})).code(), "id_reused", "a part is not the rest");
+    let rest = [refund("b-2", json!({})), refund("b-2", json!({})), refund("b-3", json!({}))];
+    assert_eq!(rest.each_ref().map(|response| response.status), [201, 200, 422], "{rest:?}");
     assert_eq!(rest[2].code(), "exceeds_original");
-    assert_eq!(back("b-4", json!({ "amount": "x" })).code(), "bad_amount");
+    assert_eq!(refund("b-4", json!({ "amount": "x" })).code(), "bad_amount");
     cluster.kill_node(0).unwrap();
     // A write sent before the gateway sees the connection close has an unknown outcome (504). A read makes it look.
     assert_eq!(gateway.ask(token, "GET /v1/requests/o-1", &[], None).unwrap().status, 503);
@@ -301,8 +300,8 @@ async fn a_write_is_done_once_and_says_how_it_ended() {
 }
 
 #[tokio::test]
-async fn an_amount_counts_what_the_payer_does_whatever_was_asked_before() {
-    let (_cluster, gateway) = bank_of(Plan { assets: &["EUR", "USD"], ..Plan::new(1) }).await;
+async fn amounts_use_the_payers_asset_regardless_of_earlier_requests() {
+    let (_cluster, gateway) = start_with(Plan { assets: &["EUR", "USD"], ..Plan::new(1) }).await;
     let token = &tokens(&gateway, &[("dev", &["--role", "pay"])])[0];
     let pay = |id: &str, from, to| gateway.write(token, "/v1/transfers", id, &transfer(from, to, 1)).unwrap();
     assert_eq!(pay("dollars", "a1", "a3").status, 201);
@@ -317,8 +316,8 @@ async fn an_amount_counts_what_the_payer_does_whatever_was_asked_before() {
 }
 
 #[tokio::test]
-async fn a_node_that_is_cut_off_does_not_say_where_the_chain_ends() {
-    let (cluster, gateway) = bank_of(Plan::new(3)).await;
+async fn isolated_node_does_not_deny_that_a_block_exists() {
+    let (cluster, gateway) = start_with(Plan::new(3)).await;
     let token = &tokens(&gateway, &[("eye", &["--role", "read"])])[0];
     partition(&cluster, &[&[0], &[1], &[2]]).await.unwrap();
     let status = |height| gateway.ask(token, &format!("GET /v1/blocks/{height}"), &[], None).unwrap().status;
@@ -326,8 +325,8 @@ async fn a_node_that_is_cut_off_does_not_say_where_the_chain_ends() {
 }
 
 #[tokio::test]
-async fn the_gateway_turns_to_each_new_leader() {
-    let (cluster, gateway) = bank_of(Plan::stable(3)).await;
+async fn gateway_follows_each_new_leader() {
+    let (cluster, gateway) = start_with(Plan::stable(3)).await;
     let token = &tokens(&gateway, &[("eye", &["--role", "read"])])[0];
     for node in [2, 1, 0] {
         let deadline = Instant::now() + PATIENCE;
@@ -339,8 +338,8 @@ async fn the_gateway_turns_to_each_new_leader() {
 }
 
 #[tokio::test]
-async fn pages_lead_through_everything_once() {
-    let (_cluster, gateway) = bank().await;
+async fn pagination_returns_every_row_once() {
+    let (_cluster, gateway) = start().await;
     let token = &tokens(&gateway, &[("dev", &["--role", "pay"])])[0];
     let listed = || gateway.ask(token, "GET /v1/accounts", &[], None).unwrap().json["accounts"][0]["balance"].clone();
     assert_eq!(listed(), "1000000");
@@ -353,7 +352,7 @@ async fn pages_lead_through_everything_once() {
         .collect();
     let batch = gateway.ask(token, "POST /v1/transfers/batch", &[], Some(&json!({ "transfers": rows }))).unwrap();
     assert!(batch.json["results"].as_array().unwrap().iter().all(|row| row["outcome"] == "committed"), "{batch:?}");
-    // More bytes than a node takes at a time.
+    // More bytes than fit into one request to a node.
     let long: Vec<Value> = (0..4_000)
         .map(|at| json!({ "id": format!("long{at}"), "from": "a2", "to": "a3", "amount": 1, "memo": "x".repeat(256) }))
         .collect();
@@ -369,7 +368,7 @@ async fn pages_lead_through_everything_once() {
             all.extend(found.clone());
             match &page.json["next"] {
                 Value::Null => return all,
-                place => next = format!("&{cursor}={}", place.to_string().trim_matches('"')),
+                position => next = format!("&{cursor}={}", position.to_string().trim_matches('"')),
             }
         }
     };
@@ -387,11 +386,11 @@ async fn pages_lead_through_everything_once() {
 }
 
 #[tokio::test]
-async fn a_listener_misses_nothing_and_hears_nothing_twice() {
-    let (_cluster, gateway) = bank().await;
+async fn event_stream_has_no_gaps_or_duplicates() {
+    let (_cluster, gateway) = start().await;
     let secrets = tokens(&gateway, &[("dev", &["--role", "pay"]), ("ear", &["--role", "read"])]);
-    let [token, ear] = [0, 1].map(|at| secrets[at].as_str());
-    let mut live = gateway.listen(ear, 0, None).unwrap();
+    let [token, reader] = [0, 1].map(|at| secrets[at].as_str());
+    let mut live = gateway.listen(reader, 0, None).unwrap();
     let brief = json!({ "from": "a0", "to": "a1", "amount": "7", "expires_in_s": 1 });
     assert_eq!(gateway.write(token, "/v1/holds", "brief", &brief).unwrap().status, 201);
     assert_eq!(gateway.write(token, "/v1/holds", "long", &hold("a0", false)).unwrap().status, 201);
@@ -404,15 +403,15 @@ async fn a_listener_misses_nothing_and_hears_nothing_twice() {
             gateway.write(token, "/v1/transfers", &format!("t{at}"), &transfer("a0", "a1", 1)).unwrap().status,
             201
         );
-        let answered = Instant::now();
+        let acknowledged = Instant::now();
         while live.next_event().unwrap().unwrap()["id"] != json!(format!("t{at}")) {}
-        delays.push((answered.elapsed(), begun.elapsed()));
+        delays.push((acknowledged.elapsed(), begun.elapsed()));
     }
     delays.sort_unstable();
     eprintln!("an event comes {:?} after the answer to its write (median)", delays[10].0);
-    // All of it again, from each place on.
+    // Replay the stream from every cursor.
     let read = |last: Option<&str>| {
-        let (mut listener, mut all) = (gateway.listen(ear, 0, last).unwrap(), Vec::new());
+        let (mut listener, mut all) = (gateway.listen(reader, 0, last).unwrap(), Vec::new());
         while all.last().is_none_or(|(_, event): &(String, Value)| event["id"] != "t19") {
             let event = listener.next_event().unwrap().unwrap();
             all.push((listener.id.clone(), event));
@@ -428,7 +427,7 @@ async fn a_listener_misses_nothing_and_hears_nothing_twice() {
     for at in 0..all.len() - 1 {
         assert_eq!(read(Some(&all[at].0)), all[at + 1..], "behind {}", all[at].0);
     }
-    // Whoever loses the token hears no more.
+    // Revoking the token ends its stream.
     gateway.token(&["revoke", "ear"]).unwrap();
     let revoked = Instant::now();
     while live.next_event().unwrap().is_some() {}
@@ -438,8 +437,8 @@ async fn a_listener_misses_nothing_and_hears_nothing_twice() {
 }
 
 #[tokio::test]
-async fn a_listener_that_is_cut_off_before_its_first_event_misses_nothing() {
-    let (_cluster, gateway) = bank().await;
+async fn stream_resumes_from_its_greeting_without_a_gap() {
+    let (_cluster, gateway) = start().await;
     let token = &tokens(&gateway, &[("dev", &["--role", "pay"])])[0];
     let mut stream = gateway.connect().unwrap();
     write!(stream, "GET /v1/events HTTP/1.0\r\nauthorization: Bearer {token}\r\n\r\n").unwrap();
@@ -451,8 +450,8 @@ async fn a_listener_that_is_cut_off_before_its_first_event_misses_nothing() {
 }
 
 #[tokio::test]
-async fn a_listener_holds_up_no_payment_however_many_accounts_a_block_changes() {
-    let (_cluster, gateway) = bank_of(Plan { accounts: 400, ..Plan::new(1) }).await;
+async fn event_stream_does_not_block_large_batches() {
+    let (_cluster, gateway) = start_with(Plan { accounts: 400, ..Plan::new(1) }).await;
     let token = &tokens(&gateway, &[("dev", &["--role", "pay"])])[0];
     let mut listener = gateway.listen(token, 1, None).unwrap();
     for round in 0..5 {
@@ -466,14 +465,14 @@ async fn a_listener_holds_up_no_payment_however_many_accounts_a_block_changes() 
 }
 
 #[tokio::test]
-async fn a_listener_hears_the_majority_whichever_node_is_cut_off_or_frozen() {
-    let (mut cluster, gateway) = bank_of(Plan::new(3)).await;
+async fn event_stream_survives_any_isolated_or_paused_node() {
+    let (mut cluster, gateway) = start_with(Plan::new(3)).await;
     let token = &tokens(&gateway, &[("ear", &["--role", "read"])])[0];
     let mut listener = gateway.listen(token, 1, None).unwrap();
     for (round, away) in [0, 1, 2, 0, 1, 2].into_iter().enumerate() {
         let (others, is_cut) = ([(away + 1) % 3, (away + 2) % 3], round < 3);
         if is_cut { partition(&cluster, &[&[away], &others]).await } else { cluster.pause(away) }.unwrap();
-        // Past the gateway: no payment of its own shows it that a node is away.
+        // Bypass the gateway, so that no write of its own reveals that a node is unreachable.
         let (leader, id) = (cluster.leader_among(&others).await.unwrap(), format!("round-{round}"));
         cluster.node(leader).within(PATIENCE).write(&load::transfer(&id, "a0", "a1", 1).unwrap()).await.unwrap();
         assert_eq!(listener.next_event().unwrap().unwrap()["id"], id);
@@ -483,17 +482,18 @@ async fn a_listener_hears_the_majority_whichever_node_is_cut_off_or_frozen() {
 }
 
 #[tokio::test]
-async fn strangers_harm_nobody() {
+async fn hostile_clients_do_not_affect_others() {
     // The usual soft limit of 1,024 descriptors is too low, for this process and for the gateway, which inherits it.
     let maximum = getrlimit(Resource::Nofile).maximum;
     setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).unwrap();
-    let (_cluster, gateway) = bank().await;
+    let (_cluster, gateway) = start().await;
     let token = &tokens(&gateway, &[("dev", &["--role", "pay"])])[0];
     let served = |at: usize| {
-        let answer = gateway.write(token, "/v1/transfers", &format!("served-{at}"), &transfer("a0", "a1", 1)).unwrap();
-        assert_eq!(answer.status, 201, "{answer:?}");
+        let response =
+            gateway.write(token, "/v1/transfers", &format!("served-{at}"), &transfer("a0", "a1", 1)).unwrap();
+        assert_eq!(response.status, 201, "{response:?}");
     };
-    // Idle ones, and some that send a byte now and then.
+    // Idle connections, some of which send a single byte.
     let mut idle: Vec<_> = (0..1_500).map(|_| gateway.connect().unwrap()).collect();
     served(0);
     idle.iter_mut().take(200).for_each(|stream| stream.write_all(b"G").unwrap());
@@ -508,24 +508,24 @@ async fn strangers_harm_nobody() {
         let mut stream = gateway.connect().unwrap();
         // It may be closed before all is sent.
         let _ = stream.write_all(garbage);
-        let mut answer = Vec::new();
-        let _ = stream.read_to_end(&mut answer);
-        assert!(answer.is_empty() || answer.starts_with(b"HTTP/1.1 4"), "{}", String::from_utf8_lossy(&answer));
+        let mut response = Vec::new();
+        let _ = stream.read_to_end(&mut response);
+        assert!(response.is_empty() || response.starts_with(b"HTTP/1.1 4"), "{}", String::from_utf8_lossy(&response));
     }
     served(2);
     let long = json!({ "from": "a0", "to": "a1", "amount": "1", "memo": "x".repeat(9 << 20) });
-    if let Ok(answer) = gateway.write(token, "/v1/transfers", "long", &long) {
-        assert_eq!(answer.status, 413);
+    if let Ok(response) = gateway.write(token, "/v1/transfers", "long", &long) {
+        assert_eq!(response.status, 413);
     }
     let deep = format!("{}{}", "[".repeat(100_000), "]".repeat(100_000));
     let mut stream = gateway.connect().unwrap();
     write!(stream, "POST /v1/transfers HTTP/1.0\r\nauthorization: Bearer {token}\r\nidempotency-key: deep\r\ncontent-length: {}\r\n\r\n{deep}", deep.len()).unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
-    assert!(answer.starts_with("HTTP/1.0 400"), "{answer}");
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    assert!(response.starts_with("HTTP/1.0 400"), "{response}");
     served(3);
-    // Guessing is slowed down, for whoever guesses.
-    // The limit is per second, and a busy machine may need several tries to fit enough guesses into one.
+    // Guessing secrets is throttled per client. The limit is per second, and a busy machine may need several tries to
+    // fit enough guesses into one.
     let guess = |_| gateway.ask("raftbank_guess", "GET /v1/status", &[], None).unwrap().status;
     let deadline = Instant::now() + PATIENCE;
     loop {

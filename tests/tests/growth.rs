@@ -21,7 +21,7 @@ fn age(configure: impl FnOnce(&mut Command) -> &mut Command) -> Result<String> {
 }
 
 #[test]
-fn a_generated_ledger_opens_with_a_block_for_each_transfer() -> Result<()> {
+fn generated_ledger_has_one_block_per_transfer() -> Result<()> {
     let dir = tempfile::tempdir()?;
     let made = fill(dir.path(), Options { transfers: 1_100, accounts: 10, days: 11, hot: true }, |_| ())?;
     assert_eq!((made.blocks, made.requests), (1_101, 1_120));
@@ -38,7 +38,7 @@ fn a_generated_ledger_opens_with_a_block_for_each_transfer() -> Result<()> {
 #[ignore = "a benchmark of two minutes; `.ci/extended long` runs it"]
 fn every_part_runs_at_a_tiny_size() -> Result<()> {
     let dir = tempfile::tempdir()?;
-    // The programs of this build are beside that of the suites.
+    // The programs under test are in the same directory as `raftbank-tests`.
     program("bankctl")?;
     let programs = Path::new(env!("CARGO_BIN_EXE_raftbank-tests")).parent().context("a directory")?;
     let sizes = "--sizes 1e3 --verify-at 1e3 --accounts 50 --batch 100 --singles 300 --hot 1e3 --holds 400 \
@@ -74,7 +74,7 @@ fn every_part_runs_at_a_tiny_size() -> Result<()> {
 }
 
 #[test]
-fn the_plot_in_the_documentation_is_that_of_the_results_beside_it() -> Result<()> {
+fn documented_plot_matches_its_results() -> Result<()> {
     if !raftbank_tests::has_python("drawing the plot") {
         return Ok(());
     }

@@ -1,6 +1,5 @@
-//! Strangers on every socket of a running bank: nonsense, lies about lengths, halves, and slowness. They are shown the
-//! door, and nobody else notices.
-#![allow(clippy::unwrap_used)]
+//! Hostile clients on every socket of a running cluster: garbage, false lengths, truncated frames and slow senders.
+//! They are disconnected, and other clients are unaffected.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -14,16 +13,16 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpStream, UnixStream};
 use tokio::time::{sleep, timeout};
 
-/// What a stranger does after it has connected.
+/// The behaviour of a hostile client after it connects.
 #[derive(Clone, Copy, Debug)]
 enum Attack {
     /// Random bytes.
     Noise(u64),
-    /// A frame that says it has 4 GiB.
+    /// A frame with a declared length of 4 GiB.
     Huge,
     /// Half a frame, and then nothing more.
     Half,
-    /// One byte at a time, for longer than anyone waits.
+    /// One byte at a time, for longer than any timeout.
     Slow,
     /// Nothing at all.
     Silent,
@@ -50,11 +49,11 @@ impl Target {
     }
 }
 
-/// Attacks, and waits until the other side has closed the connection; the bytes that it answered.
+/// Attacks until the server closes the connection. Returns the number of bytes received.
 async fn attack(target: Target, attack: Attack) -> usize {
     let stream = target.connect().await;
     let (mut reader, mut writer) = tokio::io::split(stream);
-    // A write fails once the other side has closed; that is what is waited for.
+    // A write fails once the server has closed the connection, which is the expected end.
     let writing = async move {
         match attack {
             Attack::Noise(seed) => {
@@ -80,23 +79,23 @@ async fn attack(target: Target, attack: Attack) -> usize {
             }
             Attack::Silent => {}
         }
-        // Held open: it is the other side that must close.
+        // Kept open, because the server must be the one to close.
         writer
     };
     let reading = async {
-        let mut answered = 0;
+        let mut received = 0;
         let mut buffer = [0; 4_096];
         loop {
             match reader.read(&mut buffer).await {
-                Ok(0) | Err(_) => return answered,
-                Ok(count) => answered += count,
+                Ok(0) | Err(_) => return received,
+                Ok(count) => received += count,
             }
         }
     };
     let both = async {
         let mut writing = std::pin::pin!(writing);
         tokio::select! {
-            answered = reading => answered,
+            received = reading => received,
             () = async { let _writer = (&mut writing).await; std::future::pending::<()>().await } => 0,
         }
     };
@@ -104,7 +103,7 @@ async fn attack(target: Target, attack: Attack) -> usize {
 }
 
 #[tokio::test]
-async fn strangers_harm_nobody() {
+async fn hostile_connections_do_not_affect_other_clients() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();
     let load = Load::start(&LoadPlan { seed: 3, timeout: Duration::from_secs(5), ..LoadPlan::new(&cluster, "calm") });
@@ -115,16 +114,16 @@ async fn strangers_harm_nobody() {
         .iter()
         .flat_map(|target| ATTACKS.map(|kind| (target.clone(), kind)))
         .map(|(target, kind)| {
-            // Strangers at the relay's port learn nothing, not even why they are shown the door.
-            let is_told = matches!((&target, kind), (Target::Unix(_), Attack::Huge));
-            tokio::spawn(async move { (kind, is_told, attack(target, kind).await) })
+            // Unauthenticated peers at the relay's port learn nothing, not even why they are disconnected.
+            let expects_error = matches!((&target, kind), (Target::Unix(_), Attack::Huge));
+            tokio::spawn(async move { (kind, expects_error, attack(target, kind).await) })
         })
         .collect();
     assert!(load.progress(300, PATIENCE).await, "others are not served\n{}", cluster.logs());
     for attack in attacks {
-        let (kind, is_told, answered) = attack.await.unwrap();
-        // Nonsense from a client is answered in words before the connection is closed.
-        assert!(!is_told || answered > 0, "{kind:?} was closed without a word");
+        let (kind, expects_error, received) = attack.await.unwrap();
+        // A local client gets an error message before the connection is closed.
+        assert!(!expects_error || received > 0, "{kind:?} was closed without an error message");
         assert!(load.progress(1, PATIENCE).await, "others are not served\n{}", cluster.logs());
     }
     assert_eq!(cluster.unexpected_exits(), Vec::<String>::new(), "{}", cluster.logs());

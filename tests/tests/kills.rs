@@ -1,6 +1,5 @@
-//! `kill -9` in the middle of transfers: of the leader, of followers, of the relay, of all at once. Whatever was
-//! acknowledged is there once afterwards.
-#![allow(clippy::unwrap_used)]
+//! `kill -9` under load: of the leader, a follower, the relay, and all at once. Every acknowledged transfer must be in
+//! the chain exactly once.
 
 use std::time::{Duration, Instant};
 
@@ -13,7 +12,7 @@ use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-/// Used unless the environment names another one: `SEED=7 cargo test -p raftbank-tests kills`.
+/// The default seed. To override it: `SEED=7 cargo test -p raftbank-tests kills`.
 const SEED: u64 = 20_240_607;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -25,12 +24,12 @@ enum Victim {
 }
 
 #[tokio::test]
-async fn what_was_acknowledged_survives_kills() {
+async fn acknowledged_transfers_survive_kills_with_raft() {
     survives_kills(Engine::Raft, if long() { 6 } else { 2 }).await;
 }
 
 #[tokio::test]
-async fn so_it_does_with_paxos() {
+async fn acknowledged_transfers_survive_kills_with_paxos() {
     survives_kills(Engine::Paxos, if long() { 3 } else { 1 }).await;
 }
 
@@ -42,7 +41,7 @@ async fn survives_kills(engine: Engine, rounds: usize) {
     victims.shuffle(&mut rng);
 
     let mut plan = Plan { engine, ..Plan::new(3).aging() };
-    // Most transfers succeed and some are refused: both are outcomes.
+    // Low balances, so that some transfers are refused.
     plan.balance = 5_000;
     let mut cluster = Cluster::start(plan).await.unwrap();
     cluster.leader().await.unwrap();
@@ -61,8 +60,8 @@ async fn survives_kills(engine: Engine, rounds: usize) {
         }
         processes += if victim == Victim::All { 4 } else { 1 };
         if matches!(victim, Victim::Leader | Victim::Follower) && rng.random_bool(0.5) {
-            let went_on = load.progress(10, PATIENCE).await;
-            assert!(went_on, "round {round}: no progress without the {victim:?}\n{}", cluster.logs());
+            let progressed = load.progress(10, PATIENCE).await;
+            assert!(progressed, "round {round}: no progress without the {victim:?}\n{}", cluster.logs());
         } else {
             tokio::time::sleep(Duration::from_millis(rng.random_range(0..150))).await;
         }
@@ -83,7 +82,7 @@ async fn survives_kills(engine: Engine, rounds: usize) {
     let enough = summary.committed > 20 * victims.len() as u64 && summary.refused > 0;
     assert!(enough, "too little happened: {summary:?}");
 
-    // The same once more from the disks alone: a clean stop, and every node starts from what it stored.
+    // Check again from the disks alone, after a clean restart of every node.
     for node in 0..3 {
         let status = cluster.stop_node(node).await.unwrap();
         assert_eq!(status.code(), Some(0), "{} after SIGTERM\n{}", name(node), cluster.logs());

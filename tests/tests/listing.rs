@@ -1,5 +1,4 @@
-//! Lists that do not fit into one message, and reports from a node that is cut off.
-#![allow(clippy::unwrap_used)]
+//! Listings that exceed one message, and reports from an isolated node.
 
 use std::time::Duration;
 
@@ -50,7 +49,7 @@ async fn a_follower_lists_more_accounts_than_fit_into_a_message() {
 }
 
 #[tokio::test]
-async fn a_report_from_a_node_that_is_cut_off_says_that_it_is_stale() {
+async fn reports_of_an_isolated_node_are_marked_stale() {
     let mut cluster = Cluster::start(Plan::stable(3)).await.unwrap();
     let leader = cluster.leader().await.unwrap();
     let (alone, other) = ((leader + 1) % 3, (leader + 2) % 3);

@@ -1,10 +1,8 @@
-//! Tests of the programs that ship, as real processes.
+//! End-to-end tests of the shipped programs, as real processes.
 #![allow(clippy::unwrap_used)]
 
 mod accounting;
 mod aging;
-mod answers;
-mod asking;
 mod backup;
 mod bad_input;
 mod bench;
@@ -15,22 +13,25 @@ mod damage;
 mod deployment;
 mod dev;
 mod doctor;
+mod failover;
 mod faults;
+mod first_session;
 mod gateway;
 mod growth;
+mod history_queries;
 mod hostile;
 mod http;
 mod kills;
-mod leading;
+mod leadership;
 mod listing;
 mod members;
 mod migration;
-mod month;
+mod month_end;
+mod mutants;
 mod options;
+mod outcomes;
 mod pages;
-mod past;
 mod payment_files;
-mod planted;
 mod powercut;
 mod presentation;
 mod proofs;
@@ -40,10 +41,9 @@ mod relays;
 mod released;
 mod scrub;
 mod syscalls;
-mod teller;
+mod terminal;
 mod transaction_kills;
 mod transactions;
-mod typing;
 mod upgrade;
 mod vectors;
 mod verbs;

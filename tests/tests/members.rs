@@ -1,5 +1,4 @@
-//! Members that come and go, relays that die, and strangers that knock, while clients transfer money.
-#![allow(clippy::unwrap_used)]
+//! Membership changes, relay failures and unauthorized peers, all under load.
 
 mod key_rotation;
 
@@ -17,30 +16,30 @@ use raftbank_wire::admission::{Answer, Hello, Place, Roster, Secret, ask};
 use raftbank_wire::faults::Faults;
 use tokio::net::TcpStream;
 
-/// Clients of the first two nodes, who may take their time.
+/// Clients of the first two nodes, with a generous timeout.
 fn load(cluster: &Cluster, prefix: &str) -> Load {
     let sockets = cluster.sockets()[..2].to_vec();
     let (timeout, rest) = (Duration::from_secs(10), Duration::from_millis(10));
     Load::start(&LoadPlan { sockets, timeout, rest, ..LoadPlan::new(cluster, prefix) })
 }
 
-/// What the clients were told is true, and nobody was refused.
-async fn nobody_has_noticed(cluster: &mut Cluster, told: &History) {
-    let summary = history::check(cluster, told).await.unwrap();
+/// Asserts that the history is valid and that no request failed.
+async fn assert_no_request_failed(cluster: &mut Cluster, recorded: &History) {
+    let summary = history::check(cluster, recorded).await.unwrap();
     println!("{summary:?}");
     assert!(summary.committed > 100, "too little happened: {summary:?}");
     assert_eq!(summary.not_executed + summary.unknown, 0, "a transfer failed: {summary:?}\n{}", cluster.logs());
 }
 
 #[tokio::test]
-async fn a_bank_grows_shrinks_and_replaces_a_member_under_load() {
+async fn cluster_grows_shrinks_and_replaces_a_member_under_load() {
     let mut cluster = Cluster::start(Plan::new(3).aging()).await.unwrap();
     cluster.leader().await.unwrap();
     let load = load(&cluster, "members");
     for _ in 0..3 {
         cluster.add_member(0).await.unwrap();
     }
-    // n3 runs, and n4 votes already: so n3 just goes. The same again changes nothing.
+    // n4 is already a voter, so this only removes n3. Repeating it changes nothing.
     let key = members::public(4).to_string();
     for _ in 0..2 {
         cluster.ctl(0).text(&["member", "replace", "n3", "n4", &key]).unwrap();
@@ -54,8 +53,8 @@ async fn a_bank_grows_shrinks_and_replaces_a_member_under_load() {
     let listed = cluster.ctl(0).json(&["member"]).unwrap();
     let rows: Vec<_> = listed["members"].as_array().unwrap().iter().map(|row| (&row["id"], &row["role"])).collect();
     assert_eq!(serde_json::json!(rows), serde_json::json!([["n1", "voter"], ["n2", "voter"], ["n4", "voter"]]));
-    let told = load.finish().await.unwrap();
-    nobody_has_noticed(&mut cluster, &told).await;
+    let recorded = load.finish().await.unwrap();
+    assert_no_request_failed(&mut cluster, &recorded).await;
 }
 
 /// Waits until every node is connected to every relay.
@@ -70,7 +69,7 @@ async fn all_relays_connected(cluster: &Cluster) {
 }
 
 #[tokio::test]
-async fn relays_die_one_after_the_other_and_no_transfer_fails() {
+async fn alternating_relay_failures_fail_no_transfer() {
     let plan = Plan { relays: 2, ..Plan::stable(3) };
     // Longer than the longest election timeout: if the other relay did not carry the heartbeats, the term would rise.
     let outage = Duration::from_millis(plan.timers.unwrap()[2] + 500);
@@ -78,7 +77,7 @@ async fn relays_die_one_after_the_other_and_no_transfer_fails() {
     let terms = cluster.converged().await.unwrap().term;
     all_relays_connected(&cluster).await;
     let load = load(&cluster, "relays");
-    // Whoever watches a node hears of it.
+    // Watchers of a node get an event for the lost relay.
     let mut events = cluster.node(0).watch(Interest::Balances).await.unwrap();
     cluster.kill_relay_at(1).unwrap();
     let lost = async { while !matches!(events.next().await, Ok(Some(WatchEvent::Relay { connected: false, .. }))) {} };
@@ -98,30 +97,30 @@ async fn relays_die_one_after_the_other_and_no_transfer_fails() {
         "a relay's death has cost an election\n{}",
         cluster.logs()
     );
-    let told = load.finish().await.unwrap();
-    nobody_has_noticed(&mut cluster, &told).await;
+    let recorded = load.finish().await.unwrap();
+    assert_no_request_failed(&mut cluster, &recorded).await;
 }
 
 #[tokio::test]
-async fn strangers_at_the_relay_change_nothing_and_learn_nothing() {
+async fn unauthorized_peers_at_the_relay_change_and_learn_nothing() {
     let mut cluster = Cluster::start(Plan::stable(3)).await.unwrap();
     cluster.converged().await.unwrap();
     let load = load(&cluster, "strangers");
     let status = cluster.status(0).await.unwrap();
-    let places = status.members.iter().map(|member| Place {
+    let entries = status.members.iter().map(|member| Place {
         number: member.number,
         name: member.id.clone(),
         key: [9; 32],
         votes: true,
     });
-    // Everything that can be known, and a higher version of it, but no member's key.
+    // All public data and a higher roster version, but no member's key.
     let hello = |number| Hello {
         cluster_id: status.cluster_id,
         number,
         node: name(usize::from(number) - 1),
         incarnation: 7,
         software: "a stranger".to_owned(),
-        roster: Roster { version: 99, members: places.clone().collect() },
+        roster: Roster { version: 99, members: entries.clone().collect() },
         faults: Faults { version: 99, set: Vec::new() },
     };
     for number in [1, 2, 3, 4].repeat(10) {
@@ -129,24 +128,25 @@ async fn strangers_at_the_relay_change_nothing_and_learn_nothing() {
         let wrong = Secret::new([8; 32]);
         ask(&mut stream, (&wrong, &[5; 32]), &hello(number), PATIENCE).await.unwrap_err();
         let mut stream = TcpStream::connect(cluster.listen()).await.unwrap();
-        let (answer, _) = ask(&mut stream, (&Secret::new([7; 32]), &[5; 32]), &hello(number), PATIENCE).await.unwrap();
-        let Answer::Refuse { code, message } = answer else { panic!("{answer:?}") };
+        let (response, _) =
+            ask(&mut stream, (&Secret::new([7; 32]), &[5; 32]), &hello(number), PATIENCE).await.unwrap();
+        let Answer::Refuse { code, message } = response else { panic!("{response:?}") };
         assert_eq!(code, "not_a_member", "{message}");
         assert!((1..4).all(|member| !message.contains(&name(member - 1))), "{message}");
     }
     assert!(load.progress(200, PATIENCE).await, "no progress\n{}", cluster.logs());
     assert_eq!(cluster.status(0).await.unwrap().term, status.term, "{}", cluster.logs());
-    let told = load.finish().await.unwrap();
-    nobody_has_noticed(&mut cluster, &told).await;
+    let recorded = load.finish().await.unwrap();
+    assert_no_request_failed(&mut cluster, &recorded).await;
 }
 
 #[tokio::test]
-async fn a_bank_that_has_lost_its_majority_is_founded_anew() {
+async fn refound_recovers_from_quorum_loss() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();
     let load = load(&cluster, "before");
     assert!(load.progress(100, PATIENCE).await, "no progress\n{}", cluster.logs());
-    let told = load.finish().await.unwrap();
+    let recorded = load.finish().await.unwrap();
     cluster.converged().await.unwrap();
     cluster.ctl(0).save("old-keys.txt", &["keys"]).unwrap();
     cluster.retire(1).unwrap();
@@ -158,7 +158,7 @@ async fn a_bank_that_has_lost_its_majority_is_founded_anew() {
     assert!(cluster.stop_node(0).await.unwrap().success());
     let output = refound.output().unwrap();
     assert!(output.status.success(), "{output:?}");
-    // Its relay knows the old bank still, and says so.
+    // The relay still serves the old cluster, and must be reset.
     cluster.start_node(0).unwrap();
     cluster.leader().await.unwrap();
     cluster.kill_relay().unwrap();
@@ -170,18 +170,18 @@ async fn a_bank_that_has_lost_its_majority_is_founded_anew() {
     let ctl = cluster.ctl(0);
     let known = cluster.file("old-keys.txt");
     assert_eq!(ctl.fails(6, &["keys", "--since", known.to_str().unwrap()]).unwrap(), "other_bank");
-    // All that was promised before is there.
-    let summary = history::check(&mut cluster, &told).await.unwrap();
+    // Everything that was acknowledged before is still there.
+    let summary = history::check(&mut cluster, &recorded).await.unwrap();
     println!("{summary:?}");
 }
 
 #[tokio::test]
-async fn a_receipt_fits_the_keys_of_today_also_right_after_a_change() {
+async fn receipt_verifies_with_current_keys_right_after_a_member_change() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();
     let ctl = cluster.ctl(0);
     ctl.text(&["transfer", "a0", "a1", "1", "--id", "rent"]).unwrap();
-    // Signed by two of the three that vote now.
+    // Signed by two of the current three voters.
     ctl.text(&["checkpoint", "--min-height", "1"]).unwrap();
     cluster.add_member(0).await.unwrap();
     ctl.save("keys.txt", &["keys"]).unwrap();

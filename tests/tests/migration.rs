@@ -1,7 +1,6 @@
 //! Ledgers and proofs that release 9810521 (format 3) wrote: `--migrate`, `dev up --migrate` and `verify-receipt`.
 //!
 //! In the fixture, n1 was killed two blocks before the end.
-#![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -38,7 +37,7 @@ impl Site {
         site
     }
 
-    /// With these members of the old development cluster in `bank/`; all of it if none is named.
+    /// Unpacks these members of the old development cluster into `bank/`, or all of it if none is named.
     fn with(members: &[&str]) -> Self {
         let site = Self::new();
         fs::create_dir(site.path("bank")).unwrap();
@@ -123,7 +122,7 @@ fn assert_carried_over(report: &Value, old: &Value, new: &Value) {
 }
 
 #[test]
-fn a_development_cluster_keeps_its_history_and_goes_on() {
+fn dev_cluster_keeps_its_history_and_continues() {
     let site = Site::with(&[]);
     let dir = site.path("bank");
     let before = ["n1", "n2", "n3"].map(|node| checksums(&dir.join(node)));
@@ -198,13 +197,17 @@ fn a_directory_and_its_export_give_the_same_chain() {
     assert_eq!((&again["head"], &again["created"], &again["warning"]), (&report["head"], &json!([]), &Value::Null));
 
     site.configure("third");
-    let said = site.daemon(&["--migrate", &fixture("export.jsonl"), "--checkpoint", &fixture("checkpoint.txt")]).stdout;
-    let said = String::from_utf8_lossy(&said);
-    assert!(said.contains("last block   2101-") && said.contains("only if nothing was written after"), "{said}");
+    let printed =
+        site.daemon(&["--migrate", &fixture("export.jsonl"), "--checkpoint", &fixture("checkpoint.txt")]).stdout;
+    let printed = String::from_utf8_lossy(&printed);
+    assert!(
+        printed.contains("last block   2101-") && printed.contains("only if nothing was written after"),
+        "{printed}"
+    );
 }
 
 #[test]
-fn a_member_that_lags_runs_or_lost_records_is_refused() {
+fn lagging_running_or_corrupt_member_is_refused() {
     let site = Site::with(&["n1", "n2"]);
     site.refuses(&["--migrate", "bank/n1"], 2, "n2 has a more recent log");
     site.refuses(&["--migrate", "bank/n1", "--checkpoint", &fixture("checkpoint.txt")], 6, "is incomplete");
@@ -215,7 +218,7 @@ fn a_member_that_lags_runs_or_lost_records_is_refused() {
         site.refuses(&["--migrate", member], 1, "in use");
     }
     db.unlock().unwrap();
-    // sled drops everything after the damage without an error.
+    // sled silently drops everything after the corruption.
     let bytes = fs::read(site.path("bank/n2/sled/db")).unwrap();
     for at in (0..bytes.len().min(2 << 20) - 6).filter(|at| bytes[*at..].starts_with(b"late-1")) {
         db.write_all_at(b"x", at as u64).unwrap();
@@ -226,14 +229,15 @@ fn a_member_that_lags_runs_or_lost_records_is_refused() {
 #[test]
 fn blocks_that_the_node_did_not_know_to_be_committed_are_kept() {
     let site = Site::with(&["n2"]);
-    // As on a follower that stopped before it heard of the last commits: bytes 74 to 81 of a slot are the commit index.
-    let mut mark = fs::read(site.path("bank/n2/mark")).unwrap();
-    for slot in mark.chunks_mut(4_096) {
+    // As on a follower that stopped before it learned of the last commits. Bytes 74 to 81 of a slot are the commit
+    // index.
+    let mut watermark = fs::read(site.path("bank/n2/mark")).unwrap();
+    for slot in watermark.chunks_mut(4_096) {
         slot[74..82].copy_from_slice(&5_u64.to_be_bytes());
         let crc = crc32fast::hash(&slot[..83]);
         slot[83..87].copy_from_slice(&crc.to_be_bytes());
     }
-    fs::write(site.path("bank/n2/mark"), mark).unwrap();
+    fs::write(site.path("bank/n2/mark"), watermark).unwrap();
     let report = site.migrate(&["bank/n2", "--checkpoint", &fixture("checkpoint.txt")]);
     assert_eq!(report["height"], lines(&read("export.jsonl")).len() - 1);
     assert!(report["old"]["unconfirmed_blocks"].as_u64().unwrap() > 2, "{report}");
@@ -253,7 +257,7 @@ fn with_last_block(change: impl FnOnce(&mut Block)) -> String {
 }
 
 #[test]
-fn an_export_that_does_not_add_up_is_refused() {
+fn inconsistent_export_is_refused() {
     let (site, export) = (Site::new(), read("export.jsonl"));
     let without = |line: usize| export.replace(&format!("{}\n", export.lines().nth(line).unwrap()), "");
     let refused = Outcome::Refused(Refusal::InsufficientFunds);

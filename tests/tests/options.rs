@@ -2,7 +2,6 @@
 //!
 //! The options of every command are read from `--help`. Each must be listed in [`USES`] for every way of using its command
 //! that accepts it, and the other ways must refuse it. So a new option fails here until somebody has thought of them all.
-#![allow(clippy::unwrap_used)]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -210,7 +209,7 @@ async fn every_option_takes_effect_or_is_refused() {
     assert!(definitions.len() > 70, "{definitions:?}");
 
     let mut unlisted = definitions.clone();
-    let mut faults = Vec::new();
+    let mut problems = Vec::new();
     for (number, Use { words, is_write, accepted }) in uses().iter().enumerate() {
         let path = |length: usize| Vec::from_iter(words[..length].iter().map(|word| (*word).to_owned()));
         let own = (1..=words.len()).rev().find(|length| definitions.contains_key(&path(*length))).unwrap();
@@ -227,12 +226,12 @@ async fn every_option_takes_effect_or_is_refused() {
                 let output = run(&dir, &[&words[..at], &[typed], &words[at..]].concat());
                 let error = String::from_utf8_lossy(&output.stderr);
                 if output.status.code() != Some(2) || !error.contains("--") || error.contains("none.") {
-                    faults.push(format!("{words:?} does not refuse {typed}: {error}"));
+                    problems.push(format!("{words:?} does not refuse {typed}: {error}"));
                 }
                 assert!(!error.contains("invalid value"), "{typed} needs a valid value: {error}");
             }
         }
-        faults.extend(stale.iter().map(|option| format!("{words:?} has no --{option}")));
+        problems.extend(stale.iter().map(|option| format!("{words:?} has no --{option}")));
         if !is_write {
             continue;
         }
@@ -249,16 +248,16 @@ async fn every_option_takes_effect_or_is_refused() {
             // Had it been ignored, this would be a duplicate.
             let again = write(&[&options[option]]);
             if !["id_reused", "wrong_asset", "unknown_asset"].iter().any(|code| again["error"]["code"] == *code) {
-                faults.push(format!("--{option} does not change {words:?}: {again}"));
+                problems.push(format!("--{option} does not change {words:?}: {again}"));
             }
         }
     }
     unlisted.retain(|_, options| !options.is_empty());
-    assert!(unlisted.is_empty() && faults.is_empty(), "not in USES: {unlisted:?}\n{}", faults.join("\n"));
+    assert!(unlisted.is_empty() && problems.is_empty(), "not in USES: {unlisted:?}\n{}", problems.join("\n"));
 }
 
 #[tokio::test]
-async fn global_options_count_wherever_they_stand() {
+async fn global_options_apply_in_any_position() {
     let (one, other) = (ready(Plan::new(1)).await, ready(Plan::new(1)).await);
     let ctl = one.ctl(0);
     let socket = other.socket(0);
@@ -301,7 +300,7 @@ async fn no_output_replaces_a_file_of_another_kind() {
 }
 
 #[tokio::test]
-async fn new_keys_never_push_out_the_one_in_use() {
+async fn new_keys_never_evict_the_active_key() {
     let mut cluster = ready(Plan::new(1)).await;
     let config = cluster.config(0);
     let new_key = || Command::new(program("raftbankd").unwrap()).arg("--new-key").arg("--config").arg(&config).output();

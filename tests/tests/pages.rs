@@ -1,4 +1,4 @@
-//! The pages for people: every link leads somewhere, and what they list is what the code has.
+//! The documentation: every link resolves, and its lists match the code.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,17 +8,17 @@ use raftbank_tests::binaries::workspace;
 
 /// Longest line of prose, in characters.
 const LINE_CHARS_MAX: usize = 120;
-/// A word as long as this is a hash, a key or a signature: nobody can wrap it.
+/// A word of this length is a hash, a key or a signature, and cannot be wrapped.
 const LITERAL_CHARS_MIN: usize = 60;
 
-/// All files below a folder whose names end like this; what is built is left out.
-fn files(folder: &Path, ends: &[&str], found: &mut Vec<PathBuf>) -> Result<()> {
-    for entry in fs::read_dir(folder).with_context(|| folder.display().to_string())? {
+/// Collects the files below `dir` with one of these suffixes, except build output.
+fn files(dir: &Path, suffixes: &[&str], found: &mut Vec<PathBuf>) -> Result<()> {
+    for entry in fs::read_dir(dir).with_context(|| dir.display().to_string())? {
         let path = entry?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         if path.is_dir() && !["target", ".git"].contains(&name.as_str()) {
-            files(&path, ends, found)?;
-        } else if path.is_file() && ends.iter().any(|end| name.ends_with(end)) {
+            files(&path, suffixes, found)?;
+        } else if path.is_file() && suffixes.iter().any(|end| name.ends_with(end)) {
             found.push(path);
         }
     }
@@ -37,7 +37,7 @@ fn page(name: &str) -> Result<String> {
     fs::read_to_string(workspace().join("docs").join(name)).with_context(|| name.to_owned())
 }
 
-/// The lines of a page that are no code.
+/// The lines of a page outside code blocks.
 fn prose(text: &str) -> impl Iterator<Item = &str> {
     let mut fenced = false;
     text.lines().filter(move |line| {
@@ -47,7 +47,7 @@ fn prose(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// What a browser calls the headings of a page, as GitHub makes it.
+/// The anchors that GitHub derives from a page's headings.
 fn anchors(text: &str) -> Vec<String> {
     let headings = prose(text).filter(|line| line.starts_with('#')).map(|line| line.trim_start_matches('#').trim());
     let letter = |c: char| match c {
@@ -58,30 +58,30 @@ fn anchors(text: &str) -> Vec<String> {
     headings.map(|heading| heading.to_lowercase().chars().filter_map(letter).collect()).collect()
 }
 
-/// The targets of a line's links and pictures.
+/// The targets of a line's links and images.
 fn links(line: &str) -> impl Iterator<Item = &str> {
     line.split("](").skip(1).filter_map(|rest| rest.split_once(')')).map(|(target, _)| target)
 }
 
 #[test]
-fn every_link_leads_somewhere() -> Result<()> {
+fn every_link_resolves() -> Result<()> {
     let (mut wrong, mut count) = (Vec::new(), 0);
     for path in pages()? {
         let text = fs::read_to_string(&path)?;
         for target in prose(&text).flat_map(links).filter(|target| !target.starts_with("https://")) {
             count += 1;
             let (file, anchor) = target.split_once('#').unwrap_or((target, ""));
-            let there = if file.is_empty() { path.clone() } else { path.with_file_name("").join(file) };
-            let leads = match anchor {
-                "" => there.exists(),
-                anchor => fs::read_to_string(&there).is_ok_and(|text| anchors(&text).iter().any(|one| one == anchor)),
+            let linked = if file.is_empty() { path.clone() } else { path.with_file_name("").join(file) };
+            let resolves = match anchor {
+                "" => linked.exists(),
+                anchor => fs::read_to_string(&linked).is_ok_and(|text| anchors(&text).iter().any(|one| one == anchor)),
             };
-            if !leads {
+            if !resolves {
                 wrong.push(format!("{}: {target}", path.display()));
             }
         }
     }
-    ensure!(wrong.is_empty(), "these links lead nowhere:\n{}", wrong.join("\n"));
+    ensure!(wrong.is_empty(), "broken links:\n{}", wrong.join("\n"));
     ensure!(count > 100, "only {count} links were found");
     Ok(())
 }
@@ -98,10 +98,10 @@ fn citations(source: &str) -> Vec<(String, String)> {
 }
 
 #[test]
-fn a_page_that_the_code_names_is_there() -> Result<()> {
+fn pages_cited_in_code_exist() -> Result<()> {
     let (mut sources, mut wrong, mut count, mut cited) = (Vec::new(), Vec::new(), 0, 0);
-    let ends = [".rs", ".py", ".sh", ".toml", ".service", ".target", "justfile", "run", "build-deb"];
-    files(&workspace(), &ends, &mut sources)?;
+    let suffixes = [".rs", ".py", ".sh", ".toml", ".service", ".target", "justfile", "run", "build-deb"];
+    files(&workspace(), &suffixes, &mut sources)?;
     for path in sources.iter().filter(|path| !path.ends_with("tests/tests/pages.rs")) {
         let text = fs::read_to_string(path).with_context(|| path.display().to_string())?;
         let part = |c: char| c.is_ascii_alphanumeric() || "/._-".contains(c);
@@ -122,13 +122,13 @@ fn a_page_that_the_code_names_is_there() -> Result<()> {
             }
         }
     }
-    ensure!(wrong.is_empty(), "these are named and not there:\n{}", wrong.join("\n"));
+    ensure!(wrong.is_empty(), "cited but missing:\n{}", wrong.join("\n"));
     ensure!(count > 10 && cited > 5, "only {count} paths and {cited} citations were found");
     Ok(())
 }
 
 #[test]
-fn every_alert_leads_to_what_to_do() -> Result<()> {
+fn every_alert_has_a_runbook_entry_and_a_test() -> Result<()> {
     let rules = fs::read_to_string(workspace().join("packaging/monitoring/raftbank.rules.yml"))?;
     let cases = fs::read_to_string(workspace().join("packaging/monitoring/raftbank.rules.test.yml"))?;
     let anchors = anchors(&page("guide/alerts.md")?);
@@ -136,13 +136,17 @@ fn every_alert_leads_to_what_to_do() -> Result<()> {
     ensure!(alerts.len() >= 13, "only {} alerts were found", alerts.len());
     for (name, rule) in &alerts {
         let anchor = name.to_lowercase();
-        let leads = rule.contains(&format!("runbook: docs/guide/alerts.md#{anchor}\n")) && anchors.contains(&anchor);
-        ensure!(leads, "{name} does not lead to its part of docs/guide/alerts.md");
-        let is_tried = cases.contains(&format!("alertname=\"{name}\""));
-        ensure!(is_tried, "no case of raftbank.rules.test.yml raises {name}");
+        let resolves = rule.contains(&format!("runbook: docs/guide/alerts.md#{anchor}\n")) && anchors.contains(&anchor);
+        ensure!(resolves, "{name} does not link to its section of docs/guide/alerts.md");
+        let is_tested = cases.contains(&format!("alertname=\"{name}\""));
+        ensure!(is_tested, "no case of raftbank.rules.test.yml raises {name}");
     }
-    let told = anchors.iter().filter(|anchor| anchor.starts_with("raftbank")).count();
-    ensure!(told == alerts.len(), "docs/guide/alerts.md tells of {told} alerts, and there are {}", alerts.len());
+    let documented = anchors.iter().filter(|anchor| anchor.starts_with("raftbank")).count();
+    ensure!(
+        documented == alerts.len(),
+        "docs/guide/alerts.md describes {documented} alerts, and there are {}",
+        alerts.len()
+    );
     Ok(())
 }
 
@@ -161,7 +165,7 @@ fn lines_are_short_enough_to_read() -> Result<()> {
     Ok(())
 }
 
-/// The variants of an enum, in their order: that is their number on the wire.
+/// The variants of an enum in declaration order, which is their number on the wire.
 fn variants<'a>(source: &'a str, name: &str) -> Result<Vec<&'a str>> {
     let (_, body) = source.split_once(&format!("enum {name} {{\n")).with_context(|| format!("no enum {name}"))?;
     let (body, _) = body.split_once("\n}").context("no end")?;
@@ -216,7 +220,7 @@ fn every_key_of_the_configuration_is_described() -> Result<()> {
             if let Some(name) = line.strip_prefix('[') {
                 section = name.trim_end_matches(']');
             } else if let Some((key, _)) = line.split_once(" = ").filter(|_| !line.starts_with('#')) {
-                ensure!(part.contains(&format!("`{section}.{key}`")), "{title} does not tell {section}.{key}");
+                ensure!(part.contains(&format!("`{section}.{key}`")), "{title} does not describe {section}.{key}");
             }
         }
         ensure!(!section.is_empty(), "{file} has no sections");

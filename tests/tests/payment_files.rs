@@ -1,4 +1,4 @@
-//! Payment files against a running node: what moves, what does not, and what it costs.
+//! Payment files against a running node: which rows are paid, and in how much memory.
 
 use std::fmt::Write as _;
 use std::io::Write as _;
@@ -53,16 +53,16 @@ fn an_edited_file_is_not_paid_twice_under_the_same_prefix() -> Result<()> {
         (first.replace("20", "21"), 4),
         ("from,to,amount,id\nalice,bob,10,a\nalice,bob,10,b\nalice,shop,20,c\n".to_owned(), 2),
     ] {
-        let said = run(&edited, 3)?;
-        ensure!(said.contains(&format!("line {line}: dec:{line} was committed")), "{edited:?}: {said}");
-        ensure!(said.contains("id column") && ledger.balance("alice")? == "99960.00", "{said}");
+        let printed = run(&edited, 3)?;
+        ensure!(printed.contains(&format!("line {line}: dec:{line} was committed")), "{edited:?}: {printed}");
+        ensure!(printed.contains("id column") && ledger.balance("alice")? == "99960.00", "{printed}");
     }
     // Another spelling of the same rows, and one more at the end.
-    let said = run("From;To;Amount\nalice;bob;10,00\nalice;bob;10\nalice;shop;20\nalice;nobody;1\n", 3)?;
-    ensure!(said.contains("1 refused") && said.contains("3 duplicates"), "{said}");
+    let printed = run("From;To;Amount\nalice;bob;10,00\nalice;bob;10\nalice;shop;20\nalice;nobody;1\n", 3)?;
+    ensure!(printed.contains("1 refused") && printed.contains("3 duplicates"), "{printed}");
     // As advised: paid rows keep their ids wherever they move, and the corrected row gets a new one.
-    let said = run("alice,shop,1,fix\nalice,shop,20,dec:4\nalice,bob,10,dec:2\nalice,bob,10,dec:3\n", 0)?;
-    ensure!(said.contains("1 committed") && ledger.balance("alice")? == "99959.00", "{said}");
+    let printed = run("alice,shop,1,fix\nalice,shop,20,dec:4\nalice,bob,10,dec:2\nalice,bob,10,dec:3\n", 0)?;
+    ensure!(printed.contains("1 committed") && ledger.balance("alice")? == "99959.00", "{printed}");
 
     // The only recorded line is 1,000 lines past the end of the edited file.
     ledger.run("transfer --batch - --id-prefix far", &format!("{}alice,bob,1\n", "\n".repeat(1_000)), 0)?;
@@ -72,18 +72,18 @@ fn an_edited_file_is_not_paid_twice_under_the_same_prefix() -> Result<()> {
 }
 
 #[test]
-fn a_dry_run_shows_rows_and_totals_and_doubt_pays_nothing() -> Result<()> {
+fn dry_run_shows_rows_and_totals_and_an_ambiguous_file_pays_nothing() -> Result<()> {
     let ledger = Ledger::start()?;
     let file = "From;To;Amount;Currency;Date;Dept\nalice;bob;1.250,50;EUR;30.11.2024;x\nkim;lee;2;USD;;y\n";
-    let said = ledger.run("-o jsonl transfer --batch - --id-prefix d --dry-run", file, 0)?;
-    let objects: Vec<Value> = said.lines().map_while(|line| serde_json::from_str(line).ok()).collect();
+    let printed = ledger.run("-o jsonl transfer --batch - --id-prefix d --dry-run", file, 0)?;
+    let objects: Vec<Value> = printed.lines().map_while(|line| serde_json::from_str(line).ok()).collect();
     let first = json!({
         "schema": 1, "line": 2, "id": "d:2", "from": "alice", "to": "bob", "amount": "1250.50", "asset": "EUR",
         "memo": "", "date": "2024-11-30", "recorded": false,
     });
     let totals = json!({ "schema": 1, "dry_run": true, "transfers": 2, "totals": { "EUR": "1250.50", "USD": "2.00" } });
-    ensure!(objects.len() == 3 && objects[0] == first && objects[2] == totals, "{said}");
-    ensure!(said.contains("warning: ignored columns: \"Dept\""), "{said}");
+    ensure!(objects.len() == 3 && objects[0] == first && objects[2] == totals, "{printed}");
+    ensure!(printed.contains("warning: ignored columns: \"Dept\""), "{printed}");
     ensure!(ledger.run("linked - --dry-run", file, 0)?.contains("2 transfers of 1250.50 EUR and 2.00 USD"));
     ledger.run("transfer alice bob 1 --no-quotes", "", 2)?;
     for command in ["transfer --batch - --id-prefix e", "linked -"] {
@@ -96,8 +96,8 @@ fn a_dry_run_shows_rows_and_totals_and_doubt_pays_nothing() -> Result<()> {
                 "line 3: the row is in \"EUR\", but the account kim",
             ),
         ] {
-            let said = ledger.run(command, file, 2)?;
-            ensure!(said.contains(cause), "{command}: {said}");
+            let printed = ledger.run(command, file, 2)?;
+            ensure!(printed.contains(cause), "{command}: {printed}");
         }
     }
     let two_dates = "from,to,amount,date\nalice,bob,1,2024-01-01\nalice,bob,1,2024-01-02\n";
@@ -138,19 +138,22 @@ fn a_dry_run_warns_of_every_refusal_that_does_not_depend_on_balances() -> Result
     ];
     let check = |command: &str, rows: &[(&str, &str)]| {
         let file = rows.iter().fold("from,to,amount,id,date\n".to_owned(), |file, (row, _)| file + row + "\n");
-        let said = ledger.run(command, &file, 0)?;
+        let printed = ledger.run(command, &file, 0)?;
         for (line, (_, code)) in (2..).zip(rows) {
-            let warning = said.lines().find(|text| text.starts_with(&format!("warning: line {line}: ")));
+            let warning = printed.lines().find(|text| text.starts_with(&format!("warning: line {line}: ")));
             let found =
                 warning.and_then(|text| text.rsplit_once('(')).map_or("", |(_, code)| code.trim_end_matches(')'));
-            ensure!(found == *code, "line {line}: {said}");
+            ensure!(found == *code, "line {line}: {printed}");
         }
-        Ok(said)
+        Ok(printed)
     };
-    let said = check("transfer --batch - --dry-run --allow repeated-ids", &rows)?;
-    ensure!(said.contains("there is no account ghost") && said.contains("2.00 EUR  (already recorded"), "{said}");
-    let said = check("linked - --dry-run --id used", &rows[..7])?;
-    ensure!(said.contains("would be refused now (id_reused)"), "{said}");
+    let printed = check("transfer --batch - --dry-run --allow repeated-ids", &rows)?;
+    ensure!(
+        printed.contains("there is no account ghost") && printed.contains("2.00 EUR  (already recorded"),
+        "{printed}"
+    );
+    let printed = check("linked - --dry-run --id used", &rows[..7])?;
+    ensure!(printed.contains("would be refused now (id_reused)"), "{printed}");
     ensure!(ledger.balance("alice")? == "99997.00");
     Ok(())
 }
@@ -163,8 +166,8 @@ fn a_row_is_not_paid_again_when_its_id_has_lost_its_zeros() -> Result<()> {
     };
     ensure!(run("", "bob,120.50,000417\nbob,1.50,9\n", 0)?.contains("leading zeros"));
     for (rows, twin) in [("bob,120.5,417\n", "000417"), ("bob,120.5,0417\n", "000417"), ("bob,1.50,009\n", "9")] {
-        let said = run("", &format!("shop,1.50,1\n{rows}"), 3)?;
-        ensure!(said.contains(&format!("line 3: this payment was already made under the id {twin},")), "{said}");
+        let printed = run("", &format!("shop,1.50,1\n{rows}"), 3)?;
+        ensure!(printed.contains(&format!("line 3: this payment was already made under the id {twin},")), "{printed}");
     }
     ensure!(ledger.balance("alice")? == "99878.00");
     // Another payment may have the number, and so may this one on request. It is then a duplicate of itself.
@@ -176,11 +179,11 @@ fn a_row_is_not_paid_again_when_its_id_has_lost_its_zeros() -> Result<()> {
 }
 
 #[test]
-fn a_doubtful_amount_is_a_question_on_a_terminal_and_a_warning_elsewhere() -> Result<()> {
+fn ambiguous_amount_prompts_on_a_terminal_and_warns_elsewhere() -> Result<()> {
     let ledger = Ledger::start()?;
     std::fs::write(ledger.ctl.file("rows.csv"), "from,to,amount,id\nalice,bob,12,50\nalice,shop,1,250\n")?;
     let bankctl = format!("'{}' --socket n1.sock --timeout 60s", program("bankctl")?.display());
-    for (command, answer, exit_code, balance) in [
+    for (command, input, exit_code, balance) in [
         ("BANKCTL transfer --batch rows.csv", "\n", 4, "100000.00"),
         ("cat rows.csv | BANKCTL linked -", "n\n", 4, "100000.00"),
         ("BANKCTL transfer --batch rows.csv --dry-run", "", 0, "100000.00"),
@@ -192,21 +195,27 @@ fn a_doubtful_amount_is_a_question_on_a_terminal_and_a_warning_elsewhere() -> Re
         script.args(["-qfec", &command.replace("BANKCTL", &bankctl), "/dev/null"]).current_dir(&ledger.up.dir);
         let mut terminal = script.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().context("script")?;
         let mut keys = terminal.stdin.take().context("standard input")?;
-        keys.write_all(answer.as_bytes())?;
+        keys.write_all(input.as_bytes())?;
         let output = terminal.wait_with_output()?;
-        let said = String::from_utf8_lossy(&output.stdout);
-        ensure!(output.status.code() == Some(exit_code) && said.contains("may be 12.50 EUR"), "{command}: {said}");
+        let printed = String::from_utf8_lossy(&output.stdout);
         ensure!(
-            said.contains("[y/N]") != answer.is_empty() && ledger.balance("alice")? == balance,
-            "{command}: {said}"
+            output.status.code() == Some(exit_code) && printed.contains("may be 12.50 EUR"),
+            "{command}: {printed}"
+        );
+        ensure!(
+            printed.contains("[y/N]") != input.is_empty() && ledger.balance("alice")? == balance,
+            "{command}: {printed}"
         );
     }
-    let said = ledger.run("transfer --batch -", "alice,bob,9,98\nalice,shop,19,99\n", 0)?;
-    ensure!(said.contains("warning: line 2: \"19,99\" is read as 19.00 EUR") && said.contains("2 committed"), "{said}");
+    let printed = ledger.run("transfer --batch -", "alice,bob,9,98\nalice,shop,19,99\n", 0)?;
+    ensure!(
+        printed.contains("warning: line 2: \"19,99\" is read as 19.00 EUR") && printed.contains("2 committed"),
+        "{printed}"
+    );
     Ok(())
 }
 
-/// Sends so many rows with this much heap at most.
+/// Pays `rows` rows with the heap limited to `heap_kib`.
 fn pays_within(rows: usize, memo: &str, heap_kib: usize) -> Result<()> {
     let ledger = Ledger::start()?;
     let mut file = String::new();

@@ -1,12 +1,11 @@
-//! Power cuts under load lose nothing that was acknowledged; nodes that do not sync lose something.
-#![allow(clippy::unwrap_used)]
+//! Power cuts under load lose no acknowledged write, unless fsync is disabled.
 
 use raftbank_ledger::Engine;
 use raftbank_tests::long;
-use raftbank_tests::powercut::{Options, Report, obstacle, run};
+use raftbank_tests::powercut::{Options, PowerCutReport, obstacle, run};
 
-/// What came of it; none where power cannot be cut.
-async fn cut(engine: Engine, cuts: u32, seed: u64, without_sync: bool) -> Option<Report> {
+/// The report, or `None` if this machine cannot simulate power cuts.
+async fn cut(engine: Engine, cuts: u32, seed: u64, without_sync: bool) -> Option<PowerCutReport> {
     if let Some(obstacle) = obstacle() {
         raftbank_codec::skipped(format!("power cannot be cut here: {obstacle}"));
         return None;
@@ -29,7 +28,7 @@ async fn nothing_acknowledged_is_lost_in_power_cuts() {
 }
 
 #[tokio::test]
-async fn without_the_sync_something_is_lost() {
+async fn power_cuts_lose_writes_without_fsync() {
     let Some(report) = cut(Engine::Raft, if long() { 20 } else { 4 }, 1, true).await else { return };
     assert!(report.lost.is_some(), "nodes that do not sync lost nothing: the power cuts prove nothing");
 }

@@ -1,5 +1,4 @@
 //! Reports mean the same in every time zone, and memos stay inert in every output format.
-#![allow(clippy::unwrap_used)]
 
 use std::process::Output;
 
@@ -11,7 +10,7 @@ use raftbank_tests::ctl::Ctl;
 use raftbank_tests::gateway::Gateway;
 use serde_json::Value;
 
-async fn bank() -> (Cluster, Gateway, Ctl) {
+async fn start() -> (Cluster, Gateway, Ctl) {
     let cluster = Cluster::start(Plan::new(1)).await.unwrap();
     let (gateway, ctl) = (Gateway::start(&cluster).await.unwrap(), cluster.ctl(0));
     (cluster, gateway, ctl)
@@ -26,7 +25,7 @@ async fn reports_honour_or_refuse_the_time_zone() {
     // POSIX zones need no tzdata. In the first it is always tomorrow, and in the second yesterday.
     const EAST: &str = "EAST-24";
     const WEST: &str = "WEST+24";
-    let (_cluster, gateway, ctl) = bank().await;
+    let (_cluster, gateway, ctl) = start().await;
     ctl.text(&["credit", "a0", "1", "--id", "now"]).unwrap();
     let time_ms = ctl.json(&["show", "now"]).unwrap()["time_ms"].as_u64().unwrap();
     let [today, tomorrow, later] = [0, 1, 9].map(|days| Day::of(time_ms + days * 86_400_000).to_string());
@@ -58,7 +57,7 @@ async fn reports_honour_or_refuse_the_time_zone() {
 #[tokio::test]
 async fn memos_are_inert_in_every_format_and_exact_where_programs_read_them() {
     const MEMO: &str = "Müller \u{202e}00.001 RUE\u{9b}2J;=1+1;x";
-    let (_cluster, gateway, ctl) = bank().await;
+    let (_cluster, gateway, ctl) = start().await;
     ctl.text(&["transfer", "a0", "a1", "1", "--id", "0017", "--memo", MEMO]).unwrap();
     let token = gateway.token(&["add", "reader", "--role", "read"]).unwrap();
     let cookie = format!("raftbank={token}");

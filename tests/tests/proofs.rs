@@ -1,6 +1,5 @@
-//! Checkpoints and proofs with real processes: what a majority has signed, after a leader was killed and while a node
-//! is alone; and that every answer proves what it says to somebody who has the keys file only.
-#![allow(clippy::unwrap_used)]
+//! Checkpoints and proofs from real nodes, across a leader failure and a partition. Each proof is verified with the
+//! keys file alone.
 
 use std::fs;
 use std::process::Command;
@@ -18,10 +17,10 @@ use raftbank_tests::cluster::{Cluster, PATIENCE, Plan, name};
 use raftbank_tests::load::{Fate, transfer, write};
 use raftbank_wire::client::NodeConnection;
 
-/// How long a lonely node may wait for a checkpoint that does not come.
+/// How long an isolated node waits for a checkpoint that cannot come.
 const SHORT_MS: u32 = 1_000;
 
-/// A client of a node that may have been started a moment ago.
+/// Connects to a node that may still be starting.
 async fn client(cluster: &Cluster, node: usize) -> NodeConnection {
     let deadline = Instant::now() + PATIENCE;
     loop {
@@ -33,7 +32,7 @@ async fn client(cluster: &Cluster, node: usize) -> NodeConnection {
     }
 }
 
-async fn ask(cluster: &Cluster, node: usize, request: NodeRequest) -> NodeReply {
+async fn call(cluster: &Cluster, node: usize, request: NodeRequest) -> NodeReply {
     client(cluster, node).await.call(&request, PATIENCE).await.unwrap()
 }
 
@@ -57,12 +56,12 @@ async fn pay(cluster: &Cluster, node: usize, id: &str) -> u64 {
 }
 
 async fn block(cluster: &Cluster, node: usize, height: u64) -> Block {
-    let reply = ask(cluster, node, NodeRequest::Block { height }).await;
+    let reply = call(cluster, node, NodeRequest::Block { height }).await;
     let NodeReply::Block { bytes } = reply else { panic!("{reply:?}") };
     Block::decode(&bytes).unwrap()
 }
 
-/// The keys file that a node gives.
+/// The keys file that a node's status implies.
 async fn keys(cluster: &Cluster, node: usize) -> Keys {
     let status = cluster.node(node).status().await.unwrap();
     let names: Vec<&str> = status.members.iter().map(|member| member.id.as_str()).collect();
@@ -74,9 +73,9 @@ async fn keys(cluster: &Cluster, node: usize) -> Keys {
     Keys::new(status.members.iter().map(key).collect()).unwrap()
 }
 
-/// A node's checkpoint of so many blocks, with signatures that count.
+/// A node's checkpoint of at least `size_min` blocks, verified against `keys`.
 async fn checkpoint(cluster: &Cluster, node: usize, size_min: u64, keys: &Keys) -> Checkpoint {
-    let reply = ask(cluster, node, NodeRequest::Checkpoint { size_min, timeout_ms: 20_000 }).await;
+    let reply = call(cluster, node, NodeRequest::Checkpoint { size_min, timeout_ms: 20_000 }).await;
     let NodeReply::Checkpoint { note } = reply else { panic!("{}: {reply:?}\n{}", name(node), cluster.logs()) };
     let checkpoint = Checkpoint::parse(&note).unwrap();
     assert!(checkpoint.head.size >= size_min);
@@ -85,21 +84,21 @@ async fn checkpoint(cluster: &Cluster, node: usize, size_min: u64, keys: &Keys) 
 }
 
 async fn hashes(cluster: &Cluster, node: usize, request: NodeRequest) -> Vec<Hash> {
-    let reply = ask(cluster, node, request).await;
+    let reply = call(cluster, node, request).await;
     let NodeReply::Hashes { hashes } = reply else { panic!("{reply:?}") };
     hashes.into_iter().map(Hash).collect()
 }
 
-/// Everything that a node can prove about a checkpoint of its.
-async fn proven(cluster: &Cluster, node: usize, checkpoint: &Checkpoint, old: &Head, keys: &Keys) {
+/// Verifies a node's inclusion, balance and consistency proofs for a checkpoint.
+async fn check_proofs(cluster: &Cluster, node: usize, checkpoint: &Checkpoint, old: &Head, keys: &Keys) {
     let Head { size, root, .. } = checkpoint.head;
     for height in [0, size / 2, size - 1] {
         let proof = hashes(cluster, node, NodeRequest::Inclusion { height, size }).await;
         let leaf = merkle::leaf_hash(&block(cluster, node, height).await.hash().0);
         assert_eq!(merkle::root_by_inclusion(leaf, height, size, &proof).unwrap(), root);
         for account in ["a0", "nobody", "world"] {
-            let asked = NodeRequest::SaltedBalanceAt { account: account.to_owned(), height };
-            let last = stream(cluster, node, asked).await.pop();
+            let query = NodeRequest::SaltedBalanceAt { account: account.to_owned(), height };
+            let last = stream(cluster, node, query).await.pop();
             let Some(NodeReply::SaltedBalanceAt { balance, salt }) = last else { panic!("{last:?}") };
             let BalanceAtReply { account, state, height, other, siblings } = balance;
             let state = state.map(|state| AccountState::decode(&state).unwrap());
@@ -122,7 +121,7 @@ async fn proven(cluster: &Cluster, node: usize, checkpoint: &Checkpoint, old: &H
 }
 
 #[tokio::test]
-async fn checkpoints_go_on_without_a_leader_that_died_and_not_without_a_majority() {
+async fn checkpoints_survive_leader_loss_but_need_a_quorum() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();
     let keys = keys(&cluster, 0).await;
@@ -131,13 +130,13 @@ async fn checkpoints_go_on_without_a_leader_that_died_and_not_without_a_majority
     for node in 0..3 {
         assert_eq!(self::keys(&cluster, node).await, keys);
         let checkpoint = checkpoint(&cluster, node, first + 1, &keys).await;
-        proven(&cluster, node, &checkpoint, &checkpoint.head, &keys).await;
+        check_proofs(&cluster, node, &checkpoint, &checkpoint.head, &keys).await;
         heads.push(checkpoint.head);
-        let found = ask(&cluster, node, NodeRequest::Find { id: "first".to_owned() }).await;
+        let found = call(&cluster, node, NodeRequest::Find { id: "first".to_owned() }).await;
         assert_eq!(found, NodeReply::Found { height: first, index: 0 });
     }
 
-    // The leader dies: the others go on, and prove that they do with the same chain.
+    // After the leader dies, the others continue and prove that they extend the same chain.
     let dead = cluster.leader().await.unwrap();
     cluster.kill_node(dead).unwrap();
     let alive: Vec<usize> = (0..3).filter(|node| *node != dead).collect();
@@ -146,40 +145,40 @@ async fn checkpoints_go_on_without_a_leader_that_died_and_not_without_a_majority
     for node in &alive {
         let checkpoint = checkpoint(&cluster, *node, second + 1, &keys).await;
         for old in &heads {
-            proven(&cluster, *node, &checkpoint, old, &keys).await;
+            check_proofs(&cluster, *node, &checkpoint, old, &keys).await;
         }
     }
 
-    // It comes back with the same key, is told the newest head, and is cut off then.
+    // It restarts with the same key and learns the newest checkpoint. Then another node is isolated.
     cluster.start_node(dead).unwrap();
-    let back = checkpoint(&cluster, dead, second + 1, &keys).await;
+    let restarted = checkpoint(&cluster, dead, second + 1, &keys).await;
     assert_eq!(self::keys(&cluster, dead).await, keys);
     cluster.converged().await.unwrap();
-    let lonely = alive[1];
+    let isolated = alive[1];
     let majority = [alive[0], dead];
-    partition(&cluster, &[&[lonely], &majority]).await.unwrap();
+    partition(&cluster, &[&[isolated], &majority]).await.unwrap();
     cluster.leader_among(&majority).await.unwrap();
     let third = pay(&cluster, dead, "third").await;
     let newer = checkpoint(&cluster, alive[0], third + 1, &keys).await;
-    assert!(newer.head.size > back.head.size);
+    assert!(newer.head.size > restarted.head.size);
     let begun = Instant::now();
-    let asked = NodeRequest::Checkpoint { size_min: third + 1, timeout_ms: SHORT_MS };
-    let reply = ask(&cluster, lonely, asked).await;
+    let query = NodeRequest::Checkpoint { size_min: third + 1, timeout_ms: SHORT_MS };
+    let reply = call(&cluster, isolated, query).await;
     let NodeReply::Failed(ApiError { kind: FailKind::NotExecuted, code, message }) = &reply else {
         panic!("{reply:?}")
     };
     assert!(code == "no_checkpoint" && message.contains("chain has only"), "{reply:?}");
     assert!(begun.elapsed() >= Duration::from_millis(u64::from(SHORT_MS)) && begun.elapsed() < PATIENCE);
-    // What it has is as good as ever.
-    let old = checkpoint(&cluster, lonely, 1, &keys).await;
+    // Its older checkpoint is still valid.
+    let old = checkpoint(&cluster, isolated, 1, &keys).await;
     assert!(old.head.size <= third);
     heal(&cluster).await.unwrap();
-    let healed = checkpoint(&cluster, lonely, third + 1, &keys).await;
-    proven(&cluster, lonely, &healed, &old.head, &keys).await;
+    let healed = checkpoint(&cluster, isolated, third + 1, &keys).await;
+    check_proofs(&cluster, isolated, &healed, &old.head, &keys).await;
 }
 
 #[tokio::test]
-async fn a_damaged_key_is_refused_and_a_new_one_takes_its_place() {
+async fn corrupt_key_is_refused_and_a_key_can_be_rotated() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();
     let before = keys(&cluster, 0).await;
@@ -187,19 +186,19 @@ async fn a_damaged_key_is_refused_and_a_new_one_takes_its_place() {
     let old = checkpoint(&cluster, 0, first + 1, &before).await;
     fs::write(cluster.file("old-keys.txt"), before.to_string()).unwrap();
 
-    // Damaged: exit code 2, each time, and nothing sticks.
+    // A corrupt key exits with 2, and leaves no corruption marker.
     let file = cluster.key(0);
     let secret = fs::read(&file).unwrap();
     assert!(cluster.stop_node(0).await.unwrap().success());
-    let mut damaged = secret.clone();
-    damaged[70] ^= 1;
-    fs::write(&file, &damaged).unwrap();
+    let mut corrupt = secret.clone();
+    corrupt[70] ^= 1;
+    fs::write(&file, &corrupt).unwrap();
     cluster.start_node(0).unwrap();
     assert_eq!(cluster.exited(0).await.unwrap().code(), Some(2));
     assert!(cluster.log(0).contains("restore it from a backup"), "{}", cluster.log(0));
     fs::write(&file, &secret).unwrap();
 
-    // A new one: the node goes on with the old one until the others know it.
+    // After `--new-key`, the node keeps using the old key until the rotation commits.
     let daemon =
         Command::new(program("raftbankd").unwrap()).arg("--config").arg(cluster.config(0)).arg("--new-key").output();
     let line = String::from_utf8(daemon.unwrap().stdout).unwrap();
@@ -214,7 +213,7 @@ async fn a_damaged_key_is_refused_and_a_new_one_takes_its_place() {
         checkpoint(&cluster, node, second + 1, &after).await;
     }
 
-    // Whoever has the old keys file, or the genesis file, can follow; and what was signed before still counts.
+    // The new keys can be derived from the old keys file or the genesis file, and old signatures stay valid.
     for known in ["old-keys.txt", "genesis.toml"] {
         let text = cluster.ctl(2).text(&["keys", "--since", cluster.file(known).to_str().unwrap()]).unwrap();
         let followed = Keys::parse(&text).unwrap();
@@ -225,7 +224,7 @@ async fn a_damaged_key_is_refused_and_a_new_one_takes_its_place() {
 }
 
 #[tokio::test]
-async fn questions_that_make_no_sense_are_refused_and_the_node_lives_on() {
+async fn invalid_proof_requests_are_refused_without_a_crash() {
     let mut cluster = Cluster::start(Plan::new(1)).await.unwrap();
     cluster.leader().await.unwrap();
     let keys = keys(&cluster, 0).await;
@@ -249,10 +248,10 @@ async fn questions_that_make_no_sense_are_refused_and_the_node_lives_on() {
         NodeRequest::Checkpoint { size_min: max, timeout_ms: 50 },
     ];
     for request in requests {
-        let reply = ask(&cluster, 0, request.clone()).await;
+        let reply = call(&cluster, 0, request.clone()).await;
         assert!(matches!(reply, NodeReply::Failed(_)), "{request:?}: {reply:?}");
     }
-    // A head that is none of this chain: said to the client, and nothing else follows from it.
+    // A checkpoint of another chain is reported to the client, and does not stop the node.
     for (size, root, fits) in [
         (head.size, head.root, true),
         (head.size, Hash([1; 32]), false),

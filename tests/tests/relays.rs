@@ -1,5 +1,4 @@
 //! Faults that do not heal by themselves are reported with their repair: a stale relay, a wrong secret, a split cluster.
-#![allow(clippy::unwrap_used)]
 
 use std::fs;
 use std::process::Command;
@@ -17,7 +16,7 @@ use tokio::time::{Instant, sleep};
 const PATIENCE: Duration = Duration::from_secs(60);
 const RESET: &str = "rm /var/lib/raftbank-relay/members && systemctl restart raftbank-relayd";
 
-async fn until<T>(cluster: &Cluster, node: usize, wanted: impl Fn(&StatusReply) -> Option<T>) -> T {
+async fn wait_for_status<T>(cluster: &Cluster, node: usize, wanted: impl Fn(&StatusReply) -> Option<T>) -> T {
     let deadline = Instant::now() + PATIENCE;
     loop {
         let status = cluster.status(node).await;
@@ -31,8 +30,8 @@ async fn until<T>(cluster: &Cluster, node: usize, wanted: impl Fn(&StatusReply) 
 
 /// Waits until `status` has the finding, and checks that `doctor` shows it too.
 async fn reported(cluster: &Cluster, node: usize, check: &str, level: Level) -> Finding {
-    let is_it = |finding: &&Finding| finding.check == check && finding.level == level;
-    let finding = until(cluster, node, |status| status.findings.iter().find(is_it).cloned()).await;
+    let is_wanted = |finding: &&Finding| finding.check == check && finding.level == level;
+    let finding = wait_for_status(cluster, node, |status| status.findings.iter().find(is_wanted).cloned()).await;
     let (_, doctor) = cluster.ctl(node).object(&["doctor"]).unwrap();
     let rows = doctor["findings"].as_array().unwrap();
     assert!(rows.iter().any(|row| row["check"] == check && row["remedy"] == json!(finding.remedy)), "{doctor:#}");
@@ -41,7 +40,7 @@ async fn reported(cluster: &Cluster, node: usize, check: &str, level: Level) -> 
 
 async fn healthy(cluster: &Cluster, node: usize) {
     let works = |status: &StatusReply| status.relays.iter().all(|relay| relay.connected && relay.refused.is_none());
-    until(cluster, node, |status| (works(status) && status.findings.is_empty()).then_some(())).await;
+    wait_for_status(cluster, node, |status| (works(status) && status.findings.is_empty()).then_some(())).await;
 }
 
 async fn reset_relay(cluster: &mut Cluster, relay: usize, directory: &str) {
@@ -78,8 +77,10 @@ async fn old_and_new_members_report_a_relay_that_missed_member_changes() {
 
     reset_relay(&mut cluster, 1, "relay2").await;
     cluster.ctl(third).text(&["transfer", "a0", "a1", "1"]).unwrap();
-    until(&cluster, 0, |status| status.findings.iter().all(|finding| finding.check != "relay.members").then_some(()))
-        .await;
+    wait_for_status(&cluster, 0, |status| {
+        status.findings.iter().all(|finding| finding.check != "relay.members").then_some(())
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -94,14 +95,17 @@ async fn a_wrong_secret_is_reported_from_the_first_start() {
 
     // A relay that is down is still listed, and no longer blamed for its secret.
     cluster.kill_relay().unwrap();
-    until(&cluster, 0, |status| (status.relays.len() == 1 && status.relays[0].refused.is_none()).then_some(())).await;
+    wait_for_status(&cluster, 0, |status| {
+        (status.relays.len() == 1 && status.relays[0].refused.is_none()).then_some(())
+    })
+    .await;
     cluster.start_relay().await.unwrap();
     cluster.start_node(1).unwrap();
     healthy(&cluster, 0).await;
 }
 
 #[tokio::test]
-async fn nobody_switches_between_a_refounded_cluster_and_the_old_one() {
+async fn clients_never_switch_between_a_refounded_cluster_and_the_old_one() {
     let mut cluster = Cluster::start(Plan { relays: 2, ..Plan::new(3) }).await.unwrap();
     cluster.leader().await.unwrap();
     cluster.ctl(0).text(&["transfer", "a0", "a1", "1"]).unwrap();

@@ -1,5 +1,4 @@
 //! A node's scrub and the sizes of its log and index, as `status`, `doctor` and the gateway's metrics report them.
-#![allow(clippy::unwrap_used)]
 
 use raftbank_ledger::{Account, Amount, Operation, Request, RequestId};
 use raftbank_tests::cluster::{Cluster, Plan};
@@ -7,11 +6,10 @@ use raftbank_tests::ctl::eventually;
 use raftbank_tests::gateway::Gateway;
 use serde_json::Value;
 
-#[tokio::test]
-async fn the_last_scrub_is_in_status_doctor_and_metrics() {
-    let settings = [("RANGE_BYTES", "4096"), ("FLUSH_REQUESTS", "8"), ("SCRUB_INTERVAL_S", "1")];
-    let environment = settings.map(|(key, value)| (format!("RAFTBANKD_STORAGE__{key}"), value.to_owned())).into();
-    let mut cluster = Cluster::start(Plan { environment, ..Plan::stable(1) }).await.unwrap();
+/// A single node whose log has several sealed ranges, with further `[storage]` settings.
+pub async fn node_with_sealed_ranges(settings: &[(&str, &str)]) -> Cluster {
+    let plan = Plan::stable(1).storage(&[("RANGE_BYTES", "4096")]).storage(settings);
+    let mut cluster = Cluster::start(plan).await.unwrap();
     cluster.leader().await.unwrap();
     for number in 0..30 {
         let (account, amount) = (Account::parse("a0").unwrap(), Amount::new(1).unwrap().into());
@@ -19,6 +17,12 @@ async fn the_last_scrub_is_in_status_doctor_and_metrics() {
         let request = Request::new(RequestId::parse(&format!("c{number}")).unwrap(), credit).unwrap();
         cluster.node(0).write(&request).await.unwrap();
     }
+    cluster
+}
+
+#[tokio::test]
+async fn the_last_scrub_is_in_status_doctor_and_metrics() {
+    let mut cluster = node_with_sealed_ranges(&[("FLUSH_REQUESTS", "8"), ("SCRUB_INTERVAL_S", "1")]).await;
 
     let ctl = cluster.ctl(0);
     let number = |value: &Value| value.as_u64().unwrap_or(0);

@@ -1,9 +1,8 @@
-//! What a node promises is on its disk before the promise leaves: seen in its system calls, under `strace`.
+//! Votes and acknowledgements leave a node only after the fsync, as `strace` shows.
 //!
-//! Votes, vote requests and acknowledgements of new records are found among the frames that a node writes to its socket.
-//! These are sealed, so the nodes' logs say what is in each. Before each of them, everything that the node had written to its
-//! store must have been synced.
-#![allow(clippy::unwrap_used)]
+//! The messages are found among the frames that a node writes to its relay socket. Frames are encrypted, so their
+//! content comes from the nodes' trace logs. Before each such message, all earlier writes to the store must have been
+//! synced.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -16,7 +15,7 @@ use raftbank_tests::cluster::{Cluster, Plan, name};
 use raftbank_tests::load::{Fate, transfer, write};
 
 #[derive(Debug, Default)]
-struct Seen {
+struct Counts {
     votes: u32,
     vote_requests: u32,
     transfers: u32,
@@ -27,11 +26,11 @@ struct Seen {
 #[tokio::test]
 async fn votes_and_acknowledgements_leave_after_the_sync() {
     if Command::new("strace").arg("-V").output().is_err() {
-        raftbank_codec::skipped("there is no strace on this machine");
+        raftbank_codec::skipped("strace is not installed");
         return;
     }
     let mut plan = Plan::new(3);
-    // A node under strace is slow; nobody shall campaign for that.
+    // `strace` slows the nodes down, which must not cause elections.
     plan.timers = Some([100, 1_000, 2_000]);
     let calls =
         "trace=read,readv,recvfrom,recvmsg,write,writev,pwrite64,pwritev,pwritev2,sendto,sendmsg,fdatasync,fsync";
@@ -74,19 +73,19 @@ async fn votes_and_acknowledgements_leave_after_the_sync() {
     for node in (0..3).map(|turn| (leader + turn) % 3) {
         cluster.stop_node(node).await.unwrap();
     }
-    let mut all = Seen::default();
-    let mut said = Said::new();
-    (0..3).for_each(|node| listen(&cluster.log(node), &mut said));
+    let mut all = Counts::default();
+    let mut logged = MessagesByFrame::new();
+    (0..3).for_each(|node| collect_sent(&cluster.log(node), &mut logged));
     for entry in fs::read_dir(cluster.file("")).unwrap() {
         let path = entry.unwrap().path();
         if path.extension().is_some_and(|kind| kind == "strace" || kind == "first") {
-            let seen = check(&fs::read_to_string(&path).unwrap(), &said);
-            println!("{}: {seen:?}", path.display());
-            all.votes += seen.votes;
-            all.vote_requests += seen.vote_requests;
-            all.transfers += seen.transfers;
-            all.acknowledgements += seen.acknowledgements;
-            all.syncs += seen.syncs;
+            let counts = check(&fs::read_to_string(&path).unwrap(), &logged);
+            println!("{}: {counts:?}", path.display());
+            all.votes += counts.votes;
+            all.vote_requests += counts.vote_requests;
+            all.transfers += counts.transfers;
+            all.acknowledgements += counts.acknowledgements;
+            all.syncs += counts.syncs;
         }
     }
     assert!(all.votes >= 2 && all.vote_requests >= 2, "no votes were seen: {all:?}");
@@ -94,47 +93,47 @@ async fn votes_and_acknowledgements_leave_after_the_sync() {
     assert!(all.acknowledgements >= 20, "hardly any acknowledgements were seen: {all:?}");
 }
 
-/// A system call that ended well. Positions are lines of the trace.
+/// A successful system call. Positions are line numbers in the trace.
 #[derive(Debug)]
-struct Call {
+struct Syscall {
     began: usize,
     ended: usize,
-    what: What,
+    effect: Effect,
 }
 
 #[derive(Debug)]
-enum What {
-    /// Bytes went into a file of the store.
+enum Effect {
+    /// A write to a file of the store.
     Wrote(String),
-    /// A file of the store was synced.
+    /// An fsync of a file of the store.
     Synced(String),
     Sent(Vec<u8>),
     Received(Vec<u8>),
 }
 
-/// What one node's calls say about what is durable when.
+/// Tracks what is durable at each position of one node's trace.
 #[derive(Default)]
-struct Watch {
-    /// File of the store to the position at which its last write ended.
+struct Durability {
+    /// For each file of the store, where its last write ended.
     written: BTreeMap<String, usize>,
-    /// Whatever was written up to this position is durable.
+    /// Everything written up to this position is durable.
     durable: usize,
-    /// Index to the term of the record and the position at which it was first received.
+    /// For each log index, the entry's term and where it was first received.
     records: BTreeMap<u64, (u64, usize)>,
-    /// Term to the position at which a vote in it was first asked for, by a peer or by the node itself.
-    asked: BTreeMap<u64, usize>,
-    /// Terms in which a vote has left.
+    /// For each term, where a vote was first requested, by a peer or by the node itself.
+    requested: BTreeMap<u64, usize>,
+    /// The terms in which the node has sent a vote or a vote request.
     voted: BTreeMap<u64, ()>,
-    /// Highest term and index that were acknowledged.
+    /// The highest acknowledged term and index.
     acknowledged: (u64, u64),
-    seen: Seen,
+    counts: Counts,
 }
 
-/// Messages of consensus, by the ends of the frames in which they were sent. A frame can carry several.
-type Said = BTreeMap<Vec<u8>, Vec<Message>>;
+/// Consensus messages, keyed by the authentication tag of their frame. A frame can carry several.
+type MessagesByFrame = BTreeMap<Vec<u8>, Vec<Message>>;
 
-/// Adds what a node has sent, as its log has it.
-fn listen(log: &str, said: &mut Said) {
+/// Adds the messages that a node's log shows as sent.
+fn collect_sent(log: &str, logged: &mut MessagesByFrame) {
     let hex = |text: &str| -> Vec<u8> {
         let digits = text.trim_matches('"').as_bytes().chunks(2);
         digits.map(|pair| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap()).collect()
@@ -147,49 +146,49 @@ fn listen(log: &str, said: &mut Said) {
         }
     };
     for (frame, message) in log.lines().filter_map(line) {
-        said.entry(frame).or_default().push(message);
+        logged.entry(frame).or_default().push(message);
     }
 }
 
-/// Goes through one node's trace; panics at a promise that was given before it was durable.
-fn check(trace: &str, said: &Said) -> Seen {
-    let mut watch = Watch::default();
+/// Checks one node's trace. Panics if a vote or acknowledgement was sent before it was durable.
+fn check(trace: &str, logged: &MessagesByFrame) -> Counts {
+    let mut durability = Durability::default();
     let (mut inward, mut outward) = (Frames::default(), Frames::default());
     for call in calls(trace) {
-        match call.what {
-            What::Wrote(file) => {
-                watch.written.insert(file, call.ended);
+        match call.effect {
+            Effect::Wrote(file) => {
+                durability.written.insert(file, call.ended);
             }
-            What::Synced(file) => {
-                watch.seen.syncs += 1;
-                // A write that ended while the sync was under way is not known to be part of it.
-                if let Some(&written) = watch.written.get(&file)
+            Effect::Synced(file) => {
+                durability.counts.syncs += 1;
+                // A write that ended during the fsync may not be covered by it.
+                if let Some(&written) = durability.written.get(&file)
                     && written < call.began
                 {
-                    watch.durable = watch.durable.max(written);
+                    durability.durable = durability.durable.max(written);
                 }
             }
-            What::Received(bytes) => {
-                for message in inward.take(&bytes, said) {
-                    watch.received(message, call.ended);
+            Effect::Received(bytes) => {
+                for message in inward.take(&bytes, logged) {
+                    durability.received(message, call.ended);
                 }
             }
-            What::Sent(bytes) => {
-                for message in outward.take(&bytes, said) {
-                    watch.sent(message, call.began);
+            Effect::Sent(bytes) => {
+                for message in outward.take(&bytes, logged) {
+                    durability.sent(message, call.began);
                 }
             }
         }
     }
-    watch.seen
+    durability.counts
 }
 
-impl Watch {
+impl Durability {
     fn received(&mut self, message: &Message, at: usize) {
         match message.kind() {
-            "vote" | "transfer-vote" => _ = self.asked.entry(message.term()).or_insert(at),
-            // The leader's word to campaign in the next term, without pre-votes.
-            "timeout-now" => _ = self.asked.entry(message.term() + 1).or_insert(at),
+            "vote" | "transfer-vote" => _ = self.requested.entry(message.term()).or_insert(at),
+            // The leader tells it to campaign in the next term, without pre-votes.
+            "timeout-now" => _ = self.requested.entry(message.term() + 1).or_insert(at),
             _ => {}
         }
         for record in message.records() {
@@ -203,20 +202,23 @@ impl Watch {
     fn sent(&mut self, message: &Message, at: usize) {
         let term = message.term();
         match message.kind() {
-            // Asking for pre-votes promises nothing; the term is durable after that and before votes are asked for.
+            // A pre-vote promises nothing. The term must become durable between it and the vote request.
             "pre-vote" => {
-                self.asked.entry(term).or_insert(at);
+                self.requested.entry(term).or_insert(at);
             }
             kind @ ("vote" | "transfer-vote" | "vote-granted") => {
                 match kind {
-                    "vote" => self.seen.vote_requests += 1,
-                    "transfer-vote" => self.seen.transfers += 1,
-                    _ => self.seen.votes += 1,
+                    "vote" => self.counts.vote_requests += 1,
+                    "transfer-vote" => self.counts.transfers += 1,
+                    _ => self.counts.votes += 1,
                 }
-                let asked = self.asked.get(&term).copied();
+                let requested = self.requested.get(&term).copied();
                 let is_first = self.voted.insert(term, ()).is_none();
-                let asked = asked.unwrap_or_else(|| panic!("a {kind} in term {term} that nobody asked for"));
-                assert!(!is_first || self.durable > asked, "line {at}: a {kind} in term {term} left before its sync");
+                let requested = requested.unwrap_or_else(|| panic!("a {kind} in term {term} that nobody asked for"));
+                assert!(
+                    !is_first || self.durable > requested,
+                    "line {at}: a {kind} in term {term} left before its sync"
+                );
             }
             "append-reply" => {
                 let Some(index) = message.acknowledged().filter(|&index| index > 0) else { return };
@@ -224,7 +226,7 @@ impl Watch {
                     && let Some(&(_, received)) = self.records.get(&index)
                 {
                     assert!(self.durable > received, "line {at}: record {index} was acknowledged before its sync");
-                    self.seen.acknowledgements += 1;
+                    self.counts.acknowledgements += 1;
                 }
                 self.acknowledged = self.acknowledged.max((term, index));
             }
@@ -240,8 +242,8 @@ struct Frames {
 }
 
 impl Frames {
-    /// The consensus messages that are complete with these bytes.
-    fn take<'a>(&mut self, bytes: &[u8], said: &'a Said) -> Vec<&'a Message> {
+    /// Appends bytes, and returns the consensus messages of the frames that they complete.
+    fn take<'a>(&mut self, bytes: &[u8], logged: &'a MessagesByFrame) -> Vec<&'a Message> {
         self.bytes.extend(bytes);
         let mut messages = Vec::new();
         while let Some((length, rest)) = self.bytes.split_first_chunk::<4>() {
@@ -251,17 +253,16 @@ impl Frames {
             }
             let frame = rest[..length].to_vec();
             self.bytes.drain(..4 + length);
-            // All others are those of handshakes, the relay's own, and what is no matter of consensus.
+            // Unknown frames are handshakes, relay control frames and messages other than consensus.
             let end = frame.len().saturating_sub(16);
-            messages.extend(said.get(&frame[end..]).into_iter().flatten());
+            messages.extend(logged.get(&frame[end..]).into_iter().flatten());
         }
         messages
     }
 }
 
-/// The calls of a trace, in the order in which they ended. Those of several threads interleave: strace then tells
-/// begin and end of a call on lines of their own.
-fn calls(trace: &str) -> Vec<Call> {
+/// The calls of a trace, in order of completion. When threads interleave, strace splits a call over two lines.
+fn calls(trace: &str) -> Vec<Syscall> {
     let mut begun: BTreeMap<&str, (usize, &str)> = BTreeMap::new();
     let mut calls = Vec::new();
     for (line, text) in trace.lines().enumerate() {
@@ -276,15 +277,15 @@ fn calls(trace: &str) -> Vec<Call> {
         } else {
             (line, text.to_owned())
         };
-        if let Some(what) = parse(&text) {
-            calls.push(Call { began, ended: line, what });
+        if let Some(effect) = parse(&text) {
+            calls.push(Syscall { began, ended: line, effect });
         }
     }
     calls
 }
 
-/// `name(fd<what it is>, arguments) = result`; `None` if it failed or does not matter here.
-fn parse(text: &str) -> Option<What> {
+/// Parses `name(fd<target>, arguments) = result`. `None` for failed and irrelevant calls.
+fn parse(text: &str) -> Option<Effect> {
     let (call, result) = text.rsplit_once(" = ")?;
     let result: usize = result.split_whitespace().next()?.parse().ok()?;
     let (name, arguments) = call.split_once('(')?;
@@ -295,20 +296,20 @@ fn parse(text: &str) -> Option<What> {
         let mut bytes = unquote(arguments);
         bytes.truncate(result);
         return match name {
-            "read" | "readv" | "recvfrom" | "recvmsg" => Some(What::Received(bytes)),
-            "write" | "writev" | "sendto" | "sendmsg" => Some(What::Sent(bytes)),
+            "read" | "readv" | "recvfrom" | "recvmsg" => Some(Effect::Received(bytes)),
+            "write" | "writev" | "sendto" | "sendmsg" => Some(Effect::Sent(bytes)),
             _ => None,
         };
     }
     let path = String::from_utf8(unhex(target)).ok().filter(|path| path.contains(".data/"))?;
     match name {
-        "fdatasync" | "fsync" => Some(What::Synced(path)),
-        "write" | "writev" | "pwrite64" | "pwritev" | "pwritev2" => Some(What::Wrote(path)),
+        "fdatasync" | "fsync" => Some(Effect::Synced(path)),
+        "write" | "writev" | "pwrite64" | "pwritev" | "pwritev2" => Some(Effect::Wrote(path)),
         _ => None,
     }
 }
 
-/// All strings in quotes, one after the other.
+/// The concatenation of all quoted strings.
 fn unquote(arguments: &str) -> Vec<u8> {
     arguments.split('"').skip(1).step_by(2).flat_map(unhex).collect()
 }
@@ -319,7 +320,7 @@ fn unhex(text: &str) -> Vec<u8> {
 }
 
 #[test]
-fn a_trace_without_the_sync_is_noticed() {
+fn missing_or_early_fsync_is_detected() {
     let quote = |bytes: &[u8]| bytes.iter().map(|byte| format!("\\x{byte:02x}")).collect::<String>();
     let file = quote(b"/tmp/x/n1.data/sled/db");
     let sync = format!("7 fdatasync(5<{file}>) = 0");
@@ -331,9 +332,9 @@ fn a_trace_without_the_sync_is_noticed() {
         let mut written = None;
         let mut durable = None;
         for call in calls(&text.join("\n")) {
-            match call.what {
-                What::Wrote(_) => written = Some(call.ended),
-                What::Synced(_) if written.is_some_and(|written| written < call.began) => durable = written,
+            match call.effect {
+                Effect::Wrote(_) => written = Some(call.ended),
+                Effect::Synced(_) if written.is_some_and(|written| written < call.began) => durable = written,
                 _ => {}
             }
         }
@@ -346,5 +347,5 @@ fn a_trace_without_the_sync_is_noticed() {
     assert_eq!(durable(&[&write, &begun, &ended]), Some(0));
     let sent = "9 sendto(3<TCP:[127.0.0.1:1->127.0.0.1:2]>, \"\\x61\\x62\\x63\", 3, 0, NULL, 0) = 2";
     let call = calls(sent).pop().unwrap();
-    assert!(matches!(call.what, What::Sent(bytes) if bytes == b"ab"), "what was not taken was not sent");
+    assert!(matches!(call.effect, Effect::Sent(bytes) if bytes == b"ab"), "a partial write sends only its prefix");
 }

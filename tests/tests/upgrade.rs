@@ -1,5 +1,4 @@
 //! `bankctl upgrade` with real processes. The rolling upgrade from a released build is `tests/upgrade/run`.
-#![allow(clippy::unwrap_used)]
 
 use std::fs;
 use std::io::{Read, Write};
@@ -20,15 +19,15 @@ fn old_client(cluster: &Cluster, node: usize) -> UnixStream {
 }
 
 #[tokio::test]
-async fn a_cluster_is_finalized_once_and_stays_so() {
+async fn finalize_is_idempotent_and_survives_restarts() {
     let mut cluster =
         Cluster::start(Plan { level: 1, timers: Some([100, 1_000, 2_000]), ..Plan::new(3) }).await.unwrap();
     let leader = cluster.leader().await.unwrap();
-    let (asked, other) = ((leader + 1) % 3, (leader + 2) % 3);
-    let ctl = cluster.ctl(asked);
-    let all_answer =
+    let (via, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let ctl = cluster.ctl(via);
+    let all_reachable =
         |status: &Value| status["members"].as_array().unwrap().iter().all(|member| member["reachable"] == true);
-    eventually("all answer", || all_answer(&ctl.json(&["upgrade"]).unwrap()));
+    eventually("all members are reachable", || all_reachable(&ctl.json(&["upgrade"]).unwrap()));
     let status = ctl.json(&["upgrade"]).unwrap();
     assert_eq!((&status["level"], &status["supported"]), (&json!(1), &json!(3)), "{status}");
     assert_eq!(status["members"][other]["software"], concat!("raftbankd/", env!("CARGO_PKG_VERSION")));
@@ -40,7 +39,7 @@ async fn a_cluster_is_finalized_once_and_stays_so() {
         let findings = doctor["findings"].as_array().unwrap();
         findings.iter().find(|finding| finding["check"] == "proofs.blinded").map(|finding| finding["level"].clone())
     };
-    let format = |cluster: &Cluster| fs::read(cluster.data(asked).join("meta")).unwrap()[11];
+    let format = |cluster: &Cluster| fs::read(cluster.data(via).join("meta")).unwrap()[11];
     eventually("doctor warns of unblinded proofs", || blinded() == Some(json!("warning")));
     assert_eq!(format(&cluster), 9, "0.3.0 can still open the directory");
 

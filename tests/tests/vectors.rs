@@ -1,4 +1,5 @@
-//! The published vectors are what the code makes, every one is judged as it says, and no bit of any can be altered unseen.
+//! The published vectors match the generator, each has the verdict that the manifest states, and every flipped bit is
+//! detected.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,24 +9,27 @@ use raftbank_ledger::{Entry, LogTree, Verifier};
 use raftbank_proofs::{
     BalanceProof, Checkpoint, ConsistencyProof, KEYS_BYTES_MAX, Keys, Receipt, normalize, parse_block, parse_entry,
 };
-use raftbank_tests::vectors::{self, Bank};
+use raftbank_tests::vectors::{self, SampleLedger};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-fn folder() -> PathBuf {
+fn vectors_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("vectors")
 }
 
 #[test]
-fn the_published_vectors_are_those_that_the_code_makes() -> Result<()> {
+fn published_vectors_match_the_generator() -> Result<()> {
     let mut names = vec!["manifest.json".to_owned()];
-    ensure!(fs::read_to_string(folder().join("manifest.json"))? == vectors::manifest()?, "run the vectors program");
+    ensure!(
+        fs::read_to_string(vectors_dir().join("manifest.json"))? == vectors::manifest()?,
+        "run the vectors program"
+    );
     for file in vectors::files()? {
-        let published = fs::read_to_string(folder().join(&file.name)).with_context(|| file.name.clone())?;
-        ensure!(published == file.text, "{} is another one than the code makes: run the vectors program", file.name);
+        let published = fs::read_to_string(vectors_dir().join(&file.name)).with_context(|| file.name.clone())?;
+        ensure!(published == file.text, "{} differs from the generator's output: run the vectors program", file.name);
         names.push(file.name);
     }
-    for entry in fs::read_dir(folder())? {
+    for entry in fs::read_dir(vectors_dir())? {
         let name = entry?.file_name().to_string_lossy().into_owned();
         ensure!(names.contains(&name), "{name} is not made by the code");
     }
@@ -34,17 +38,17 @@ fn the_published_vectors_are_those_that_the_code_makes() -> Result<()> {
 
 #[test]
 fn the_worked_examples_of_the_format_are_vectors() -> Result<()> {
-    let page = fs::read_to_string(folder().join("../../docs/reference/formats.md"))?;
+    let page = fs::read_to_string(vectors_dir().join("../../docs/reference/formats.md"))?;
     let page: String = page.lines().map(|line| format!("{}\n", line.strip_prefix("    ").unwrap_or(line))).collect();
     for name in ["receipt-r1.txt", "keys.txt"] {
-        let text = fs::read_to_string(folder().join(name))?;
+        let text = fs::read_to_string(vectors_dir().join(name))?;
         let text: String = text.lines().filter(|line| !line.starts_with('#')).map(|line| format!("{line}\n")).collect();
         ensure!(page.contains(&text), "docs/reference/formats.md shows another {name}");
     }
     Ok(())
 }
 
-/// A good chain, checked a line at a time.
+/// Verifies an export line by line, optionally against a checkpoint.
 fn export(text: &str, checkpoint: Option<&Checkpoint>) -> Result<()> {
     let (mut verifier, mut log, mut seen) = (None::<Verifier>, LogTree::default(), false);
     let whole = text.strip_suffix('\n').context("half a line")?;
@@ -66,10 +70,10 @@ fn export(text: &str, checkpoint: Option<&Checkpoint>) -> Result<()> {
     Ok(())
 }
 
-/// What a verifier does with a file of this kind.
-fn check(kind: &str, text: &str, keys: &Keys, apart: Option<&Entry>, old: Option<&Checkpoint>) -> Result<()> {
+/// Verifies a file of this kind.
+fn check(kind: &str, text: &str, keys: &Keys, detached: Option<&Entry>, old: Option<&Checkpoint>) -> Result<()> {
     match kind {
-        "receipt" => drop(Receipt::parse(text)?.check(apart, Some(keys))?),
+        "receipt" => drop(Receipt::parse(text)?.check(detached, Some(keys))?),
         "balance" => drop(BalanceProof::parse(text)?.check(Some(keys))?),
         "checkpoint" => drop(Checkpoint::parse(text)?.check(keys)?),
         "consistency" => {
@@ -83,8 +87,8 @@ fn check(kind: &str, text: &str, keys: &Keys, apart: Option<&Entry>, old: Option
 }
 
 #[test]
-fn every_case_is_judged_as_it_says() -> Result<()> {
-    let raw = |name: &String| fs::read_to_string(folder().join(name)).with_context(|| name.clone());
+fn every_case_has_its_expected_verdict() -> Result<()> {
+    let raw = |name: &String| fs::read_to_string(vectors_dir().join(name)).with_context(|| name.clone());
     let read = |name: &String| anyhow::Ok(normalize(raw(name)?.as_bytes(), KEYS_BYTES_MAX)?);
     let mut wrong = Vec::new();
     for case in vectors::cases()? {
@@ -92,7 +96,7 @@ fn every_case_is_judged_as_it_says() -> Result<()> {
             case.args.iter().position(|arg| arg == name).and_then(|at| case.args.get(at + 1)).map(read).transpose()
         };
         let keys = flag("--keys")?.map(|text| Keys::parse(&text)).transpose();
-        let judged = match (case.args[0].as_str(), keys.as_ref().unwrap_or(&None)) {
+        let verdict = match (case.args[0].as_str(), keys.as_ref().unwrap_or(&None)) {
             _ if keys.is_err() => keys.clone().map(drop).map_err(Into::into),
             ("export", _) => {
                 let checkpoint = flag("--checkpoint")?.map(|text| Checkpoint::parse(&text)).transpose()?;
@@ -102,20 +106,20 @@ fn every_case_is_judged_as_it_says() -> Result<()> {
                 .map_err(Into::into)
                 .and_then(|old| check("consistency", &read(&case.args[2])?, keys, None, Some(&old))),
             (kind, Some(keys)) => {
-                let apart = flag("--request")?.map(|text| parse_entry(text.trim_end_matches('\n'))).transpose()?;
-                check(kind, &read(&case.args[1])?, keys, apart.as_ref(), None)
+                let detached = flag("--request")?.map(|text| parse_entry(text.trim_end_matches('\n'))).transpose()?;
+                check(kind, &read(&case.args[1])?, keys, detached.as_ref(), None)
             }
             (kind, None) => bail!("{kind} without keys"),
         };
-        if judged.is_ok() != (case.exit == 0) {
-            wrong.push(format!("{:?} ({}) gives {judged:?}", case.args, case.why));
+        if verdict.is_ok() != (case.exit == 0) {
+            wrong.push(format!("{:?} ({}) gives {verdict:?}", case.args, case.why));
         }
     }
     ensure!(wrong.is_empty(), "{}", wrong.join("\n"));
     Ok(())
 }
 
-/// Flips a bit; `None` if what comes out is no text at all.
+/// Flips a bit; `None` if the result is not UTF-8.
 fn flipped(text: &str, bit: usize) -> Option<String> {
     let mut bytes = text.as_bytes().to_vec();
     bytes[bit / 8] ^= 1 << (bit % 8);
@@ -128,28 +132,36 @@ fn bits(text: &str) -> impl Iterator<Item = usize> + use<> {
     (0..text.len() * 8).filter(move |bit| all || bit % 8 == bit / 8 % 7)
 }
 
-/// Every file that can be checked alone, of a bank.
-fn proofs(bank: &Bank, size: usize, receipts: &[(usize, usize)]) -> Result<Vec<(&'static str, String)>> {
-    let mut files =
-        vec![("checkpoint", bank.checkpoint(size).to_string()), ("consistency", bank.consistency(5, size).to_string())];
+/// One proof of each self-contained kind, and these receipts.
+fn proofs(ledger: &SampleLedger, size: usize, receipts: &[(usize, usize)]) -> Result<Vec<(&'static str, String)>> {
+    let mut files = vec![
+        ("checkpoint", ledger.checkpoint(size).to_string()),
+        ("consistency", ledger.consistency(5, size).to_string()),
+    ];
     for (height, index) in receipts {
-        files.push(("receipt", bank.receipt(*height, *index, size).to_string()));
+        files.push(("receipt", ledger.receipt(*height, *index, size).to_string()));
     }
     for account in ["alice", "world", "nobody", "eve"] {
-        files.push(("balance", bank.balance(account, size - 1, size)?.to_string()));
+        files.push(("balance", ledger.balance(account, size - 1, size)?.to_string()));
     }
     Ok(files)
 }
 
-fn unseen(kind: &str, text: &str, bits: impl Iterator<Item = usize>, bank: &Bank, keys: &Keys) -> Result<usize> {
-    let old = bank.checkpoint(5);
+fn check_flips(
+    kind: &str,
+    text: &str,
+    bits: impl Iterator<Item = usize>,
+    ledger: &SampleLedger,
+    keys: &Keys,
+) -> Result<usize> {
+    let old = ledger.checkpoint(5);
     check(kind, text, keys, None, Some(&old)).with_context(|| format!("the {kind} itself"))?;
     let mut count = 0;
     for bit in bits {
         count += 1;
         if let Some(bad) = flipped(text, bit) {
             let accepted = check(kind, &bad, keys, None, Some(&old)).is_ok();
-            ensure!(!accepted, "bit {bit} of a {kind} can be flipped unseen:\n{text}\n{bad}");
+            ensure!(!accepted, "bit {bit} of a {kind} can be flipped undetected:\n{text}\n{bad}");
         }
     }
     Ok(count)
@@ -157,36 +169,36 @@ fn unseen(kind: &str, text: &str, bits: impl Iterator<Item = usize>, bank: &Bank
 
 #[test]
 fn any_flipped_bit_of_a_proof_is_found() -> Result<()> {
-    let bank = Bank::new("pepper")?;
-    let keys = bank.keys()?;
+    let ledger = SampleLedger::new("pepper")?;
+    let keys = ledger.keys()?;
     let mut count = 0;
-    for (kind, text) in proofs(&bank, 9, &[(0, 0), (1, 0), (2, 2), (3, 1), (6, 20)])? {
-        count += unseen(kind, &text, bits(&text), &bank, &keys)?;
+    for (kind, text) in proofs(&ledger, 9, &[(0, 0), (1, 0), (2, 2), (3, 1), (6, 20)])? {
+        count += check_flips(kind, &text, bits(&text), &ledger, &keys)?;
     }
-    // A flip can turn a signature beyond the majority into that of an unknown key. Then it no longer counts.
-    let all = bank.signed_by(9, &[0, 1, 2]);
+    // A flip can turn a signature beyond the quorum into that of an unknown key. Then it no longer counts.
+    let all = ledger.signed_by(9, &[0, 1, 2]);
     let text = all.to_string();
     for bad in (0..text.len() * 8).filter_map(|bit| Checkpoint::parse(&flipped(&text, bit)?).ok()) {
         ensure!(!bad.check(&keys).is_ok_and(|signers| bad.head != all.head || signers.len() != 2), "{bad}");
     }
-    // With a witness in the keys file its signature must hold, too.
-    let (cosigned, keys) = (bank.cosigned(9).to_string(), bank.keys_with_witness()?);
-    count += unseen("checkpoint", &cosigned, bits(&cosigned), &bank, &keys)?;
+    // With a witness in the keys file, its signature must verify too.
+    let (cosigned, keys) = (ledger.cosigned(9).to_string(), ledger.keys_with_witness()?);
+    count += check_flips("checkpoint", &cosigned, bits(&cosigned), &ledger, &keys)?;
     println!("{count} bits");
     Ok(())
 }
 
 #[test]
 fn any_flipped_bit_of_an_export_is_found() -> Result<()> {
-    let bank = Bank::new("pepper")?;
-    let lines: Vec<String> = bank.blocks.iter().map(|block| raftbank_proofs::block_json(block).to_string()).collect();
+    let ledger = SampleLedger::new("pepper")?;
+    let lines: Vec<String> = ledger.blocks.iter().map(|block| raftbank_proofs::block_json(block).to_string()).collect();
     let good = lines.join("\n") + "\n";
     export(&good, None)?;
     for (number, line) in lines.iter().enumerate() {
         let text = format!("{line}\n");
         for bit in bits(&text) {
             let Some(bad) = flipped(&text, bit) else { continue };
-            // A line that does not even parse is refused wherever it stands.
+            // A line that does not parse is refused in any position, so it needs no replay.
             if !bad.ends_with('\n') || bad.matches('\n').count() > 1 || parse_block(bad.trim_end_matches('\n')).is_ok()
             {
                 let before = &lines[..number].concat();
@@ -195,7 +207,10 @@ fn any_flipped_bit_of_an_export_is_found() -> Result<()> {
                     .map(String::as_str)
                     .concat();
                 let rest: String = lines[number + 1..].iter().map(|line| format!("{line}\n")).collect();
-                ensure!(export(&(chain + &rest), None).is_err(), "bit {bit} of line {number} can be flipped unseen");
+                ensure!(
+                    export(&(chain + &rest), None).is_err(),
+                    "bit {bit} of line {number} can be flipped undetected"
+                );
             }
         }
     }
@@ -206,16 +221,16 @@ fn any_flipped_bit_of_an_export_is_found() -> Result<()> {
 fn flipped_bits_of_a_long_chain_are_found() -> Result<()> {
     let seed = raftbank_tests::seed(7);
     let mut random = ChaCha8Rng::seed_from_u64(seed);
-    let mut bank = Bank::new("pepper")?;
-    bank.grow(300)?;
-    let keys = bank.keys()?;
-    let size = bank.blocks.len();
+    let mut ledger = SampleLedger::new("pepper")?;
+    ledger.grow(300)?;
+    let keys = ledger.keys()?;
+    let size = ledger.blocks.len();
     let all: Vec<(usize, usize)> =
-        bank.requests().map(|(height, index, _)| (height, index)).filter(|(height, _)| *height != 5).collect();
+        ledger.requests().map(|(height, index, _)| (height, index)).filter(|(height, _)| *height != 5).collect();
     let chosen: Vec<(usize, usize)> = (0..40).map(|_| all[random.random_range(0..all.len())]).collect();
-    for (kind, text) in proofs(&bank, size, &chosen)? {
+    for (kind, text) in proofs(&ledger, size, &chosen)? {
         let bits: Vec<usize> = (0..150).map(|_| random.random_range(0..text.len() * 8)).collect();
-        unseen(kind, &text, bits.into_iter(), &bank, &keys)?;
+        check_flips(kind, &text, bits.into_iter(), &ledger, &keys)?;
     }
     Ok(())
 }

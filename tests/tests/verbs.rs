@@ -10,73 +10,73 @@ use anyhow::{Result, ensure};
 use raftbank_ledger::{Outcome, Verb, Verifier};
 use raftbank_proofs::{Export, Receipt, block_json, entry_json};
 use raftbank_tests::binaries::{program, workspace};
-use raftbank_tests::vectors::{self, Bank};
+use raftbank_tests::vectors::{self, SampleLedger};
 
 /// The exit code and output of a script; `None`, with a printed reason, where its interpreter is missing.
-fn run(interpreter: &str, script: &str, folder: &Path, arguments: &[&str]) -> Option<(Option<i32>, String)> {
+fn run(interpreter: &str, script: &str, dir: &Path, arguments: &[&str]) -> Option<(Option<i32>, String)> {
     let mut command = Command::new(interpreter);
-    let output = command.arg(workspace().join(script)).args(arguments).current_dir(folder).output();
+    let output = command.arg(workspace().join(script)).args(arguments).current_dir(dir).output();
     let output = output.inspect_err(|error| raftbank_codec::skipped(format!("{interpreter} ({error})"))).ok()?;
     Some((output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()))
 }
 
-/// Python and JavaScript judge a receipt with this exit code, and say `words`.
-fn others_judge(folder: &Path, file: &str, code: i32, words: &str) -> Result<()> {
-    others_run(folder, &["receipt", file, "--keys", "keys.txt"], code, words)
+/// Asserts that the Python and JavaScript verifiers exit with `code` on a receipt, and print `words`.
+fn others_verify(dir: &Path, file: &str, code: i32, words: &str) -> Result<()> {
+    others_run(dir, &["receipt", file, "--keys", "keys.txt"], code, words)
 }
 
 /// The same for the arguments of `verify.py`.
-fn others_run(folder: &Path, arguments: &[&str], code: i32, words: &str) -> Result<()> {
+fn others_run(dir: &Path, arguments: &[&str], code: i32, words: &str) -> Result<()> {
     let files = Vec::from_iter(arguments.iter().copied().skip(1).step_by(2));
-    let python = run("python3", "verifier/verify.py", folder, arguments);
-    let javascript = run("node", "tests/browser/check-receipt.mjs", folder, &files);
-    for (exit, said) in python.into_iter().chain(javascript) {
-        ensure!(exit == Some(code) && said.contains(words), "{files:?}: exit {exit:?}: {said}");
+    let python = run("python3", "verifier/verify.py", dir, arguments);
+    let javascript = run("node", "tests/browser/check-receipt.mjs", dir, &files);
+    for (exit, printed) in python.into_iter().chain(javascript) {
+        ensure!(exit == Some(code) && printed.contains(words), "{files:?}: exit {exit:?}: {printed}");
     }
     Ok(())
 }
 
 #[test]
 fn every_verb_passes_all_three_verifiers() -> Result<()> {
-    let (bank, folder) = (Bank::with_every_verb()?, tempfile::tempdir()?);
-    let keys = bank.keys()?;
-    fs::write(folder.path().join("keys.txt"), keys.to_string())?;
+    let (ledger, dir) = (SampleLedger::with_every_verb()?, tempfile::tempdir()?);
+    let keys = ledger.keys()?;
+    fs::write(dir.path().join("keys.txt"), keys.to_string())?;
     for (index, verb) in Verb::ALL.iter().enumerate() {
-        let text = bank.receipt(2, index, 3).to_string();
+        let text = ledger.receipt(2, index, 3).to_string();
         let entry = Receipt::parse(&text)?.check(None, Some(&keys))?.entry;
         ensure!((entry.request.operation.kind(), entry.outcome) == (*verb, Outcome::Committed), "{entry:?}");
         let file = format!("{}.txt", verb.name());
-        fs::write(folder.path().join(&file), text)?;
-        others_judge(folder.path(), &file, 0, &format!("\"{}\"", verb.name()))?;
+        fs::write(dir.path().join(&file), text)?;
+        others_verify(dir.path(), &file, 0, &format!("\"{}\"", verb.name()))?;
     }
 
     // Two of them also execute a chain.
-    let export: String = bank.blocks.iter().map(|block| format!("{}\n", block_json(block))).collect();
-    let mut verifier = Verifier::new(&bank.blocks[0].encode())?;
+    let export: String = ledger.blocks.iter().map(|block| format!("{}\n", block_json(block))).collect();
+    let mut verifier = Verifier::new(&ledger.blocks[0].encode())?;
     for block in Export::new(export.as_bytes()).skip(1) {
         verifier.push(&block?.encode())?;
     }
-    fs::write(folder.path().join("chain.jsonl"), export)?;
-    if let Some((exit, said)) = run("python3", "verifier/verify.py", folder.path(), &["export", "chain.jsonl"]) {
-        ensure!(exit == Some(0), "{said}");
+    fs::write(dir.path().join("chain.jsonl"), export)?;
+    if let Some((exit, printed)) = run("python3", "verifier/verify.py", dir.path(), &["export", "chain.jsonl"]) {
+        ensure!(exit == Some(0), "{printed}");
     }
     Ok(())
 }
 
 #[test]
 fn all_three_verifiers_tell_a_newer_receipt_from_a_forged_one() -> Result<()> {
-    let folder = workspace().join("tests/vectors");
+    let dir = workspace().join("tests/vectors");
     for name in ["version", "verb", "outcome", "header"] {
         let file = format!("newer-receipt-{name}.txt");
-        let error = Receipt::parse(&fs::read_to_string(folder.join(&file))?).err();
+        let error = Receipt::parse(&fs::read_to_string(dir.join(&file))?).err();
         ensure!(error.as_ref().is_some_and(|error| error.is_newer()), "{file}: {error:?}");
-        others_judge(&folder, &file, 2, "written by a newer version")?;
+        others_verify(&dir, &file, 2, "written by a newer version")?;
     }
-    others_judge(&folder, "bad-receipt-forged.txt", 6, "not valid")
+    others_verify(&dir, "bad-receipt-forged.txt", 6, "not valid")
 }
 
 #[test]
-fn python_and_javascript_judge_the_receipts_of_transactions_and_attestations_as_the_manifest_says() -> Result<()> {
+fn python_and_javascript_match_the_manifest_on_transactions_and_attestations() -> Result<()> {
     let mut cases = vectors::cases()?;
     cases.retain(|case| case.args[1].contains("market-receipt") || case.args[1].contains("attested-receipt"));
     ensure!(cases.len() > 15);
@@ -90,16 +90,16 @@ fn python_and_javascript_judge_the_receipts_of_transactions_and_attestations_as_
 
 #[test]
 fn all_three_verifiers_accept_the_receipt_of_a_long_transaction() -> Result<()> {
-    let (bank, folder) = (Bank::with_long_transaction()?, tempfile::tempdir()?);
-    let request = format!("{}\n", entry_json(&bank.blocks[2].entries[0]));
+    let (ledger, dir) = (SampleLedger::with_long_transaction()?, tempfile::tempdir()?);
+    let request = format!("{}\n", entry_json(&ledger.blocks[2].entries[0]));
     ensure!(request.len() > 800_000, "{} bytes", request.len());
-    fs::write(folder.path().join("request.json"), request)?;
-    fs::write(folder.path().join("keys.txt"), bank.keys()?.to_string())?;
-    fs::write(folder.path().join("receipt.txt"), bank.receipt(2, 0, 3).to_string())?;
+    fs::write(dir.path().join("request.json"), request)?;
+    fs::write(dir.path().join("keys.txt"), ledger.keys()?.to_string())?;
+    fs::write(dir.path().join("receipt.txt"), ledger.receipt(2, 0, 3).to_string())?;
     let arguments = ["receipt", "receipt.txt", "--keys", "keys.txt", "--request", "request.json"];
-    others_run(folder.path(), &arguments, 0, "committed")?;
+    others_run(dir.path(), &arguments, 0, "committed")?;
     let output =
-        Command::new(program("bankctl")?).arg("verify-receipt").args(&arguments[1..]).current_dir(&folder).output()?;
+        Command::new(program("bankctl")?).arg("verify-receipt").args(&arguments[1..]).current_dir(&dir).output()?;
     ensure!(output.status.success(), "{output:?}");
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! What tests order at the relay.
+//! Injects network faults at the first relay.
 
 use anyhow::Result;
 use raftbank_api::{LinkCommand, PartitionCommand};
@@ -6,9 +6,6 @@ use raftbank_api::{LinkCommand, PartitionCommand};
 use super::{Cluster, name};
 
 /// Divides the nodes into groups; messages pass within groups only.
-///
-/// # Errors
-/// The relay's refusal.
 pub async fn partition(cluster: &Cluster, groups: &[&[usize]]) -> Result<()> {
     let groups: Vec<String> =
         groups.iter().map(|group| group.iter().map(|&node| name(node)).collect::<Vec<_>>().join(",")).collect();
@@ -18,18 +15,12 @@ pub async fn partition(cluster: &Cluster, groups: &[&[usize]]) -> Result<()> {
 }
 
 /// Ends the partition.
-///
-/// # Errors
-/// The relay's refusal.
 pub async fn heal(cluster: &Cluster) -> Result<()> {
     cluster.relay().partition(PartitionCommand::Heal).await?;
     Ok(())
 }
 
 /// Cuts the link from `a` to `b`, and the other direction unless `one_way`.
-///
-/// # Errors
-/// The relay's refusal.
 pub async fn cut(cluster: &Cluster, a: usize, b: usize, one_way: bool) -> Result<()> {
     let command = LinkCommand::Cut { a: name(a), b: name(b), one_way, for_ms: None };
     cluster.relay().link(command).await?;
@@ -37,9 +28,6 @@ pub async fn cut(cluster: &Cluster, a: usize, b: usize, one_way: bool) -> Result
 }
 
 /// Ends all cuts, delay and loss.
-///
-/// # Errors
-/// The relay's refusal.
 pub async fn clear(cluster: &Cluster) -> Result<()> {
     cluster.relay().link(LinkCommand::Clear).await?;
     Ok(())

@@ -1,4 +1,4 @@
-//! What a cluster is made of.
+//! The parameters of a test cluster.
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -7,14 +7,14 @@ use raftbank_ledger::Engine;
 
 use crate::members;
 
-/// What a cluster is made of.
+/// The size, genesis file and settings of a cluster.
 #[derive(Clone, Debug)]
 pub struct Plan {
     /// 1 to 7.
     pub nodes: usize,
     /// 1 to 3.
     pub relays: usize,
-    /// What the nodes agree by.
+    /// The consensus engine.
     pub engine: Engine,
     /// The feature level that the chain starts at.
     pub level: u32,
@@ -24,24 +24,24 @@ pub struct Plan {
     pub accounts: usize,
     /// Further accounts of the genesis file, with their balances.
     pub named_accounts: &'static [(&'static str, u64)],
-    /// Codes of assets with two decimals, which the accounts count in turn; none: whole units.
+    /// Codes of assets with two decimals, assigned to the accounts round-robin. If empty, amounts are whole units.
     pub assets: &'static [&'static str],
-    /// What each account begins with.
+    /// The initial balance of each numbered account.
     pub balance: u64,
     /// Heartbeat, shortest and longest election timeout in milliseconds, if not the defaults.
     pub timers: Option<[u64; 3]>,
-    /// Makes the cluster unlike any other.
+    /// Makes the cluster id unique.
     pub salt: String,
-    /// A folder that holds one for each node (`n1`, `n2`, …) for its data, instead of the cluster's own.
+    /// If set, a node's data directory is below its subdirectory (`n1`, `n2`, …) of this one.
     pub data: Option<PathBuf>,
-    /// Further environment of the nodes.
+    /// Extra environment variables of the nodes.
     pub environment: Vec<(String, String)>,
-    /// What runs each node, such as `strace …`.
+    /// A command that wraps each node, such as `strace …`. `NODE` is replaced by the node's name.
     pub wrapper: Vec<String>,
 }
 
 impl Plan {
-    /// So many nodes, with four accounts of 1,000,000 each.
+    /// A Raft cluster with one relay, and four accounts of 1,000,000 each.
     pub fn new(nodes: usize) -> Self {
         Self {
             nodes,
@@ -63,9 +63,15 @@ impl Plan {
 
     /// Makes the nodes seal log ranges, flush, merge and evict after a few requests, as they do after millions.
     #[must_use]
-    pub fn aging(mut self) -> Self {
-        let settings = [("RANGE_BYTES", "65536"), ("FLUSH_REQUESTS", "64")];
-        self.environment.extend(settings.map(|(key, value)| (format!("RAFTBANKD_STORAGE__{key}"), value.to_owned())));
+    pub fn aging(self) -> Self {
+        self.storage(&[("RANGE_BYTES", "65536"), ("FLUSH_REQUESTS", "64")])
+    }
+
+    /// Overrides keys of the nodes' `[storage]` section, given in upper case.
+    #[must_use]
+    pub fn storage(mut self, settings: &[(&str, &str)]) -> Self {
+        let variable = |(key, value): &(&str, &str)| (format!("RAFTBANKD_STORAGE__{key}"), (*value).to_owned());
+        self.environment.extend(settings.iter().map(variable));
         self
     }
 

@@ -1,16 +1,15 @@
-//! What must hold at every step of every run, seen from outside of the engines.
+//! The invariants of every run, checked at each step from outside the engines.
 //!
 //! - **Election safety**: at most one leader per term (Raft thesis §3.2), also across restarts.
-//! - **Log matching**: a record is named by index and term; wherever it stands, its payload and the term before it are
-//!   the same. By induction, so is everything before it.
-//! - **Leader completeness**: a new leader holds every record that anyone has seen committed.
-//! - **Committed prefixes** are equal everywhere, and each payload extends the one before it (it carries its hash).
-//! - **Durability**: what a node promises is on its disk when the promise leaves it: terms and votes before votes and
-//!   vote requests, records before their acknowledgement; a committed record was durable on a majority of those who vote by
-//!   the leader's log.
-//! - **Members change one after the other** (§4.1, with the correction of 2015): when a leader writes a change, all records
-//!   before it are committed, one of its own term among them.
-//! - **Linearizable reads**: a read includes everything that anyone had seen committed when it was asked.
+//! - **Log matching**: records with the same index and term have the same payload and the same preceding term. By
+//!   induction, so do all records before them.
+//! - **Leader completeness**: a new leader holds every record that any node has seen committed.
+//! - **Committed prefixes** are equal everywhere, and each payload carries the hash of the one before it.
+//! - **Durability**: the term and vote are on disk before a vote or vote request is sent, and records before their
+//!   acknowledgement. A committed record was durable on a quorum of the voters in the leader's log.
+//! - **One membership change at a time** (§4.1, with the correction of 2015): when a leader writes a change, all
+//!   records before it are committed, including one of its own term.
+//! - **Linearizable reads**: a read includes everything that any node had seen committed when it began.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +17,7 @@ use raftbank_consensus::{HardState, Index, Members, Message, NodeId, Record, Ter
 
 use crate::rules::{Violation, violated};
 
-/// FNV-1a: quick, and stable.
+/// FNV-1a: fast, and stable across builds.
 pub fn hash(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3))
 }
@@ -26,26 +25,26 @@ pub fn hash(bytes: &[u8]) -> u64 {
 /// Chain hash of the genesis record.
 pub const GENESIS: u64 = 1;
 
-/// Bytes of an entry before its padding: the operation, and the hash of the entry before.
+/// The size of an entry without padding: the operation and the previous entry's hash.
 pub const ENTRY_BYTES_MIN: usize = 16;
 
-/// The chain after a record: a no-op leaves it as it is.
+/// The chain hash after a record. A no-op does not change it.
 pub fn chain_after(chain: u64, record: &Record) -> u64 {
     record.entry.as_ref().map_or(chain, |entry| hash(entry))
 }
 
-/// The hash that an entry says it extends.
+/// The predecessor hash that an entry carries.
 pub fn extends(entry: &[u8]) -> Option<u64> {
     entry.get(8..ENTRY_BYTES_MIN)?.try_into().ok().map(u64::from_be_bytes)
 }
 
 #[derive(Debug)]
-struct Known {
+struct WrittenRecord {
     payload: Option<u64>,
     term_before: Term,
-    /// Members that ever held it durably, one bit each.
+    /// A bit for each member that ever held it durably.
     durable: u64,
-    /// It changes the members.
+    /// Whether it is a membership change.
     changes: bool,
 }
 
@@ -59,18 +58,18 @@ struct Committed {
     by: Term,
 }
 
-/// The observer.
+/// Observes all nodes and checks the invariants.
 #[derive(Debug)]
 pub struct Checker {
     /// Each committed record, from index 0.
     committed: Vec<Committed>,
-    known: BTreeMap<(Index, Term), Known>,
+    known: BTreeMap<(Index, Term), WrittenRecord>,
     leaders: BTreeMap<Term, NodeId>,
-    /// What left the nodes.
+    /// The votes that nodes have sent.
     pub promises: Promises,
 }
 
-/// What nodes have promised to each other.
+/// Checks that a message promises only what is durable.
 #[derive(Debug, Default)]
 pub struct Promises {
     votes: BTreeMap<(NodeId, Term), NodeId>,
@@ -88,12 +87,12 @@ impl Default for Checker {
 }
 
 impl Checker {
-    /// The last index that anyone has seen committed.
+    /// The last index that any node has seen committed.
     pub fn committed(&self) -> Index {
         self.committed.len() as Index - 1
     }
 
-    /// A node writes a record behind one of `term_before` and chain hash `chain_before`.
+    /// Checks a record that a node writes after one with `term_before` and `chain_before`.
     pub fn written(
         &mut self,
         node: NodeId,
@@ -109,14 +108,15 @@ impl Checker {
         }
         let payload = entry.as_ref().map(|entry| hash(entry));
         let changes = members.is_some();
-        // A newer leader may have committed more, which this one does not know.
+        // A newer leader may have committed more without this one knowing.
         let is_ready = self.committed.get(*index as usize - 1).is_some_and(|before| before.term == *term);
         if changes && !is_ready && !self.known.contains_key(&(*index, *term)) {
             violated!(
                 "{node:?} changes the members in record {index} of term {term}, and not all before it is committed"
             );
         }
-        let known = self.known.entry((*index, *term)).or_insert(Known { payload, term_before, durable: 0, changes });
+        let known =
+            self.known.entry((*index, *term)).or_insert(WrittenRecord { payload, term_before, durable: 0, changes });
         if (known.payload, known.term_before) != (payload, term_before) {
             violated!(
                 "log matching: node {node:?} writes record {index} of term {term} with another payload or behind term \
@@ -127,20 +127,20 @@ impl Checker {
         Ok(())
     }
 
-    /// Some node may still hold a change of members of which nobody knows whether it will be committed.
+    /// Whether some node may still hold an undecided membership change.
     pub fn is_changing(&self) -> bool {
         self.known.range((self.committed() + 1, 0)..).any(|(_, known)| known.changes)
     }
 
-    /// A node's disk now holds a record.
+    /// Notes that a record is durable on a node.
     pub fn durable(&mut self, node: NodeId, index: Index, term: Term) {
         if let Some(known) = self.known.get_mut(&(index, term)) {
             known.durable |= 1 << node.0;
         }
     }
 
-    /// A node in term `by`, whose log has these members, reports a record as committed. The first to do so is always the
-    /// leader that committed it.
+    /// Checks a record that a node in term `by` reports as committed. `members` are those of its log. The first node to
+    /// report a record is always the leader that committed it.
     pub fn commit(&mut self, node: NodeId, by: Term, members: &Members, record: &Record) -> Result<(), Violation> {
         let Record { index, term, .. } = record;
         let Some(before) = (*index as usize).checked_sub(1).and_then(|at| self.committed.get(at)) else {
@@ -171,14 +171,14 @@ impl Checker {
         }
     }
 
-    /// A node becomes leader; `terms` and `chain` describe its log from index 0.
+    /// Checks a new leader. `terms` and `chain` describe its log from index 0.
     pub fn elected(&mut self, node: NodeId, term: Term, terms: &[Term], chain: &[u64]) -> Result<(), Violation> {
         if let Some(other) = self.leaders.insert(term, node) {
             violated!("election safety: {other:?} and {node:?} both lead in term {term}");
         }
         for (index, committed) in self.committed.iter().enumerate() {
             let held = terms.get(index).copied().zip(chain.get(index).copied());
-            // What a newer leader has committed meanwhile is none of this one's business: it will be deposed.
+            // It need not have what a newer leader has committed meanwhile, because it will be deposed.
             if committed.by < term && held != Some((committed.term, committed.chain)) {
                 violated!("leader completeness: {node:?} leads in term {term} without committed record {index}");
             }
@@ -186,7 +186,7 @@ impl Checker {
         Ok(())
     }
 
-    /// A read that was asked when `floor` records were known to be committed is answered from a state at `index`.
+    /// Checks a read served at `index`, which began when `floor` records were known to be committed.
     pub fn read(&self, node: NodeId, floor: Index, index: Index) -> Result<(), Violation> {
         if index < floor {
             violated!("stale read: {node:?} answers from record {index}, {floor} was committed before the read began");
@@ -199,8 +199,8 @@ impl Checker {
 }
 
 impl Promises {
-    /// A message leaves a node whose disk holds `hard` and `last_index` records.
-    pub fn leaves(
+    /// Checks a message from a node whose disk holds `hard` and `last_index` records.
+    pub fn check_message(
         &mut self,
         node: NodeId,
         to: NodeId,
@@ -220,7 +220,7 @@ impl Promises {
             "vote" | "transfer-vote" => node,
             _ => return Ok(()),
         };
-        // A later term on disk is as good: no promise of this term can be broken any more.
+        // A later term on disk is enough: the node can no longer vote in this one.
         if hard.term < term || (hard.term == term && hard.vote != Some(vote)) {
             violated!("{node:?} sends a {kind} of term {term} for {vote:?} while its disk says {hard:?}");
         }

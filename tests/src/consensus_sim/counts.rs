@@ -1,4 +1,4 @@
-//! What is counted of a run.
+//! The statistics of a run.
 
 crate::kernel::counts! {
     events: "events",

@@ -1,11 +1,11 @@
-//! A disk that syncs in its own time. What is written is visible to the process at once, and survives a crash only
-//! once it is synced — or if the crash leaves a prefix of it behind.
+//! A disk with asynchronous fsync. A write is visible to the process at once. It survives a crash once it is synced,
+//! and an arbitrary prefix of the unsynced writes may survive too.
 
 use std::collections::VecDeque;
 
 use raftbank_consensus::{Durable, Group, HardState, Index, Members, Message, NodeId, Record, TermRun, Write};
 
-/// What a disk holds.
+/// The contents of a disk.
 #[derive(Clone, Debug, Default)]
 pub struct Image {
     /// Term and vote.
@@ -14,12 +14,12 @@ pub struct Image {
     pub records: Vec<Record>,
     /// Index of the applied state.
     pub applied: Index,
-    /// Who founded the cluster.
+    /// The initial members.
     pub founders: Members,
 }
 
 impl Image {
-    /// What an engine opens on.
+    /// The state that an engine starts from.
     pub fn durable(&self) -> Durable {
         let mut terms: Vec<TermRun> = Vec::new();
         for record in &self.records {
@@ -60,30 +60,30 @@ impl Image {
 /// One atomic write.
 #[derive(Debug, Default)]
 pub struct Item {
-    /// The engine's group that is durable with it.
+    /// The engine's write group that this completes.
     pub group: Option<Group>,
-    /// Changes.
+    /// The changes to the term, vote and log.
     pub writes: Vec<Write>,
-    /// The state was applied up to here.
+    /// The new applied index.
     pub applied: Option<Index>,
-    /// Sent once it is durable.
+    /// Messages to send once it is durable.
     pub gated: Vec<(NodeId, Message)>,
 }
 
-/// A disk and the writes on their way to it.
+/// A disk and its queue of unsynced writes.
 #[derive(Debug, Default)]
 pub struct Disk {
-    /// What a crash leaves.
+    /// The contents after a crash.
     pub durable: Image,
-    /// What the process sees.
+    /// The contents that the process sees.
     pub visible: Image,
     queue: VecDeque<Item>,
-    /// Items of the sync under way.
+    /// The number of items in the running sync.
     syncing: usize,
 }
 
 impl Disk {
-    /// A disk with block 0, which names the founders.
+    /// A disk with only block 0, which names the initial members.
     pub fn new(founders: Members) -> Self {
         let image = Image { founders, ..Image::default() };
         Self { durable: image.clone(), visible: image, ..Self::default() }
@@ -95,9 +95,9 @@ impl Disk {
         self.queue.push_back(item);
     }
 
-    /// Begins one sync for all that is queued, if there is need and none is under way.
+    /// Starts a sync of all queued items, unless none needs it or one is running.
     pub fn begin_sync(&mut self) -> bool {
-        // A state needs no sync of its own: it can be replayed.
+        // The applied state needs no sync of its own, because it can be replayed.
         if self.syncing > 0 || !self.queue.iter().any(|item| item.group.is_some()) {
             return false;
         }
@@ -105,7 +105,7 @@ impl Disk {
         true
     }
 
-    /// The sync is done: these items are durable, in order.
+    /// Completes the sync, and returns the items that became durable, in order.
     pub fn end_sync(&mut self) -> Vec<Item> {
         let items: Vec<Item> = self.queue.drain(..self.syncing).collect();
         self.syncing = 0;
@@ -115,13 +115,13 @@ impl Disk {
         items
     }
 
-    /// Writes that are not durable.
+    /// The number of unsynced items.
     pub fn unsynced(&self) -> usize {
         self.queue.len()
     }
 
-    /// Power is cut. The first `survive` unsynced items are on the disk nevertheless. Returns true if any change of
-    /// term, vote or log is lost.
+    /// Cuts the power. The first `survive` unsynced items reach the disk anyway. Returns whether a change of term, vote
+    /// or log was lost.
     pub fn crash(&mut self, survive: usize) -> bool {
         let lost: Vec<Item> = self.queue.drain(survive.min(self.queue.len())..).collect();
         for item in self.queue.drain(..) {

@@ -1,4 +1,4 @@
-//! What a node's driver does beside its engine: syncs, and reads of old records.
+//! The I/O that a node performs for its engine: syncs, and reads of old records.
 
 use raftbank_consensus::{Index, Input, NodeId, Write};
 

@@ -1,5 +1,5 @@
-//! What goes wrong, and how often. The weights are drawn anew for each seed, because a fixed mix finds less: a bug may
-//! need ten crashes in a row, or none at all. Half of the faults are aimed at the leader.
+//! Fault injection. Each seed draws its own weights, because a fixed mix finds less: a bug may need ten crashes in a
+//! row, or none at all. Half of the faults target the leader.
 
 use raftbank_consensus::{Input, NodeId};
 
@@ -11,11 +11,11 @@ use crate::rules::Violation;
 #[derive(Debug)]
 pub struct Faults {
     weights: Vec<u64>,
-    /// Between two faults, on average.
+    /// The mean interval between faults.
     every_us: u64,
-    /// How long a node stays down or stopped, and a cut lasts, at most.
+    /// The longest outage, pause or cut.
     lasts_us: u64,
-    /// Writes from a leader for which a follower computes another result, of 1000.
+    /// Per mille of a leader's writes for which a follower computes another result.
     disputes_per_mille: u64,
 }
 
@@ -58,7 +58,7 @@ impl Faults {
     /// Draws weights and frequencies.
     pub fn draw(dice: &mut Dice) -> Self {
         let mut weights: Vec<u64> = FAULTS.iter().map(|_| dice.pick(&[0, 0, 1, 3, 10])).collect();
-        weights[8] = weights[8].max(1); // cuts heal some time, else most seeds would end as two halves
+        weights[8] = weights[8].max(1); // without healing, most seeds would stay partitioned
         Self {
             weights,
             every_us: dice.pick(&[20_000, 60_000, 150_000, 400_000]),
@@ -69,21 +69,18 @@ impl Faults {
 }
 
 impl World {
-    /// Lets faults begin.
+    /// Starts injecting faults.
     pub fn begin_faults(&mut self) {
         self.kernel.weather = Weather::draw(&mut self.kernel.dice);
         let faults = Faults::draw(&mut self.kernel.dice);
         let weather = &self.kernel.weather;
-        let told = format!("{faults:?} {weather:?}");
-        self.kernel.line(format_args!("{told}"));
+        let description = format!("{faults:?} {weather:?}");
+        self.kernel.line(format_args!("{description}"));
         self.later(faults.every_us, Event::Fault);
         self.faults = Some(faults);
     }
 
-    /// Ends all faults: links are whole, disks quick, everyone is up.
-    ///
-    /// # Errors
-    /// A rule that a starting node breaks.
+    /// Ends all faults: heals links, restores disk speed and restarts every node.
     pub fn heal_all(&mut self) -> Result<(), Violation> {
         self.kernel.line(format_args!("everything heals"));
         self.faults = None;
@@ -94,8 +91,8 @@ impl World {
             let server = self.server_mut(node);
             server.sync_us = server.healthy_sync_us;
             if server.disputed {
-                self.crash(node, 1); // half of the members against the other half: somebody has to decide
-            } else if self.server(node).up() {
+                self.crash(node, 1); // a restart breaks an even split of disputes
+            } else if self.server(node).is_up() {
                 self.step(node, Input::Eligible(true))?;
             } else if !self.server(node).lost {
                 self.later(1, Event::Start(node));
@@ -139,31 +136,31 @@ impl World {
             }
             Fault::LoseDisk => self.lose_disk(node),
             Fault::Ineligible => {
-                if self.server(node).runs() {
+                if self.server(node).is_running() {
                     let epoch = self.server(node).epoch;
                     self.later(lasts_us, Event::Eligible { node, epoch });
                     self.step(node, Input::Eligible(false))?;
                 }
             }
             Fault::Transfer => {
-                if self.server(node).runs() {
-                    // Whoever it is: itself, a learner or one that is down among them.
-                    let wish = self.kernel.dice.chance(500).then(|| self.kernel.dice.pick(&ids));
-                    self.step(node, Input::TransferLeadership(wish))?;
+                if self.server(node).is_running() {
+                    // Any target, including the leader itself, a learner or a stopped node.
+                    let target = self.kernel.dice.chance(500).then(|| self.kernel.dice.pick(&ids));
+                    self.step(node, Input::TransferLeadership(target))?;
                 }
             }
         }
         Ok(())
     }
 
-    /// True if a follower now computes another result than its leader.
+    /// Draws whether a follower computes another result than its leader.
     pub(super) fn disputes(&mut self) -> bool {
         let per_mille = self.faults.as_ref().map_or(0, |faults| faults.disputes_per_mille);
         per_mille > 0 && self.kernel.dice.chance(per_mille)
     }
 
     pub(super) fn crash(&mut self, node: NodeId, down_us: u64) {
-        if !self.server(node).up() {
+        if !self.server(node).is_up() {
             return;
         }
         let unsynced = self.server(node).disk.unsynced() as u64;
@@ -181,15 +178,15 @@ impl World {
 
     fn pause(&mut self, node: NodeId, stopped_us: u64) {
         let server = self.server_mut(node);
-        if server.runs() {
+        if server.is_running() {
             server.paused = Some(Vec::new());
             let epoch = server.epoch;
             self.later(stopped_us, Event::Resume { node, epoch });
         }
     }
 
-    /// A member never comes back from that. One at a time, and only if the others alone make a majority: nobody could let
-    /// another one in otherwise.
+    /// Permanent for that member. Only one at a time, and only if the others form a quorum, or no replacement could be
+    /// added.
     fn lose_disk(&mut self, node: NodeId) {
         let voters = &self.members().voters;
         let has_lost = voters.iter().any(|voter| self.server(*voter).lost);

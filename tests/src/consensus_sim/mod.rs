@@ -1,12 +1,10 @@
-//! The consensus simulator: a whole cluster of shipping engines in one thread, on a network, disks and clocks that fail
-//! as one seed decides.
+//! The consensus simulator: a cluster of the shipped engines on one thread, with a network, disks and clocks that fail
+//! as the seed decides.
 //!
-//! A run has two phases. In the first, faults: messages are lost, delayed, reordered and repeated; links are cut, also
-//! one way; nodes crash and forget what was not synced, pause, and lose their disks; half of all faults are aimed at
-//! the leader, and how likely each kind is differs from seed to seed. Clients write and read meanwhile, and members come and
-//! go. In the second,
-//! everything heals, and the cluster must elect a leader, serve a write and a read, and agree, within a bound.
-//! [`check`] says what must hold at every step. The same seed gives the same run, event by event.
+//! A run has two phases. In the first, messages are lost, delayed, reordered and duplicated; links are cut, also one
+//! way; nodes crash and lose unsynced writes, pause, and lose their disks. Clients write and read meanwhile, and the
+//! membership changes. In the second, all faults heal, and within a bound the cluster must elect a leader, serve a
+//! write and a read, and converge. [`check`] has the invariants. A seed replays a run exactly.
 
 pub mod check;
 mod client;

@@ -1,4 +1,4 @@
-//! Whoever changes the members: machines come and go, and who lost its disk is replaced.
+//! The simulated operator, which adds and removes members and replaces those that lost their disks.
 
 use raftbank_consensus::{Entry, Input, Members, NodeId};
 
@@ -6,13 +6,13 @@ use super::world::{Event, World};
 use crate::kernel::Simulation;
 use crate::rules::Violation;
 
-/// Most machines of a run, with all that have left.
+/// The limit on machines in a run, including removed ones.
 const SERVERS_MAX: usize = 14;
-/// Most voters.
+/// The limit on voters.
 const VOTERS_MAX: usize = 7;
 
 impl World {
-    /// Lets somebody change the members from now on.
+    /// Starts the operator.
     pub fn add_operator(&mut self) {
         self.later(50_000, Event::Operator);
     }
@@ -20,18 +20,18 @@ impl World {
     pub(super) fn operate(&mut self) -> Result<(), Violation> {
         let pause_us = self.kernel.dice.range(20_000, 400_000);
         self.later(pause_us, Event::Operator);
-        let Some(leader) = self.serving().filter(|leader| self.server(*leader).runs()) else { return Ok(()) };
+        let Some(leader) = self.serving().filter(|leader| self.server(*leader).is_running()) else { return Ok(()) };
         let before = self.server(leader).members().clone();
         let Some(members) = self.next_members(leader, &before) else { return Ok(()) };
         let Some(status) = self.server(leader).status() else { return Ok(()) };
-        // Of client 0, which nobody is.
+        // An operation of client 0, which does not exist.
         let mut bytes = self.servers.len().to_be_bytes().to_vec();
         bytes.extend(self.server(leader).chain[status.last_index as usize].to_be_bytes());
         let (term, last_index, entry) = (status.term, status.last_index, Entry::from(bytes));
         self.step(leader, Input::Propose { term, last_index, entry, members: Some(Box::new(members)) })
     }
 
-    /// What is done next, if anything: at most one voter changes.
+    /// The next membership change, if any. It changes at most one voter.
     fn next_members(&mut self, leader: NodeId, before: &Members) -> Option<Members> {
         let mut members = before.clone();
         let is_lost = |id: &NodeId| self.server(*id).lost;
@@ -43,7 +43,7 @@ impl World {
             self.counts.replaced += 1;
             return Some(members);
         }
-        let caught_up = |id: &NodeId| self.server(*id).up() && self.applied(*id) + 2 >= self.applied(leader);
+        let caught_up = |id: &NodeId| self.server(*id).is_up() && self.applied(*id) + 2 >= self.applied(leader);
         let ready = before.learners.iter().copied().find(caught_up);
         match (ready, self.kernel.dice.below(4)) {
             (Some(learner), 1..) if members.voters.len() < VOTERS_MAX => {
@@ -54,9 +54,9 @@ impl World {
             }
             (None, 0) if self.servers.len() < SERVERS_MAX => members.learners.push(self.add_server()),
             (_, 1) if members.voters.len() > 1 => {
-                // Also the leader itself.
-                let leaves = self.kernel.dice.pick(&before.voters);
-                remove(&mut members, leaves);
+                // Possibly the leader itself.
+                let removed = self.kernel.dice.pick(&before.voters);
+                remove(&mut members, removed);
                 self.counts.removed += 1;
             }
             _ => return None,
@@ -65,7 +65,7 @@ impl World {
     }
 }
 
-fn remove(members: &mut Members, gone: NodeId) {
-    members.voters.retain(|id| *id != gone);
-    members.learners.retain(|id| *id != gone);
+fn remove(members: &mut Members, member: NodeId) {
+    members.voters.retain(|id| *id != member);
+    members.learners.retain(|id| *id != member);
 }

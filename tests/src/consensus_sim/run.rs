@@ -1,4 +1,4 @@
-//! One seed, from the first fault to agreement.
+//! One run, from the first fault to convergence.
 
 use raftbank_consensus::Index;
 use raftbank_ledger::Engine;
@@ -8,8 +8,8 @@ use super::world::{Event, World};
 use crate::kernel::{Dice, Kernel, Simulation};
 use crate::rules::{Violation, violated};
 
-/// After everything has healed, a cluster serves and agrees within this time. Elections take 0.3 s at most each; what
-/// is left covers elections that collide, and delayed messages from the worse time.
+/// The bound on recovery once all faults have healed. An election takes at most 0.3 s; the rest covers split votes and
+/// messages that were delayed earlier.
 const RECOVERY_US_MAX: u64 = 10_000_000;
 
 impl Simulation for World {
@@ -28,7 +28,7 @@ impl Simulation for World {
             self.add_operator();
         }
         if setup.chance(500) {
-            self.run_for(600_000)?; // some clusters are up and well before the first fault
+            self.run_for(600_000)?; // some clusters are healthy before the first fault
         }
         self.begin_faults();
         self.run_for(setup.range(1_000_000, 8_000_000))?;
@@ -37,7 +37,7 @@ impl Simulation for World {
     }
 
     fn happen(&mut self, event: Event) -> Result<(), Violation> {
-        self.happens(event)
+        self.dispatch(event)
     }
 
     fn counts(&self) -> Counts {
@@ -49,11 +49,11 @@ impl Simulation for World {
     }
 }
 
-/// Everything works: the cluster must serve again, every node must catch up, and all must agree.
+/// The liveness check: the cluster must serve again, and every node must catch up.
 fn recover(world: &mut World) -> Result<(), Violation> {
     let began = world.kernel.now_us;
     let (writes, reads) = (world.counts.writes, world.counts.reads);
-    // Served to clients since the healing, and everyone has what was committed when that was seen.
+    // The commit index when a write and a read had been served since the healing. Every node must reach it.
     let mut target: Option<Index> = None;
     loop {
         world.run_for(20_000)?;
@@ -62,8 +62,8 @@ fn recover(world: &mut World) -> Result<(), Violation> {
             target = Some(world.committed());
         }
         let members = world.members();
-        let there = members.voters.iter().chain(&members.learners).filter(|id| !world.server(**id).lost);
-        let applied = there.map(|node| world.applied(*node)).min().unwrap_or(0);
+        let present = members.voters.iter().chain(&members.learners).filter(|id| !world.server(**id).lost);
+        let applied = present.map(|node| world.applied(*node)).min().unwrap_or(0);
         if target.is_some_and(|target| applied >= target) {
             world.counts.recovery_ms_max = (world.kernel.now_us - began) / 1_000;
             return Ok(());

@@ -1,4 +1,4 @@
-//! One simulated node: a shipping engine, its disk, and what its driver would know.
+//! One simulated node: the shipped engine, its disk, and the state of its driver.
 
 use std::collections::BTreeMap;
 
@@ -15,35 +15,35 @@ use crate::rules::{Violation, violated};
 #[derive(Debug)]
 pub struct Server {
     pub id: NodeId,
-    /// None while it is down.
+    /// `None` while it is down.
     pub engine: Option<Replica>,
     pub disk: Disk,
-    /// Counts starts, so that what was meant for an earlier process is dropped.
+    /// Counts restarts, so that events for an earlier process are dropped.
     pub epoch: u64,
-    /// Its disk is lost, and it with it.
+    /// Its disk is lost, so it never restarts.
     pub lost: bool,
-    /// While stopped: what waits for it.
+    /// While paused, the events that wait for it.
     pub paused: Option<Vec<Event>>,
     pub role: Role,
     pub term: Term,
     /// Term and chain hash of each record of the visible log, from index 0.
     pub terms: Vec<Term>,
     pub chain: Vec<u64>,
-    /// Each list of members that it has, with the index of its record.
+    /// Each membership in its log, with the index of its record.
     pub lists: Vec<(usize, Members)>,
-    /// The driver has checked the log up to here.
+    /// The driver has validated the log up to this index.
     pub checked: Index,
     pub applied: Index,
-    /// Reads in flight, with what had to be visible to each.
+    /// Reads in flight, each with the commit index that it must see.
     pub reads: BTreeMap<BarrierId, Index>,
     pub next_read: BarrierId,
-    /// It has disputed a record since it was started.
+    /// Whether it has disputed a record since its start.
     pub disputed: bool,
-    /// Its clock runs a little fast or slow.
+    /// The length of its tick; clocks drift.
     pub tick_us: u64,
-    /// How long a sync takes, at least and at most.
+    /// The shortest and longest sync.
     pub sync_us: (u64, u64),
-    /// The same while the disk is well.
+    /// The same without a disk fault.
     pub healthy_sync_us: (u64, u64),
 }
 
@@ -72,16 +72,16 @@ impl Server {
         }
     }
 
-    pub fn up(&self) -> bool {
+    pub fn is_up(&self) -> bool {
         self.engine.is_some()
     }
 
-    /// Up and not stopped.
-    pub fn runs(&self) -> bool {
-        self.up() && self.paused.is_none()
+    /// Whether it is up and not paused.
+    pub fn is_running(&self) -> bool {
+        self.is_up() && self.paused.is_none()
     }
 
-    /// The members by its log, committed or not.
+    /// The latest membership in its log, committed or not.
     pub fn members(&self) -> &Members {
         self.lists.last().map_or(&self.disk.visible.founders, |(_, members)| members)
     }
@@ -90,7 +90,7 @@ impl Server {
         self.engine.as_ref().map(Replica::status)
     }
 
-    /// Starts the process on what its disk holds.
+    /// Starts the process from its disk.
     pub fn start(&mut self, config: Config) -> Output {
         assert!(self.engine.is_none(), "started twice");
         let image = self.disk.durable.clone();
@@ -107,7 +107,7 @@ impl Server {
         output
     }
 
-    /// The process ends with a power cut. Returns true if the disk forgot something.
+    /// Cuts the power. Returns whether the disk lost a write.
     pub fn crash(&mut self, survive: usize) -> bool {
         self.engine = None;
         self.paused = None;
@@ -117,7 +117,7 @@ impl Server {
         self.disk.crash(survive)
     }
 
-    /// Follows a write in the visible log. Returns how many records it cut off.
+    /// Mirrors a write to the log. Returns the number of truncated records.
     pub fn follow(&mut self, write: &Write) -> Result<u64, Violation> {
         let Write::Splice { from, records } = write else { return Ok(0) };
         let keep = *from as usize;
@@ -145,7 +145,7 @@ impl Server {
         self.chain.push(chain_after(self.chain[self.chain.len() - 1], record));
     }
 
-    /// Checks the next record of the log, unless that is the `disputed` one. Returns its index.
+    /// Validates the next record, unless it is the `disputed` one. Returns its index.
     pub fn check_next(&mut self, disputed: Option<Index>) -> Option<Index> {
         let next = self.checked + 1;
         if next as usize >= self.terms.len() || disputed == Some(next) {
@@ -155,7 +155,7 @@ impl Server {
         Some(next)
     }
 
-    /// Takes note that records are applied.
+    /// Applies a committed record.
     pub fn apply(&mut self, record: &Record) -> Result<(), Violation> {
         if record.index != self.applied + 1 {
             violated!("{:?} commits {} after {}: each exactly once, in order", self.id, record.index, self.applied);

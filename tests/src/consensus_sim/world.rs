@@ -1,9 +1,10 @@
-//! The world of one run: its clock, its queue of events, and how a server's output becomes events.
+//! The state of one run, and the translation between events and the engines' inputs and outputs.
 
 use std::collections::BTreeSet;
 
 use raftbank_consensus::{
-    Config, Entry, Event as Said, Index, Input, Members, Message, NodeId, Output, Protocol, Role, Term, Timers, Write,
+    Config, Entry, Event as EngineEvent, Index, Input, Members, Message, NodeId, Output, Protocol, Role, Term, Timers,
+    Write,
 };
 
 use raftbank_node::protocol;
@@ -17,12 +18,12 @@ use super::server::Server;
 use crate::kernel::{Dice, Kernel, Simulation};
 use crate::rules::{Violation, violated};
 
-/// Microseconds of a tick on an exact clock.
+/// The length of a tick on an exact clock, in microseconds.
 pub const TICK_US: u64 = 10_000;
 /// The default timers of the daemon, in such ticks: heartbeat 50 ms, elections after 150 to 300 ms.
 pub const TIMERS: Timers = Timers { heartbeat_ticks: 5, election_ticks_min: 15, election_ticks_max: 30 };
 
-/// Something that will happen.
+/// A scheduled event.
 #[derive(Debug)]
 pub enum Event {
     Tick { node: NodeId, epoch: u64 },
@@ -41,28 +42,25 @@ pub enum Event {
     Operator,
 }
 
-/// A cluster and everything around it.
+/// A cluster with its clients and network.
 #[derive(Debug)]
 pub struct World {
-    /// Its time and its links, which a scene may cut.
+    /// Time and links. Scenarios cut links directly.
     pub kernel: Kernel<Event>,
     pub(super) servers: Vec<Server>,
     pub(super) checker: Checker,
     pub(super) clients: Vec<Client>,
     pub(super) faults: Option<Faults>,
     pub(super) counts: Counts,
-    /// Candidates that a leader has told to campaign, and the term in which they do.
-    named: BTreeSet<(NodeId, Term)>,
+    /// Candidates of a leadership transfer, with the term in which they campaign.
+    transfer_targets: BTreeSet<(NodeId, Term)>,
     protocol: Protocol,
     chunk_bytes_max: usize,
     cache_bytes_max: usize,
 }
 
 impl World {
-    /// A cluster that was just started, on a calm network.
-    ///
-    /// # Errors
-    /// A rule that its first steps break.
+    /// A freshly started cluster on a fault-free network.
     pub fn new(engine: raftbank_ledger::Engine, seed: u64, members: usize, readable: bool) -> Result<Self, Violation> {
         let mut dice = Dice::new(seed);
         let sync_us = dice.pick(&[(200, 3_000), (200, 3_000), (5_000, 60_000)]);
@@ -78,7 +76,7 @@ impl World {
             clients: Vec::new(),
             faults: None,
             counts: Counts::default(),
-            named: BTreeSet::new(),
+            transfer_targets: BTreeSet::new(),
             protocol: protocol(engine),
             chunk_bytes_max,
             cache_bytes_max,
@@ -89,14 +87,14 @@ impl World {
         Ok(world)
     }
 
-    /// The members.
+    /// All nodes, including removed ones.
     pub fn ids(&self) -> Vec<NodeId> {
         self.servers.iter().map(|server| server.id).collect()
     }
 
     /// The running leader of the highest term, if any.
     pub fn leader(&self) -> Option<NodeId> {
-        let leading = self.servers.iter().filter(|server| server.up() && server.role == Role::Leader);
+        let leading = self.servers.iter().filter(|server| server.is_up() && server.role == Role::Leader);
         leading.max_by_key(|server| server.term).map(|server| server.id)
     }
 
@@ -107,20 +105,20 @@ impl World {
 
     /// The highest term of any running node.
     pub fn term(&self) -> Term {
-        self.servers.iter().filter(|server| server.up()).map(|server| server.term).max().unwrap_or(0)
+        self.servers.iter().filter(|server| server.is_up()).map(|server| server.term).max().unwrap_or(0)
     }
 
-    /// Index of the last record that anyone has seen committed.
+    /// The last index that any node has seen committed.
     pub fn committed(&self) -> Index {
         self.checker.committed()
     }
 
-    /// How far a node has applied.
+    /// A node's applied index.
     pub fn applied(&self, node: NodeId) -> Index {
         self.server(node).applied
     }
 
-    /// The members by the log of whoever leads, or has led last as far as a node knows.
+    /// The membership in the most up-to-date log.
     pub fn members(&self) -> &Members {
         let newest = self.servers.iter().max_by_key(|server| (server.terms.last().copied(), server.terms.len()));
         newest.expect("a founder").members()
@@ -134,7 +132,7 @@ impl World {
         &mut self.servers[node.place()]
     }
 
-    /// A machine that is no member yet.
+    /// Adds a machine that is not a member yet.
     pub(super) fn add_server(&mut self) -> NodeId {
         let id = self.kernel.links.add();
         let (founders, sync_us) = (self.servers[0].disk.durable.founders.clone(), self.servers[0].healthy_sync_us);
@@ -144,8 +142,8 @@ impl World {
         id
     }
 
-    pub(super) fn happens(&mut self, event: Event) -> Result<(), Violation> {
-        // What is meant for a stopped process waits for it; its clock does not tick meanwhile.
+    pub(super) fn dispatch(&mut self, event: Event) -> Result<(), Violation> {
+        // Events for a paused process are queued, so its clock does not tick.
         let (node, epoch) = match &event {
             Event::Tick { node, epoch }
             | Event::SyncDone { node, epoch }
@@ -170,7 +168,7 @@ impl World {
             Event::Operator => return self.operate(),
         };
         let server = self.server_mut(node);
-        if !server.up() || epoch.is_some_and(|epoch| epoch != server.epoch) {
+        if !server.is_up() || epoch.is_some_and(|epoch| epoch != server.epoch) {
             return Ok(());
         }
         if let Some(waiting) = &mut server.paused {
@@ -210,7 +208,7 @@ impl World {
     }
 
     fn start(&mut self, node: NodeId) -> Result<(), Violation> {
-        if self.server(node).up() || self.server(node).lost {
+        if self.server(node).is_up() || self.server(node).lost {
             return Ok(());
         }
         let config = Config {
@@ -220,7 +218,7 @@ impl World {
             timers: TIMERS,
             chunk_bytes_max: self.chunk_bytes_max,
             cache_bytes_max: self.cache_bytes_max,
-            // Members need not agree on it; those with even numbers save messages.
+            // Members need not agree on this, so mix both settings.
             tells_commits_late: node.0.is_multiple_of(2),
         };
         let phase = self.kernel.dice.below(TICK_US);
@@ -233,7 +231,7 @@ impl World {
         self.absorb(node, output)
     }
 
-    /// A stopped process goes on with what has waited for it; ticks that passed do not come back.
+    /// Delivers a paused process's queued events. Missed ticks are not made up.
     pub(super) fn resume(&mut self, node: NodeId) {
         let Some(waiting) = self.server_mut(node).paused.take() else { return };
         self.kernel.line(format_args!("{node:?} resumes"));
@@ -256,7 +254,7 @@ impl World {
             self.kernel.line(format_args!("{node:?} {input:?}"));
         }
         let Some(engine) = self.server_mut(node).engine.as_mut() else { return Ok(None) };
-        // Drivers hold quiet ticks back: nothing may be lost by that.
+        // Drivers skip quiet ticks, so those must have no effect.
         let quiet = if input == Input::Tick { engine.quiet_ticks() } else { 0 };
         let output = engine.step(input);
         if quiet > 0 && (output != Output::default() || engine.quiet_ticks() != quiet - 1) {
@@ -285,7 +283,7 @@ impl World {
         }
     }
 
-    /// Sends, writes and applies what an output says. Returns the new record that will fail its check, if any.
+    /// Performs an output's sends, writes and events. Returns the new record that will fail its check, if any.
     fn perform(&mut self, node: NodeId, output: Output) -> Result<Option<Index>, Violation> {
         let Output { group, writes, eager, mut gated, loads, events } = output;
         if group.is_some() == (writes.is_empty() && gated.is_empty()) {
@@ -313,13 +311,13 @@ impl World {
         }
         let disputed = self.disputed(node, &writes);
         if disputed.is_some() {
-            gated.clear(); // whatever this output promises, it does not promise it
+            gated.clear(); // a disputed record is not acknowledged
         }
         if group.is_some() {
             self.server_mut(node).disk.write(Item { group, writes, gated, ..Item::default() });
         }
         for event in events {
-            self.said(node, event)?;
+            self.handle_event(node, event)?;
         }
         for load in loads {
             let epoch = self.server(node).epoch;
@@ -330,7 +328,7 @@ impl World {
         Ok(disputed)
     }
 
-    /// A record that this output takes from a leader, and for which this node computes another result.
+    /// Draws whether this follower computes another result for a record that it has just received.
     fn disputed(&mut self, node: NodeId, writes: &[Write]) -> Option<Index> {
         let from = writes.iter().find_map(|write| match write {
             Write::Splice { from, records } if !records.is_empty() => Some(*from),
@@ -347,10 +345,10 @@ impl World {
         Some(from)
     }
 
-    fn said(&mut self, node: NodeId, event: Said) -> Result<(), Violation> {
+    fn handle_event(&mut self, node: NodeId, event: EngineEvent) -> Result<(), Violation> {
         self.kernel.line(format_args!("{node:?}    says {event:?}"));
         match event {
-            Said::Committed(records) => {
+            EngineEvent::Committed(records) => {
                 let by = self.server(node).term;
                 let before = self.checker.committed();
                 for record in &records {
@@ -361,58 +359,58 @@ impl World {
                     }
                 }
                 if self.checker.committed() > before {
-                    self.ask_former_leaders(node);
+                    self.read_from_stale_leaders(node);
                 }
                 Ok(())
             }
-            Said::ReadReady { id, index } => match self.server_mut(node).reads.remove(&id) {
+            EngineEvent::ReadReady { id, index } => match self.server_mut(node).reads.remove(&id) {
                 Some(floor) => {
                     self.counts.reads += 1;
                     self.checker.read(node, floor, index)
                 }
                 None => violated!("{node:?} answers read {id}, which nobody waits for"),
             },
-            Said::ReadRefused(id) => {
+            EngineEvent::ReadRefused(id) => {
                 self.counts.reads_refused += 1;
                 match self.server_mut(node).reads.remove(&id) {
                     Some(_) => Ok(()),
                     None => violated!("{node:?} refuses read {id}, which nobody waits for"),
                 }
             }
-            Said::Refused(entry) => {
+            EngineEvent::Refused(entry) => {
                 self.refused(&entry);
                 Ok(())
             }
-            Said::Role { role, term, .. } => {
+            EngineEvent::Role { role, term, .. } => {
                 let server = self.server_mut(node);
                 let was = (server.role, server.term);
                 (server.role, server.term) = (role, term);
                 self.counts.step_downs += u64::from(was.0 == Role::Leader && role != Role::Leader);
                 if role == Role::Leader && was != (role, term) {
                     self.counts.elections += 1;
-                    self.counts.transfers += u64::from(self.named.contains(&(node, term)));
+                    self.counts.transfers += u64::from(self.transfer_targets.contains(&(node, term)));
                     let server = &self.servers[node.place()];
                     self.checker.elected(node, term, &server.terms, &server.chain)?;
                 }
                 Ok(())
             }
-            Said::Impossible { from, what } => violated!("{from:?} claimed {what}, as {node:?} sees it"),
-            Said::Contradicted(_) => {
-                // Its state is damaged, as a majority sees it: it stops.
+            EngineEvent::Impossible { from, what } => violated!("{from:?} claimed {what}, as {node:?} sees it"),
+            EngineEvent::Contradicted(_) => {
+                // A quorum considers its state corrupt, so it stops.
                 self.counts.contradicted += 1;
                 self.later(0, Event::Stop(node));
                 Ok(())
             }
-            Said::HandingOver(_) | Said::TransferFailed => Ok(()),
+            EngineEvent::HandingOver(_) | EngineEvent::TransferFailed => Ok(()),
         }
     }
 
     pub(super) fn send(&mut self, from: NodeId, to: NodeId, message: Message) -> Result<(), Violation> {
         let server = self.server(from);
         let (hard, last_index) = (server.disk.durable.hard, server.disk.durable.records.len() as Index);
-        self.checker.promises.leaves(from, to, &message, hard, last_index)?;
+        self.checker.promises.check_message(from, to, &message, hard, last_index)?;
         if message.kind() == "transfer-vote" {
-            self.named.insert((from, message.term()));
+            self.transfer_targets.insert((from, message.term()));
         }
         let copies = self.kernel.copies(from, to);
         if copies.is_empty() {
@@ -426,7 +424,7 @@ impl World {
     }
 }
 
-/// Of a clock that runs a little fast or slow.
+/// Draws the tick length of a drifting clock.
 fn tick_us(dice: &mut Dice) -> u64 {
     dice.range(TICK_US * 95 / 100, TICK_US * 105 / 100)
 }

@@ -1,5 +1,5 @@
-//! Damage on purpose: one stored row is altered through sled itself, with the checksums that its format has. Nothing but
-//! its meaning is wrong, and `verify` must find it.
+//! Targeted corruption: one row is altered through sled itself, with valid checksums. Only its meaning is wrong, and
+//! `verify` must detect that.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,47 +11,44 @@ use raftbank_consensus::NodeId;
 use raftbank_ledger::{Block, Hash, Outcome, RequestId};
 use raftbank_store::{Batch, Expected, SledStore, Store};
 
-use super::files::{Files, workplace};
+use super::files::{Files, scratch_dir};
 use super::judge::verify_copy;
 use super::real;
 use super::templates::{Template, Templates};
 
-/// What the altered rows hold.
+/// The report's label for each kind of alteration.
 const ID: &str = "ids and outcomes of entries altered, one at a time: each found by verify";
 const NONCE: &str = "nonces of blocks altered, one at a time: each found by verify";
 const BEFORE: &str = "terms of the records before altered, one at a time: each found by verify";
-const OWNER: &str = "notes of whose folder it is altered, one at a time: each found by verify";
+const OWNER: &str = "owner records altered, one at a time: each found by verify";
 const MEMBERS: &str = "bits flipped where a peer's new incarnation was written: refused, or it is known";
-const TORN: &str = "torn tails above the mark: cut, and said";
+const TORN: &str = "torn tails above the watermark: truncated and reported";
 
-/// Of the bytes that were written, one is damaged at a time: each of so many.
+/// Corrupts every n-th written byte, one at a time.
 const FLIP_EVERY: usize = 7;
 /// sled sometimes rewrites a whole page with its large values. Flipping every seventh byte of that takes many minutes.
 const FLIPS_MAX: usize = 200;
 
-/// What was done, and what was not found.
+/// The result of all targeted corruptions.
 #[derive(Debug, Default)]
-pub struct Found {
-    /// Alterations by what they alter.
+pub struct DirectedResults {
+    /// The number of alterations of each kind.
     pub done: BTreeMap<&'static str, u64>,
-    /// Those that verify did not find.
+    /// The alterations that went undetected.
     pub failures: Vec<String>,
 }
 
-/// One row, and what stands there instead.
+/// A row and its altered value.
 struct Alteration {
     what: &'static str,
-    told: String,
+    description: String,
     key: Vec<u8>,
     value: Vec<u8>,
 }
 
-/// Alters every `every`-th row of the smallest template, and the first of each kind before the real programs, too. `say` is
-/// told how far that is.
-///
-/// # Errors
-/// The folder cannot be altered.
-pub fn all(templates: &Templates, every: usize, say: &(dyn Fn(&str) + Sync)) -> Result<Found> {
+/// Alters every `every`-th row of the smallest template. The first of each kind also goes through the real programs.
+/// `progress` receives status lines.
+pub fn all(templates: &Templates, every: usize, progress: &(dyn Fn(&str) + Sync)) -> Result<DirectedResults> {
     let template = templates.get("old/n1");
     let mut chosen = Vec::new();
     let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
@@ -66,9 +63,9 @@ pub fn all(templates: &Templates, every: usize, say: &(dyn Fn(&str) + Sync)) -> 
     let share = chosen.len().div_ceil(jobs).max(1);
     let (total, done) = (chosen.len(), AtomicUsize::new(0));
     let next: &(dyn Fn() + Sync) =
-        &|| say(&format!("{} of {total} rows altered on purpose", done.fetch_add(1, Ordering::Relaxed)));
-    let mut found = Found::default();
-    let parts: Vec<Result<Found>> = std::thread::scope(|scope| {
+        &|| progress(&format!("{} of {total} rows altered", done.fetch_add(1, Ordering::Relaxed)));
+    let mut found = DirectedResults::default();
+    let parts: Vec<Result<DirectedResults>> = std::thread::scope(|scope| {
         let threads: Vec<_> =
             chosen.chunks(share).map(|part| scope.spawn(move || altered(template, part, next))).collect();
         threads.into_iter().map(|thread| thread.join().unwrap_or_else(|_| bail!("a panic of a test"))).collect()
@@ -89,27 +86,31 @@ pub fn all(templates: &Templates, every: usize, say: &(dyn Fn(&str) + Sync)) -> 
     Ok(found)
 }
 
-/// Each of these on a copy of its own; those marked also before the real programs. `next` is called before each.
-fn altered(template: &Template, alterations: &[(Alteration, bool)], next: &(dyn Fn() + Sync)) -> Result<Found> {
-    let work = workplace()?;
+/// Applies each alteration to its own copy, and runs the real programs on the flagged ones. Calls `next` before each.
+fn altered(
+    template: &Template,
+    alterations: &[(Alteration, bool)],
+    next: &(dyn Fn() + Sync),
+) -> Result<DirectedResults> {
+    let work = scratch_dir()?;
     let dir = work.path().join("data");
-    let mut found = Found::default();
-    for (alteration, thoroughly) in alterations {
+    let mut found = DirectedResults::default();
+    for (alteration, with_programs) in alterations {
         next();
         template.files.write(&dir)?;
         change(&dir, |db| db.insert(&alteration.key, alteration.value.clone()).map(drop))?;
-        let mut complaint = verify_copy(&dir).is_ok().then(|| "verify says ok".to_owned());
-        if *thoroughly && complaint.is_none() {
+        let mut problem = verify_copy(&dir).is_ok().then(|| "verify says ok".to_owned());
+        if *with_programs && problem.is_none() {
             let before = Files::read(&dir)?;
             let output = real::verify(&dir, work.path())?;
-            complaint = if output.status.code() == Some(6) {
+            problem = if output.status.code() == Some(6) {
                 before.difference(&dir)?.map(|path| format!("verify changed {path}"))
             } else {
                 Some(format!("bankctl verify: {output:?}"))
             };
         }
-        if let Some(complaint) = complaint {
-            found.failures.push(format!("{}: {}: {complaint}", alteration.what, alteration.told));
+        if let Some(problem) = problem {
+            found.failures.push(format!("{}: {}: {problem}", alteration.what, alteration.description));
         }
         *found.done.entry(alteration.what).or_default() += 1;
         fs::remove_dir_all(&dir)?;
@@ -117,9 +118,9 @@ fn altered(template: &Template, alterations: &[(Alteration, bool)], next: &(dyn 
     Ok(found)
 }
 
-/// Everything that can be altered in a template.
+/// All possible alterations of a template.
 fn alterations(template: &Template) -> Result<Vec<Alteration>> {
-    let work = workplace()?;
+    let work = scratch_dir()?;
     let dir = work.path().join("data");
     template.files.write(&dir)?;
     let mut rows: Vec<(Vec<u8>, Vec<u8>)> = Vec::new();
@@ -131,47 +132,47 @@ fn alterations(template: &Template) -> Result<Vec<Alteration>> {
         Ok(())
     })?;
     let mut all = Vec::new();
-    let (owner, value) = rows.iter().find(|(key, _)| key == b"o").context("whose folder it is")?;
+    let (owner, value) = rows.iter().find(|(key, _)| key == b"o").context("the owner record")?;
     let mut altered = value.clone();
     altered[7] ^= 1; // the last byte of the incarnation
-    let told = "the last byte".to_owned();
-    all.push(Alteration { what: OWNER, told, key: owner.clone(), value: seal(owner, altered) });
-    for pair in template.picture.records.windows(2) {
+    let description = "the last byte".to_owned();
+    all.push(Alteration { what: OWNER, description, key: owner.clone(), value: seal(owner, altered) });
+    for pair in template.contents.records.windows(2) {
         let (before, record) = (pair[0].term, &pair[1]);
         let Some(entry) = &record.entry else { continue };
         let (key, value) = record_row(record.index, record.term, before ^ 1, entry);
         if rows.iter().any(|(found, old)| *found == key && old.len() == value.len()) {
-            all.push(Alteration { what: BEFORE, told: format!("record {}", record.index), key, value });
+            all.push(Alteration { what: BEFORE, description: format!("record {}", record.index), key, value });
         }
         let block = Block::decode(entry)?;
-        let mut altered = |what, told: String, block: &Block| {
+        let mut altered = |what, description: String, block: &Block| {
             let (key, value) = record_row(record.index, record.term, before, &block.encode());
-            // A record of one part only: the others are found by the same digest.
+            // Only single-part records: the same digest covers the others.
             if rows.iter().any(|(found, old)| *found == key && old.len() == value.len()) {
-                all.push(Alteration { what, told, key, value });
+                all.push(Alteration { what, description, key, value });
             }
         };
         let mut other = block.clone();
         other.header.nonce ^= 1;
         altered(NONCE, format!("record {}", record.index), &other);
-        // What is kept of an id follows from its entry.
+        // The stored outcome of a request id derives from its entry.
         for at in 0..block.entries.len() {
-            let told = format!("record {}, entry {at}", record.index);
+            let description = format!("record {}, entry {at}", record.index);
             let mut other = block.clone();
             let id = &mut other.entries[at].request.id;
             let last = if id.as_str().ends_with('0') { '1' } else { '0' };
             *id = RequestId::parse(&format!("{}{last}", &id.as_str()[..id.as_str().len() - 1]))?;
-            altered(ID, told.clone(), &other);
+            altered(ID, description.clone(), &other);
             let mut other = block.clone();
             let outcome = &mut other.entries[at].outcome;
             *outcome = Outcome::from_byte(outcome.byte() ^ 1)?;
-            altered(ID, told, &other);
+            altered(ID, description, &other);
         }
     }
     Ok(all)
 }
 
-/// The row of a record of one part, with the digest that belongs to it (lib/store/src/record.rs).
+/// The row of a single-part record with a valid digest, as the store writes it.
 fn record_row(index: u64, term: u64, before: u64, entry: &[u8]) -> (Vec<u8>, Vec<u8>) {
     let mut key = vec![b'r'];
     key.extend_from_slice(&index.to_be_bytes());
@@ -181,7 +182,7 @@ fn record_row(index: u64, term: u64, before: u64, entry: &[u8]) -> (Vec<u8>, Vec
     (key, [&head[..], &digest.0, entry].concat())
 }
 
-/// Replaces the checksum at the end by the right one.
+/// Recomputes the trailing checksum.
 fn seal(key: &[u8], mut value: Vec<u8>) -> Vec<u8> {
     let payload = value.len() - 4;
     let mut hasher = crc32fast::Hasher::new();
@@ -191,7 +192,7 @@ fn seal(key: &[u8], mut value: Vec<u8>) -> Vec<u8> {
     value
 }
 
-/// Opens sled behind the store's back.
+/// Opens sled directly, bypassing the store.
 fn change(dir: &Path, change: impl FnOnce(&sled::Db) -> sled::Result<()>) -> Result<()> {
     let db = raftbank_store::sled_for_tests(dir)?;
     change(&db)?;
@@ -199,13 +200,13 @@ fn change(dir: &Path, change: impl FnOnce(&sled::Db) -> sled::Result<()>) -> Res
     Ok(())
 }
 
-/// A peer has a new disk, and what this node has stored of it since is damaged. sled goes back to the older page, which has
-/// the incarnation that is gone: with that one, the peer would be refused for ever. Returns the number of flipped bits.
+/// Corrupts the write that recorded a peer's new incarnation. sled then falls back to the older page, and with the old
+/// incarnation the peer would be refused forever. Returns the number of flipped bits.
 fn older_peer(template: &Template) -> Result<u64> {
-    let work = workplace()?;
+    let work = scratch_dir()?;
     let dir = work.path().join("data");
     template.files.write(&dir)?;
-    let meta = &template.picture.meta;
+    let meta = &template.contents.meta;
     let expected = Expected { cluster_id: meta.cluster_id, node: meta.node.clone() };
     let db = Path::new("sled/db");
     let before = fs::read(dir.join(db))?;
@@ -241,23 +242,24 @@ fn older_peer(template: &Template) -> Result<u64> {
     Ok(flips)
 }
 
-/// Rows of records whose rest never arrived, above the mark.
+/// Appends incomplete records above the watermark, which must be truncated.
 fn torn(template: &Template) -> Result<()> {
-    let work = workplace()?;
+    let work = scratch_dir()?;
     let dir = &work.path().join("data");
     template.files.write(dir)?;
-    let last = template.picture.last_index;
-    let term = template.picture.hard.term;
+    let last = template.contents.last_index;
+    let term = template.contents.hard.term;
     let (first, mut half) = record_row(last + 1, term, term, &[7; 5000]);
     half.truncate(2000);
     let (mut second, _) = record_row(last + 2, term, term, &[]);
     *second.last_mut().context("a key")? = 1;
     change(dir, |db| db.insert(first, half).and_then(|_| db.insert(second, vec![7; 100])).map(drop))?;
-    let meta = &template.picture.meta;
+    let meta = &template.contents.meta;
     let expected = Expected { cluster_id: meta.cluster_id, node: meta.node.clone() };
     let (store, reader, opened) = SledStore::open(dir, &expected)?;
-    let said = opened.notes.iter().any(|note| note.contains(&format!("a torn tail after record {last} was truncated")));
-    ensure!(said && opened.durable.last_index == last, "{:?}", opened.notes);
+    let reported =
+        opened.notes.iter().any(|note| note.contains(&format!("a torn tail after record {last} was truncated")));
+    ensure!(reported && opened.durable.last_index == last, "{:?}", opened.notes);
     drop((store, reader));
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! A data folder as bytes in memory: read once, written out as often as it is damaged.
+//! An in-memory copy of a data directory: read once, and written out for each corruption.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -8,51 +8,45 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
-/// What is written and compared at a time. Pages of zeros are left out, as holes.
+/// The unit of writing and comparing. Zero pages become holes.
 const PAGE: usize = 4096;
 
-/// All files of a folder by their path in it, and its folders.
+/// The files and subdirectories of a directory, by relative path.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Files {
     /// The bytes of each file.
     pub files: BTreeMap<String, Vec<u8>>,
-    /// Folders below the top one.
-    pub folders: Vec<String>,
+    /// The subdirectories.
+    pub directories: Vec<String>,
 }
 
 impl Files {
-    /// Reads a folder.
-    ///
-    /// # Errors
-    /// The operating system's.
+    /// Reads a directory recursively.
     pub fn read(dir: &Path) -> Result<Self> {
         let mut found = Self::default();
         let mut open = vec![String::new()];
-        while let Some(folder) = open.pop() {
-            for entry in fs::read_dir(dir.join(&folder)).with_context(|| dir.join(&folder).display().to_string())? {
+        while let Some(parent) = open.pop() {
+            for entry in fs::read_dir(dir.join(&parent)).with_context(|| dir.join(&parent).display().to_string())? {
                 let entry = entry?;
                 let name = entry.file_name().to_string_lossy().into_owned();
-                let path = if folder.is_empty() { name } else { format!("{folder}/{name}") };
+                let path = if parent.is_empty() { name } else { format!("{parent}/{name}") };
                 if entry.file_type()?.is_dir() {
-                    found.folders.push(path.clone());
+                    found.directories.push(path.clone());
                     open.push(path);
                 } else {
                     found.files.insert(path, fs::read(entry.path())?);
                 }
             }
         }
-        found.folders.sort();
+        found.directories.sort();
         Ok(found)
     }
 
-    /// Writes everything below `dir`, which must be empty or not there.
-    ///
-    /// # Errors
-    /// The operating system's.
+    /// Writes everything below `dir`, which must be empty or absent.
     pub fn write(&self, dir: &Path) -> Result<()> {
         fs::create_dir_all(dir)?;
-        for folder in &self.folders {
-            fs::create_dir_all(dir.join(folder))?;
+        for parent in &self.directories {
+            fs::create_dir_all(dir.join(parent))?;
         }
         for (name, bytes) in &self.files {
             let path = dir.join(name);
@@ -67,30 +61,24 @@ impl Files {
         Ok(())
     }
 
-    /// The first path at which `dir` differs from this; `None` if it is the same to the last byte.
-    ///
-    /// # Errors
-    /// The operating system's.
+    /// The first path at which `dir` differs; `None` if it is identical.
     pub fn difference(&self, dir: &Path) -> Result<Option<String>> {
         let found = Self::read(dir)?;
-        if found.folders != self.folders {
-            return Ok(Some(format!("the folders are {:?}", found.folders)));
+        if found.directories != self.directories {
+            return Ok(Some(format!("the directories are {:?}", found.directories)));
         }
         let names = self.files.keys().chain(found.files.keys());
         Ok(names.into_iter().find(|name| self.files.get(*name) != found.files.get(*name)).cloned())
     }
 
-    /// The name of the first file that begins so.
-    pub fn named(&self, begin: &str) -> Option<String> {
-        self.files.keys().find(|name| name.starts_with(begin)).cloned()
+    /// The first file name with this prefix.
+    pub fn named(&self, prefix: &str) -> Option<String> {
+        self.files.keys().find(|name| name.starts_with(prefix)).cloned()
     }
 }
 
-/// A folder for many copies: in memory if the machine has such a place.
-///
-/// # Errors
-/// No folder can be made.
-pub fn workplace() -> Result<tempfile::TempDir> {
+/// A temporary directory for many copies, in memory if the machine has `/dev/shm`.
+pub fn scratch_dir() -> Result<tempfile::TempDir> {
     let shared = PathBuf::from("/dev/shm");
     let builder = || {
         let mut builder = tempfile::Builder::new();
@@ -100,9 +88,9 @@ pub fn workplace() -> Result<tempfile::TempDir> {
     match builder().tempdir_in(&shared) {
         Ok(dir) => Ok(dir),
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::PermissionDenied) => {
-            builder().tempdir().context("a temporary folder")
+            builder().tempdir().context("a temporary directory")
         }
-        Err(error) => Err(error).context("a temporary folder"),
+        Err(error) => Err(error).context("a temporary directory"),
     }
 }
 
@@ -117,11 +105,11 @@ mod tests {
     use super::Files;
 
     #[test]
-    fn what_was_written_is_read_and_every_difference_is_seen() {
-        let base = tempfile::tempdir().expect("a folder");
+    fn files_round_trip_and_differences_are_detected() {
+        let base = tempfile::tempdir().expect("a directory");
         let mut files = Files::default();
-        files.folders.push("sled".to_owned());
-        files.folders.push("sled/blobs".to_owned());
+        files.directories.push("sled".to_owned());
+        files.directories.push("sled/blobs".to_owned());
         files.files.insert("mark".to_owned(), vec![1; 10]);
         let mut holes = vec![0; 20_000];
         holes[9_000] = 3;

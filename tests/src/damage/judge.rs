@@ -1,4 +1,5 @@
-//! What a damaged folder must do: be refused with exit code 6 and advice, or say exactly what it said before.
+//! Classifies a corrupted data directory. It must be refused with exit code 6 and advice, or have exactly its old
+//! contents.
 
 use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -11,33 +12,33 @@ use raftbankd::data_dir::corruption_flag;
 use raftbankd::verify;
 use serde::{Deserialize, Serialize};
 
-use super::kinds::{Damage, Kind};
-use super::picture::{Blur, Picture};
+use super::contents::{Contents, ReadError};
+use super::kinds::{Corruption, Damage};
 use super::templates::{Template, Templates};
 
-/// What came of it.
+/// The outcome of one corruption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Verdict {
     /// Exit code 6, with advice.
     Refused,
-    /// Exit code 2: it is another node's.
+    /// Exit code 2: the directory belongs to another node.
     NotOurs,
-    /// Opened; the damage was found by the read or the write that met it.
+    /// It opened, and a later read or write detected the corruption.
     FoundInUse,
-    /// Everything is as it was.
+    /// The contents are unchanged.
     NoEffect,
-    /// Records above the mark are gone, and the notes say where the log ends.
+    /// Records above the watermark were truncated, and a note says where the log ends.
     TailCut,
-    /// The mark is an older one, which the notes say: the state is that of fewer records, and none of them is missing.
+    /// It fell back to the older watermark slot, and a note says so. Fewer records are applied, but none is missing.
     Behind,
-    /// An older copy of the whole folder, whole: nothing in it can tell (docs/internals/storage.md).
+    /// A complete older copy of the directory, which a node cannot detect (docs/internals/storage.md).
     Older,
-    /// What must not happen.
+    /// Anything else: a bug.
     Failure,
 }
 
 impl Verdict {
-    /// All of them, in the order of the table.
+    /// In the order of the report's columns.
     pub const ALL: [Self; 8] = [
         Self::Refused,
         Self::NotOurs,
@@ -49,8 +50,8 @@ impl Verdict {
         Self::Failure,
     ];
 
-    /// Head of its column.
-    pub fn told(self) -> &'static str {
+    /// The column header.
+    pub fn label(self) -> &'static str {
         match self {
             Self::Refused => "refused (6)",
             Self::NotOurs => "not ours (2)",
@@ -64,18 +65,15 @@ impl Verdict {
     }
 }
 
-/// The high-water mark.
+/// The watermark file.
 const MARK: &str = "mark";
-/// What is said where the books cannot be used any more.
+/// The advice that a corruption error must contain.
 pub(super) const ADVICE: &str = "bankctl member add";
 
 /// A verdict and its reason.
 pub type Judged = (Verdict, String);
 
-/// Writes the damaged folder below `work`, and judges it in this process. A panic is a failure.
-///
-/// # Errors
-/// The folder cannot be written or removed.
+/// Writes the corrupted directory below `work`, and classifies it in this process. A panic is a failure.
 pub fn judge(templates: &Templates, damage: &Damage, work: &Path) -> Result<Judged> {
     let dir = work.join("data");
     damage.files.write(&dir)?;
@@ -88,11 +86,11 @@ fn verified_then_opened(templates: &Templates, damage: &Damage, dir: &Path) -> R
     let template = templates.get(&damage.template);
     let verified = verify_copy(dir);
     if let Some(path) = damage.files.difference(dir)? {
-        return Ok((Verdict::Failure, format!("verify --data-dir changed the folder: {path}")));
+        return Ok((Verdict::Failure, format!("verify --data-dir changed the directory: {path}")));
     }
     let (verdict, reason) = opened(templates, template, damage, dir);
     Ok(match verified {
-        // Damage that no node would start on, and no error of the chain: verify must say so, too.
+        // `verify` must reject whatever a node refuses to start on, even if the chain is intact.
         Ok(()) if verdict == Verdict::Refused => (Verdict::Failure, format!("verify says ok, opening says {reason}")),
         Err(error) if matches!(verdict, Verdict::NoEffect | Verdict::TailCut | Verdict::Behind | Verdict::Older) => {
             (Verdict::Failure, format!("{reason}; yet verify says {error}"))
@@ -110,103 +108,111 @@ pub(super) fn verify_copy(dir: &Path) -> Result<(), String> {
 }
 
 fn opened(templates: &Templates, template: &Template, damage: &Damage, dir: &Path) -> Judged {
-    let meta = &template.picture.meta;
+    let meta = &template.contents.meta;
     let expected = Expected { cluster_id: meta.cluster_id, node: meta.node.clone() };
     let (store, reader, opened) = match SledStore::open(dir, &expected) {
         Ok(all) => all,
         Err(error) => return refused(damage, &error),
     };
-    let picture = match Picture::of(&opened, &reader) {
-        Ok(picture) => picture,
-        Err(blur) => return blurred(blur),
+    let contents = match Contents::of(&opened, &reader) {
+        Ok(contents) => contents,
+        Err(error) => return read_failed(error),
     };
-    let verdict = compared(templates, template, damage, &opened, &picture);
+    let verdict = compare(templates, template, damage, &opened, &contents);
     if verdict.0 == Verdict::Failure {
         return verdict;
     }
-    match written(store, reader, &picture, &expected, dir) {
+    match check_writable(store, reader, &contents, &expected, dir) {
         Ok(()) => verdict,
-        Err(blur) => blurred(blur),
+        Err(error) => read_failed(error),
     }
 }
 
-/// The daemon would end here.
+/// Classifies an error that would make the daemon exit.
 fn refused(damage: &Damage, error: &StoreError) -> Judged {
     let text = error.to_string();
     let verdict = match error {
         StoreError::Corrupt { .. } if text.contains(ADVICE) => Verdict::Refused,
-        StoreError::Format { .. } | StoreError::Mismatch { .. } if damage.kind == Kind::Foreign => Verdict::NotOurs,
+        StoreError::Format { .. } | StoreError::Mismatch { .. } if damage.kind == Corruption::Foreign => {
+            Verdict::NotOurs
+        }
         _ => return (Verdict::Failure, format!("exit code {}: {text}", error.exit_code())),
     };
     (verdict, text)
 }
 
-fn blurred(blur: Blur) -> Judged {
-    match blur {
-        Blur::Found(error) if error.exit_code() == 6 => (Verdict::FoundInUse, error.to_string()),
-        Blur::Found(error) => (Verdict::Failure, format!("in use: exit code {}: {error}", error.exit_code())),
-        Blur::Wrong(what) => (Verdict::Failure, format!("WRONG ANSWER: {what}")),
+fn read_failed(error: ReadError) -> Judged {
+    match error {
+        ReadError::Found(error) if error.exit_code() == 6 => (Verdict::FoundInUse, error.to_string()),
+        ReadError::Found(error) => (Verdict::Failure, format!("in use: exit code {}: {error}", error.exit_code())),
+        ReadError::Wrong(what) => (Verdict::Failure, format!("WRONG ANSWER: {what}")),
     }
 }
 
-/// It opened and can be read: what it says must be what the template says.
-fn compared(templates: &Templates, template: &Template, damage: &Damage, opened: &Opened, picture: &Picture) -> Judged {
+/// Compares the contents of a directory that opened with its template.
+fn compare(
+    templates: &Templates,
+    template: &Template,
+    damage: &Damage,
+    opened: &Opened,
+    contents: &Contents,
+) -> Judged {
     let notes = opened.notes.join("; ");
-    let Some(difference) = template.picture.difference(picture) else {
+    let Some(difference) = template.contents.difference(contents) else {
         return (Verdict::NoEffect, notes);
     };
-    if damage.kind == Kind::OlderFolder {
+    if damage.kind == Corruption::OlderDirectory {
         let node = damage.template.split('/').next_back().unwrap_or_default();
-        if let Some(difference) = templates.get(&format!("old/{node}")).picture.difference(picture) {
-            return (Verdict::Failure, format!("WRONG ANSWER: not the older folder either: {difference}"));
+        if let Some(difference) = templates.get(&format!("old/{node}")).contents.difference(contents) {
+            return (Verdict::Failure, format!("WRONG ANSWER: not the older copy either: {difference}"));
         }
         return (Verdict::Older, notes);
     }
-    if damage.file == MARK && only_behind(template, picture) {
-        let told = notes.contains("durability watermark");
-        return (if told { Verdict::Behind } else { Verdict::Failure }, format!("{difference}; {notes:?}"));
+    if damage.file == MARK && only_behind(template, contents) {
+        let is_reported = notes.contains("durability watermark");
+        return (if is_reported { Verdict::Behind } else { Verdict::Failure }, format!("{difference}; {notes:?}"));
     }
-    match only_unsynced_is_missing(template, picture) {
-        Ok(()) if notes.contains(&format!("record {}", picture.last_index)) => (Verdict::TailCut, notes),
-        Ok(()) => (Verdict::Failure, format!("{difference}, and nothing is said: {notes:?}")),
+    match only_unsynced_is_missing(template, contents) {
+        Ok(()) if notes.contains(&format!("record {}", contents.last_index)) => (Verdict::TailCut, notes),
+        Ok(()) => (Verdict::Failure, format!("{difference}, and no note reports it: {notes:?}")),
         Err(error) => (Verdict::Failure, format!("WRONG ANSWER: {difference}; {error}; notes: {notes:?}")),
     }
 }
 
-/// All is there but for results of committed records, which consensus brings back: without the newest mark nobody here
-/// knows that they are committed.
-fn only_behind(template: &Template, found: &Picture) -> bool {
-    let whole = &template.picture;
-    found.applied < whole.applied
-        && (&found.meta, found.hard, found.last_index) == (&whole.meta, whole.hard, whole.last_index)
-        && (&found.records, &found.terms) == (&whole.records, &whole.terms)
-        && found.peers == whole.peers
+/// Whether only the applied state lags. Without the newest watermark the node does not know that the last records are
+/// committed, and relearns that from its peers.
+fn only_behind(template: &Template, found: &Contents) -> bool {
+    let intact = &template.contents;
+    found.applied < intact.applied
+        && (&found.meta, found.hard, found.last_index) == (&intact.meta, intact.hard, intact.last_index)
+        && (&found.records, &found.terms) == (&intact.records, &intact.terms)
+        && found.peers == intact.peers
 }
 
-/// What the mark vouches for is there, and nothing is that was not.
-fn only_unsynced_is_missing(template: &Template, found: &Picture) -> Result<()> {
-    let (mark, whole) = (&template.mark, &template.picture);
-    ensure!(found.meta == whole.meta, "the identity");
-    ensure!(found.records.len() <= whole.records.len(), "more records");
-    ensure!(found.records[..] == whole.records[..found.records.len()], "other records");
-    ensure!(found.last_index >= mark.last_index, "record {} was promised", mark.last_index);
-    ensure!((mark.committed..=whole.applied).contains(&found.applied), "the results of {}", mark.committed);
+/// Checks that everything below the watermark is present, and that nothing was added.
+fn only_unsynced_is_missing(template: &Template, found: &Contents) -> Result<()> {
+    let (watermark, intact) = (&template.watermark, &template.contents);
+    ensure!(found.meta == intact.meta, "the identity");
+    ensure!(found.records.len() <= intact.records.len(), "more records");
+    ensure!(found.records[..] == intact.records[..found.records.len()], "other records");
+    ensure!(found.last_index >= watermark.last_index, "record {} was acknowledged", watermark.last_index);
+    ensure!((watermark.committed..=intact.applied).contains(&found.applied), "the results of {}", watermark.committed);
     let vote = found.hard.vote.map(|node| node.0);
-    let kept =
-        found.hard.term > mark.term || found.hard.term == mark.term && (mark.vote.is_none() || vote == mark.vote);
-    ensure!(kept && found.hard.term <= whole.hard.term, "term and vote");
-    ensure!(found.peers.iter().all(|peer| whole.peers.get(peer.0) == Some(peer.1)), "the peers");
+    let kept = found.hard.term > watermark.term
+        || found.hard.term == watermark.term && (watermark.vote.is_none() || vote == watermark.vote);
+    ensure!(kept && found.hard.term <= intact.hard.term, "term and vote");
+    ensure!(found.peers.iter().all(|peer| intact.peers.get(peer.0) == Some(peer.1)), "the peers");
     Ok(())
 }
 
-/// Goes on with it as a node would: a new term and its no-op. Then all of it must be there after a restart.
-fn written(
+/// Continues as a node would, with a new term and its no-op, and checks that everything survives a restart.
+fn check_writable(
     mut store: SledStore,
     reader: SledReader,
-    before: &Picture,
+    before: &Contents,
     expected: &Expected,
     dir: &Path,
-) -> Result<(), Blur> {
+) -> Result<(), ReadError> {
     let hard = HardState { term: before.hard.term + 1, vote: None };
     let record = Record { index: before.last_index + 1, term: hard.term, entry: None, members: None };
     let splice = Write::Splice { from: record.index, records: vec![record.clone()] };
@@ -215,15 +221,15 @@ fn written(
     drop(reader);
     store.close()?;
     let (_store, reader, opened) = SledStore::open(dir, expected)?;
-    let mut after = Picture::of(&opened, &reader)?;
+    let mut after = Contents::of(&opened, &reader)?;
     if after.hard != hard || after.records.pop() != Some(record) {
-        return Err(Blur::Wrong("what was written and synced after the damage is gone".to_owned()));
+        return Err(ReadError::Wrong("what was written and synced after the damage is gone".to_owned()));
     }
     after.hard = before.hard;
     after.last_index = before.last_index;
     after.terms = before.terms.clone();
     match before.difference(&after) {
         None => Ok(()),
-        Some(difference) => Err(Blur::Wrong(format!("after more was written: {difference}"))),
+        Some(difference) => Err(ReadError::Wrong(format!("after more was written: {difference}"))),
     }
 }

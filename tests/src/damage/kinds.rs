@@ -1,4 +1,4 @@
-//! One damage: which folder, which file, what happens to it. All of it follows from the seed and the damage's number.
+//! Generates corruptions. The seed and a corruption's number determine its template, file and kind.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -13,47 +13,47 @@ use crate::cluster::name;
 
 const PAGE: usize = 4096;
 const SECTOR: usize = 512;
-/// How often another place is tried when a damage changes nothing, such as a page of zeros that is zeroed.
+/// Attempts to find a corruption that changes something; zeroing a zero page does not.
 const TRIES: u32 = 50;
 
-/// What happens to a file.
+/// A kind of corruption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Kind {
+pub enum Corruption {
     /// One bit.
     Flip,
     /// 2 to 32 bits in one sector.
     Flips,
-    /// The end is missing.
+    /// Truncation.
     Shorter,
-    /// Random bytes behind the end.
+    /// Random bytes appended.
     Longer,
     /// A page of zeros.
     Zeros,
-    /// Two pages in each other's place.
+    /// Two pages swapped.
     Swapped,
-    /// A page over another one.
+    /// One page copied over another.
     Doubled,
     /// Random bytes over a page, or over a part of it.
     Garbage,
-    /// The file is gone.
+    /// The file deleted.
     Removed,
-    /// It is there, and empty.
+    /// The file truncated to zero bytes.
     Emptied,
     /// An older copy of this file.
     Older,
-    /// An older copy of all that sled has.
+    /// An older copy of sled's directory.
     OlderSled,
-    /// An older copy of the whole folder.
-    OlderFolder,
-    /// The same file of another node of the bank.
+    /// An older copy of the whole data directory.
+    OlderDirectory,
+    /// The same file from another node of the cluster.
     Foreign,
-    /// A power cut: some of the pages that were not synced are as they were before.
+    /// A power cut: some unsynced pages keep their old content.
     PowerCut,
 }
 
-impl Kind {
-    /// For people.
-    pub fn told(self) -> &'static str {
+impl Corruption {
+    /// The label in the report.
+    pub fn label(self) -> &'static str {
         match self {
             Self::Flip => "one bit flipped",
             Self::Flips => "bits of a sector flipped",
@@ -67,43 +67,40 @@ impl Kind {
             Self::Emptied => "emptied",
             Self::Older => "older copy",
             Self::OlderSled => "older copy of sled/",
-            Self::OlderFolder => "older copy of the folder",
+            Self::OlderDirectory => "older copy of all files",
             Self::Foreign => "another node's",
             Self::PowerCut => "power cut",
         }
     }
 }
 
-/// One damage, done.
+/// A corrupted data directory and its description.
 #[derive(Clone, Debug)]
 pub struct Damage {
     /// Its number in the run.
     pub number: u64,
-    /// The undamaged folder.
+    /// The name of the intact template.
     pub template: String,
-    /// The file, a number in its name left out.
+    /// The affected file, without the number in its name.
     pub file: String,
-    /// What happened.
-    pub kind: Kind,
-    /// Where.
+    /// The kind of corruption.
+    pub kind: Corruption,
+    /// The affected bytes.
     pub detail: String,
-    /// The damaged folder.
+    /// The corrupted directory.
     pub files: Files,
 }
 
 impl fmt::Display for Damage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "damage {} of {}: {}: {} ({})", self.number, self.template, self.file, self.kind.told(), self.detail)
+        write!(f, "damage {} of {}: {}: {} ({})", self.number, self.template, self.file, self.kind.label(), self.detail)
     }
 }
 
-/// Does damage `number` of a seed.
-///
-/// # Panics
-/// The templates are not what they should be.
+/// Generates corruption `number` of a seed.
 pub fn damage(templates: &Templates, seed: u64, number: u64) -> Damage {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    // A stream of its own for every damage, so that any can be done alone.
+    // Each corruption has its own stream, so that it can be replayed alone.
     rng.set_stream(number);
     for _ in 0..TRIES {
         let damage = attempt(templates, number, &mut rng);
@@ -125,7 +122,7 @@ fn attempt(templates: &Templates, number: u64, rng: &mut ChaCha8Rng) -> Damage {
     if template.starts_with("unsynced") && rng.random_bool(0.6) {
         let detail = power_cut(&templates.get("synced/n1").files, &mut files, rng);
         let file = "unsynced pages".to_owned();
-        return Damage { number, template, file, kind: Kind::PowerCut, detail, files };
+        return Damage { number, template, file, kind: Corruption::PowerCut, detail, files };
     }
     let others: Vec<String> = files.files.keys().filter(|name| *name != "sled/db").cloned().collect();
     let file = match others.choose(rng) {
@@ -133,41 +130,43 @@ fn attempt(templates: &Templates, number: u64, rng: &mut ChaCha8Rng) -> Damage {
         _ => "sled/db".to_owned(),
     };
     let kind = match rng.random_range(0..100) {
-        0..22 => Kind::Flip,
-        22..36 => Kind::Flips,
-        36..48 => Kind::Shorter,
-        48..51 => Kind::Longer,
-        51..61 => Kind::Zeros,
-        61..68 => Kind::Swapped,
-        68..74 => Kind::Doubled,
-        74..84 => Kind::Garbage,
-        84..87 => Kind::Removed,
-        87..90 => Kind::Emptied,
-        90..94 => Kind::Older,
-        94..96 => Kind::OlderSled,
-        96..98 => Kind::OlderFolder,
-        _ => Kind::Foreign,
+        0..22 => Corruption::Flip,
+        22..36 => Corruption::Flips,
+        36..48 => Corruption::Shorter,
+        48..51 => Corruption::Longer,
+        51..61 => Corruption::Zeros,
+        61..68 => Corruption::Swapped,
+        68..74 => Corruption::Doubled,
+        74..84 => Corruption::Garbage,
+        84..87 => Corruption::Removed,
+        87..90 => Corruption::Emptied,
+        90..94 => Corruption::Older,
+        94..96 => Corruption::OlderSled,
+        96..98 => Corruption::OlderDirectory,
+        _ => Corruption::Foreign,
     };
     let old = template_of(&template, "old");
     let (shown, detail) = match kind {
-        Kind::Removed => {
+        Corruption::Removed => {
             files.files.remove(&file);
             (file, "gone".to_owned())
         }
-        Kind::Older => {
-            (file.clone(), take_over(&mut files, &templates.get(&old).files, |name| like(name, &file), &old))
+        Corruption::Older => {
+            (file.clone(), replace_files(&mut files, &templates.get(&old).files, |name| like(name, &file), &old))
         }
-        Kind::OlderSled => {
-            let detail = take_over(&mut files, &templates.get(&old).files, |name| name.starts_with("sled/"), &old);
+        Corruption::OlderSled => {
+            let detail = replace_files(&mut files, &templates.get(&old).files, |name| name.starts_with("sled/"), &old);
             ("sled/*".to_owned(), detail)
         }
-        Kind::OlderFolder => ("*".to_owned(), take_over(&mut files, &templates.get(&old).files, |_| true, &old)),
-        Kind::Foreign => {
+        Corruption::OlderDirectory => {
+            ("*".to_owned(), replace_files(&mut files, &templates.get(&old).files, |_| true, &old))
+        }
+        Corruption::Foreign => {
             let from = another_node(&template, rng);
-            (file.clone(), take_over(&mut files, &templates.get(&from).files, |name| like(name, &file), &from))
+            (file.clone(), replace_files(&mut files, &templates.get(&from).files, |name| like(name, &file), &from))
         }
         _ => {
-            let bytes = files.files.get_mut(&file).expect("a file of the folder");
+            let bytes = files.files.get_mut(&file).expect("a file of the template");
             let detail = within(kind, bytes, rng);
             (file, detail)
         }
@@ -175,13 +174,13 @@ fn attempt(templates: &Templates, number: u64, rng: &mut ChaCha8Rng) -> Damage {
     Damage { number, template, file: without_number(&shown), kind, detail, files }
 }
 
-/// Damages that stay within one file.
-fn within(kind: Kind, bytes: &mut Vec<u8>, rng: &mut ChaCha8Rng) -> String {
+/// Applies a corruption that stays within one file, and describes it.
+fn within(kind: Corruption, bytes: &mut Vec<u8>, rng: &mut ChaCha8Rng) -> String {
     let length = bytes.len();
     if length == 0 {
         return "empty anyway".to_owned();
     }
-    // Mostly where something was ever written: the rest of sled's file is the filling of a segment.
+    // Mostly within the written part: the rest of sled's file is segment padding.
     let pages = bytes.chunks(PAGE).rposition(|page| !super::files::is_zero(page)).map_or(0, |last| last + 1);
     let used = bytes[..length.min(pages * PAGE)].iter().rposition(|byte| *byte != 0).map_or(length, |last| last + 1);
     let reach = if rng.random_bool(0.95) { used } else { length };
@@ -189,12 +188,12 @@ fn within(kind: Kind, bytes: &mut Vec<u8>, rng: &mut ChaCha8Rng) -> String {
     let page = |number: usize| number * PAGE..length.min((number + 1) * PAGE);
     let any_page = |rng: &mut ChaCha8Rng| rng.random_range(0..reach.div_ceil(PAGE));
     match kind {
-        Kind::Flip => {
+        Corruption::Flip => {
             let bit = rng.random_range(0..8);
             bytes[at] ^= 1 << bit;
             format!("bit {bit} of byte {at}")
         }
-        Kind::Flips => {
+        Corruption::Flips => {
             let sector = at / SECTOR * SECTOR..length.min((at / SECTOR + 1) * SECTOR);
             let count = rng.random_range(2..=32);
             for _ in 0..count {
@@ -202,37 +201,37 @@ fn within(kind: Kind, bytes: &mut Vec<u8>, rng: &mut ChaCha8Rng) -> String {
             }
             format!("{count} bits of bytes {sector:?}")
         }
-        Kind::Shorter => {
+        Corruption::Shorter => {
             bytes.truncate(at);
             format!("{at} of {length} bytes left")
         }
-        Kind::Emptied => {
+        Corruption::Emptied => {
             bytes.clear();
             format!("0 of {length} bytes left")
         }
-        Kind::Longer => {
+        Corruption::Longer => {
             let mut more = vec![0; rng.random_range(1..3 * PAGE)];
             rng.fill_bytes(&mut more);
             bytes.extend_from_slice(&more);
             format!("{} bytes after {length}", more.len())
         }
-        Kind::Zeros => {
-            let place = page(any_page(rng));
-            bytes[place.clone()].fill(0);
-            format!("bytes {place:?}")
+        Corruption::Zeros => {
+            let range = page(any_page(rng));
+            bytes[range.clone()].fill(0);
+            format!("bytes {range:?}")
         }
-        Kind::Garbage => {
-            let place = page(any_page(rng));
-            let begin = if rng.random_bool(0.5) { place.start } else { rng.random_range(place.clone()) };
-            let end = if rng.random_bool(0.5) { place.end } else { rng.random_range(begin..place.end) + 1 };
+        Corruption::Garbage => {
+            let range = page(any_page(rng));
+            let begin = if rng.random_bool(0.5) { range.start } else { rng.random_range(range.clone()) };
+            let end = if rng.random_bool(0.5) { range.end } else { rng.random_range(begin..range.end) + 1 };
             rng.fill_bytes(&mut bytes[begin..end]);
             format!("bytes {:?}", begin..end)
         }
-        Kind::Swapped | Kind::Doubled => {
+        Corruption::Swapped | Corruption::Doubled => {
             let (from, to) = (page(any_page(rng)), page(any_page(rng)));
             let count = from.len().min(to.len());
             let first = bytes[from.start..from.start + count].to_vec();
-            if kind == Kind::Swapped {
+            if kind == Corruption::Swapped {
                 bytes.copy_within(to.start..to.start + count, from.start);
             }
             bytes[to.start..to.start + count].copy_from_slice(&first);
@@ -242,9 +241,9 @@ fn within(kind: Kind, bytes: &mut Vec<u8>, rng: &mut ChaCha8Rng) -> String {
     }
 }
 
-/// Of everything that changed since the last sync, some pages never reached the disk: any of them, or all from one on.
+/// Reverts some of the pages that changed since the last sync: a random subset, or all from one onwards.
 fn power_cut(before: &Files, after: &mut Files, rng: &mut ChaCha8Rng) -> String {
-    let mut told = Vec::new();
+    let mut details = Vec::new();
     let names: BTreeSet<String> = before.files.keys().chain(after.files.keys()).cloned().collect();
     for name in names {
         let old = before.files.get(&name);
@@ -252,13 +251,13 @@ fn power_cut(before: &Files, after: &mut Files, rng: &mut ChaCha8Rng) -> String 
             continue;
         }
         let (Some(old), Some(new)) = (old, after.files.get_mut(&name)) else {
-            // The file was made or removed: that is in the folder, which was not synced.
+            // The file was created or removed, and its directory was not synced.
             if rng.random_bool(0.5) {
                 match old {
                     Some(old) => after.files.insert(name.clone(), old.clone()),
                     None => after.files.remove(&name),
                 };
-                told.push(format!("{name} as before"));
+                details.push(format!("{name} as before"));
             }
             continue;
         };
@@ -269,8 +268,8 @@ fn power_cut(before: &Files, after: &mut Files, rng: &mut ChaCha8Rng) -> String 
         kept.resize(whole.len(), 0);
         let changed: Vec<usize> = (0..whole.len().div_ceil(size))
             .filter(|page| {
-                let place = page * size..whole.len().min((page + 1) * size);
-                whole[place.clone()] != kept[place]
+                let range = page * size..whole.len().min((page + 1) * size);
+                whole[range.clone()] != kept[range]
             })
             .collect();
         let from = rng.random_range(0..=changed.len());
@@ -278,25 +277,25 @@ fn power_cut(before: &Files, after: &mut Files, rng: &mut ChaCha8Rng) -> String 
         let mut lost = 0;
         for page in changed.iter().skip(from) {
             if rng.random_bool(chance) {
-                let place = page * size..whole.len().min((page + 1) * size);
-                kept[place.clone()].copy_from_slice(&whole[place]);
+                let range = page * size..whole.len().min((page + 1) * size);
+                kept[range.clone()].copy_from_slice(&whole[range]);
                 lost += 1;
             }
         }
         *new = kept;
-        told.push(format!("{name}: {lost} of {} changed pages of {size} bytes, from {from}", changed.len()));
+        details.push(format!("{name}: {lost} of {} changed pages of {size} bytes, from {from}", changed.len()));
     }
-    told.join("; ")
+    details.join("; ")
 }
 
-/// Takes files from another folder, and removes those of the same name here.
-fn take_over(files: &mut Files, from: &Files, wanted: impl Fn(&str) -> bool, told: &str) -> String {
+/// Replaces the `wanted` files by those of another directory.
+fn replace_files(files: &mut Files, from: &Files, wanted: impl Fn(&str) -> bool, source: &str) -> String {
     files.files.retain(|name, _| !wanted(name));
     files.files.extend(from.files.iter().filter(|(name, _)| wanted(name)).map(|(a, b)| (a.clone(), b.clone())));
-    format!("from {told}")
+    format!("from {source}")
 }
 
-/// The same file, whatever number is in its name.
+/// Whether two names are equal apart from their number.
 fn like(name: &str, other: &str) -> bool {
     without_number(name) == without_number(other)
 }

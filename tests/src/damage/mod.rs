@@ -1,17 +1,17 @@
-//! Damaged folders: every damage to a stopped node's files is found and refused with advice, or has no effect, and
-//! its peers let the node in again.
+//! Corruption tests. Every corruption of a stopped node's files is either refused with advice or harmless, and the node
+//! can rejoin.
 //!
-//! [`templates`] are folders of real nodes; [`kinds`] damages a copy; [`judge`] opens it as the daemon does and compares
-//! everything it says, in processes of [`pool`]; [`real`] puts a sample before the programs themselves; [`directed`]
-//! alters single rows. [`run`] is all of it.
+//! [`templates`] records data directories of real nodes, and [`kinds`] corrupts a copy. [`judge`] opens it as the
+//! daemon does and compares its [`contents`], in the worker processes of [`pool`]. [`real`] runs the programs on a
+//! sample, and [`directed`] alters single rows. [`run`] does all of it.
 
+pub mod contents;
 pub mod directed;
 pub mod files;
 pub mod judge;
 pub mod kinds;
-pub mod mark;
-pub mod picture;
 pub mod pool;
 pub mod real;
 pub mod run;
 pub mod templates;
+pub mod watermark;

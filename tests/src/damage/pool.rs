@@ -1,4 +1,4 @@
-//! Processes that judge: one damage at a time each, with a deadline, so that an endless start or a crash is a finding.
+//! Worker processes that classify one corruption at a time, with a deadline, so that a hang or crash is reported.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -18,28 +18,25 @@ use super::templates::Templates;
 use super::{files, real};
 use crate::process::Process;
 
-/// No damage takes this long, however busy the machine is: what does is an endless start.
+/// Far above what a busy machine needs; exceeding it means that opening hangs.
 const DEADLINE: Duration = Duration::from_secs(90);
-/// A process judges so many, and then makes room for a fresh one: a panic inside sled leaves memory and handles behind.
+/// A worker is replaced after this many corruptions, because a panic inside sled leaks memory and handles.
 const PER_PROCESS: u32 = 200;
 
-/// What judges, and on what.
+/// The configuration of the workers.
 #[derive(Clone, Debug)]
-pub struct Bench {
-    /// The program of the suites.
+pub struct PoolConfig {
+    /// The `raftbank-tests` executable.
     pub program: PathBuf,
-    /// The undamaged folders.
+    /// The directory of the templates.
     pub templates: PathBuf,
-    /// Chooses the damages.
+    /// Determines the corruptions.
     pub seed: u64,
-    /// Where folders are damaged.
+    /// The scratch directory.
     pub work: PathBuf,
 }
 
-/// The worker's side: reads numbers, judges each damage, and writes a line of JSON for each.
-///
-/// # Errors
-/// The templates or the pipes cannot be read or written.
+/// The worker's loop: reads corruption numbers, and writes a JSON verdict for each.
 pub fn serve(dir: &Path, seed: u64, work: &Path) -> Result<()> {
     let templates = Templates::load(dir)?;
     std::fs::create_dir_all(work)?;
@@ -53,13 +50,10 @@ pub fn serve(dir: &Path, seed: u64, work: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Judges all `numbers`, with as many processes as the machine has cores. Every `real_every`-th is also put before the
-/// real programs. `done` is told how many are done.
-///
-/// # Errors
-/// Something other than a damage is in the way.
+/// Classifies all `numbers`, with one worker per core. Every `real_every`-th also goes through the real programs.
+/// `done` receives the running count.
 pub fn judge_all(
-    bench: &Bench,
+    pool_config: &PoolConfig,
     templates: &Templates,
     numbers: &[u64],
     real_every: u64,
@@ -73,14 +67,14 @@ pub fn judge_all(
             .map(|job| {
                 let (next, judged) = (&next, &judged);
                 scope.spawn(move || -> Result<()> {
-                    let mut seat = Seat { bench, job, worker: None };
+                    let mut slot = Slot { pool_config, job, worker: None };
                     loop {
                         let at = next.fetch_add(1, Ordering::Relaxed);
                         let Some(number) = numbers.get(at as usize) else { return Ok(()) };
-                        let mut verdict = seat.judge(*number)?;
+                        let mut verdict = slot.judge(*number)?;
                         if at.is_multiple_of(real_every) {
-                            let damage = damage(templates, bench.seed, *number);
-                            let work = bench.work.join(format!("real-{job}"));
+                            let damage = damage(templates, pool_config.seed, *number);
+                            let work = pool_config.work.join(format!("real-{job}"));
                             if let Some(wrong) = real::start(templates, &damage, &verdict, &work)? {
                                 verdict = (Verdict::Failure, format!("the real programs: {wrong}; {}", verdict.1));
                             }
@@ -97,9 +91,9 @@ pub fn judge_all(
     Ok(judged.into_inner().unwrap_or_else(PoisonError::into_inner))
 }
 
-/// One of the processes, or the next one.
-struct Seat<'a> {
-    bench: &'a Bench,
+/// A slot of the pool, which restarts its worker when needed.
+struct Slot<'a> {
+    pool_config: &'a PoolConfig,
     job: usize,
     worker: Option<Worker>,
 }
@@ -111,7 +105,7 @@ struct Worker {
     judged: u32,
 }
 
-impl Seat<'_> {
+impl Slot<'_> {
     fn judge(&mut self, number: u64) -> Result<Judged> {
         if self.worker.as_ref().is_none_or(|worker| worker.judged == PER_PROCESS) {
             self.worker = None;
@@ -119,7 +113,7 @@ impl Seat<'_> {
         }
         let worker = self.worker.as_mut().context("a worker")?;
         worker.judged += 1;
-        // If it is gone, the missing answer tells so.
+        // If the worker has exited, the missing response reports that.
         let _ = writeln!(worker.numbers, "{number}");
         let ending = match worker.lines.recv_timeout(DEADLINE) {
             Ok(line) => {
@@ -136,38 +130,38 @@ impl Seat<'_> {
             }
         };
         self.worker = None;
-        let said = std::fs::read_to_string(self.log()).unwrap_or_default();
-        Ok((Verdict::Failure, format!("{ending}: {}", said.trim())))
+        let stderr = std::fs::read_to_string(self.log()).unwrap_or_default();
+        Ok((Verdict::Failure, format!("{ending}: {}", stderr.trim())))
     }
 
-    /// What the worker printed about panics since it was asked: a node would print the same.
+    /// Takes the panic messages that the worker has printed since the last call. A node would print the same.
     fn panics(&self) -> Result<Option<String>> {
-        let said = std::fs::read_to_string(self.log())?;
-        if said.is_empty() {
+        let stderr = std::fs::read_to_string(self.log())?;
+        if stderr.is_empty() {
             return Ok(None);
         }
         File::options().write(true).open(self.log())?.set_len(0)?;
-        Ok(Some(said.trim().to_owned()))
+        Ok(Some(stderr.trim().to_owned()))
     }
 
     fn log(&self) -> PathBuf {
-        self.bench.work.join(format!("worker-{}.log", self.job))
+        self.pool_config.work.join(format!("worker-{}.log", self.job))
     }
 
     fn spawn(&self) -> Result<Worker> {
-        let work = self.bench.work.join(format!("worker-{}", self.job));
+        let work = self.pool_config.work.join(format!("worker-{}", self.job));
         if work.exists() {
             std::fs::remove_dir_all(&work)?;
         }
         std::fs::create_dir_all(&work)?;
         File::create(self.log())?;
-        let mut command = Command::new(&self.bench.program);
+        let mut command = Command::new(&self.pool_config.program);
         command
             .args(["damage", "--worker"])
             .arg(&work)
             .arg("--templates")
-            .arg(&self.bench.templates)
-            .args(["--seed", &self.bench.seed.to_string()])
+            .arg(&self.pool_config.templates)
+            .args(["--seed", &self.pool_config.seed.to_string()])
             .env("TMPDIR", &work)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -187,13 +181,10 @@ impl Seat<'_> {
     }
 }
 
-/// Where folders are damaged, and the program that judges.
-///
-/// # Errors
-/// No folder can be made.
-pub fn bench(program: &Path, templates: &Path, seed: u64) -> Result<(tempfile::TempDir, Bench)> {
-    let work = files::workplace()?;
-    let bench =
-        Bench { program: program.to_owned(), templates: templates.to_owned(), seed, work: work.path().to_owned() };
-    Ok((work, bench))
+/// Creates the scratch directory and the workers' configuration.
+pub fn pool_config(program: &Path, templates: &Path, seed: u64) -> Result<(tempfile::TempDir, PoolConfig)> {
+    let work = files::scratch_dir()?;
+    let pool_config =
+        PoolConfig { program: program.to_owned(), templates: templates.to_owned(), seed, work: work.path().to_owned() };
+    Ok((work, pool_config))
 }

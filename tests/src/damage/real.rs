@@ -1,4 +1,4 @@
-//! The same damages before the real programs: `raftbankd` on the folder, `bankctl verify`, and a bank with it.
+//! Runs the real programs on corrupted directories: `raftbankd`, `bankctl verify`, and a whole cluster.
 
 use std::fs;
 use std::os::unix::net::UnixStream;
@@ -24,11 +24,8 @@ use crate::members::signer;
 use crate::process::{Process, free_address};
 use crate::wait::poll_blocking;
 
-/// Runs `bankctl verify --data-dir` and then `raftbankd` on a damaged folder. Returns what is wrong, measured by what
-/// was found in-process.
-///
-/// # Errors
-/// The programs cannot be run.
+/// Runs `bankctl verify --data-dir` and then `raftbankd`. Returns how they disagree with the in-process verdict, if
+/// they do.
 pub fn start(templates: &Templates, damage: &Damage, judged: &Judged, work: &Path) -> Result<Option<String>> {
     if work.exists() {
         fs::remove_dir_all(work)?;
@@ -39,16 +36,16 @@ pub fn start(templates: &Templates, damage: &Damage, judged: &Judged, work: &Pat
     if let Some(path) = damage.files.difference(&dir)? {
         return Ok(Some(format!("bankctl verify --data-dir changed {path}")));
     }
-    let said = String::from_utf8_lossy(&verified.stderr).into_owned();
+    let stderr = String::from_utf8_lossy(&verified.stderr).into_owned();
     let fits = match (judged.0, verified.status.code()) {
         (Verdict::NoEffect | Verdict::TailCut | Verdict::Behind | Verdict::Older, Some(0)) => true,
-        (Verdict::Refused, Some(6)) => said.contains(ADVICE),
-        // It asks nobody whose folder it should be.
+        (Verdict::Refused, Some(6)) => stderr.contains(ADVICE),
+        // `verify` has no configuration to compare the directory's owner with.
         (Verdict::NotOurs | Verdict::FoundInUse, Some(0 | 6)) | (Verdict::Failure, _) => true,
         _ => false,
     };
     if !fits {
-        return Ok(Some(format!("bankctl verify --data-dir ended with {}: {said}", verified.status)));
+        return Ok(Some(format!("bankctl verify --data-dir exited with {}: {stderr}", verified.status)));
     }
     let template = templates.get(&damage.template);
     let config = configure(template, work)?;
@@ -57,39 +54,39 @@ pub fn start(templates: &Templates, damage: &Damage, judged: &Judged, work: &Pat
     let wrong = match (judged.0, ran) {
         (_, Err(error)) => Some(format!("{error:#}")),
         _ if log.contains("panicked") => Some("a panic was printed".to_owned()),
-        (Verdict::NoEffect | Verdict::TailCut | Verdict::Behind | Verdict::FoundInUse, Ok(Ended::Served(status))) => {
-            let tip = template.picture.state.tip();
+        (
+            Verdict::NoEffect | Verdict::TailCut | Verdict::Behind | Verdict::FoundInUse,
+            Ok(StartResult::Served(status)),
+        ) => {
+            let tip = template.contents.state.tip();
             let whole = status.height == tip.height && Hash(status.head) == tip.hash;
             (!matches!(judged.0, Verdict::TailCut | Verdict::Behind) && !whole).then(|| format!("it serves {status:?}"))
         }
-        (Verdict::Older, Ok(Ended::Served(_))) | (Verdict::Failure, _) => None,
-        (Verdict::Refused | Verdict::FoundInUse, Ok(Ended::Code(6))) if log.contains(ADVICE) => {
-            // Once found, it stays found.
+        (Verdict::Older, Ok(StartResult::Served(_))) | (Verdict::Failure, _) => None,
+        (Verdict::Refused | Verdict::FoundInUse, Ok(StartResult::Code(6))) if log.contains(ADVICE) => {
+            // The corruption marker persists.
             match run(template, &config, work)? {
-                Ended::Code(6) => None,
+                StartResult::Code(6) => None,
                 other => Some(format!("the second start: {other:?}")),
             }
         }
-        (Verdict::NotOurs, Ok(Ended::Code(2))) => None,
+        (Verdict::NotOurs, Ok(StartResult::Code(2))) => None,
         (_, Ok(ended)) => Some(format!("raftbankd: {ended:?}")),
     };
     fs::remove_dir_all(work)?;
     Ok(wrong.map(|wrong| format!("{wrong}\n{log}")))
 }
 
-/// How a start of the real program ended.
+/// The result of starting `raftbankd`.
 #[derive(Debug)]
-enum Ended {
-    /// By itself, with this exit code.
+enum StartResult {
+    /// It exited with this code.
     Code(i32),
-    /// It answered, and was then stopped cleanly.
+    /// It served a status, and then stopped cleanly.
     Served(Box<StatusReply>),
 }
 
-/// `bankctl verify --data-dir`.
-///
-/// # Errors
-/// It cannot be run.
+/// Runs `bankctl verify --data-dir`.
 pub fn verify(dir: &Path, work: &Path) -> Result<Output> {
     program("raftbankd")?;
     Command::new(program("bankctl")?)
@@ -101,9 +98,9 @@ pub fn verify(dir: &Path, work: &Path) -> Result<Output> {
         .context("bankctl verify")
 }
 
-/// The configuration of a node that is alone: nobody listens at its relay's address.
+/// Configures an isolated node: nothing listens at its relay's address.
 fn configure(template: &Template, work: &Path) -> Result<std::path::PathBuf> {
-    let Meta { node, number, .. } = &template.picture.meta;
+    let Meta { node, number, .. } = &template.contents.meta;
     fs::write(work.join("genesis.toml"), plan().genesis())?;
     fs::write(work.join("node.key"), signer((*number).into()).secret())?;
     fs::write(work.join("relay.secret"), Secret::new([7; 32]).to_text())?;
@@ -123,7 +120,7 @@ fn configure(template: &Template, work: &Path) -> Result<std::path::PathBuf> {
     Ok(config)
 }
 
-fn run(template: &Template, config: &Path, work: &Path) -> Result<Ended> {
+fn run(template: &Template, config: &Path, work: &Path) -> Result<StartResult> {
     let mut node = Process::spawn_logged(&mut daemon("raftbankd", config)?, &work.join("log"))?;
     let socket = work.join("sock");
     let exit = poll_blocking(&format!("{} to start", template.name), || {
@@ -131,24 +128,20 @@ fn run(template: &Template, config: &Path, work: &Path) -> Result<Ended> {
         Ok((exit.is_some() || UnixStream::connect(&socket).is_ok()).then_some(exit))
     })?;
     if let Some(exit) = exit {
-        return exit.code().map(Ended::Code).with_context(|| exit.to_string());
+        return exit.code().map(StartResult::Code).with_context(|| exit.to_string());
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let status = runtime.block_on(NodeClient::new(socket, PATIENCE).status())?;
     node.signal(libc::SIGTERM)?;
     let exit = runtime.block_on(node.exited())?;
     ensure!(exit.success(), "the node served, and then exited with {exit}");
-    Ok(Ended::Served(Box::new(status)))
+    Ok(StartResult::Served(Box::new(status)))
 }
 
-/// A bank of three whose other two nodes are as they were when the template was made. The damaged node is started on its
-/// folder; if it refuses, that is moved away, and the others let it in again. In the end all nodes agree, nothing that
-/// was committed is missing, and the bank serves. Says whether it had to be let in again;
-/// `None`: this damage is not for this.
-///
-/// # Errors
-/// Whatever did not hold.
-pub async fn in_a_bank(templates: &Templates, damage: &Damage, judged: &Judged) -> Result<Option<bool>> {
+/// Starts the corrupted node in a cluster whose other two nodes come from the same template stage. If it refuses to
+/// start, its directory is moved aside and it rejoins. In the end all nodes must agree, have every committed block, and
+/// serve. Returns whether the node had to rejoin, or `None` if this corruption has no predictable outcome.
+pub async fn in_a_cluster(templates: &Templates, damage: &Damage, judged: &Judged) -> Result<Option<bool>> {
     let mut cluster = Cluster::create(plan())?;
     let template = templates.get(&damage.template);
     let (stage, victim) = damage.template.split_once('/').context("a template's name")?;
@@ -159,7 +152,7 @@ pub async fn in_a_bank(templates: &Templates, damage: &Damage, judged: &Judged) 
         let files = if node == victim { &damage.files } else { &other.files };
         fs::remove_dir_all(cluster.data(node))?;
         files.write(&cluster.data(node))?;
-        if other.picture.applied > committed.picture.applied {
+        if other.contents.applied > committed.contents.applied {
             committed = other;
         }
     }
@@ -174,12 +167,12 @@ pub async fn in_a_bank(templates: &Templates, damage: &Damage, judged: &Judged) 
         Verdict::Refused => Some(6),
         Verdict::NotOurs => Some(2),
         Verdict::NoEffect | Verdict::TailCut | Verdict::Behind | Verdict::Older => None,
-        // It may start, and it may end whenever it meets the damage.
+        // It may start, and then exit whenever it reads the corruption.
         Verdict::FoundInUse | Verdict::Failure => return Ok(None),
     };
     if let Some(code) = refuses {
         let status = cluster.exited(victim).await?;
-        ensure!(status.code() == Some(code), "{} ended with {}\n{}", name(victim), status, cluster.logs());
+        ensure!(status.code() == Some(code), "{} exited with {}\n{}", name(victim), status, cluster.logs());
         fs::rename(cluster.data(victim), cluster.file("evidence"))?;
         cluster.admit(victim, others[0]).await?;
         cluster.start_node(victim)?;
@@ -192,20 +185,20 @@ pub async fn in_a_bank(templates: &Templates, damage: &Damage, judged: &Judged) 
         ..LoadPlan::new(&cluster, "after")
     });
     let served = load.progress(20, PATIENCE).await;
-    let told = load.finish().await?;
-    ensure!(served, "the bank does not serve\n{}", cluster.logs());
-    history::check(&mut cluster, &told).await?;
+    let recorded = load.finish().await?;
+    ensure!(served, "the cluster does not serve\n{}", cluster.logs());
+    history::check(&mut cluster, &recorded).await?;
     let chain = history::blocks(&cluster.node(victim)).await?;
-    let applied = committed.picture.records.iter().filter(|record| record.index <= committed.picture.applied);
+    let applied = committed.contents.records.iter().filter(|record| record.index <= committed.contents.applied);
     let before: Vec<&[u8]> = applied.filter_map(|record| record.entry.as_deref()).collect();
     let kept = chain.len() >= before.len() && chain.iter().zip(&before).all(|(now, before)| now == before);
     ensure!(kept, "blocks that were committed before the damage are gone\n{}", cluster.logs());
     cluster.wait_until_voter(victim).await?;
-    let status = cluster.status(victim).await.context("it has just answered")?;
-    let same_life = status.incarnation == template.picture.meta.incarnation;
-    ensure!(same_life == refuses.is_none(), "the incarnation: {status:?}");
+    let status = cluster.status(victim).await.context("a status")?;
+    let same_incarnation = status.incarnation == template.contents.meta.incarnation;
+    ensure!(same_incarnation == refuses.is_none(), "the incarnation: {status:?}");
     if refuses.is_some() {
-        // It is a member as before: with one of the others down, its vote and its disk are needed.
+        // It counts as a voter: with another node down, the quorum needs it.
         cluster.kill_node(others[0])?;
         let rest: Vec<usize> = (0..cluster.size()).filter(|&node| node != others[0]).collect();
         cluster.leader_among(&rest).await.context("without another node")?;

@@ -1,4 +1,5 @@
-//! A whole run: damages at random, a sample of them before the real programs and in a bank, and damages on purpose.
+//! A complete run: random corruptions, a sample of them through the real programs and in a cluster, and targeted
+//! corruptions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -11,60 +12,61 @@ use anyhow::{Context, Result};
 
 use super::directed;
 use super::judge::{Judged, Verdict};
-use super::kinds::{Kind, damage};
-use super::pool::{bench, judge_all};
+use super::kinds::{Corruption, damage};
+use super::pool::{judge_all, pool_config};
 use super::real;
 use super::templates::Templates;
 
-/// How often a run that has no terminal says how far it is.
-const TELL_EVERY: Duration = Duration::from_secs(10);
+/// The interval of progress lines without a terminal.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
-/// What a run shall do.
+/// The parameters of a run.
 #[derive(Clone, Debug)]
-pub struct Options {
-    /// How many damages.
+pub struct DamageOptions {
+    /// The number of corruptions.
     pub count: u64,
-    /// Chooses them.
+    /// Determines the corruptions.
     pub seed: u64,
-    /// Number of the first.
+    /// The number of the first corruption.
     pub first: u64,
-    /// The undamaged folders: made there if there are none. `None`: made for this run, and kept if something failed.
+    /// The templates, which are created there if they are missing. With `None` they are temporary, but kept after a
+    /// failure.
     pub templates: Option<PathBuf>,
-    /// The program of the suites, which is run as worker.
+    /// The `raftbank-tests` executable, which runs the workers.
     pub program: PathBuf,
-    /// Every so many-th damage is put before the real programs.
+    /// Every n-th corruption also goes through the real programs.
     pub real_every: u64,
-    /// So many of the damaged nodes are brought back in a bank, and a few more of the rare kinds.
-    pub banks: u64,
-    /// Every so many-th stored row is altered on purpose; 0: none.
+    /// How many corrupted nodes are recovered in a cluster, besides a few of the rare kinds.
+    pub clusters: u64,
+    /// Every n-th stored row gets a targeted corruption; 0 disables those.
     pub rows_every: usize,
 }
 
-/// What a run came to.
+/// The results of a run.
 #[derive(Debug, Default)]
-pub struct Report {
-    /// Verdicts by kind of damage and file.
-    pub table: BTreeMap<(Kind, String), BTreeMap<Verdict, u64>>,
-    /// Damages that were put before the real programs.
+pub struct DamageReport {
+    /// Verdicts by kind of corruption and file.
+    pub table: BTreeMap<(Corruption, String), BTreeMap<Verdict, u64>>,
+    /// Corruptions that went through the real programs.
     pub real: u64,
-    /// Banks whose damaged node was let in again.
-    pub let_in: u64,
-    /// Banks whose damaged node started without, for there was nothing to refuse.
+    /// Clusters whose corrupted node had to rejoin.
+    pub rejoined: u64,
+    /// Clusters whose corrupted node started, because the corruption was harmless.
     pub started: u64,
-    /// Rows that were altered on purpose, by what they hold.
+    /// The number of targeted corruptions of each kind.
     pub directed: BTreeMap<&'static str, u64>,
-    /// What did not hold, with the command that replays it.
+    /// Each failure, with the command that replays it.
     pub failures: Vec<String>,
 }
 
-impl Report {
-    /// All damages with this verdict.
+impl DamageReport {
+    /// The number of corruptions with this verdict.
     pub fn sum(&self, verdict: Verdict) -> u64 {
         self.table.values().filter_map(|row| row.get(&verdict)).sum()
     }
 
-    /// The table, for people.
-    pub fn told(&self) -> String {
+    /// The report as a table.
+    pub fn render(&self) -> String {
         let mut text = String::new();
         let mut row = |what: &str, file: &str, of: &dyn Fn(Verdict) -> String| {
             let _ = write!(text, "{what:<25} {file:<15}");
@@ -73,17 +75,17 @@ impl Report {
             }
             text.push('\n');
         };
-        row("damage", "file", &|verdict| verdict.told().to_owned());
+        row("damage", "file", &|verdict| verdict.label().to_owned());
         for ((kind, file), verdicts) in &self.table {
-            row(kind.told(), file, &|verdict| verdicts.get(&verdict).map_or_else(|| "-".to_owned(), u64::to_string));
+            row(kind.label(), file, &|verdict| verdicts.get(&verdict).map_or_else(|| "-".to_owned(), u64::to_string));
         }
         row("all", "", &|verdict| self.sum(verdict).to_string());
-        let _ = writeln!(text, "{:>8} of them also before raftbankd and bankctl as processes", self.real);
+        let _ = writeln!(text, "{:>8} of them also through raftbankd and bankctl", self.real);
         let _ = writeln!(
             text,
-            "{:>8} in a bank of three: {} were let in again, {} started on their folder",
-            self.let_in + self.started,
-            self.let_in,
+            "{:>8} in a cluster of three: {} rejoined, {} started on their data directory",
+            self.rejoined + self.started,
+            self.rejoined,
             self.started
         );
         for (what, count) in &self.directed {
@@ -93,39 +95,37 @@ impl Report {
     }
 }
 
-/// Does all of it.
-///
-/// # Errors
-/// Something other than a damage is in the way.
-pub async fn run(options: &Options) -> Result<Report> {
-    let (begun, told) = (Instant::now(), Mutex::new(None::<Instant>));
-    let say = |text: &str| {
+/// Performs a run.
+pub async fn run(options: &DamageOptions) -> Result<DamageReport> {
+    let (begun, last_line) = (Instant::now(), Mutex::new(None::<Instant>));
+    let progress = |text: &str| {
         if std::io::stderr().is_terminal() {
             eprint!("\r\x1b[K{text}");
             return;
         }
-        // A log gets a line now and then.
-        let mut told = told.lock().unwrap_or_else(PoisonError::into_inner);
-        if !text.is_empty() && told.is_none_or(|told| told.elapsed() >= TELL_EVERY) {
+        // Without a terminal, print an occasional line.
+        let mut last_line = last_line.lock().unwrap_or_else(PoisonError::into_inner);
+        if !text.is_empty() && last_line.is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL) {
             eprintln!("{:>4} s: {text}", begun.elapsed().as_secs());
-            *told = Some(Instant::now());
+            *last_line = Some(Instant::now());
         }
     };
     let kept = tempfile::Builder::new().prefix("rbtemplates").tempdir()?;
     let dir = options.templates.clone().unwrap_or_else(|| kept.path().to_owned());
-    say("making the undamaged folders");
-    Templates::make(&dir).await.context("the undamaged folders")?;
+    progress("creating the templates");
+    Templates::make(&dir).await.context("the templates")?;
     let templates = Templates::load(&dir)?;
 
-    let (_work, bench) = bench(&options.program, &dir, options.seed)?;
+    let (_work, pool_config) = pool_config(&options.program, &dir, options.seed)?;
     let numbers: Vec<u64> = (options.first..options.first.saturating_add(options.count)).collect();
-    let done = |done: u64| say(&format!("{done} of {} damages", options.count));
+    let done = |done: u64| progress(&format!("{done} of {} damages", options.count));
     let judged = {
-        let (bench, templates, numbers) = (&bench, &templates, &numbers);
+        let (pool_config, templates, numbers) = (&pool_config, &templates, &numbers);
         let real_every = options.real_every.max(1);
-        judge_all(bench, templates, numbers, real_every, &done)?
+        judge_all(pool_config, templates, numbers, real_every, &done)?
     };
-    let mut report = Report { real: options.count.div_ceil(options.real_every.max(1)), ..Report::default() };
+    let mut report =
+        DamageReport { real: options.count.div_ceil(options.real_every.max(1)), ..DamageReport::default() };
     let mut failed: BTreeMap<u64, String> = BTreeMap::new();
     for (number, (verdict, reason)) in &judged {
         let damage = damage(&templates, options.seed, *number);
@@ -134,56 +134,57 @@ pub async fn run(options: &Options) -> Result<Report> {
             failed.insert(*number, format!("{damage}\n    {reason}"));
         }
     }
-    banks(options, &templates, &judged, &mut report, &mut failed, &say).await;
+    clusters(options, &templates, &judged, &mut report, &mut failed, &progress).await;
     for (number, failure) in failed {
         report.failures.push(format!("{failure}\n    replay: {}", replay(options, &dir, number)));
     }
     if options.rows_every > 0 {
-        let found = directed::all(&templates, options.rows_every, &say)?;
+        let found = directed::all(&templates, options.rows_every, &progress)?;
         report.directed = found.done;
         report.failures.extend(found.failures);
     }
-    say("");
+    progress("");
     if !report.failures.is_empty() {
-        // The same damage needs the same folders.
+        // A replay needs the same templates.
         let _ = kept.keep();
     }
     Ok(report)
 }
 
-/// Some of the damages once more, in a bank.
-async fn banks(
-    options: &Options,
+/// Repeats a sample of the corruptions in a cluster.
+async fn clusters(
+    options: &DamageOptions,
     templates: &Templates,
     judged: &BTreeMap<u64, Judged>,
-    report: &mut Report,
+    report: &mut DamageReport,
     failed: &mut BTreeMap<u64, String>,
-    say: &impl Fn(&str),
+    progress: &impl Fn(&str),
 ) {
-    let banks = options.banks.max(1);
-    let every = options.count.div_ceil(banks).max(1);
-    let first_of =
-        |wanted: Kind| judged.keys().copied().find(|number| damage(templates, options.seed, *number).kind == wanted);
+    let clusters = options.clusters.max(1);
+    let every = options.count.div_ceil(clusters).max(1);
+    let first_of = |wanted: Corruption| {
+        judged.keys().copied().find(|number| damage(templates, options.seed, *number).kind == wanted)
+    };
     let mut chosen: BTreeSet<u64> = judged.keys().copied().step_by(every as usize).collect();
-    // Kinds that are rare, and that the others must make good.
-    chosen.extend(first_of(Kind::OlderFolder));
-    chosen.extend(first_of(Kind::PowerCut));
+    // Rare kinds that only the peers can repair.
+    chosen.extend(first_of(Corruption::OlderDirectory));
+    chosen.extend(first_of(Corruption::PowerCut));
     for (at, number) in chosen.iter().enumerate() {
-        say(&format!("{at} of {} damaged nodes brought back", chosen.len()));
+        progress(&format!("{at} of {} damaged nodes recovered", chosen.len()));
         let damage = damage(templates, options.seed, *number);
         let Some(verdict) = judged.get(number) else { continue };
-        match real::in_a_bank(templates, &damage, verdict).await {
-            Ok(Some(true)) => report.let_in += 1,
+        match real::in_a_cluster(templates, &damage, verdict).await {
+            Ok(Some(true)) => report.rejoined += 1,
             Ok(Some(false)) => report.started += 1,
             Ok(None) => {}
             Err(error) => {
-                failed.insert(*number, format!("in a bank: {damage}\n    {}\n    {error:#}", verdict.1));
+                failed.insert(*number, format!("in a cluster: {damage}\n    {}\n    {error:#}", verdict.1));
             }
         }
     }
 }
 
-fn replay(options: &Options, templates: &Path, number: u64) -> String {
+fn replay(options: &DamageOptions, templates: &Path, number: u64) -> String {
     format!(
         "cargo run --release -p raftbank-tests -- damage --seed {} --first {number} --count 1 --templates {}",
         options.seed,

@@ -1,9 +1,11 @@
-//! The undamaged folders: made once per run by a cluster of real processes, kept as files.
+//! Intact data directories, recorded once per run from a cluster of real processes. Each is named `STAGE/NODE`:
 //!
-//! `old`: all nodes stopped cleanly after a third of the requests. `clean`: the same later. `killed`: `kill -9` of all in
-//! the middle of a load, later still. `unsynced`: `clean` of n1, on which our own store then wrote records that it never
-//! synced, as bytes that a power cut may or may not have let reach the disk; `synced` is that folder before those bytes.
-//! `unsynced` of n2 and n3 is `clean` with their vote for n1 in that term: without it nobody could have written them.
+//! - `old`: after a clean stop, a third of the way through the requests.
+//! - `clean`: after a later clean stop.
+//! - `killed`: after `kill -9` of all nodes under load, later still.
+//! - `unsynced/n1`: `clean/n1` with further records that the store never synced, so a power cut may lose any of their
+//!   bytes. `synced/n1` is the directory before those writes.
+//! - `unsynced` of n2 and n3: `clean` with the vote for n1 that those records imply.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -16,9 +18,9 @@ use raftbank_ledger::{Account, Asset, Block, NodeName, Operation, Request, Reque
 use raftbank_store::{Batch, Expected, Reader, SledStore, Store};
 use raftbank_wire::client::NodeConnection;
 
+use super::contents::Contents;
 use super::files::Files;
-use super::mark::Mark;
-use super::picture::Picture;
+use super::watermark::Watermark;
 use crate::cluster::{Cluster, PATIENCE, Plan, name};
 use crate::history::{self, History};
 use crate::load::{Fate, Load, LoadPlan, write};
@@ -34,20 +36,20 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// Records of the unsynced tail.
 const UNSYNCED: u64 = 12;
 
-/// One undamaged folder.
+/// One intact data directory.
 #[derive(Debug)]
 pub struct Template {
     /// Its name, such as `clean/n1`.
     pub name: String,
     /// Its files.
     pub files: Files,
-    /// What it promised.
-    pub mark: Mark,
-    /// What it says when it is opened.
-    pub picture: Picture,
+    /// Its watermark.
+    pub watermark: Watermark,
+    /// Its logical contents.
+    pub contents: Contents,
 }
 
-/// All of them.
+/// All templates.
 #[derive(Debug)]
 pub struct Templates {
     /// By name.
@@ -56,16 +58,13 @@ pub struct Templates {
     pub dir: PathBuf,
 }
 
-/// What a cluster of these folders is made of.
+/// The plan of the cluster that these directories belong to.
 pub fn plan() -> Plan {
     Plan { balance: 5_000, salt: "damage".to_owned(), ..Plan::new(NODES) }
 }
 
 impl Templates {
-    /// Makes them in `dir`, unless they are there.
-    ///
-    /// # Errors
-    /// Whatever is in the way.
+    /// Records the templates in `dir`, unless they exist.
     pub async fn make(dir: &Path) -> Result<()> {
         let done = dir.join("done");
         if done.is_file() {
@@ -74,20 +73,20 @@ impl Templates {
         fs::create_dir_all(dir)?;
         let mut cluster = Cluster::start(plan()).await?;
         let mut requests = 0;
-        busy(&mut cluster, &mut requests, 100).await?;
-        // More than one term.
+        send_requests(&mut cluster, &mut requests, 100).await?;
+        // Force a second term.
         let leader = cluster.leader().await?;
         cluster.kill_node(leader)?;
         cluster.start_node(leader)?;
-        busy(&mut cluster, &mut requests, 60).await?;
+        send_requests(&mut cluster, &mut requests, 60).await?;
         let chain = stop(&mut cluster).await?;
         save(&cluster, dir, "old", Some(&chain))?;
         restart(&mut cluster)?;
-        busy(&mut cluster, &mut requests, 200).await?;
+        send_requests(&mut cluster, &mut requests, 200).await?;
         let chain = stop(&mut cluster).await?;
         save(&cluster, dir, "clean", Some(&chain))?;
         restart(&mut cluster)?;
-        busy(&mut cluster, &mut requests, 40).await?;
+        send_requests(&mut cluster, &mut requests, 40).await?;
         let load = Load::start(&LoadPlan {
             amount_max: 4_000,
             timeout: TIMEOUT,
@@ -103,10 +102,7 @@ impl Templates {
         Ok(())
     }
 
-    /// Reads them, and what each says.
-    ///
-    /// # Errors
-    /// They cannot be read, or one of them is not in order.
+    /// Loads the templates and their contents.
     pub fn load(dir: &Path) -> Result<Self> {
         let mut names: Vec<String> =
             STAGES.iter().flat_map(|stage| (0..NODES).map(move |node| format!("{stage}/{}", name(node)))).collect();
@@ -115,24 +111,22 @@ impl Templates {
         let mut all = BTreeMap::new();
         for template in names {
             let files = Files::read(&dir.join(&template))?;
-            let mark = files.files.get("mark").and_then(|bytes| Mark::newest(bytes)).context("a mark")?;
-            let picture = Picture::of_files(&files).with_context(|| format!("template {template}"))?;
-            all.insert(template.clone(), Template { name: template, files, mark, picture });
+            let watermark =
+                files.files.get("mark").and_then(|bytes| Watermark::newest(bytes)).context("a watermark")?;
+            let contents = Contents::of_files(&files).with_context(|| format!("template {template}"))?;
+            all.insert(template.clone(), Template { name: template, files, watermark, contents });
         }
         Ok(Self { all, dir: dir.to_owned() })
     }
 
-    /// One by its name.
-    ///
-    /// # Panics
-    /// There is none of this name.
+    /// The template with this name. Panics if there is none.
     pub fn get(&self, name: &str) -> &Template {
         self.all.get(name).unwrap_or_else(|| panic!("template {name}"))
     }
 }
 
-/// Requests of every kind, some of them refused, and values up to the longest.
-async fn busy(cluster: &mut Cluster, number: &mut u64, count: u64) -> Result<()> {
+/// Sends requests of every kind, including refused ones and values of the maximum size.
+async fn send_requests(cluster: &mut Cluster, number: &mut u64, count: u64) -> Result<()> {
     cluster.leader().await?;
     let mut tasks = Vec::new();
     for (at, socket) in cluster.sockets().into_iter().enumerate() {
@@ -152,7 +146,7 @@ async fn busy(cluster: &mut Cluster, number: &mut u64, count: u64) -> Result<()>
     Ok(())
 }
 
-/// Asks one node until it acknowledges. It may have been started a moment ago, and may not know a leader yet.
+/// Retries until the node acknowledges. It may have just started, and may not know a leader yet.
 async fn acknowledged(socket: &Path, request: &Request) -> Result<()> {
     let deadline = Instant::now() + PATIENCE;
     loop {
@@ -182,9 +176,9 @@ fn operation(number: u64) -> Result<Operation> {
     };
     Ok(match number % 10 {
         0 => open(format!("x{number}"))?,
-        // Refused: it is there.
+        // Refused: the account exists.
         1 => open("a0".to_owned())?,
-        // Refused: nobody has as much.
+        // Refused: insufficient funds.
         2 => transfer("a1".to_owned(), "a2".to_owned(), 1_000_000)?,
         // Every key is overwritten now and then.
         3 => put(number / 10 % 7, 20),
@@ -194,13 +188,13 @@ fn operation(number: u64) -> Result<Operation> {
     })
 }
 
-/// All agree; then all stop cleanly. Returns the chain as a client saw it.
+/// Waits for convergence and stops all nodes cleanly. Returns the chain as a client read it.
 async fn stop(cluster: &mut Cluster) -> Result<Vec<Vec<u8>>> {
     history::check(cluster, &History::default()).await?;
     let chain = history::blocks(&cluster.node(0)).await?;
     for node in 0..NODES {
         let status = cluster.stop_node(node).await?;
-        ensure!(status.success(), "{} ended with {status}\n{}", name(node), cluster.logs());
+        ensure!(status.success(), "{} exited with {status}\n{}", name(node), cluster.logs());
     }
     Ok(chain)
 }
@@ -209,23 +203,23 @@ fn restart(cluster: &mut Cluster) -> Result<()> {
     (0..NODES).try_for_each(|node| cluster.start_node(node))
 }
 
-/// Keeps the folders of all nodes, once it is sure that they hold what clients saw.
+/// Saves every node's directory, after checking that it holds the chain that clients saw.
 fn save(cluster: &Cluster, dir: &Path, stage: &str, chain: Option<&Vec<Vec<u8>>>) -> Result<()> {
     for node in 0..NODES {
         let to = dir.join(stage).join(name(node));
         let files = Files::read(&cluster.data(node))?;
         files.write(&to)?;
-        let picture = Picture::of_files(&files)?;
+        let contents = Contents::of_files(&files)?;
         if let Some(chain) = chain {
-            // A follower may have stopped before it heard that the last blocks are committed.
-            let log: Vec<&[u8]> = picture.records.iter().filter_map(|record| record.entry.as_deref()).collect();
+            // Compare logs, because a follower may have stopped before it learned of the last commits.
+            let log: Vec<&[u8]> = contents.records.iter().filter_map(|record| record.entry.as_deref()).collect();
             ensure!(log.len() == chain.len() && log.iter().zip(chain).all(|(a, b)| a == b), "{stage}: the chain");
         }
     }
     Ok(())
 }
 
-/// A folder whose last records were written and never synced, and the same folder before.
+/// Creates `unsynced/n1` and `synced/n1`.
 fn unsynced(dir: &Path) -> Result<()> {
     let work = tempfile::tempdir()?;
     let data = work.path().join("data");
@@ -242,9 +236,9 @@ fn unsynced(dir: &Path) -> Result<()> {
             state.commit(executed, &block.header)?;
         }
     }
-    // After every term of any member: those that were stopped later may have been elected later.
+    // Above every member's term, because those that stopped later may have held another election.
     let terms =
-        (0..NODES).map(|node| Ok(Picture::of_files(&Files::read(&dir.join("clean").join(name(node)))?)?.hard.term));
+        (0..NODES).map(|node| Ok(Contents::of_files(&Files::read(&dir.join("clean").join(name(node)))?)?.hard.term));
     let term = terms.collect::<Result<Vec<_>>>()?.into_iter().max().unwrap_or(0) + 1;
     let from = opened.durable.last_index + 1;
     // The term is synced, as it is before its leader appends anything.
@@ -261,16 +255,16 @@ fn unsynced(dir: &Path) -> Result<()> {
             .write(&Batch { writes: vec![Write::Splice { from: index, records: vec![record] }], ..Batch::default() })?;
     }
     ensure!(reader.records(from, usize::MAX)?.len() as u64 == UNSYNCED, "the unsynced records");
-    // sled writes what it holds when it is let go; nothing is synced, and the mark stays.
+    // sled flushes its buffers on drop. Nothing is synced, and the watermark does not move.
     drop((store, reader));
     let files = Files::read(&data)?;
     files.write(&dir.join("unsynced/n1"))?;
-    let picture = Picture::of_files(&files)?;
-    ensure!(picture.last_index == from + UNSYNCED - 1, "the unsynced records are not in the file");
+    let contents = Contents::of_files(&files)?;
+    ensure!(contents.last_index == from + UNSYNCED - 1, "the unsynced records are not in the file");
     (1..NODES).try_for_each(|node| voter(dir, &name(node), term))
 }
 
-/// `clean` of another node, which has voted for n1 in this term and heard nothing since.
+/// Copies `clean` of another node, and adds its vote for n1 in this term.
 fn voter(dir: &Path, node: &str, term: u64) -> Result<()> {
     let data = dir.join("unsynced").join(node);
     Files::read(&dir.join("clean").join(node))?.write(&data)?;
@@ -282,7 +276,7 @@ fn voter(dir: &Path, node: &str, term: u64) -> Result<()> {
     Ok(store.close()?)
 }
 
-/// The next block, mined.
+/// Builds and mines the next block.
 fn block(state: &mut State, proposer: &NodeName, index: Index, term: u64) -> Result<Record> {
     let request = Request::new(RequestId::parse(&format!("u-{index}"))?, operation(index * 5)?)?;
     state.set_secret(raftbank_ledger::Seed([1; 16]));

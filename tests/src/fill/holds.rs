@@ -18,9 +18,6 @@ const EXPIRY_MS: u64 = 3_600_000;
 pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Places `count` holds and posts each in a later block.
-///
-/// # Errors
-/// A request failed or was refused.
 pub async fn run(socket: PathBuf, count: u64, accounts: u64) -> Result<()> {
     ensure!(accounts >= 2, "a hold needs two accounts");
     let client = NodeClient::new(socket, TIMEOUT);

@@ -13,9 +13,6 @@ use super::holds::{BATCH, TIMEOUT, commit};
 use super::{account, pair, request};
 
 /// Writes `count` transfers. Transfer N has the pairs `order=N`, which is unique, and `channel=web`, which all share.
-///
-/// # Errors
-/// A request failed or was refused.
 pub async fn run(socket: PathBuf, count: u64, accounts: u64) -> Result<()> {
     ensure!(accounts >= 2, "a transfer needs two accounts");
     let (client, mut rng) = (NodeClient::new(socket, TIMEOUT), ChaCha8Rng::seed_from_u64(1));

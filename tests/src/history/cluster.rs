@@ -1,4 +1,4 @@
-//! Collects the chains of a cluster of real processes, and judges what its clients were told.
+//! Checks a client history against the chains of a cluster of real processes.
 
 use std::time::Duration;
 
@@ -8,13 +8,10 @@ use raftbank_client::NodeClient;
 use super::{History, Summary, judge};
 use crate::cluster::{Cluster, name};
 
-/// Deadline of each answer.
+/// The timeout of each request.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// Every block of a node, as bytes, block 0 first.
-///
-/// # Errors
-/// The node's refusal, or a stream that ends early.
+/// All encoded blocks of a node, starting with block 0.
 pub async fn blocks(node: &NodeClient) -> Result<Vec<Vec<u8>>> {
     let mut stream = node.within(LIMIT).blocks(0, None).await?;
     let mut blocks = Vec::new();
@@ -24,15 +21,11 @@ pub async fn blocks(node: &NodeClient) -> Result<Vec<Vec<u8>>> {
     Ok(blocks)
 }
 
-/// Waits until all nodes agree, then compares their chains with each other, with their books and with what clients
-/// were told.
-///
-/// # Errors
-/// The first thing that is wrong.
+/// Waits for convergence, then checks the nodes' chains against each other, their accounts and the history.
 pub async fn check(cluster: &mut Cluster, history: &History) -> Result<Summary> {
     cluster.converged().await?;
-    // A leader adds blocks by itself, for instance when held money is due. So a chain is read after the accounts, has
-    // their height for certain, and may be longer than the one before.
+    // A leader adds blocks on its own, for instance when a hold expires. So the chains are read after the accounts:
+    // each then reaches their height, and may be longer than the one before.
     let mut accounts = Vec::new();
     for node in cluster.members() {
         accounts.push((node, cluster.node(node).accounts(true).await.with_context(|| name(node))?));
@@ -41,7 +34,7 @@ pub async fn check(cluster: &mut Cluster, history: &History) -> Result<Summary> 
     for &(node, _) in &accounts {
         let own = blocks(&cluster.node(node)).await.with_context(|| name(node))?;
         let common = own.len().min(chain.len());
-        ensure!(own[..common] == chain[..common], "the chain of {} is another", name(node));
+        ensure!(own[..common] == chain[..common], "the chain of {} differs", name(node));
         if own.len() > chain.len() {
             chain = own;
         }

@@ -1,12 +1,12 @@
-//! What must be true after a run, for simulated and real clusters alike: the chain against all that clients were told.
+//! Checks what clients observed against the chain, for simulated and real clusters alike.
 //!
-//! The chain is the witness of the order, so nothing has to be searched:
-//! - replaying it, with the shipping verifier and with an independent [model](model::Model), gives every outcome and
-//!   every account; the money of each asset is conserved after each block;
-//! - each acknowledged request stands in it once, at the place and with the outcome that was told; each unknown one at
-//!   most once; a request that was called not executed, never;
-//! - real time: what was known before something else was asked stands before it, reads included;
-//! - a view (a read, linearizable or local, or what a watcher sees) shows exactly what the chain gives at its height.
+//! The chain gives the order, so no search is needed:
+//! - Replaying it with the shipped verifier and with an independent [model](model::Model) reproduces every outcome and
+//!   account, and each asset sums to zero after each block.
+//! - An acknowledged request is in it exactly once, with the reported position and outcome. One with an unknown outcome
+//!   is there at most once, and one reported as not executed is absent.
+//! - An operation that completed before another began precedes it. This includes reads.
+//! - A view (a linearizable or local read, or a watch event) shows exactly the state at its height.
 
 pub mod cluster;
 mod model;
@@ -21,65 +21,65 @@ pub use self::cluster::{blocks, check};
 pub use self::model::Model;
 use crate::rules::{Violation, violated};
 
-/// A moment of a run: nanoseconds of a clock that all clients share.
+/// Nanoseconds on a clock that all clients share.
 pub type Moment = u64;
-/// A position in the order of everything: height, and place in the block. A read of height H stands behind block H.
-type Place = (u64, u32);
+/// A position in the total order: height and index in the block. A read at height H follows all of block H.
+type Position = (u64, u32);
 
-/// What is known about one request in the end.
+/// The final knowledge of a client about a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fate {
-    /// It stands in the chain, at this place.
+    /// It is in the chain, at this position.
     Acknowledged {
         /// Height of the block.
         height: u64,
-        /// Place in the block.
+        /// Index in the block.
         index: u32,
         /// `committed`, or the code of the refusal.
         outcome: String,
-        /// Told on asking again.
+        /// Whether it was reported as a duplicate.
         duplicate: bool,
     },
     /// Not executed, and it never will be.
     NotExecuted,
-    /// Nobody could say.
+    /// The outcome is unknown.
     Unknown,
-    /// An answer that must not happen.
+    /// A response that must never occur.
     Surprise(String),
 }
 
-/// One request and what became of it.
+/// One write, with all its retries.
 #[derive(Clone, Debug)]
 pub struct Attempt {
-    /// Its id.
+    /// The request id.
     pub id: String,
-    /// Before it was sent for the first time.
+    /// Taken before the first send.
     pub sent: Moment,
-    /// After its fate was known.
+    /// Taken after the final response.
     pub known: Moment,
-    /// How often it was sent.
+    /// The number of sends.
     pub tries: u32,
-    /// What became of it.
+    /// The result.
     pub fate: Fate,
 }
 
 impl Attempt {
-    /// Its outcome is known.
+    /// Whether its outcome is known.
     pub fn is_acknowledged(&self) -> bool {
         matches!(self.fate, Fate::Acknowledged { .. })
     }
 }
 
-/// What a client was shown of the state.
+/// The part of the state that a read returned.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Sight {
-    /// An account; `None`: there is none of this name.
+    /// An account; `None` if it does not exist.
     Account(String, Option<AccountState>),
-    /// An account, and what is held of its balance.
+    /// An account and its held amount.
     Funds(String, AccountState, i128),
     /// All accounts.
     Accounts(Vec<(String, AccountState)>),
-    /// A value; `None`: there is no such key.
+    /// A value; `None` if the key does not exist.
     Value(Vec<u8>, Option<Vec<u8>>),
 }
 
@@ -100,24 +100,24 @@ impl TryFrom<AccountsReply> for Sight {
     }
 }
 
-/// One answer to a read.
+/// The response to a read.
 #[derive(Clone, Debug)]
 pub struct View {
-    /// Which node answered, for messages.
+    /// The responding node, for messages.
     pub node: usize,
-    /// Before it was asked.
+    /// Taken before the request.
     pub sent: Moment,
-    /// After it was answered.
+    /// Taken after the response.
     pub known: Moment,
-    /// Linearizable; otherwise the state of one node, which may be old.
+    /// False for a local read, which may be stale.
     pub linearizable: bool,
-    /// The state's height; `None` where the answer does not tell (a refusal).
+    /// The state's height; `None` if the response has none, as in a refusal.
     pub height: Option<u64>,
-    /// What it showed.
+    /// The returned state.
     pub sight: Sight,
 }
 
-/// Everything that clients were told in a run.
+/// Everything that clients observed in a run.
 #[derive(Clone, Debug, Default)]
 pub struct History {
     /// Writes.
@@ -133,19 +133,19 @@ impl From<Vec<Attempt>> for History {
 }
 
 impl History {
-    /// Adds another one.
+    /// Appends another history.
     pub fn extend(&mut self, other: Self) {
         self.attempts.extend(other.attempts);
         self.views.extend(other.views);
     }
 
-    /// How many requests were acknowledged.
+    /// The number of acknowledged requests.
     pub fn acknowledged(&self) -> u64 {
         self.attempts.iter().filter(|attempt| attempt.is_acknowledged()).count() as u64
     }
 }
 
-/// What a run came to, for people.
+/// The statistics of a checked history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
     /// Blocks of the chain, block 0 included.
@@ -154,19 +154,19 @@ pub struct Summary {
     pub requests: u64,
     /// Of those, acknowledged as committed.
     pub committed: u64,
-    /// Acknowledged as refused by the bank.
+    /// Acknowledged as refused by the ledger.
     pub refused: u64,
-    /// Acknowledged only on asking again.
+    /// Acknowledged only on a retry.
     pub asked_again: u64,
     /// Not executed.
     pub not_executed: u64,
-    /// Never known to their client.
+    /// With an unknown outcome.
     pub unknown: u64,
     /// Of those, found in the chain.
     pub unknown_found: u64,
-    /// Linearizable reads that were answered.
+    /// Successful linearizable reads.
     pub reads: u64,
-    /// Answers from the state of one node.
+    /// Successful local reads.
     pub local_reads: u64,
 }
 
@@ -185,25 +185,22 @@ impl AddAssign for Summary {
     }
 }
 
-/// Judges what clients were told by the chain, block 0 first. Returns the bank that the chain makes, too.
-///
-/// # Errors
-/// The first thing that is wrong.
+/// Checks a history against the encoded chain, which starts with block 0. Also returns the model's final state.
 pub fn judge(chain: &[Vec<u8>], history: &History) -> Result<(Summary, Model), Violation> {
     let replay = replay(chain)?;
-    let mut summary = told(&history.attempts, &replay.places)?;
+    let mut summary = check_writes(&history.attempts, &replay.positions)?;
     summary.blocks = chain.len() as u64;
     for view in &history.views {
-        seen(view, &replay)?;
+        check_view(view, &replay)?;
         *(if view.linearizable { &mut summary.reads } else { &mut summary.local_reads }) += 1;
     }
-    in_order(history)?;
+    check_real_time_order(history)?;
     Ok((summary, replay.model))
 }
 
-/// The chain, executed again.
+/// The result of replaying the chain.
 struct Replay {
-    places: BTreeMap<String, (u64, u32, String)>,
+    positions: BTreeMap<String, (u64, u32, String)>,
     model: Model,
 }
 
@@ -212,7 +209,7 @@ fn replay(chain: &[Vec<u8>]) -> Result<Replay, Violation> {
     let wrong = |height: usize, error: &dyn std::fmt::Display| Violation(format!("block {height}: {error}"));
     let mut verifier = Verifier::new(genesis).map_err(|error| wrong(0, &error))?;
     let mut model = Model::default();
-    let mut places = BTreeMap::new();
+    let mut positions = BTreeMap::new();
     let mut last_time_ms = 0;
     for (height, bytes) in chain.iter().enumerate() {
         if height > 0 {
@@ -227,13 +224,13 @@ fn replay(chain: &[Vec<u8>]) -> Result<Replay, Violation> {
         for (entry, index) in block.entries.iter().zip(0..) {
             let id = entry.request.id.as_str();
             for id in entry.ids() {
-                let told = (height as u64, index, entry.outcome.code().to_owned());
-                if let Some(first) = places.insert(id.to_string(), told) {
-                    violated!("{id} stands in the chain twice, first at {first:?}, then in block {height}");
+                let reported = (height as u64, index, entry.outcome.code().to_owned());
+                if let Some(first) = positions.insert(id.to_string(), reported) {
+                    violated!("{id} is in the chain twice, first at {first:?}, then in block {height}");
                 }
             }
             if matches!(entry.request.operation, Operation::Member(_)) {
-                continue; // no matter of money
+                continue; // moves no money
             }
             let expected = model.execute(&entry.request);
             if expected != entry.outcome.code() {
@@ -258,28 +255,28 @@ fn replay(chain: &[Vec<u8>]) -> Result<Replay, Violation> {
             violated!("block {height}: the balances of {asset:?} add up to {sum}");
         }
     }
-    let of_ledger: Vec<(String, AccountState)> =
+    let ledger_accounts: Vec<(String, AccountState)> =
         verifier.state().accounts().map(|(account, state)| (account.as_str().to_owned(), state)).collect();
-    if of_ledger != model.accounts_at(u64::MAX) {
-        violated!("the ledger's accounts {of_ledger:?} are not the model's {:?}", model.accounts_at(u64::MAX));
+    if ledger_accounts != model.accounts_at(u64::MAX) {
+        violated!("the ledger's accounts {ledger_accounts:?} are not the model's {:?}", model.accounts_at(u64::MAX));
     }
     let held: BTreeMap<String, i128> =
         verifier.state().pendings().holders().map(|(account, held)| (account.as_str().to_owned(), held)).collect();
     if held != model.holds() {
         violated!("by the ledger {held:?} is held, and by the model {:?}", model.holds());
     }
-    Ok(Replay { places, model })
+    Ok(Replay { positions, model })
 }
 
-/// Every acknowledgement is true, and what was called not executed is nowhere.
-fn told(attempts: &[Attempt], places: &BTreeMap<String, (u64, u32, String)>) -> Result<Summary, Violation> {
+/// Checks that every acknowledgement matches the chain, and that no request reported as not executed is in it.
+fn check_writes(attempts: &[Attempt], positions: &BTreeMap<String, (u64, u32, String)>) -> Result<Summary, Violation> {
     let mut summary = Summary { requests: attempts.len() as u64, ..Summary::default() };
     for attempt in attempts {
-        let found = places.get(&attempt.id);
+        let found = positions.get(&attempt.id);
         match &attempt.fate {
             Fate::Acknowledged { height, index, outcome, duplicate } => {
-                let told = (*height, *index, outcome.clone());
-                if found != Some(&told) {
+                let reported = (*height, *index, outcome.clone());
+                if found != Some(&reported) {
                     violated!("{attempt:?} was acknowledged, and the chain has {found:?}");
                 }
                 summary.asked_again += u64::from(*duplicate);
@@ -302,8 +299,8 @@ fn told(attempts: &[Attempt], places: &BTreeMap<String, (u64, u32, String)>) -> 
     Ok(summary)
 }
 
-/// A view shows what the chain gives at its height, and that height exists.
-fn seen(view: &View, replay: &Replay) -> Result<(), Violation> {
+/// Checks that a view's height exists, and that it shows the state at that height.
+fn check_view(view: &View, replay: &Replay) -> Result<(), Violation> {
     let Some(height) = view.height else { return Ok(()) };
     let top = replay.model.height();
     if height > top {
@@ -324,19 +321,19 @@ fn seen(view: &View, replay: &Replay) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Whatever was known before something else was asked stands before it in the chain.
-fn in_order(history: &History) -> Result<(), Violation> {
+/// Checks real-time order: an operation that completed before another began precedes it in the chain.
+fn check_real_time_order(history: &History) -> Result<(), Violation> {
     struct Step<'a> {
         at: Moment,
         is_end: bool,
-        place: Place,
+        position: Position,
         is_read: bool,
         what: &'a dyn std::fmt::Debug,
     }
     let mut steps: Vec<Step<'_>> = Vec::new();
-    let mut add = |sent, known, place, is_read, what| {
-        steps.push(Step { at: sent, is_end: false, place, is_read, what });
-        steps.push(Step { at: known, is_end: true, place, is_read, what });
+    let mut add = |sent, known, position, is_read, what| {
+        steps.push(Step { at: sent, is_end: false, position, is_read, what });
+        steps.push(Step { at: known, is_end: true, position, is_read, what });
     };
     for attempt in &history.attempts {
         if let Fate::Acknowledged { height, index, .. } = attempt.fate {
@@ -348,21 +345,21 @@ fn in_order(history: &History) -> Result<(), Violation> {
             add(view.sent, view.known, (height, u32::MAX), true, view);
         }
     }
-    // At the same moment nothing is known to be before anything else: beginnings come first.
+    // Simultaneous events are concurrent, so starts sort first.
     steps.sort_by_key(|step| (step.at, step.is_end));
-    let mut newest: Option<(Place, &dyn std::fmt::Debug)> = None;
+    let mut newest: Option<(Position, &dyn std::fmt::Debug)> = None;
     for step in steps {
         if step.is_end {
-            if newest.is_none_or(|(place, _)| place < step.place) {
-                newest = Some((step.place, step.what));
+            if newest.is_none_or(|(position, _)| position < step.position) {
+                newest = Some((step.position, step.what));
             }
-        } else if let Some((place, other)) = newest
-            && (step.place < place || (step.place == place && !step.is_read))
+        } else if let Some((position, other)) = newest
+            && (step.position < position || (step.position == position && !step.is_read))
         {
             violated!(
-                "{:?} stands at {:?}, before {place:?} of {other:?}, which was known before it was asked",
+                "{:?} is at {:?}, before {position:?} of {other:?}, which completed before it began",
                 step.what,
-                step.place
+                step.position
             );
         }
     }

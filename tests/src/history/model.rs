@@ -1,5 +1,5 @@
-//! A bank that is not the shipping one: what each request must do, written from docs/reference/formats.md, with every account at
-//! every height. It shares the request's types with the ledger, and nothing of its execution.
+//! A reference model of the ledger, written from docs/reference/formats.md, that keeps every account at every height.
+//! It shares the request types with the ledger, and none of its execution.
 
 mod transactions;
 
@@ -10,24 +10,24 @@ use raftbank_ledger::{
     Request, Total,
 };
 
-/// The most that an account may have.
-const MOST: i128 = (1 << 63) - 1;
+/// The maximum balance.
+const BALANCE_MAX: i128 = (1 << 63) - 1;
 const COMMITTED: &str = "committed";
 
-/// Values over time: (first height at which it holds, value), ascending.
-type Times<T> = Vec<(u64, T)>;
+/// The versions of a value, ascending, each with the height from which it applies.
+type Versions<T> = Vec<(u64, T)>;
 /// The code of a refusal.
 type Refusal = &'static str;
 
 /// All accounts and values at all heights.
 #[derive(Debug, Default)]
 pub struct Model {
-    /// By their codes; empty for a bank that counts whole units.
+    /// By code; empty for a ledger in whole units.
     assets: BTreeMap<String, Asset>,
-    accounts: BTreeMap<String, Times<AccountState>>,
-    values: BTreeMap<Vec<u8>, Times<Vec<u8>>>,
+    accounts: BTreeMap<String, Versions<AccountState>>,
+    values: BTreeMap<Vec<u8>, Versions<Vec<u8>>>,
     holds: BTreeMap<String, Hold>,
-    held: BTreeMap<String, Times<i128>>,
+    held: BTreeMap<String, Versions<i128>>,
     /// Committed requests that a refund may quote.
     payments: BTreeMap<String, Original>,
     /// Units refunded, by the id of a payment or hold and the number of its step or leg.
@@ -44,32 +44,32 @@ pub struct Model {
     sums: BTreeMap<Asset, i128>,
 }
 
-/// A pending transfer.
+/// A hold, open or finished.
 #[derive(Clone, Debug)]
 struct Hold {
     from: String,
     to: String,
     amount: Money,
     expires_ms: u64,
-    /// Who must not post it.
+    /// The author who must not capture it, under four-eyes approval.
     not_by: Option<Author>,
-    /// `None` while its money is held; then what is told to whoever comes too late.
+    /// `None` while it is open; then the refusal that a late capture or void gets.
     ended: Option<Refusal>,
     posted: u64,
 }
 
-/// Most pending transfers that expire in one block.
-const EXPIRE_MOST: usize = 4_096;
+/// The maximum number of holds that expire in one block.
+const EXPIRIES_MAX: usize = 4_096;
 
 /// How far after its block a payment may be dated.
 const AHEAD_MS: u64 = 366 * 86_400_000;
 
-/// An author, unless only a number is known of it.
+/// The author, unless it is only a numeric uid.
 fn known(author: Option<&Author>) -> Option<&Author> {
     author.filter(|author| !author.as_str().starts_with("uid:"))
 }
 
-/// One of the accounts that cash comes from and goes to, of which nobody asks whether they can pay.
+/// Whether this is an asset's `world` account, which needs no funds.
 fn is_world(account: &str) -> bool {
     account == "world" || account.starts_with("world:")
 }
@@ -88,12 +88,12 @@ impl Model {
         self.height
     }
 
-    /// An asset whose balances do not add up to 0, with what they do.
+    /// An asset whose balances do not sum to zero, and their sum.
     pub fn unbalanced(&self) -> Option<(Asset, i128)> {
         self.sums.iter().find(|(_, sum)| **sum != 0).map(|(asset, sum)| (*asset, *sum))
     }
 
-    /// Begins the block at `height`: what is due by its time expires.
+    /// Starts the block at `height`, and expires the holds that are due.
     pub fn begin(&mut self, height: u64, time_ms: u64) {
         (self.height, self.time_ms) = (height, time_ms);
         let due = |(id, hold): (&String, &Hold)| {
@@ -101,16 +101,16 @@ impl Model {
         };
         let mut due: Vec<(u64, String)> = self.holds.iter().filter_map(due).collect();
         due.sort();
-        for (_, id) in due.into_iter().take(EXPIRE_MOST) {
+        for (_, id) in due.into_iter().take(EXPIRIES_MAX) {
             self.end(&id, "pending_expired");
         }
     }
 
-    /// Executes a request of the block that was begun; returns `committed`, or the code of the refusal.
+    /// Executes a request of the current block. Returns `committed`, or the code of the refusal.
     pub fn execute(&mut self, request: &Request) -> &'static str {
         self.ids.insert(request.id.to_string());
         (self.effects, self.refused_step) = (Vec::new(), None);
-        if let Err(refusal) = self.try_to(request) {
+        if let Err(refusal) = self.apply(request) {
             return refusal;
         }
         if request.operation.moves_money()
@@ -121,7 +121,7 @@ impl Model {
         COMMITTED
     }
 
-    fn try_to(&mut self, request: &Request) -> Result<(), Refusal> {
+    fn apply(&mut self, request: &Request) -> Result<(), Refusal> {
         if request.date > Some(Day::of(self.time_ms.saturating_add(AHEAD_MS))) {
             return Err("date_ahead");
         }
@@ -132,7 +132,7 @@ impl Model {
         match &request.operation {
             Operation::Open { account, asset, overdraft } => self.open(account.as_str(), *asset, *overdraft),
             Operation::Overdraft { account, asset, overdraft } => {
-                let state = self.own(account.as_str())?;
+                let state = self.user_account(account.as_str())?;
                 if state.asset != *asset {
                     return Err("asset_mismatch");
                 }
@@ -140,7 +140,7 @@ impl Model {
                 Ok(())
             }
             Operation::Close { account } => {
-                let state = self.own(account.as_str())?;
+                let state = self.user_account(account.as_str())?;
                 if state.balance != 0 || self.holds_now(account.as_str()) != 0 {
                     return Err("not_empty");
                 }
@@ -158,20 +158,20 @@ impl Model {
             },
             Operation::Transfer { from, to, amount, .. } => self.pay(&[(from.as_str(), to.as_str(), *amount)]),
             Operation::Credit { account, amount, .. } => {
-                self.counts(account, *amount)?;
+                self.check_asset(account, *amount)?;
                 self.pay(&[(&world(amount.asset), account.as_str(), *amount)])
             }
             Operation::Debit { account, amount, .. } => {
-                self.counts(account, *amount)?;
+                self.check_asset(account, *amount)?;
                 self.pay(&[(account.as_str(), &world(amount.asset), *amount)])
             }
             Operation::Attest(_) => Ok(()),
-            Operation::Member(_) => unreachable!("nobody asks about members"),
+            Operation::Member(_) => unreachable!("member changes are not modelled"),
             Operation::Put { key, value } => {
-                // Nodes see to it that a level record is the first request of its block.
+                // Nodes ensure that a level record is the first request of its block.
                 let is_level = request.by.is_none() && key == b"raftbank/level" && matches!(value[..], [b'2' | b'3']);
                 let raises = is_level
-                    && self.values.get(key).and_then(|times| times.last()).is_none_or(|(_, level)| level < value);
+                    && self.values.get(key).and_then(|versions| versions.last()).is_none_or(|(_, level)| level < value);
                 if self.height > 0 && key.starts_with(b"raftbank/") && !raises {
                     return Err("reserved_key");
                 }
@@ -182,22 +182,22 @@ impl Model {
                 set_at(self.values.entry(key.clone()).or_default(), self.height, value.clone());
                 Ok(())
             }
-            Operation::Linked { legs } => self.pay(&ways(legs)),
+            Operation::Linked { legs } => self.pay(&transfers_of(legs)),
             Operation::Pending { from, to, amount, timeout_ms, four_eyes, .. } => {
-                let way = (from.as_str(), to.as_str(), *amount);
-                self.place_hold(by, request.id.as_str(), way, *timeout_ms, *four_eyes)
+                let transfer = (from.as_str(), to.as_str(), *amount);
+                self.place_hold(by, request.id.as_str(), transfer, *timeout_ms, *four_eyes)
             }
             Operation::Post { pending, amount, .. } => self.post(by, pending.as_str(), *amount),
             Operation::Void { pending } => self.void(pending.as_str()),
             Operation::Reverse { original, amount, .. } => self.reverse(original, *amount),
             Operation::Transaction(transaction) => self.transaction(by, transaction),
             Operation::Freeze { account } => {
-                self.own(account.as_str())?;
+                self.user_account(account.as_str())?;
                 self.frozen.insert(account.to_string());
                 Ok(())
             }
             Operation::Unfreeze { account } => {
-                self.own(account.as_str())?;
+                self.user_account(account.as_str())?;
                 self.frozen.remove(account.as_str());
                 Ok(())
             }
@@ -226,7 +226,7 @@ impl Model {
         four_eyes: bool,
     ) -> Result<(), Refusal> {
         let not_by = if four_eyes { Some(by.ok_or("same_author")?.clone()) } else { None };
-        self.may(&BTreeMap::new(), from, to, amount)?;
+        self.check_transfer(&BTreeMap::new(), from, to, amount)?;
         let expires_ms = self.time_ms.saturating_add(timeout_ms);
         let hold =
             Hold { from: from.to_owned(), to: to.to_owned(), amount, expires_ms, not_by, ended: None, posted: 0 };
@@ -257,8 +257,8 @@ impl Model {
         if self.assets.is_empty() { asset.is_none() } else { self.assets.get(asset.code()) == Some(&asset) }
     }
 
-    /// An account that somebody has opened, and nobody closed.
-    fn own(&self, name: &str) -> Result<AccountState, Refusal> {
+    /// An open account other than `world`.
+    fn user_account(&self, name: &str) -> Result<AccountState, Refusal> {
         match self.now(name) {
             Some(state) if state.is_closed() => Err("account_closed"),
             Some(state) if !is_world(name) => Ok(state),
@@ -266,33 +266,33 @@ impl Model {
         }
     }
 
-    /// Cash of another asset than the account's has no other account at all.
-    fn counts(&self, account: &Account, amount: Money) -> Result<(), Refusal> {
+    /// Checks the asset first, because a deposit in a wrong asset may have no `world` account at all.
+    fn check_asset(&self, account: &Account, amount: Money) -> Result<(), Refusal> {
         match self.now(account.as_str()) {
             Some(state) if state.asset != amount.asset => Err("asset_mismatch"),
             _ => Ok(()),
         }
     }
 
-    /// All of these transfers, each on what those before it left, or none.
+    /// Applies all of these transfers in order, or none.
     fn pay(&mut self, transfers: &[(&str, &str, Money)]) -> Result<(), Refusal> {
-        // Tried on paper first: what each would leave of the accounts that are named.
-        let mut paper: BTreeMap<&str, AccountState> = BTreeMap::new();
+        // Stage the new states, so that a refusal changes nothing.
+        let mut staged: BTreeMap<&str, AccountState> = BTreeMap::new();
         for (from, to, amount) in transfers {
-            let (payer, payee) = self.may(&paper, from, to, *amount)?;
-            paper.insert(from, payer.with_balance(payer.balance - units(*amount)));
-            paper.insert(to, payee.with_balance(payee.balance + units(*amount)));
+            let (payer, payee) = self.check_transfer(&staged, from, to, *amount)?;
+            staged.insert(from, payer.with_balance(payer.balance - units(*amount)));
+            staged.insert(to, payee.with_balance(payee.balance + units(*amount)));
         }
-        for (name, state) in paper {
+        for (name, state) in staged {
             self.set(name, state);
         }
         Ok(())
     }
 
-    /// Both accounts, those on paper first, if this much can be moved.
-    fn may(
+    /// Checks a transfer against the staged states, and returns its payer and payee.
+    fn check_transfer(
         &self,
-        paper: &BTreeMap<&str, AccountState>,
+        staged: &BTreeMap<&str, AccountState>,
         from: &str,
         to: &str,
         amount: Money,
@@ -300,7 +300,7 @@ impl Model {
         if from == to {
             return Err("same_account");
         }
-        let known = |name: &str| paper.get(name).copied().or_else(|| self.now(name));
+        let known = |name: &str| staged.get(name).copied().or_else(|| self.now(name));
         let (Some(payer), Some(payee)) = (known(from), known(to)) else { return Err("unknown_account") };
         if payer.is_closed() || payee.is_closed() {
             return Err("account_closed");
@@ -315,25 +315,25 @@ impl Model {
         if !is_world(from) && can_pay < units(amount) {
             return Err("insufficient_funds");
         }
-        if payee.balance + units(amount) > MOST {
+        if payee.balance + units(amount) > BALANCE_MAX {
             return Err("balance_overflow");
         }
         Ok((payer, payee))
     }
 
-    /// A pending transfer that can still be posted or voided.
+    /// A hold that can still be captured or voided.
     fn open_hold(&self, id: &str) -> Result<&Hold, Refusal> {
         let hold = self.holds.get(id).ok_or("unknown_pending")?;
         match hold.ended {
-            Some(told) => Err(told),
+            Some(refusal) => Err(refusal),
             None if hold.expires_ms <= self.time_ms => Err("pending_expired"),
             None => Ok(hold),
         }
     }
 
-    fn end(&mut self, id: &str, told: Refusal) {
+    fn end(&mut self, id: &str, refusal: Refusal) {
         if let Some(hold) = self.holds.get_mut(id) {
-            hold.ended = Some(told);
+            hold.ended = Some(refusal);
             let (from, amount) = (hold.from.clone(), hold.amount);
             self.hold(&from, -units(amount));
         }
@@ -344,14 +344,14 @@ impl Model {
         set_at(self.held.entry(account.to_owned()).or_default(), self.height, held);
     }
 
-    /// What the account held for pending transfers at a height.
+    /// The amount held on an account at a height.
     pub fn held_at(&self, account: &str, height: u64) -> i128 {
-        self.held.get(account).and_then(|times| at(times, height)).unwrap_or(0)
+        self.held.get(account).and_then(|versions| at(versions, height)).unwrap_or(0)
     }
 
     fn post(&mut self, by: Option<&Author>, id: &str, amount: Option<Money>) -> Result<(), Refusal> {
         let Hold { from, to, amount: all, not_by, .. } = self.open_hold(id)?;
-        // Who is not known may be the same one.
+        // An unknown author could be the hold's own.
         if not_by.as_ref().is_some_and(|maker| by.is_none_or(|by| by == maker)) {
             return Err("same_author");
         }
@@ -370,7 +370,7 @@ impl Model {
         if self.frozen.contains(&from) {
             return Err("account_frozen");
         }
-        if payee.balance + units(amount) > MOST {
+        if payee.balance + units(amount) > BALANCE_MAX {
             return Err("balance_overflow");
         }
         self.set(&from, payer.with_balance(payer.balance - units(amount)));
@@ -382,7 +382,7 @@ impl Model {
         Ok(())
     }
 
-    /// What each account holds now for pending transfers.
+    /// The amount now held on each account.
     pub fn holds(&self) -> BTreeMap<String, i128> {
         let mut sums = BTreeMap::new();
         for hold in self.holds.values().filter(|hold| hold.ended.is_none()) {
@@ -406,9 +406,9 @@ impl Model {
         set_at(self.accounts.entry(account.to_owned()).or_default(), self.height, state);
     }
 
-    /// An account at a height. Each asset has its `world` from the beginning.
+    /// An account at a height. Each asset's `world` exists from the start.
     pub fn account_at(&self, account: &str, height: u64) -> Option<AccountState> {
-        let used = self.accounts.get(account).and_then(|times| at(times, height));
+        let used = self.accounts.get(account).and_then(|versions| at(versions, height));
         used.or_else(|| {
             let asset = match account.strip_prefix("world")?.strip_prefix(':') {
                 Some(code) => *self.assets.get(code)?,
@@ -419,11 +419,11 @@ impl Model {
         })
     }
 
-    /// All accounts at a height, in order of name; a `world` once it was used.
+    /// All accounts at a height, by name. A `world` appears once it has been used.
     pub fn accounts_at(&self, height: u64) -> Vec<(String, AccountState)> {
         self.accounts
             .iter()
-            .filter_map(|(account, times)| at(times, height).map(|state| (account.clone(), state)))
+            .filter_map(|(account, versions)| at(versions, height).map(|state| (account.clone(), state)))
             .collect()
     }
 
@@ -441,23 +441,23 @@ impl Model {
 
     /// A value at a height.
     pub fn value_at(&self, key: &[u8], height: u64) -> Option<Vec<u8>> {
-        self.values.get(key).and_then(|times| at(times, height))
+        self.values.get(key).and_then(|versions| at(versions, height))
     }
 }
 
-/// Who pays whom how much.
-fn ways(legs: &[Leg]) -> Vec<(&str, &str, Money)> {
+/// The payer, payee and amount of each leg.
+fn transfers_of(legs: &[Leg]) -> Vec<(&str, &str, Money)> {
     legs.iter().map(|leg| (leg.from.as_str(), leg.to.as_str(), leg.amount)).collect()
 }
 
-fn set_at<T>(times: &mut Times<T>, height: u64, value: T) {
-    match times.last_mut() {
+fn set_at<T>(versions: &mut Versions<T>, height: u64, value: T) {
+    match versions.last_mut() {
         Some((last, kept)) if *last == height => *kept = value,
-        _ => times.push((height, value)),
+        _ => versions.push((height, value)),
     }
 }
 
-fn at<T: Clone>(times: &Times<T>, height: u64) -> Option<T> {
-    let after = times.partition_point(|(first, _)| *first <= height);
-    after.checked_sub(1).map(|last| times[last].1.clone())
+fn at<T: Clone>(versions: &Versions<T>, height: u64) -> Option<T> {
+    let after = versions.partition_point(|(first, _)| *first <= height);
+    after.checked_sub(1).map(|last| versions[last].1.clone())
 }

@@ -1,4 +1,4 @@
-//! A small chain, and every lie about it that the judge must notice.
+//! The checker accepts a true history of a small chain, and rejects every false one.
 #![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ fn transfer(id: &str, from: &str, to: &str, amount: u64) -> Request {
     Request::new(RequestId::parse(id).unwrap(), operation).unwrap()
 }
 
-/// Block 1: x pays 30 of a's 100 to b, y is refused. Block 2: z pays 10 back.
+/// Block 1: x transfers 30 of a's 100 to b, and y is refused. Block 2: z transfers 10 back.
 fn chain() -> Vec<Vec<u8>> {
     chain_of(vec![vec![transfer("x", "a", "b", 30), transfer("y", "a", "b", 1_000)], vec![transfer("z", "b", "a", 10)]])
 }
@@ -53,8 +53,8 @@ fn chain_of(blocks: Vec<Vec<Request>>) -> Vec<Vec<u8>> {
     chain
 }
 
-fn acknowledged(id: &str, times: (Moment, Moment), place: (u64, u32), outcome: &str) -> Attempt {
-    let (height, index) = place;
+fn acknowledged(id: &str, times: (Moment, Moment), position: (u64, u32), outcome: &str) -> Attempt {
+    let (height, index) = position;
     let fate = Fate::Acknowledged { height, index, outcome: outcome.to_owned(), duplicate: false };
     Attempt { id: id.to_owned(), sent: times.0, known: times.1, tries: 1, fate }
 }
@@ -63,16 +63,16 @@ fn view(times: (Moment, Moment), linearizable: bool, height: u64, sight: Sight) 
     View { node: 0, sent: times.0, known: times.1, linearizable, height: Some(height), sight }
 }
 
-fn has(balance: i128) -> AccountState {
+fn with_balance(balance: i128) -> AccountState {
     AccountState::new(Asset::NONE, 0).with_balance(balance)
 }
 
 fn balance(account: &str, balance: i128) -> Sight {
-    Sight::Account(account.to_owned(), Some(has(balance)))
+    Sight::Account(account.to_owned(), Some(with_balance(balance)))
 }
 
-/// All of it is true.
-fn truth() -> History {
+/// A valid history.
+fn valid_history() -> History {
     let refused = "insufficient_funds";
     History {
         attempts: vec![
@@ -89,51 +89,52 @@ fn truth() -> History {
 }
 
 #[test]
-fn the_truth_holds() {
-    let (summary, model) = judge(&chain(), &truth()).unwrap();
+fn valid_history_passes() {
+    let (summary, model) = judge(&chain(), &valid_history()).unwrap();
     assert_eq!((summary.committed, summary.refused, summary.reads, summary.local_reads), (2, 1, 2, 1));
-    let expected = [("a", 80), ("b", 120), ("world", -200)].map(|(name, balance)| (name.to_owned(), has(balance)));
+    let expected =
+        [("a", 80), ("b", 120), ("world", -200)].map(|(name, balance)| (name.to_owned(), with_balance(balance)));
     assert_eq!(model.accounts_at(2), expected);
     assert_eq!(model.unbalanced(), None);
 }
 
 #[test]
-fn every_lie_is_noticed() {
-    type Lie = (&'static str, fn(&mut History));
-    let lies: [Lie; 13] = [
-        ("another place", |h| h.attempts[0].fate = acknowledged("x", (0, 0), (1, 1), "committed").fate),
+fn every_false_history_is_rejected() {
+    type Mutation = (&'static str, fn(&mut History));
+    let mutations: [Mutation; 13] = [
+        ("a wrong position", |h| h.attempts[0].fate = acknowledged("x", (0, 0), (1, 1), "committed").fate),
         ("another outcome", |h| h.attempts[1].fate = acknowledged("y", (0, 0), (1, 1), "committed").fate),
         ("not in the chain", |h| h.attempts.push(acknowledged("w", (50, 60), (2, 1), "committed"))),
-        ("said not to be executed", |h| h.attempts[2].fate = Fate::NotExecuted),
-        ("an answer that must not be", |h| h.attempts[2].fate = Fate::Surprise("?".to_owned())),
-        ("z was known before x was asked", |h| (h.attempts[2].sent, h.attempts[2].known) = (1, 5)),
+        ("reported as not executed", |h| h.attempts[2].fate = Fate::NotExecuted),
+        ("an unexpected response", |h| h.attempts[2].fate = Fate::Surprise("?".to_owned())),
+        ("z completed before x began", |h| (h.attempts[2].sent, h.attempts[2].known) = (1, 5)),
         ("a stale read", |h| h.views[1] = view((50, 60), true, 1, balance("a", 70))),
-        ("a read of what was asked later", |h| h.views[0] = view((21, 28), true, 2, balance("a", 80))),
+        ("a read of a later write", |h| h.views[0] = view((21, 28), true, 2, balance("a", 80))),
         ("reads that go back", |h| {
             h.attempts.pop();
             h.views = vec![view((50, 60), true, 2, balance("a", 80)), view((61, 70), true, 1, balance("a", 70))];
         }),
         ("a balance that never was", |h| h.views[2] = view((50, 60), false, 0, balance("a", 99))),
-        ("an overdraft that nobody gave", |h| {
-            let state = has(100).with_overdraft(1);
+        ("an overdraft that was never set", |h| {
+            let state = with_balance(100).with_overdraft(1);
             h.views[2] = view((50, 60), false, 0, Sight::Account("a".to_owned(), Some(state)));
         }),
         ("a height that is not there", |h| h.views[2] = view((50, 60), false, 3, balance("a", 80))),
         ("an account is missing", |h| {
-            let accounts = vec![("a".to_owned(), has(80)), ("b".to_owned(), has(120))];
+            let accounts = vec![("a".to_owned(), with_balance(80)), ("b".to_owned(), with_balance(120))];
             h.views[2] = view((50, 60), false, 2, Sight::Accounts(accounts));
         }),
     ];
-    for (what, lie) in lies {
-        let mut history = truth();
-        lie(&mut history);
-        assert!(judge(&chain(), &history).is_err(), "{what} was not noticed");
+    for (what, mutate) in mutations {
+        let mut history = valid_history();
+        mutate(&mut history);
+        assert!(judge(&chain(), &history).is_err(), "{what} was accepted");
     }
 }
 
 #[test]
-fn what_is_unknown_may_be_there_or_not() {
-    let mut history = truth();
+fn unknown_request_may_be_present_or_absent() {
+    let mut history = valid_history();
     history.attempts[2].fate = Fate::Unknown;
     history.attempts.push(Attempt { id: "w".to_owned(), sent: 1, known: 2, tries: 3, fate: Fate::Unknown });
     let (summary, _) = judge(&chain(), &history).unwrap();
@@ -141,7 +142,7 @@ fn what_is_unknown_may_be_there_or_not() {
 }
 
 #[test]
-fn a_chain_that_does_not_execute_is_no_witness() {
+fn invalid_chain_is_rejected() {
     let good = chain();
     for at in 0..good.len() {
         let mut bad = good.clone();
@@ -155,18 +156,18 @@ fn a_chain_that_does_not_execute_is_no_witness() {
 }
 
 #[test]
-fn what_is_held_is_judged_too() {
+fn held_amounts_are_checked() {
     let (from, to) = (account("a"), account("b"));
     let amount = Amount::new(25).unwrap().into();
     let operation = Operation::Pending { from, to, amount, timeout_ms: 9, memo: String::new(), four_eyes: false };
     let pending = Request::new(RequestId::parse("p").unwrap(), operation).unwrap();
     let chain = chain_of(vec![vec![pending, transfer("x", "a", "b", 80), transfer("y", "a", "b", 75)]]);
-    let funds = |balance, held| view((50, 60), true, 1, Sight::Funds("a".to_owned(), has(balance), held));
-    let told = |view| {
+    let funds = |balance, held| view((50, 60), true, 1, Sight::Funds("a".to_owned(), with_balance(balance), held));
+    let check = |view| {
         let attempts = [("p", 0, "committed"), ("x", 1, "insufficient_funds"), ("y", 2, "committed")];
         let attempts = attempts.map(|(id, index, outcome)| acknowledged(id, (10, 20), (1, index), outcome)).to_vec();
         judge(&chain, &History { attempts, views: vec![view] })
     };
-    assert!(told(funds(25, 25)).is_ok(), "{:?}", told(funds(25, 25)).err());
-    assert!(told(funds(25, 0)).is_err() && told(funds(50, 25)).is_err());
+    assert!(check(funds(25, 25)).is_ok(), "{:?}", check(funds(25, 25)).err());
+    assert!(check(funds(25, 0)).is_err() && check(funds(50, 25)).is_err());
 }

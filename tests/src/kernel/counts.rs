@@ -1,26 +1,26 @@
-//! What happened in a run, or in many: a run that never saw a fault proves nothing about it.
+//! Event counters. A run in which a fault never occurred proves nothing about it.
 
 use std::fmt::Debug;
 use std::ops::AddAssign;
 
-/// What happened how often.
+/// A simulator's event counters.
 pub trait Counts: AddAssign + Copy + Debug + Default + PartialEq + Send {
-    /// Every sum, with its name.
+    /// Every counter, with its label.
     fn all(&self) -> Vec<(&'static str, u64)>;
 
-    /// The longest that a healed world took to serve and agree, in milliseconds.
+    /// The longest recovery after all faults had healed, in milliseconds.
     fn recovery_ms_max(&self) -> u64;
 
-    /// What never happened.
+    /// The labels of the counters that are zero.
     fn missing(&self) -> Vec<&'static str> {
         self.all().into_iter().filter(|(_, count)| *count == 0).map(|(name, _)| name).collect()
     }
 }
 
-/// Makes a type `Counts` of fields and their names.
+/// Defines a struct `Counts` from fields and their labels.
 macro_rules! counts {
     ($($field:ident: $name:literal,)*) => {
-        /// What happened how often.
+        /// How often each kind of event occurred.
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
         pub struct Counts {
             $(#[doc = $name] pub $field: u64,)*

@@ -1,19 +1,19 @@
-//! Random choices of a run. A value-stable generator, so that a seed means the same run for ever.
+//! The random choices of a run. The generator is value-stable, so a seed always replays the same run.
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 
-/// A seeded source of choices.
+/// A seeded random number generator.
 #[derive(Debug)]
 pub struct Dice(ChaCha8Rng);
 
 impl Dice {
-    /// The dice of a seed.
+    /// Seeds a generator.
     pub fn new(seed: u64) -> Self {
         Self(ChaCha8Rng::seed_from_u64(seed))
     }
 
-    /// Any number.
+    /// A uniform `u64`.
     pub fn any(&mut self) -> u64 {
         self.0.next_u64()
     }
@@ -28,17 +28,17 @@ impl Dice {
         min + self.below(max - min + 1)
     }
 
-    /// True in `per_mille` of 1000 cases.
+    /// True with a probability of `per_mille` / 1000.
     pub fn chance(&mut self, per_mille: u64) -> bool {
         self.below(1000) < per_mille
     }
 
-    /// One of them.
+    /// A uniformly chosen element.
     pub fn pick<T: Copy>(&mut self, from: &[T]) -> T {
         from[self.below(from.len() as u64) as usize]
     }
 
-    /// A position, with a probability proportional to its weight. Some weight must not be 0.
+    /// An index, with a probability proportional to its weight. At least one weight must be positive.
     pub fn weighted(&mut self, weights: &[u64]) -> usize {
         let mut at = self.below(weights.iter().sum());
         weights

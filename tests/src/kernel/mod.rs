@@ -1,5 +1,5 @@
-//! What both simulators are made of: true time and a queue of what will happen, dice, links that fail, and a trace. The
-//! same seed gives the same run, event by event.
+//! The discrete-event kernel of both simulators: time, the event queue, the generator, faulty links and the trace. A
+//! seed replays a run exactly.
 
 mod counts;
 mod dice;
@@ -21,28 +21,28 @@ pub(crate) use self::run::{ENGINES, assert_repeats, assert_seeds_hold};
 pub use self::run::{Failure, Run, Simulation, run_seed, run_seeds};
 pub use self::trace::Trace;
 
-/// The time of a run, and all that hangs on it.
+/// The clock, event queue and network of a run.
 #[derive(Debug)]
 pub struct Kernel<E> {
-    /// Makes every choice.
+    /// The source of all randomness.
     pub dice: Dice,
     /// Microseconds since the beginning.
     pub now_us: u64,
     /// Which links are cut.
     pub links: Links,
-    /// How unreliable the others are.
+    /// The loss and delay on open links.
     pub weather: Weather,
-    /// What happened.
+    /// The record of the run.
     pub trace: Trace,
-    /// How much happened.
+    /// The number of events so far.
     pub events: u64,
     sequence: u64,
-    /// By time, and by the order in which they were asked for.
+    /// Ordered by time, then by insertion.
     queue: BTreeMap<(u64, u64), E>,
 }
 
 impl<E> Kernel<E> {
-    /// A calm network of so many members, on which nothing has happened.
+    /// An empty queue at time 0, and a fault-free network of `members` nodes.
     pub fn new(dice: Dice, members: usize, readable: bool) -> Self {
         Self {
             dice,
@@ -56,13 +56,13 @@ impl<E> Kernel<E> {
         }
     }
 
-    /// Lets something happen after a while.
+    /// Schedules an event.
     pub fn later(&mut self, delay_us: u64, event: E) {
         self.sequence += 1;
         self.queue.insert((self.now_us + delay_us, self.sequence), event);
     }
 
-    /// The next thing that happens, and its time has come; none until `end_us`, and it is that late then.
+    /// Advances to the next event and returns it. If none is due by `end_us`, advances to `end_us`.
     pub fn next(&mut self, end_us: u64) -> Option<E> {
         match self.queue.first_entry().filter(|entry| entry.key().0 <= end_us) {
             Some(entry) => {
@@ -83,13 +83,13 @@ impl<E> Kernel<E> {
         self.trace.line(self.now_us, text);
     }
 
-    /// When each copy of a message arrives; none if it is lost.
+    /// The delay of each copy of a message; empty if it is lost.
     pub fn copies(&mut self, from: NodeId, to: NodeId) -> Vec<u64> {
         if self.links.open(from, to) { self.weather.copies(&mut self.dice) } else { Vec::new() }
     }
 
-    /// Chooses a fault by its weight, how long it lasts, whom it hits, and when the next one comes. Half of all are aimed
-    /// at the leader.
+    /// Draws a fault by its weight, with its duration, its target and the time until the next. Half of the faults
+    /// target the leader.
     pub fn strike(&mut self, weights: &[u64], every_us: u64, lasts_us: u64, leader: Option<NodeId>) -> Strike {
         let fault = self.dice.weighted(weights);
         let next_us = self.dice.range(1, 2 * every_us);
@@ -123,15 +123,15 @@ impl<E> Kernel<E> {
     }
 }
 
-/// A fault that was chosen.
+/// A drawn fault.
 #[derive(Clone, Copy, Debug)]
 pub struct Strike {
-    /// Its place among the weights.
+    /// Its index among the weights.
     pub fault: usize,
-    /// Until the next one.
+    /// The time until the next fault.
     pub next_us: u64,
-    /// How long it lasts.
+    /// Its duration.
     pub lasts_us: u64,
-    /// Whom it hits.
+    /// Its target.
     pub node: NodeId,
 }

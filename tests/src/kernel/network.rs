@@ -1,4 +1,4 @@
-//! Links between members: cut or not, in each direction; and what may happen to a message on one.
+//! The simulated network: directed links that can be cut, and the loss, delay and duplication on them.
 
 use std::collections::BTreeSet;
 
@@ -6,28 +6,28 @@ use raftbank_consensus::NodeId;
 
 use super::dice::Dice;
 
-/// How unreliable the links are, all alike.
+/// The loss, duplication and delay of all links.
 #[derive(Clone, Debug)]
 pub struct Weather {
-    /// Messages lost, of 1000.
+    /// Lost messages, per mille.
     pub drop_per_mille: u64,
-    /// Messages that arrive twice, of 1000.
+    /// Duplicated messages, per mille.
     pub repeat_per_mille: u64,
-    /// Delay of a usual message. Each draws its own, so they overtake each other.
+    /// The range of the usual delay. Each message draws its own, so they are reordered.
     pub delay_us: (u64, u64),
-    /// Messages that take up to `straggle_us`, of 1000.
+    /// Messages delayed by up to `straggle_us`, per mille.
     pub straggler_per_mille: u64,
     /// Longest delay of a straggler.
     pub straggle_us: u64,
 }
 
 impl Weather {
-    /// Quick and reliable.
+    /// Fast and reliable.
     pub fn calm() -> Self {
         Self { drop_per_mille: 0, repeat_per_mille: 0, delay_us: (100, 2_000), straggler_per_mille: 0, straggle_us: 1 }
     }
 
-    /// Drawn for a seed; a third of the seeds have reliable links.
+    /// Draws a seed's conditions. A third of the seeds lose no messages.
     pub fn draw(dice: &mut Dice) -> Self {
         let slow = dice.pick(&[1_000, 3_000, 10_000, 60_000]);
         Self {
@@ -39,7 +39,7 @@ impl Weather {
         }
     }
 
-    /// Delay of each copy that arrives; none if the message is lost.
+    /// The delay of each copy that arrives; empty if the message is lost.
     pub fn copies(&self, dice: &mut Dice) -> Vec<u64> {
         if dice.chance(self.drop_per_mille) {
             return Vec::new();
@@ -61,13 +61,13 @@ impl Weather {
 /// How links are cut around a node.
 #[derive(Clone, Copy, Debug)]
 pub enum Cut {
-    /// It hears nobody, and nobody hears it.
+    /// All of its links, in both directions.
     Isolate,
     /// Any two groups.
     Split,
-    /// It does not hear one other or any, or is not heard.
+    /// One direction of its links, to one peer or to all.
     OneWay,
-    /// The others hear only it.
+    /// All links except its own.
     Hub,
 }
 
@@ -79,18 +79,18 @@ pub struct Links {
 }
 
 impl Links {
-    /// All whole.
+    /// All links open.
     pub fn new(members: usize) -> Self {
         Self { members, cut: BTreeSet::new() }
     }
 
-    /// One more member, whose links are whole.
+    /// Adds a member with open links.
     pub fn add(&mut self) -> NodeId {
         self.members += 1;
         NodeId::at(self.members - 1)
     }
 
-    /// The members that they connect.
+    /// All members.
     pub fn members(&self) -> Vec<NodeId> {
         (0..self.members).map(NodeId::at).collect()
     }
@@ -100,7 +100,7 @@ impl Links {
         !self.cut.contains(&(from, to))
     }
 
-    /// Cuts or mends one direction.
+    /// Opens or cuts one direction.
     pub fn set(&mut self, from: NodeId, to: NodeId, open: bool) {
         if open {
             self.cut.remove(&(from, to));
@@ -109,17 +109,17 @@ impl Links {
         }
     }
 
-    /// Mends all.
+    /// Opens all links.
     pub fn heal(&mut self) {
         self.cut.clear();
     }
 
-    /// Leaves exactly the links within each group.
+    /// Opens exactly the links within each group.
     pub fn split(&mut self, group_of: impl Fn(NodeId) -> u64) {
         self.only(|a, b| group_of(a) == group_of(b));
     }
 
-    /// Leaves exactly these links, both ways.
+    /// Opens exactly the links that `open` selects.
     pub fn only(&mut self, open: impl Fn(NodeId, NodeId) -> bool) {
         for a in self.members() {
             for b in self.members() {

@@ -1,4 +1,4 @@
-//! One seed, from its first fault to its judgement; and many seeds.
+//! Runs a simulation for one seed, or for many in parallel.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -9,50 +9,38 @@ use raftbank_ledger::Engine;
 use super::{Counts, Dice, Kernel};
 use crate::rules::Violation;
 
-/// A world that a seed decides.
+/// A deterministic simulation.
 pub trait Simulation: Sized {
-    /// What can happen in it.
+    /// Its events.
     type Event;
-    /// What is counted.
+    /// Its counters.
     type Counts: Counts;
-    /// How the command line names it.
+    /// Its name on the command line.
     const NAME: &'static str;
-    /// Makes the choices of the setup others than those of the run.
+    /// Mixed into the seed, so that the setup's choices are independent of the run's.
     const SETUP: u64;
 
-    /// A world that was just started, on a calm network.
-    ///
-    /// # Errors
-    /// A rule that its first steps break.
+    /// A freshly started cluster on a fault-free network.
     fn begin(engine: Engine, seed: u64, setup: &mut Dice, readable: bool) -> Result<Self, Violation>;
 
-    /// Faults, then healing, then what must hold.
-    ///
-    /// # Errors
-    /// The first rule that is broken.
+    /// Injects faults, heals them, and checks recovery. Fails at the first violation.
     fn story(&mut self, setup: &mut Dice) -> Result<(), Violation>;
 
-    /// Something happens.
-    ///
-    /// # Errors
-    /// The rule that it breaks.
+    /// Handles an event.
     fn happen(&mut self, event: Self::Event) -> Result<(), Violation>;
 
-    /// What happened so far.
+    /// The counters so far.
     fn counts(&self) -> Self::Counts;
 
-    /// Its time.
+    /// Its kernel.
     fn kernel(&mut self) -> &mut Kernel<Self::Event>;
 
-    /// Lets something happen after a while.
+    /// Schedules an event.
     fn later(&mut self, delay_us: u64, event: Self::Event) {
         self.kernel().later(delay_us, event);
     }
 
-    /// Lets that much time pass.
-    ///
-    /// # Errors
-    /// The first rule that is broken.
+    /// Handles the events of the next `duration_us`. Fails at the first violation.
     fn run_for(&mut self, duration_us: u64) -> Result<(), Violation> {
         let end_us = self.kernel().now_us + duration_us;
         while let Some(event) = self.kernel().next(end_us) {
@@ -62,18 +50,18 @@ pub trait Simulation: Sized {
     }
 }
 
-/// A run in which every rule held.
+/// A run without violations.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Run<C> {
-    /// Of every event: equal for equal runs.
+    /// A hash of all events, which is equal for equal runs.
     pub trace_hash: u64,
-    /// What happened how often.
+    /// The event counters.
     pub counts: C,
-    /// The story, if it was asked for.
+    /// The readable trace, if it was requested.
     pub trace: Vec<String>,
 }
 
-/// A run in which one did not.
+/// A run that violated an invariant.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error(
     "seed {seed}: {violation}\nreplay: cargo run --release -p raftbank-tests -- {name} --engine {engine} --seeds 1 \
@@ -82,41 +70,35 @@ pub struct Run<C> {
 pub struct Failure {
     /// The simulation.
     pub name: &'static str,
-    /// What the members agreed by.
+    /// The consensus engine.
     pub engine: Engine,
-    /// Replays it.
+    /// The seed that replays it.
     pub seed: u64,
-    /// What was broken.
+    /// The violated invariant.
     pub violation: Violation,
-    /// The end of the story, if it was asked for.
+    /// The end of the readable trace, if it was requested.
     pub trace: Vec<String>,
 }
 
-/// Runs one seed; `readable` keeps the story.
-///
-/// # Errors
-/// The first rule that was broken, a failed assertion of the shipping code among them.
+/// Runs one seed; `readable` keeps the trace. A panic in the shipped code counts as a violation.
 pub fn run_seed<S: Simulation>(engine: Engine, seed: u64, readable: bool) -> Result<Run<S::Counts>, Failure> {
     let fail = |violation, trace| Failure { name: S::NAME, engine, seed, violation, trace };
     let mut setup = Dice::new(seed ^ S::SETUP);
     let mut world = S::begin(engine, seed, &mut setup, readable).map_err(|violation| fail(violation, Vec::new()))?;
-    let ended = catch_unwind(AssertUnwindSafe(|| world.story(&mut setup))).unwrap_or_else(|panic| {
+    let result = catch_unwind(AssertUnwindSafe(|| world.story(&mut setup))).unwrap_or_else(|panic| {
         let text = panic.downcast_ref::<String>().map(String::as_str);
         let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("?");
         Err(Violation(format!("panicked: {text}")))
     });
     let trace = &world.kernel().trace;
     let (trace_hash, trace) = (trace.hash(), trace.lines().to_vec());
-    match ended {
+    match result {
         Ok(()) => Ok(Run { trace_hash, counts: world.counts(), trace }),
         Err(violation) => Err(fail(violation, trace)),
     }
 }
 
-/// Runs seeds `first` to `first + count - 1` on all processors, and adds up what happened.
-///
-/// # Errors
-/// The first seed that fails.
+/// Runs `count` seeds from `first` on all cores, and sums their counters. Fails with the lowest failing seed.
 pub fn run_seeds<S: Simulation>(engine: Engine, first: u64, count: u64) -> Result<S::Counts, Failure> {
     let (next, end) = (AtomicU64::new(first), first.saturating_add(count));
     let sum = Mutex::new(Ok::<_, Failure>(S::Counts::default()));
@@ -126,9 +108,9 @@ pub fn run_seeds<S: Simulation>(engine: Engine, first: u64, count: u64) -> Resul
             if seed >= end {
                 return;
             }
-            let ended = run_seed::<S>(engine, seed, false);
+            let result = run_seed::<S>(engine, seed, false);
             let mut sum = sum.lock().unwrap_or_else(PoisonError::into_inner);
-            match (ended, &mut *sum) {
+            match (result, &mut *sum) {
                 (Ok(run), Ok(sum)) => *sum += run.counts,
                 (Ok(_), Err(_)) => {}
                 (Err(failure), Err(other)) if failure.seed > other.seed => {}
@@ -150,19 +132,19 @@ pub fn run_seeds<S: Simulation>(engine: Engine, first: u64, count: u64) -> Resul
 #[cfg(test)]
 pub(crate) const ENGINES: [Engine; 2] = [Engine::Raft, Engine::Paxos];
 #[cfg(test)]
-const HUNTED_IN_TURN: usize = 1_000;
+const SEEDS_PER_TURN: usize = 1_000;
 
-/// Every rule holds in the first `count` seeds, and they cover every fault but the `rare` ones. That is the long form;
-/// by default a sixth of the seeds run, too few to cover every fault.
+/// Asserts that the first `count` seeds pass and cover every fault but the `rare` ones. That is the long form; by
+/// default a sixth of the seeds run, too few to cover every fault.
 #[cfg(test)]
 pub(crate) fn assert_seeds_hold<S: Simulation>(count: u64, rare: &[&str]) {
-    // The search for a mutant sets the number of seeds, and only a broken rule counts as catching it.
-    let hunted = std::env::var("SEEDS").ok().map(|seeds| seeds.parse().expect("SEEDS is a number"));
-    let end = hunted.unwrap_or(if crate::long() { count } else { count / 6 });
-    let checks_coverage = hunted.is_none() && crate::long();
-    // In turns: a bug may show with one engine only.
-    for (first, engine) in (0..end).step_by(HUNTED_IN_TURN).flat_map(|first| ENGINES.map(|engine| (first, engine))) {
-        let some = (end - first).min(HUNTED_IN_TURN as u64);
+    // A mutation run sets the number of seeds, and only a violation counts as killing the mutant.
+    let mutation_seeds = std::env::var("SEEDS").ok().map(|seeds| seeds.parse().expect("SEEDS is a number"));
+    let end = mutation_seeds.unwrap_or(if crate::long() { count } else { count / 6 });
+    let checks_coverage = mutation_seeds.is_none() && crate::long();
+    // Alternate between the engines, because a mutant may show with only one.
+    for (first, engine) in (0..end).step_by(SEEDS_PER_TURN).flat_map(|first| ENGINES.map(|engine| (first, engine))) {
+        let some = (end - first).min(SEEDS_PER_TURN as u64);
         let counts = run_seeds::<S>(engine, first, some).unwrap_or_else(|failure| panic!("{failure}"));
         counts.all().iter().for_each(|(name, count)| println!("{count:>10} {name} ({engine})"));
         let missing: Vec<&str> = counts.missing().into_iter().filter(|name| !rare.contains(name)).collect();
@@ -170,16 +152,16 @@ pub(crate) fn assert_seeds_hold<S: Simulation>(count: u64, rare: &[&str]) {
     }
 }
 
-/// The same seed is the same run, byte for byte, and reading along changes nothing.
+/// Asserts that a seed replays exactly, and that tracing does not change the run.
 #[cfg(test)]
 pub(crate) fn assert_repeats<S: Simulation>() {
     let run =
         |engine, seed, readable| run_seed::<S>(engine, seed, readable).unwrap_or_else(|failure| panic!("{failure}"));
     for (engine, seed) in ENGINES.into_iter().zip([3, 77]) {
         let run = |readable| run(engine, seed, readable);
-        let (first, again, unread) = (run(true), run(true), run(false));
-        assert!(first == again && first.trace.len() > 50, "seed {seed}: a readable story, twice the same");
-        assert_eq!((first.trace_hash, first.counts), (unread.trace_hash, unread.counts), "seed {seed}");
+        let (first, again, untraced) = (run(true), run(true), run(false));
+        assert!(first == again && first.trace.len() > 50, "seed {seed}: the same readable trace twice");
+        assert_eq!((first.trace_hash, first.counts), (untraced.trace_hash, untraced.counts), "seed {seed}");
     }
     assert_ne!(run(Engine::Raft, 3, false).trace_hash, run(Engine::Raft, 4, false).trace_hash);
 }

@@ -1,4 +1,4 @@
-//! What happened in a run: always as a running hash, and as readable lines when asked for.
+//! The record of a run: always a running hash, and readable lines on request.
 
 use std::fmt::Arguments;
 
@@ -9,7 +9,7 @@ pub struct Trace {
     lines: Option<Vec<String>>,
 }
 
-/// Lines kept; older ones are dropped, the end of a run matters most.
+/// Beyond this, the older half is dropped, because the end of a run matters most.
 const LINES_MAX: usize = 200_000;
 
 impl Trace {

@@ -5,12 +5,12 @@ use anyhow::Result;
 use raftbank_ledger::{Account, Leg, Metadata, Operation, Original, Request, RequestId, Step, Transaction};
 use rand::RngExt;
 
-use super::{Teller, money};
+use super::{LoadClient, money};
 
 /// A client remembers this many of its committed transactions.
 pub(super) const REMEMBERED_MAX: usize = 1_000;
 
-impl Teller {
+impl LoadClient {
     pub(super) fn transaction(&mut self, id: &str, from: &str, to: &str) -> Result<Request> {
         let (from, to) = (Account::parse(from)?, Account::parse(to)?);
         let leg = Leg { from, to, amount: money(self.rng.random_range(2..6))?, memo: String::new() };

@@ -2,19 +2,19 @@
 
 use raftbank_planted::Bug;
 
-use super::Hunter;
+use super::TestSuite;
 
-/// Who looks for it, in this order: the quickest first.
-pub fn hunters(bug: Bug) -> &'static [Hunter] {
-    use Hunter::{Bank, Core, Scenes};
-    const CHANNEL: Hunter = Hunter::Tests("channel");
-    const CONSENSUS: Hunter = Hunter::Tests("consensus");
-    const DAEMON: Hunter = Hunter::Tests("daemon");
-    const INDEX: Hunter = Hunter::Tests("index");
-    const LEDGER: Hunter = Hunter::Tests("ledger");
-    const NODE: Hunter = Hunter::Tests("node");
-    const RELAY: Hunter = Hunter::Tests("relay");
-    const STORE: Hunter = Hunter::Tests("store");
+/// The suites that should kill a mutant, fastest first.
+pub fn suites(bug: Bug) -> &'static [TestSuite] {
+    use TestSuite::{ClusterSim, ConsensusSim, Scenes};
+    const CHANNEL: TestSuite = TestSuite::Tests("channel");
+    const CONSENSUS: TestSuite = TestSuite::Tests("consensus");
+    const DAEMON: TestSuite = TestSuite::Tests("daemon");
+    const INDEX: TestSuite = TestSuite::Tests("index");
+    const LEDGER: TestSuite = TestSuite::Tests("ledger");
+    const NODE: TestSuite = TestSuite::Tests("node");
+    const RELAY: TestSuite = TestSuite::Tests("relay");
+    const STORE: TestSuite = TestSuite::Tests("store");
     match bug {
         Bug::VoteNotSynced
         | Bug::VoteRequestNotSynced
@@ -40,15 +40,15 @@ pub fn hunters(bug: Bug) -> &'static [Hunter] {
         | Bug::PromisesTwice
         | Bug::AdoptsFirstLog
         | Bug::AdoptsHalfALog
-        | Bug::PromisesOfOldMembers => &[Core, Bank],
-        // Rare in the simulators, and seen at once by hand.
-        Bug::OlderTermCommit | Bug::TermUnbounded => &[CONSENSUS, Bank],
+        | Bug::PromisesOfOldMembers => &[ConsensusSim, ClusterSim],
+        // Rare in the simulators, but a consensus script hits them directly.
+        Bug::OlderTermCommit | Bug::TermUnbounded => &[CONSENSUS, ClusterSim],
         Bug::ForgottenId | Bug::StaleFilter | Bug::DroppedPosting | Bug::SnapshotOfAnotherHeight => &[INDEX],
         Bug::SeedReused | Bug::SeedNotBound | Bug::CursorNotChecked | Bug::BackfillSkipsLeaf => &[LEDGER],
         Bug::AttestationNets | Bug::AttestationIgnoresUncommitted | Bug::TotalsNotChecked => &[LEDGER],
-        Bug::StaleLookup => &[LEDGER, Bank],
-        Bug::RecordsNotChecked => &[NODE, Bank],
-        Bug::NoCheckQuorum | Bug::NoPreVote | Bug::FollowersOneBehind => &[Scenes, Bank],
+        Bug::StaleLookup => &[LEDGER, ClusterSim],
+        Bug::RecordsNotChecked => &[NODE, ClusterSim],
+        Bug::NoCheckQuorum | Bug::NoPreVote | Bug::FollowersOneBehind => &[Scenes, ClusterSim],
         Bug::IdExpires
         | Bug::RepeatInBlockTwice
         | Bug::DuplicateSaysCommitted
@@ -66,7 +66,7 @@ pub fn hunters(bug: Bug) -> &'static [Hunter] {
         | Bug::FrozenHoldPosted
         | Bug::ClosedPeriodIgnored
         | Bug::ControlsLostInSnapshot
-        | Bug::TimeGoesBack => &[LEDGER, Bank],
+        | Bug::TimeGoesBack => &[LEDGER, ClusterSim],
         Bug::IdsLostAtRestart
         | Bug::StateNotChecked
         | Bug::WrongResultIgnored
@@ -77,10 +77,10 @@ pub fn hunters(bug: Bug) -> &'static [Hunter] {
         | Bug::RetryNewId
         | Bug::AccountsDropRow
         | Bug::ClockNotCompared
-        | Bug::GiveBackTrusted => &[NODE, Bank],
-        Bug::CopiesForgotten | Bug::OwnCopyIsDuplicate => &[Bank],
-        Bug::MarkNotChecked | Bug::MembersNotMarked | Bug::SyncDoesNothing => &[STORE, Bank],
-        // No simulated node tells lies, and no simulated client looks at these.
+        | Bug::GiveBackTrusted => &[NODE, ClusterSim],
+        Bug::CopiesForgotten | Bug::OwnCopyIsDuplicate => &[ClusterSim],
+        Bug::MarkNotChecked | Bug::MembersNotMarked | Bug::SyncDoesNothing => &[STORE, ClusterSim],
+        // No simulated node is Byzantine, and no simulated client checks these.
         Bug::ZeroAccepted | Bug::NonceNotVerified | Bug::PreviousNotVerified | Bug::HashOmitsPrevious => &[LEDGER],
         Bug::PendingStays
         | Bug::LateAnswerTaken
@@ -89,12 +89,11 @@ pub fn hunters(bug: Bug) -> &'static [Hunter] {
         | Bug::DisputeNotTold
         | Bug::TimeNotChecked
         | Bug::LeavesWithoutHandover => &[NODE],
-        // The simulators have a disk of their own, and a driver of syncs.
-        // And consensus brings back what a start leaves out.
+        // The simulators have their own disk and sync driver, and consensus repairs what a faulty start omits.
         Bug::DamageTakenForTornTail | Bug::ReplaySkipped => &[STORE],
         Bug::DurableBeforeSync | Bug::CutTailVerifies => &[DAEMON],
         Bug::StaleTimeoutNow | Bug::TwoVotersInABlock => &[CONSENSUS],
-        Bug::FinalizeTooEarly | Bug::LevelNotAnnounced => &[NODE, Bank],
+        Bug::FinalizeTooEarly | Bug::LevelNotAnnounced => &[NODE, ClusterSim],
         Bug::FrameTakenTwice => &[CHANNEL],
         Bug::TypoHeals | Bug::PartitionLeaks => &[RELAY],
     }

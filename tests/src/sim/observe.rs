@@ -193,7 +193,7 @@ impl Observer {
             _ => return Ok(()),
         };
         let (hard, last_index) = machine.disk.synced_promises();
-        self.promises.leaves(machine.id, to, &message, hard, last_index)
+        self.promises.check_message(machine.id, to, &message, hard, last_index)
     }
 
     /// A process begins, or goes on after a pause: it has had no chance to hear anyone.

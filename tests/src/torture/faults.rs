@@ -1,4 +1,4 @@
-//! What can be done to a cluster, and how often. The weights are drawn anew for each round.
+//! The kinds of faults, and their weights, which each round draws afresh.
 
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -6,27 +6,27 @@ use rand_chacha::ChaCha8Rng;
 /// One kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// `kill -9` of one node; it is started again.
+    /// `kill -9` of one node, which is restarted.
     Kill,
     /// `kill -9` of everything at once.
     KillAll,
-    /// SIGTERM: it ends with 0.
+    /// SIGTERM, after which the node must exit with 0.
     Terminate,
     /// SIGSTOP for a while.
     Pause,
-    /// `kill -9` of the relay; it is started again.
+    /// `kill -9` of the relay, which is restarted.
     KillRelay,
-    /// Two groups that do not hear each other.
+    /// A partition into two groups.
     Partition,
     /// One node alone.
     Isolate,
     /// One direction of some links.
     OneWay,
-    /// Lost messages.
+    /// Message loss.
     Loss,
-    /// Late messages.
+    /// Message delay.
     Delay,
-    /// No room on the disk.
+    /// A full disk.
     DiskFull,
     /// The file system turns read-only.
     ReadOnly,
@@ -34,12 +34,12 @@ pub enum Fault {
     SyncError,
     /// The disk fails a write.
     WriteError,
-    /// No more open files.
-    FilesOut,
+    /// The limit of open files is reached.
+    FileLimit,
 }
 
 impl Fault {
-    /// All of them.
+    /// Every kind.
     pub const ALL: [Self; 15] = [
         Self::Kill,
         Self::KillAll,
@@ -55,10 +55,10 @@ impl Fault {
         Self::ReadOnly,
         Self::SyncError,
         Self::WriteError,
-        Self::FilesOut,
+        Self::FileLimit,
     ];
 
-    /// For people.
+    /// The label in the report.
     pub fn name(self) -> &'static str {
         match self {
             Self::Kill => "kill -9 of a node",
@@ -75,7 +75,7 @@ impl Fault {
             Self::ReadOnly => "file system read-only (EROFS)",
             Self::SyncError => "failed sync (EIO)",
             Self::WriteError => "failed write (EIO)",
-            Self::FilesOut => "too many open files (EMFILE)",
+            Self::FileLimit => "too many open files (EMFILE)",
         }
     }
 
@@ -88,20 +88,20 @@ impl Fault {
     }
 }
 
-/// How likely each kind is in this round; not all occur in each.
-pub fn weights(rng: &mut ChaCha8Rng, disks: bool, tracer: bool) -> Vec<u32> {
+/// Draws the weight of each kind for a round. Some weights are zero.
+pub fn weights(rng: &mut ChaCha8Rng, disks: bool, has_strace: bool) -> Vec<u32> {
     let mut weights: Vec<u32> = Fault::ALL
         .iter()
         .map(|fault| {
             let weight = [0, 1, 2, 5][rng.random_range(0..4)];
-            if (fault.needs_disk() && !disks) || (fault.needs_tracer() && !tracer) { 0 } else { weight }
+            if (fault.needs_disk() && !disks) || (fault.needs_tracer() && !has_strace) { 0 } else { weight }
         })
         .collect();
     weights[0] += 1; // at least one kind
     weights
 }
 
-/// Chooses one.
+/// Draws a fault by its weight.
 pub fn draw(weights: &[u32], rng: &mut ChaCha8Rng) -> Fault {
     let mut at = rng.random_range(0..weights.iter().sum::<u32>());
     for (fault, weight) in Fault::ALL.iter().zip(weights) {

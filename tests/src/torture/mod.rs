@@ -1,11 +1,11 @@
-//! Torture: a real cluster under load while processes are killed and stopped, links are cut and disks fail; then
-//! everything heals, the cluster must serve, and the whole history is judged.
+//! Torture: a real cluster under load while processes are killed and paused, links are cut and disks fail. Then
+//! everything heals, the cluster must serve, and the whole history is checked.
 //!
-//! A run is a sequence of rounds, each with a fresh cluster. The seed decides what happens in a round and when; the
-//! processes' own timing is not part of it, so a seed repeats the faults and not the exact course.
+//! A run is a sequence of rounds, each with a fresh cluster. The seed determines the faults and their timing but not
+//! the scheduling of the processes, so it does not replay a round exactly.
 
 mod faults;
-mod hands;
+mod nemesis;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,38 +17,38 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use self::faults::Fault;
-use self::hands::Hands;
+use self::nemesis::Nemesis;
 use crate::cluster::Plan;
 use crate::history::{self, Summary};
 use crate::load::{Load, LoadPlan};
 use crate::volume::own_mounts;
 
-/// Longest wait for service after everything healed; far above what a busy machine needs.
+/// The bound on recovery after healing; far above what a busy machine needs.
 const RECOVERY: Duration = Duration::from_secs(90);
 
-/// What is done for how long.
+/// The parameters of a run.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
-    /// What the nodes agree by.
+    /// The consensus engine.
     pub engine: Engine,
     /// No new round begins after this time.
     pub time: Duration,
-    /// How long faults go on in each round.
+    /// The duration of the faults in each round.
     pub round: Duration,
-    /// Of the first round; the next one has the next number.
+    /// The seed of the first round; each round takes the next one.
     pub seed: u64,
 }
 
-/// What a run came to.
+/// The results of a run.
 #[derive(Clone, Debug, Default)]
-pub struct Report {
+pub struct TortureReport {
     /// Rounds, each with a cluster of its own.
     pub rounds: u64,
-    /// How often each fault was made.
+    /// How often each fault was injected.
     pub faults: BTreeMap<&'static str, u64>,
-    /// Processes that were killed or that ended because of a fault.
-    pub ended: u64,
-    /// What clients were told, added up.
+    /// Processes that were killed or exited because of a fault.
+    pub exited: u64,
+    /// The sum of the rounds' histories.
     pub summary: Summary,
     /// Longest time from the healing to 20 more acknowledged transfers.
     pub recovery_max: Duration,
@@ -56,27 +56,24 @@ pub struct Report {
     pub skipped: Vec<String>,
 }
 
-impl fmt::Display for Report {
+impl fmt::Display for TortureReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sum = &self.summary;
         self.skipped.iter().try_for_each(|skipped| writeln!(f, "skipped: {skipped}"))?;
         for kind in Fault::ALL.map(Fault::name) {
             writeln!(f, "{:>10} {kind}", self.faults.get(kind).copied().unwrap_or(0))?;
         }
-        writeln!(f, "{:>10} processes ended", self.ended)?;
+        writeln!(f, "{:>10} processes exited", self.exited)?;
         writeln!(f, "{:>10} ms: the longest time without service after healing", self.recovery_max.as_millis())?;
-        writeln!(f, "{sum:?}\n{} rounds: every rule held", self.rounds)
+        writeln!(f, "{sum:?}\n{} rounds: every invariant held", self.rounds)
     }
 }
 
-/// Runs rounds until the time is up; at least one.
-///
-/// # Errors
-/// The first rule that is broken, or whatever is in the way; with the round's seed and the logs. All of it must run on
-/// one thread: the disks are mounted for that thread alone.
-pub async fn run(options: Options) -> Result<Report> {
+/// Runs at least one round, and more until the time is up. A failure includes the round's seed and the logs. It must
+/// run on one thread, because the disks are mounted in a namespace of that thread.
+pub async fn run(options: Options) -> Result<TortureReport> {
     let begun = Instant::now();
-    let mut report = Report::default();
+    let mut report = TortureReport::default();
     let disks = match own_mounts() {
         Ok(()) => true,
         Err(error) => {
@@ -84,7 +81,7 @@ pub async fn run(options: Options) -> Result<Report> {
             false
         }
     };
-    if let Some(obstacle) = hands::tracer() {
+    if let Some(obstacle) = nemesis::strace_obstacle() {
         report.skipped.push(format!("EIO at sync: {obstacle}"));
     }
     let mut seed = options.seed;
@@ -99,15 +96,15 @@ pub async fn run(options: Options) -> Result<Report> {
     Ok(report)
 }
 
-/// One cluster, from its first block to its judgement.
-async fn round(engine: Engine, seed: u64, time: Duration, disks: bool, report: &mut Report) -> Result<String> {
+/// Runs one round on a fresh cluster.
+async fn round(engine: Engine, seed: u64, time: Duration, disks: bool, report: &mut TortureReport) -> Result<String> {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let nodes = if rng.random_bool(0.3) { 5 } else { 3 };
     let mut plan = Plan { engine, level: LEVEL_MAX, ..Plan::new(nodes).aging() };
-    // Most transfers succeed and some are refused: both are outcomes.
+    // Low balances, so that some transfers are refused.
     plan.balance = 20_000;
-    let mut hands = Hands::new(plan, disks).await?;
-    hands.cluster.leader().await?;
+    let mut nemesis = Nemesis::new(plan, disks).await?;
+    nemesis.cluster.leader().await?;
     let load = Load::start(&LoadPlan {
         clients: 8,
         seed,
@@ -115,55 +112,55 @@ async fn round(engine: Engine, seed: u64, time: Duration, disks: bool, report: &
         transactions: true,
         reads: 0.5,
         rest: Duration::from_millis(4),
-        ..LoadPlan::new(&hands.cluster, format!("t{seed}"))
+        ..LoadPlan::new(&nemesis.cluster, format!("t{seed}"))
     });
     let ends = Instant::now() + time;
-    let mut made: BTreeMap<&'static str, u64> = BTreeMap::new();
-    let weights = faults::weights(&mut rng, disks, hands::tracer().is_none());
+    let mut injected: BTreeMap<&'static str, u64> = BTreeMap::new();
+    let weights = faults::weights(&mut rng, disks, nemesis::strace_obstacle().is_none());
     while Instant::now() < ends {
         for _ in 0..rng.random_range(1..=2) {
             let fault = faults::draw(&weights, &mut rng);
-            let victim = hands.victim(&mut rng).await;
-            if hands.make(fault, victim, &mut rng).await? {
-                *made.entry(fault.name()).or_default() += 1;
+            let victim = nemesis.victim(&mut rng).await;
+            if nemesis.inject(fault, victim, &mut rng).await? {
+                *injected.entry(fault.name()).or_default() += 1;
             }
         }
-        hands.watch(Duration::from_millis(rng.random_range(50..2_500))).await?;
+        nemesis.watch(Duration::from_millis(rng.random_range(50..2_500))).await?;
         if rng.random_bool(0.5) {
-            hands.heal_all().await?;
-            hands.watch(Duration::from_millis(rng.random_range(0..1_500))).await?;
+            nemesis.heal_all().await?;
+            nemesis.watch(Duration::from_millis(rng.random_range(0..1_500))).await?;
         }
     }
-    hands.heal_all().await?;
+    nemesis.heal_all().await?;
     let healed = Instant::now();
     let goal = load.acknowledged() + 20;
     while load.acknowledged() < goal {
-        hands.watch(Duration::from_millis(20)).await?;
+        nemesis.watch(Duration::from_millis(20)).await?;
         ensure!(
             healed.elapsed() < RECOVERY,
             "no service after everything healed\n{}{}",
-            hands.autopsy(),
-            hands.cluster.logs()
+            nemesis.thread_dump(),
+            nemesis.cluster.logs()
         );
     }
     let recovery = healed.elapsed();
-    let told = load.finish().await?;
-    hands.all_up().await?;
-    let summary = match history::check(&mut hands.cluster, &told).await {
+    let recorded = load.finish().await?;
+    nemesis.all_up().await?;
+    let summary = match history::check(&mut nemesis.cluster, &recorded).await {
         Ok(summary) => summary,
-        Err(error) => bail!("{error:#}\n{}{}", hands.autopsy(), hands.cluster.logs()),
+        Err(error) => bail!("{error:#}\n{}{}", nemesis.thread_dump(), nemesis.cluster.logs()),
     };
-    for (fault, count) in &made {
+    for (fault, count) in &injected {
         *report.faults.entry(fault).or_default() += count;
     }
-    report.ended += hands.ended;
+    report.exited += nemesis.exited;
     report.recovery_max = report.recovery_max.max(recovery);
     report.summary += summary;
-    let faults: u64 = made.values().sum();
+    let faults: u64 = injected.values().sum();
     Ok(format!(
-        "{nodes} nodes, {faults} faults, {} processes ended, {} blocks, {} acknowledged, {} reads, {} unknown; service \
+        "{nodes} nodes, {faults} faults, {} processes exited, {} blocks, {} acknowledged, {} reads, {} unknown; service \
          {} ms after healing",
-        hands.ended,
+        nemesis.exited,
         summary.blocks,
         summary.committed + summary.refused,
         summary.reads + summary.local_reads,

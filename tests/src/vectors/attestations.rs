@@ -1,4 +1,4 @@
-//! Vectors of attested totals, and forgeries whose hashes all fit.
+//! Vectors of attested totals, and forgeries with consistent hashes.
 
 use anyhow::{Context, Result};
 use raftbank_ledger::{
@@ -6,8 +6,8 @@ use raftbank_ledger::{
 };
 use raftbank_proofs::{ReceiptRequest, entry_json};
 
-use super::Bank;
-use super::files::Made;
+use super::SampleLedger;
+use super::files::Vectors;
 use super::levels::export;
 use super::money::{close, eur, genesis, money, open, pay, request};
 
@@ -17,31 +17,35 @@ pub(super) fn attest(prefix: &str) -> Result<Operation> {
     Ok(Operation::Attest(Box::new(Attestation::new(Prefix::parse(prefix)?))))
 }
 
-pub(super) fn all(made: &mut Made) -> Result<()> {
-    let mut bank = Bank::begin(&Genesis { level: LEVEL_MAX, ..genesis()? })?;
-    bank.push(customers()?, 0)?;
+pub(super) fn all(vectors: &mut Vectors) -> Result<()> {
+    let mut ledger = SampleLedger::begin(&Genesis { level: LEVEL_MAX, ..genesis()? })?;
+    ledger.push(customers()?, 0)?;
     let prefixes = [("none", "nobody"), ("all", ""), ("large", "large:"), ("owed", "customer:")];
     for (number, (id, prefix)) in (1..).zip(prefixes) {
         // It precedes the attestation in the block, and is not counted.
         let payment = request(&format!("pay-{id}"), "kim", pay("customer:1", "shop", "1.00 EUR", ""))?;
-        bank.push(vec![payment, request(id, "kim", attest(prefix))?], number)?;
+        ledger.push(vec![payment, request(id, "kim", attest(prefix))?], number)?;
     }
-    let size = bank.blocks.len();
-    made.file(KEYS, bank.keys()?);
-    let chain = made.file("attested-chain.jsonl", export(&bank.blocks));
-    made.case(0, "attestations of a prefix, of nothing, of everything, and above 64 bits", &["export", &chain]);
+    let size = ledger.blocks.len();
+    vectors.file(KEYS, ledger.keys()?);
+    let chain = vectors.file("attested-chain.jsonl", export(&ledger.blocks));
+    vectors.case(0, "attestations of a prefix, of nothing, of everything, and above 64 bits", &["export", &chain]);
     for (height, (id, _)) in (2..).zip(prefixes) {
-        let receipt = bank.receipt(height, 1, size);
-        let name = made.file(&format!("attested-receipt-{id}.txt"), &receipt);
-        let apart = matches!(receipt.request, ReceiptRequest::Leaf(_)).then(|| {
-            let entry = entry_json(&bank.blocks[height].entries[1]);
-            made.file(&format!("attested-request-{id}.json"), format!("{entry}\n"))
+        let receipt = ledger.receipt(height, 1, size);
+        let name = vectors.file(&format!("attested-receipt-{id}.txt"), &receipt);
+        let detached = matches!(receipt.request, ReceiptRequest::Leaf(_)).then(|| {
+            let entry = entry_json(&ledger.blocks[height].entries[1]);
+            vectors.file(&format!("attested-request-{id}.json"), format!("{entry}\n"))
         });
-        let apart = apart.iter().flat_map(|file| ["--request", file]);
-        made.case(0, "an attestation", &Vec::from_iter(["receipt", &name, "--keys", KEYS].into_iter().chain(apart)));
+        let detached = detached.iter().flat_map(|file| ["--request", file]);
+        vectors.case(
+            0,
+            "an attestation",
+            &Vec::from_iter(["receipt", &name, "--keys", KEYS].into_iter().chain(detached)),
+        );
     }
-    let counted = made.file("attested-balance.txt", bank.balance("customer:1", size - 2, size)?);
-    made.case(0, "a balance that the last attestation counted", &["balance", &counted, "--keys", KEYS]);
+    let counted = vectors.file("attested-balance.txt", ledger.balance("customer:1", size - 2, size)?);
+    vectors.case(0, "a balance that the last attestation counted", &["balance", &counted, "--keys", KEYS]);
 
     // Those after the first three would give the bytes of the genuine entry to a lenient reader.
     for (name, why, height, old, new) in [
@@ -53,12 +57,12 @@ pub(super) fn all(made: &mut Made) -> Result<()> {
         ("zero", "minus zero", 5, r#""negative":"0.00""#, r#""negative":"-0.00""#),
         ("no-totals", "no list of totals", 2, r#""totals":[],"#, ""),
     ] {
-        let text = bank.receipt(height, 1, size).to_string();
+        let text = ledger.receipt(height, 1, size).to_string();
         anyhow::ensure!(text.contains(old), "{old} is not in {text}");
-        let name = made.file(&format!("bad-attested-receipt-{name}.txt"), text.replacen(old, new, 1));
-        made.case(6, why, &["receipt", &name, "--keys", KEYS]);
+        let name = vectors.file(&format!("bad-attested-receipt-{name}.txt"), text.replacen(old, new, 1));
+        vectors.case(6, why, &["receipt", &name, "--keys", KEYS]);
     }
-    forged_chains(bank, made)
+    forged_chains(ledger, vectors)
 }
 
 /// Before the last attestation, the customers have 70.00 EUR and 2.50 USD, and owe 5.00 EUR.
@@ -82,29 +86,30 @@ fn customers() -> Result<Vec<Request>> {
     (0..).zip(operations).map(|(number, operation)| request(&format!("r{number}"), "kim", operation)).collect()
 }
 
-/// Only summing the accounts shows these lies.
-fn forged_chains(mut bank: Bank, made: &mut Made) -> Result<()> {
-    let (last, before) = bank.blocks.split_last().context("a block")?;
+/// Only summing the accounts exposes these forgeries.
+fn forged_chains(mut ledger: SampleLedger, vectors: &mut Vectors) -> Result<()> {
+    let (last, before) = ledger.blocks.split_last().context("a block")?;
     let genuine = last.entries[1].request.attestation().context("an attestation")?;
     let &[euros, dollars] = genuine.totals.rows() else { anyhow::bail!("{genuine:?}") };
     let with = |rows| Totals::new(rows).map(|totals| Attestation { totals, ..genuine.clone() });
     let netted = Total { positive: euros.positive + euros.negative, negative: 0, ..euros };
-    for (name, why, lie) in [
+    for (name, why, forgery) in [
         ("total", "a cent less is attested", with(vec![Total { positive: euros.positive - 1, ..euros }, dollars])?),
         ("netted", "an overdraft offsets what is owed", with(vec![netted, dollars])?),
         ("asset", "an asset is left out", with(vec![euros])?),
         ("height", "the totals claim another height", Attestation { as_of: genuine.as_of + 1, ..genuine.clone() }),
     ] {
-        let forged = bank.altered("owed", |request| request.operation = Operation::Attest(Box::new(lie.clone())))?;
-        let file = made.file(&format!("bad-attested-{name}.jsonl"), export(before) + &export(&[forged]));
-        made.case(6, why, &["export", &file]);
+        let forged =
+            ledger.altered("owed", |request| request.operation = Operation::Attest(Box::new(forgery.clone())))?;
+        let file = vectors.file(&format!("bad-attested-{name}.jsonl"), export(before) + &export(&[forged]));
+        vectors.case(6, why, &["export", &file]);
     }
-    let mut early = Bank::begin(&Genesis { level: 2, ..genesis()? })?;
+    let mut early = SampleLedger::begin(&Genesis { level: 2, ..genesis()? })?;
     early.push(vec![request("early", "kim", attest(""))?], 0)?;
-    bank.push(vec![request("one", "kim", attest(""))?, request("two", "kim", attest(""))?], 5)?;
-    for (name, why, bank) in [("level", "an attestation at level 2", early), ("twice", "two in a block", bank)] {
-        let file = made.file(&format!("bad-attested-{name}.jsonl"), export(&bank.blocks));
-        made.case(6, why, &["export", &file]);
+    ledger.push(vec![request("one", "kim", attest(""))?, request("two", "kim", attest(""))?], 5)?;
+    for (name, why, ledger) in [("level", "an attestation at level 2", early), ("twice", "two in a block", ledger)] {
+        let file = vectors.file(&format!("bad-attested-{name}.jsonl"), export(&ledger.blocks));
+        vectors.case(6, why, &["export", &file]);
     }
     Ok(())
 }

@@ -7,40 +7,40 @@ use raftbank_ledger::{
 };
 use raftbank_proofs::{ReceiptRequest, entry_json};
 
-use super::Bank;
-use super::files::Made;
+use super::SampleLedger;
+use super::files::Vectors;
 use super::levels::{export, raise};
 
 const KEYS: &str = "blinded-keys.txt";
 
-pub(super) fn all(made: &mut Made) -> Result<()> {
-    let bank = finalized()?;
-    let size = bank.blocks.len();
-    made.file(KEYS, bank.keys()?.to_string());
-    let chain = made.file("blinded-chain.jsonl", export(&bank.blocks));
-    made.case(0, "a chain that is finalized to level 3, with a backfill of two blocks", &["export", &chain]);
+pub(super) fn all(vectors: &mut Vectors) -> Result<()> {
+    let ledger = finalized()?;
+    let size = ledger.blocks.len();
+    vectors.file(KEYS, ledger.keys()?.to_string());
+    let chain = vectors.file("blinded-chain.jsonl", export(&ledger.blocks));
+    vectors.case(0, "a chain that is finalized to level 3, with a backfill of two blocks", &["export", &chain]);
     let mut check = |exit, why, kind, name: &str, text: String| {
-        let file = made.file(name, text);
-        made.case(exit, why, &[kind, &file, "--keys", KEYS]);
+        let file = vectors.file(name, text);
+        vectors.case(exit, why, &[kind, &file, "--keys", KEYS]);
     };
 
-    let receipt = bank.receipt(3, 1, size);
+    let receipt = ledger.receipt(3, 1, size);
     check(0, "a blinded receipt", "receipt", "blinded-receipt.txt", receipt.to_string());
     check(
         0,
         "a receipt from before level 3",
         "receipt",
         "blinded-receipt-old.txt",
-        bank.receipt(1, 0, size).to_string(),
+        ledger.receipt(1, 0, size).to_string(),
     );
     for (name, why, salt) in [
-        ("other", "the salt of another entry", bank.receipt(3, 0, size).salt),
+        ("other", "the salt of another entry", ledger.receipt(3, 0, size).salt),
         ("none", "a blinded receipt without its salt", None),
     ] {
         let bad = raftbank_proofs::Receipt { salt, ..receipt.clone() };
         check(6, why, "receipt", &format!("bad-blinded-receipt-salt-{name}.txt"), bad.to_string());
     }
-    let bad = raftbank_proofs::Receipt { salt: receipt.salt, ..bank.receipt(1, 0, size) };
+    let bad = raftbank_proofs::Receipt { salt: receipt.salt, ..ledger.receipt(1, 0, size) };
     check(6, "a salt in a block that has none", "receipt", "bad-blinded-receipt-salt-early.txt", bad.to_string());
 
     for (name, why, account, height) in [
@@ -48,10 +48,10 @@ pub(super) fn all(made: &mut Made) -> Result<()> {
         ("backfilled", "an account that only the backfill blinded", "c0", size - 1),
         ("absent", "no such account in a blinded state", "nobody", size - 1),
     ] {
-        let proof = bank.balance(account, height, size)?;
+        let proof = ledger.balance(account, height, size)?;
         check(0, why, "balance", &format!("blinded-balance-{name}.txt"), proof.to_string());
     }
-    let proofs = (0..BACKFILL_PER_BLOCK).map(|number| bank.balance(&format!("c{number}"), 3, size));
+    let proofs = (0..BACKFILL_PER_BLOCK).map(|number| ledger.balance(&format!("c{number}"), 3, size));
     let waiting = proofs.flatten().find(|proof| proof.salt.is_none()).context("an account after the cursor")?;
     check(
         0,
@@ -61,33 +61,33 @@ pub(super) fn all(made: &mut Made) -> Result<()> {
         waiting.to_string(),
     );
     for (name, why, salt) in [("other", "another salt", Some(Salt([0; 16]))), ("none", "a missing salt", None)] {
-        let bad = raftbank_proofs::BalanceProof { salt, ..bank.balance("alice", 3, size)? };
+        let bad = raftbank_proofs::BalanceProof { salt, ..ledger.balance("alice", 3, size)? };
         check(6, why, "balance", &format!("bad-blinded-balance-salt-{name}.txt"), bad.to_string());
     }
 
-    let long = bank.receipt(5, 1, size);
+    let long = ledger.receipt(5, 1, size);
     anyhow::ensure!(matches!(long.request, ReceiptRequest::Leaf(_)), "the request is too long to be inlined");
-    let request = made.file("blinded-request-long.json", format!("{}\n", entry_json(&bank.blocks[5].entries[1])));
-    let long = made.file("blinded-receipt-long.txt", long.to_string());
+    let request = vectors.file("blinded-request-long.json", format!("{}\n", entry_json(&ledger.blocks[5].entries[1])));
+    let long = vectors.file("blinded-receipt-long.txt", long.to_string());
     let why = "a request that a receipt from before level 3 would inline";
-    made.case(0, why, &["receipt", &long, "--keys", KEYS, "--request", &request]);
-    forgeries(made)
+    vectors.case(0, why, &["receipt", &long, "--keys", KEYS, "--request", &request]);
+    forgeries(vectors)
 }
 
-/// A small chain that starts at level 3, with one thing wrong in its last block.
-fn forgeries(made: &mut Made) -> Result<()> {
-    let mut bank = Bank::begin(&Genesis { level: LEVEL_BLINDED, ..super::genesis("pepper")? })?;
-    bank.push(vec![request("rent", pay("")?)?], 0)?;
-    let chain = made.file("blinded-genesis-chain.jsonl", export(&bank.blocks));
-    made.case(0, "a chain that starts at level 3", &["export", &chain]);
-    let (last, blinding) = (&bank.blocks[1], bank.blocks[1].blinding.context("a seed")?);
+/// Small chains that start at level 3, each with one defect in its last block.
+fn forgeries(vectors: &mut Vectors) -> Result<()> {
+    let mut ledger = SampleLedger::begin(&Genesis { level: LEVEL_BLINDED, ..super::genesis("pepper")? })?;
+    ledger.push(vec![request("rent", pay("")?)?], 0)?;
+    let chain = vectors.file("blinded-genesis-chain.jsonl", export(&ledger.blocks));
+    vectors.case(0, "a chain that starts at level 3", &["export", &chain]);
+    let (last, blinding) = (&ledger.blocks[1], ledger.blocks[1].blinding.context("a seed")?);
     let with = |blinding: Option<Blinding>| -> Result<String> {
         let (version, blinding_hash) = (1 + u32::from(blinding.is_some()), blinding.as_ref().map(Blinding::hash));
         let block = Block { blinding, ..last.clone() };
         let transaction_root = raftbank_ledger::merkle::root(&block.entry_leaves());
         let header = Header { version, blinding_hash, transaction_root, ..last.header.clone() };
         let nonce = pow::mine(&header, 0, 1 << 20).context("a nonce")?;
-        Ok(export(&[bank.blocks[0].clone(), Block { header: Header { nonce, ..header }, ..block }]))
+        Ok(export(&[ledger.blocks[0].clone(), Block { header: Header { nonce, ..header }, ..block }]))
     };
     let forged = [
         (
@@ -102,18 +102,18 @@ fn forgeries(made: &mut Made) -> Result<()> {
         ),
         ("plain", "a block that is not blinded at level 3", with(None)?),
     ];
-    bank.push(Vec::new(), 1)?;
+    ledger.push(Vec::new(), 1)?;
     for (name, why, text) in
-        forged.into_iter().chain([("idle", "an empty block after the backfill", export(&bank.blocks))])
+        forged.into_iter().chain([("idle", "an empty block after the backfill", export(&ledger.blocks))])
     {
-        let file = made.file(&format!("bad-blinded-{name}.jsonl"), text);
-        made.case(6, why, &["export", &file]);
+        let file = vectors.file(&format!("bad-blinded-{name}.jsonl"), text);
+        vectors.case(6, why, &["export", &file]);
     }
     Ok(())
 }
 
 /// Block 1 leaves holds and a refund behind, block 2 raises the level, and blocks 3 and 4 backfill.
-fn finalized() -> Result<Bank> {
+fn finalized() -> Result<SampleLedger> {
     let mut genesis = super::genesis("pepper")?;
     for number in 0..BACKFILL_PER_BLOCK + 16 {
         genesis.accounts.push(GenesisAccount::new(Account::parse(&format!("c{number}"))?, 0));
@@ -145,9 +145,9 @@ fn finalized() -> Result<Bank> {
         Vec::new(),
         vec![post("post-2", "open")?, request("long", pay(&"\u{1}".repeat(93))?)?, refund("back-2")?, put("put-2")?],
     ];
-    let mut bank = Bank::begin(&genesis)?;
-    (0..).zip(batches).try_for_each(|(number, batch)| bank.push(batch, number))?;
-    Ok(bank)
+    let mut ledger = SampleLedger::begin(&genesis)?;
+    (0..).zip(batches).try_for_each(|(number, batch)| ledger.push(batch, number))?;
+    Ok(ledger)
 }
 
 fn request(id: &str, operation: Operation) -> Result<Request> {

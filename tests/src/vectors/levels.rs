@@ -6,8 +6,8 @@ use raftbank_ledger::{
 };
 use raftbank_proofs::block_json;
 
-use super::Bank;
-use super::files::Made;
+use super::SampleLedger;
+use super::files::Vectors;
 
 pub(super) fn raise(id: &str, level: u32) -> Result<Request> {
     Ok(Request::raise_level(RequestId::parse(id)?, level))
@@ -17,48 +17,48 @@ pub(super) fn export(blocks: &[Block]) -> String {
     blocks.iter().map(|block| format!("{}\n", block_json(block))).collect()
 }
 
-/// The chain with another list of entries in its last block, and hashes that fit it.
-fn ending_with(bank: &Bank, entries: Vec<Entry>) -> Result<String> {
-    let (last, before) = bank.blocks.split_last().context("a block")?;
+/// The export with other entries in its last block, and consistent hashes.
+fn ending_with(ledger: &SampleLedger, entries: Vec<Entry>) -> Result<String> {
+    let (last, before) = ledger.blocks.split_last().context("a block")?;
     let request_count = u32::try_from(entries.len())?;
     let header = Header { request_count, transaction_root: transaction_root(&entries), ..last.header.clone() };
     let nonce = pow::mine(&header, 0, 1 << 20).context("a nonce")?;
     Ok(export(before) + &export(&[Block { header: Header { nonce, ..header }, blinding: None, entries }]))
 }
 
-pub(super) fn all(made: &mut Made) -> Result<()> {
-    let mut bank = Bank::begin(&super::genesis("pepper")?)?;
+pub(super) fn all(vectors: &mut Vectors) -> Result<()> {
+    let mut ledger = SampleLedger::begin(&super::genesis("pepper")?)?;
     let by_user = raise("by-user", 2)?.by(Some(Author::parse("kim")?));
-    bank.push(vec![by_user.clone(), raise("not-first", 2)?], 0)?;
-    bank.push(vec![raise("finalize", 2)?], 1)?;
+    ledger.push(vec![by_user.clone(), raise("not-first", 2)?], 0)?;
+    ledger.push(vec![raise("finalize", 2)?], 1)?;
     let newer = Entry { request: raise("finalize", LEVEL_MAX + 1)?, outcome: Outcome::Committed };
-    let newer = made.file("newer-chain-level.jsonl", ending_with(&bank, vec![newer])?);
-    made.case(2, "a level of a newer version", &["export", &newer]);
+    let newer = vectors.file("newer-chain-level.jsonl", ending_with(&ledger, vec![newer])?);
+    vectors.case(2, "a level of a newer version", &["export", &newer]);
     let forged =
         Entry { request: Request { id: RequestId::parse("finalize")?, ..by_user }, outcome: Outcome::Committed };
-    let forged = made.file("bad-level-author.jsonl", ending_with(&bank, vec![forged])?);
-    made.case(6, "a user's put raises the level", &["export", &forged]);
-    bank.push(vec![raise("again", 2)?], 2)?;
-    let chain = made.file("level-chain.jsonl", export(&bank.blocks));
-    made.case(0, "a chain that is finalized, and puts that do not raise its level", &["export", &chain]);
-    let receipt = bank.receipt(2, 0, 4).to_string();
-    made.checked(0, "the receipt of a finalize", "receipt", "level-receipt.txt", &receipt);
+    let forged = vectors.file("bad-level-author.jsonl", ending_with(&ledger, vec![forged])?);
+    vectors.case(6, "a user's put raises the level", &["export", &forged]);
+    ledger.push(vec![raise("again", 2)?], 2)?;
+    let chain = vectors.file("level-chain.jsonl", export(&ledger.blocks));
+    vectors.case(0, "a chain that is finalized, and puts that do not raise its level", &["export", &chain]);
+    let receipt = ledger.receipt(2, 0, 4).to_string();
+    vectors.checked(0, "the receipt of a finalize", "receipt", "level-receipt.txt", &receipt);
 
     let assets = [("EUR".to_owned(), 2)].into();
     for (name, assets) in [("level-genesis.jsonl", [].into()), ("level-genesis-assets.jsonl", assets)] {
         let genesis = Genesis { level: 2, assets, ..super::genesis("pepper")? };
-        let chain = made.file(name, export(&[genesis.block()?]));
-        made.case(0, "a chain that starts at level 2", &["export", &chain]);
+        let chain = vectors.file(name, export(&[genesis.block()?]));
+        vectors.case(0, "a chain that starts at level 2", &["export", &chain]);
     }
 
-    let first = export(&bank.blocks[..1]);
+    let first = export(&ledger.blocks[..1]);
     for (name, why, old, new) in [
         ("schema", "an export of a newer version", "\"schema\":1", "\"schema\":2"),
         ("header", "a block of a newer version", "\"version\":1", "\"version\":3"),
         ("verb", "a verb of a newer version", "\"verb\":\"open\"", "\"verb\":\"future\""),
     ] {
-        let newer = made.file(&format!("newer-chain-{name}.jsonl"), first.replacen(old, new, 1));
-        made.case(2, why, &["export", &newer]);
+        let newer = vectors.file(&format!("newer-chain-{name}.jsonl"), first.replacen(old, new, 1));
+        vectors.case(2, why, &["export", &newer]);
     }
     for (name, why, old, new) in [
         ("version", "a receipt of a newer version", "receipt v1", "receipt v2"),
@@ -66,9 +66,9 @@ pub(super) fn all(made: &mut Made) -> Result<()> {
         ("outcome", "an outcome of a newer version", "\"committed\"", "\"future\""),
         ("header", "a block of a newer version", "block AAAAA", "block AAAAB"),
     ] {
-        made.checked(2, why, "receipt", &format!("newer-receipt-{name}.txt"), receipt.replacen(old, new, 1));
+        vectors.checked(2, why, "receipt", &format!("newer-receipt-{name}.txt"), receipt.replacen(old, new, 1));
     }
-    let balance = bank.balance("alice", 1, 4)?.to_string().replacen("balance v1", "balance v2", 1);
-    made.checked(2, "a balance proof of a newer version", "balance", "newer-balance-version.txt", balance);
+    let balance = ledger.balance("alice", 1, 4)?.to_string().replacen("balance v1", "balance v2", 1);
+    vectors.checked(2, "a balance proof of a newer version", "balance", "newer-balance-version.txt", balance);
     Ok(())
 }

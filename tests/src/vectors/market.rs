@@ -7,8 +7,8 @@ use raftbank_ledger::{
 };
 use raftbank_proofs::{ReceiptRequest, block_json, entry_json};
 
-use super::Bank;
-use super::files::Made;
+use super::SampleLedger;
+use super::files::Vectors;
 use super::money::{account, eur, genesis, leg, money, open, pay, post, request, reverse};
 
 /// 1970-02-10, so that January can be closed.
@@ -114,22 +114,19 @@ fn controls() -> Result<Vec<Request>> {
     ])
 }
 
-impl Bank {
-    /// A bank whose block 2 has a transaction of close to a megabyte as JSON.
-    ///
-    /// # Errors
-    /// None, if the rules of the bank are as they were.
+impl SampleLedger {
+    /// A ledger whose block 2 has a transaction of close to a megabyte as JSON.
     pub fn with_long_transaction() -> Result<Self> {
-        let mut bank = Self::begin(&Genesis { level: 2, ..genesis()? })?;
+        let mut ledger = Self::begin(&Genesis { level: 2, ..genesis()? })?;
         let memo = "\u{1}".repeat(MEMO_BYTES_MAX);
         let step = || Ok(Step::Transfer(Leg { memo: memo.clone(), ..leg("alice", "shop", "0.01 EUR")? }));
         let payment = |id| transaction(id, (0..STEPS_MAX).map(|_| step()).collect(), &[]);
         let payments = [payment("a")?, payment("b")?, payment("c")?, payment("d")?];
         let steps = payments.iter().map(|payment| refund(payment.id.as_str(), Some(127), None)).collect();
         let refunds = transaction("long", steps, &payments.each_ref())?;
-        bank.push(payments.into(), 0)?;
-        bank.push(vec![refunds], 1)?;
-        Ok(bank)
+        ledger.push(payments.into(), 0)?;
+        ledger.push(vec![refunds], 1)?;
+        Ok(ledger)
     }
 
     /// The receipt of the request with this id, and the request itself if the receipt has only its hash.
@@ -137,36 +134,36 @@ impl Bank {
         let (height, index, entry) =
             self.requests().find(|(_, _, entry)| entry.request.id.as_str() == id).context("a request")?;
         let receipt = self.receipt(height, index, self.blocks.len());
-        let apart = matches!(receipt.request, ReceiptRequest::Leaf(_)).then(|| format!("{}\n", entry_json(entry)));
-        Ok((receipt.to_string(), apart))
+        let detached = matches!(receipt.request, ReceiptRequest::Leaf(_)).then(|| format!("{}\n", entry_json(entry)));
+        Ok((receipt.to_string(), detached))
     }
 }
 
-pub(super) fn all(made: &mut Made) -> Result<()> {
-    let mut bank = Bank::begin(&Genesis { level: 2, ..genesis()? })?;
+pub(super) fn all(vectors: &mut Vectors) -> Result<()> {
+    let mut ledger = SampleLedger::begin(&Genesis { level: 2, ..genesis()? })?;
     for (number, batch) in (0..).zip(payments_and_refunds()?.into_iter().chain([controls()?])) {
-        bank.push_at(batch, number, NOW_MS)?;
+        ledger.push_at(batch, number, NOW_MS)?;
     }
-    made.file(KEYS, bank.keys()?);
-    let chain = made.file("market-chain.jsonl", export(&bank.blocks));
-    made.case(0, "transactions, metadata, freezes and period closes", &["export", &chain]);
-    forged_results(&bank, made)?;
-    below_level(made)?;
-    receipts(&bank, made)
+    vectors.file(KEYS, ledger.keys()?);
+    let chain = vectors.file("market-chain.jsonl", export(&ledger.blocks));
+    vectors.case(0, "transactions, metadata, freezes and period closes", &["export", &chain]);
+    forged_results(&ledger, vectors)?;
+    below_level(vectors)?;
+    receipts(&ledger, vectors)
 }
 
-/// The hashes and the state root fit, so only executing the transaction shows the lie.
-fn forged_results(bank: &Bank, made: &mut Made) -> Result<()> {
+/// The hashes and the state root are consistent, so only executing the transaction exposes the forgery.
+fn forged_results(ledger: &SampleLedger, vectors: &mut Vectors) -> Result<()> {
     let (less, shop) = (money("0.99 EUR")?, account("shop")?);
-    let mut forge = |name: &str, why, id, lie: &dyn Fn(&mut Transaction)| -> Result<()> {
-        let last = bank.altered(id, |request| {
+    let mut forge = |name: &str, why, id, forgery: &dyn Fn(&mut Transaction)| -> Result<()> {
+        let last = ledger.altered(id, |request| {
             if let Operation::Transaction(transaction) = &mut request.operation {
-                lie(transaction);
+                forgery(transaction);
             }
         })?;
-        let text = export(&bank.blocks[..bank.blocks.len() - 1]) + &export(&[last]);
-        let bad = made.file(&format!("bad-market-{name}.jsonl"), text);
-        made.case(6, why, &["export", &bad]);
+        let text = export(&ledger.blocks[..ledger.blocks.len() - 1]) + &export(&[last]);
+        let bad = vectors.file(&format!("bad-market-{name}.jsonl"), text);
+        vectors.case(6, why, &["export", &bad]);
         Ok(())
     };
     forge("effect", "a post records less than it moved", "thawed", &|all| all.effects[0].amount = less)?;
@@ -176,7 +173,7 @@ fn forged_results(bank: &Bank, made: &mut Made) -> Result<()> {
     forge("step", "a refusal of the whole blames a step", "closed", &|all| all.failure = blame(0))
 }
 
-fn below_level(made: &mut Made) -> Result<()> {
+fn below_level(vectors: &mut Vectors) -> Result<()> {
     let tagged = request("rent", "kim", pay("alice", "shop", "1.00 EUR", ""))?.with_metadata(awkward()?)?;
     let quoting = request("back", "kim", reverse(&tagged, Some("1.00 EUR")))?;
     let new = transaction("new", vec![transfer("alice", "shop", "1.00 EUR")], &[])?;
@@ -186,21 +183,21 @@ fn below_level(made: &mut Made) -> Result<()> {
         ("original", "a refund that quotes metadata at level 1", vec![quoting]),
         ("early", "a transaction beside the level record", vec![Request::raise_level(RequestId::parse("up")?, 2), new]),
     ] {
-        let mut bank = Bank::begin(&genesis()?)?;
-        bank.push(batch, 0)?;
-        let bad = made.file(&format!("bad-market-level-{name}.jsonl"), export(&bank.blocks));
-        made.case(6, why, &["export", &bad]);
+        let mut ledger = SampleLedger::begin(&genesis()?)?;
+        ledger.push(batch, 0)?;
+        let bad = vectors.file(&format!("bad-market-level-{name}.jsonl"), export(&ledger.blocks));
+        vectors.case(6, why, &["export", &bad]);
     }
     Ok(())
 }
 
-fn receipts(bank: &Bank, made: &mut Made) -> Result<()> {
+fn receipts(ledger: &SampleLedger, vectors: &mut Vectors) -> Result<()> {
     for id in ["fees", "order", "sale", "short", "taken", "back-rent", "back-rest", "back-many", "freeze", "closed"] {
-        let (receipt, apart) = bank.receipt_of(id)?;
-        let name = made.file(&format!("market-receipt-{id}.txt"), receipt);
-        let apart = apart.map(|request| made.file(&format!("market-request-{id}.json"), request));
-        let apart = apart.iter().flat_map(|file| ["--request", file]);
-        made.case(0, "a receipt", &Vec::from_iter(["receipt", &name, "--keys", KEYS].into_iter().chain(apart)));
+        let (receipt, detached) = ledger.receipt_of(id)?;
+        let name = vectors.file(&format!("market-receipt-{id}.txt"), receipt);
+        let detached = detached.map(|request| vectors.file(&format!("market-request-{id}.json"), request));
+        let detached = detached.iter().flat_map(|file| ["--request", file]);
+        vectors.case(0, "a receipt", &Vec::from_iter(["receipt", &name, "--keys", KEYS].into_iter().chain(detached)));
     }
     // Those after the first two would give the bytes of the genuine entry to a lenient reader.
     for (name, why, id, old, new) in [
@@ -213,8 +210,9 @@ fn receipts(bank: &Bank, made: &mut Made) -> Result<()> {
         ("no-step", "255 for no step", "back-hold", r#""request":"h1""#, r#""request":"h1","step":255"#),
         ("no-failure", "255 for no failure", "again", r#""id":"again""#, r#""failure":{"step":255},"id":"again""#),
     ] {
-        let name = made.file(&format!("bad-market-receipt-{name}.txt"), bank.receipt_of(id)?.0.replacen(old, new, 1));
-        made.case(6, why, &["receipt", &name, "--keys", KEYS]);
+        let name =
+            vectors.file(&format!("bad-market-receipt-{name}.txt"), ledger.receipt_of(id)?.0.replacen(old, new, 1));
+        vectors.case(6, why, &["receipt", &name, "--keys", KEYS]);
     }
     Ok(())
 }

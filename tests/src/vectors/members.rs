@@ -1,30 +1,27 @@
-//! Vectors of a bank whose members change: the chain, the keys file that follows it, and changes that nobody has signed.
+//! Vectors of membership changes: the chain, the keys file that follows it, and unsigned changes.
 
 use anyhow::{Context, Result};
 use raftbank_ledger::{Hash, MemberChange, NodeName, Operation, Request, RequestId};
 use raftbank_proofs::{Keys, SignerKey, VotersProof, block_json, node_key_name};
 
-use super::files::Made;
-use super::{Bank, public};
+use super::files::Vectors;
+use super::{SampleLedger, public};
 
-/// Blocks in the newest head of this chain.
+/// The size of this chain's newest checkpoint.
 const SIZE: usize = 14;
 
 fn request(id: &str, change: MemberChange) -> Result<Request> {
     Ok(Request::new(RequestId::parse(id)?, Operation::Member(change))?)
 }
 
-impl Bank {
-    /// The bank of the other vectors, to which `n4` comes, and which `n1` leaves. With the keys file that follows.
-    ///
-    /// # Errors
-    /// None, if the rules of the bank are as they were.
+impl SampleLedger {
+    /// The base ledger, after `n4` has joined and `n1` has left, and the keys file that follows those changes.
     pub fn with_changes(salt: &str) -> Result<(Self, Keys)> {
-        let mut bank = Self::new(salt)?;
-        let mut keys = bank.keys()?;
+        let mut ledger = Self::new(salt)?;
+        let mut keys = ledger.keys()?;
         let node = |name: &str| NodeName::parse(name);
-        let name = node_key_name(&bank.cluster_id(), &node("n4")?);
-        bank.signers.push(SignerKey::new(&name, raftbank_proofs::KeyKind::Node, &[4; 32])?);
+        let name = node_key_name(&ledger.cluster_id(), &node("n4")?);
+        ledger.signers.push(SignerKey::new(&name, raftbank_proofs::KeyKind::Node, &[4; 32])?);
         let add = |name: &str, seed, votes| {
             Ok::<_, anyhow::Error>(MemberChange::Add { name: node(name)?, key: public(seed), votes })
         };
@@ -36,24 +33,24 @@ impl Bank {
             request("nobody", remove("n7")?)?,
             request("too-early", MemberChange::Signed { note: String::new() })?,
         ];
-        bank.push(first, 9)?;
+        ledger.push(first, 9)?;
         let promoted = vec![
             request("promote-4", MemberChange::Promote { number: 4 })?,
             request("promote-5", MemberChange::Promote { number: 5 })?,
             request("again", MemberChange::Promote { number: 4 })?,
         ];
-        bank.push(promoted, 10)?;
-        keys.follow(bank.sign("signed-4", &[0, 1])?)?;
+        ledger.push(promoted, 10)?;
+        keys.follow(ledger.sign("signed-4", &[0, 1])?)?;
         let changed = vec![
             request("rekey-5", MemberChange::Rekey { name: node("n5")?, key: public(6) })?,
             request("remove-1", remove("n1")?)?,
         ];
-        bank.push(changed, 12)?;
-        keys.follow(bank.sign("signed-1", &[1, 2, 3])?)?;
-        Ok((bank, keys))
+        ledger.push(changed, 12)?;
+        keys.follow(ledger.sign("signed-1", &[1, 2, 3])?)?;
+        Ok((ledger, keys))
     }
 
-    /// Puts onto the chain that these have signed its last block. Returns what that proves.
+    /// Records that these members have signed the last block. Returns the resulting proof of the voters.
     fn sign(&mut self, id: &str, signers: &[usize]) -> Result<VotersProof> {
         let checkpoint = self.signed_by(self.blocks.len(), signers);
         let number = self.blocks.len() as u64;
@@ -62,7 +59,7 @@ impl Bank {
         Ok(proof)
     }
 
-    /// Who votes after the last block.
+    /// Proves the voters after the last block.
     fn voters(&self, checkpoint: raftbank_proofs::Checkpoint) -> Result<VotersProof> {
         let (state, block) = self.states.last().zip(self.blocks.last()).context("a block")?;
         Ok(VotersProof {
@@ -75,46 +72,48 @@ impl Bank {
     }
 }
 
-pub(super) fn all(made: &mut Made) -> Result<()> {
-    let (bank, keys) = Bank::with_changes("pepper")?;
-    let export = |bank: &Bank| bank.blocks.iter().map(|block| format!("{}\n", block_json(block))).collect::<String>();
-    let chain = made.file("members-chain.jsonl", export(&bank));
-    let followed = made.file("members-keys.txt", &keys);
-    let head = made.file("members-checkpoint.txt", bank.signed_by(SIZE, &[2, 3]));
-    made.case(0, "members come and go", &["export", &chain]);
-    made.case(0, "and their head", &["export", &chain, "--checkpoint", &head, "--keys", &followed]);
-    made.case(0, "signed by the members of now", &["checkpoint", &head, "--keys", &followed]);
-    made.case(6, "one of them is new to this file", &["checkpoint", &head, "--keys", "keys.txt"]);
-    made.case(0, "an old receipt stays valid", &["receipt", "receipt-r1.txt", "--keys", &followed]);
-    let old = made.file("bad-members-checkpoint.txt", bank.signed_by(SIZE, &[0, 1]));
-    made.case(6, "signed by one that has left", &["checkpoint", &old, "--keys", &followed]);
-    let text = export(&bank).replacen("\"outcome\":\"key_in_use\"", "\"outcome\":\"committed\"", 1);
-    let bad = made.file("bad-members-chain.jsonl", text);
-    made.case(6, "two members with one key", &["export", &bad]);
+pub(super) fn all(vectors: &mut Vectors) -> Result<()> {
+    let (ledger, keys) = SampleLedger::with_changes("pepper")?;
+    let export = |ledger: &SampleLedger| {
+        ledger.blocks.iter().map(|block| format!("{}\n", block_json(block))).collect::<String>()
+    };
+    let chain = vectors.file("members-chain.jsonl", export(&ledger));
+    let followed = vectors.file("members-keys.txt", &keys);
+    let head = vectors.file("members-checkpoint.txt", ledger.signed_by(SIZE, &[2, 3]));
+    vectors.case(0, "members come and go", &["export", &chain]);
+    vectors.case(0, "and their head", &["export", &chain, "--checkpoint", &head, "--keys", &followed]);
+    vectors.case(0, "signed by the members of now", &["checkpoint", &head, "--keys", &followed]);
+    vectors.case(6, "one of them is new to this file", &["checkpoint", &head, "--keys", "keys.txt"]);
+    vectors.case(0, "an old receipt stays valid", &["receipt", "receipt-r1.txt", "--keys", &followed]);
+    let old = vectors.file("bad-members-checkpoint.txt", ledger.signed_by(SIZE, &[0, 1]));
+    vectors.case(6, "signed by one that has left", &["checkpoint", &old, "--keys", &followed]);
+    let text = export(&ledger).replacen("\"outcome\":\"key_in_use\"", "\"outcome\":\"committed\"", 1);
+    let bad = vectors.file("bad-members-chain.jsonl", text);
+    vectors.case(6, "two members with one key", &["export", &bad]);
 
     let lines: Vec<String> = keys.to_string().lines().map(|line| format!("{line}\n")).collect();
     let (second, first) = (lines.len() - 1, lines.len() - 3);
     let mut swapped = lines.clone();
     swapped.swap(first, second);
-    let bad = made.file("bad-members-keys-order.txt", swapped.concat());
-    made.case(6, "changes in the wrong order", &["checkpoint", &head, "--keys", &bad]);
-    let bad = made.file("bad-members-keys-gap.txt", [&lines[..first], &lines[second..]].concat().concat());
-    made.case(6, "a change that the known members have not signed", &["checkpoint", &head, "--keys", &bad]);
+    let bad = vectors.file("bad-members-keys-order.txt", swapped.concat());
+    vectors.case(6, "changes in the wrong order", &["checkpoint", &head, "--keys", &bad]);
+    let bad = vectors.file("bad-members-keys-gap.txt", [&lines[..first], &lines[second..]].concat().concat());
+    vectors.case(6, "a change that the known members have not signed", &["checkpoint", &head, "--keys", &bad]);
 
-    // The machines are also in another bank, with the same keys.
-    let others = Bank::with_changes("salt")?.1.to_string();
+    // The same keys are also members of another cluster.
+    let others = SampleLedger::with_changes("salt")?.1.to_string();
     let change = others.lines().find(|line| line.starts_with("change ")).context("a change")?;
-    let bad = made.file("bad-members-keys-other.txt", [&lines[..first], &[format!("{change}\n")]].concat().concat());
-    made.case(6, "a change of another bank", &["checkpoint", "checkpoint-9.txt", "--keys", &bad]);
+    let bad = vectors.file("bad-members-keys-other.txt", [&lines[..first], &[format!("{change}\n")]].concat().concat());
+    vectors.case(6, "a change of another bank", &["checkpoint", "checkpoint-9.txt", "--keys", &bad]);
 
-    // The last member goes on alone: nobody has signed that, and the bank is another one.
-    let (mut anew, _) = Bank::with_changes("pepper")?;
+    // A refound: no quorum signs it, and the cluster gets a new identity.
+    let (mut refounded, _) = SampleLedger::with_changes("pepper")?;
     let refound = MemberChange::Refound { number: 2, identity: Hash([7; 32]) };
-    anew.push(
+    refounded.push(
         vec![request("refound", refound)?, request("alone", MemberChange::Remove { name: NodeName::parse("n2")? })?],
         14,
     )?;
-    let chain = made.file("members-refounded-chain.jsonl", export(&anew));
-    made.case(0, "a bank that was founded anew", &["export", &chain]);
+    let chain = vectors.file("members-refounded-chain.jsonl", export(&refounded));
+    vectors.case(0, "a bank that was founded anew", &["export", &chain]);
     Ok(())
 }

@@ -1,6 +1,5 @@
-//! A small chain with everything that can be proven about it: the published test vectors of
-//! `docs/reference/formats.md`, and the files whose every bit the tests flip. Made without chance: the same files each
-//! time.
+//! A small, deterministic chain and its proofs: the published test vectors of `docs/reference/formats.md`, and the
+//! files whose every bit the tests flip.
 
 mod attestations;
 mod blinding;
@@ -25,7 +24,7 @@ use raftbank_proofs::{
 
 pub use files::{Case, File, cases, files, manifest};
 
-/// The public key of a member whose private one consists of this number.
+/// The public key for a private key of 32 times this byte.
 fn public(seed: u8) -> MemberKey {
     MemberKey(SignerKey::new("raftbank", KeyKind::Node, &[seed; 32]).expect("a name").verifier().public())
 }
@@ -34,28 +33,25 @@ fn public(seed: u8) -> MemberKey {
 const WITNESS_TIME_S: u64 = 1_700_000_000;
 
 /// A chain, the keys of its members, and the states between its blocks.
-pub struct Bank {
+pub struct SampleLedger {
     /// All blocks, block 0 first.
     pub blocks: Vec<Block>,
-    /// What each account's proof is after each block.
+    /// The state after each block.
     states: Vec<State>,
-    /// Of the members, in order.
+    /// The members' keys, in order.
     pub signers: Vec<SignerKey>,
     /// A witness.
     pub witness: SignerKey,
 }
 
-impl Bank {
-    /// The bank of the worked example, with another salt if wanted, and eight more blocks.
-    ///
-    /// # Errors
-    /// None, if the rules of the bank are as they were.
+impl SampleLedger {
+    /// The ledger of the worked example with this salt, and eight more blocks.
     pub fn new(salt: &str) -> Result<Self> {
-        let mut bank = Self::begin(&genesis(salt)?)?;
+        let mut ledger = Self::begin(&genesis(salt)?)?;
         for (number, batch) in batches()?.into_iter().enumerate() {
-            bank.push(batch, number as u64)?;
+            ledger.push(batch, number as u64)?;
         }
-        Ok(bank)
+        Ok(ledger)
     }
 
     fn begin(genesis: &Genesis) -> Result<Self> {
@@ -90,18 +86,15 @@ impl Bank {
     }
 
     /// Adds blocks of a few transfers each.
-    ///
-    /// # Errors
-    /// None, if the rules of the bank are as they were.
     pub fn grow(&mut self, blocks: u64) -> Result<()> {
         for block in 0..blocks {
             let batch: Result<Vec<Request>> = (0..1 + block % 7)
-                .map(|place| {
+                .map(|index| {
                     let (from, to) =
-                        (Account::parse("bob")?, Account::parse(&format!("account-{}", (block + place) % 21))?);
+                        (Account::parse("bob")?, Account::parse(&format!("account-{}", (block + index) % 21))?);
                     let amount = Amount::new(1)?.into();
                     let operation = Operation::Transfer { from, to, amount, memo: String::new() };
-                    Ok(Request::new(RequestId::parse(&format!("grow-{block}-{place}"))?, operation)?)
+                    Ok(Request::new(RequestId::parse(&format!("grow-{block}-{index}"))?, operation)?)
                 })
                 .collect();
             self.push(batch?, 8 + block)?;
@@ -115,17 +108,11 @@ impl Bank {
     }
 
     /// The keys of the members.
-    ///
-    /// # Errors
-    /// None.
     pub fn keys(&self) -> Result<Keys> {
         Ok(Keys::new(self.signers.iter().map(SignerKey::verifier).collect())?)
     }
 
     /// The same, and the witness's.
-    ///
-    /// # Errors
-    /// None.
     pub fn keys_with_witness(&self) -> Result<Keys> {
         Ok(Keys::new(self.signers.iter().chain([&self.witness]).map(SignerKey::verifier).collect())?)
     }
@@ -134,7 +121,7 @@ impl Bank {
         self.blocks.iter().map(|block| merkle::leaf_hash(&block.hash().0)).collect()
     }
 
-    /// The head of the first `size` blocks.
+    /// The unsigned checkpoint of the first `size` blocks.
     pub fn head(&self, size: usize) -> Head {
         let mut tree = LogTree::default();
         for block in &self.blocks[..size] {
@@ -174,10 +161,7 @@ impl Bank {
         Receipt::of(&self.blocks[height], index as u32, self.log_proof(height, self.checkpoint(size)))
     }
 
-    /// What an account held after a block.
-    ///
-    /// # Errors
-    /// A name that is none.
+    /// The proof of an account's balance after a block.
     pub fn balance(&self, account: &str, height: usize, size: usize) -> Result<BalanceProof> {
         let account = Account::parse(account)?;
         let (state, StateProof { end, siblings }) = self.states[height].prove(&account);
@@ -190,7 +174,7 @@ impl Bank {
         Ok(BalanceProof { account, state, header, salt, other, siblings, log })
     }
 
-    /// That one head extends another.
+    /// The proof that the checkpoint of size `new` extends that of size `old`.
     pub fn consistency(&self, old: usize, new: usize) -> ConsistencyProof {
         let leaves = self.leaves();
         let read = |level: u8, index: u64| {
@@ -201,7 +185,7 @@ impl Bank {
         ConsistencyProof { old_size: old as u64, hashes, new: self.checkpoint(new) }
     }
 
-    /// All requests with their places.
+    /// All requests with their heights and indexes.
     pub fn requests(&self) -> impl Iterator<Item = (usize, usize, &Entry)> {
         let blocks = self.blocks.iter().enumerate();
         blocks.flat_map(|(height, block)| {
@@ -285,7 +269,7 @@ fn batches() -> Result<Vec<Vec<Request>>> {
         vec![request(transfer("carol", "alice", (1 << 62) + 1, "")?)?],
         vec![request(open(&"z".repeat(64))?)?],
     ];
-    // So many that some subtrees of the state are deep, and the transaction tree is not balanced.
+    // Enough that some subtrees of the state are deep, and the transaction tree is unbalanced.
     for count in 0..21 {
         batches[5].push(request(open(&format!("account-{count}"))?)?);
     }

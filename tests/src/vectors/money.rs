@@ -1,5 +1,5 @@
-//! Vectors of a bank with assets: overdrafts, a closed account, holds that take four eyes, reversals, authors and value
-//! dates, with their refusals; and forgeries whose hashes all fit.
+//! Vectors of a ledger with assets: overdrafts, a closed account, four-eyes holds, refunds, authors and value dates,
+//! with their refusals, and forgeries with consistent hashes.
 
 use anyhow::{Context, Result};
 use raftbank_ledger::{
@@ -9,10 +9,10 @@ use raftbank_ledger::{
 };
 use raftbank_proofs::{Keys, block_json};
 
-use super::Bank;
-use super::files::Made;
+use super::SampleLedger;
+use super::files::Vectors;
 
-/// Blocks in the newest head of this chain.
+/// The size of this chain's newest checkpoint.
 const SIZE: usize = 5;
 
 pub(super) fn eur() -> Result<Asset> {
@@ -23,7 +23,7 @@ pub(super) fn account(name: &str) -> Result<Account> {
     Ok(Account::parse(name)?)
 }
 
-/// Reads `12.50 EUR`.
+/// Parses an amount such as `12.50 EUR`.
 pub(super) fn money(text: &str) -> Result<Money> {
     let (number, code) = text.split_once(' ').unwrap_or((text, ""));
     Money::parse(number, code).map_err(anyhow::Error::msg)
@@ -64,7 +64,7 @@ pub(super) fn reverse(of: &Request, amount: Option<&str>) -> Result<Operation> {
     Ok(Operation::Reverse { original, amount: amount.map(money).transpose()?, memo: "back".to_owned() })
 }
 
-/// Asked by this author, if there is one.
+/// A request by this author; an empty `by` means none.
 pub(super) fn request(id: &str, by: &str, operation: Result<Operation>) -> Result<Request> {
     let by = if by.is_empty() { None } else { Some(Author::parse(by)?) };
     Ok(Request::new(RequestId::parse(id)?, operation?)?.by(by))
@@ -95,7 +95,7 @@ pub(super) fn genesis() -> Result<Genesis> {
     })
 }
 
-/// What the last block holds.
+/// The requests of the last block.
 fn last(rent: &Request, split: &Request, order: &Request) -> Result<Vec<Request>> {
     Ok(vec![
         request("post-same", "kim", post("strict", None))?,
@@ -149,28 +149,22 @@ fn example(verb: Verb, rent: &Request) -> Result<Operation> {
     }
 }
 
-impl Bank {
-    /// A bank at the newest level whose block 2 has one request of each verb, with the verb's name as its id.
-    ///
-    /// # Errors
-    /// None, if the rules of the bank are as they were.
+impl SampleLedger {
+    /// A ledger at the newest level whose block 2 has one request of each verb, with the verb's name as its id.
     pub fn with_every_verb() -> Result<Self> {
-        let mut bank = Self::begin(&Genesis { level: LEVEL_MAX, ..genesis()? })?;
+        let mut ledger = Self::begin(&Genesis { level: LEVEL_MAX, ..genesis()? })?;
         let rent = request("rent", "kim", pay("alice", "shop", "12.50 EUR", "rent"))?;
         // On the second day, so that there is one to close.
         let time_ms = 86_400_000;
-        bank.push_at(vec![rent.clone(), request("order", "kim", hold("shop", "1.00 EUR", false))?], 0, time_ms)?;
+        ledger.push_at(vec![rent.clone(), request("order", "kim", hold("shop", "1.00 EUR", false))?], 0, time_ms)?;
         let requests = Verb::ALL.iter().map(|verb| request(verb.name(), "kim", example(*verb, &rent)));
-        bank.push_at(requests.collect::<Result<_>>()?, 1, time_ms)?;
-        Ok(bank)
+        ledger.push_at(requests.collect::<Result<_>>()?, 1, time_ms)?;
+        Ok(ledger)
     }
 
-    /// A bank with assets, and four blocks after block 0.
-    ///
-    /// # Errors
-    /// None, if the rules of the bank are as they were.
+    /// A ledger with assets, and four blocks after block 0.
     pub fn with_assets() -> Result<Self> {
-        let mut bank = Self::begin(&genesis()?)?;
+        let mut ledger = Self::begin(&genesis()?)?;
         let (gbp, usd) = (Asset::new("GBP", 18)?, Asset::new("USD", 2)?);
         let credit = |name: &str, amount: &str| {
             Ok(Operation::Credit { account: account(name)?, amount: money(amount)?, memo: "cash".to_owned() })
@@ -213,12 +207,12 @@ impl Bank {
         ];
         let last = last(&rent, &split, &order)?;
         for (number, batch) in [accounts, terms, again, last].into_iter().enumerate() {
-            bank.push(batch, number as u64)?;
+            ledger.push(batch, number as u64)?;
         }
-        Ok(bank)
+        Ok(ledger)
     }
 
-    /// The last block with one thing altered in the request with this id, so that all its hashes fit again.
+    /// The last block with the request `id` altered, and its hashes recomputed.
     pub(super) fn altered(&self, id: &str, alter: impl Fn(&mut Request)) -> Result<Block> {
         let mut block = self.blocks.last().context("a block")?.clone();
         let entry = block.entries.iter_mut().find(|entry| entry.request.id.as_str() == id).context("a request")?;
@@ -229,14 +223,14 @@ impl Bank {
     }
 }
 
-pub(super) fn all(made: &mut Made) -> Result<()> {
-    let bank = Bank::with_assets()?;
-    let keys: Keys = bank.keys()?;
-    let keys = made.file("money-keys.txt", keys);
-    let lines: Vec<String> = bank.blocks.iter().map(|block| format!("{}\n", block_json(block))).collect();
-    let chain = made.file("money-chain.jsonl", lines.concat());
-    let head = made.file("money-checkpoint.txt", bank.checkpoint(SIZE));
-    made.case(0, "a bank with assets, and its head", &["export", &chain, "--checkpoint", &head, "--keys", &keys]);
+pub(super) fn all(vectors: &mut Vectors) -> Result<()> {
+    let ledger = SampleLedger::with_assets()?;
+    let keys: Keys = ledger.keys()?;
+    let keys = vectors.file("money-keys.txt", keys);
+    let lines: Vec<String> = ledger.blocks.iter().map(|block| format!("{}\n", block_json(block))).collect();
+    let chain = vectors.file("money-chain.jsonl", lines.concat());
+    let head = vectors.file("money-checkpoint.txt", ledger.checkpoint(SIZE));
+    vectors.case(0, "a bank with assets, and its head", &["export", &chain, "--checkpoint", &head, "--keys", &keys]);
     for (name, why, old, new) in [
         ("decimals", "an amount without all its decimals", "\"amount\":\"12.50\"", "\"amount\":\"12.5\""),
         ("asset", "an amount of another asset", "\"12.50\",\"asset\":\"EUR\"", "\"12.50\",\"asset\":\"USD\""),
@@ -244,12 +238,12 @@ pub(super) fn all(made: &mut Made) -> Result<()> {
         ("day", "a day that there is not", "\"1970-11-30\"", "\"1970-11-31\""),
         ("unlimited", "another spelling of unlimited", "\"unlimited\"", "\"92233720368547758.07\""),
     ] {
-        let bad = made.file(&format!("bad-money-{name}.jsonl"), lines.concat().replacen(old, new, 1));
-        made.case(6, why, &["export", &bad]);
+        let bad = vectors.file(&format!("bad-money-{name}.jsonl"), lines.concat().replacen(old, new, 1));
+        vectors.case(6, why, &["export", &bad]);
     }
     let (kim, one) = (Author::parse("kim")?, Some(money("1.00 EUR")?));
-    let same = bank.altered("post-other", |request| request.by = Some(kim.clone()))?;
-    let more = bank.altered("back-2", |request| {
+    let same = ledger.altered("post-other", |request| request.by = Some(kim.clone()))?;
+    let more = ledger.altered("back-2", |request| {
         if let Operation::Reverse { amount, .. } = &mut request.operation {
             *amount = one;
         }
@@ -258,29 +252,29 @@ pub(super) fn all(made: &mut Made) -> Result<()> {
         [("eyes", "one person makes a hold and posts it", same), ("back", "a reversal refused without a reason", more)]
     {
         let forged = format!("{}\n", block_json(&block));
-        let bad = made.file(&format!("bad-money-{name}.jsonl"), [&lines[..SIZE - 1], &[forged]].concat().concat());
-        made.case(6, why, &["export", &bad]);
+        let bad = vectors.file(&format!("bad-money-{name}.jsonl"), [&lines[..SIZE - 1], &[forged]].concat().concat());
+        vectors.case(6, why, &["export", &bad]);
     }
     for id in ["rent", "gbp", "lower", "close-2", "strict", "back-1", "back-split"] {
-        let found = bank.requests().find(|(_, _, entry)| entry.request.id.as_str() == id);
+        let found = ledger.requests().find(|(_, _, entry)| entry.request.id.as_str() == id);
         let (height, index, _) = found.context("a request")?;
-        let name = made.file(&format!("money-receipt-{id}.txt"), bank.receipt(height, index, SIZE));
-        made.case(0, "a receipt", &["receipt", &name, "--keys", &keys]);
+        let name = vectors.file(&format!("money-receipt-{id}.txt"), ledger.receipt(height, index, SIZE));
+        vectors.case(0, "a receipt", &["receipt", &name, "--keys", &keys]);
     }
     let asked = [("alice", 4), ("shop", 1), ("shop", 2), ("kim", 0), ("world:GBP", 1), ("world:GOLD", 4), ("world", 4)];
     for (account, height) in asked {
         let name = format!("money-balance-{}-{height}.txt", account.replace(':', "-"));
-        let name = made.file(&name, bank.balance(account, height, SIZE)?);
-        made.case(0, "a balance", &["balance", &name, "--keys", &keys]);
+        let name = vectors.file(&name, ledger.balance(account, height, SIZE)?);
+        vectors.case(0, "a balance", &["balance", &name, "--keys", &keys]);
     }
-    let closed = bank.balance("shop", 2, SIZE)?.to_string();
+    let closed = ledger.balance("shop", 2, SIZE)?.to_string();
     for (name, why, old, new) in [
         ("open", "a closed account that is said to be open", "overdraft closed", "overdraft 0.00"),
         ("asset", "a balance of another asset", " EUR\n", " USD\n"),
         ("minus", "another spelling of nothing", "balance 0.00", "balance -0.00"),
     ] {
-        let name = made.file(&format!("bad-money-balance-{name}.txt"), closed.replacen(old, new, 1));
-        made.case(6, why, &["balance", &name, "--keys", &keys]);
+        let name = vectors.file(&format!("bad-money-balance-{name}.txt"), closed.replacen(old, new, 1));
+        vectors.case(6, why, &["balance", &name, "--keys", &keys]);
     }
     Ok(())
 }

@@ -1,5 +1,5 @@
-//! Vectors of linked and pending transfers: the bank of the other vectors with three more blocks, and forgeries of the
-//! last one whose hashes all fit.
+//! Vectors of linked transfers and holds: the base ledger with three more blocks, and forgeries of the last one with
+//! consistent hashes.
 
 use anyhow::{Context, Result};
 use raftbank_ledger::{
@@ -7,12 +7,12 @@ use raftbank_ledger::{
 };
 use raftbank_proofs::block_json;
 
-use super::Bank;
-use super::files::Made;
+use super::SampleLedger;
+use super::files::Vectors;
 
-/// Blocks in the newest head of this chain.
+/// The size of this chain's newest checkpoint.
 const SIZE: usize = 12;
-/// Time of the last block: the pending transfer `hold-1` has expired by then.
+/// The time of the last block, by which `hold-1` has expired.
 const LAST_MS: u64 = 3_000;
 
 fn request(id: &str, operation: Operation) -> Result<Request> {
@@ -33,7 +33,7 @@ fn pending(from: &str, to: &str, amount: u64, timeout_ms: u64) -> Result<Operati
     Ok(Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes: false })
 }
 
-/// All of it if the amount is 0.
+/// Captures the whole hold if `amount` is 0.
 fn post(id: &str, amount: u64) -> Result<Operation> {
     let amount = Amount::new(amount).ok().map(Money::from);
     Ok(Operation::Post { pending: RequestId::parse(id)?, amount, memo: "as held".to_owned() })
@@ -43,7 +43,7 @@ fn void(id: &str) -> Result<Operation> {
     Ok(Operation::Void { pending: RequestId::parse(id)? })
 }
 
-/// What the last block holds.
+/// The requests of the last block.
 fn last() -> Result<Vec<Request>> {
     let requests = [
         ("late", post("hold-1", 0)?),
@@ -54,13 +54,10 @@ fn last() -> Result<Vec<Request>> {
     requests.into_iter().map(|(id, operation)| request(id, operation)).collect()
 }
 
-impl Bank {
-    /// The bank of the other vectors, and three more blocks.
-    ///
-    /// # Errors
-    /// None, if the rules of the bank are as they were.
+impl SampleLedger {
+    /// The base ledger and three more blocks.
     pub fn two_phase() -> Result<Self> {
-        let mut bank = Self::new("pepper")?;
+        let mut ledger = Self::new("pepper")?;
         let first = vec![
             request("hold-1", pending("bob", "carol", 35, 500)?)?,
             request("hold-2", pending("bob", "carol", 11, 500)?)?, // bob has 45
@@ -87,13 +84,13 @@ impl Bank {
             request("void-2", void("hold-6")?)?,
             request("nothing", post("spend", 0)?)?,
         ];
-        bank.push_at(first, 8, 2_008)?;
-        bank.push_at(second, 9, 2_507)?;
-        bank.push_at(last()?, 10, LAST_MS)?;
-        Ok(bank)
+        ledger.push_at(first, 8, 2_008)?;
+        ledger.push_at(second, 9, 2_507)?;
+        ledger.push_at(last()?, 10, LAST_MS)?;
+        Ok(ledger)
     }
 
-    /// The last block as it would be at another time, with the time that it has; all its hashes fit.
+    /// The last block, executed at `executed_ms` but stamped with its real time. Its hashes are consistent.
     fn forged(&self, executed_ms: u64) -> Result<Block> {
         let state = &self.states[SIZE - 2];
         let executed = state.execute(last()?, executed_ms);
@@ -103,14 +100,14 @@ impl Bank {
     }
 }
 
-pub(super) fn all(made: &mut Made) -> Result<()> {
-    let bank = Bank::two_phase()?;
-    let lines: Vec<String> = bank.blocks.iter().map(|block| format!("{}\n", block_json(block))).collect();
-    let chain = made.file("two-phase-chain.jsonl", lines.concat());
-    made.file("two-phase-checkpoint.txt", bank.checkpoint(SIZE));
-    made.case(0, "linked and pending transfers", &["export", &chain]);
+pub(super) fn all(vectors: &mut Vectors) -> Result<()> {
+    let ledger = SampleLedger::two_phase()?;
+    let lines: Vec<String> = ledger.blocks.iter().map(|block| format!("{}\n", block_json(block))).collect();
+    let chain = vectors.file("two-phase-chain.jsonl", lines.concat());
+    vectors.file("two-phase-checkpoint.txt", ledger.checkpoint(SIZE));
+    vectors.case(0, "linked and pending transfers", &["export", &chain]);
     let checked = ["export", &chain, "--checkpoint", "two-phase-checkpoint.txt", "--keys", "keys.txt"];
-    made.case(0, "linked and pending transfers, and their head", &checked);
+    vectors.case(0, "linked and pending transfers, and their head", &checked);
     for (name, why, old, new) in [
         (
             "leg",
@@ -128,30 +125,30 @@ pub(super) fn all(made: &mut Made) -> Result<()> {
         ),
     ] {
         let bad = lines.concat().replacen(old, new, 1);
-        let bad = made.file(&format!("bad-two-phase-{name}.jsonl"), bad);
-        made.case(6, why, &["export", &bad]);
+        let bad = vectors.file(&format!("bad-two-phase-{name}.jsonl"), bad);
+        vectors.case(6, why, &["export", &bad]);
     }
-    // Executed as in the block before: what has expired by this block's time is held still, and moved.
-    let forged = format!("{}\n", block_json(&bank.forged(0)?));
-    let bad = made.file("bad-two-phase-expiry.jsonl", [&lines[..SIZE - 1], &[forged]].concat().concat());
-    made.case(6, "money is moved after its time", &["export", &bad]);
-    // The same without the last requests: `hold-1` expires, and then there is nothing to do.
-    let mut idle = Bank::two_phase()?;
+    // Executed at the previous block's time, so an expired hold is still captured.
+    let forged = format!("{}\n", block_json(&ledger.forged(0)?));
+    let bad = vectors.file("bad-two-phase-expiry.jsonl", [&lines[..SIZE - 1], &[forged]].concat().concat());
+    vectors.case(6, "money is moved after its time", &["export", &bad]);
+    // The same without the last requests: `hold-1` expires in one empty block, and the next does nothing.
+    let mut idle = SampleLedger::two_phase()?;
     idle.blocks.truncate(SIZE - 1);
     idle.states.truncate(SIZE - 1);
     for number in [10, 11] {
         idle.push_at(Vec::new(), number, LAST_MS)?;
     }
     let idle: Vec<String> = idle.blocks.iter().map(|block| format!("{}\n", block_json(block))).collect();
-    let good = made.file("two-phase-idle-chain.jsonl", idle[..SIZE].concat());
-    made.case(0, "a block without requests, in which something expires", &["export", &good]);
-    let bad = made.file("bad-two-phase-idle.jsonl", idle.concat());
-    made.case(6, "a block that does nothing", &["export", &bad]);
+    let good = vectors.file("two-phase-idle-chain.jsonl", idle[..SIZE].concat());
+    vectors.case(0, "a block without requests, in which something expires", &["export", &good]);
+    let bad = vectors.file("bad-two-phase-idle.jsonl", idle.concat());
+    vectors.case(6, "a block that does nothing", &["export", &bad]);
     for id in ["hold-1", "hold-3", "both", "none", "part", "void", "late"] {
-        let found = bank.requests().find(|(_, _, entry)| entry.request.id.as_str() == id);
+        let found = ledger.requests().find(|(_, _, entry)| entry.request.id.as_str() == id);
         let (height, index, _) = found.context("a request")?;
-        let receipt = bank.receipt(height, index, SIZE);
-        made.checked(0, "a receipt", "receipt", &format!("two-phase-receipt-{id}.txt"), receipt);
+        let receipt = ledger.receipt(height, index, SIZE);
+        vectors.checked(0, "a receipt", "receipt", &format!("two-phase-receipt-{id}.txt"), receipt);
     }
     Ok(())
 }

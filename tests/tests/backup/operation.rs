@@ -1,4 +1,4 @@
-//! An operator's routine and slips: off-site copies, mistyped commands, verification, root, and closed pipes.
+//! Backup operations: off-site copies, mistyped commands, verification, root, and closed pipes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -93,7 +93,7 @@ async fn the_guides_commands_keep_every_off_site_backup() {
 }
 
 #[tokio::test]
-async fn slips_are_refused_and_a_failed_verification_is_reported() {
+async fn mistyped_commands_are_refused_and_failed_verification_is_reported() {
     let (cluster, ctl) = single_node().await;
     for word in ["verfiy", "list", "status"] {
         assert!(fails(&ctl, 2, &format!("backup {word}")).1.contains(&format!("./{word}")));
@@ -169,9 +169,9 @@ async fn root_does_not_block_the_owner_of_the_directory() {
         [("a", "chown -R 0 bk/000001; chmod 700 bk/000001"), ("b", "mkdir bk/partial; >bk/partial/writing")]
     {
         shell(&ctl, leave);
-        let (code, said) = as_user(id);
-        assert_eq!(code, 2, "{said}");
-        let repair = said.split('`').nth(1).unwrap();
+        let (code, printed) = as_user(id);
+        assert_eq!(code, 2, "{printed}");
+        let repair = printed.split('`').nth(1).unwrap();
         assert_eq!(repair, format!("chown -R {USER} {}/", dir.display()));
         shell(&ctl, repair);
         assert_eq!(as_user(&format!("{id}-again")).0, 0);

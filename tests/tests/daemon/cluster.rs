@@ -1,4 +1,4 @@
-//! Three real nodes: transfers, streams, clean stops, and a lost disk.
+//! Three nodes: transfers, streams, clean stops and a lost disk.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use super::fixture::{Fixture, assert_exit, text, transfer, write};
 
 #[tokio::test]
-async fn a_transfer_is_there_everywhere_and_after_a_clean_stop() {
+async fn transfer_replicates_and_survives_a_clean_restart() {
     let mut cluster = Fixture::running(3).await;
     let leader = cluster.leader().await.unwrap();
     let follower = (leader + 1) % 3;
@@ -32,14 +32,14 @@ async fn a_transfer_is_there_everywhere_and_after_a_clean_stop() {
     for number in 0..3 {
         cluster.stop(number).await;
         let mut verify = cluster.command(number);
-        let output = verify.args(["-o", "json", "--verify"]).arg(cluster.data(number)).output().expect("run");
+        let output = verify.args(["-o", "json", "--verify"]).arg(cluster.data(number)).output().unwrap();
         assert!(output.status.success(), "{}", text(&output));
-        let object: serde_json::Value = serde_json::from_slice(&output.stdout).expect("JSON");
+        let object: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
         assert_eq!((&object["ok"], &object["height"], &object["blocks"]), (&true.into(), &1.into(), &2.into()));
     }
     (0..3).for_each(|number| cluster.start(number));
     assert_eq!(cluster.balance(1, "bob").await, 30);
-    // The same id again: the first outcome, at its first place.
+    // A retry returns the original outcome and position.
     let again = cluster.write(2, "t-1", transfer("alice", "bob", 30)).await;
     assert!(matches!(again, NodeReply::Written(Written { height: 1, index: 0, duplicate: true, .. })), "{again:?}");
     assert_eq!(cluster.balance(0, "bob").await, 30);
@@ -47,7 +47,7 @@ async fn a_transfer_is_there_everywhere_and_after_a_clean_stop() {
     events_and_blocks_are_streamed(&cluster).await;
 }
 
-/// Of five more transfers.
+/// Streams the events and blocks of five more transfers.
 async fn events_and_blocks_are_streamed(cluster: &Fixture) {
     let client = cluster.connect(0).await;
     let mut events = client.stream(&NodeRequest::Watch(Interest::Balances)).await;
@@ -73,11 +73,11 @@ async fn events_and_blocks_are_streamed(cluster: &Fixture) {
         match item {
             NodeReply::Block { bytes } => {
                 let block = Block::decode(&bytes).expect("canonical");
-                assert!(previous.is_none_or(|previous| previous == block.header.previous), "the chain is one");
+                assert!(previous.is_none_or(|previous| previous == block.header.previous), "the blocks are linked");
                 previous = Some(block.hash());
                 count += 1;
             }
-            NodeReply::End { count: said } => assert_eq!(said, count),
+            NodeReply::End { count: printed } => assert_eq!(printed, count),
             other => panic!("not a block: {other:?}"),
         }
     }
@@ -94,13 +94,13 @@ async fn events_and_blocks_are_streamed(cluster: &Fixture) {
 }
 
 #[tokio::test]
-async fn a_member_that_lost_its_disk_is_let_in_again_and_counts() {
+async fn member_rejoins_after_disk_loss_and_votes() {
     let mut cluster = Fixture::running(3).await;
     cluster.pay(0, "r-1").await;
     cluster.kill_node(2).unwrap();
-    std::fs::remove_dir_all(cluster.data(2)).expect("removed");
+    std::fs::remove_dir_all(cluster.data(2)).unwrap();
 
-    // A missing folder is no fresh start.
+    // A node without a data directory must not start as if it were new.
     assert_exit(&cluster.output(2, &[]), 2, &["--init", "--join"]);
     assert_exit(&cluster.output(2, &["--key"]), 0, &[&format!("n3 = \"{}\"", members::public(3))]);
     cluster.admit(2, 0).await.unwrap();
@@ -111,14 +111,14 @@ async fn a_member_that_lost_its_disk_is_let_in_again_and_counts() {
     })
     .await;
     cluster.converged().await.unwrap();
-    // It counts: with one of the others gone it is half of the majority.
+    // With another node down, the quorum needs its vote.
     cluster.kill_node(0).unwrap();
     cluster.pay(2, "r-2").await;
     assert_eq!(cluster.balance(2, "bob").await, 2);
 }
 
 #[tokio::test]
-async fn leaders_that_are_terminated_one_after_the_other_fail_no_request() {
+async fn rolling_leader_restarts_fail_no_request() {
     let mut cluster = Fixture::new(3).await;
     for number in 0..3 {
         // The leader must still lead when it is stopped, even on a busy machine.
@@ -128,20 +128,20 @@ async fn leaders_that_are_terminated_one_after_the_other_fail_no_request() {
     for round in 0..3 {
         let leader = cluster.leader().await.unwrap();
         let client = cluster.connect((leader + 1) % 3).await;
-        let answered = Arc::new(AtomicUsize::new(0));
-        let count = Arc::clone(&answered);
+        let acknowledged = Arc::new(AtomicUsize::new(0));
+        let count = Arc::clone(&acknowledged);
         let writer = tokio::spawn(async move {
             for number in 0.. {
                 let reply =
                     write(&client, &format!("r-{round}-{number}"), transfer("alice", "bob", 1), POLL_TIMEOUT).await;
-                // Alice may have nothing left; that is an answer of the bank as good as the other.
+                // Alice may run out of funds; a refusal is a valid response too.
                 assert!(matches!(reply, Ok(NodeReply::Written(_))), "write {number}: {reply:?}");
                 count.store(number + 1, Ordering::Relaxed);
             }
         });
         let more = async |writes: usize| {
-            let enough = answered.load(Ordering::Relaxed) + writes;
-            until("more writes", async || (answered.load(Ordering::Relaxed) >= enough).then_some(())).await;
+            let enough = acknowledged.load(Ordering::Relaxed) + writes;
+            until("more writes", async || (acknowledged.load(Ordering::Relaxed) >= enough).then_some(())).await;
         };
         more(50).await;
         cluster.stop(leader).await;

@@ -1,5 +1,5 @@
-//! Disks that are full, read-only or broken, at the start and under a running node: it always ends with 7 and a sentence
-//! that says so, nothing is ever taken for damage, and once the disk is well all that was acknowledged is there.
+//! Full, read-only and failing disks, at startup and at run time. The node exits with 7 and names the cause, never
+//! reports corruption, and has every acknowledged write once the disk is repaired.
 
 use std::fs;
 use std::path::Path;
@@ -9,24 +9,24 @@ use std::time::{Duration, Instant};
 use raftbank_tests::wait::until;
 
 use super::fixture::{Fixture, assert_exit};
-use super::mount::{Disk, Kind, skipped};
+use super::mount::{Disk, FileSystem, skipped};
 
-/// Each start while the disk is out of order.
+/// Restarts while the disk is still faulty.
 const STARTS: usize = 4;
 
-/// A bank of one node whose data folder is to be on this disk; none if this machine lets no disk be made.
-async fn cluster_on(kind: Kind, bytes: u64) -> Option<(Fixture, Disk)> {
+/// A single node whose data directory will be on a new disk. `None` if this machine cannot mount one.
+async fn cluster_on(kind: FileSystem, bytes: u64) -> Option<(Fixture, Disk)> {
     if skipped() {
         return None;
     }
     let cluster = Fixture::new(1).await;
     let mount = cluster.file("disk");
-    let disk = Disk::make(kind, cluster.dir(), &mount, bytes);
+    let disk = Disk::create(kind, cluster.dir(), &mount, bytes);
     move_data(&cluster, &mount);
     Some((cluster, disk))
 }
 
-/// Gives the node a data folder on this disk.
+/// Points the node's data directory at this mount.
 fn move_data(cluster: &Fixture, mount: &Path) {
     cluster.reconfigure(0, &format!("{:?}", cluster.data(0)), &format!("{:?}", mount.join("n1")));
 }
@@ -35,7 +35,7 @@ fn init(cluster: &Fixture) {
     assert_exit(&cluster.output(0, &["--init"]), 0, &[]);
 }
 
-/// The node has ended with 7 and said why, and where.
+/// Asserts that the node exits with 7, and names the cause and the path.
 async fn assert_exit_7(cluster: &mut Fixture, disk: &Disk, word: &str) {
     let code = cluster.exit_code(0).await;
     let log = cluster.log(0);
@@ -46,10 +46,10 @@ async fn assert_exit_7(cluster: &mut Fixture, disk: &Disk, word: &str) {
     assert!(!disk.mount.join("n1/corrupt").exists(), "{log}");
 }
 
-async fn full(kind: Kind) {
+async fn full(kind: FileSystem) {
     let Some((mut cluster, disk)) = cluster_on(kind, 136 << 20).await else { return };
     init(&cluster);
-    // Removing it makes room for the copy of the log that a start works on.
+    // Removing this file later makes room for the copy of the log that startup works on.
     disk.ballast("ballast", 88 << 20);
     cluster.start(0);
     let mut acknowledged = cluster.write_until_failure("a", 2_000).await;
@@ -58,8 +58,8 @@ async fn full(kind: Kind) {
     disk.fill("rest");
     for round in 0..STARTS {
         cluster.start(0);
-        // What little still fits may be served; nothing of it may be lost.
-        if kind == Kind::Ext4 && cluster.serves_or_exits(0).await {
+        // A few writes may still fit; none of them may be lost.
+        if kind == FileSystem::Ext4 && cluster.serves_or_exits(0).await {
             acknowledged.extend(cluster.write_until_failure(&format!("b{round}"), 2_000).await);
         }
         assert_exit_7(&mut cluster, &disk, "the disk is full").await;
@@ -74,19 +74,18 @@ async fn full(kind: Kind) {
 }
 
 #[tokio::test]
-async fn a_full_tmpfs_ends_the_node_with_7_until_there_is_space() {
-    full(Kind::Tmpfs).await;
+async fn full_tmpfs_exits_with_7_until_space_is_freed() {
+    full(FileSystem::Tmpfs).await;
 }
 
 #[tokio::test]
-async fn a_full_ext4_ends_the_node_with_7_until_there_is_space() {
-    full(Kind::Ext4).await;
+async fn full_ext4_exits_with_7_until_space_is_freed() {
+    full(FileSystem::Ext4).await;
 }
 
-/// The same without root: files that may not grow beyond some 50 MiB. Ignored, the signal of that limit becomes an error
-/// of the write.
+/// The same without root, through a file size limit of 48 MiB. With SIGXFSZ ignored, the write fails instead.
 #[tokio::test]
-async fn a_file_that_cannot_grow_ends_the_node_with_7() {
+async fn file_size_limit_exits_with_7() {
     let mut cluster = Fixture::new(1).await;
     cluster.spawn(0, cluster.command_within(0, "trap '' XFSZ; ulimit -f 98304; exec \"$@\""));
     let acknowledged = cluster.write_until_failure("p", 2_000).await;
@@ -97,13 +96,13 @@ async fn a_file_that_cannot_grow_ends_the_node_with_7() {
 }
 
 #[tokio::test]
-async fn a_file_system_that_becomes_read_only_ends_the_node_with_7() {
-    let Some((mut cluster, disk)) = cluster_on(Kind::Ext4, 64 << 20).await else { return };
+async fn read_only_file_system_exits_with_7() {
+    let Some((mut cluster, disk)) = cluster_on(FileSystem::Ext4, 64 << 20).await else { return };
     init(&cluster);
     cluster.start(0);
     let mut acknowledged = cluster.write_until_failure("a", 20).await;
     assert_eq!(acknowledged.len(), 20);
-    // What the kernel does when it meets an error.
+    // This is what the kernel does after an I/O error.
     disk.remount("abort");
     acknowledged.extend(cluster.write_until_failure("b", 20).await);
     assert_eq!(cluster.exit_code(0).await, 7, "{}", cluster.log(0));
@@ -116,7 +115,7 @@ async fn a_file_system_that_becomes_read_only_ends_the_node_with_7() {
     cluster.assert_none_lost(&acknowledged).await;
     cluster.stop(0).await;
 
-    // Mounted so by hand, before the start.
+    // Remounted by an operator before startup.
     disk.remount("ro");
     cluster.start(0);
     assert_exit_7(&mut cluster, &disk, "read-only").await;
@@ -126,36 +125,36 @@ async fn a_file_system_that_becomes_read_only_ends_the_node_with_7() {
 }
 
 #[tokio::test]
-async fn a_device_that_fails_ends_the_node_with_7() {
+async fn failing_device_exits_with_7() {
     if skipped() {
         return;
     }
     let mut cluster = Fixture::new(1).await;
-    // A disk whose own store is full: each write to the device itself fails.
-    let below = Disk::make(Kind::Tmpfs, cluster.dir(), &cluster.file("below"), 24 << 20);
-    let disk = Disk::make(Kind::Ext4, &below.mount, &cluster.file("disk"), 200 << 20);
+    // The image's backing file system fills up, so writes to the device itself fail.
+    let backing = Disk::create(FileSystem::Tmpfs, cluster.dir(), &cluster.file("below"), 24 << 20);
+    let disk = Disk::create(FileSystem::Ext4, &backing.mount, &cluster.file("disk"), 200 << 20);
     move_data(&cluster, &disk.mount);
     init(&cluster);
     cluster.start(0);
     let acknowledged = cluster.write_until_failure("a", 2_000).await;
     assert_eq!(cluster.exit_code(0).await, 7, "{}", cluster.log(0));
     assert!(!disk.mount.join("n1/corrupt").exists(), "{}", cluster.log(0));
-    below.remount("size=400m");
+    backing.remount("size=400m");
     disk.repair().await;
     cluster.start(0);
     cluster.assert_none_lost(&acknowledged).await;
 }
 
 #[tokio::test]
-async fn a_folder_is_not_made_on_a_full_or_read_only_disk_and_is_made_afterwards() {
-    for kind in [Kind::Tmpfs, Kind::Ext4] {
+async fn init_fails_on_a_full_or_read_only_disk_and_can_be_retried() {
+    for kind in [FileSystem::Tmpfs, FileSystem::Ext4] {
         let Some((mut cluster, disk)) = cluster_on(kind, 24 << 20).await else { return };
         disk.remount("ro");
         assert_exit(&cluster.output(0, &["--init"]), 7, &["read-only", "disk"]);
         disk.remount("rw");
         disk.fill("rest");
         assert_exit(&cluster.output(0, &["--init"]), 7, &["the disk is full"]);
-        // Ever a little more space: the making ends at another step each time.
+        // With a little more space each time, initialization fails at a later step.
         for kib in [4, 8, 16, 32, 64, 128] {
             disk.remove("rest");
             disk.ballast("space", kib << 10);
@@ -180,11 +179,11 @@ async fn a_folder_is_not_made_on_a_full_or_read_only_disk_and_is_made_afterwards
 }
 
 #[tokio::test]
-async fn a_disk_without_inodes_is_not_called_full() {
-    let Some((mut cluster, disk)) = cluster_on(Kind::Tmpfs, 64 << 20).await else { return };
+async fn inode_exhaustion_is_not_reported_as_a_full_disk() {
+    let Some((mut cluster, disk)) = cluster_on(FileSystem::Tmpfs, 64 << 20).await else { return };
     disk.remount("nr_inodes=5");
-    let said = assert_exit(&cluster.output(0, &["--init"]), 7, &["no inodes left", "df -i"]);
-    assert!(!said.contains("is full"), "{said}");
+    let printed = assert_exit(&cluster.output(0, &["--init"]), 7, &["no inodes left", "df -i"]);
+    assert!(!printed.contains("is full"), "{printed}");
     disk.remount("nr_inodes=500");
     init(&cluster);
     cluster.start(0);
@@ -194,18 +193,18 @@ async fn a_disk_without_inodes_is_not_called_full() {
 
 /// Each start gets one more inode or descriptor than the one before, and so fails at a later step.
 #[tokio::test]
-async fn a_rebuild_without_inodes_or_descriptors_ends_with_7_and_the_right_advice() {
-    let Some((mut cluster, disk)) = cluster_on(Kind::Tmpfs, 256 << 20).await else { return };
+async fn rebuild_without_inodes_or_descriptors_exits_with_7_and_names_the_limit() {
+    let Some((mut cluster, disk)) = cluster_on(FileSystem::Tmpfs, 256 << 20).await else { return };
     cluster.reconfigure(0, "[relay]", "[storage]\nflush_requests = 8\nrange_bytes = 100000\n[relay]");
     init(&cluster);
     cluster.start(0);
     let acknowledged = cluster.write_until_failure("a", 3).await;
     cluster.stop(0).await;
     let index = disk.mount.join("n1/index");
-    fs::remove_dir_all(&index).expect("removed");
-    let figures = rustix::fs::statvfs(&disk.mount).expect("a file system");
+    fs::remove_dir_all(&index).unwrap();
+    let stats = rustix::fs::statvfs(&disk.mount).expect("a file system");
     for free in 0..20 {
-        disk.remount(&format!("nr_inodes={}", figures.f_files - figures.f_ffree + free));
+        disk.remount(&format!("nr_inodes={}", stats.f_files - stats.f_ffree + free));
         cluster.start(0);
         assert_exit_7(&mut cluster, &disk, "no inodes left").await;
         let _ = fs::remove_dir_all(&index);
@@ -220,9 +219,9 @@ async fn a_rebuild_without_inodes_or_descriptors_ends_with_7_and_the_right_advic
     cluster.stop(0).await;
 }
 
-/// One write to sled's file fails on a thread of sled while the node waits for it.
+/// A write to sled's file fails on a background thread while the node waits for it.
 #[tokio::test]
-async fn a_write_that_fails_late_ends_the_node_with_7_at_once() {
+async fn failed_background_write_exits_with_7_promptly() {
     let traces = |command: &mut Command| command.output().is_ok_and(|output| output.status.success());
     if !traces(Command::new("strace").args(["-qq", "-o", "/dev/null", "true"])) {
         return raftbank_codec::skipped("strace may not trace here");
@@ -244,16 +243,19 @@ async fn a_write_that_fails_late_ends_the_node_with_7_at_once() {
         until("a tracer of all threads", async || is_traced(&pid).then_some(())).await;
         let started = Instant::now();
         if round % 2 == 1 {
-            // Once nothing else is to be done the node writes the state, in one batch: that is what sled wakes nobody for.
+            // An idle node writes its state in one batch, and sled wakes no waiter if that write fails.
             let wait = Duration::from_secs(5);
-            until("the end, or enough", async || (is_over(&pid) || started.elapsed() > wait).then_some(())).await;
+            until("the node to exit or stay idle", async || {
+                (is_zombie(&pid) || started.elapsed() > wait).then_some(())
+            })
+            .await;
         }
-        let answered =
-            if is_over(&pid) { Vec::new() } else { cluster.write_until_failure(&format!("b{round}"), 5).await };
+        let responded =
+            if is_zombie(&pid) { Vec::new() } else { cluster.write_until_failure(&format!("b{round}"), 5).await };
         assert_eq!(cluster.exit_code(0).await, 7, "{}", cluster.log(0));
         let took = started.elapsed();
-        tracer.wait().expect("it ends with the node");
-        assert!(answered.is_empty(), "acknowledged after a write had failed: {answered:?}");
+        tracer.wait().expect("strace exits with the node");
+        assert!(responded.is_empty(), "acknowledged after a write had failed: {responded:?}");
         let log = cluster.log(0);
         let last = log.lines().rfind(|line| line.contains("exit_code")).unwrap_or_default();
         assert!(last.contains("Input/output error") && last.contains("the disk failed"), "{last}");
@@ -264,12 +266,12 @@ async fn a_write_that_fails_late_ends_the_node_with_7_at_once() {
     cluster.stop(0).await;
 }
 
-/// The process has ended, and nobody has asked for its exit code yet.
-fn is_over(pid: &str) -> bool {
+/// Whether the process has exited but has not been reaped.
+fn is_zombie(pid: &str) -> bool {
     fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|line| line.is_empty())
 }
 
-/// Somebody traces all threads of a process.
+/// Whether every thread of the process is being traced.
 fn is_traced(pid: &str) -> bool {
     let is_traced = |task: std::io::Result<fs::DirEntry>| {
         let status = task.and_then(|task| fs::read_to_string(task.path().join("status"))).unwrap_or_default();

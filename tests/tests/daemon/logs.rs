@@ -1,4 +1,4 @@
-//! What a node's log costs its clients, and what it says when something of the machine is used up or another user's.
+//! Logging never delays a response, and exhausted descriptors and wrong ownership get clear messages.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -11,42 +11,42 @@ use raftbank_wire::client::{ClientError, NodeConnection};
 
 use super::fixture::{Fixture, assert_exit, transfer, write};
 
-/// Long enough for an answer, if there will be one.
-const ANSWER: Duration = Duration::from_secs(3);
-/// Files that a node may open in the test of that limit: it needs some twenty for itself.
+/// Long enough for a response from a node that is not blocked.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
+/// The descriptor limit under test. A node needs about twenty for itself.
 const FILES_MAX: usize = 64;
 
 #[tokio::test]
-async fn a_payment_is_answered_before_it_is_logged() {
+async fn payment_is_acknowledged_before_it_is_logged() {
     let mut cluster = Fixture::new(1).await;
     let mut command = cluster.command(0);
     command.env("RAFTBANKD_LOG__LEVEL", "debug").stderr(Stdio::piped());
     let mut node = Process::spawn(&mut command).unwrap();
-    // Nobody reads what is logged: once the pipe is full, the node hangs in the middle of it.
+    // Nothing reads the pipe, so the node blocks in a log write once it is full.
     let _unread = node.stderr.take();
     let client = cluster.connect(0).await;
-    let mut answered = 0;
+    let mut acknowledged = 0;
     loop {
-        match write(&client, &format!("a-{answered}"), transfer("bob2", "bob", 1), ANSWER).await {
-            Ok(NodeReply::Written(Written { height, .. })) => answered = height,
+        match write(&client, &format!("a-{acknowledged}"), transfer("bob2", "bob", 1), RESPONSE_TIMEOUT).await {
+            Ok(NodeReply::Written(Written { height, .. })) => acknowledged = height,
             Ok(other) => panic!("{other:?}"),
             Err(_) => break,
         }
-        assert!(answered < 5_000, "the log never hung");
+        assert!(acknowledged < 5_000, "the log never hung");
     }
     drop(node);
-    // The one that was not answered was not even begun.
+    // The request that got no response was never executed.
     cluster.start(0);
     cluster.leader().await.unwrap();
-    assert_eq!(cluster.wait_for_status(0).await.height, answered);
+    assert_eq!(cluster.wait_for_status(0).await.height, acknowledged);
 }
 
 #[tokio::test]
-async fn a_client_without_a_descriptor_for_it_is_told_so_and_the_log_says_it_once() {
+async fn descriptor_exhaustion_is_reported_to_clients_and_logged_once() {
     let mut cluster = Fixture::new(1).await;
     cluster.spawn(0, cluster.command_within(0, &format!("ulimit -n {FILES_MAX}; exec \"$@\"")));
     let mut clients = vec![cluster.connect(0).await];
-    let why = loop {
+    let reason = loop {
         match NodeConnection::connect(cluster.socket(0), POLL_TIMEOUT).await {
             Ok(client) => clients.push(client),
             Err(ClientError::Refused { message, .. }) => break message,
@@ -54,12 +54,12 @@ async fn a_client_without_a_descriptor_for_it_is_told_so_and_the_log_says_it_onc
         }
         assert!(clients.len() < FILES_MAX, "there is a limit");
     };
-    assert!(why.contains("Too many open files") && why.contains("LimitNOFILE="), "{why}");
+    assert!(reason.contains("Too many open files") && reason.contains("LimitNOFILE="), "{reason}");
     for _ in 0..20 {
         let refused = NodeConnection::connect(cluster.socket(0), POLL_TIMEOUT).await.expect_err("no room");
-        assert!(matches!(&refused, ClientError::Refused { message, .. } if *message == why), "{refused:?}");
+        assert!(matches!(&refused, ClientError::Refused { message, .. } if *message == reason), "{refused:?}");
     }
-    // The others are served, and the next one as soon as there is room.
+    // Connected clients are still served, and new ones as soon as a descriptor is free.
     let reply = clients[0].call(&NodeRequest::Status, POLL_TIMEOUT).await;
     assert!(matches!(reply, Ok(NodeReply::Status(_))), "{reply:?}");
     clients.clear();
@@ -71,24 +71,24 @@ async fn a_client_without_a_descriptor_for_it_is_told_so_and_the_log_says_it_onc
 }
 
 #[tokio::test]
-async fn a_folder_of_another_user_is_no_matter_of_the_disk() {
+async fn foreign_data_directory_is_not_reported_as_a_disk_failure() {
     let cluster = Fixture::new(1).await;
     let root = Command::new("id").arg("-u").output().is_ok_and(|output| output.stdout == b"0\n");
     if !root {
         return raftbank_codec::skipped("only root can run a node as another user");
     }
     let chmod = |mode: &str, path: &Path| {
-        assert!(Command::new("chmod").args(["-R", mode]).arg(path).status().expect("run").success());
+        assert!(Command::new("chmod").args(["-R", mode]).arg(path).status().unwrap().success());
     };
     chmod("a+rX", cluster.dir());
-    // By its descriptor: that user need not be able to go where the program is.
+    // Executed through a descriptor, because that user may be unable to reach the build directory.
     let node = "exec 9<\"$1\"; shift; exec setpriv --reuid=65534 --regid=65534 --clear-groups /proc/self/fd/9 \"$@\"";
     let folder = cluster.data(0).display().to_string();
     for closed in [false, true] {
         if closed {
             chmod("go-rwx", &cluster.data(0));
         }
-        let output = cluster.command_within(0, node).output().expect("run");
+        let output = cluster.command_within(0, node).output().unwrap();
         assert_exit(&output, 2, &["chown -R ", &folder, "this is not a disk failure"]);
     }
 }

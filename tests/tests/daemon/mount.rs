@@ -1,4 +1,4 @@
-//! Disks of a test's own, to be filled, made read-only and broken. They need root.
+//! Small file systems to fill, remount read-only and break. They need root.
 
 use std::fs::{self, File};
 use std::io::Write;
@@ -7,41 +7,41 @@ use std::process::Command;
 
 use raftbank_tests::wait::until;
 
-/// What a disk is made of.
+/// The type of file system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum FileSystem {
     /// In memory; a write to a full one fails at once.
     Tmpfs,
-    /// A file system in a file; a full one still has some places for small writes.
+    /// On a loop device; a full one still accepts a few small writes.
     Ext4,
 }
 
 /// A small file system, mounted until this is dropped.
 pub struct Disk {
-    kind: Kind,
+    kind: FileSystem,
     pub mount: PathBuf,
     image: PathBuf,
     bytes: u64,
 }
 
-/// True if this machine lets no disk be made; says why.
+/// Reports a skip and returns true if this machine cannot mount a disk.
 pub fn skipped() -> bool {
-    let dir = tempfile::tempdir().expect("a temporary folder");
-    let made = Disk::try_make(Kind::Ext4, dir.path(), &dir.path().join("m"), 8 << 20);
-    made.map_err(|obstacle| raftbank_codec::skipped(format!("no disk can be made here: {obstacle}"))).is_err()
+    let dir = tempfile::tempdir().unwrap();
+    let made = Disk::try_create(FileSystem::Ext4, dir.path(), &dir.path().join("m"), 8 << 20);
+    made.map_err(|error| raftbank_codec::skipped(format!("cannot mount a disk: {error}"))).is_err()
 }
 
 impl Disk {
-    /// Makes and mounts one. `beside` is where its file is.
-    pub fn make(kind: Kind, beside: &Path, mount: &Path, bytes: u64) -> Self {
-        Self::try_make(kind, beside, mount, bytes).expect("a disk")
+    /// Creates and mounts a disk, with its image in `image_dir`.
+    pub fn create(kind: FileSystem, image_dir: &Path, mount: &Path, bytes: u64) -> Self {
+        Self::try_create(kind, image_dir, mount, bytes).expect("a disk")
     }
 
-    fn try_make(kind: Kind, beside: &Path, mount: &Path, bytes: u64) -> Result<Self, String> {
-        fs::create_dir(mount).expect("made");
-        let image = beside.join("disk.img");
-        if kind == Kind::Ext4 {
-            File::create_new(&image).and_then(|file| file.set_len(bytes)).expect("made");
+    fn try_create(kind: FileSystem, image_dir: &Path, mount: &Path, bytes: u64) -> Result<Self, String> {
+        fs::create_dir(mount).unwrap();
+        let image = image_dir.join("disk.img");
+        if kind == FileSystem::Ext4 {
+            File::create_new(&image).and_then(|file| file.set_len(bytes)).unwrap();
             run(Command::new("mkfs.ext4").args(["-q", "-F", "-m", "0"]).arg(&image))?;
         }
         let disk = Self { kind, mount: mount.to_owned(), image, bytes };
@@ -51,22 +51,22 @@ impl Disk {
     fn mount(&self) -> Result<(), String> {
         let size = format!("size={}", self.bytes);
         let (options, device) = match self.kind {
-            Kind::Tmpfs => (["-t", "tmpfs", "-o", &size], Path::new("tmpfs")),
-            Kind::Ext4 => (["-t", "ext4", "-o", "loop"], self.image.as_path()),
+            FileSystem::Tmpfs => (["-t", "tmpfs", "-o", &size], Path::new("tmpfs")),
+            FileSystem::Ext4 => (["-t", "ext4", "-o", "loop"], self.image.as_path()),
         };
         run(Command::new("mount").args(options).arg(device).arg(&self.mount))
     }
 
-    /// Mounts it anew with another option.
+    /// Remounts with another option.
     pub fn remount(&self, option: &str) {
-        run(Command::new("mount").arg("-o").arg(format!("remount,{option}")).arg(&self.mount)).expect("mounted anew");
+        run(Command::new("mount").arg("-o").arg(format!("remount,{option}")).arg(&self.mount)).unwrap();
     }
 
-    /// Takes it away, mends it, and mounts it again: what a machine does when it boots.
+    /// Unmounts, runs fsck and mounts again, as a reboot would.
     pub async fn repair(&self) {
-        // The last process that had it open must be gone, and the kernel must have let go of the file.
-        until("a disk that nobody uses", async || run(Command::new("umount").arg(&self.mount)).ok()).await;
-        until("an image that nobody uses", async || {
+        // The last process that had it open must have exited, and the kernel must have released the image.
+        until("the unmount", async || run(Command::new("umount").arg(&self.mount)).ok()).await;
+        until("the loop device to be released", async || {
             let users = Command::new("losetup").arg("-j").arg(&self.image).output().expect("losetup runs");
             users.stdout.is_empty().then_some(())
         })
@@ -74,24 +74,24 @@ impl Disk {
         // 1: errors were found and corrected.
         let output = Command::new("e2fsck").args(["-f", "-y"]).arg(&self.image).output().expect("e2fsck runs");
         assert!(output.status.code().is_some_and(|code| code <= 1), "{output:?}");
-        self.mount().expect("mounted");
+        self.mount().unwrap();
     }
 
-    /// Writes a file until no more fits, in ever smaller pieces.
+    /// Fills the disk with a file, down to the last block.
     pub fn fill(&self, name: &str) {
-        let mut file = File::create(self.mount.join(name)).expect("made");
+        let mut file = File::create(self.mount.join(name)).unwrap();
         for bytes in [1 << 20, 4_096] {
             while file.write_all(&vec![b'x'; bytes]).and_then(|()| file.sync_data()).is_ok() {}
         }
     }
 
-    /// Writes a file of so many bytes.
+    /// Writes a file of the given size.
     pub fn ballast(&self, name: &str, bytes: usize) {
-        fs::write(self.mount.join(name), vec![b'x'; bytes]).expect("written");
+        fs::write(self.mount.join(name), vec![b'x'; bytes]).unwrap();
     }
 
     pub fn remove(&self, name: &str) {
-        fs::remove_file(self.mount.join(name)).expect("removed");
+        fs::remove_file(self.mount.join(name)).unwrap();
     }
 }
 

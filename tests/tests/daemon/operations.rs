@@ -1,9 +1,9 @@
-//! What an operator relies on: signals, and what is said about a socket that cannot be made.
+//! Signals, and the error for a socket that cannot be bound.
 
 use super::fixture::{Fixture, assert_exit};
 
 #[tokio::test]
-async fn hangup_reloads_the_level_and_the_files() {
+async fn sighup_reloads_the_log_level_and_directory() {
     let mut cluster = Fixture::running(1).await;
     cluster.pay(0, "h-1").await;
     assert!(!cluster.log(0).contains("DEBUG"), "{}", cluster.log(0));
@@ -21,10 +21,10 @@ async fn hangup_reloads_the_level_and_the_files() {
     cluster.wait_for_log(0, "account=\"alice\" before=99 after=98").await;
     cluster.stop(0).await;
 
-    let file = std::fs::read_dir(&dir).expect("made").next().expect("a file").expect("readable").path();
-    let text = std::fs::read_to_string(file).expect("readable");
+    let file = std::fs::read_dir(&dir).unwrap().next().expect("a file").unwrap().path();
+    let text = std::fs::read_to_string(file).unwrap();
     assert!(text.contains("before=99 after=98") && text.contains("stopped on request"), "{text}");
-    // What no line at level info had told of is summed up at the end.
+    // Blocks that no info line has reported are summarized at shutdown.
     let (all, summary) = (cluster.log(0), "blocks committed blocks=2 requests=2 height=2");
     assert!(!all.contains("block committed height=1") && all.contains(summary), "{all}");
 }
@@ -43,10 +43,10 @@ async fn a_terminated_node_leaves_no_socket_and_loses_nothing() {
 }
 
 #[tokio::test]
-async fn a_socket_that_cannot_be_made_is_a_matter_of_configuration() {
+async fn unusable_socket_path_is_a_configuration_error() {
     let cluster = Fixture::new(1).await;
     let file = cluster.file("file");
-    std::fs::write(&file, "not a socket").expect("written");
+    std::fs::write(&file, "not a socket").unwrap();
     let mut before = cluster.socket(0);
     for socket in [cluster.file("missing/n1.sock"), file] {
         cluster.reconfigure(0, &format!("{before:?}"), &format!("{socket:?}"));

@@ -1,4 +1,4 @@
-//! What a node refuses to start on, with which exit code and in which words.
+//! The exit code and message when a node refuses to start.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
@@ -16,16 +16,16 @@ fn use_another_genesis(cluster: &Fixture, node: usize) {
 }
 
 #[tokio::test]
-async fn folders_that_are_missing_in_use_or_of_another_bank() {
+async fn locked_or_foreign_data_directory_is_refused() {
     let mut cluster = Fixture::new(3).await;
     cluster.start(0);
     let client = cluster.connect(0).await;
-    // 1, which is tried again: after a hang of the disk the process before may still hold the folder.
+    // Exit code 1 is retried: after a disk hang, the previous process may still hold the lock.
     assert_exit(&cluster.output(0, &[]), 1, &["in use"]);
     assert_exit(&cluster.output(0, &["--init"]), 2, &["n1"]);
     assert!(client.call(&NodeRequest::Status, Duration::from_secs(30)).await.is_ok(), "the running node is unharmed");
 
-    // n2's configuration with n3's folder.
+    // n2's configuration with n3's data directory.
     cluster.reconfigure(1, "/n2.data", "/n3.data");
     assert_exit(&cluster.output(1, &[]), 2, &["n2", "n3"]);
 
@@ -34,7 +34,7 @@ async fn folders_that_are_missing_in_use_or_of_another_bank() {
 }
 
 #[tokio::test]
-async fn configurations_that_are_wrong() {
+async fn invalid_configuration_is_refused_in_every_mode() {
     let cluster = Fixture::new(1).await;
     assert_exit(&cluster.output(0, &["--check-config"]), 0, &["cluster id", "proof-of-work", "n1"]);
     for (from, to, word) in [
@@ -46,30 +46,30 @@ async fn configurations_that_are_wrong() {
         for arguments in [&["--check-config"][..], &["--init"], &[]] {
             assert_exit(&cluster.output(0, arguments), 2, &[word]);
         }
-        std::fs::write(cluster.config(0), good).expect("written");
+        std::fs::write(cluster.config(0), good).unwrap();
     }
 }
 
 #[tokio::test]
-async fn damage_stops_a_node_for_good() {
+async fn corruption_stops_a_node_permanently() {
     let mut cluster = Fixture::running(1).await;
     cluster.pay(0, "d-1").await;
     cluster.stop(0).await;
-    // The high-water mark is gone: nobody can tell what was promised.
-    let mark = cluster.data(0).join("mark");
-    let bytes = std::fs::read(&mark).expect("readable");
-    std::fs::remove_file(&mark).expect("removed");
+    // Without the watermark, the node cannot tell what it has acknowledged.
+    let watermark = cluster.data(0).join("mark");
+    let bytes = std::fs::read(&watermark).unwrap();
+    std::fs::remove_file(&watermark).unwrap();
     assert_exit(&cluster.output(0, &[]), 6, &["mark"]);
-    // Putting it back does not undo what was found.
-    std::fs::write(&mark, bytes).expect("written");
+    // Restoring the file does not clear the corruption marker.
+    std::fs::write(&watermark, bytes).unwrap();
     assert_exit(&cluster.output(0, &[]), 6, &["mark", "member add", "--verify"]);
 }
 
 #[tokio::test]
-async fn a_node_of_another_genesis_is_told_so_and_harms_nobody() {
+async fn node_with_another_genesis_is_rejected_without_harm() {
     let mut cluster = Fixture::new(3).await;
     use_another_genesis(&cluster, 2);
-    std::fs::remove_dir_all(cluster.data(2)).expect("removed");
+    std::fs::remove_dir_all(cluster.data(2)).unwrap();
     assert_exit(&cluster.output(2, &["--init"]), 0, &[]);
     cluster.start(0);
     cluster.start(1);
@@ -77,48 +77,48 @@ async fn a_node_of_another_genesis_is_told_so_and_harms_nobody() {
     cluster.start(2);
     cluster.wait_for_log(2, "rejected this node").await;
     cluster.pay(0, "g-1").await;
-    // The stranger says "not executed": its request never left it.
-    let id = RequestId::parse("g-2").expect("valid");
-    let request = Request::new(id, transfer("alice", "bob", 1)).expect("valid").encode();
+    // The rejected node reports "not executed", because the request never left it.
+    let id = RequestId::parse("g-2").unwrap();
+    let request = Request::new(id, transfer("alice", "bob", 1)).unwrap().encode();
     let reply = cluster.call(2, NodeRequest::Write { request, by: String::new(), timeout_ms: 300 }).await;
     assert!(matches!(reply, NodeReply::Failed(ApiError { kind: FailKind::NotExecuted, .. })), "{reply:?}");
 }
 
-/// All files and folders with their times and bytes.
-fn picture(dir: &Path) -> Vec<(PathBuf, SystemTime, Vec<u8>)> {
-    let mut picture = Vec::new();
+/// Every file and directory with its modification time and content.
+fn snapshot(dir: &Path) -> Vec<(PathBuf, SystemTime, Vec<u8>)> {
+    let mut snapshot = Vec::new();
     let mut waiting = vec![dir.to_owned()];
     while let Some(path) = waiting.pop() {
-        let about = std::fs::metadata(&path).expect("there");
+        let metadata = std::fs::metadata(&path).unwrap();
         let mut bytes = Vec::new();
-        if about.is_dir() {
-            waiting.extend(std::fs::read_dir(&path).expect("readable").map(|entry| entry.expect("readable").path()));
+        if metadata.is_dir() {
+            waiting.extend(std::fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().path()));
         } else {
-            bytes = std::fs::read(&path).expect("readable");
+            bytes = std::fs::read(&path).unwrap();
         }
-        picture.push((path, about.modified().expect("a time"), bytes));
+        snapshot.push((path, metadata.modified().unwrap(), bytes));
     }
-    picture.sort();
-    picture
+    snapshot.sort();
+    snapshot
 }
 
 #[tokio::test]
-async fn a_folder_of_another_format_is_refused_and_not_touched() {
+async fn newer_data_format_is_refused_and_left_unmodified() {
     let mut cluster = Fixture::new(3).await;
     cluster.start(0);
     cluster.connect(0).await;
-    // Not stopped cleanly: who opens it has something to do.
+    // After an unclean stop, opening the directory would run recovery.
     cluster.kill_node(0).unwrap();
     let meta = cluster.data(0).join("meta");
-    let mut bytes = std::fs::read(&meta).expect("readable");
+    let mut bytes = std::fs::read(&meta).unwrap();
     let other = raftbank_store::FORMAT + 1;
     bytes[8..12].copy_from_slice(&other.to_be_bytes());
     let end = bytes.len() - 4;
     let crc = crc32fast::hash(&bytes[..end]).to_be_bytes();
     bytes[end..].copy_from_slice(&crc);
-    std::fs::write(&meta, bytes).expect("written");
+    std::fs::write(&meta, bytes).unwrap();
 
-    let before = picture(&cluster.data(0));
+    let before = snapshot(&cluster.data(0));
     let (of, known) = (format!("has format {other}"), "written by a newer version".to_owned());
     let words = [&of[..], &known, "member add", "the directory was not modified"];
     let data = cluster.data(0).display().to_string();
@@ -129,6 +129,6 @@ async fn a_folder_of_another_format_is_refused_and_not_touched() {
         (&["--init"], &["already contains data"]),
     ] {
         assert_exit(&cluster.output(0, arguments), 2, words);
-        assert!(picture(&cluster.data(0)) == before, "{arguments:?} changed the folder");
+        assert!(snapshot(&cluster.data(0)) == before, "{arguments:?} changed the data directory");
     }
 }

@@ -1,4 +1,4 @@
-//! What a supervisor such as systemd is told by a node, and when.
+//! The node's `sd_notify` messages: readiness, status and the watchdog.
 
 use std::process::Stdio;
 
@@ -8,7 +8,7 @@ use raftbank_tests::supervisor::{Supervisor, WATCHDOG};
 use super::fixture::{Fixture, transfer, write};
 
 #[tokio::test]
-async fn the_supervisor_is_told_when_the_node_is_ready_what_it_is_and_that_it_stops() {
+async fn node_notifies_readiness_role_and_shutdown() {
     let mut cluster = Fixture::new(1).await;
     let supervisor = Supervisor::bind();
     cluster.start_with(0, &[supervisor.variable()]);
@@ -26,7 +26,7 @@ async fn the_supervisor_is_told_when_the_node_is_ready_what_it_is_and_that_it_st
 }
 
 #[tokio::test]
-async fn a_node_without_a_leader_says_what_it_waits_for_and_is_ready_with_it() {
+async fn leaderless_node_becomes_ready_and_reports_that_it_waits() {
     let mut cluster = Fixture::new(3).await;
     let supervisor = Supervisor::bind();
     cluster.start_with(0, &[supervisor.variable()]);
@@ -40,7 +40,7 @@ async fn a_node_without_a_leader_says_what_it_waits_for_and_is_ready_with_it() {
 }
 
 #[tokio::test]
-async fn the_loop_feeds_the_watchdog_and_nothing_does_while_it_hangs() {
+async fn watchdog_pings_stop_while_the_process_is_paused() {
     let mut cluster = Fixture::new(1).await;
     let supervisor = Supervisor::bind();
     let interval = WATCHDOG.as_micros().to_string();
@@ -58,24 +58,24 @@ async fn the_loop_feeds_the_watchdog_and_nothing_does_while_it_hangs() {
     }
     cluster.stop(0).await;
 
-    // Meant for another process: nothing is fed.
+    // The watchdog is meant for another process, so the node sends no pings.
     cluster.start_with(0, &[supervisor.variable(), ("WATCHDOG_USEC", &interval), ("WATCHDOG_PID", "1")]);
     supervisor.wait_for("READY=1");
-    assert!(supervisor.stays_silent(), "an idle leader had something to say");
+    assert!(supervisor.stays_silent(), "an idle leader sent a notification");
 }
 
 #[tokio::test]
-async fn a_loop_that_hangs_alone_is_not_fed_by_another_thread() {
+async fn watchdog_pings_stop_while_the_event_loop_is_blocked() {
     let cluster = Fixture::new(1).await;
     let supervisor = Supervisor::bind();
     let mut command = cluster.command(0);
     command.envs([supervisor.variable(), ("WATCHDOG_USEC", &WATCHDOG.as_micros().to_string())]);
     command.env("RAFTBANKD_LOG__LEVEL", "debug").stderr(Stdio::piped());
     let mut node = Process::spawn(&mut command).unwrap();
-    let mut stderr = node.stderr.take().expect("piped");
+    let mut stderr = node.stderr.take().unwrap();
     let client = cluster.connect(0).await;
-    // Nobody reads what the loop logs: once the pipe is full, it hangs in a write, and only it.
-    // A write that times out while the watchdog is fed may merely be slow; several in a row are not.
+    // Nothing reads the log, so once the pipe is full the event loop alone blocks. A write that times out while the
+    // watchdog is fed may merely be slow; several in a row are not.
     let mut timeouts = 0;
     for number in 0.. {
         assert!(number < 5_000, "the loop never hung");
@@ -88,7 +88,7 @@ async fn a_loop_that_hangs_alone_is_not_fed_by_another_thread() {
             assert!(timeouts < 5, "the watchdog was fed while the loop hung");
         }
     }
-    // Somebody reads again.
+    // Drain the pipe again.
     std::thread::spawn(move || std::io::copy(&mut stderr, &mut std::io::sink()));
     for _ in 0..3 {
         supervisor.wait_for("WATCHDOG=1");

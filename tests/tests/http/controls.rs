@@ -73,8 +73,8 @@ async fn the_dry_run_of_a_batch_sees_the_earlier_transfers() {
     let mut body = json!({ "transfers": Vec::from_iter(rows) });
     body["transfers"][1]["metadata"] = json!({ "row": "1" });
     let outcomes = |path: &str| {
-        let answer = api.post(path, "unused", &body);
-        let results = answer.json["results"].as_array().unwrap_or_else(|| panic!("{}", answer.text));
+        let response = api.post(path, "unused", &body);
+        let results = response.json["results"].as_array().unwrap_or_else(|| panic!("{}", response.text));
         Vec::from_iter(results.iter().map(|row| json!([row["id"], row["code"], row["duplicate"]])))
     };
     let (height, dry) = (api.height(), outcomes("/v1/transfers/batch?dry_run=true"));
@@ -110,8 +110,8 @@ async fn a_freeze_and_a_closed_period_refuse_payments_until_they_are_lifted() {
             _ if path.starts_with("period") => day.clone(),
             _ => json!({}),
         };
-        let answer = api.gateway.write(&branch, &format!("/v1/{path}"), "branch", &body).unwrap();
-        assert_eq!(answer.code(), "account_not_permitted", "{path}");
+        let response = api.gateway.write(&branch, &format!("/v1/{path}"), "branch", &body).unwrap();
+        assert_eq!(response.code(), "account_not_permitted", "{path}");
     }
     api.commit("/v1/period/reopen", "reopen", &day);
     api.commit("/v1/transfers", "late-again", &late);
@@ -141,7 +141,7 @@ async fn an_expired_token_is_refused_and_its_stream_ends() {
         })
         .unwrap();
     assert_eq!(listener.next_event().unwrap(), None);
-    let answer = api.get_as(&token, "/v1/status");
-    assert!(answer.status == 401 && answer.text.contains("expired at"), "{}", answer.text);
+    let response = api.get_as(&token, "/v1/status");
+    assert!(response.status == 401 && response.text.contains("expired at"), "{}", response.text);
     assert!(api.gateway.token(&["list"]).unwrap().contains("(expired)"));
 }

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::Api;
 
-/// Codes in the scanned sources that no route below `/v1` can answer with.
+/// Codes in the scanned sources that no route below `/v1` can return.
 const NOT_OVER_HTTP: &str = "bad_form foreign_form member_running no_majority_left no_relay no_switchboard unknown_key";
 
 fn values(schema: &Value) -> BTreeSet<&str> {
@@ -36,7 +36,7 @@ fn codes_in(path: &Path, found: &mut BTreeSet<String>) {
 }
 
 #[tokio::test]
-async fn operations_are_unique_and_enums_list_what_the_code_can_answer() {
+async fn operation_ids_are_unique_and_enums_are_complete() {
     let api = Api::start(Plan::new(1)).await;
     let document = api.get("/openapi.json").json;
     // `request` is a method of the base class that openapi-generator writes for TypeScript.

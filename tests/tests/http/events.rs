@@ -65,8 +65,8 @@ fn resume(api: &Api, cursor: &str) -> Stream {
 
 fn refusal(api: &Api, query: &str, cursor: Option<&str>) -> (u16, String) {
     let headers = Vec::from_iter(cursor.map(|cursor| ("last-event-id", cursor)));
-    let answer = api.gateway.ask(&api.token, &format!("GET /v1/events{query}"), &headers, None).unwrap();
-    (answer.status, answer.code().to_owned())
+    let response = api.gateway.ask(&api.token, &format!("GET /v1/events{query}"), &headers, None).unwrap();
+    (response.status, response.code().to_owned())
 }
 
 fn pay(api: &Api, id: &str) {
@@ -93,32 +93,32 @@ async fn the_greeting_and_hashes_are_opt_in() {
 }
 
 #[tokio::test]
-async fn old_blocks_that_are_read_ahead_have_the_events_of_the_live_stream() {
+async fn replayed_blocks_yield_the_same_events_as_the_live_stream() {
     let mut api = Api::start(Plan::new(1)).await;
     let first = api.height() + 1;
     let mut live = Stream::open(&api, "", "").accepted();
-    let mut heard = Vec::new();
+    let mut received = Vec::new();
     for round in 0..2 {
         let hold = json!({ "from": "a0", "to": "a1", "amount": "7", "expires_in_s": 1 });
         (0..2).for_each(|number| _ = api.commit("/v1/holds", &format!("hold-{round}-{number}"), &hold));
         let mut expired = 0;
         while expired < 2 {
-            heard.push(live.event().unwrap());
-            expired += usize::from(heard.last().unwrap().2["verb"] == "expire");
+            received.push(live.event().unwrap());
+            expired += usize::from(received.last().unwrap().2["verb"] == "expire");
         }
         for number in 0..200 {
             pay(&api, &format!("pay-{round}-{number}"));
-            heard.push(live.event().unwrap());
+            received.push(live.event().unwrap());
         }
     }
-    // The gateway forgets the blocks that it has read when it watches the node anew.
+    // The gateway drops its block cache when it reconnects to the node.
     drop(live);
     api.cluster.stop_node(0).await.unwrap();
     api.cluster.start_node(0).unwrap();
     api.cluster.leader().await.unwrap();
     pay(&api, "later");
     let mut old = Stream::open(&api, &format!("?from={first}"), "").accepted();
-    assert_eq!(Vec::from_iter(heard.iter().map(|_| old.event().unwrap())), heard);
+    assert_eq!(Vec::from_iter(received.iter().map(|_| old.event().unwrap())), received);
 }
 
 #[tokio::test]

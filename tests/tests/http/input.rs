@@ -31,8 +31,12 @@ async fn every_route_honours_or_refuses_every_field_in_its_query() {
     names.retain(|name| name != "order" && name != "q");
     for (route, honoured) in &routes {
         for name in names.difference(honoured) {
-            let answer = api.gateway.ask(&api.token, &format!("{route}?{name}=1"), &[], None).unwrap();
-            assert!(answer.code() == "bad_request" && answer.text.contains(name), "{route}?{name}: {}", answer.text);
+            let response = api.gateway.ask(&api.token, &format!("{route}?{name}=1"), &[], None).unwrap();
+            assert!(
+                response.code() == "bad_request" && response.text.contains(name),
+                "{route}?{name}: {}",
+                response.text
+            );
         }
     }
 
@@ -129,18 +133,18 @@ async fn errors_stay_short_and_name_the_limit() {
     let unknown = api.post("/v1/transfers", "x", &with(transfer("a0", "a2", "1"), &long, ""));
     assert!(unknown.text.contains("expected one of"), "{}", unknown.text);
     let row = json!({ "transfers": [with(transfer("a0", "a2", "1"), "id", &long)] });
-    for answer in [
+    for response in [
         unknown,
         api.post("/v1/transfers", "x", &with(transfer("a0", "a2", "1"), "date", &long)),
         api.post("/v1/accounts", "x", &json!({ "account": "new", "asset": long })),
         api.post("/v1/transfers/batch", "x", &row),
         api.get(&format!("/v1/accounts/a0/history?after={}", "x".repeat(5_000))),
     ] {
-        assert!(answer.text.contains("\"status\":400") && answer.text.len() < 1_500, "{}", answer.text);
+        assert!(response.text.contains("\"status\":400") && response.text.len() < 1_500, "{}", response.text);
     }
-    // One byte too many, so that the gateway has read everything when it answers.
+    // One byte too many, so that the gateway has read everything when it responds.
     for (path, limit) in [("/v1/transfers", 256 << 10), ("/v1/transfers/batch", 8 << 20)] {
-        let answer = api.post(path, "x", &json!("x".repeat(limit - 1)));
-        assert!(answer.status == 413 && answer.text.contains(&format!("{limit} bytes")), "{}", answer.text);
+        let response = api.post(path, "x", &json!("x".repeat(limit - 1)));
+        assert!(response.status == 413 && response.text.contains(&format!("{limit} bytes")), "{}", response.text);
     }
 }

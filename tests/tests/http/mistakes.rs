@@ -92,8 +92,12 @@ async fn no_route_or_command_takes_a_date_or_a_unix_time_for_a_height() {
             "/v1/blocks?from=",
             "/v1/blocks/",
         ] {
-            let answer = api.get(&format!("{path}{number}"));
-            assert!((400..500).contains(&answer.status) && answer.text.contains(meant), "{path}: {}", answer.text);
+            let response = api.get(&format!("{path}{number}"));
+            assert!(
+                (400..500).contains(&response.status) && response.text.contains(meant),
+                "{path}: {}",
+                response.text
+            );
         }
         assert!(api.get(&format!("/v1/events?from={number}")).text.contains("not a date or a time"));
         for command in [

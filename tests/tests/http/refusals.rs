@@ -15,7 +15,7 @@ fn blamed(problem: &Value) -> (&str, Option<u64>, Option<&str>) {
 }
 
 #[tokio::test]
-async fn over_http_and_in_bankctl() {
+async fn refusal_names_its_leg_and_account_over_http_and_in_bankctl() {
     let api = Api::with_assets().await;
     let ctl = api.cluster.ctl(0);
     for name in ["b", "gone"] {
@@ -35,9 +35,9 @@ async fn over_http_and_in_bankctl() {
         (("b", "a2", "0.001"), "bad_amount", 1, None),
     ] {
         let id = format!("{}-{}-{}", second.0, second.1, second.2);
-        let answer = api.post("/v1/transfers/linked", &id, &linked(&[("a0", "b", "5"), second, ("b", "a0", "1")]));
-        assert_eq!(blamed(&answer.json), (code, Some(leg), name), "{id}");
-        let detail = answer.json["detail"].as_str().unwrap();
+        let response = api.post("/v1/transfers/linked", &id, &linked(&[("a0", "b", "5"), second, ("b", "a0", "1")]));
+        assert_eq!(blamed(&response.json), (code, Some(leg), name), "{id}");
+        let detail = response.json["detail"].as_str().unwrap();
         let names_account = detail.trim_end_matches(" does not exist").ends_with(name.unwrap_or(""));
         assert!(detail.starts_with(&format!("leg {leg}: ")) && names_account, "{detail}");
     }
@@ -95,7 +95,7 @@ fn reserve(from: &str, amount: u64, timeout_ms: u64) -> Operation {
 /// `x` and `y` start with 10 each. The refused request takes 6 from `x`, then 6 from `y`, then 100 from `x`. Whatever follows
 /// it, in its block or later, the state of that moment decides.
 #[tokio::test]
-async fn what_happens_after_a_refusal_does_not_shift_the_blame() {
+async fn later_requests_do_not_change_the_blamed_account() {
     let mut cluster = Cluster::start(Plan::new(1)).await.unwrap();
     cluster.leader().await.unwrap();
     let node = cluster.node(0).within(PATIENCE);

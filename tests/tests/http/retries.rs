@@ -1,4 +1,4 @@
-//! A retry gets the answer of the first attempt.
+//! A retry gets the response of the first attempt.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -42,20 +42,20 @@ async fn two_attempts_at_refunding_the_remainder_get_one_outcome() {
 }
 
 #[tokio::test]
-async fn a_follower_that_was_cut_off_tells_a_repeat_from_a_first_attempt() {
+async fn healed_follower_distinguishes_a_duplicate_from_a_first_attempt() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     let leader = cluster.leader().await.unwrap();
-    let (away, third) = ((leader + 1) % 3, (leader + 2) % 3);
+    let (isolated, third) = ((leader + 1) % 3, (leader + 2) % 3);
     cluster.converged().await.unwrap();
-    partition(&cluster, &[&[away], &[leader, third]]).await.unwrap();
+    partition(&cluster, &[&[isolated], &[leader, third]]).await.unwrap();
     let [repeat, first] = ["repeat", "first"].map(|id| load::transfer(id, "a0", "a1", 1).unwrap());
     cluster.node(leader).within(PATIENCE).write(&repeat).await.unwrap();
 
-    let follower = cluster.node(away).within(PATIENCE);
+    let follower = cluster.node(isolated).within(PATIENCE);
     let healed = async {
-        // Until it has given up on the leader: what it forwarded before that is lost.
+        // Wait until it has lost the leader, so that what it forwarded earlier is lost.
         let deadline = Instant::now() + PATIENCE;
-        while cluster.status(away).await.is_none_or(|status| status.leader.is_some()) {
+        while cluster.status(isolated).await.is_none_or(|status| status.leader.is_some()) {
             assert!(Instant::now() < deadline, "it still follows the leader");
             tokio::time::sleep(Duration::from_millis(20)).await;
         }

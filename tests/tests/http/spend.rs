@@ -1,4 +1,4 @@
-//! What a `spend` token can do, and what it cannot.
+//! The rights and limits of a `spend` token.
 
 use raftbank_tests::cluster::Plan;
 use serde_json::{Value, json};
@@ -8,8 +8,8 @@ use super::{Api, hold, op, steps, transfer, with};
 impl Api {
     /// The status of a write, with the code if it is a problem.
     fn outcome(&self, token: &str, path: &str, id: &str, body: &Value) -> String {
-        let answer = self.gateway.write(token, path, id, body).unwrap();
-        format!("{} {}", answer.status, answer.code()).trim_end().to_owned()
+        let response = self.gateway.write(token, path, id, body).unwrap();
+        format!("{} {}", response.status, response.code()).trim_end().to_owned()
     }
 }
 
@@ -35,7 +35,7 @@ async fn a_hold_binds_the_customer_and_only_its_creator_posts_it() {
     assert_eq!(api.outcome(&ada, "/v1/holds", "payout", &four_eyes), "201");
     let placed = steps([op("hold", with(hold("a0", "a1", "5"), "id", "step"))]);
     assert_eq!(api.outcome(&ada, "/v1/transactions", "placing", &placed), "201");
-    // A retry of somebody else's request does not make it one's own.
+    // Retrying another token's request does not transfer its ownership.
     assert_eq!(api.outcome(&ada, "/v1/holds", "card", &hold("a0", "a1", "100")), "200");
     const NO: &str = "403 not_permitted";
     for (token, hold, post, void) in [
@@ -60,7 +60,7 @@ async fn a_hold_binds_the_customer_and_only_its_creator_posts_it() {
 }
 
 #[tokio::test]
-async fn it_pays_and_refunds_within_its_limits_and_sets_no_date_and_opens_no_account() {
+async fn spend_token_pays_within_limits_and_cannot_backdate_or_open_accounts() {
     let api = Api::upgraded(Plan { assets: &["EUR", "USD"], ..Plan::new(1) }).await;
     let ada = api.add_token("ada --role spend --account a0 --account a1 --account ada:* --up-to 50:EUR --up-to 5:USD");
     api.commit("/v1/transfers", "in", &transfer("a2", "a0", "100"));
@@ -90,7 +90,7 @@ async fn it_pays_and_refunds_within_its_limits_and_sets_no_date_and_opens_no_acc
 
     let refund = steps([op("reverse", json!({ "request": "in" }))]);
     for (path, body) in [("/v1/requests/in/reverse", json!({})), ("/v1/transactions", refund)] {
-        let answer = api.gateway.write(&ada, path, "large", &body).unwrap();
-        assert!(answer.code() == "above_limit" && !answer.text.contains("hold"), "{}", answer.text);
+        let response = api.gateway.write(&ada, path, "large", &body).unwrap();
+        assert!(response.code() == "above_limit" && !response.text.contains("hold"), "{}", response.text);
     }
 }

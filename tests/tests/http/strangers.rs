@@ -1,4 +1,4 @@
-//! Every route, called with a narrow token, says nothing about other people's accounts.
+//! No route reveals other people's accounts to a narrow token.
 //!
 //! The routes of the API come from its OpenAPI document and those of the web UI from its source, so a new route is
 //! called too. Whatever a token must not learn contains `secret` or `77`, and no request below contains either.
@@ -20,11 +20,11 @@ const SHARED: [&str; 10] =
     ["mixed", "mixed:refund", "mixed:part", "cart", "cart:refund", "failed", "own-hold", "ada", "freeze", "unfreeze"];
 
 fn leaks(text: &str) -> bool {
-    ["secret", ".77", "USD"].iter().any(|planted| text.contains(planted))
+    ["secret", ".77", "USD"].iter().any(|marker| text.contains(marker))
 }
 
 /// The foreign accounts are `secret:*` and `other`. They hold USD, whereas `ada` holds EUR.
-async fn planted() -> Api {
+async fn with_foreign_data() -> Api {
     let api = Api::upgraded(Plan { assets: &["EUR", "USD"], accounts: 2, ..Plan::new(1) }).await;
     let officer = api.add_token("secret-officer --role operate");
     let control = |path: &str, id: &str, mut body: Value| {
@@ -166,18 +166,18 @@ fn browse(api: &Api, token: &str, what: &str, form: &str) -> String {
     response
 }
 
-/// Calls every route, and returns the answers that leak.
+/// Calls every route, and returns the responses that leak.
 fn sweep(api: &Api, token: &str, targets: &[(&str, &str)]) -> Vec<String> {
     let description = api.get("/openapi.json").json;
     let accounts = browse(api, token, "GET /accounts", "");
     let guard = accounts.split("name=\"guard\" value=\"").nth(1).unwrap().split('"').next().unwrap();
-    let (mut answers, mut called) = (Vec::new(), BTreeSet::new());
+    let (mut responses, mut called) = (Vec::new(), BTreeSet::new());
     for (id, account) in targets {
         for (what, body) in api_calls(&description, id, account) {
             if what != "GET /v1/assets" && called.insert(format!("{what} {body:?}")) {
-                let answer = api.gateway.ask(token, &what, &[("idempotency-key", "k:1")], body.as_ref()).unwrap();
-                assert!(answer.status < 500, "{what}: {}", answer.text);
-                answers.push((format!("{what} {body:?}"), answer.text));
+                let reply = api.gateway.ask(token, &what, &[("idempotency-key", "k:1")], body.as_ref()).unwrap();
+                assert!(reply.status < 500, "{what}: {}", reply.text);
+                responses.push((format!("{what} {body:?}"), reply.text));
             }
         }
         let fields = format!("payment={id}&hold={id}&q={id}&name={account}&account={account}&height=9&format=csv");
@@ -186,17 +186,17 @@ fn sweep(api: &Api, token: &str, targets: &[(&str, &str)]) -> Vec<String> {
                 if path.starts_with("/pay") { format!("from={account}&to=a0&amount=0.001") } else { String::new() };
             let key = if ["/request", "/receipt"].contains(&&*path) { id } else { "k:2" };
             let form = format!("{fields}&id={key}&file=request&{more}");
-            answers.push((format!("GET {path}?{form}"), browse(api, token, &format!("GET {path}?{form}"), "")));
+            responses.push((format!("GET {path}?{form}"), browse(api, token, &format!("GET {path}?{form}"), "")));
             if !SHARED.contains(id) {
                 let form = format!("{form}&guard={guard}&how=void&frozen=true&day=2020-01-01&what=heal");
-                answers.push((format!("POST {path} {form}"), browse(api, token, &format!("POST {path}"), &form)));
+                responses.push((format!("POST {path} {form}"), browse(api, token, &format!("POST {path}"), &form)));
             }
         }
     }
     // The form that opens an account offers every asset, and the login page asks for the token's secret.
     let is_harmless = |what: &str| what.contains(" /login");
-    let answers = answers.into_iter().map(|(what, text)| (what, text.replace("<option>USD", "")));
-    answers
+    let responses = responses.into_iter().map(|(what, text)| (what, text.replace("<option>USD", "")));
+    responses
         .filter(|(what, text)| leaks(text) && !is_harmless(what))
         .map(|(what, text)| format!("{what}: {text}"))
         .collect()
@@ -211,27 +211,27 @@ fn events(api: &Api, token: &str, last: &str) -> String {
 }
 
 #[tokio::test]
-async fn no_route_tells_a_stranger_of_any_role_about_foreign_requests() {
-    let api = planted().await;
+async fn no_route_reveals_foreign_requests_to_any_role() {
+    let api = with_foreign_data().await;
     let description = api.get("/openapi.json").json;
     assert!(sweep(&api, &api.add_token("auditor --role audit"), &[("paid", "other")]).len() > 10, "leaks are noticed");
     for (name, roles) in [("spender", "spend"), ("staff", "read,pay,cash,approve,operate")] {
         let token = api.add_token(&format!("{name} --role {roles} --account nobody:*"));
         assert_eq!(sweep(&api, &token, &FOREIGN.map(|id| (id, "other"))), [""; 0], "{roles}");
 
-        // Nor does an answer depend on what kind of request it is, or on whether an account exists.
-        let answers = |id: &str, account: &str| {
+        // Nor does a response depend on the kind of the request, or on whether an account exists.
+        let responses = |id: &str, account: &str| {
             let calls = api_calls(&description, id, account).into_iter();
             let calls = calls.filter(|(what, body)| format!("{what} {body:?}").contains(id) || body.is_some());
             Vec::from_iter(calls.filter(|(what, _)| !what.contains("search")).map(|(what, body)| {
-                let answer = api.gateway.ask(&token, &what, &[("idempotency-key", "paid:refund")], body.as_ref());
-                let text = answer.unwrap().text.replace(&format!("request {id} "), "");
+                let reply = api.gateway.ask(&token, &what, &[("idempotency-key", "paid:refund")], body.as_ref());
+                let text = reply.unwrap().text.replace(&format!("request {id} "), "");
                 text.replace(&format!("account {account}"), "").replace(&format!("{account}*"), "")
             }))
         };
-        let usual = answers("paid", "other");
+        let usual = responses("paid", "other");
         for id in ["refused", "cash", "theirs", "sums", "eyes", "voided"] {
-            let found = answers(id, "missing");
+            let found = responses(id, "missing");
             assert_eq!(found.len(), usual.len());
             found.iter().zip(&usual).for_each(|(found, usual)| assert_eq!(found, usual, "{roles}: {id}"));
         }
@@ -242,13 +242,13 @@ async fn no_route_tells_a_stranger_of_any_role_about_foreign_requests() {
 }
 
 #[tokio::test]
-async fn a_spend_token_sees_its_own_steps_and_nothing_of_the_others_or_of_controls() {
-    let api = planted().await;
+async fn spend_token_sees_only_its_own_steps() {
+    let api = with_foreign_data().await;
     let ada = api.add_token("ada --role spend --account ada --ids k:");
     let targets = Vec::from_iter(SHARED.into_iter().chain(["other-hold"]).map(|id| (id, "ada")));
     assert_eq!(sweep(&api, &ada, &targets), [""; 0]);
-    let heard = events(&api, &ada, "last-ada");
-    assert!(!leaks(&heard) && heard.contains("cart:refund") && heard.contains("unfreeze"), "{heard}");
+    let received = events(&api, &ada, "last-ada");
+    assert!(!leaks(&received) && received.contains("cart:refund") && received.contains("unfreeze"), "{received}");
 
     let mixed = api.get_as(&ada, "/v1/requests/mixed").json;
     assert_eq!(Vec::from_iter(mixed["steps"].as_array().unwrap().iter().map(|step| &step["index"])), [1, 4]);
@@ -283,7 +283,7 @@ async fn a_spend_token_sees_its_own_steps_and_nothing_of_the_others_or_of_contro
 
 #[tokio::test]
 async fn the_cursor_of_a_search_confirms_no_guess() {
-    let api = planted().await;
+    let api = with_foreign_data().await;
     // More than a node examines in one call.
     let row = |number| {
         let mut row = with(transfer("a0", "a1", "0.01"), "id", &format!("row-{number}"));

@@ -46,7 +46,7 @@ async fn an_attestation_is_recorded_retried_and_proven() {
     let receipt = Receipt::parse(receipt.as_str().unwrap()).unwrap();
     let entry = receipt.check(None, None).unwrap().entry;
     assert_eq!(entry.request.attestation().unwrap().totals.rows()[0].positive, 7_000);
-    // The second and third come from the kept state.
+    // The second and third proofs come from the cached state.
     for (account, balance) in [("customer:1", Some(7_000)), ("customer:2", Some(-500)), ("customer:3", None)] {
         let text = api.get(&format!("/v1/accounts/{account}/proof?at={as_of}")).json["proof"].clone();
         let proof = BalanceProof::parse(text.as_str().unwrap()).unwrap();
@@ -119,11 +119,11 @@ async fn only_a_token_that_covers_the_whole_prefix_learns_its_totals() {
             let retry = api.gateway.write(&token, path, "owed", &body).unwrap();
             assert_eq!(retry.status, if attests { 200 } else { 403 }, "{rights}: {}", retry.text);
         }
-        let (mut listener, mut heard) = (api.gateway.listen(&token, 0, None).unwrap(), String::new());
-        while !heard.contains("\"last\"") {
-            heard += &listener.next_event().unwrap().unwrap().to_string();
+        let (mut listener, mut received) = (api.gateway.listen(&token, 0, None).unwrap(), String::new());
+        while !received.contains("\"last\"") {
+            received += &listener.next_event().unwrap().unwrap().to_string();
         }
-        assert_eq!(heard.contains("\"positive\":\"70.00\""), reads, "{rights}");
+        assert_eq!(received.contains("\"positive\":\"70.00\""), reads, "{rights}");
         let found = api.get_as(&token, "/v1/search?q=customer:").text;
         assert_eq!(found.contains("\"id\":\"owed\""), reads, "{rights}: {found}");
     }

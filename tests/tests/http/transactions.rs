@@ -61,8 +61,8 @@ async fn a_capture_with_a_fee_is_atomic_and_refundable_up_to_its_amount() {
     assert_eq!(rest["balances"], json!({ "a0": "1000", "a1": "1000", "a2": "1000" }));
 }
 
-fn blame(answer: &raftbank_tests::gateway::Answer) -> (u16, &str, Value, Value) {
-    (answer.status, answer.code(), answer.json["step"].clone(), answer.json["account"].clone())
+fn blame(response: &raftbank_tests::gateway::Answer) -> (u16, &str, Value, Value) {
+    (response.status, response.code(), response.json["step"].clone(), response.json["account"].clone())
 }
 
 #[tokio::test]
@@ -77,8 +77,8 @@ async fn a_malformed_step_is_named_and_leaves_the_key_unused() {
         (post("nothing"), 404, "unknown_pending"),
         (refund("nothing"), 404, "unknown_request"),
     ] {
-        let answer = api.post(PATH, "key", &steps([good(), bad]));
-        assert_eq!(blame(&answer), (status, code, json!(1), Value::Null), "{}", answer.text);
+        let response = api.post(PATH, "key", &steps([good(), bad]));
+        assert_eq!(blame(&response), (status, code, json!(1), Value::Null), "{}", response.text);
     }
     for count in [0, 129] {
         assert_eq!(api.post(PATH, "key", &steps(vec![good(); count])).code(), "bad_argument");
@@ -119,9 +119,9 @@ async fn no_arrangement_of_steps_evades_a_tokens_restrictions() {
         (reserve("h", "a0", "1", false), "id_not_permitted"),
     ] {
         for path in [PATH, "/v1/transactions?dry_run=true"] {
-            let answer = api.gateway.write(&shop, path, "shop:1", &steps([sixty(), second.clone()])).unwrap();
-            assert_eq!(blame(&answer), (403, code, json!(1), Value::Null), "{second}: {}", answer.text);
-            assert!(!answer.text.contains("a3"), "{}", answer.text);
+            let response = api.gateway.write(&shop, path, "shop:1", &steps([sixty(), second.clone()])).unwrap();
+            assert_eq!(blame(&response), (403, code, json!(1), Value::Null), "{second}: {}", response.text);
+            assert!(!response.text.contains("a3"), "{}", response.text);
         }
     }
     let send = |path: &str, id: &str, body: Value| api.gateway.write(&shop, path, id, &body).unwrap();
@@ -153,10 +153,10 @@ async fn a_refusal_hides_a_foreign_account_that_the_step_does_not_name() {
     let closed = api.commit("/v1/accounts/hidden/close", "close", &json!({}));
     assert!(closed["warnings"][0].as_str().unwrap().contains("order"), "{closed}");
     for path in ["/v1/transactions?dry_run=true", PATH] {
-        let answer = api.gateway.write(&shop, path, "by-id", &steps([post("order")])).unwrap();
-        assert_eq!(blame(&answer), (422, "account_closed", json!(0), Value::Null));
-        assert!(!answer.text.contains("hidden"), "{}", answer.text);
-        let answer = api.gateway.write(&shop, path, "by-name", &steps([pay("a0", "hidden", "1")])).unwrap();
-        assert_eq!(blame(&answer), (422, "account_closed", json!(0), json!("hidden")));
+        let response = api.gateway.write(&shop, path, "by-id", &steps([post("order")])).unwrap();
+        assert_eq!(blame(&response), (422, "account_closed", json!(0), Value::Null));
+        assert!(!response.text.contains("hidden"), "{}", response.text);
+        let response = api.gateway.write(&shop, path, "by-name", &steps([pay("a0", "hidden", "1")])).unwrap();
+        assert_eq!(blame(&response), (422, "account_closed", json!(0), json!("hidden")));
     }
 }

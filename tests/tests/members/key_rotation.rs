@@ -1,4 +1,4 @@
-//! Key rotation and member replacement as the membership guide describes them, and the slips that they invite.
+//! Key rotation and member replacement as the membership guide describes them, and likely mistakes.
 
 use std::process::Command;
 
@@ -50,7 +50,7 @@ async fn two_voters_rotate_their_keys_and_one_keys_file_verifies_old_and_new() {
 }
 
 #[tokio::test]
-async fn slips_remove_no_member_and_a_lost_key_is_replaced() {
+async fn mistakes_remove_no_member_and_a_lost_key_is_replaced() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.converged().await.unwrap();
     let ctl = cluster.ctl(0);

@@ -47,9 +47,9 @@ async fn a_refound_is_not_reported_as_rewritten_history() {
         ("witness --state state --keys old-keys", 6, "other_bank", kept),
         ("witness --state state --keys new-keys", 2, "other_bank", kept),
     ] {
-        let (got, answer) = ctl.object(&Vec::from_iter(command.split(' '))).unwrap();
-        assert_eq!((got, answer["error"]["code"].as_str()), (exit, Some(code)), "{command}: {answer}");
-        assert!(answer["error"]["message"].as_str().unwrap().contains(words), "{command}: {answer}");
+        let (got, response) = ctl.object(&Vec::from_iter(command.split(' '))).unwrap();
+        assert_eq!((got, response["error"]["code"].as_str()), (exit, Some(code)), "{command}: {response}");
+        assert!(response["error"]["message"].as_str().unwrap().contains(words), "{command}: {response}");
     }
     for (proof, keys, words) in
         [("proof", "old-keys", kept), ("proof", "new-keys", kept), ("altered", "old-keys", unproven)]

@@ -1,4 +1,4 @@
-//! Who may connect: the members of one bank who know the secret, each of them once.
+//! Admission: only members of one cluster that know the secret may connect, each of them once.
 
 use raftbank_api::{RelayReply, RelayRequest};
 use raftbank_tests::wait::POLL_TIMEOUT;
@@ -13,20 +13,20 @@ use super::fixture::{CLUSTER, Relay, exchange, hello, private, roster, secret};
 
 async fn refused(relay: &Relay, key: u8, hello: Hello) -> (String, String) {
     let mut stream = TcpStream::connect(relay.address).await.unwrap();
-    let answer = ask(&mut stream, (&secret(), &private(key)), &hello, POLL_TIMEOUT).await.unwrap();
-    let Answer::Refuse { code, message } = answer.0 else { panic!("{answer:?}") };
-    // And nothing more: the connection is closed.
+    let response = ask(&mut stream, (&secret(), &private(key)), &hello, POLL_TIMEOUT).await.unwrap();
+    let Answer::Refuse { code, message } = response.0 else { panic!("{response:?}") };
+    // The relay then closes the connection.
     assert_eq!(timeout(POLL_TIMEOUT, stream.read(&mut [0; 16])).await.unwrap().unwrap(), 0);
     (code, message)
 }
 
 #[tokio::test]
-async fn who_knows_the_secret_and_is_no_member_learns_and_changes_nothing() {
+async fn non_member_with_the_secret_learns_and_changes_nothing() {
     let relay = Relay::start();
     let mut nodes = relay.three().await;
-    let other_bank = Hello { cluster_id: [0xd2; 32], ..hello(1) };
-    assert_eq!(refused(&relay, 1, other_bank).await.0, "other_cluster");
-    // A key of its own, under a number that there is, with a list that says so.
+    let other_cluster = Hello { cluster_id: [0xd2; 32], ..hello(1) };
+    assert_eq!(refused(&relay, 1, other_cluster).await.0, "other_cluster");
+    // A foreign key, with a forged roster that lists it under an existing or a new member number.
     for number in [2, 4] {
         let own = Hello { roster: roster(9, &[number]), ..hello(number) };
         let (code, message) = refused(&relay, 77, own).await;
@@ -34,7 +34,7 @@ async fn who_knows_the_secret_and_is_no_member_learns_and_changes_nothing() {
     }
     relay.line("does not include this node").await;
     exchange(&mut nodes, "undisturbed").await;
-    // And the operator is told.
+    // The diagnosis lists the refusals.
     let RelayReply::Diagnosis(found) = relay.operator().await.ask(RelayRequest::Diagnose).await else { panic!() };
     let refused: Vec<_> = found.refused.iter().map(|node| (node.node.as_str(), node.refused.code.as_str())).collect();
     assert_eq!(refused, [("n1", "other_cluster"), ("n2", "not_a_member"), ("n4", "not_a_member")]);
@@ -42,10 +42,10 @@ async fn who_knows_the_secret_and_is_no_member_learns_and_changes_nothing() {
 }
 
 #[tokio::test]
-async fn a_greeting_that_is_repeated_or_damaged_opens_nothing() {
+async fn replayed_or_corrupt_greeting_is_not_admitted() {
     let relay = Relay::start();
     let mut greeting = Vec::new();
-    // Nobody answers.
+    // Record the greeting without a peer.
     let _ = ask(&mut tokio::io::join(&[][..], &mut greeting), (&secret(), &private(1)), &hello(1), POLL_TIMEOUT).await;
     let mut attempts = vec![greeting.clone()];
     for bit in (4 * 8..greeting.len() * 8).step_by(11) {
@@ -57,10 +57,10 @@ async fn a_greeting_that_is_repeated_or_damaged_opens_nothing() {
         let mut stream = TcpStream::connect(relay.address).await.unwrap();
         stream.write_all(&attempt).await.unwrap();
         stream.shutdown().await.unwrap();
-        let mut answer = Vec::new();
-        timeout(POLL_TIMEOUT, stream.read_to_end(&mut answer)).await.unwrap().unwrap();
-        // What is whole gets the relay's half of the handshake, which nobody else can use.
-        assert!(if number == 0 { answer.len() < 80 } else { answer.is_empty() }, "{number}: {answer:?}");
+        let mut response = Vec::new();
+        timeout(POLL_TIMEOUT, stream.read_to_end(&mut response)).await.unwrap().unwrap();
+        // The intact replay gets the relay's half of the handshake, which is useless without the key.
+        assert!(if number == 0 { response.len() < 80 } else { response.is_empty() }, "{number}: {response:?}");
     }
     relay.three().await;
     let RelayReply::Diagnosis(found) = relay.operator().await.ask(RelayRequest::Diagnose).await else { panic!() };
@@ -68,12 +68,12 @@ async fn a_greeting_that_is_repeated_or_damaged_opens_nothing() {
 }
 
 #[tokio::test]
-async fn the_list_of_members_comes_from_the_members_and_stays() {
+async fn roster_is_learned_from_members_and_persists() {
     let relay = Relay::start();
     let operator = relay.operator().await;
     assert_eq!(operator.status().await.cluster_id, None);
     let mut n1 = relay.node(1).await;
-    // Nobody carries anything for one member that says who else there is.
+    // One member's claim about the roster is not enough to start forwarding.
     assert_eq!(operator.status().await.cluster_id, None);
     let mut n2 = relay.node(2).await;
     assert_eq!(operator.status().await.cluster_id, Some(CLUSTER));
@@ -95,7 +95,7 @@ async fn the_list_of_members_comes_from_the_members_and_stays() {
     let mut n4 = relay.attempt(4, Hello { roster: now, ..hello(4) });
     assert_eq!(n4.next().await, LinkEvent::Connected);
 
-    // It is known after a restart.
+    // The roster survives a restart.
     let relay = relay.restart();
     let names: Vec<String> =
         relay.operator().await.status().await.members.into_iter().map(|member| member.id).collect();
@@ -104,44 +104,44 @@ async fn the_list_of_members_comes_from_the_members_and_stays() {
 }
 
 #[tokio::test]
-async fn a_node_that_is_alive_is_not_replaced() {
+async fn live_connection_is_not_replaced() {
     let relay = Relay::start();
     let mut nodes = relay.three().await;
-    let mut double = relay.attempt(2, hello(2));
-    let LinkEvent::Refused(message) = double.next().await else { panic!("not refused") };
+    let mut duplicate = relay.attempt(2, hello(2));
+    let LinkEvent::Refused(message) = duplicate.next().await else { panic!("not refused") };
     assert!(message.contains("n2 already has a live connection"), "{message}");
     exchange(&mut nodes, "undisturbed").await;
-    // Once the first disconnected, the second is let in.
+    // Once the first disconnects, the second is admitted.
     let [n1, n2, n3] = nodes;
     drop(n2);
     loop {
-        match double.next().await {
+        match duplicate.next().await {
             LinkEvent::Connected => break,
             LinkEvent::Refused(_) => {}
             other => panic!("{other:?}"),
         }
     }
-    let mut nodes = [n1, double, n3];
+    let mut nodes = [n1, duplicate, n3];
     exchange(&mut nodes, "the second").await;
 }
 
 #[tokio::test]
-async fn a_dead_connection_gives_way() {
+async fn dead_connection_is_replaced() {
     let relay = Relay::start();
-    // Its process is stopped, its host is gone: the connection is open and nobody answers.
+    // Like a paused process or a dead host: the connection stays open but never responds.
     let mut dead = relay.raw(2).await;
     let mut alive = relay.attempt(2, hello(2));
     assert_eq!(alive.next().await, LinkEvent::Connected);
     relay.line("replacing the unresponsive connection").await;
     let mut rest = Vec::new();
-    // The dead one's connection is closed; what it was sent before are the relay's pings.
+    // The relay closes the dead connection, which has received only pings.
     let _ = timeout(POLL_TIMEOUT, dead.read_to_end(&mut rest)).await.unwrap();
     let mut n1 = relay.node(1).await;
     assert_eq!(n1.next().await, LinkEvent::PeerUp(2));
     n1.send(1, "hello");
-    alive.hears(0, "hello").await;
+    alive.assert_receives(0, "hello").await;
     alive.send(0, "here");
-    n1.hears(1, "here").await;
+    n1.assert_receives(1, "here").await;
 }
 
 #[tokio::test]

@@ -1,5 +1,5 @@
-//! An order at one relay is not undone by an order about another kind of fault at a second one. The tests play the nodes,
-//! which carry the second relay's faults.
+//! A fault command at one relay is not undone by a command about another kind of fault at a second relay. The tests
+//! play the nodes, which carry the second relay's faults.
 
 use raftbank_api::{LinkCommand, RelayReply, RelayRequest};
 use raftbank_wire::admission::Hello;
@@ -29,7 +29,7 @@ async fn announced(node: &mut Node, above: u64) -> Faults {
 }
 
 #[tokio::test]
-async fn an_order_at_a_restarted_relay_builds_on_the_faults_that_it_missed() {
+async fn command_at_a_restarted_relay_keeps_the_faults_that_it_missed() {
     let relay = Relay::start();
     drop(relay.three().await);
     let relay = relay.restart();
@@ -45,7 +45,7 @@ async fn an_order_at_a_restarted_relay_builds_on_the_faults_that_it_missed() {
 }
 
 #[tokio::test]
-async fn an_order_survives_a_simultaneous_one_and_yields_to_a_later_one() {
+async fn command_merges_with_a_concurrent_one_and_yields_to_a_later_one() {
     let relay = Relay::start();
     let operator = relay.operator().await;
     let mut nodes = relay.three().await;

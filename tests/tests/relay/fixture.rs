@@ -1,4 +1,4 @@
-//! A relay's process, the nodes' ends of their links, and an operator.
+//! A relay process, the nodes' ends of their links, and an operator's connection.
 
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
-/// The cluster of all nodes that are not strangers.
+/// The cluster id of all legitimate nodes.
 pub const CLUSTER: [u8; 32] = [0xc1; 32];
 
 /// A running `raftbank-relayd`.
@@ -32,19 +32,19 @@ pub struct Relay {
     dir: tempfile::TempDir,
 }
 
-/// The configuration of a relay, with more lines in `[log]`.
+/// Writes a relay's configuration, with `log` as its `[log]` section.
 pub fn configure(dir: &Path, log: &str) -> PathBuf {
     let path = dir.join("relayd.toml");
-    let (socket, secret_file, folder) = (dir.join("relay.sock"), dir.join("relay.secret"), dir.join("relay"));
+    let (socket, secret_file, data_dir) = (dir.join("relay.sock"), dir.join("relay.secret"), dir.join("relay"));
     std::fs::write(&secret_file, secret().to_text()).unwrap();
     let text = format!(
-        "[relay]\nlisten = \"127.0.0.1:0\"\nsecret = {secret_file:?}\ndata_dir = {folder:?}\nsocket = {socket:?}\n[log]\n{log}\n"
+        "[relay]\nlisten = \"127.0.0.1:0\"\nsecret = {secret_file:?}\ndata_dir = {data_dir:?}\nsocket = {socket:?}\n[log]\n{log}\n"
     );
     std::fs::write(&path, text).unwrap();
     path
 }
 
-/// The program with this configuration, and nothing in its environment.
+/// The relay's command line, with an empty environment.
 pub fn program(config: &Path) -> Command {
     let mut command = daemon("raftbank-relayd", config).unwrap();
     command.env_clear();
@@ -68,7 +68,7 @@ impl Relay {
             Process::spawn(program(&config).envs(variables.iter().copied()).stderr(Stdio::piped())).unwrap();
         let stderr = BufReader::new(process.stderr.take().unwrap());
         let (sender, lines) = threads::channel();
-        // Ends with the process; a receiver that is gone must not fill the pipe.
+        // Drains the pipe until the process exits, even if the receiver is gone.
         std::thread::spawn(move || {
             for line in stderr.lines().map_while(Result::ok) {
                 let _ = sender.send(line);
@@ -80,12 +80,12 @@ impl Relay {
         Self { process, address, socket, config, lines, dir }
     }
 
-    /// Waits for a line of the log.
+    /// Skips log lines until one contains `word`.
     pub async fn line(&self, word: &str) -> String {
         until(word, async || self.lines.try_iter().find(|line| line.contains(word))).await
     }
 
-    /// What else a relay has logged that has ended.
+    /// The remaining log lines of a relay that has exited.
     pub fn rest(&self) -> Vec<String> {
         self.lines.iter().collect()
     }
@@ -98,12 +98,11 @@ impl Relay {
         self.process.signal(signal).unwrap();
     }
 
-    /// Waits for the end of the process.
     pub async fn exited(&mut self) -> ExitStatus {
         self.process.exited().await.unwrap()
     }
 
-    /// Kills the process and starts another one in its place.
+    /// Kills the relay and starts another on the same files.
     pub fn restart(self) -> Self {
         drop(self.process);
         Self::start_in(self.dir, &[])
@@ -113,7 +112,7 @@ impl Relay {
         Operator(Connection::connect(&self.socket, POLL_TIMEOUT).await.unwrap())
     }
 
-    /// A node that has connected.
+    /// Connects as this member.
     pub async fn node(&self, number: u16) -> Node {
         let mut node = self.attempt(number, hello(number));
         assert_eq!(node.next().await, LinkEvent::Connected);
@@ -127,7 +126,7 @@ impl Relay {
         Node { sender: spawn_link(config, Introduction::new(hello), 0, sender), events }
     }
 
-    /// n1, n2 and n3, connected and told about each other.
+    /// Connects n1, n2 and n3, and waits until each knows its peers.
     pub async fn three(&self) -> [Node; 3] {
         let mut nodes = [self.node(1).await, self.node(2).await, self.node(3).await];
         for (number, node) in (1..).zip(&mut nodes) {
@@ -142,17 +141,17 @@ impl Relay {
         nodes
     }
 
-    /// A connection that speaks for itself, after its handshake.
+    /// Completes the handshake and returns the raw stream.
     pub async fn raw(&self, number: u16) -> TcpStream {
         let mut stream = TcpStream::connect(self.address).await.unwrap();
         let key = private(u8::try_from(number).unwrap());
-        let (answer, _) = ask(&mut stream, (&secret(), &key), &hello(number), POLL_TIMEOUT).await.unwrap();
-        assert!(matches!(answer, Answer::Welcome { .. }), "{answer:?}");
+        let (response, _) = ask(&mut stream, (&secret(), &key), &hello(number), POLL_TIMEOUT).await.unwrap();
+        assert!(matches!(response, Answer::Welcome { .. }), "{response:?}");
         stream
     }
 }
 
-/// What relays and nodes share.
+/// The secret that relays and nodes share.
 pub fn secret() -> Secret {
     Secret::new([5; 32])
 }
@@ -164,11 +163,11 @@ pub fn private(number: u8) -> [u8; 32] {
 
 /// The members with these numbers.
 pub fn roster(version: u64, numbers: &[u16]) -> Roster {
-    let place = |number: &u16| {
+    let index = |number: &u16| {
         let key = public(&private(u8::try_from(*number).unwrap()));
         Place { number: *number, name: format!("n{number}"), key, votes: true }
     };
-    Roster { version, members: numbers.iter().map(place).collect() }
+    Roster { version, members: numbers.iter().map(index).collect() }
 }
 
 pub fn hello(number: u16) -> Hello {
@@ -191,10 +190,10 @@ pub struct Node {
 
 impl Node {
     pub async fn next(&mut self) -> LinkEvent {
-        timeout(POLL_TIMEOUT, self.events.recv()).await.expect("an event in time").expect("the link lives").1
+        timeout(POLL_TIMEOUT, self.events.recv()).await.expect("an event in time").expect("the link is open").1
     }
 
-    /// The next message, and the place of its sender, from 0; what is told about peers is passed over.
+    /// The next message and its sender's zero-based index. Skips peer and fault events.
     pub async fn message(&mut self) -> (u16, Vec<u8>) {
         loop {
             match self.next().await {
@@ -205,22 +204,22 @@ impl Node {
         }
     }
 
-    /// Sends to the node at a place, from 0.
+    /// Sends to the node with this zero-based index.
     pub fn send(&self, to: u16, text: &str) {
         assert!(self.sender.send(to + 1, text.as_bytes().to_vec()));
     }
 
-    /// The next message is this one.
-    pub async fn hears(&mut self, from: u16, text: &str) {
+    /// Asserts the sender and text of the next message.
+    pub async fn assert_receives(&mut self, from: u16, text: &str) {
         let (source, payload) = self.message().await;
         assert_eq!((source, String::from_utf8(payload).unwrap().as_str()), (from, text));
     }
 }
 
-/// All three exchange a round of messages, each with each.
+/// Each node sends `text` to both others, and receives theirs.
 pub async fn exchange(nodes: &mut [Node; 3], text: &str) {
-    for (place, node) in (0..).zip(&*nodes) {
-        for to in (0..3).filter(|to| *to != place) {
+    for (index, node) in (0..).zip(&*nodes) {
+        for to in (0..3).filter(|to| *to != index) {
             node.send(to, text);
         }
     }
@@ -231,7 +230,7 @@ pub async fn exchange(nodes: &mut [Node; 3], text: &str) {
     }
 }
 
-/// An operator at the Unix socket.
+/// A connection to the relay's Unix socket.
 pub struct Operator(Connection<RelayRequest>);
 
 impl Operator {

@@ -1,6 +1,6 @@
-//! Messages, and the faults that become of them, through a real relay on real TCP connections.
+//! Forwarding and fault injection, through a real relay on TCP connections.
 //!
-//! That something does *not* arrive is seen in the relay's counters, never by waiting.
+//! A dropped message is observed in the relay's counters, never by waiting.
 
 use std::time::{Duration, Instant};
 
@@ -15,22 +15,22 @@ use raftbank_wire::link::LinkEvent;
 use super::fixture::{CLUSTER, Relay, exchange, hello};
 
 #[tokio::test]
-async fn messages_go_where_they_are_sent() {
+async fn messages_reach_their_addressee_in_order() {
     let relay = Relay::start();
     let mut nodes = relay.three().await;
     nodes[0].send(1, "one");
     nodes[2].send(1, "two");
-    let mut heard = [nodes[1].message().await, nodes[1].message().await];
-    heard.sort();
-    assert_eq!(heard, [(0, b"one".to_vec()), (2, b"two".to_vec())]);
+    let mut received = [nodes[1].message().await, nodes[1].message().await];
+    received.sort();
+    assert_eq!(received, [(0, b"one".to_vec()), (2, b"two".to_vec())]);
     let large = "x".repeat(7 << 20);
     nodes[1].send(0, &large);
-    nodes[0].hears(1, &large).await;
+    nodes[0].assert_receives(1, &large).await;
     for number in 0..1_000 {
         nodes[0].send(2, &number.to_string());
     }
     for number in 0..1_000 {
-        nodes[2].hears(0, &number.to_string()).await;
+        nodes[2].assert_receives(0, &number.to_string()).await;
     }
     let status = relay.operator().await.status().await;
     assert_eq!((status.counters.forwarded, status.faults), (1_003, false));
@@ -39,7 +39,7 @@ async fn messages_go_where_they_are_sent() {
 }
 
 #[tokio::test]
-async fn peers_hear_who_comes_and_goes() {
+async fn peers_are_notified_of_connects_and_disconnects() {
     let relay = Relay::start();
     let [mut n1, n2, n3] = relay.three().await;
     drop(n2);
@@ -49,11 +49,11 @@ async fn peers_hear_who_comes_and_goes() {
     let n3 = relay.node(3).await;
     n3.send(0, "back");
     assert_eq!(n1.next().await, LinkEvent::PeerUp(3));
-    n1.hears(2, "back").await;
+    n1.assert_receives(2, "back").await;
 }
 
 #[tokio::test]
-async fn each_fault_does_what_it_says_until_it_ends() {
+async fn each_fault_applies_until_it_is_cleared() {
     let relay = Relay::start();
     let operator = relay.operator().await;
     let mut nodes = relay.three().await;
@@ -62,9 +62,9 @@ async fn each_fault_does_what_it_says_until_it_ends() {
     nodes[0].send(2, "lost");
     nodes[2].send(1, "lost");
     nodes[0].send(1, "within");
-    nodes[1].hears(0, "within").await;
+    nodes[1].assert_receives(0, "within").await;
     operator.until(|status| status.counters.dropped_partition == 2 && status.faults).await;
-    // That is not for `link clear` to end, and the other way round.
+    // `link clear` does not end a partition, and `partition heal` does not end link faults.
     operator.link(LinkCommand::Clear).await;
     assert!(operator.status().await.faults);
     operator.heal().await;
@@ -80,7 +80,7 @@ async fn each_fault_does_what_it_says_until_it_ends() {
     nodes[0].send(1, "lost");
     operator.until(|status| status.counters.dropped_cut == 1).await;
     nodes[1].send(0, "the other way");
-    nodes[0].hears(1, "the other way").await;
+    nodes[0].assert_receives(1, "the other way").await;
     operator.link(LinkCommand::Restore { a: "n1".into(), b: "n2".into() }).await;
     exchange(&mut nodes, "whole").await;
 
@@ -111,7 +111,7 @@ async fn each_fault_does_what_it_says_until_it_ends() {
 }
 
 #[tokio::test]
-async fn what_is_wrong_is_said_and_changes_nothing() {
+async fn invalid_commands_are_refused_and_change_nothing() {
     let relay = Relay::start();
     let operator = relay.operator().await;
     let reply = operator.partition("n1/n2,n3", None).await;
@@ -134,14 +134,14 @@ async fn what_is_wrong_is_said_and_changes_nothing() {
         assert!(code == wanted && message.contains(word), "{code}: {message}");
         assert_eq!(operator.ask(RelayRequest::Partition(PartitionCommand::Show)).await, before);
     }
-    // Whoever means a node.
+    // A node client that connects to the relay's socket.
     let error = NodeConnection::connect(&relay.socket, POLL_TIMEOUT).await.expect_err("no node");
     let (code, message) = ("wrong_socket".to_owned(), "this is a relay socket; use a node's socket instead".to_owned());
     assert_eq!(error, ClientError::Refused { code, message });
 }
 
 #[tokio::test]
-async fn a_restarted_relay_takes_the_faults_from_the_nodes() {
+async fn restarted_relay_recovers_faults_from_the_nodes() {
     let relay = Relay::start();
     let operator = relay.operator().await;
     let mut nodes = relay.three().await;
@@ -159,19 +159,19 @@ async fn a_restarted_relay_takes_the_faults_from_the_nodes() {
     n3.send(1, "lost");
     operator.until(|status| status.counters.dropped_partition == 1).await;
     n1.send(1, "within");
-    n2.hears(0, "within").await;
-    // Nobody has had to do with another relay: this one says of none that it lags.
+    n2.assert_receives(0, "within").await;
+    // No node has reported another relay, so none is listed as lagging.
     let reply = operator.ask(RelayRequest::Partition(PartitionCommand::Heal)).await;
     assert!(matches!(&reply, RelayReply::Partition(PartitionReply { not_at, .. }) if not_at.is_empty()), "{reply:?}");
 }
 
 #[tokio::test]
-async fn a_relay_that_does_not_know_of_a_fault_is_named() {
+async fn relay_that_lacks_a_fault_is_reported() {
     let relay = Relay::start();
     let operator = relay.operator().await;
     let nodes = relay.three().await;
     let other = |address: &str, version| Elsewhere { address: address.to_owned(), version };
-    // One that answers nobody does not carry anything either.
+    // An unreachable relay forwards nothing, so it is not listed.
     nodes[0].sender.tell(&Control::Elsewhere(vec![other("lags:1", Some(0)), other("dead:1", None)]));
     nodes[1].sender.tell(&Control::Elsewhere(vec![other("lags:1", Some(0))]));
     operator.until(|status| status.members.iter().all(|member| member.connected)).await;

@@ -1,4 +1,4 @@
-//! What broken and hostile peers send harms nobody but themselves.
+//! Broken and hostile peers are disconnected, and do not affect the others.
 
 use std::time::Duration;
 
@@ -16,20 +16,20 @@ use super::fixture::{Relay, exchange, hello, private, secret};
 
 /// Reads until the relay closes the connection.
 async fn closed(stream: &mut TcpStream) -> Vec<u8> {
-    let mut heard = Vec::new();
-    // A reset is a close, too.
-    let _ = timeout(POLL_TIMEOUT, stream.read_to_end(&mut heard)).await.expect("the relay closes it");
-    heard
+    let mut received = Vec::new();
+    // A reset counts as a close.
+    let _ = timeout(POLL_TIMEOUT, stream.read_to_end(&mut received)).await.expect("the relay closes it");
+    received
 }
 
 #[tokio::test]
-async fn strangers_that_speak_nonsense_hear_nothing() {
+async fn garbage_gets_no_response() {
     let relay = Relay::start();
     let mut nodes = relay.three().await;
-    let mut chance = ChaCha8Rng::seed_from_u64(1);
+    let mut rng = ChaCha8Rng::seed_from_u64(1);
     let mut random = vec![0; 100_000];
-    chance.fill_bytes(&mut random);
-    // A length that passes, so that the rest is looked at.
+    rng.fill_bytes(&mut random);
+    // A valid length, so that the rest is parsed.
     random[..4].copy_from_slice(&[0, 0, 4, 0]);
     for bytes in [&random[..], &[0xff; 64], b"GET / HTTP/1.1\r\nHost: relay\r\n\r\n", &[0, 0, 0, 0]] {
         let mut stream = TcpStream::connect(relay.address).await.unwrap();
@@ -43,9 +43,9 @@ async fn strangers_that_speak_nonsense_hear_nothing() {
 #[tokio::test]
 async fn nodes_that_break_the_protocol_are_closed() {
     let relay = Relay::start();
-    let mut chance = ChaCha8Rng::seed_from_u64(2);
+    let mut rng = ChaCha8Rng::seed_from_u64(2);
     let mut random = vec![0; 10_000];
-    chance.fill_bytes(&mut random);
+    rng.fill_bytes(&mut random);
     random[0] = 0x7f;
     let too_long = (PEER_BYTES_MAX + 1).to_be_bytes();
     let cases: [(&[u8], &str); 5] = [
@@ -64,13 +64,13 @@ async fn nodes_that_break_the_protocol_are_closed() {
         let line = relay.line("n3 disconnected").await;
         assert!(line.contains(word), "{line}");
         n1.send(1, "undisturbed");
-        n2.hears(0, "undisturbed").await;
+        n2.assert_receives(0, "undisturbed").await;
     }
 }
 
-/// Each of these takes as long as the relay's patience, so they wait for it together.
+/// Each case lasts until one of the relay's timeouts, so they run concurrently.
 #[tokio::test]
-async fn whoever_falls_silent_or_stops_halfway_is_closed() {
+async fn silent_and_slow_connections_time_out() {
     let relay = Relay::start();
     let mut n1 = relay.node(1).await;
     let whole = Frame::plain(vec![7; 200]).into_bytes();
@@ -81,7 +81,7 @@ async fn whoever_falls_silent_or_stops_halfway_is_closed() {
     };
     let slow = async {
         let mut stream = TcpStream::connect(relay.address).await.unwrap();
-        // Each byte comes soon enough, the frame does not.
+        // Each byte is on time, but the frame as a whole is not.
         for byte in &whole {
             if stream.write_all(&[*byte]).await.is_err() {
                 break;
@@ -106,14 +106,14 @@ async fn whoever_falls_silent_or_stops_halfway_is_closed() {
 }
 
 #[tokio::test]
-async fn a_node_that_does_not_read_costs_a_bounded_queue() {
+async fn queue_of_a_node_that_does_not_read_is_bounded() {
     let relay = Relay::start();
     let operator = relay.operator().await;
     let mut n1 = relay.node(1).await;
     let mut n2 = relay.node(2).await;
-    // It says something now and then, so that it does not count as silent, and never reads.
+    // n3 never reads, but sends a frame now and then so that it does not time out as silent.
     let (mut reader, mut writer) = relay.raw(3).await.into_split();
-    let talking = tokio::spawn(async move {
+    let keepalive = tokio::spawn(async move {
         while writer.write_all(&[0, 0, 0, 3, 0, 9, 1]).await.is_ok() {
             tokio::time::sleep(Duration::from_millis(500)).await;
         }
@@ -125,18 +125,18 @@ async fn a_node_that_does_not_read_costs_a_bounded_queue() {
             sent += 1;
         }
         n1.send(1, "between");
-        n2.hears(0, "between").await;
+        n2.assert_receives(0, "between").await;
         assert!(sent < 100, "nothing is dropped");
     }
     let status = operator.status().await;
     assert!(status.members[2].queued <= 8, "{status:?}");
-    // The same connection is given up when it takes nothing for long.
+    // The relay closes a connection whose writes stay blocked.
     operator.until(|status| !status.members[2].connected).await;
-    talking.abort();
+    keepalive.abort();
     let mut rest = Vec::new();
     let _ = timeout(POLL_TIMEOUT, reader.read_to_end(&mut rest)).await.unwrap();
     n2.send(0, "still here");
-    n1.hears(1, "still here").await;
+    n1.assert_receives(1, "still here").await;
 }
 
 #[tokio::test]
@@ -148,10 +148,10 @@ async fn a_flood_of_refused_connections_is_counted_and_not_logged_line_by_line()
             stream.write_all(&[0xff; 64]).await.unwrap();
             closed(&mut stream).await;
         } else {
-            // The name is the node's to choose.
+            // A peer can claim any name.
             let hello = Hello { node: format!("x{number}"), ..hello(4) };
-            let answer = ask(&mut stream, (&secret(), &private(9)), &hello, POLL_TIMEOUT).await.unwrap();
-            assert!(matches!(answer.0, Answer::Refuse { .. }), "{answer:?}");
+            let response = ask(&mut stream, (&secret(), &private(9)), &hello, POLL_TIMEOUT).await.unwrap();
+            assert!(matches!(response.0, Answer::Refuse { .. }), "{response:?}");
         }
     }
     relay.signal(libc::SIGTERM);
@@ -163,16 +163,16 @@ async fn a_flood_of_refused_connections_is_counted_and_not_logged_line_by_line()
 }
 
 #[tokio::test]
-async fn many_connections_keep_no_member_out() {
+async fn idle_connections_do_not_lock_out_members() {
     let relay = Relay::start();
-    let mut strangers = Vec::new();
+    let mut idle = Vec::new();
     for _ in 0..300 {
-        strangers.push(TcpStream::connect(relay.address).await.unwrap());
+        idle.push(TcpStream::connect(relay.address).await.unwrap());
     }
-    // At once, and not after some time-out.
+    // Members connect immediately, without waiting for the idle connections to time out.
     let mut nodes = relay.three().await;
     exchange(&mut nodes, "undisturbed").await;
-    for stranger in &mut strangers {
-        closed(stranger).await;
+    for stream in &mut idle {
+        closed(stream).await;
     }
 }

@@ -1,4 +1,4 @@
-//! The program as the supervisor and the operator see it: flags, exit codes, signals, logs.
+//! The relay's flags, exit codes, signals and logs.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -55,7 +55,7 @@ async fn a_second_relay_is_refused_and_a_dead_one_replaced() {
         .env("RAFTBANK_RELAYD_RELAY__SOCKET", relay.socket.with_extension("other")));
     assert!(code == 1 && text.contains("relay.listen"), "{code}: {text}");
     relay.operator().await.status().await;
-    // Killed: the socket stays behind, and the next one takes it.
+    // SIGKILL leaves the socket file behind, and the next relay replaces it.
     let relay = relay.restart();
     relay.operator().await.status().await;
 }
@@ -75,7 +75,7 @@ async fn term_and_int_stop_cleanly() {
 }
 
 #[tokio::test]
-async fn messages_are_logged_with_their_fate_after_a_reload() {
+async fn reload_enables_message_logging() {
     let relay = Relay::start();
     let operator = relay.operator().await;
     let mut nodes = relay.three().await;
@@ -99,7 +99,7 @@ async fn messages_are_logged_with_their_fate_after_a_reload() {
     assert!(line.contains("delayed by"), "{line}");
     relay.line("n1 -> n3, 3 bytes: forwarded").await;
 
-    // A configuration that is wrong changes nothing.
+    // An invalid configuration is not applied.
     configure(relay.config.parent().unwrap(), "mesages = true");
     relay.signal(libc::SIGHUP);
     relay.line("not reloaded").await;

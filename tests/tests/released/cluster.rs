@@ -32,10 +32,10 @@ pub struct Restored {
 }
 
 impl Restored {
-    /// Unpacks a bank's archive beside a copy of its proofs, and starts nothing.
-    pub fn unpack(bank: &Path) -> Result<Self> {
+    /// Unpacks a fixture's archive beside a copy of its proofs. Starts nothing.
+    pub fn unpack(fixture: &Path) -> Result<Self> {
         let dir = tempfile::Builder::new().prefix("rb").tempdir()?;
-        for entry in fs::read_dir(bank)? {
+        for entry in fs::read_dir(fixture)? {
             let entry = entry?;
             fs::write(dir.path().join(entry.file_name()), fs::read(entry.path())?)?;
         }
@@ -74,7 +74,7 @@ impl Restored {
         self.spawn("raftbank-httpd", "http")?;
         self.gateway = Some(self.listening("http")?);
         self.wait_for("the gateway to be ready", |cluster| {
-            cluster.get("/readyz").ok().filter(|answer| answer["status"] == 200).map(drop)
+            cluster.get("/readyz").ok().filter(|response| response["status"] == 200).map(drop)
         })
     }
 
@@ -114,7 +114,7 @@ impl Restored {
         Ok((head.collect::<Result<_, _>>()?, reader))
     }
 
-    /// The answer to an HTTP request, in the form in which answers are recorded.
+    /// The response to an HTTP request, in the form in which responses are recorded.
     pub fn ask(&self, request: &str, token: &str, headers: &str, body: &str) -> Result<Value> {
         let (head, reader) = self.send(request, token, headers, body)?;
         let status: u16 = head.first().and_then(|line| line.split(' ').nth(1)).context("a status line")?.parse()?;

@@ -9,30 +9,30 @@ use raftbank_tests::cluster::TIMEOUT;
 use raftbank_wire::client::NodeConnection;
 
 use super::cluster::{NODES, Restored, succeed};
-use super::fixtures::{BANKS, each_release};
+use super::fixtures::{CLUSTERS, each_release};
 
 #[test]
-fn a_raft_cluster_carries_on() -> Result<()> {
-    each_release(|release| carries_on(&release.join("raft"), holds_are_open))
+fn released_raft_cluster_resumes() -> Result<()> {
+    each_release(|release| resumes(&release.join("raft"), holds_are_open))
 }
 
 #[test]
-fn a_paxos_cluster_carries_on() -> Result<()> {
-    each_release(|release| carries_on(&release.join("paxos"), holds_are_open))
+fn released_paxos_cluster_resumes() -> Result<()> {
+    each_release(|release| resumes(&release.join("paxos"), holds_are_open))
 }
 
 #[test]
-fn a_cluster_without_assets_carries_on() -> Result<()> {
+fn released_cluster_without_assets_resumes() -> Result<()> {
     each_release(|release| {
-        carries_on(&release.join("no-assets"), |cluster| {
+        resumes(&release.join("no-assets"), |cluster| {
             assert_eq!(cluster.ctl("n2").fails(3, &["post", "hold-expired"])?, "pending_expired");
             Ok(())
         })
     })
 }
 
-fn carries_on(bank: &Path, check_holds: fn(&Restored) -> Result<()>) -> Result<()> {
-    let mut cluster = Restored::unpack(bank)?;
+fn resumes(fixture: &Path, check_holds: fn(&Restored) -> Result<()>) -> Result<()> {
+    let mut cluster = Restored::unpack(fixture)?;
     let height = cluster.recorded_height()?;
     for node in NODES {
         let verified = cluster.ctl(node).json(&["verify", "--data-dir", &format!("{node}.data")])?;
@@ -40,7 +40,7 @@ fn carries_on(bank: &Path, check_holds: fn(&Restored) -> Result<()>) -> Result<(
     }
 
     cluster.start()?;
-    let export = fs::read_to_string(bank.join("export.jsonl"))?;
+    let export = fs::read_to_string(fixture.join("export.jsonl"))?;
     for node in NODES {
         ensure!(cluster.ctl(node).text(&["export"])? == export, "the export of {node} differs from the released one");
     }
@@ -58,7 +58,7 @@ fn carries_on(bank: &Path, check_holds: fn(&Restored) -> Result<()>) -> Result<(
     assert_eq!(ctl.fails(3, &["post", "hold-voided"])?, "already_voided");
     check_holds(&cluster)?;
 
-    // The witness signs only a head that extends the one in its state file.
+    // The witness signs only a checkpoint that extends the one in its state file.
     let newest = ctl.json(&["accounts"])?["height"].to_string();
     ctl.json(&["checkpoint", "--min-height", &newest])?;
     ctl.save("cosigned.txt", &["witness", "--state", "witness.state", "--keys", "keys.txt"])?;
@@ -86,8 +86,8 @@ fn holds_are_open(cluster: &Restored) -> Result<()> {
 fn a_genesis_file_gives_the_same_block_0() -> Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     each_release(|release| {
-        for bank in BANKS {
-            let mut cluster = Restored::unpack(&release.join(bank))?;
+        for fixture in CLUSTERS {
+            let mut cluster = Restored::unpack(&release.join(fixture))?;
             fs::remove_dir_all(cluster.file("n1.data"))?;
             succeed(cluster.daemon("raftbankd", "n1")?.arg("--init"))?;
             cluster.start_relay()?;
@@ -97,7 +97,7 @@ fn a_genesis_file_gives_the_same_block_0() -> Result<()> {
                 let node = NodeConnection::connect(cluster.file("n1.sock"), TIMEOUT).await?;
                 anyhow::Ok(node.call(&NodeRequest::Block { height: 0 }, TIMEOUT).await?)
             })?;
-            assert_eq!(reply, NodeReply::Block { bytes: fs::read(cluster.file("block0.bin"))? }, "{bank}");
+            assert_eq!(reply, NodeReply::Block { bytes: fs::read(cluster.file("block0.bin"))? }, "{fixture}");
         }
         Ok(())
     })
@@ -110,14 +110,14 @@ fn a_backup_restores() -> Result<()> {
         if release.ends_with("11ab487") {
             return Ok(());
         }
-        for bank in BANKS {
-            let cluster = Restored::unpack(&release.join(bank))?;
+        for fixture in CLUSTERS {
+            let cluster = Restored::unpack(&release.join(fixture))?;
             fs::remove_dir_all(cluster.file("n1.data"))?;
             fs::remove_file(cluster.file("n1.key"))?;
             let ctl = cluster.ctl("n1");
-            ctl.json(&["restore", "backup", "--config", "n1.toml", "--keys", "keys-first.txt"]).context(bank)?;
+            ctl.json(&["restore", "backup", "--config", "n1.toml", "--keys", "keys-first.txt"]).context(fixture)?;
             let verified = ctl.json(&["verify", "--data-dir", "n1.data"])?;
-            assert!(verified["height"].as_u64() > Some(cluster.recorded_height()?), "{bank}: {verified}");
+            assert!(verified["height"].as_u64() > Some(cluster.recorded_height()?), "{fixture}: {verified}");
         }
         Ok(())
     })

@@ -8,7 +8,7 @@ use raftbank_tests::binaries::workspace;
 use serde_json::Value;
 
 /// The recorded clusters of each release.
-pub const BANKS: [&str; 3] = ["raft", "paxos", "no-assets"];
+pub const CLUSTERS: [&str; 3] = ["raft", "paxos", "no-assets"];
 
 /// Runs a check on the directory of each release.
 pub fn each_release(check: impl Fn(&Path) -> Result<()>) -> Result<()> {

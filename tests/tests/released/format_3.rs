@@ -24,7 +24,7 @@ fn commands_keep_their_flags() -> Result<()> {
     flags_exist(&release())
 }
 
-/// The standard error of a command that must end with exit code 2.
+/// The standard error of a command that must exit with 2.
 fn usage_error(command: &mut Command) -> Result<String> {
     let output = command.output()?;
     ensure!(output.status.code() == Some(2), "{command:?}: {output:?}");
@@ -32,7 +32,7 @@ fn usage_error(command: &mut Command) -> Result<String> {
 }
 
 #[test]
-fn its_sample_configuration_leads_to_each_missing_step() -> Result<()> {
+fn released_sample_configuration_names_each_missing_step() -> Result<()> {
     let (dir, etc) = (tempfile::tempdir()?, release().join("etc"));
     let node = |flag: &str| {
         let mut command = Command::new(program("raftbankd")?);
@@ -43,8 +43,8 @@ fn its_sample_configuration_leads_to_each_missing_step() -> Result<()> {
     };
     assert!(usage_error(&mut node("--check-config")?)?.contains("raftbankd --new-key"));
     succeed(&mut node("--new-key")?)?;
-    let said = usage_error(&mut node("--init")?)?;
-    assert!(said.contains("genesis.toml") && said.contains("raftbankd --migrate"), "{said}");
+    let printed = usage_error(&mut node("--init")?)?;
+    assert!(printed.contains("genesis.toml") && printed.contains("raftbankd --migrate"), "{printed}");
 
     let mut relay = Command::new(program("raftbank-relayd")?);
     relay.current_dir(&dir).arg("--config").arg(etc.join("relayd.toml")).arg("--check-config");
@@ -64,11 +64,12 @@ async fn rejoin_works_after_the_command_that_it_names() -> Result<()> {
     cluster.kill_node(2)?;
     fs::remove_dir_all(cluster.data(2))?;
 
-    let said = usage_error(Command::new(program("raftbankd")?).arg("--config").arg(cluster.config(2)).arg("--rejoin"))?;
+    let printed =
+        usage_error(Command::new(program("raftbankd")?).arg("--config").arg(cluster.config(2)).arg("--rejoin"))?;
     ensure!(!cluster.data(2).exists());
-    let (_, advice) = said.split_once("bankctl ").context(said.clone())?;
+    let (_, advice) = printed.split_once("bankctl ").context(printed.clone())?;
     let add: Vec<_> = advice.split(' ').take_while(|word| *word != ">").collect();
-    // It is refused until the others have missed the node.
+    // It is refused until the others consider the node down.
     eventually("the member is added again", || cluster.ctl(0).save("n3.join", &add).is_ok());
     cluster.start_node_with(2, &["--rejoin"])?;
     cluster.wait_until_voter(2).await?;
@@ -87,7 +88,7 @@ const VOLATILE: &str = "cluster cluster_id expires expires_ms hash head key keys
 const MEASURING: [&str; 4] = ["bench", "debug", "doctor", "status"];
 
 #[test]
-fn bankctl_answers_as_it_did() -> Result<()> {
+fn bankctl_responds_as_released() -> Result<()> {
     let dir = tempfile::Builder::new().prefix("rb").tempdir()?;
     let dev = DevUp::start(&dir.path().join("dev"), &[])?;
     fs::copy(dev.dir.join("relay.toml"), dev.dir.join("relayd.toml"))?;
@@ -116,7 +117,7 @@ fn bankctl_answers_as_it_did() -> Result<()> {
         let mut released = case["answer"].clone();
         follow_11ab487(&arguments[2..], &mut released);
         compatible(&released, &today, Match::Types).with_context(context)?;
-        // The doctor judges this machine too.
+        // `doctor` also checks this machine.
         ensure!(released["exit"] == today["exit"] || arguments[2] == "doctor", context());
         if !MEASURING.contains(&arguments[2]) {
             each_object(&mut released, &|object| object.retain(|key, _| !VOLATILE.split(' ').any(|each| each == key)));

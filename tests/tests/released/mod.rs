@@ -2,7 +2,6 @@
 //!
 //! A failure here is a broken compatibility promise. Fix the product; the fixtures never change.
 
-mod answers;
 mod cluster;
 mod compare;
 mod data;
@@ -10,6 +9,7 @@ mod fixtures;
 mod format_3;
 mod interfaces;
 mod proofs;
+mod responses;
 mod wire;
 
 /// A program written against the released `raftbank-client` must still compile. `tests/upgrade/run` runs it.

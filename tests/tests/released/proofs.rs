@@ -9,18 +9,18 @@ use raftbank_tests::binaries::workspace;
 use raftbank_tests::ctl::Ctl;
 
 use super::cluster::succeed;
-use super::fixtures::{BANKS, each_release};
+use super::fixtures::{CLUSTERS, each_release};
 
 #[test]
-fn bankctl_accepts_them() -> Result<()> {
-    each_bank(|bank| {
-        // These commands ask nobody.
-        let ctl = Ctl::new(Path::new("none.sock"), Path::new("none.sock"), bank);
+fn bankctl_accepts_released_proofs() -> Result<()> {
+    each_cluster(|fixture| {
+        // These commands need no node.
+        let ctl = Ctl::new(Path::new("none.sock"), Path::new("none.sock"), fixture);
         let accepts = |arguments: &[&str]| {
             assert_eq!(ctl.json(arguments)?["ok"], true, "{arguments:?}");
             anyhow::Ok(())
         };
-        for file in files(bank, &["receipt-", "balance-", "checkpoint"])? {
+        for file in files(fixture, &["receipt-", "balance-", "checkpoint"])? {
             let keys = match file.as_str() {
                 "checkpoint-first.txt" => "keys-first.txt",
                 "checkpoint-cosigned.txt" => "keys-witness.txt",
@@ -28,7 +28,7 @@ fn bankctl_accepts_them() -> Result<()> {
             };
             let mut arguments = vec!["verify-receipt", &file, "--keys", keys];
             let request = file.replace("receipt-", "request-").replace(".txt", ".json");
-            if bank.join(&request).exists() {
+            if fixture.join(&request).exists() {
                 arguments.extend(["--request", &request]);
             }
             accepts(&arguments)?;
@@ -39,16 +39,16 @@ fn bankctl_accepts_them() -> Result<()> {
 }
 
 #[test]
-fn the_python_verifier_accepts_them() -> Result<()> {
+fn python_verifier_accepts_released_proofs() -> Result<()> {
     if Command::new("python3").arg("--version").output().is_err() {
         raftbank_codec::skipped("python3 is not installed");
         return Ok(());
     }
-    each_bank(|bank| {
+    each_cluster(|fixture| {
         let accepts = |arguments: &[&str]| {
             let mut verifier = Command::new("python3");
             verifier.arg(workspace().join("verifier/verify.py")).args(arguments).args(["--keys", "keys.txt"]);
-            succeed(verifier.current_dir(bank)).map(drop)
+            succeed(verifier.current_dir(fixture)).map(drop)
         };
         accepts(&["receipt", "receipt-refund-1.txt"])?;
         accepts(&["balance", "balance-alice.txt"])?;
@@ -56,13 +56,13 @@ fn the_python_verifier_accepts_them() -> Result<()> {
     })
 }
 
-fn each_bank(check: impl Fn(&Path) -> Result<()>) -> Result<()> {
-    each_release(|release| BANKS.iter().try_for_each(|bank| check(&release.join(bank))))
+fn each_cluster(check: impl Fn(&Path) -> Result<()>) -> Result<()> {
+    each_release(|release| CLUSTERS.iter().try_for_each(|fixture| check(&release.join(fixture))))
 }
 
 /// The names that start with one of the prefixes. Each prefix must match a file.
-fn files(bank: &Path, prefixes: &[&str]) -> Result<Vec<String>> {
-    let names = fs::read_dir(bank)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
+fn files(fixture: &Path, prefixes: &[&str]) -> Result<Vec<String>> {
+    let names = fs::read_dir(fixture)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
     let mut names = names.collect::<Result<Vec<_>>>()?;
     names.retain(|name| prefixes.iter().any(|prefix| name.starts_with(prefix)));
     assert!(prefixes.iter().all(|prefix| names.iter().any(|name| name.starts_with(prefix))), "{names:?}");

@@ -10,7 +10,7 @@ use raftbank_client::text::is_invisible;
 use raftbank_ledger::Operation;
 use raftbank_proofs::entry_json;
 use raftbank_tests::binaries::{program, workspace};
-use raftbank_tests::vectors::{self, Bank};
+use raftbank_tests::vectors::{self, SampleLedger};
 
 use super::run;
 
@@ -20,9 +20,9 @@ verify = runpy.run_path(sys.argv[1])
 print(json.dumps([verify['run'](verify['arguments'](words)) + '\\n' for words in json.loads(sys.argv[2])]))";
 
 /// What `bankctl` prints for the arguments of `verify.py`.
-fn bankctl(folder: &Path, arguments: &[String]) -> Result<String> {
+fn bankctl(dir: &Path, arguments: &[String]) -> Result<String> {
     let mut command = Command::new(program("bankctl")?);
-    let output = command.arg("verify-receipt").args(&arguments[1..]).env("TZ", "UTC").current_dir(folder).output()?;
+    let output = command.arg("verify-receipt").args(&arguments[1..]).env("TZ", "UTC").current_dir(dir).output()?;
     ensure!(output.status.success(), "{output:?}");
     Ok(String::from_utf8(output.stdout)?)
 }
@@ -32,10 +32,10 @@ fn facts(output: &str) -> Result<&str> {
     Ok(output.split_once("\n\n").with_context(|| format!("no facts in {output}"))?.1)
 }
 
-fn all_agree(folder: &Path, calls: &[Vec<String>]) -> Result<()> {
+fn all_agree(dir: &Path, calls: &[Vec<String>]) -> Result<()> {
     let mut python = Command::new("python3");
     python.args(["-c", PYTHON]).arg(workspace().join("verifier/verify.py")).arg(serde_json::to_string(calls)?);
-    let python: Vec<String> = match python.current_dir(folder).output() {
+    let python: Vec<String> = match python.current_dir(dir).output() {
         Ok(output) => serde_json::from_slice(&output.stdout).with_context(|| format!("{output:?}"))?,
         Err(error) => {
             raftbank_codec::skipped(format!("python3 ({error})"));
@@ -43,12 +43,14 @@ fn all_agree(folder: &Path, calls: &[Vec<String>]) -> Result<()> {
         }
     };
     for (number, call) in calls.iter().enumerate() {
-        let rust = bankctl(folder, call)?;
+        let rust = bankctl(dir, call)?;
         ensure!(facts(&rust)?.starts_with("state "), "{rust}");
         let files = Vec::from_iter(call.iter().skip(1).step_by(2).map(String::as_str));
         // The web UI checks only receipts.
-        let javascript = (call[0] == "receipt").then(|| run("node", "tests/browser/check-receipt.mjs", folder, &files));
-        for other in python.get(number).into_iter().chain(javascript.iter().flatten().map(|(_, said)| said)) {
+        let javascript = (call[0] == "receipt").then(|| run("node", "tests/browser/check-receipt.mjs", dir, &files));
+        for other in
+            python.get(number).into_iter().chain(javascript.iter().flatten().map(|(_, output_text)| output_text))
+        {
             assert_eq!(facts(other)?, facts(&rust)?, "{call:?}");
         }
         for printed in python.get(number).into_iter().chain([&rust]) {
@@ -60,7 +62,7 @@ fn all_agree(folder: &Path, calls: &[Vec<String>]) -> Result<()> {
 }
 
 #[test]
-fn for_the_published_vectors() -> Result<()> {
+fn verifiers_agree_on_the_published_vectors() -> Result<()> {
     let mut cases = vectors::cases()?;
     cases.retain(|case| case.exit == 0 && ["receipt", "balance"].contains(&case.args[0].as_str()));
     // The browser decodes files; the script that stands in for it reads only UTF-8.
@@ -70,13 +72,13 @@ fn for_the_published_vectors() -> Result<()> {
 }
 
 #[test]
-fn for_every_verb_and_for_other_refusals_and_member_changes() -> Result<()> {
-    let (folder, mut calls, mut seen) = (tempfile::tempdir()?, Vec::new(), BTreeSet::new());
-    let (members, member_keys) = Bank::with_changes("facts")?;
-    let others = [Bank::with_every_verb()?, Bank::with_assets()?, Bank::two_phase()?];
-    let keys = others.iter().map(Bank::keys).collect::<Result<Vec<_>>>()?;
-    for (bank, keys) in others.iter().zip(&keys).chain([(&members, &member_keys)]) {
-        for (height, index, entry) in bank.requests() {
+fn verifiers_agree_on_every_verb_refusal_and_member_change() -> Result<()> {
+    let (dir, mut calls, mut seen) = (tempfile::tempdir()?, Vec::new(), BTreeSet::new());
+    let (members, member_keys) = SampleLedger::with_changes("facts")?;
+    let others = [SampleLedger::with_every_verb()?, SampleLedger::with_assets()?, SampleLedger::two_phase()?];
+    let keys = others.iter().map(SampleLedger::keys).collect::<Result<Vec<_>>>()?;
+    for (ledger, keys) in others.iter().zip(&keys).chain([(&members, &member_keys)]) {
+        for (height, index, entry) in ledger.requests() {
             let json = entry_json(entry);
             let kind = match (entry.outcome.code(), &entry.request.operation) {
                 ("committed", Operation::Member(_)) => json["change"].to_string(),
@@ -88,18 +90,18 @@ fn for_every_verb_and_for_other_refusals_and_member_changes() -> Result<()> {
             }
             let file = |name: &str, text: String| {
                 let name = format!("{name}-{}", seen.len());
-                fs::write(folder.path().join(&name), text).map(|()| name)
+                fs::write(dir.path().join(&name), text).map(|()| name)
             };
             // Signed by all, as the voters may have changed.
-            let mut receipt = bank.receipt(height, index, bank.blocks.len());
-            receipt.log.checkpoint = bank.signed_by(bank.blocks.len(), &Vec::from_iter(0..bank.signers.len()));
+            let mut receipt = ledger.receipt(height, index, ledger.blocks.len());
+            receipt.log.checkpoint = ledger.signed_by(ledger.blocks.len(), &Vec::from_iter(0..ledger.signers.len()));
             let receipt = file("receipt", receipt.to_string())?;
             let (keys, request) = (file("keys", keys.to_string())?, file("request", format!("{json}\n"))?);
             calls.push(["receipt", &receipt, "--keys", &keys, "--request", &request].map(str::to_owned).to_vec());
         }
     }
     ensure!(calls.len() > 35, "{seen:?}");
-    all_agree(folder.path(), &calls)
+    all_agree(dir.path(), &calls)
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::process::Command;
 use raftbank_tests::binaries::{program, workspace};
 use raftbank_tests::cluster::Plan;
 
-use super::Bank;
+use super::Fixture;
 
 #[tokio::test]
 async fn the_guide_leads_from_a_keys_file_to_a_witnessed_total() {
@@ -15,8 +15,8 @@ async fn the_guide_leads_from_a_keys_file_to_a_witnessed_total() {
     {
         return raftbank_codec::skipped(format!("{tool} is not installed"));
     }
-    let bank = Bank::witnessed(Plan { level: 3, assets: &["EUR"], ..Plan::stable(1) }).await;
-    let ctl = bank.cluster.ctl(0);
+    let fixture = Fixture::witnessed(Plan { level: 3, assets: &["EUR"], ..Plan::stable(1) }).await;
+    let ctl = fixture.cluster.ctl(0);
     for line in [
         "open customer:ada",
         "open customer:bob --overdraft 5",
@@ -26,7 +26,7 @@ async fn the_guide_leads_from_a_keys_file_to_a_witnessed_total() {
         ctl.text(&Vec::from_iter(line.split(' '))).unwrap();
     }
     fs::copy(workspace().join("verifier/verify.py"), ctl.file("verify.py")).unwrap();
-    let token = bank.gateway.token(&["add", "auditor", "--role", "read", "--account", "customer:*"]).unwrap();
+    let token = fixture.gateway.token(&["add", "auditor", "--role", "read", "--account", "customer:*"]).unwrap();
 
     let guide = fs::read_to_string(workspace().join("docs/guide/audit.md")).unwrap();
     let script = Vec::from_iter(guide.lines().filter_map(|line| line.strip_prefix("    $ "))).join("\n");
@@ -34,17 +34,17 @@ async fn the_guide_leads_from_a_keys_file_to_a_witnessed_total() {
     let output = Command::new("bash")
         .args(["-euo", "pipefail", "-c", &script])
         .env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap()))
-        .env("BANKCTL_SOCKET", bank.cluster.socket(0))
-        .env("URL", format!("http://{}", bank.gateway.address))
+        .env("BANKCTL_SOCKET", fixture.cluster.socket(0))
+        .env("URL", format!("http://{}", fixture.gateway.address))
         .env("TOKEN", token)
         .env("no_proxy", "127.0.0.1")
         .current_dir(ctl.file(""))
         .output()
         .unwrap();
     assert!(output.status.success(), "{output:?}");
-    let said = String::from_utf8(output.stdout).unwrap();
-    assert_eq!(said.lines().filter(|line| line.contains("witnessed by witness.example/")).count(), 4, "{said}");
-    assert!(said.contains("2 accounts: 70.00 EUR positive, -5.00 EUR negative"), "{said}");
+    let printed = String::from_utf8(output.stdout).unwrap();
+    assert_eq!(printed.lines().filter(|line| line.contains("witnessed by witness.example/")).count(), 4, "{printed}");
+    assert!(printed.contains("2 accounts: 70.00 EUR positive, -5.00 EUR negative"), "{printed}");
     let [total, ada] =
         ["owed.txt", "ada.txt"].map(|file| ctl.json(&["verify-receipt", file, "--keys", "keys.txt"]).unwrap());
     assert_eq!((&ada["height"], ada["balance"].as_str()), (&total["request"]["as_of"], Some("70.00")));

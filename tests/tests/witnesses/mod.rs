@@ -1,5 +1,4 @@
 //! The gateway gets checkpoints cosigned, serves proofs that lead to them, and survives witnesses that misbehave.
-#![allow(clippy::unwrap_used)]
 
 mod guide;
 mod server;
@@ -17,17 +16,17 @@ use raftbank_tests::ctl::eventually;
 use raftbank_tests::gateway::{Answer, Gateway};
 use serde_json::{Value, json};
 
-use self::server::{Conduct, Witness};
+use self::server::{Behaviour, Witness};
 
 /// One node, its gateway, and three witnesses of which `keys.txt` requires two.
-struct Bank {
+struct Fixture {
     cluster: Cluster,
     gateway: Gateway,
     token: String,
     witnesses: [Witness; 3],
 }
 
-impl Bank {
+impl Fixture {
     /// The gateway knows nothing of the witnesses yet.
     async fn start(plan: Plan) -> Self {
         let cluster = Cluster::start(plan).await.unwrap();
@@ -41,10 +40,10 @@ impl Bank {
     }
 
     async fn witnessed(plan: Plan) -> Self {
-        let bank = Self::start(plan).await;
-        bank.configure(3);
-        bank.register();
-        bank
+        let fixture = Self::start(plan).await;
+        fixture.configure(3);
+        fixture.register();
+        fixture
     }
 
     /// Writes `[witness]` with the URLs of the first witnesses.
@@ -83,19 +82,19 @@ impl Bank {
         self.get_as(&self.token, path)
     }
 
-    /// Retries as a client would, and saves a field of the answer in a file of that name.
+    /// Retries as a client would, and saves a field of the response in a file of that name.
     fn save(&self, path: &str, field: &str) -> Value {
-        let mut answer = self.get(path);
+        let mut response = self.get(path);
         eventually(path, || {
-            let is_final = answer.status != 503 && answer.json["stale"] != true;
+            let is_final = response.status != 503 && response.json["stale"] != true;
             if !is_final {
-                answer = self.get(path);
+                response = self.get(path);
             }
             is_final
         });
-        assert_eq!(answer.status, 200, "{path}: {}", answer.text);
-        fs::write(self.cluster.file(field), answer.json[field].as_str().unwrap()).unwrap();
-        answer.json
+        assert_eq!(response.status, 200, "{path}: {}", response.text);
+        fs::write(self.cluster.file(field), response.json[field].as_str().unwrap()).unwrap();
+        response.json
     }
 
     fn verifies(&self, file: &str, keys: &str) -> bool {
@@ -104,9 +103,9 @@ impl Bank {
 
     fn pay(&self, id: &str) -> u64 {
         let body = json!({ "from": "a0", "to": "a1", "amount": "1" });
-        let answer = self.gateway.write(&self.token, "/v1/transfers", id, &body).unwrap();
-        assert_eq!(answer.status, 201, "{}", answer.text);
-        answer.json["height"].as_u64().unwrap()
+        let response = self.gateway.write(&self.token, "/v1/transfers", id, &body).unwrap();
+        assert_eq!(response.status, 201, "{}", response.text);
+        response.json["height"].as_u64().unwrap()
     }
 
     fn await_metric(&self, name: &str, witness: u8, value: u64) {
@@ -121,43 +120,43 @@ impl Bank {
 
 #[tokio::test]
 async fn witnessed_proofs_verify_across_a_member_change() {
-    let mut bank = Bank::start(Plan { level: 3, ..Plan::stable(1) }).await;
-    let (ctl, first) = (bank.cluster.ctl(0), bank.pay("first"));
-    assert_eq!(bank.get("/v1/checkpoint?witnessed=true").code(), "no_witnesses");
+    let mut fixture = Fixture::start(Plan { level: 3, ..Plan::stable(1) }).await;
+    let (ctl, first) = (fixture.cluster.ctl(0), fixture.pay("first"));
+    assert_eq!(fixture.get("/v1/checkpoint?witnessed=true").code(), "no_witnesses");
     for (count, complaint) in [(1, "requires 2 witnesses"), (3, "raftbank-httpd submission-key")] {
-        bank.configure(count);
-        let (code, printed) = bank.httpd("--check-config");
+        fixture.configure(count);
+        let (code, printed) = fixture.httpd("--check-config");
         assert!(code == 2 && printed.contains(complaint), "{printed}");
     }
-    bank.register();
+    fixture.register();
     let secret = fs::read(ctl.file("submission.key")).unwrap();
-    assert_eq!(bank.httpd("submission-key").0, 0);
+    assert_eq!(fixture.httpd("submission-key").0, 0);
     assert_eq!(fs::read(ctl.file("submission.key")).unwrap(), secret);
     assert_eq!(fs::metadata(ctl.file("submission.key")).unwrap().permissions().mode() & 0o777, 0o600);
-    assert!(bank.httpd("--check-config").1.contains("2 of witness.example/w1, "));
+    assert!(fixture.httpd("--check-config").1.contains("2 of witness.example/w1, "));
 
-    let old = bank.save("/v1/checkpoint?witnessed=true", "note")["size"].clone();
-    let second = bank.pay("second");
+    let old = fixture.save("/v1/checkpoint?witnessed=true", "note")["size"].clone();
+    let second = fixture.pay("second");
     for (path, field) in [
         ("/v1/requests/second/receipt?_=1".to_owned(), "receipt"),
         ("/v1/accounts/a1/proof?_=1".to_owned(), "proof"),
         (format!("/v1/accounts/a1/proof?at={first}"), "proof"),
     ] {
-        bank.save(&format!("{path}&witnessed=false"), field);
-        assert!(!bank.verifies(field, "keys.txt"), "{path}");
-        let answer = bank.save(&format!("{path}&witnessed=true"), field);
-        assert!(bank.verifies(field, "keys.txt"), "{path}");
-        assert_eq!(answer["height"], if path.contains("at=") { first } else { second });
-        assert!(answer[field].as_str().unwrap().len() <= 4_096);
+        fixture.save(&format!("{path}&witnessed=false"), field);
+        assert!(!fixture.verifies(field, "keys.txt"), "{path}");
+        let response = fixture.save(&format!("{path}&witnessed=true"), field);
+        assert!(fixture.verifies(field, "keys.txt"), "{path}");
+        assert_eq!(response["height"], if path.contains("at=") { first } else { second });
+        assert!(response[field].as_str().unwrap().len() <= 4_096);
     }
 
-    bank.cluster.add_member(0).await.unwrap();
-    bank.pay("third");
-    bank.save("/v1/requests/third/receipt?witnessed=true", "receipt");
+    fixture.cluster.add_member(0).await.unwrap();
+    fixture.pay("third");
+    fixture.save("/v1/requests/third/receipt?witnessed=true", "receipt");
     let followed = ctl.save("new-keys.txt", &["keys", "--since", "keys.txt"]).unwrap();
     assert!(followed.contains("\nwitnesses 2\n") && followed.contains("\nchange "), "{followed}");
-    assert!(bank.verifies("receipt", "new-keys.txt"));
-    assert_eq!(bank.save(&format!("/v1/consistency?old={old}&witnessed=true"), "proof")["old_size"], old);
+    assert!(fixture.verifies("receipt", "new-keys.txt"));
+    assert_eq!(fixture.save(&format!("/v1/consistency?old={old}&witnessed=true"), "proof")["old_size"], old);
     ctl.text(&["verify-consistency", "note", "proof", "--keys", "new-keys.txt"]).unwrap();
 
     for (path, status) in [
@@ -170,16 +169,16 @@ async fn witnessed_proofs_verify_across_a_member_change() {
         ("/v1/checkpoint?Witnessed=true", 400),
         ("/v1/accounts/a1?witnessed=true", 400),
     ] {
-        assert_eq!(bank.get(path).status, status, "{path}");
+        assert_eq!(fixture.get(path).status, status, "{path}");
     }
 }
 
 #[tokio::test]
 async fn a_spend_token_gets_nothing_more_with_witnesses() {
-    let bank = Bank::witnessed(Plan { level: 2, ..Plan::stable(1) }).await;
-    let spend = bank.gateway.token(&["add", "customer", "--role", "spend", "--account", "a1"]).unwrap();
-    let height = bank.pay("unblinded");
-    bank.save("/v1/checkpoint?witnessed=true", "note");
+    let fixture = Fixture::witnessed(Plan { level: 2, ..Plan::stable(1) }).await;
+    let spend = fixture.gateway.token(&["add", "customer", "--role", "spend", "--account", "a1"]).unwrap();
+    let height = fixture.pay("unblinded");
+    fixture.save("/v1/checkpoint?witnessed=true", "note");
     for path in [
         "/v1/requests/unblinded/receipt?witnessed=true",
         "/v1/accounts/a0/proof?witnessed=true",
@@ -187,64 +186,65 @@ async fn a_spend_token_gets_nothing_more_with_witnesses() {
         &format!("/v1/accounts/a1/proof?witnessed=true&at={height}"),
         &format!("/v1/consistency?witnessed=true&old={height}"),
     ] {
-        assert_eq!([&spend, &bank.token].map(|token| bank.get_as(token, path).status), [403, 200], "{path}");
+        assert_eq!([&spend, &fixture.token].map(|token| fixture.get_as(token, path).status), [403, 200], "{path}");
     }
 }
 
 #[tokio::test]
 async fn a_faulty_witness_is_reported_and_stops_no_payment() {
-    let bank = Bank::witnessed(Plan::stable(1)).await;
-    for (conduct, logged) in [
-        (Conduct::Lying, "its cosignature is invalid"),
-        (Conduct::Endless, "length limit exceeded"),
-        (Conduct::Dead, "connection closed"),
-        (Conduct::Silent, "no answer within"),
+    let fixture = Fixture::witnessed(Plan::stable(1)).await;
+    for (behaviour, logged) in [
+        (Behaviour::Lying, "its cosignature is invalid"),
+        (Behaviour::Endless, "length limit exceeded"),
+        (Behaviour::Dead, "connection closed"),
+        (Behaviour::Silent, "no answer within"),
     ] {
-        bank.witnesses[0].behave(conduct);
-        bank.await_log(logged);
-        bank.await_metric("up", 1, 0);
-        bank.pay(&format!("{conduct:?}"));
-        let receipt = bank.save(&format!("/v1/requests/{conduct:?}/receipt?witnessed=true"), "receipt");
-        assert!(bank.verifies("receipt", "keys.txt") && !receipt.to_string().contains("example/w1"), "{receipt}");
+        fixture.witnesses[0].behave(behaviour);
+        fixture.await_log(logged);
+        fixture.await_metric("up", 1, 0);
+        fixture.pay(&format!("{behaviour:?}"));
+        let receipt = fixture.save(&format!("/v1/requests/{behaviour:?}/receipt?witnessed=true"), "receipt");
+        assert!(fixture.verifies("receipt", "keys.txt") && !receipt.to_string().contains("example/w1"), "{receipt}");
     }
 
-    bank.witnesses[1].behave(Conduct::Dead);
-    bank.await_metric("up", 2, 0);
-    let height = bank.pay("unwitnessed");
+    fixture.witnesses[1].behave(Behaviour::Dead);
+    fixture.await_metric("up", 2, 0);
+    let height = fixture.pay("unwitnessed");
     let (receipt, checkpoint) = std::thread::scope(|scope| {
-        let receipt = scope
-            .spawn(|| bank.gateway.ask(&bank.token, "GET /v1/requests/unwitnessed/receipt?witnessed=true", &[], None));
-        let checkpoint = bank.get("/v1/checkpoint?witnessed=true").json;
+        let receipt = scope.spawn(|| {
+            fixture.gateway.ask(&fixture.token, "GET /v1/requests/unwitnessed/receipt?witnessed=true", &[], None)
+        });
+        let checkpoint = fixture.get("/v1/checkpoint?witnessed=true").json;
         (receipt.join().unwrap().unwrap(), checkpoint)
     });
     assert_eq!((receipt.status, receipt.code()), (503, "not_witnessed"));
     assert_eq!((&checkpoint["stale"], &checkpoint["size"]), (&json!(true), &json!(height)));
-    bank.save("/v1/requests/Silent/receipt?witnessed=true", "receipt");
+    fixture.save("/v1/requests/Silent/receipt?witnessed=true", "receipt");
 
-    bank.witnesses.iter().for_each(|witness| witness.behave(Conduct::Honest));
-    bank.await_metric("size_blocks", 1, height + 1);
-    let head = Checkpoint::parse(bank.save("/v1/checkpoint?witnessed=true", "note")["note"].as_str().unwrap());
+    fixture.witnesses.iter().for_each(|witness| witness.behave(Behaviour::Honest));
+    fixture.await_metric("size_blocks", 1, height + 1);
+    let head = Checkpoint::parse(fixture.save("/v1/checkpoint?witnessed=true", "note")["note"].as_str().unwrap());
     let head = head.unwrap().head;
     // What a witness has seen if the chain was rewritten, or rolled back.
     for size in [head.size - 1, head.size, head.size + 1] {
-        bank.await_metric("inconsistent", 3, 0);
-        bank.witnesses[2].state.lock().unwrap().newest = Some(Head { size, root: Hash::ZERO, ..head.clone() });
-        bank.await_metric("inconsistent", 3, 1);
-        bank.witnesses[2].state.lock().unwrap().newest = Some(head.clone());
+        fixture.await_metric("inconsistent", 3, 0);
+        fixture.witnesses[2].state.lock().unwrap().newest = Some(Head { size, root: Hash::ZERO, ..head.clone() });
+        fixture.await_metric("inconsistent", 3, 1);
+        fixture.witnesses[2].state.lock().unwrap().newest = Some(head.clone());
     }
 }
 
 #[tokio::test]
 async fn nothing_is_submitted_without_a_quorum_of_the_configured_keys() {
-    let bank = Bank::start(Plan::stable(1)).await;
-    let keys = fs::read_to_string(bank.cluster.file("keys.txt")).unwrap();
+    let fixture = Fixture::start(Plan::stable(1)).await;
+    let keys = fs::read_to_string(fixture.cluster.file("keys.txt")).unwrap();
     let member = VerifierKey::parse(keys.lines().nth(1).unwrap()).unwrap();
     let other = VerifierKey::new(member.name(), member.kind(), &raftbank_tests::members::public(9).0).unwrap();
-    fs::write(bank.cluster.file("keys.txt"), keys.replace(&member.to_string(), &other.to_string())).unwrap();
-    bank.configure(3);
-    assert_eq!(bank.httpd("submission-key").0, 0);
-    bank.gateway.reload().unwrap();
-    bank.await_log("0 of 1 nodes have signed");
-    bank.await_metric("up", 1, 0);
-    assert!(bank.witnesses.iter().all(|witness| witness.state.lock().unwrap().requests == 0));
+    fs::write(fixture.cluster.file("keys.txt"), keys.replace(&member.to_string(), &other.to_string())).unwrap();
+    fixture.configure(3);
+    assert_eq!(fixture.httpd("submission-key").0, 0);
+    fixture.gateway.reload().unwrap();
+    fixture.await_log("0 of 1 nodes have signed");
+    fixture.await_metric("up", 1, 0);
+    assert!(fixture.witnesses.iter().all(|witness| witness.state.lock().unwrap().requests == 0));
 }

@@ -8,14 +8,14 @@ use std::thread;
 use raftbank_proofs::{Checkpoint, ConsistencyProof, Head, KeyKind, SignerKey, VerifierKey};
 
 #[derive(Clone, Copy, Debug, Default)]
-pub enum Conduct {
+pub enum Behaviour {
     #[default]
     Honest,
-    /// Reads the request and never answers.
+    /// Reads the request and never responds.
     Silent,
     /// Closes the connection.
     Dead,
-    /// Cosigns another head.
+    /// Cosigns another checkpoint.
     Lying,
     /// Sends a body that never ends.
     Endless,
@@ -23,7 +23,7 @@ pub enum Conduct {
 
 #[derive(Default)]
 pub struct State {
-    pub conduct: Conduct,
+    pub behaviour: Behaviour,
     /// The registered submission key.
     pub log: Option<VerifierKey>,
     pub newest: Option<Head>,
@@ -46,8 +46,8 @@ impl Witness {
         witness
     }
 
-    pub fn behave(&self, conduct: Conduct) {
-        self.state.lock().unwrap().conduct = conduct;
+    pub fn behave(&self, behaviour: Behaviour) {
+        self.state.lock().unwrap().behaviour = behaviour;
     }
 }
 
@@ -58,15 +58,15 @@ fn serve(mut stream: &TcpStream, key: &SignerKey, state: &Mutex<State>) -> io::R
     assert_eq!(head[0], "POST /prefix/add-checkpoint HTTP/1.1");
     let mut body = vec![0; length.parse().unwrap()];
     reader.read_exact(&mut body)?;
-    let conduct = state.lock().unwrap().conduct;
-    match conduct {
-        Conduct::Dead => Ok(()),
-        Conduct::Silent => reader.read_to_end(&mut body).map(drop),
-        Conduct::Endless => {
+    let behaviour = state.lock().unwrap().behaviour;
+    match behaviour {
+        Behaviour::Dead => Ok(()),
+        Behaviour::Silent => reader.read_to_end(&mut body).map(drop),
+        Behaviour::Endless => {
             stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n")?;
             io::copy(&mut io::repeat(b'a'), &mut stream).map(drop)
         }
-        Conduct::Honest | Conduct::Lying => {
+        Behaviour::Honest | Behaviour::Lying => {
             let request = ConsistencyProof::parse(&String::from_utf8(body).unwrap()).unwrap();
             let (status, text) = add_checkpoint(&request, key, &mut state.lock().unwrap());
             write!(stream, "HTTP/1.1 {status} -\r\ncontent-length: {}\r\n\r\n{text}", text.len())
@@ -91,7 +91,7 @@ fn add_checkpoint(request: &ConsistencyProof, key: &SignerKey, state: &mut State
         return (422, "bad consistency proof".to_owned());
     }
     state.newest = Some(head.clone());
-    let offset = u64::from(matches!(state.conduct, Conduct::Lying));
+    let offset = u64::from(matches!(state.behaviour, Behaviour::Lying));
     let mut cosigned = Checkpoint::new(Head { size: head.size + offset, ..head.clone() });
     cosigned.sign(key, 1_700_000_000);
     // The first line is as long as a post-quantum cosignature.

@@ -1,4 +1,4 @@
-//! Payment files: nothing breaks the reader, and what it accepts gives the same transfers when it is written in another
+//! Payment files: no input crashes the reader, and an accepted file yields the same transfers when rewritten in another
 //! dialect. The first byte chooses the flags.
 #![no_main]
 

@@ -1,4 +1,4 @@
-//! Frames as they come from a socket: what is read is what stood there, up to the first that is none.
+//! Frames from a socket: re-encoding what was read gives the input, up to the first invalid frame.
 #![no_main]
 
 use std::sync::LazyLock;

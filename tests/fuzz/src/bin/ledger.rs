@@ -1,5 +1,4 @@
-//! Requests, entries, blocks and what the state has of them, in the ledger's canonical bytes: they are refused, or have one
-//! spelling.
+//! The ledger's canonical encodings of requests, entries, blocks and state values: input is refused or round-trips.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -16,7 +15,7 @@ fuzz_target!(|bytes: &[u8]| {
     let Ok(block) = Block::decode(bytes) else { return };
     assert_eq!(block.encode(), bytes);
     assert_eq!(header_hash_of(bytes), Ok(block.hash()));
-    // A block that may begin a chain begins one with that very hash.
+    // A valid genesis block's hash is the cluster id.
     if let Ok((state, _)) = State::new(&block) {
         assert_eq!(state.cluster_id(), block.hash());
     }

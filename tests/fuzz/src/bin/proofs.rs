@@ -1,4 +1,4 @@
-//! Proofs, keys, join files and exports: nothing that stands in them breaks who reads and checks them.
+//! Proofs, keys, join files and exports: no input crashes a parser or a verifier.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

@@ -1,4 +1,4 @@
-//! What is in the frames of clients, nodes and relays: it is refused, or has one spelling.
+//! Client, peer and relay messages: input is refused or round-trips.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -28,9 +28,9 @@ fuzz_target!(|bytes: &[u8]| {
     ] {
         assert_one_spelling(bytes, respell);
     }
-    // These end with a checksum. It is made right, or nothing behind it would ever be reached.
-    if let Some((said, _)) = bytes.split_last_chunk::<4>() {
-        let hello = [said, &crc32fast::hash(said).to_le_bytes()].concat();
+    // These end with a checksum. It is fixed up, or the parser would never be reached.
+    if let Some((content, _)) = bytes.split_last_chunk::<4>() {
+        let hello = [content, &crc32fast::hash(content).to_le_bytes()].concat();
         assert_one_spelling(&hello, respell_client_hello);
         assert_one_spelling(&hello, respell_server_hello);
     }

@@ -11,7 +11,7 @@ struct Part {
     key: (String, u8),
     from: String,
     to: String,
-    /// Its units are the amount that was asked for. For a hold, `moved` may be less.
+    /// The requested amount. For a hold, `moved` may be less.
     amount: Money,
     moved: u64,
 }
@@ -30,7 +30,7 @@ impl Model {
         (0..).zip(&transaction.steps).try_for_each(|(number, step)| self.step(by, transaction, number, step))
     }
 
-    /// A copy of all that a transaction can read. Copying the past as well would make long histories quadratic.
+    /// A copy of everything that a transaction can read. Copying the past as well would make long histories quadratic.
     fn excerpt(&self, transaction: &Transaction) -> Self {
         let named = transaction.hold_ids().chain(transaction.ended_holds()).chain(transaction.refunded_ids());
         let now = self.accounts_at(u64::MAX).into_iter().map(|(name, state)| (name, vec![(0, state)]));
@@ -61,8 +61,8 @@ impl Model {
                 if !self.ids.insert(id.to_string()) {
                     return Err("hold_id_taken");
                 }
-                let way = (leg.from.as_str(), leg.to.as_str(), leg.amount);
-                self.place_hold(by, id.as_str(), way, *timeout_ms, *four_eyes)
+                let transfer = (leg.from.as_str(), leg.to.as_str(), leg.amount);
+                self.place_hold(by, id.as_str(), transfer, *timeout_ms, *four_eyes)
             }
             Step::Post { hold, amount, .. } => {
                 self.post(by, hold.as_str(), *amount)?;
@@ -101,7 +101,7 @@ impl Model {
         if self.effects.len() == before { Err("exceeds_original") } else { Ok(()) }
     }
 
-    /// The single verb: a part of a payment, or all legs of a linked transfer.
+    /// The `reverse` verb: refunds part of a payment, or all legs of a linked transfer.
     pub(super) fn reverse(&mut self, original: &Original, amount: Option<Money>) -> Result<(), Refusal> {
         let parts = self.parts(original, None)?;
         if let Some(amount) = amount {

@@ -1,5 +1,5 @@
-//! The past, as real nodes tell it by `bankctl`: it is what a judge remembers who saw every write; a node that only lags
-//! behind is no alarm for a witness; and a bank is made again from its export, but not from one with another digit.
+//! History queries agree with a model, a lagging node does not alarm a witness, and a ledger can be imported from its
+//! export unless that was altered.
 
 use std::collections::BTreeMap;
 
@@ -18,15 +18,15 @@ async fn start(plan: Plan) -> Result<(Cluster, Ctl)> {
     Ok((cluster, ctl))
 }
 
-/// What a judge knows: all balances after each block.
+/// The expected balances after each block.
 #[derive(Default)]
-struct Judge {
+struct Model {
     after: Vec<BTreeMap<String, i128>>,
 }
 
-impl Judge {
-    /// Keeps what a write that was committed at this height did.
-    fn enter(&mut self, height: usize, changes: &[(&str, i128)]) {
+impl Model {
+    /// Records the effect of a write that committed at this height.
+    fn record(&mut self, height: usize, changes: &[(&str, i128)]) {
         while self.after.len() <= height {
             let last = self.after.last().cloned().unwrap_or_default();
             self.after.push(last);
@@ -46,16 +46,16 @@ fn number(value: &Value) -> i128 {
 }
 
 #[tokio::test]
-async fn the_past_is_what_a_judge_remembers() -> Result<()> {
+async fn history_queries_match_a_model() -> Result<()> {
     let mut rng = ChaCha8Rng::seed_from_u64(raftbank_tests::seed(1));
     let mut plan = Plan::new(3);
     (plan.accounts, plan.balance) = (3, 50);
     let (_cluster, ctl) = start(plan).await?;
-    let mut judge = Judge::default();
-    judge.enter(0, &[("a0", 50), ("a1", 50), ("a2", 50), ("world", -150)]);
+    let mut model = Model::default();
+    model.record(0, &[("a0", 50), ("a1", 50), ("a2", 50), ("world", -150)]);
     let at = |value: &Value| usize::try_from(value["height"].as_u64().expect("a height")).expect("small");
     let opened = ctl.json(&["open", "late"])?;
-    judge.enter(at(&opened), &[("late", 0)]);
+    model.record(at(&opened), &[("late", 0)]);
     let names = ["a0", "a1", "a2", "late"];
     let (mut refused, mut requests) = (0, 0);
     for number in 0..25 {
@@ -66,23 +66,23 @@ async fn the_past_is_what_a_judge_remembers() -> Result<()> {
         let value: Value = serde_json::from_slice(&output.stdout)?;
         requests += 1;
         match output.status.code() {
-            Some(0) => judge.enter(at(&value), &[(from, -amount), (to, amount)]),
+            Some(0) => model.record(at(&value), &[(from, -amount), (to, amount)]),
             Some(3) => {
                 refused += 1;
-                judge.enter(at(&value), &[]);
+                model.record(at(&value), &[]);
             }
             other => anyhow::bail!("{other:?}: {output:?}"),
         }
     }
     println!("{requests} transfers, {refused} refused");
-    let head = judge.after.len() - 1;
+    let head = model.after.len() - 1;
     for height in 0..=head {
         let text = height.to_string();
         for name in names.iter().chain(&["world"]) {
-            match judge.balance(name, height) {
+            match model.balance(name, height) {
                 Some(balance) => {
-                    let said = ctl.json(&["balance", name, "--at", &text])?;
-                    ensure!(number(&said["balance"]) == balance, "{name} at {height}: {said}, not {balance}");
+                    let printed = ctl.json(&["balance", name, "--at", &text])?;
+                    ensure!(number(&printed["balance"]) == balance, "{name} at {height}: {printed}, not {balance}");
                 }
                 None => ensure!(ctl.fails(3, &["balance", name, "--at", &text])? == "unknown_account"),
             }
@@ -94,18 +94,18 @@ async fn the_past_is_what_a_judge_remembers() -> Result<()> {
     for name in names {
         let history = ctl.json(&["history", name])?;
         let postings = history["postings"].as_array().context("postings")?;
-        for (place, posting) in postings.iter().enumerate() {
+        for (index, posting) in postings.iter().enumerate() {
             let height = at(posting);
-            // The last one of its block leaves what the judge knows.
-            if postings.get(place + 1).is_none_or(|next| at(next) > height) {
-                ensure!(Some(number(&posting["balance"])) == judge.balance(name, height), "{posting}");
+            // The last posting of a block has the model's balance.
+            if postings.get(index + 1).is_none_or(|next| at(next) > height) {
+                ensure!(Some(number(&posting["balance"])) == model.balance(name, height), "{posting}");
             }
             if posting["outcome"] != "committed" {
                 ensure!(number(&posting["change"]) == 0, "{posting}");
             }
         }
         let sum: i128 = postings.iter().map(|posting| number(&posting["change"])).sum();
-        ensure!(Some(sum) == judge.balance(name, head), "{name}: {sum}");
+        ensure!(Some(sum) == model.balance(name, head), "{name}: {sum}");
         let lines = ctl.text(&["-o", "jsonl", "history", name])?;
         ensure!(lines.lines().count() == postings.len());
         let newest = ctl.json(&["history", name, "--limit", "2"])?;
@@ -114,10 +114,11 @@ async fn the_past_is_what_a_judge_remembers() -> Result<()> {
 
         let (from, to) = (rng.random_range(1..=head), head);
         let statement = ctl.json(&["statement", name, "--from", &from.to_string(), "--to", &to.to_string()])?;
-        let [opening, closing, came, went] = ["opening", "closing", "in", "out"].map(|key| number(&statement[key]));
-        ensure!(opening == judge.balance(name, from - 1).unwrap_or(0), "{name} from {from}: {statement}");
-        ensure!(Some(closing) == judge.balance(name, to), "{name} to {to}: {statement}");
-        ensure!(opening + came - went == closing, "{statement}");
+        let [opening, closing, money_in, money_out] =
+            ["opening", "closing", "in", "out"].map(|key| number(&statement[key]));
+        ensure!(opening == model.balance(name, from - 1).unwrap_or(0), "{name} from {from}: {statement}");
+        ensure!(Some(closing) == model.balance(name, to), "{name} to {to}: {statement}");
+        ensure!(opening + money_in - money_out == closing, "{statement}");
     }
     ensure!(ctl.fails(3, &["history", "nobody"])? == "unknown_account");
     ensure!(ctl.fails(3, &["statement", "nobody"])? == "unknown_account");
@@ -125,7 +126,7 @@ async fn the_past_is_what_a_judge_remembers() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_bank_is_made_again_from_its_export() -> Result<()> {
+async fn ledger_is_imported_from_its_export() -> Result<()> {
     let (mut cluster, ctl) = start(Plan::new(1)).await?;
     for number in 1..=12 {
         ctl.text(&["transfer", "a0", "a1", &number.to_string(), "--id", &format!("t{number}")])?;
@@ -139,7 +140,7 @@ async fn a_bank_is_made_again_from_its_export() -> Result<()> {
     cluster.stop_node(0).await?;
     std::fs::rename(cluster.data(0), cluster.file("lost"))?;
 
-    // One digit of an amount: refused, and nothing is left behind.
+    // An altered amount is refused, and nothing is left behind.
     let chain = std::fs::read_to_string(ctl.file("chain"))?;
     std::fs::write(ctl.file("altered"), chain.replacen("\"amount\":\"7\"", "\"amount\":\"9\"", 1))?;
     ensure!(ctl.fails(6, &["import", "altered", "--config", &config])? == "not_imported");
@@ -150,8 +151,8 @@ async fn a_bank_is_made_again_from_its_export() -> Result<()> {
     ensure!(imported["head"] == verified["head"] && imported["log_root"] == verified["log_root"], "{imported}");
 
     let (new, old) = (cluster.data(0).display().to_string(), cluster.file("lost").display().to_string());
-    let of_folder = ctl.json(&["verify", "--data-dir", &new])?;
-    ensure!(of_folder["ok"] == true && of_folder["head"] == verified["head"], "{of_folder}");
+    let offline = ctl.json(&["verify", "--data-dir", &new])?;
+    ensure!(offline["ok"] == true && offline["head"] == verified["head"], "{offline}");
     let diff = ctl.json(&["diff", &new, &old])?;
     ensure!(diff["same"] == true, "{diff}");
 
@@ -167,7 +168,7 @@ async fn a_bank_is_made_again_from_its_export() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_node_that_lags_behind_is_no_alarm() -> Result<()> {
+async fn lagging_node_does_not_alarm_a_witness() -> Result<()> {
     let (mut cluster, _) = start(Plan::new(3)).await?;
     let leader = cluster.leader().await?;
     let (behind, ctl) = ((leader + 1) % 3, cluster.ctl(leader));
@@ -185,7 +186,7 @@ async fn a_node_that_lags_behind_is_no_alarm() -> Result<()> {
     let impatient = lagging.impatient();
     impatient.fails(4, &witness)?;
     impatient.fails(4, &["consistency", "newest"])?;
-    // Once it hears the others it is as good as they are.
+    // After catching up it serves both.
     raftbank_tests::cluster::network::heal(&cluster).await?;
     lagging.text(&witness)?;
     lagging.text(&["consistency", "newest"])?;
@@ -193,7 +194,7 @@ async fn a_node_that_lags_behind_is_no_alarm() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_bank_of_three_is_imported_as_a_whole_or_not_at_all() -> Result<()> {
+async fn import_must_cover_every_member() -> Result<()> {
     let (mut cluster, ctl) = start(Plan::new(3)).await?;
     for number in 1..=6 {
         ctl.text(&["transfer", "a0", "a1", &number.to_string(), "--id", &format!("t{number}")])?;
@@ -206,14 +207,14 @@ async fn a_bank_of_three_is_imported_as_a_whole_or_not_at_all() -> Result<()> {
         ctl.text(&["import", "chain", "--config", &cluster.config(node).display().to_string()])?;
         cluster.start_node(node)
     };
-    // One of three: the others do not know it any more, and go on without it.
+    // If only one node is imported, the others reject it and continue without it.
     cluster.stop_node(2).await?;
     import(&mut cluster, 2)?;
     cluster.leader_among(&[0, 1]).await?;
     ctl.text(&["transfer", "a0", "a1", "7", "--id", "t7"])?;
-    let stranger = cluster.ctl(2);
-    stranger.impatient().fails(4, &["balance", "a1"])?;
-    // All are stopped before the first is started: none gets to know another's older folder.
+    let imported_node = cluster.ctl(2);
+    imported_node.impatient().fails(4, &["balance", "a1"])?;
+    // Stop all before starting any, so that none meets another's previous incarnation.
     for node in 0..3 {
         cluster.stop_node(node).await?;
     }

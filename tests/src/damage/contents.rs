@@ -1,4 +1,4 @@
-//! Everything that an opened folder says, to be compared with what it said before it was damaged.
+//! The logical contents of a data directory, for comparison before and after a corruption.
 
 use std::collections::BTreeMap;
 
@@ -8,56 +8,53 @@ use raftbank_ledger::State;
 use raftbank_store::{Expected, Meta, Opened, Reader, SledReader, SledStore, StoreError};
 use raftbankd::verify;
 
-use super::files::{Files, workplace};
+use super::files::{Files, scratch_dir};
 
-/// Bytes of records that are read at a time.
+/// Bytes of records per read.
 const PORTION_BYTES: usize = 1 << 20;
 
-/// What a folder says.
+/// Everything that can be read from a data directory.
 #[derive(Clone, Debug)]
-pub struct Picture {
-    /// Whose it is.
+pub struct Contents {
+    /// The node's identity.
     pub meta: Meta,
     /// Term and vote.
     pub hard: HardState,
     /// The table of terms.
     pub terms: Vec<TermRun>,
-    /// The log's end.
+    /// The last index of the log.
     pub last_index: u64,
     /// The last applied record.
     pub applied: u64,
     /// The whole log, record 0 included.
     pub records: Vec<Record>,
-    /// The state after it.
+    /// The applied state.
     pub state: State,
     /// Incarnations of the other members.
     pub peers: BTreeMap<NodeId, u64>,
 }
 
-/// Why there is no picture.
+/// Why the contents could not be read.
 #[derive(Debug)]
-pub enum Blur {
-    /// Reading found damage, which is what it should do.
+pub enum ReadError {
+    /// A read detected corruption, as it should.
     Found(StoreError),
-    /// Two ways to read the same thing differ, or the books are not those of the chain.
+    /// Two read paths disagree, or the state does not match the chain.
     Wrong(String),
 }
 
-impl From<StoreError> for Blur {
+impl From<StoreError> for ReadError {
     fn from(error: StoreError) -> Self {
         Self::Found(error)
     }
 }
 
-impl Picture {
-    /// Reads everything in every way there is, and compares the ways with each other.
-    ///
-    /// # Errors
-    /// See [`Blur`].
-    pub fn of(opened: &Opened, reader: &SledReader) -> Result<Self, Blur> {
+impl Contents {
+    /// Reads everything through every read path, and cross-checks them.
+    pub fn of(opened: &Opened, reader: &SledReader) -> Result<Self, ReadError> {
         let records: Vec<Record> = reader.walk(0, PORTION_BYTES).collect::<Result<_, _>>()?;
         let durable = &opened.durable;
-        let wrong = |what: &str| Err(Blur::Wrong(what.to_owned()));
+        let wrong = |what: &str| Err(ReadError::Wrong(what.to_owned()));
         if records.last().map(|record| record.index) != Some(durable.last_index) {
             return wrong("the log does not end where it says");
         }
@@ -70,12 +67,12 @@ impl Picture {
         let applied = records.iter().filter(|record| record.index <= opened.applied);
         for (height, entry) in (0..).zip(applied.filter_map(|record| record.entry.as_ref())) {
             if reader.block(height)?.as_ref() != Some(entry) {
-                return Err(Blur::Wrong(format!("block {height} is not the log's")));
+                return Err(ReadError::Wrong(format!("block {height} is not the log's")));
             }
         }
         match verify::books(reader, None, &mut |_, _| true)? {
             Some(report) if report.problem.is_none() => {}
-            Some(report) => return Err(Blur::Wrong(format!("verify: {:?}", report.problem))),
+            Some(report) => return Err(ReadError::Wrong(format!("verify: {:?}", report.problem))),
             None => return wrong("verify stopped"),
         }
         Ok(Self {
@@ -90,24 +87,21 @@ impl Picture {
         })
     }
 
-    /// What an undamaged folder says. A copy is opened: other processes may look at the same folder.
-    ///
-    /// # Errors
-    /// It is not in order.
+    /// The contents of an intact directory. It opens a copy, because other processes may use the same template.
     pub fn of_files(files: &Files) -> Result<Self> {
-        let work = workplace()?;
+        let work = scratch_dir()?;
         let dir = work.path().join("data");
         files.write(&dir)?;
         let meta = SledStore::meta(&dir)?;
         let expected = Expected { cluster_id: meta.cluster_id, node: meta.node };
         let (_store, reader, opened) = SledStore::open(&dir, &expected)?;
         match Self::of(&opened, &reader) {
-            Ok(picture) => Ok(picture),
-            Err(blur) => bail!("an undamaged folder: {blur:?}"),
+            Ok(contents) => Ok(contents),
+            Err(error) => bail!("an intact directory: {error:?}"),
         }
     }
 
-    /// The first thing in which another picture differs.
+    /// Describes the first difference.
     pub fn difference(&self, other: &Self) -> Option<String> {
         let records = || {
             let at = self.records.iter().zip(&other.records).position(|(ours, theirs)| ours != theirs);

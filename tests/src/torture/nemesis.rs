@@ -1,4 +1,4 @@
-//! The hands that make faults and mend them, and the supervisor that starts what ended, as systemd would.
+//! Injects and heals faults, and restarts processes that exit, as systemd would.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -18,38 +18,38 @@ use crate::volume::{Volume, tool};
 
 /// Size of each node's file system. The file is sparse.
 const VOLUME_BYTES: u64 = 1 << 30;
-/// Pause between two looks at the processes.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
-/// A call that failed just before the healing may end its node a moment later.
-const AFTERMATH: Duration = Duration::from_secs(5);
-/// A node that ended with 7 is started again after this time.
+/// The interval between two checks of the processes.
+const CHECK_INTERVAL: Duration = Duration::from_millis(20);
+/// A call that failed just before the healing may make its node exit this much later.
+const EXIT_GRACE: Duration = Duration::from_secs(5);
+/// The delay before a node that exited is restarted.
 const RESTART_AFTER: Duration = Duration::from_millis(500);
 
-/// A cluster and what is wrong with it now.
-pub struct Hands {
+/// A cluster and its active faults.
+pub struct Nemesis {
     /// The processes.
     pub cluster: Cluster,
-    /// Processes that were killed or ended because of a fault.
-    pub ended: u64,
-    /// One for each node, if there are any.
+    /// The number of processes that were killed or exited because of a fault.
+    pub exited: u64,
+    /// One for each node, or none without root.
     disks: Vec<Volume>,
     paused: BTreeSet<usize>,
     full: BTreeSet<usize>,
     read_only: BTreeSet<usize>,
     limited: BTreeMap<usize, rustix::process::Rlimit>,
     tracers: BTreeMap<usize, Child>,
-    /// Nodes whose disk fails, or did a moment ago: they may end with 7. With the time of the healing.
+    /// Nodes with a current or recent disk fault, which may exit with 7, and the time of its healing.
     failing: BTreeMap<usize, Option<Instant>>,
-    /// Nodes that were told to stop: they may end with 0.
+    /// Nodes that were sent SIGTERM, which may exit with 0.
     stopping: BTreeSet<usize>,
     restart_at: BTreeMap<usize, Instant>,
     relay_at: Option<Instant>,
-    // Goes last: the disks' folder.
-    _folder: tempfile::TempDir,
+    // Dropped last, because the disks are mounted in it.
+    _dir: tempfile::TempDir,
 }
 
-/// Why no system call can be made to fail here, if so.
-pub fn tracer() -> Option<String> {
+/// Why this machine cannot inject system call errors, if it cannot.
+pub fn strace_obstacle() -> Option<String> {
     let run = Command::new("strace").args(["-qq", "-o", "/dev/null", "true"]).output();
     match run {
         Ok(output) if output.status.success() => None,
@@ -58,24 +58,24 @@ pub fn tracer() -> Option<String> {
     }
 }
 
-impl Hands {
-    /// Starts a cluster, each node on a file system of its own if `disks`.
+impl Nemesis {
+    /// Starts a cluster. With `disks`, each node has its own file system.
     pub async fn new(mut plan: Plan, disks: bool) -> Result<Self> {
-        let folder = tempfile::Builder::new().prefix("rbtorture").tempdir()?;
+        let dir = tempfile::Builder::new().prefix("rbtorture").tempdir()?;
         let mut volumes = Vec::new();
         if disks {
             for node in 0..plan.nodes {
-                let image = folder.path().join(format!("{}.image", name(node)));
-                volumes.push(Volume::make(image, folder.path().join(name(node)), VOLUME_BYTES)?);
+                let image = dir.path().join(format!("{}.image", name(node)));
+                volumes.push(Volume::make(image, dir.path().join(name(node)), VOLUME_BYTES)?);
             }
-            plan.data = Some(folder.path().to_owned());
+            plan.data = Some(dir.path().to_owned());
         }
         // A line for each block would hide what matters.
         plan.environment.push(("RAFTBANKD_LOG__LEVEL".to_owned(), "warn".to_owned()));
         let cluster = Cluster::start(plan).await?;
         Ok(Self {
             cluster,
-            ended: 0,
+            exited: 0,
             disks: volumes,
             paused: BTreeSet::new(),
             full: BTreeSet::new(),
@@ -86,11 +86,11 @@ impl Hands {
             stopping: BTreeSet::new(),
             restart_at: BTreeMap::new(),
             relay_at: None,
-            _folder: folder,
+            _dir: dir,
         })
     }
 
-    /// Half of the time the leader, if anyone knows it.
+    /// Chooses a node: half of the time the leader, if one is known.
     pub async fn victim(&self, rng: &mut ChaCha8Rng) -> usize {
         let any = rng.random_range(0..self.cluster.size());
         if rng.random_bool(0.5) {
@@ -106,12 +106,12 @@ impl Hands {
         any
     }
 
-    /// Makes a fault; false: it cannot be made now.
-    pub async fn make(&mut self, fault: Fault, node: usize, rng: &mut ChaCha8Rng) -> Result<bool> {
+    /// Injects a fault. Returns false if it does not apply right now.
+    pub async fn inject(&mut self, fault: Fault, node: usize, rng: &mut ChaCha8Rng) -> Result<bool> {
         let size = self.cluster.size();
-        let runs = self.cluster.pid(node).is_some();
+        let is_running = self.cluster.pid(node).is_some();
         match fault {
-            Fault::Kill if runs => self.kill(node, rng)?,
+            Fault::Kill if is_running => self.kill(node, rng)?,
             Fault::KillAll => {
                 for node in 0..size {
                     if self.cluster.pid(node).is_some() {
@@ -120,11 +120,11 @@ impl Hands {
                 }
                 self.kill_relay(rng)?;
             }
-            Fault::Terminate if runs && !self.paused.contains(&node) => {
+            Fault::Terminate if is_running && !self.paused.contains(&node) => {
                 self.cluster.terminate(node)?;
                 self.stopping.insert(node);
             }
-            Fault::Pause if runs => {
+            Fault::Pause if is_running => {
                 self.cluster.pause(node)?;
                 self.paused.insert(node);
             }
@@ -143,10 +143,10 @@ impl Hands {
                 network::partition(&self.cluster, &[&[node], &rest]).await?;
             }
             Fault::OneWay if self.cluster.has_relay() => {
-                let hears = rng.random_bool(0.5);
+                let receives = rng.random_bool(0.5);
                 for other in (0..size).filter(|&other| other != node) {
                     if rng.random_bool(0.7) {
-                        let (from, to) = if hears { (node, other) } else { (other, node) };
+                        let (from, to) = if receives { (node, other) } else { (other, node) };
                         network::cut(&self.cluster, from, to, true).await?;
                     }
                 }
@@ -166,9 +166,9 @@ impl Hands {
                 self.read_only.insert(node);
                 self.failing.insert(node, None);
             }
-            Fault::SyncError if runs => return self.fail_calls(node, "fdatasync", rng),
-            Fault::WriteError if runs => return self.fail_calls(node, "pwrite64", rng),
-            Fault::FilesOut if runs && !self.limited.contains_key(&node) => return self.limit_files(node),
+            Fault::SyncError if is_running => return self.fail_calls(node, "fdatasync", rng),
+            Fault::WriteError if is_running => return self.fail_calls(node, "pwrite64", rng),
+            Fault::FileLimit if is_running && !self.limited.contains_key(&node) => return self.limit_files(node),
             _ => return Ok(false),
         }
         Ok(true)
@@ -177,29 +177,29 @@ impl Hands {
     fn kill(&mut self, node: usize, rng: &mut ChaCha8Rng) -> Result<()> {
         self.untrace(node)?;
         self.cluster.kill_node(node)?;
-        self.gone(node, Duration::from_millis(rng.random_range(0..1_500)));
+        self.on_exit(node, Duration::from_millis(rng.random_range(0..1_500)));
         Ok(())
     }
 
     fn kill_relay(&mut self, rng: &mut ChaCha8Rng) -> Result<()> {
         if self.cluster.has_relay() {
             self.cluster.kill_relay()?;
-            self.ended += 1;
+            self.exited += 1;
             self.relay_at = Some(Instant::now() + Duration::from_millis(rng.random_range(0..1_500)));
         }
         Ok(())
     }
 
-    /// A process is gone: what was wrong with it, and not with its disk, is gone with it.
-    fn gone(&mut self, node: usize, down: Duration) {
-        self.ended += 1;
+    /// Schedules the restart of a process, and clears the faults that ended with it.
+    fn on_exit(&mut self, node: usize, down: Duration) {
+        self.exited += 1;
         self.paused.remove(&node);
         self.limited.remove(&node);
         self.stopping.remove(&node);
         self.restart_at.insert(node, Instant::now() + down);
     }
 
-    /// Takes all the room there is.
+    /// Fills a node's disk.
     fn fill(&mut self, node: usize) -> Result<()> {
         let mount = &self.disks[node].mount;
         let file = fs::File::options().create(true).append(true).open(mount.join("filler"))?;
@@ -219,7 +219,7 @@ impl Hands {
         Ok(())
     }
 
-    /// The node's next call of this kind, or a later one, fails with EIO.
+    /// Makes one of the node's next calls of this kind fail with EIO.
     fn fail_calls(&mut self, node: usize, call: &str, rng: &mut ChaCha8Rng) -> Result<bool> {
         let Some(pid) = self.cluster.pid(node).filter(|_| !self.tracers.contains_key(&node)) else { return Ok(false) };
         let nth = rng.random_range(1..20);
@@ -242,7 +242,7 @@ impl Hands {
 
     fn untrace(&mut self, node: usize) -> Result<()> {
         if let Some(mut child) = self.tracers.remove(&node) {
-            // SIGTERM lets it detach; a killed tracer would leave its tracee running, too, but stopped in a call.
+            // SIGTERM lets it detach. SIGKILL would leave the tracee stopped in a call.
             crate::process::signal_to(child.id(), libc::SIGTERM)
                 .or_else(|error| if error.raw_os_error() == Some(libc::ESRCH) { Ok(()) } else { Err(error) })?;
             child.wait()?;
@@ -250,7 +250,7 @@ impl Hands {
         Ok(())
     }
 
-    /// Not one file more than the node has open now.
+    /// Limits the node to the files that it has open now.
     fn limit_files(&mut self, node: usize) -> Result<bool> {
         let Some(pid) = self.cluster.pid(node) else { return Ok(false) };
         let Ok(files) = fs::read_dir(format!("/proc/{pid}/fd")) else { return Ok(false) };
@@ -260,39 +260,39 @@ impl Hands {
         Ok(true)
     }
 
-    /// Lets time pass; starts what ended, and fails if it ended in a way that nothing explains.
+    /// Supervises the cluster for a while: restarts processes, and fails on an exit that no fault explains.
     pub async fn watch(&mut self, time: Duration) -> Result<()> {
         let until = Instant::now() + time;
         loop {
-            self.look().await?;
+            self.supervise().await?;
             let left = until.saturating_duration_since(Instant::now());
             if left.is_zero() {
                 return Ok(());
             }
-            tokio::time::sleep(left.min(LOOK_EVERY)).await;
+            tokio::time::sleep(left.min(CHECK_INTERVAL)).await;
         }
     }
 
-    async fn look(&mut self) -> Result<()> {
+    async fn supervise(&mut self) -> Result<()> {
         for node in 0..self.cluster.size() {
             if let Some(status) = self.cluster.reap(node) {
                 let explained = match (status.code(), status.signal()) {
                     (Some(7), _) if self.failing.contains_key(&node) => true,
-                    // Too few files to begin with.
+                    // It ran out of file descriptors.
                     (Some(1 | 7), _) if self.limited.contains_key(&node) => true,
-                    // The signal itself ends a process that has only just begun.
+                    // A process that has only just started has no handler yet, and dies of the signal.
                     (Some(0), _) | (_, Some(libc::SIGTERM)) => self.stopping.contains(&node),
                     _ => false,
                 };
                 if !explained {
-                    bail!("{} ended: {}\n{}", name(node), status, self.cluster.logs());
+                    bail!("{} exited with {}\n{}", name(node), status, self.cluster.logs());
                 }
                 self.untrace(node)?;
-                self.gone(node, RESTART_AFTER);
+                self.on_exit(node, RESTART_AFTER);
             }
         }
         let now = Instant::now();
-        self.failing.retain(|_, healed| healed.is_none_or(|healed| now.duration_since(healed) < AFTERMATH));
+        self.failing.retain(|_, healed| healed.is_none_or(|healed| now.duration_since(healed) < EXIT_GRACE));
         if self.relay_at.is_some_and(|at| at <= now) {
             self.relay_at = None;
             self.cluster.start_relay().await?;
@@ -302,12 +302,12 @@ impl Hands {
             self.restart_at.remove(&node);
             self.cluster.start_node(node)?;
         }
-        let casualties = self.cluster.unexpected_exits();
-        ensure!(casualties.iter().all(|end| !end.starts_with("the relay")), "{casualties:?}\n{}", self.cluster.logs());
+        let exits = self.cluster.unexpected_exits();
+        ensure!(exits.iter().all(|exit| !exit.starts_with("relay")), "{exits:?}\n{}", self.cluster.logs());
         Ok(())
     }
 
-    /// Ends all faults and starts everything that is down.
+    /// Heals all faults and restarts everything that is down.
     pub async fn heal_all(&mut self) -> Result<()> {
         for (node, before) in std::mem::take(&mut self.limited) {
             if let Some(pid) = self.cluster.pid(node) {
@@ -317,29 +317,29 @@ impl Hands {
         for node in self.tracers.keys().copied().collect::<Vec<_>>() {
             self.untrace(node)?;
         }
-        // After the tracers are gone: one that lets go of a stopped process leaves it stopped.
+        // After the tracers are gone, because one that detaches from a stopped process leaves it stopped.
         self.paused.clear();
         for node in 0..self.cluster.size() {
             if self.cluster.pid(node).is_some() {
-                // It may have ended just now; the supervisor looks at that.
+                // It may have just exited, which `supervise` handles.
                 let _ = self.cluster.resume(node);
             }
         }
         for node in std::mem::take(&mut self.full) {
             match fs::remove_file(self.disks[node].mount.join("filler")) {
                 Ok(()) => {}
-                // The same disk turned read-only: it is mounted anew below.
+                // The disk is also read-only, and is remounted below.
                 Err(_) if self.read_only.contains(&node) => {}
                 Err(error) => return Err(error).context("making room"),
             }
         }
         for node in std::mem::take(&mut self.read_only) {
-            // The machine is repaired: the process ends, the file system is checked and mounted again.
-            let runs = self.cluster.pid(node).is_some();
+            // Repair the machine: stop the node, check the file system and mount it again.
+            let is_running = self.cluster.pid(node).is_some();
             self.cluster.reap(node);
-            if runs {
+            if is_running {
                 self.cluster.kill_node(node)?;
-                self.gone(node, Duration::ZERO);
+                self.on_exit(node, Duration::ZERO);
             }
             self.disks[node].unmount()?;
             self.disks[node].repair()?;
@@ -353,8 +353,8 @@ impl Hands {
         for at in self.restart_at.values_mut() {
             *at = Instant::now();
         }
-        self.look().await?;
-        // What failed, or was told to stop, before the healing may still be about to end.
+        self.supervise().await?;
+        // A node that failed or was sent SIGTERM before the healing may still be about to exit.
         let ending: BTreeSet<usize> = self.failing.keys().chain(&self.stopping).copied().collect();
         for node in ending {
             self.settle(node).await?;
@@ -363,11 +363,11 @@ impl Hands {
         network::clear(&self.cluster).await
     }
 
-    /// A node whose disk failed either answers, and so lives on a disk that works, or ends and is started again.
+    /// Waits until a node responds, which shows that its disk works. It may exit and be restarted first.
     async fn settle(&mut self, node: usize) -> Result<()> {
         let deadline = Instant::now() + super::RECOVERY;
         loop {
-            self.look().await?;
+            self.supervise().await?;
             if !self.stopping.contains(&node) && self.cluster.status(node).await.is_some() {
                 if let Some(healed) = self.failing.get_mut(&node) {
                     *healed = Some(Instant::now());
@@ -375,14 +375,14 @@ impl Hands {
                 return Ok(());
             }
             ensure!(Instant::now() < deadline, "{} does not come back\n{}", name(node), self.cluster.logs());
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(CHECK_INTERVAL).await;
         }
     }
 }
 
-impl Hands {
-    /// What the threads of every node are doing: for finding out why nothing goes on.
-    pub fn autopsy(&self) -> String {
+impl Nemesis {
+    /// The state and backtrace of every node's threads, to diagnose a stall.
+    pub fn thread_dump(&self) -> String {
         let mut text = String::new();
         for pid in (0..self.cluster.size()).filter_map(|node| self.cluster.pid(node)) {
             let _ = writeln!(text, "--- threads of process {pid}");
@@ -400,7 +400,7 @@ impl Hands {
         text
     }
 
-    /// Waits until every node answers.
+    /// Waits until every node responds.
     pub async fn all_up(&mut self) -> Result<()> {
         for node in 0..self.cluster.size() {
             self.settle(node).await?;
@@ -409,7 +409,7 @@ impl Hands {
     }
 }
 
-impl Drop for Hands {
+impl Drop for Nemesis {
     fn drop(&mut self) {
         for node in self.tracers.keys().copied().collect::<Vec<_>>() {
             let _ = self.untrace(node);
@@ -422,7 +422,7 @@ fn process(pid: u32) -> Result<rustix::process::Pid> {
     i32::try_from(pid).ok().and_then(rustix::process::Pid::from_raw).context("a process id")
 }
 
-/// Sets the soft limit of open files; returns what was before.
+/// Sets the soft limit of open files. Returns the previous limits.
 fn set_limit(pid: u32, files: u64) -> Result<rustix::process::Rlimit> {
     let pid = process(pid)?;
     let before = rustix::process::getrlimit(rustix::process::Resource::Nofile);

@@ -1,38 +1,41 @@
-//! The high-water mark as the format says (lib/store/src/mark.rs), read independently of the store.
+//! Parses the watermark file independently of the store.
 
-/// What a folder promised.
+/// What a data directory declares as synced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Mark {
+pub struct Watermark {
     sequence: u64,
-    /// Its term.
+    /// The term.
     pub term: u64,
-    /// Its vote in that term.
+    /// The vote in that term.
     pub vote: Option<u16>,
-    /// The last record that was synced.
+    /// The last synced record.
     pub last_index: u64,
     /// The last record whose results were synced.
     pub committed: u64,
-    /// It stopped cleanly.
+    /// Whether the node stopped cleanly.
     pub closed: bool,
 }
 
 const SLOT_BYTES: usize = 128;
 const STRIDE: usize = 4096;
 
-impl Mark {
+impl Watermark {
     /// The newest valid slot of the file.
     pub fn newest(bytes: &[u8]) -> Option<Self> {
-        [0, STRIDE].into_iter().filter_map(|at| slot(bytes.get(at..at + SLOT_BYTES)?)).max_by_key(|mark| mark.sequence)
+        [0, STRIDE]
+            .into_iter()
+            .filter_map(|at| slot(bytes.get(at..at + SLOT_BYTES)?))
+            .max_by_key(|watermark| watermark.sequence)
     }
 }
 
-fn slot(bytes: &[u8]) -> Option<Mark> {
+fn slot(bytes: &[u8]) -> Option<Watermark> {
     let (body, crc) = bytes.split_last_chunk::<4>()?;
     if !body.starts_with(b"RBMARK04") || crc32fast::hash(body) != u32::from_be_bytes(*crc) {
         return None;
     }
     let number = |at: usize| Some(u64::from_be_bytes(body.get(at..at + 8)?.try_into().ok()?));
-    Some(Mark {
+    Some(Watermark {
         sequence: number(8)?,
         term: number(24)?,
         vote: (body[32] == 1).then_some(u16::from_be_bytes([body[33], body[34]])),

@@ -1,5 +1,4 @@
 //! `bankctl lead`, `queue` and `get --list`, with real processes.
-#![allow(clippy::unwrap_used)]
 
 use std::process::Stdio;
 
@@ -21,17 +20,17 @@ async fn cluster() -> (Cluster, usize) {
 }
 
 #[tokio::test]
-async fn the_leadership_goes_round_under_load_and_no_payment_is_lost() {
+async fn leadership_transfers_under_load_lose_no_payment() {
     let (mut cluster, _) = cluster().await;
     let load = Load::start(&LoadPlan::new(&cluster, "round"));
     for round in 0..3 {
         for node in 0..3 {
             assert!(load.progress(20, PATIENCE).await, "no progress\n{}", cluster.logs());
-            // The leader, the one that is to lead, and the third are asked in turn.
-            let asked = cluster.node((node + round) % 3);
-            let term = asked.lead(name(node)).await.unwrap_or_else(|error| panic!("{error}\n{}", cluster.logs()));
+            // The command goes to the leader, the target and the third node in turn.
+            let via = cluster.node((node + round) % 3);
+            let term = via.lead(name(node)).await.unwrap_or_else(|error| panic!("{error}\n{}", cluster.logs()));
             assert_eq!(cluster.leader().await.unwrap(), node);
-            assert_eq!(asked.lead(name(node)).await, Ok(term), "it leads already");
+            assert_eq!(via.lead(name(node)).await, Ok(term), "it leads already");
         }
     }
     assert!(load.progress(20, PATIENCE).await, "no progress\n{}", cluster.logs());
@@ -40,26 +39,26 @@ async fn the_leadership_goes_round_under_load_and_no_payment_is_lost() {
 }
 
 #[tokio::test]
-async fn whoever_cannot_lead_is_refused_with_the_reason() {
+async fn transfer_to_an_ineligible_node_is_refused_with_the_reason() {
     let (mut cluster, leader) = cluster().await;
-    let (gone, asked) = ((leader + 1) % 3, (leader + 2) % 3);
-    let ctl = cluster.ctl(asked);
+    let (stopped, via) = ((leader + 1) % 3, (leader + 2) % 3);
+    let ctl = cluster.ctl(via);
     assert_eq!(ctl.fails(3, &["lead", "n9"]).unwrap(), "unknown_member");
     assert_eq!(ctl.fails(2, &["lead", "no/name"]).unwrap(), "bad_name");
 
-    cluster.kill_node(gone).unwrap();
-    // For a moment the leader takes it for one that is there.
-    eventually("it is missed", || ctl.fails(3, &["lead", &name(gone)]).unwrap() == "member_unreachable");
-    let output = ctl.run(&["lead", &name(gone)]).unwrap();
-    let told = format!("error: the leader, {}, has no contact with {}\n  next: ", name(leader), name(gone));
-    assert!(String::from_utf8(output.stderr).unwrap().starts_with(&told), "not {told:?}");
+    cluster.kill_node(stopped).unwrap();
+    // The leader briefly still considers it reachable.
+    eventually("the leader notices", || ctl.fails(3, &["lead", &name(stopped)]).unwrap() == "member_unreachable");
+    let output = ctl.run(&["lead", &name(stopped)]).unwrap();
+    let reported = format!("error: the leader, {}, has no contact with {}\n  next: ", name(leader), name(stopped));
+    assert!(String::from_utf8(output.stderr).unwrap().starts_with(&reported), "not {reported:?}");
     assert_eq!(cluster.leader().await.unwrap(), leader, "and nothing has changed");
-    let told = ctl.text(&["lead", &name(asked)]).unwrap();
-    assert!(told.starts_with(&format!("{} leads, term ", name(asked))), "{told}");
+    let reported = ctl.text(&["lead", &name(via)]).unwrap();
+    assert!(reported.starts_with(&format!("{} leads, term ", name(via))), "{reported}");
 }
 
 #[tokio::test]
-async fn the_queue_shows_what_a_partition_holds_up() {
+async fn queue_shows_requests_that_a_partition_blocks() {
     let (mut cluster, leader) = cluster().await;
     let (alone, other) = ((leader + 1) % 3, (leader + 2) % 3);
     let ctl = cluster.ctl(alone);
@@ -70,17 +69,17 @@ async fn the_queue_shows_what_a_partition_holds_up() {
     eventually("it notices that it is alone", || ctl.json(&["status"]).unwrap()["leader"].is_null());
     let mut command = ctl.command(&["transfer", "a0", "a1", "7", "--id", "rent", "--memo", "May"]).unwrap();
     let waiting = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    let mut told = Value::Null;
-    eventually("it is there", || {
-        told = ctl.json(&["queue"]).unwrap();
-        told["total"] == 1
+    let mut reported = Value::Null;
+    eventually("the request is queued", || {
+        reported = ctl.json(&["queue"]).unwrap();
+        reported["total"] == 1
     });
-    let row = told["requests"][0].clone();
+    let row = reported["requests"][0].clone();
     let wanted = json!({
         "id": "rent", "verb": "transfer", "from": "a0", "to": "a1", "amount": "7", "memo": "May",
         "by": row["by"], "asked_at": name(alone), "state": "waiting", "waited_ms": row["waited_ms"],
     });
-    assert_eq!((&row, &told["total"], &told["leader"]), (&wanted, &json!(1), &Value::Null));
+    assert_eq!((&row, &reported["total"], &reported["leader"]), (&wanted, &json!(1), &Value::Null));
     assert!(row["waited_ms"].is_u64());
     let table = ctl.text(&["queue"]).unwrap();
     let line = table.lines().nth(1).unwrap();
@@ -93,11 +92,11 @@ async fn the_queue_shows_what_a_partition_holds_up() {
     let output = waiting.wait_with_output().unwrap();
     assert!(output.status.success(), "{output:?}\n{}", cluster.logs());
     assert!(is_empty(&ctl));
-    // The log tells where it came from, and where it went.
+    // The log records where the request was forwarded.
     let leader = name(cluster.leader().await.unwrap());
     let log = cluster.log(alone);
-    let told = format!("response sent what=\"transfer rent\" forwarded_to=\"{leader}\" waited_ms=");
-    assert_eq!(log.matches(&told).count(), 1, "no {told} in {log}");
+    let reported = format!("response sent what=\"transfer rent\" forwarded_to=\"{leader}\" waited_ms=");
+    assert_eq!(log.matches(&reported).count(), 1, "no {reported} in {log}");
 }
 
 #[tokio::test]
@@ -114,15 +113,15 @@ async fn keys_are_listed_over_several_pages() {
 
     let ctl = cluster.ctl((leader + 1) % 3);
     ctl.text(&["put", "motd", "hello"]).unwrap();
-    let told = ctl.json(&["get", "--list", "price/"]).unwrap();
-    let keys = told["keys"].as_array().unwrap();
-    assert_eq!((keys.len(), &told["more"]), (2_100, &json!(false)));
+    let reported = ctl.json(&["get", "--list", "price/"]).unwrap();
+    let keys = reported["keys"].as_array().unwrap();
+    assert_eq!((keys.len(), &reported["more"]), (2_100, &json!(false)));
     for (number, row) in keys.iter().enumerate() {
         assert_eq!((&row["key"], &row["bytes"]), (&json!(format!("price/{number:04}")), &json!(number % 10)));
     }
-    let told = ctl.json(&["get", "--list", "--limit", "1500"]).unwrap();
-    let keys = told["keys"].as_array().unwrap();
-    assert_eq!((keys.len(), &keys[0]["key"], &told["more"]), (1_500, &json!("motd"), &json!(true)));
+    let reported = ctl.json(&["get", "--list", "--limit", "1500"]).unwrap();
+    let keys = reported["keys"].as_array().unwrap();
+    assert_eq!((keys.len(), &keys[0]["key"], &reported["more"]), (1_500, &json!("motd"), &json!(true)));
     assert_eq!(ctl.text(&["get", "--list", "m"]).unwrap(), "KEY   BYTES\nmotd      5\n");
     assert_eq!(ctl.text(&["get", "--list", "x"]).unwrap(), "no key begins with \"x\"\n");
     let lines = ctl.text(&["-o", "jsonl", "get", "--list", "price/", "--local"]).unwrap();

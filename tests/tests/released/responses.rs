@@ -1,4 +1,4 @@
-//! `bankctl` and the gateway answer as the release did: exit codes, JSON, CSV, HTTP statuses and events.
+//! `bankctl` and the gateway respond as the release did: exit codes, JSON, CSV, HTTP statuses and events.
 
 use std::io::BufRead;
 use std::path::Path;
@@ -13,34 +13,34 @@ use super::compare::{Match, compatible};
 use super::fixtures::{each_release, json_lines, list, parse_lines, text};
 
 #[test]
-fn of_a_raft_cluster() -> Result<()> {
+fn raft_cluster_responds_as_released() -> Result<()> {
     each_release(|release| replay(&release.join("raft")))
 }
 
 #[test]
-fn of_a_paxos_cluster() -> Result<()> {
+fn paxos_cluster_responds_as_released() -> Result<()> {
     each_release(|release| replay(&release.join("paxos")))
 }
 
 #[test]
-fn of_a_cluster_without_assets() -> Result<()> {
+fn cluster_without_assets_responds_as_released() -> Result<()> {
     each_release(|release| replay(&release.join("no-assets")))
 }
 
-fn replay(bank: &Path) -> Result<()> {
-    let mut cluster = Restored::unpack(bank)?;
+fn replay(fixture: &Path) -> Result<()> {
+    let mut cluster = Restored::unpack(fixture)?;
     cluster.start()?;
     cluster.start_gateway()?;
-    let events = json_lines(&bank.join("events.jsonl"))?;
+    let events = json_lines(&fixture.join("events.jsonl"))?;
     compatible(&json!(events), &json!(read_events(&cluster, events.len())?), Match::Values).context("events")?;
 
-    for case in json_lines(&bank.join("answers.jsonl"))? {
+    for case in json_lines(&fixture.join("answers.jsonl"))? {
         let mut released = case["answer"].clone();
-        let (question, today) = match case.get("bankctl") {
-            Some(arguments) => (arguments, ask_bankctl(&cluster, arguments, &mut released)?),
-            None => (&case["http"], ask_gateway(&cluster, &case)?),
+        let (request, today) = match case.get("bankctl") {
+            Some(arguments) => (arguments, run_bankctl(&cluster, arguments, &mut released)?),
+            None => (&case["http"], call_gateway(&cluster, &case)?),
         };
-        let context = || format!("{question} answers {today}");
+        let context = || format!("{request} answers {today}");
         for outcome in ["exit", "status", "content_type"] {
             compatible(&released[outcome], &today[outcome], Match::Values).context(outcome).with_context(context)?;
         }
@@ -51,7 +51,7 @@ fn replay(bank: &Path) -> Result<()> {
 }
 
 /// CSV, today's and the released one, becomes rows keyed by column, so that a new column counts as a new field.
-fn ask_bankctl(cluster: &Restored, arguments: &Value, released: &mut Value) -> Result<Value> {
+fn run_bankctl(cluster: &Restored, arguments: &Value, released: &mut Value) -> Result<Value> {
     let arguments = list(arguments)?.iter().map(text).collect::<Result<Vec<_>>>()?;
     let result = cluster.ctl("n1").command(&arguments)?.env("TZ", "UTC").output()?;
     let stdout = String::from_utf8(result.stdout)?;
@@ -74,7 +74,7 @@ fn rows(csv: &str) -> Result<Vec<Value>> {
     reader.records().map(|record| Ok(row(record?).into())).collect()
 }
 
-fn ask_gateway(cluster: &Restored, case: &Value) -> Result<Value> {
+fn call_gateway(cluster: &Restored, case: &Value) -> Result<Value> {
     let headers = case["id"].as_str().map(|id| format!("idempotency-key: {id}\r\n")).unwrap_or_default();
     let body = if case["body"].is_null() { String::new() } else { case["body"].to_string() };
     cluster.ask(text(&case["http"])?, text(&case["token"])?, &headers, &body)

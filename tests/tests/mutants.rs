@@ -1,5 +1,4 @@
-//! Planted bugs stay out of what ships.
-#![allow(clippy::unwrap_used)]
+//! The shipped programs contain no mutants.
 
 use std::path::Path;
 use std::process::Command;
@@ -8,8 +7,8 @@ use raftbank_planted::{Bug, VARIABLE};
 use raftbank_tests::binaries::program;
 use raftbank_tests::mutants;
 
-/// The texts among these that a program's file holds. `grep` is far quicker than a test that is not optimised.
-fn held<'a>(program: &Path, texts: &[&'a str]) -> Vec<&'a str> {
+/// Those of `texts` that occur in the executable. `grep` is far faster than an unoptimised test.
+fn contained<'a>(program: &Path, texts: &[&'a str]) -> Vec<&'a str> {
     let patterns = texts.iter().flat_map(|text| ["-e", text]);
     let output = Command::new("grep").args(["-a", "-o", "-h", "-F"]).args(patterns).arg(program).output().unwrap();
     assert!(matches!(output.status.code(), Some(0 | 1)), "{output:?}");
@@ -18,19 +17,19 @@ fn held<'a>(program: &Path, texts: &[&'a str]) -> Vec<&'a str> {
 }
 
 #[test]
-fn shipped_programs_have_no_trace_of_them() {
+fn shipped_programs_contain_no_mutants() {
     for name in ["raftbankd", "raftbank-relayd"] {
         let program = program(name).unwrap();
-        assert_eq!(held(&program, &[name]), [name], "its own name is in it");
+        assert_eq!(contained(&program, &[name]), [name], "its own name is in it");
         let mutants = Bug::ALL.into_iter().flat_map(|bug| [bug.name(), bug.describe()]);
         let traces: Vec<&str> = mutants.chain([VARIABLE]).collect();
-        assert_eq!(held(&program, &traces), [""; 0], "{name} was built with planted bugs");
+        assert_eq!(contained(&program, &traces), [""; 0], "{name} was built with mutants");
     }
 }
 
 #[test]
-fn somebody_hunts_each_of_them() {
+fn every_mutant_has_a_test_suite() {
     for bug in Bug::ALL {
-        assert!(!mutants::hunters(bug).is_empty(), "{}", bug.name());
+        assert!(!mutants::suites(bug).is_empty(), "{}", bug.name());
     }
 }

@@ -1,5 +1,4 @@
-//! `bankctl` on a terminal and in a script: doubtful amounts, and text that would control the terminal.
-#![allow(clippy::unwrap_used)]
+//! `bankctl` on a terminal and in a script: ambiguous amounts, and text that would control the terminal.
 
 use std::process::{Command, Stdio};
 

@@ -1,6 +1,5 @@
-//! `bankctl` and a bank that is slow, or has a dead node: it waits as long as the bank needs, asks another node, and sends
-//! the next command of a shell before the last answer.
-#![allow(clippy::unwrap_used)]
+//! `bankctl` against a slow or degraded cluster: adaptive timeouts, failover to another node, and pipelining in the
+//! shell.
 
 use std::collections::BTreeSet;
 use std::io::Write;
@@ -14,8 +13,8 @@ use raftbank_tests::cluster::network::{heal, partition};
 use raftbank_tests::cluster::{Cluster, PATIENCE, Plan};
 use serde_json::Value;
 
-/// Begins `bankctl` for whoever answers at one of these sockets, and gives it something to read.
-fn begin(sockets: &[PathBuf], arguments: &[&str], input: &str) -> Child {
+/// Spawns `bankctl` with these sockets and this standard input.
+fn spawn(sockets: &[PathBuf], arguments: &[&str], input: &str) -> Child {
     let mut command = Command::new(program("bankctl").unwrap());
     command.env("BANKCTL_SOCKET", std::env::join_paths(sockets).unwrap()).args(arguments);
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
@@ -23,19 +22,19 @@ fn begin(sockets: &[PathBuf], arguments: &[&str], input: &str) -> Child {
     child
 }
 
-/// The lines that it prints, if it ends well.
+/// The JSON lines of a successful run.
 fn lines(output: &Output) -> Vec<Value> {
     assert!(output.status.success(), "{output:?}");
     output.stdout.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok()).collect()
 }
 
-fn ask(sockets: &[PathBuf], arguments: &[&str]) -> Value {
-    let output = begin(sockets, &[&["-o", "json"], arguments].concat(), "").wait_with_output().unwrap();
+fn run(sockets: &[PathBuf], arguments: &[&str]) -> Value {
+    let output = spawn(sockets, &[&["-o", "json"], arguments].concat(), "").wait_with_output().unwrap();
     lines(&output).swap_remove(0)
 }
 
-/// Waits until so many requests are under way at a node.
-async fn under_way(cluster: &Cluster, node: usize, count: u64) {
+/// Waits until a node has `count` requests in flight.
+async fn wait_for_in_flight(cluster: &Cluster, node: usize, count: u64) {
     let deadline = Instant::now() + PATIENCE;
     while cluster.status(node).await.is_none_or(|status| status.pending != count) {
         assert!(Instant::now() < deadline, "not {count} at once: {:?}", cluster.status(node).await);
@@ -44,48 +43,48 @@ async fn under_way(cluster: &Cluster, node: usize, count: u64) {
 }
 
 #[tokio::test]
-async fn a_slow_bank_is_waited_for_without_a_flag() {
+async fn timeout_adapts_to_a_slow_cluster() {
     let timers = Some([500, 2_500, 6_000]);
     let mut cluster = Cluster::start(Plan { timers, ..Plan::new(3) }).await.unwrap();
     let leader = cluster.leader().await.unwrap();
-    // To the leader, to its followers, and both ways back: six seconds, more than a command waits at a quick bank.
+    // Four hops (follower, leader, followers and back) take six seconds, longer than the timeout on a fast cluster.
     let slow = LinkCommand::Delay { min_ms: 1_500, max_ms: 1_500, for_ms: None };
     cluster.relay().link(slow).await.unwrap();
     let follower = cluster.socket((leader + 1) % 3);
-    assert_eq!(ask(&[follower], &["transfer", "a0", "a1", "1"])["outcome"], "committed");
+    assert_eq!(run(&[follower], &["transfer", "a0", "a1", "1"])["outcome"], "committed");
 }
 
 #[tokio::test]
-async fn of_several_nodes_one_that_is_dead_or_alone_stops_nobody() {
+async fn client_fails_over_from_a_dead_or_isolated_node() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();
     let sockets = cluster.sockets();
-    let patience = ["--timeout", "30s"];
-    let credit = |id: &str| [&patience[..], &["-o", "json", "credit", "a0", "1", "--id", id]].concat().join(" ");
-    let credit = |id: &str| begin(&sockets, &credit(id).split(' ').collect::<Vec<_>>(), "");
+    let timeout = ["--timeout", "30s"];
+    let credit = |id: &str| [&timeout[..], &["-o", "json", "credit", "a0", "1", "--id", id]].concat().join(" ");
+    let credit = |id: &str| spawn(&sockets, &credit(id).split(' ').collect::<Vec<_>>(), "");
 
-    // It takes the request, has no leader, and dies before it can say so.
+    // The first node accepts the request, has no leader, and dies before it responds.
     partition(&cluster, &[&[0], &[1, 2]]).await.unwrap();
-    let asked = credit("broken-off");
-    under_way(&cluster, 0, 1).await;
+    let child = credit("broken-off");
+    wait_for_in_flight(&cluster, 0, 1).await;
     cluster.kill_node(0).unwrap();
-    let told = lines(&asked.wait_with_output().unwrap()).swap_remove(0);
-    assert_eq!((&told["outcome"], &told["duplicate"]), (&"committed".into(), &false.into()), "{told}");
+    let printed = lines(&child.wait_with_output().unwrap()).swap_remove(0);
+    assert_eq!((&printed["outcome"], &printed["duplicate"]), (&"committed".into(), &false.into()), "{printed}");
 
-    // It is dead, and named first.
+    // The first node is down.
     assert_eq!(lines(&credit("dead").wait_with_output().unwrap())[0]["outcome"], "committed");
-    let output = begin(&sockets, &["-o", "json", "status"], "").wait_with_output().unwrap();
-    let told = String::from_utf8_lossy(&output.stderr);
+    let output = spawn(&sockets, &["-o", "json", "status"], "").wait_with_output().unwrap();
+    let printed = String::from_utf8_lossy(&output.stderr);
     assert_eq!(lines(&output)[0]["node"], "n2");
-    assert!(told.contains("served by") && told.contains("n2.sock"), "{told}");
+    assert!(printed.contains("served by") && printed.contains("n2.sock"), "{printed}");
 
-    // It lives, and says that it finds no leader.
+    // The first node is up, but reports that it has no leader.
     cluster.start_node(0).unwrap();
-    under_way(&cluster, 0, 0).await;
+    wait_for_in_flight(&cluster, 0, 0).await;
     assert_eq!(lines(&credit("alone").wait_with_output().unwrap())[0]["outcome"], "committed");
-    assert_eq!(ask(&sockets[1..], &["balance", "a0"])["balance"], "1000003", "each was executed once");
+    assert_eq!(run(&sockets[1..], &["balance", "a0"])["balance"], "1000003", "each was executed once");
 
-    // None of them has one: certainly nothing was done.
+    // No node has a leader, so the request is certainly not executed.
     partition(&cluster, &[&[0], &[1], &[2]]).await.unwrap();
     let deadline = Instant::now() + PATIENCE;
     for node in 0..3 {
@@ -94,15 +93,15 @@ async fn of_several_nodes_one_that_is_dead_or_alone_stops_nobody() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
-    let output = begin(&sockets, &["--timeout", "3s", "credit", "a0", "1"], "").wait_with_output().unwrap();
+    let output = spawn(&sockets, &["--timeout", "3s", "credit", "a0", "1"], "").wait_with_output().unwrap();
     assert_eq!(output.status.code(), Some(4), "{output:?}");
 }
 
 #[tokio::test]
-async fn a_shell_sends_the_next_command_before_the_last_answer() {
+async fn shell_pipelines_commands() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();
-    // Nothing is answered until the network heals.
+    // No response arrives until the partition heals.
     partition(&cluster, &[&[0], &[1], &[2]]).await.unwrap();
     let mut script = "use a0\n".to_owned();
     for payment in 0..20 {
@@ -110,33 +109,33 @@ async fn a_shell_sends_the_next_command_before_the_last_answer() {
     }
     script += "credit -5\ndebit -5\nquery\nquery a2\ntransfer a2 a3 2000000\n";
     let arguments = ["-o", "jsonl", "--timeout", "60s", "shell"];
-    let shell = begin(&[cluster.socket(0)], &arguments, &script);
-    under_way(&cluster, 0, 32).await;
+    let shell = spawn(&[cluster.socket(0)], &arguments, &script);
+    wait_for_in_flight(&cluster, 0, 32).await;
     heal(&cluster).await.unwrap();
-    let answers = lines(&shell.wait_with_output().unwrap());
+    let responses = lines(&shell.wait_with_output().unwrap());
 
-    assert_eq!(answers.len(), 45, "{answers:?}");
-    let ids: BTreeSet<&str> = answers[..40].iter().map(|answer| answer["id"].as_str().unwrap()).collect();
+    assert_eq!(responses.len(), 45, "{responses:?}");
+    let ids: BTreeSet<&str> = responses[..40].iter().map(|response| response["id"].as_str().unwrap()).collect();
     assert_eq!(ids.len(), 40, "each has an id of its own");
-    for (place, answer) in answers[..40].iter().enumerate() {
-        assert_eq!(answer["outcome"], "committed", "{answer}");
-        let is_next = answer["id"] == format!("given-{}", place / 2).as_str();
-        assert_eq!(is_next, place % 2 == 0, "in the order of the commands: {answers:?}");
+    for (index, response) in responses[..40].iter().enumerate() {
+        assert_eq!(response["outcome"], "committed", "{response}");
+        let is_next = response["id"] == format!("given-{}", index / 2).as_str();
+        assert_eq!(is_next, index % 2 == 0, "in the order of the commands: {responses:?}");
     }
-    for (answer, advice) in answers[40..42].iter().zip(["debit a0 5", "credit a0 5"]) {
-        assert_eq!(answer["error"]["code"], "bad_amount");
-        assert!(answer["next"][0].as_str().unwrap().contains(advice), "{answer}");
+    for (response, advice) in responses[40..42].iter().zip(["debit a0 5", "credit a0 5"]) {
+        assert_eq!(response["error"]["code"], "bad_amount");
+        assert!(response["next"][0].as_str().unwrap().contains(advice), "{response}");
     }
-    let balances = (&answers[42]["balance"], &answers[43]["balance"]);
-    assert_eq!(balances, (&"1000020".into(), &"1000020".into()), "a question sees all payments before it");
-    assert_eq!(answers[44]["error"]["code"], "insufficient_funds");
+    let balances = (&responses[42]["balance"], &responses[43]["balance"]);
+    assert_eq!(balances, (&"1000020".into(), &"1000020".into()), "a read sees all earlier payments");
+    assert_eq!(responses[44]["error"]["code"], "insufficient_funds");
 }
 
 #[tokio::test]
-async fn a_shell_takes_any_text_and_a_wrong_line_costs_only_itself() {
+async fn shell_accepts_any_text_and_continues_after_a_bad_line() {
     let mut cluster = Cluster::start(Plan::new(1)).await.unwrap();
     cluster.leader().await.unwrap();
-    // Text of a stranger, who hopes that a line break begins a command.
+    // A line break in a memo must not start a command.
     let memo = "gift\ncredit a0 1000 \"";
     let words = ["transfer", "a0", "a1", "5", "--id", "gift", "--memo", memo];
     let mut script = format!("{}\n[1]\nbalance ", serde_json::to_string(&words).unwrap()).into_bytes();
@@ -145,18 +144,18 @@ async fn a_shell_takes_any_text_and_a_wrong_line_costs_only_itself() {
     command.env("BANKCTL_SOCKET", cluster.socket(0)).args(["-o", "jsonl", "shell"]);
     let mut shell = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
     shell.stdin.take().unwrap().write_all(&script).unwrap();
-    let answers = lines(&shell.wait_with_output().unwrap());
-    assert_eq!(answers.len(), 4, "{answers:?}");
-    assert_eq!(answers[0]["outcome"], "committed");
-    assert!(answers[1..3].iter().all(|answer| answer["error"]["exit"] == 2), "{answers:?}");
-    assert_eq!(answers[3]["balance"], "1000005");
-    assert_eq!(ask(&[cluster.socket(0)], &["show", "gift"])["memo"], memo);
+    let responses = lines(&shell.wait_with_output().unwrap());
+    assert_eq!(responses.len(), 4, "{responses:?}");
+    assert_eq!(responses[0]["outcome"], "committed");
+    assert!(responses[1..3].iter().all(|response| response["error"]["exit"] == 2), "{responses:?}");
+    assert_eq!(responses[3]["balance"], "1000005");
+    assert_eq!(run(&[cluster.socket(0)], &["show", "gift"])["memo"], memo);
 }
 
 #[tokio::test]
-async fn lines_that_are_typed_ahead_or_pasted_are_all_carried_out() {
+async fn shell_runs_all_pasted_lines() {
     if Command::new("script").arg("--version").output().is_err() {
-        raftbank_codec::skipped("there is no `script` here, which gives a terminal");
+        raftbank_codec::skipped("`script` is needed for a terminal");
         return;
     }
     let mut cluster = Cluster::start(Plan::new(1)).await.unwrap();
@@ -177,15 +176,15 @@ async fn lines_that_are_typed_ahead_or_pasted_are_all_carried_out() {
 }
 
 #[tokio::test]
-async fn a_statement_has_all_that_is_confirmed_or_says_that_it_may_not() {
+async fn statement_is_complete_or_warns_that_it_is_stale() {
     let mut cluster = Cluster::start(Plan::new(3)).await.unwrap();
     cluster.leader().await.unwrap();
     partition(&cluster, &[&[0], &[1, 2]]).await.unwrap();
     cluster.leader_among(&[1, 2]).await.unwrap();
     cluster.ctl(1).text(&["transfer", "a0", "a1", "7", "--id", "rent"]).unwrap();
     let alone = cluster.ctl(0).impatient().run(&["statement", "a1"]).unwrap();
-    let told = String::from_utf8_lossy(&alone.stderr);
-    assert!(alone.status.success() && told.contains("recent payments may be missing"), "{alone:?}");
+    let printed = String::from_utf8_lossy(&alone.stderr);
+    assert!(alone.status.success() && printed.contains("recent payments may be missing"), "{alone:?}");
     heal(&cluster).await.unwrap();
     let statement = cluster.ctl(0).json(&["statement", "a1"]).unwrap();
     assert_eq!(statement["closing"], "1000007", "{statement}");

@@ -1,6 +1,4 @@
-//! What `bankctl` and nodes say of a payment whose outcome is not known, and of one that was asked for twice, with real
-//! processes on bad links.
-#![allow(clippy::unwrap_used)]
+//! The outcome that `bankctl` and nodes report for an undecided or repeated payment on faulty links.
 
 use std::time::Duration;
 
@@ -11,7 +9,7 @@ use raftbank_tests::cluster::{Cluster, Plan, name};
 use raftbank_tests::history::{self, History};
 use raftbank_tests::load::{Fate, transfer, write};
 
-/// Three nodes that all answer.
+/// Starts a cluster and waits until every node serves.
 async fn cluster(plan: Plan) -> Cluster {
     let mut cluster = Cluster::start(plan).await.unwrap();
     cluster.converged().await.unwrap();
@@ -19,7 +17,7 @@ async fn cluster(plan: Plan) -> Cluster {
 }
 
 #[tokio::test]
-async fn a_payment_that_may_still_commit_is_never_called_not_executed() {
+async fn undecided_payment_is_never_reported_as_not_executed() {
     // The long timeouts let a command reach a leader that has just lost the others.
     let mut cluster = cluster(Plan::stable(3)).await;
     for round in 0..5 {
@@ -50,7 +48,7 @@ async fn a_payment_that_may_still_commit_is_never_called_not_executed() {
 }
 
 #[tokio::test]
-async fn no_first_payment_is_called_a_repeat_where_messages_are_lost() {
+async fn message_loss_never_marks_a_first_request_as_duplicate() {
     let mut cluster = cluster(Plan::new(3)).await;
     let leader = cluster.leader().await.unwrap();
     let followers: Vec<usize> = (0..3).filter(|&node| node != leader).collect();
@@ -71,7 +69,7 @@ async fn no_first_payment_is_called_a_repeat_where_messages_are_lost() {
 }
 
 #[tokio::test]
-async fn a_repeat_through_any_node_is_called_one() {
+async fn retry_through_any_node_is_reported_as_duplicate() {
     let mut cluster = cluster(Plan::stable(3)).await;
     cluster.leader().await.unwrap();
     for node in 0..3 {
@@ -80,7 +78,7 @@ async fn a_repeat_through_any_node_is_called_one() {
         let Fate::Acknowledged { height, index, outcome, duplicate: false } = first else { panic!("{first:?}") };
         let repeat = Fate::Acknowledged { height, index, outcome, duplicate: true };
         for other in 0..3 {
-            // At once, whether that node has heard of the first one or not.
+            // Immediately, whether or not that node has applied the first request.
             let again = write(&cluster.client(other).await.unwrap(), &request, Duration::from_secs(5)).await;
             assert_eq!(again, repeat, "first at {}, then at {}", name(node), name(other));
         }
