@@ -1,13 +1,13 @@
-//! Lists of accounts of any length. The node that is asked serves them, once it has caught up with the quorum.
+//! Lists of accounts of any length. The connected node serves them once it has caught up with the quorum.
 
 use std::collections::BTreeMap;
 
-use raftbank_api::{AccountPageReply, AccountQuery, ApiError, NodeReply, NodeRequest, UNSUPPORTED, When};
+use raftbank_api::{AccountPageReply, AccountQuery, ApiError, NodeReply, NodeRequest, When};
 use raftbank_ledger::{Account, AccountState, Asset, Balance};
 
 use crate::accounts::{account_rows, accounts};
 use crate::client::{answer, unexpected};
-use crate::{Accounts, NodeClient, TrialBalance, account_state};
+use crate::{Accounts, NodeClient, account_state};
 
 /// One page of the accounts.
 #[derive(Clone, Debug)]
@@ -16,7 +16,7 @@ pub struct AccountPage {
     pub height: u64,
     /// In name order. Includes `world` accounts that were never used.
     pub rows: Vec<(Account, AccountState)>,
-    /// How many more accounts match the query.
+    /// The number of further accounts that match the query.
     pub more: u64,
     /// The sum of each asset over all accounts, matching or not.
     pub sums: BTreeMap<Asset, Balance>,
@@ -27,51 +27,29 @@ impl NodeClient {
     /// All accounts at one height. Unless `local`, that height includes every write acknowledged before the call.
     pub async fn accounts(&self, local: bool) -> Result<Accounts, ApiError> {
         let height_min = if local { 0 } else { self.caught_up_height().await? };
-        match self.all_accounts(None, height_min, |_, _| {}).await {
-            // Never forwarded: a long list would crash a 0.2.0 leader.
-            Err(error) if error.code == UNSUPPORTED => {
-                let all = accounts(self.ask(NodeRequest::Accounts { local: true, timeout_ms: 0 }).await?)?;
-                ApiError::unless_reached(all.height, height_min).map(|()| all)
-            }
-            all => all,
-        }
+        self.all_accounts(None, height_min, |_, _| {}).await
     }
 
-    /// All accounts as they were, or this one. It may take a while: `progress` is told how many blocks are done, and of
-    /// how many.
+    /// All accounts at a past point, or only this one. It may take a while: `progress` receives the work done and its
+    /// total.
     pub async fn accounts_at(
         &self,
         account: Option<&Account>,
         at: When,
-        mut progress: impl FnMut(u64, u64),
+        progress: impl FnMut(u64, u64),
     ) -> Result<Accounts, ApiError> {
-        if account.is_none() {
-            match self.all_accounts(Some(at), 0, &mut progress).await {
-                Err(error) if error.code == UNSUPPORTED => {}
-                all => return all,
-            }
-        }
-        let request = NodeRequest::AccountsAt { account: account.map(ToString::to_string), at };
+        let Some(account) = account else { return self.all_accounts(Some(at), 0, progress).await };
+        let request = NodeRequest::AccountsAt { account: Some(account.to_string()), at };
         accounts(self.last(request, progress).await?)
     }
 
     /// One page of the accounts. It includes every write acknowledged before the call.
     pub async fn account_page(&self, query: AccountQuery) -> Result<AccountPage, ApiError> {
         let height_min = self.caught_up_height().await?;
-        let reply = match self.ask(NodeRequest::AccountPage { query: query.clone(), height_min }).await {
-            Err(error) if error.code == UNSUPPORTED => return self.page_from_whole_list(&query).await,
-            reply => reply?,
-        };
+        let reply = self.ask(NodeRequest::AccountPage { query, height_min }).await?;
         let AccountPageReply { height, accounts, more, sums } = answer!(reply, NodeReply::AccountPage(page) => page)?;
         let sums = sums.iter().map(|sum| account_state(sum).map(|state| (state.asset, state.balance)));
         Ok(AccountPage { height, rows: account_rows(accounts)?, more, sums: sums.collect::<Result<_, _>>()? })
-    }
-
-    /// For a 0.2.0 node, which has no pages.
-    async fn page_from_whole_list(&self, query: &AccountQuery) -> Result<AccountPage, ApiError> {
-        let TrialBalance { height, rows, sums } = self.trial_balance(self.accounts(false).await?).await?;
-        let (page, more) = query.select(rows.iter().map(|row| (row.0.as_str(), row)));
-        Ok(AccountPage { height, rows: page.into_iter().map(|(_, row)| row.clone()).collect(), more, sums })
     }
 
     async fn all_accounts(

@@ -1,11 +1,14 @@
-//! All that the ledger knows of one request: what became of its hold, and what was refunded.
+//! The details of one request: the state of its hold, and its refunds.
+//!
+//! They take several reads, yet describe one state: a hold has refunds only once it is final, all refund totals come
+//! in one reply, and each list of refunds ends with the last one that its total counts.
 
 use std::collections::BTreeMap;
 
 use raftbank_api::{ApiError, HELD_ROWS_MAX, NodeReply, NodeRequest};
 use raftbank_ledger::{
-    Account, Amount, Asset, Balance, Money, Operation, Original, Outcome, Pending, Refundable, RequestId, Step,
-    Transaction,
+    Account, Amount, Asset, Balance, EntryLine, LineKind, Money, Original, Outcome, Pending, Refundable, RelatedHold,
+    RequestId,
 };
 
 use crate::accounts::damaged;
@@ -13,40 +16,40 @@ use crate::client::answer;
 use crate::requests::Found;
 use crate::{Moved, NodeClient};
 
-/// A request with what came of it later.
+/// A request with its hold and its refunds.
 #[derive(Clone, Debug)]
 pub struct Shown {
-    /// The request. For the id of a hold that a transaction has created, that transaction.
+    /// The request. For the id of a hold that a transaction placed, that transaction.
     pub found: Found,
-    /// The hold that it made, posted or voided. Of a transaction, only the hold that was asked for by its id.
+    /// The hold that it placed, captured or voided. For a transaction, only a hold that was requested by its id.
     pub hold: Option<Hold>,
-    /// What was refunded of it.
+    /// Its refunds.
     pub returned: Option<Returned>,
     /// Each movement that can be refunded, in order.
     pub refundable: Vec<RefundablePart>,
 }
 
-/// A pending transfer, and what became of it.
+/// A hold in its current state.
 #[derive(Clone, Debug)]
 pub struct Hold {
-    /// The id that it was made under.
+    /// Its id.
     pub id: RequestId,
-    /// What the bank keeps of it.
+    /// Its accounts, amount and status.
     pub pending: Pending,
-    /// What it is for.
+    /// Its memo.
     pub memo: String,
-    /// Height and time of the block that it was posted or voided in.
+    /// Height and time of the block in which it was captured or voided.
     pub ended: Option<(u64, u64)>,
 }
 
-/// What was refunded of a payment.
+/// The refunds of a payment.
 #[derive(Clone, Debug)]
 pub struct Returned {
-    /// In all: a number, `all` for a linked transfer that was refunded in full, or `all` or `part` if assets differ.
+    /// The total: a number, `all` for a linked transfer that was refunded in full, or `all` or `part` if assets differ.
     pub amount: String,
-    /// The last request that did so.
+    /// The id of the latest refund.
     pub by: String,
-    /// Ids and amounts of all of them, in chain order. Amounts are as above.
+    /// The id and amount of each refund, in chain order. Amounts are as above.
     pub parts: Vec<(String, String)>,
 }
 
@@ -59,17 +62,19 @@ pub struct RefundablePart {
     pub from: Account,
     /// The payee.
     pub to: Account,
-    /// What was moved.
+    /// The amount moved.
     pub amount: Money,
-    /// What was refunded, in minor units.
+    /// The amount refunded, in minor units.
     pub refunded: u64,
     /// Where its refunds are counted: under a hold's id, or under the payment's at this step or leg.
     counted: (RequestId, Option<usize>),
+    /// The latest refund under that id.
+    last_refund: Option<RequestId>,
 }
 
 #[allow(clippy::missing_errors_doc)]
 impl NodeClient {
-    /// A request, and what came of it. `progress` is told how many blocks the node has looked through, and of how many.
+    /// A request with its hold and its refunds. `progress` receives the node's progress reports.
     pub async fn show(&self, id: &RequestId, progress: impl FnMut(u64, u64)) -> Result<Shown, ApiError> {
         let found = self.look_up(id).await?;
         let hold = self.hold(&found, id).await?;
@@ -78,7 +83,8 @@ impl NodeClient {
         if refundable.iter().any(|part| part.refunded > 0) {
             let is_all = refundable.iter().all(|part| part.refunded == part.amount.amount.get());
             let sum = sum(refundable.iter().map(|part| (part.amount.asset, part.refunded)));
-            let is_linked = matches!(found.entry.request.operation, Operation::Linked { .. });
+            let request = &found.entry.request;
+            let is_linked = request.operation.has_steps() && request.transaction().is_none();
             let amount = if is_all && (is_linked || sum.is_none()) {
                 "all".to_owned()
             } else {
@@ -90,7 +96,7 @@ impl NodeClient {
         Ok(Shown { found, hold, returned, refundable })
     }
 
-    /// What was refunded of each of these payments or holds.
+    /// The refund totals of these payments or holds.
     pub async fn refund_totals(&self, ids: &[RequestId]) -> Result<Vec<Option<raftbank_ledger::Returned>>, ApiError> {
         let mut found = Vec::with_capacity(ids.len());
         for part in ids.chunks(HELD_ROWS_MAX) {
@@ -103,20 +109,18 @@ impl NodeClient {
         Ok(found)
     }
 
-    /// The hold that a request made, posted or voided; a refused one may speak of none.
-    async fn hold(&self, found: &Found, asked: &RequestId) -> Result<Option<Hold>, ApiError> {
+    /// The hold that a request placed, captured or voided. A refused request may name one that does not exist.
+    async fn hold(&self, found: &Found, wanted: &RequestId) -> Result<Option<Hold>, ApiError> {
         let request = &found.entry.request;
-        let id = match &request.operation {
-            Operation::Pending { .. } => asked,
-            Operation::Transaction(_) if *asked != request.id => asked,
-            Operation::Post { pending, .. } | Operation::Void { pending } => pending,
-            _ => return Ok(None),
+        let places_it =
+            *wanted != request.id || request.operation.single_step().is_some_and(|step| step.kind == LineKind::Hold);
+        let Some(id) = request.operation.ended_hold_of_single_verb().or(places_it.then_some(wanted)) else {
+            return Ok(None);
         };
         let Some((id, pending)) = self.held_by_id(vec![id.to_string()]).await?.rows.pop() else { return Ok(None) };
-        let memo = match self.look_up(&id).await?.entry.request.placed_hold(&id) {
-            Some(Operation::Pending { memo, .. }) => memo,
-            _ => String::new(),
-        };
+        let placing = if places_it { None } else { Some(self.look_up(&id).await?) };
+        let Found { entry, block, .. } = placing.as_ref().unwrap_or(found);
+        let memo = RelatedHold::placed_by(entry, &id, block.header.time_ms).map(|hold| hold.memo).unwrap_or_default();
         let ended = match &pending.ended_by {
             Some(by) => {
                 let header = self.look_up(by).await?.block.header;
@@ -130,14 +134,14 @@ impl NodeClient {
     async fn refundable_parts(
         &self,
         found: &Found,
-        asked: &RequestId,
+        wanted: &RequestId,
         hold: Option<&Hold>,
     ) -> Result<Vec<RefundablePart>, ApiError> {
         let original = Original::of(&found.entry.request);
         let parts = match hold {
             // Whichever request names a hold shows the hold's refunds.
             Some(hold) => vec![(0, Refundable::Hold(&hold.id))],
-            None if found.entry.outcome == Outcome::Committed && *asked == original.id => original.refundable(None),
+            None if found.entry.outcome == Outcome::Committed && *wanted == original.id => original.refundable(None),
             None => Vec::new(),
         };
         let holds = parts
@@ -151,18 +155,28 @@ impl NodeClient {
         let part = |(step, part): (u8, Refundable<'_>)| match part {
             Refundable::Moved { from, to, amount, .. } => {
                 let counted = (original.id.clone(), original.has_parts().then_some(step.into()));
-                Some(RefundablePart { step, from, to, amount, refunded: 0, counted })
+                Some(RefundablePart { step, from, to, amount, refunded: 0, counted, last_refund: None })
             }
             Refundable::Hold(id) => {
                 let Pending { from, to, amount, posted, .. } = holds.get(id)?.clone();
                 let amount = Money { amount: Amount::new(posted).ok()?, ..amount };
-                Some(RefundablePart { step, from, to, amount, refunded: 0, counted: (id.clone(), None) })
+                Some(RefundablePart {
+                    step,
+                    from,
+                    to,
+                    amount,
+                    refunded: 0,
+                    counted: (id.clone(), None),
+                    last_refund: None,
+                })
             }
         };
         let mut parts: Vec<RefundablePart> = parts.into_iter().rev().filter_map(part).collect();
         let ids: Vec<RequestId> = parts.iter().map(|part| part.counted.0.clone()).collect();
         for (part, total) in parts.iter_mut().zip(self.refund_totals(&ids).await?) {
-            part.refunded = total.map_or(0, |total| total.of(part.counted.1, part.amount.amount.get()));
+            let Some(total) = total else { continue };
+            part.refunded = total.of(part.counted.1, part.amount.amount.get());
+            part.last_refund = Some(total.by);
         }
         Ok(parts)
     }
@@ -173,47 +187,35 @@ impl NodeClient {
         parts: &[RefundablePart],
         mut progress: impl FnMut(u64, u64),
     ) -> Result<Vec<(String, String)>, ApiError> {
-        let ids: std::collections::BTreeSet<&RequestId> =
-            parts.iter().filter(|part| part.refunded > 0).map(|part| &part.counted.0).collect();
+        let refunded = parts.iter().filter(|part| part.refunded > 0);
+        let last_refunds = BTreeMap::from_iter(refunded.map(|part| (&part.counted.0, part.last_refund.as_ref())));
         let mut refunds = BTreeMap::new();
-        let mut add = |moved: Moved| {
-            if let Some(amount) = refunded_by(&moved, &ids) {
-                refunds.insert((moved.height, moved.index), (moved.entry.request.id.to_string(), amount));
-            }
-        };
-        for id in &ids {
+        for (id, last) in &last_refunds {
             let mut rows = self.rows(NodeRequest::Refunds { payment: id.to_string() }, &mut progress).await?;
             while let Ok(moved) = rows.next().await? {
-                add(moved);
+                let refund = &moved.entry.request.id;
+                if let Some(amount) = refunded_by(&moved, |id| last_refunds.contains_key(id)) {
+                    refunds.insert((moved.height, moved.index), (refund.to_string(), amount));
+                }
+                if Some(refund) == *last {
+                    break;
+                }
             }
         }
         Ok(refunds.into_values().collect())
     }
 }
 
-/// What a request has refunded of the payments and holds with these ids.
-fn refunded_by(moved: &Moved, ids: &std::collections::BTreeSet<&RequestId>) -> Option<String> {
-    let counts = |transaction: &Transaction, request: &RequestId, part: usize| {
-        transaction.refunded(request, u8::try_from(part).ok()).iter().any(|(_, part)| match part {
-            Refundable::Moved { .. } => ids.contains(request),
-            Refundable::Hold(hold) => ids.contains(hold),
-        })
-    };
-    match &moved.entry.request.operation {
-        _ if moved.entry.outcome != Outcome::Committed => None,
-        Operation::Reverse { original, amount, .. } if ids.contains(&original.id) => {
-            Some(amount.map_or("all".to_owned(), |amount| amount.number()))
-        }
-        Operation::Transaction(transaction) => {
-            let mut lines = transaction.lines();
-            lines.retain(
-                |line| matches!(line.step, Step::Refund { request, .. } if counts(transaction, request, line.part)),
-            );
-            let amounts = lines.iter().map(|line| (line.amount.asset, line.amount.amount.get()));
-            (!lines.is_empty()).then(|| sum(amounts).unwrap_or("part".to_owned()))
-        }
-        _ => None,
+/// The amount that a request refunds of the payments and holds that `is_wanted` accepts.
+fn refunded_by(moved: &Moved, is_wanted: impl Fn(&RequestId) -> bool) -> Option<String> {
+    // The refunds of a capture are counted under its hold.
+    let counts = |line: &EntryLine<'_>| line.refunds.is_some_and(|payment| is_wanted(line.hold.unwrap_or(payment)));
+    let lines = Vec::from_iter(moved.lines().into_iter().filter(|line| line.moved && counts(line)));
+    // A single verb refunds all legs of a linked transfer at once.
+    if lines.first()?.refunded_step.is_some() && !moved.entry.request.operation.has_steps() {
+        return Some("all".to_owned());
     }
+    Some(sum(lines.iter().map(|line| (line.amount.asset, line.amount.amount.get()))).unwrap_or("part".to_owned()))
 }
 
 /// The sum of amounts, unless their assets differ.

@@ -280,7 +280,7 @@ async fn movements_come_one_by_one_and_then_what_lies_around_them() {
 }
 
 #[tokio::test]
-async fn what_is_behind_a_page_of_history_does_not_block_the_connection() {
+async fn dropped_stream_does_not_block_the_connection() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("node.sock");
     let (_server, mut requests) = listen(&path).await;
@@ -290,17 +290,16 @@ async fn what_is_behind_a_page_of_history_does_not_block_the_connection() {
     let request = Request::new(RequestId::parse("c").unwrap(), credit).unwrap();
     let entry = Entry { request, outcome: Outcome::Committed }.encode();
     tokio::spawn(async move {
-        // Only a 0.2.0 node sends more than the page.
-        let unsupported = ApiError::new(FailKind::Usage, raftbank_api::UNSUPPORTED, "too old");
-        requests.recv().await.unwrap().responder.finish(&unsupported.clone().into());
         let movements = requests.recv().await.unwrap().responder;
         for height in 1..1_000 {
             let rows = vec![MovementRow { height, index: 0, time_ms: 0, entry: entry.clone(), hold: None }];
             movements.send(&NodeReply::Movements { rows });
         }
-        requests.recv().await.unwrap().responder.finish(&unsupported.into());
         requests.recv().await.unwrap().responder.finish(&NodeReply::Returned { rows: vec![None] });
     });
-    let (page, next) = NodeClient::new(path, PATIENCE).history(&alice, Asset::NONE, None, 1).await.unwrap();
-    assert_eq!((page.len(), next), (1, Some((1, 0))));
+    let node = NodeClient::new(path, PATIENCE);
+    let mut stream = node.movements(Some(&alice), (None, None), |_, _| {}).await.unwrap();
+    let first = stream.next().await.unwrap().unwrap();
+    drop(stream);
+    assert_eq!((first.height, node.returned(&[first.entry.request.id]).await), (1, Ok(vec![None])));
 }
