@@ -9,7 +9,7 @@ import tempfile
 from pathlib import Path
 
 from checks import expect, expect_error, passed
-from client_checks import use_bankctl, use_gateway
+from client_checks import NEEDS_NEWER_THAN_0_3_0, use_bankctl, use_gateway
 from cluster import GATEWAY, Cluster, succeeded, wait_for
 from load import Load
 from storage import Payment, data_format, with_small_limits
@@ -106,6 +106,8 @@ def main(old: Path, new: Path, engine: str) -> None:
         load, payment = Load(cluster, old, token), Payment(cluster, old)
 
         cluster.programs = new
+        use_bankctl(cluster, new, "early-ctl", NEEDS_NEWER_THAN_0_3_0)
+        passed("the new bankctl works against released nodes, and reports ask for an upgrade")
         for name, programs in (("n1", new), ("n1", old), ("n1", new), ("relay", new), ("n2", new)):
             replace(cluster, load, name, programs)
         expect_error(cluster.bankctl("-o", "json", "upgrade", "finalize", "--force", at="n1"), 3, "upgrade_required")

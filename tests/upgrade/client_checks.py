@@ -1,15 +1,23 @@
 """What each kind of client must be able to do, whichever version the nodes run."""
 
 import subprocess
+from collections.abc import Callable
 from pathlib import Path
 
-from checks import expect, passed
+from checks import expect, expect_error, passed
 from cluster import TIMEOUT_S, Cluster, succeeded
-from raftbank import Bank, Transfer
+from raftbank import Bank, BankError, Transfer
+
+# Reads that a new client does not emulate for the nodes of a release.
+NEEDS_NEWER_THAN_0_3_0 = ("statement {0}-account", "history {0}-account", "export --format csv", "find {0}")
+NEEDS_NEWER_THAN_0_2_0 = (*NEEDS_NEWER_THAN_0_3_0, "accounts", "show {0}-order")
 
 
-def use_bankctl(cluster: Cluster, programs: Path, prefix: str) -> None:
-    """Writes with most verbs, reads everything back, and verifies proofs with one build's `bankctl`."""
+def use_bankctl(cluster: Cluster, programs: Path, prefix: str, unsupported: tuple[str, ...] = ()) -> None:
+    """Writes with most verbs, reads everything back, and verifies proofs with one build's `bankctl`.
+
+    The reads in `unsupported` must instead tell the user to upgrade the node.
+    """
 
     def ctl(command: str) -> str:
         return succeeded(cluster.bankctl(*command.format(prefix).split(), at="n1", programs=programs))
@@ -27,20 +35,26 @@ def use_bankctl(cluster: Cluster, programs: Path, prefix: str) -> None:
     ):
         ctl(write)
     expect(cluster.ctl("balance", account, programs=programs)["balance"], "50", f"the balance of {account}")
-    expect(cluster.ctl("statement", account, programs=programs)["closing"], "50", f"the statement of {account}")
-    expect(len(cluster.ctl("history", account, programs=programs)["postings"]), 7, f"the history of {account}")
-    for read in ("status", "member", "queue", "accounts", "pending", "get --list", "get {0}-key", "partition"):
-        ctl(read)
+    for read in unsupported:
+        result = cluster.bankctl("-o", "json", *read.format(prefix).split(), at="n1", programs=programs)
+        message = expect_error(result, 2, "unsupported")["message"]
+        expect("upgrade" in message, True, f"the advice in {message!r}")
+    if not unsupported:
+        expect(cluster.ctl("statement", account, programs=programs)["closing"], "50", f"the statement of {account}")
+        expect(len(cluster.ctl("history", account, programs=programs)["postings"]), 7, f"the history of {account}")
+    state_reads = ("status", "member", "queue", "accounts", "pending", "get --list", "get {0}-key", "partition")
     # These decode blocks, from block 0 to the head.
-    for read in ("blocks --from 0", "export", "export --format csv", "find {0}", "show {0}-order", "verify"):
-        ctl(read)
+    block_reads = ("blocks --from 0", "export", "export --format csv", "find {0}", "show {0}-order", "verify")
+    for read in state_reads + block_reads:
+        if read not in unsupported:
+            ctl(read)
     (cluster.dir / "keys.txt").write_text(ctl("keys"))
     for proof in ("receipt {0}-order", "balance {0}-account --proof"):
         (cluster.dir / "proof.txt").write_text(ctl(proof))
         ctl("verify-receipt proof.txt --keys keys.txt")
 
 
-def use_gateway(cluster: Cluster, gateway: str, token: str, prefix: str) -> None:
+def use_gateway(cluster: Cluster, gateway: str, token: str, prefix: str, unsupported: tuple[str, ...] = ()) -> None:
     """The same through a gateway, with the released Python client."""
     account = f"{prefix}-account"
     with Bank(f"http://{cluster.addresses[gateway]}", token) as bank:
@@ -54,11 +68,28 @@ def use_gateway(cluster: Cluster, gateway: str, token: str, prefix: str) -> None
         bank.linked([Transfer(account, "shop", 2), Transfer("shop", account, 1)])
         bank.transfers([Transfer(account, "shop", 9, id=f"{prefix}-row")])
         expect(bank.balance(account).balance, 40, f"the balance of {account}")
-        expect(bank.statement(account).closing, 40, f"the statement of {account}")
-        expect(list(bank.history(account))[-1].id, f"{prefix}-row", f"the history of {account}")
-        expect(bank.request(f"{prefix}-order").outcome, "committed", "the outcome of the order")
+        if unsupported:
+            expect_unsupported(lambda: bank.statement(account), "a statement")
+            expect_unsupported(lambda: list(bank.history(account)), "a history")
+        else:
+            expect(bank.statement(account).closing, 40, f"the statement of {account}")
+            expect(list(bank.history(account))[-1].id, f"{prefix}-row", f"the history of {account}")
+        if "show {0}-order" in unsupported:
+            expect_unsupported(lambda: bank.request(f"{prefix}-order"), "a lookup")
+        else:
+            expect(bank.request(f"{prefix}-order").outcome, "committed", "the outcome of the order")
         expect(bank.receipt(f"{prefix}-order").splitlines()[0], "raftbank receipt v1", "the receipt")
         expect(next(bank.events(from_=first.height)).height, first.height, "the first event")
+
+
+def expect_unsupported(read: Callable[[], object], what: str) -> None:
+    """Fails unless the gateway says that its node is too old."""
+    code = None
+    try:
+        read()
+    except BankError as error:
+        code = error.code
+    expect(code, "unsupported", f"the error of {what} at a released node")
 
 
 def run_example(cluster: Cluster, programs: Path) -> None:

@@ -669,3 +669,99 @@ fn accounts_refunds_and_refusal_causes() {
             .byte(0),
     );
 }
+
+#[test]
+fn report_requests() {
+    let variant = Golden::variant;
+    let report = |part| NodeRequest::Report(Box::new(ReportQuery { from: None, to: None, height: Some(7), part }));
+    let part = |number| variant(50).byte(0).byte(0).byte(1).long(7).short(number);
+    let cursor = RowCursor { day: 1, position: 2, skip: 3 };
+    let at_cursor = |golden: Golden| golden.short(1).long(2).short(3);
+    let statement = |number| part(0).text("a").short(1).short(number);
+    for (start, golden) in [
+        (StatementStart::At(cursor), at_cursor(statement(0))),
+        (StatementStart::Window { until: Some(4), rows: 5 }, statement(1).byte(1).long(4).long(5)),
+        (StatementStart::Newest { rows: 5 }, statement(2).long(5)),
+        (StatementStart::After(Some((4, 5))), statement(3).byte(1).long(4).short(5)),
+    ] {
+        let (account, filter) = ("a".to_owned(), PostingFilter::Movements);
+        check(report(ReportPart::Statement { account, filter, start, with_chart: true }), golden.byte(1));
+    }
+    let (account, filter) = ("a".to_owned(), PostingFilter::All);
+    let page = PostingsPage { account, filter, with_metadata: true, cursor, balance: -4, limit: 5 };
+    check(report(ReportPart::Postings(page)), at_cursor(part(1).text("a").short(0).byte(1)).huge(-4).short(5));
+    let [account, author, amount] = ["a", "u", "9"].map(|text| Some(text.to_owned()));
+    let (text, metadata) = ("t".to_owned(), vec![("k".to_owned(), "v".to_owned())]);
+    let page = PaymentsPage {
+        text,
+        account,
+        author,
+        amount,
+        metadata,
+        with_metadata: true,
+        with_all_legs: false,
+        cursor,
+        limit: 5,
+    };
+    for (number, request) in [(2, ReportPart::Payments(page.clone())), (3, ReportPart::OtherRequests(page))] {
+        let criteria = part(number).text("t").byte(1).text("a").byte(1).text("u").byte(1).text("9");
+        check(report(request), at_cursor(criteria.long(1).text("k").text("v").byte(1).byte(0)).short(5));
+    }
+    check(report(ReportPart::Accounts { after: Some("a".into()) }), part(4).byte(1).text("a"));
+}
+
+#[test]
+fn report_replies() {
+    let reply = |rows| NodeReply::Report(Box::new(ReportReply { height: 7, rows, next: None }));
+    let rows = |number| Golden::variant(43).long(7).short(number);
+    let (asset, some) = (|| ("EUR".to_owned(), 2), |text: &str| Some(text.to_owned()));
+    let figures = StatementFigures {
+        asset: Some(asset()),
+        from: 1,
+        to: 2,
+        opening: 3,
+        closing: 4,
+        later: 5,
+        turnover: Turnover { lines: 6, movements: 7, money_in: 8, money_out: 9 },
+        left_out: 10,
+        rows: 11,
+        chart: vec![ChartRow { day: 1, movements: 2, low: 3, high: 4, balance: 5 }],
+    };
+    let golden = rows(0).byte(1).text("EUR").byte(2).long(1).long(2).huge(3).huge(4).huge(5);
+    let golden = golden.long(6).long(7).huge(8).huge(9).long(10).long(11);
+    check(reply(ReportRows::Statement(figures)), golden.long(1).short(1).long(2).huge(3).huge(4).huge(5).byte(0));
+
+    let request = RequestColumns { height: 1, index: 2, day: 3, id: "r".into(), verb: 4, by: "u".into() };
+    let first_row = |number| rows(number).long(1).long(1).short(2).short(3).text("r").byte(4).text("u");
+    let posting = PostingRow {
+        request: request.clone(),
+        time_ms: 5,
+        outcome: 6,
+        leg: Some(7),
+        counterpart: some("b"),
+        amount: Some((8, asset())),
+        is_reserved: true,
+        hold: some("h"),
+        refunds: some("p"),
+        refunded: Some(("1".into(), "q".into())),
+        memo: "m".into(),
+        metadata: Vec::new(),
+        change: -8,
+        balance: 9,
+    };
+    let golden = first_row(1).long(5).byte(6).byte(1).short(7).byte(1).text("b").byte(1).long(8).text("EUR").byte(2);
+    let golden = golden.byte(1).byte(1).text("h").byte(1).text("p").byte(1).text("1").text("q").text("m").long(0);
+    check(reply(ReportRows::Postings { rows: vec![posting], balance: 10 }), golden.huge(-8).huge(9).huge(10).byte(0));
+
+    let legs = vec![LegRow { from: "a".into(), to: "b".into(), amount: (8, asset()), memo: "m".into() }];
+    let payment =
+        PaymentRow { request, hold: some("h"), held_by: "w".into(), refunds: None, metadata: Vec::new(), legs };
+    let golden = first_row(2).byte(1).text("h").text("w").byte(0).long(0).long(1).text("a").text("b");
+    let golden = golden.long(8).text("EUR").byte(2).text("m").long(1).long(2).byte(0);
+    check(reply(ReportRows::Payments { rows: vec![payment], blocks: (1, 2) }), golden);
+
+    check(reply(ReportRows::OtherRequests(Vec::new())), rows(3).long(0).byte(0));
+    let account = SpanAccountRow { account: "a".into(), asset: asset(), opening: 1, first_payment: Some(2) };
+    let golden = rows(4).long(1).text("a").text("EUR").byte(2).huge(1).byte(1).short(2).byte(0);
+    check(reply(ReportRows::Accounts(vec![account])), golden);
+}

@@ -6,9 +6,10 @@ use raftbank_ledger::Account;
 use super::Page;
 use super::budget::{Budget, metadata_bytes};
 use super::walk::{Candidates, SortKey, Walk};
+use crate::payment::payments_where;
 use crate::search::check_size;
 use crate::span::Bounds;
-use crate::{Error, Moved, Part, Payment, Position, Search, Sink, Source, matches_search, payments_of};
+use crate::{Error, Moved, Part, Payment, Position, Search, Sink, Source, line_has_metadata, matches_search};
 
 /// A metadata pair with more requests than this counts as common.
 const RARE_PAIR_MAX: usize = 10_000;
@@ -64,8 +65,7 @@ impl<'a> Plan<'a> {
 
     /// Reduces a payment to the legs that match.
     fn select(&self, mut payment: Payment) -> Option<Payment> {
-        let has_pair = |(key, value): &(String, String)| payment.metadata.get(key) == Some(value);
-        if !self.page.metadata.iter().all(has_pair) || (self.page.with_metadata && payment.metadata.is_empty()) {
+        if self.page.with_metadata && payment.metadata.is_empty() {
             return None;
         }
         let has_amount = |Part { amount, .. }: &Part| {
@@ -100,7 +100,8 @@ pub fn page(source: &impl Source, bounds: Bounds, page: &PaymentsPage, sink: &im
             return Ok(true);
         }
         blocks_done = moved.height.saturating_sub(bounds.start).min(blocks);
-        for payment in payments_of(&moved).into_iter().filter_map(|payment| plan.select(payment)) {
+        let payments = payments_where(&moved, |line| line_has_metadata(&moved.entry, line, &page.metadata));
+        for payment in payments.into_iter().filter_map(|payment| plan.select(payment)) {
             // Each leg counts as a row, and the metadata once.
             let mut shared_bytes = metadata_bytes(&payment.metadata);
             payment.parts.iter().for_each(|part| budget.add_row(part.memo.len() + std::mem::take(&mut shared_bytes)));
