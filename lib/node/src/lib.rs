@@ -55,6 +55,9 @@ mod reads;
 mod requests;
 mod rules;
 mod step;
+#[cfg(any(test, feature = "fuzzing"))]
+#[doc(hidden)]
+pub mod testing;
 #[cfg(test)]
 mod tests;
 

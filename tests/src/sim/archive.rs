@@ -3,7 +3,7 @@
 
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Fetched;
-use raftbank_node::fuzzing::Archive;
+use raftbank_node::testing::Archive;
 use raftbank_node::{self as node, Lookup};
 use raftbank_store::Reader;
 

@@ -6,7 +6,7 @@ use raftbank_api::{NodeReply, NodeRequest};
 use raftbank_consensus::{NodeId, Timers, Write};
 use raftbank_ledger::{Block, Hash, Header, LEVEL_MAX, Members, NodeName, RequestId, Seed};
 use raftbank_node::driver::{Driver, Load, Ports};
-use raftbank_node::fuzzing::Archive;
+use raftbank_node::testing::Archive;
 use raftbank_node::{Event, Lookup, Node, NodeConfig, Notice, Now};
 use raftbank_proofs::Checkpoint;
 use raftbank_store::{

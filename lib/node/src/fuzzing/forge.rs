@@ -1,6 +1,6 @@
-//! Frames that a hostile member makes up: well-formed, about terms, records and blocks that could be, and lies.
+//! Messages that a hostile member forges: well-formed and plausible, but false.
 //!
-//! A message of consensus cannot be made from outside, so it is spelled byte by byte, as its golden tests have it.
+//! Consensus messages have no public constructor, so they are assembled byte by byte.
 
 use raftbank_api::{ApiError, BalanceReply, FailKind, NodeReply, ValueReply, WriteOutcome, Written};
 use raftbank_consensus::{Members, NodeId};
@@ -8,47 +8,51 @@ use raftbank_ledger::{AccountState, Asset, Fetched, Hash, Header, NodeName, Stat
 use raftbank_log::{MemoryReader, Reader};
 use raftbank_proofs::{Checkpoint, Head};
 
-use super::super::Node;
-use super::super::message::{Body, CallId};
-use super::machine::{Machine, Process, signer};
-use super::{MEMBERS, Program, rules};
-use crate::message::DropReason;
-use crate::roster;
+use super::program::Program;
+use super::values::MEMBERS;
+use super::{requests, values};
+use crate::membership::roster::roster;
+use crate::message::{Body, CallId, DropReason};
+use crate::node::Node;
+use crate::testing::signer;
 
-/// The bytes of a frame around the bytes of its body.
-pub(super) fn envelope(incarnation: u64, wall_ms: u64, body: &[u8]) -> Vec<u8> {
-    [&incarnation.to_le_bytes(), &wall_ms.to_le_bytes(), body].concat()
-}
-
-/// Whom a liar speaks to, and what it knows about it.
+/// The target of a forged message, and what the forger knows about it.
 #[allow(missing_debug_implementations)]
 pub struct Victim<'a> {
     /// The node.
     pub node: &'a Node,
-    /// What its disk holds.
+    /// A reader of its data directory.
     pub reader: &'a MemoryReader,
-    /// Of its data folder.
+    /// Its incarnation.
     pub incarnation: u64,
-    /// The number that its process' calls bear.
+    /// The number that identifies its process in forwarded requests.
     pub life: u64,
 }
 
-impl Machine {
-    /// A body for this node that `from` might have sent. `None` if this node is down.
-    pub(super) fn forge(&self, from: u8, wall_ms: u64, program: &mut Program<'_>) -> Option<Vec<u8>> {
-        let Process { node, reader, .. } = self.process()?;
-        let victim = Victim { node, reader, incarnation: self.incarnation, life: self.seed() };
-        Some(victim.forge(from, wall_ms, program))
-    }
+/// Returns a message for the victim that member `from` forges according to `program`.
+pub fn lie(victim: &Victim<'_>, from: NodeId, incarnation: u64, wall_ms: u64, program: &[u8]) -> Vec<u8> {
+    let from = u8::try_from(from.place()).unwrap_or(u8::MAX - 1);
+    victim.message(from, incarnation, (wall_ms, wall_ms), &mut Program(program))
 }
 
 impl Victim<'_> {
-    pub(super) fn forge(&self, from: u8, wall_ms: u64, program: &mut Program<'_>) -> Vec<u8> {
+    /// `wall_ms` is the sender's claimed clock, and `block_ms` the timestamp of its blocks.
+    pub(super) fn message(
+        &self,
+        from: u8,
+        incarnation: u64,
+        (wall_ms, block_ms): (u64, u64),
+        program: &mut Program<'_>,
+    ) -> Vec<u8> {
+        [&incarnation.to_le_bytes(), &wall_ms.to_le_bytes(), &self.forge(from, block_ms, program)[..]].concat()
+    }
+
+    fn forge(&self, from: u8, wall_ms: u64, program: &mut Program<'_>) -> Vec<u8> {
         let body = match program.byte() % 23 {
-            0..14 => return self.forge_raft(from, wall_ms, program),
+            0..14 => return self.forge_consensus(from, wall_ms, program),
             14 => Body::Forward {
                 call: CallId { process: program.byte().into(), ticket: program.byte().into() },
-                request: rules::request(program),
+                request: requests::request(program),
             },
             15 => Body::Answer {
                 call: CallId { process: program.near(self.life), ticket: program.byte().into() },
@@ -60,23 +64,23 @@ impl Victim<'_> {
                 members: program.byte().into(),
             },
             17 => Body::Refused { incarnation: program.near(self.incarnation), why: DropReason::OtherIncarnation },
-            _ => forge_head(self.node, from, program),
+            _ => forge_checkpoint(self.node, from, program),
         };
         raftbank_codec::encode(&body)
     }
 
-    fn forge_raft(&self, from: u8, wall_ms: u64, program: &mut Program<'_>) -> Vec<u8> {
+    fn forge_consensus(&self, from: u8, wall_ms: u64, program: &mut Program<'_>) -> Vec<u8> {
         let Self { node, reader, .. } = self;
         let status = node.engine_status();
         let term = program.near(status.term);
-        let mut out = Spelled::default();
-        out.short(0).long(term);
+        let mut out = RawMessage::default();
+        out.u32(0).u64(term);
         match program.byte() % 16 {
-            0 => out.short(0).log_end(program, status.term, status.last_index),
-            1 => out.short(1).long(program.near(status.term + 1)).flag(program.byte() & 3 != 0),
-            2 => out.short(2).log_end(program, status.term, status.last_index),
-            3 => out.short(3).flag(program.byte() & 3 != 0),
-            4 => out.short(6),
+            0 => out.u32(0).log_end(program, status.term, status.last_index),
+            1 => out.u32(1).u64(program.near(status.term + 1)).flag(program.byte() & 3 != 0),
+            2 => out.u32(2).log_end(program, status.term, status.last_index),
+            3 => out.u32(3).flag(program.byte() & 3 != 0),
+            4 => out.u32(6),
             5..11 => {
                 let prev_index = match program.byte() % 4 {
                     0 => status.committed,
@@ -86,25 +90,25 @@ impl Victim<'_> {
                 let known = reader.records(prev_index, 1).ok().and_then(|records| records.first().cloned());
                 let own = known.filter(|record| record.index == prev_index).map_or(0, |record| record.term);
                 let prev_term = if program.byte() < 200 { own } else { program.near(own) };
-                out.short(4).long(prev_index).long(prev_term);
-                out.long(program.near(status.committed)).long(program.near(0));
+                out.u32(4).u64(prev_index).u64(prev_term);
+                out.u64(program.near(status.committed)).u64(program.near(0));
                 forge_records(&mut out, self, from, wall_ms, (prev_index, prev_term, term), program);
                 &mut out
             }
-            11 => out.short(7).log_end(program, status.term, status.last_index),
-            12 => out.short(8).log_end(program, status.term, status.last_index),
+            11 => out.u32(7).log_end(program, status.term, status.last_index),
+            12 => out.u32(8).log_end(program, status.term, status.last_index),
             _ => {
                 let verified = program.near(status.last_index);
-                out.short(5).long(verified).long(program.near(verified)).long(program.near(0));
+                out.u32(5).u64(verified).u64(program.near(verified)).u64(program.near(0));
                 match program.byte() % 3 {
                     0 => {
                         let refused = program.near(status.last_index);
-                        out.byte(1).long(refused).long(program.near(refused)).long(program.near(status.term));
+                        out.byte(1).u64(refused).u64(program.near(refused)).u64(program.near(status.term));
                     }
                     _ => drop(out.byte(0)),
                 }
                 match program.byte() % 4 {
-                    0 => out.byte(1).long(program.near(status.last_index)),
+                    0 => out.byte(1).u64(program.near(status.last_index)),
                     _ => out.byte(0),
                 }
             }
@@ -113,8 +117,8 @@ impl Victim<'_> {
     }
 }
 
-/// What is said about signed heads. The liars may have each other's keys, and old ones.
-fn forge_head(node: &Node, from: u8, program: &mut Program<'_>) -> Body {
+/// Forges a message about checkpoints. Forgers may hold each other's keys, and old ones.
+fn forge_checkpoint(node: &Node, from: u8, program: &mut Program<'_>) -> Body {
     let log = node.state().log();
     let cluster_id = node.state().cluster_id();
     let size = program.near(log.size());
@@ -147,9 +151,9 @@ fn forge_head(node: &Node, from: u8, program: &mut Program<'_>) -> Body {
     }
 }
 
-/// Up to four records behind another one. Their blocks fit onto this node's state if that is where they begin.
+/// Appends up to four records. Their blocks are valid if they directly follow the victim's applied state.
 fn forge_records(
-    out: &mut Spelled,
+    out: &mut RawMessage,
     victim: &Victim<'_>,
     from: u8,
     wall_ms: u64,
@@ -157,7 +161,7 @@ fn forge_records(
     program: &mut Program<'_>,
 ) {
     let count = program.byte() % 5;
-    out.long(count.into());
+    out.u64(count.into());
     let mut state = victim.node.state().clone();
     let mut term = prev_term;
     for number in 1..=u64::from(count) {
@@ -170,13 +174,13 @@ fn forge_records(
             1 => program.near(term),
             _ => leader_term,
         };
-        out.long(index).long(term);
+        out.u64(index).u64(term);
         let mut members = None;
         match program.byte() % 8 {
             0 | 1 => drop(out.byte(0)),
             2 => drop(out.byte(1).bytes(program.chunk())),
             3 => {
-                // What stands there already, under this term.
+                // The victim's own record at this index, under a new term.
                 let records = victim.reader.records(index, 1).unwrap_or_default();
                 let record = records.into_iter().next();
                 members = record.as_ref().and_then(|record| record.members.as_deref().cloned());
@@ -203,7 +207,7 @@ fn forge_records(
     }
 }
 
-/// A block that fits onto a state, which it changes, and the members that it makes.
+/// Builds a valid block and applies it to `state`. Returns its bytes, and the members if it changes them.
 fn forge_block(
     state: &mut State,
     from: u8,
@@ -211,20 +215,20 @@ fn forge_block(
     term: u64,
     program: &mut Program<'_>,
 ) -> (Vec<u8>, Option<Members>) {
-    let mut batch: Vec<_> = (0..program.byte() % 3).map(|_| rules::write(program)).collect();
+    let mut batch: Vec<_> = (0..program.byte() % 3).map(|_| requests::write(program)).collect();
     if program.byte() < 32 {
-        batch.push(rules::change(program));
+        batch.push(requests::change(program));
     }
     let proposer = NodeName::parse(&format!("n{}", from + 1)).expect("a name");
     let time_ms = if program.byte() < 240 { wall_ms } else { program.near(wall_ms) };
-    // The liar takes every evicted id for a new one.
+    // The forger takes every evicted id for a new one.
     let fetched = Fetched { as_of: state.tip().height, asked: state.lookup(batch.iter()), ..Fetched::default() };
     let executed = state.execute_with(&fetched, batch, time_ms);
     let header = executed.seal(state, term, proposer);
     let nonce = pow::mine(&header, 0, 1 << 10).unwrap_or(0);
     let block = executed.block(Header { nonce, ..header });
     let (bytes, members) = (block.encode(), executed.members().map(roster));
-    // One that the state refuses changes nothing; the next one will not fit either.
+    // If the state refuses the block it stays unchanged, and the next block is invalid too.
     let _ = state.commit(executed, &block.header);
     (bytes, members)
 }
@@ -243,10 +247,10 @@ fn reply(program: &mut Program<'_>) -> Option<NodeReply> {
             duplicate: program.byte() & 1 == 0,
         }),
         5 => {
-            // Nobody believes an account that holds more than it has.
+            // A response in which the holds exceed the balance would be rejected outright.
             let (free, held) = (i128::from(program.byte()), i128::from(program.byte()));
             NodeReply::Balance(BalanceReply {
-                account: rules::account(program).to_string(),
+                account: values::account(program).to_string(),
                 state: AccountState::new(Asset::NONE, 0).with_balance(free + held).encode(),
                 held,
                 pending: 0,
@@ -267,11 +271,11 @@ fn reply(program: &mut Program<'_>) -> Option<NodeReply> {
     })
 }
 
-/// A message of consensus in the making.
+/// A consensus message under construction.
 #[derive(Debug, Default)]
-struct Spelled(Vec<u8>);
+struct RawMessage(Vec<u8>);
 
-impl Spelled {
+impl RawMessage {
     fn byte(&mut self, byte: u8) -> &mut Self {
         self.0.push(byte);
         self
@@ -281,23 +285,23 @@ impl Spelled {
         self.byte(flag.into())
     }
 
-    fn short(&mut self, number: u32) -> &mut Self {
+    fn u32(&mut self, number: u32) -> &mut Self {
         self.0.extend(number.to_le_bytes());
         self
     }
 
-    fn long(&mut self, number: u64) -> &mut Self {
+    fn u64(&mut self, number: u64) -> &mut Self {
         self.0.extend(number.to_le_bytes());
         self
     }
 
     fn bytes(&mut self, bytes: &[u8]) -> &mut Self {
-        self.long(bytes.len() as u64);
+        self.u64(bytes.len() as u64);
         self.0.extend(bytes);
         self
     }
 
     fn log_end(&mut self, program: &mut Program<'_>, term: u64, index: u64) -> &mut Self {
-        self.long(program.near(term)).long(program.near(index))
+        self.u64(program.near(term)).u64(program.near(index))
     }
 }

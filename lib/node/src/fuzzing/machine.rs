@@ -1,24 +1,27 @@
-//! One node with its disk, and everything that is checked of what it does.
+//! One fuzzed node with its disk, and the checks on everything that it does.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
 use raftbank_api::NodeRequest;
-use raftbank_consensus::{NodeId, Timers};
-use raftbank_ledger::{Balance, Block, Engine, Genesis, Hash, MemberKey, NodeName, pow};
-use raftbank_log::{Batch, Expected, MemoryDisk, MemoryReader, MemoryStore, Meta, Opened, Reader, Store};
-use raftbank_proofs::{KeyKind, SignerKey, node_key_name};
+use raftbank_consensus::NodeId;
+use raftbank_ledger::{Balance, Block, Hash};
+use raftbank_log::{Expected, MemoryDisk};
 
-use super::super::message::Envelope;
-use super::super::{AHEAD_REQUESTS_MIN, Action, Event, GATHER_CALLS_MIN, NONCES_INLINE, Node, NodeConfig, Notice, Now};
-use super::{Archive, MEMBERS, TICK_MS, rules};
+use super::responses::check_reply;
+use super::values::MEMBERS;
+use crate::action::Notice;
+use crate::config::NodeConfig;
+use crate::event::{Event, Now};
+use crate::message::Envelope;
+use crate::testing::{Archive, Effect, Host, config, name, new_disk};
 
-/// What a node did that others notice.
+/// The effects of a node that concern the other nodes.
 #[derive(Debug, Default)]
-pub(super) struct Sent {
+pub(super) struct Observed {
     pub frames: Vec<(u8, Vec<u8>)>,
     pub committed: Vec<(u64, Hash)>,
-    pub stopped: Option<(u8, String)>,
-    /// What a peer claimed that cannot be.
+    pub exit: Option<(u8, String)>,
+    /// A warning about a peer's impossible claim.
     pub impossible: Option<String>,
 }
 
@@ -26,96 +29,39 @@ pub(super) struct Machine {
     pub id: u8,
     pub incarnation: u64,
     pub skew_ms: i64,
-    /// Syncs wait until they are asked for.
+    /// Whether each fsync waits for [`Machine::sync`].
     pub slow_disk: bool,
     pub nonces_inline: u64,
-    /// Who waits for what.
-    pub asked: BTreeMap<u64, NodeRequest>,
+    /// The requests without a final response, by token.
+    pub outstanding: BTreeMap<u64, NodeRequest>,
     cluster: Hash,
     disk: MemoryDisk,
     starts: u64,
-    process: Option<Process>,
-}
-
-pub(super) struct Process {
-    pub node: Node,
-    pub reader: MemoryReader,
-    store: MemoryStore,
-    unsynced: VecDeque<u64>,
-    groups: u64,
+    host: Option<Host>,
+    /// The height of the running process, according to its notices.
     height: u64,
     archive: Option<Archive>,
 }
 
-/// The name of the member at this place, from 0.
-pub(crate) fn name(id: u8) -> NodeName {
-    NodeName::parse(&format!("n{}", id + 1)).expect("a name")
-}
-
-/// Block 0 of a bank with so many members.
-pub(crate) fn genesis(members: u8, difficulty: u8, level: u32) -> Block {
-    let genesis = Genesis {
-        name: "test".into(),
-        salt: "salt".into(),
-        members: (0..members).map(|id| (name(id), MemberKey(signer(id, &Hash::ZERO).verifier().public()))).collect(),
-        difficulty,
-        engine: Engine::Raft,
-        level,
-        time_ms: 1_000,
-        assets: BTreeMap::new(),
-        accounts: Vec::new(),
-        transfers: Vec::new(),
-    };
-    genesis.block().expect("a genesis")
-}
-
-/// What a member is told at its start.
-pub(crate) fn config(id: u8, cluster: &Hash, incarnation: u64) -> NodeConfig {
-    NodeConfig {
-        id: NodeId::at(id.into()),
-        name: name(id),
-        joined: None,
-        seed: u64::from(id) + 7,
-        secret: raftbank_ledger::Seed([id; 16]),
-        tick_ms: TICK_MS,
-        timers: Timers { heartbeat_ticks: 5, election_ticks_min: 15, election_ticks_max: 30 },
-        batch_requests_max: 100,
-        batch_bytes_max: 1 << 20,
-        incarnation,
-        nonces_inline: NONCES_INLINE,
-        ahead_requests_min: AHEAD_REQUESTS_MIN,
-        gather_calls_min: GATHER_CALLS_MIN,
-        signers: vec![signer(id, cluster)],
-        checkpoint_ms: 100,
-        software: "test/0.2.0".into(),
-        level_max: raftbank_ledger::LEVEL_MAX,
-    }
-}
-
-/// A member's key.
-pub(crate) fn signer(id: u8, cluster: &Hash) -> SignerKey {
-    SignerKey::new(&node_key_name(cluster, &name(id)), KeyKind::Node, &[id + 1; 32]).expect("a name")
-}
-
 impl Machine {
     pub fn new(id: u8, incarnation: u64, genesis: &Block, inline: bool) -> Self {
-        let (cluster_id, node, number) = (genesis.hash(), name(id), u16::from(id) + 1);
-        let meta = Meta { cluster_id, node, number, incarnation };
         Self {
             id,
             incarnation,
             skew_ms: 0,
             slow_disk: false,
             nonces_inline: if inline { 4_096 } else { 0 },
-            asked: BTreeMap::new(),
+            outstanding: BTreeMap::new(),
             cluster: genesis.hash(),
-            disk: MemoryDisk::create(&meta, genesis).expect("a new disk"),
+            disk: new_disk(genesis, NodeId::at(id.into()), &name(id), incarnation),
             starts: 0,
-            process: None,
+            host: None,
+            height: 0,
+            archive: None,
         }
     }
 
-    /// The number that this process' calls bear.
+    /// Returns the number that identifies the running process in forwarded requests.
     pub fn seed(&self) -> u64 {
         u64::from(self.id) * 100 + self.starts
     }
@@ -123,7 +69,7 @@ impl Machine {
     pub fn start(&mut self, now: Now) {
         self.starts += 1;
         let expected = Expected { cluster_id: self.cluster, node: name(self.id) };
-        let (store, reader, opened) = self.disk.open(&expected).expect("what was written can be opened");
+        let opened = self.disk.open(&expected).expect("the store reopens");
         let config = NodeConfig {
             seed: self.seed(),
             batch_requests_max: 5,
@@ -133,153 +79,118 @@ impl Machine {
             checkpoint_ms: 50,
             ..config(self.id, &self.cluster, self.incarnation)
         };
-        let height = opened.state.tip().height;
-        let Opened { durable, applied, state, peers, .. } = opened;
-        let (mut node, actions) = Node::open(config, durable, applied, state, peers, now);
-        node.tell_details(true);
-        self.process =
-            Some(Process { node, reader, store, unsynced: VecDeque::new(), groups: 0, height, archive: None });
-        // What a node does at its start is written; who it greets hears it again with the first tick.
-        let mut events = VecDeque::new();
-        let mut sent = Sent::default();
-        self.perform(actions, &mut events, &mut sent);
-        assert!(sent.stopped.is_none(), "{:?}", sent.stopped);
-        while let Some(event) = events.pop_front() {
-            self.event(now, event);
-        }
+        let mut host = Host::start(config, opened, [self.id; 32], now);
+        host.node.tell_details(true);
+        (self.height, self.archive) = (host.node.state().tip().height, None);
+        self.host = Some(host);
+        // Messages sent at startup are dropped. The first tick repeats them.
+        let observed = self.run(now);
+        assert!(observed.exit.is_none(), "{:?}", observed.exit);
     }
 
-    /// Ends the process; so many writes that were not synced are kept.
+    /// Ends the process, keeping the first `kept` unsynced writes.
     pub fn crash(&mut self, kept: usize) {
-        self.process = None;
-        self.asked.clear();
+        self.host = None;
+        self.outstanding.clear();
         self.disk.crash(|_| kept);
     }
 
     pub fn is_up(&self) -> bool {
-        self.process.is_some()
+        self.host.is_some()
     }
 
-    pub fn process(&self) -> Option<&Process> {
-        self.process.as_ref()
+    pub fn host(&self) -> Option<&Host> {
+        self.host.as_ref()
     }
 
     /// Archives all applied blocks, and returns the height of the last.
     pub fn archive(&mut self, genesis: &Block) -> Option<u64> {
-        let process = self.process.as_mut()?;
-        let archive = process.archive.get_or_insert_with(|| Archive::new(genesis).expect("a genesis"));
-        archive.advance(&process.reader, process.height).expect("what was applied can be replayed");
+        let host = self.host.as_ref()?;
+        let archive = self.archive.get_or_insert_with(|| Archive::new(genesis).expect("a genesis"));
+        archive.advance(&host.reader, self.height).expect("applied blocks replay");
         Some(archive.height())
     }
 
-    /// Syncs the oldest group that waits.
-    pub fn sync(&mut self) -> Option<u64> {
-        let process = self.process.as_mut()?;
-        let group = process.unsynced.pop_front()?;
-        process.store.sync().expect("a sync");
-        Some(group)
+    /// Syncs the oldest unsynced group, if there is one.
+    pub fn sync(&mut self, now: Now) -> Option<Observed> {
+        self.host.as_mut().filter(|host| host.unsynced_groups() > 0)?.sync(1).expect("an fsync");
+        Some(self.run(now))
     }
 
-    pub fn event(&mut self, now: Now, event: Event) -> Sent {
-        let mut sent = Sent::default();
-        let mut events = VecDeque::from([event]);
-        while let Some(event) = events.pop_front() {
-            let Some(process) = self.process.as_mut() else { break };
-            let actions = process.node.step(now, event);
-            self.perform(actions, &mut events, &mut sent);
+    pub fn event(&mut self, now: Now, event: Event) -> Observed {
+        if let Some(host) = &mut self.host {
+            host.driver.push(event);
         }
-        if let Some(process) = &self.process {
-            let sum: Balance = process.node.state().accounts().map(|(_, state)| state.balance).sum();
-            assert_eq!(sum, 0, "money was made or lost");
-        }
-        sent
+        self.run(now)
     }
 
-    fn perform(&mut self, actions: Vec<Action>, events: &mut VecDeque<Event>, sent: &mut Sent) {
-        for action in actions {
-            let Some(process) = self.process.as_mut() else { return };
-            match action {
-                Action::Send { to, payload, .. } => {
-                    self.check_frame(to, &payload);
-                    // There may be members who never came.
-                    let to = u8::try_from(to.place()).ok().filter(|to| *to < MEMBERS);
-                    sent.frames.extend(to.map(|to| (to, payload)));
-                }
-                Action::Persist { group, batch } => {
-                    write(process, group, &batch);
-                    if let Some(group) = group {
-                        process.unsynced.push_back(group);
-                        if !self.slow_disk {
-                            events.extend(self.sync().map(|group| Event::Synced { group }));
-                        }
-                    }
-                }
-                Action::Lookup(lookup) => {
-                    let fetched = process.archive.as_ref().expect("only an archive is asked").fetch(lookup.ids);
-                    events.push_back(Event::Fetched { job: lookup.job, fetched });
-                }
-                Action::Load { peer, from, bytes_max } => {
-                    let records = process.reader.records(from, bytes_max).expect("what was written can be read");
-                    events.push_back(Event::Loaded { peer, from, records });
-                }
-                Action::Reply { token, reply, last } => {
-                    let request = self.asked.get(&token);
-                    // Who has gone may still be answered.
-                    if let Some(request) = request {
-                        rules::check_reply(request, &reply, last);
-                    }
-                    if last {
-                        self.asked.remove(&token);
-                    }
-                }
-                Action::Mine { job, header } => {
-                    let nonce = pow::mine(&header, header.nonce, 1 << 20);
-                    events.push_back(Event::Mined { job, nonce });
-                }
-                Action::Notice(Notice::Warning(text) | Notice::Info(text)) => {
-                    assert!(!text.chars().any(char::is_control), "into the log: {text:?}");
-                    if text.starts_with("impossible: ") {
-                        sent.impossible = Some(text);
-                    }
-                }
-                Action::Notice(Notice::Answered { what, .. }) => {
-                    assert!(!what.chars().any(char::is_control), "into the log: {what:?}");
-                }
-                Action::Notice(Notice::Committed { height, hash, .. }) => {
-                    process.height += 1;
-                    assert_eq!(height, process.height, "blocks are committed one after the other");
-                    sent.committed.push((height, hash));
-                }
-                Action::Notice(Notice::Role { .. } | Notice::HandingOver { .. }) | Action::CancelMine { .. } => {}
-                Action::Gather { turn } => events.push_back(Event::Gathered { turn }),
-                Action::Stop { exit_code, reason } => {
-                    sent.stopped = Some((exit_code, reason));
-                    self.process = None;
-                    self.disk.kill();
-                    self.assert_nobody_waits();
-                }
+    /// Runs the node until it is idle or has exited.
+    fn run(&mut self, now: Now) -> Observed {
+        let mut observed = Observed::default();
+        while let Some(mut host) = self.host.take() {
+            let exit = host.turn(now);
+            host.write_all().expect("the store accepts every write");
+            for effect in std::mem::take(&mut host.outbox.effects) {
+                self.check(&effect, &mut observed);
+                host.complete(effect, self.archive.as_ref());
+            }
+            if let Some(exit) = exit {
+                observed.exit = Some((exit.exit_code, exit.reason));
+                drop(host);
+                self.disk.kill();
+                self.assert_all_answered();
+                break;
+            }
+            if !self.slow_disk && host.unsynced_groups() > 0 {
+                host.sync(u64::MAX).expect("an fsync");
+            }
+            let host = self.host.insert(host);
+            if host.driver.is_idle() {
+                let sum: Balance = host.node.state().accounts().map(|(_, state)| state.balance).sum();
+                assert_eq!(sum, 0, "money was created or lost");
+                break;
             }
         }
+        observed
     }
 
-    /// What is sent can be read by whom it is for, and names its sender.
-    fn check_frame(&self, to: NodeId, payload: &[u8]) {
-        assert_ne!(to.place(), usize::from(self.id));
-        let envelope = Envelope::decode(payload).expect("what is sent can be read");
-        assert_eq!(envelope.incarnation, self.incarnation);
+    fn check(&mut self, effect: &Effect, observed: &mut Observed) {
+        match effect {
+            Effect::Message(to, payload) => {
+                assert_ne!(to.place(), usize::from(self.id));
+                let envelope = Envelope::decode(payload).expect("a sent message decodes");
+                assert_eq!(envelope.incarnation, self.incarnation);
+                // A member may have been added that has no machine.
+                let to = u8::try_from(to.place()).ok().filter(|to| *to < MEMBERS);
+                observed.frames.extend(to.map(|to| (to, payload.clone())));
+            }
+            Effect::Reply { token, reply, last, .. } => {
+                // A disconnected client may still get a response.
+                if let Some(request) = self.outstanding.get(token) {
+                    check_reply(request, reply, *last);
+                }
+                if *last {
+                    self.outstanding.remove(token);
+                }
+            }
+            Effect::Notice(Notice::Warning(text) | Notice::Info(text) | Notice::Answered { what: text, .. }) => {
+                assert!(!text.chars().any(char::is_control), "a control character in the log: {text:?}");
+                if text.starts_with("impossible: ") {
+                    observed.impossible = Some(text.clone());
+                }
+            }
+            Effect::Notice(Notice::Committed { height, hash, .. }) => {
+                self.height += 1;
+                assert_eq!(*height, self.height, "blocks commit in order");
+                observed.committed.push((*height, *hash));
+            }
+            _ => {}
+        }
     }
 
-    /// Everybody who asked was answered, but for watchers.
-    pub fn assert_nobody_waits(&self) {
-        let waiting = self.asked.values().find(|request| !matches!(request, NodeRequest::Watch(_)));
+    /// Asserts that every client other than a watcher has its response.
+    pub fn assert_all_answered(&self) {
+        let waiting = self.outstanding.values().find(|request| !matches!(request, NodeRequest::Watch(_)));
         assert!(waiting.is_none(), "n{} never answered {waiting:?}", self.id + 1);
     }
-}
-
-fn write(process: &mut Process, group: Option<u64>, batch: &Batch) {
-    if let Some(group) = group {
-        process.groups += 1;
-        assert_eq!(group, process.groups, "groups are numbered without gaps");
-    }
-    process.store.write(batch).expect("a node writes nothing that its store refuses");
 }

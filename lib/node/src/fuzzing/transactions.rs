@@ -2,8 +2,8 @@
 
 use raftbank_ledger::{Attestation, Day, Metadata, Operation, Original, Prefix, Request, Step, Transaction};
 
-use super::Program;
-use super::rules::{account, id, leg, money};
+use super::program::Program;
+use super::values::{account, id, leg, money};
 
 /// An operation of these levels. A transaction may break a limit, which [`Request::new`] reports.
 pub(super) fn operation(program: &mut Program<'_>) -> Operation {
@@ -39,7 +39,7 @@ fn transaction(program: &mut Program<'_>) -> Operation {
     let steps: Vec<Step> = (0..=program.byte() % 4).map(|_| step(program)).collect();
     let mut originals = Vec::new();
     for step in &steps {
-        // Without an original, a step refunds a posted hold.
+        // Without an original, a step refunds a captured hold.
         if let Step::Refund { request, .. } = step
             && let Some(operation) = refundable(program)
         {

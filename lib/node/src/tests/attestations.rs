@@ -1,19 +1,19 @@
-//! How a node takes attestations.
+//! The scheduling of attestations.
 
 use raftbank_api::Many;
 use raftbank_ledger::{Attestation, Prefix};
 
-use super::bank::request;
+use super::cluster::request;
 use super::*;
 
 fn attest() -> Operation {
     Operation::Attest(Box::new(Attestation::new(Prefix::default())))
 }
 
-fn answer(bank: &mut Bank, at: usize, request: NodeRequest) -> NodeReply {
-    let token = bank.ask(at, request);
-    bank.run_ms(200);
-    bank.replies[at].remove(&token).expect("an answer")
+fn response(cluster: &mut Cluster, at: usize, request: NodeRequest) -> NodeReply {
+    let token = cluster.send(at, request);
+    cluster.run_ms(200);
+    cluster.replies[at].remove(&token).expect("a response")
 }
 
 fn batch(requests: impl Iterator<Item = Request>) -> NodeRequest {
@@ -27,48 +27,48 @@ fn code(reply: &NodeReply) -> &str {
     &error.code
 }
 
-fn at_level_3() -> (Bank, usize) {
-    let (mut bank, leader) = Bank::led(3);
-    assert_eq!(code(&bank.outcome(leader, "early", attest())), "upgrade_required");
+fn at_level_3() -> (Cluster, usize) {
+    let (mut cluster, leader) = Cluster::with_leader(3);
+    assert_eq!(code(&cluster.execute(leader, "early", attest())), "upgrade_required");
     let finalize = NodeRequest::Finalize { id: "raise".to_owned(), level: 3, force: false, timeout_ms: 3_000 };
-    assert!(is_committed(&answer(&mut bank, leader, finalize)));
-    (bank, leader)
+    assert!(is_committed(&response(&mut cluster, leader, finalize)));
+    (cluster, leader)
 }
 
 #[test]
-fn each_attestation_gets_its_own_block_and_payments_do_not_wait_behind_them() {
-    let (mut bank, leader) = at_level_3();
-    bank.hold(0..3);
-    let attestations = Vec::from_iter((0..10).map(|number| bank.write(leader, &format!("a{number}"), attest())));
-    let payment = bank.write(leader, "pay", credit("alice", 1));
-    bank.free(0..3);
-    bank.run_ms(1_000);
-    let height = |token: &u64| match &bank.replies[leader][token] {
+fn attestations_get_separate_blocks_and_do_not_delay_payments() {
+    let (mut cluster, leader) = at_level_3();
+    cluster.stall_syncs(0..3);
+    let attestations = Vec::from_iter((0..10).map(|number| cluster.write(leader, &format!("a{number}"), attest())));
+    let payment = cluster.write(leader, "pay", credit("alice", 1));
+    cluster.resume_syncs(0..3);
+    cluster.run_ms(1_000);
+    let height = |token: &u64| match &cluster.replies[leader][token] {
         NodeReply::Written(Written { outcome: WriteOutcome::Committed, height, .. }) => *height,
         other => panic!("{other:?}"),
     };
     let heights = Vec::from_iter(attestations.iter().map(height));
     assert!(heights.is_sorted_by(|one, next| one < next), "{heights:?}");
     assert!(height(&payment) <= heights[1]);
-    bank.same_heads();
+    cluster.assert_same_tips();
 }
 
 #[test]
-fn an_attestation_cannot_be_batched() {
-    let (mut bank, leader) = at_level_3();
-    let reply = answer(&mut bank, (leader + 1) % 3, batch([request("a", attest())].into_iter()));
+fn attestation_cannot_be_batched() {
+    let (mut cluster, leader) = at_level_3();
+    let reply = response(&mut cluster, (leader + 1) % 3, batch([request("a", attest())].into_iter()));
     assert_eq!(code(&reply), "bad_request");
 }
 
 #[test]
 fn dry_runs_of_a_large_ledger_are_paced() {
-    let (mut bank, leader) = at_level_3();
+    let (mut cluster, leader) = at_level_3();
     let accounts = (0..3_000).map(|number| request(&format!("o{number}"), open(&format!("c{number}"))));
-    answer(&mut bank, leader, batch(accounts));
+    response(&mut cluster, leader, batch(accounts));
     let dry_run = || NodeRequest::DryRun { request: request("a", attest()).encode(), by: String::new(), height_min: 0 };
-    let (first, second) = (bank.ask(leader, dry_run()), bank.ask(leader, dry_run()));
-    bank.run_ms(100);
-    assert!(matches!(bank.replies[leader][&first], NodeReply::DryRun { .. }));
-    assert_eq!(code(&bank.replies[leader][&second]), "overloaded");
-    assert!(matches!(answer(&mut bank, leader, dry_run()), NodeReply::DryRun { .. }));
+    let (first, second) = (cluster.send(leader, dry_run()), cluster.send(leader, dry_run()));
+    cluster.run_ms(100);
+    assert!(matches!(cluster.replies[leader][&first], NodeReply::DryRun { .. }));
+    assert_eq!(code(&cluster.replies[leader][&second]), "overloaded");
+    assert!(matches!(response(&mut cluster, leader, dry_run()), NodeReply::DryRun { .. }));
 }

@@ -1,202 +1,203 @@
-//! Wall clocks that are wrong, or are set to another time: what becomes of block time, and that the bank goes on.
+//! Wrong and jumping wall clocks: their effect on block timestamps, and on availability.
 
 use super::*;
 
 const HOUR_MS: i64 = 3_600_000;
 const YEARS_MS: i64 = 5 * 365 * 24 * HOUR_MS;
-/// What block time may be ahead of a majority's clocks, and behind them.
+/// The most by which a timestamp may differ from a quorum's clocks.
 const LEEWAY_MS: u64 = 10_000;
 /// How long a test waits for one write.
 const WAIT_MS: u64 = 4_000;
 
-/// A bank in which `down` members have gone, and its leader.
-fn bank(members: usize, down: usize) -> (Bank, usize) {
-    let (mut bank, leader) = Bank::led(members);
-    (leader + 1..=leader + down).for_each(|id| bank.isolate(id % members));
-    bank.run_ms(3_000);
-    (bank, leader)
+/// Returns a cluster with `down` members isolated, and its leader.
+fn setup(members: usize, down: usize) -> (Cluster, usize) {
+    let (mut cluster, leader) = Cluster::with_leader(members);
+    (leader + 1..=leader + down).for_each(|id| cluster.isolate(id % members));
+    cluster.run_ms(3_000);
+    (cluster, leader)
 }
 
-/// Writes, and returns the time of the block that it is in.
-fn write(bank: &mut Bank, at: usize, id: &str) -> u64 {
-    assert!(is_committed(&bank.outcome(at, id, credit("alice", 1))), "{id}");
-    bank.nodes[at].state().tip().time_ms
+/// Commits a write and returns its block's timestamp.
+fn write(cluster: &mut Cluster, at: usize, id: &str) -> u64 {
+    assert!(is_committed(&cluster.execute(at, id, credit("alice", 1))), "{id}");
+    cluster.node(at).state().tip().time_ms
 }
 
-/// What the node says of a check of the clocks, without how long that has lasted.
-fn told(bank: &mut Bank, at: usize, check: &str) -> Option<String> {
-    let finding = bank.status(at).findings.into_iter().find(|finding| finding.check == check)?;
+/// Returns a finding's message, without its duration.
+fn finding(cluster: &mut Cluster, at: usize, check: &str) -> Option<String> {
+    let finding = cluster.status(at).findings.into_iter().find(|finding| finding.check == check)?;
     assert!(finding.remedy.is_some());
     finding.message.split(" (for ").next().map(str::to_owned)
 }
 
-/// All sizes of a bank in which one clock can be compared with others, whole and with as many down as it can lose.
-const BANKS: [(usize, usize); 6] = [(2, 0), (3, 0), (3, 1), (4, 1), (5, 0), (5, 2)];
+/// Cluster sizes with more than one clock, each with none or the tolerable number of members down.
+const SIZES: [(usize, usize); 6] = [(2, 0), (3, 0), (3, 1), (4, 1), (5, 0), (5, 2)];
 
 #[test]
-fn a_leaders_clock_that_jumps_moves_no_block_by_more_than_ten_seconds() {
-    for (members, down) in BANKS {
+fn leader_clock_jump_moves_a_timestamp_by_at_most_ten_seconds() {
+    for (members, down) in SIZES {
         for jump_ms in [15_000, HOUR_MS, YEARS_MS, -15_000, -HOUR_MS, -YEARS_MS] {
-            let (mut bank, leader) = bank(members, down);
-            let asked_ms = bank.true_ms();
-            bank.skew_ms[leader] = jump_ms;
+            let (mut cluster, leader) = setup(members, down);
+            let sent_ms = cluster.true_ms();
+            cluster.skew_ms[leader] = jump_ms;
             // No tick and no frame comes between the jump and the block.
-            let token = bank.write(leader, "first", credit("alice", 1));
-            bank.run_ms(100);
-            assert!(is_committed(&bank.replies[leader][&token]));
-            let first_ms = bank.nodes[leader].state().tip().time_ms;
+            let token = cluster.write(leader, "first", credit("alice", 1));
+            cluster.run_ms(100);
+            assert!(is_committed(&cluster.replies[leader][&token]));
+            let first_ms = cluster.node(leader).state().tip().time_ms;
             assert!(
-                first_ms.abs_diff(asked_ms) <= LEEWAY_MS,
-                "{members} members, {down} down, {jump_ms} ms: a block of {first_ms} at {asked_ms}"
+                first_ms.abs_diff(sent_ms) <= LEEWAY_MS,
+                "{members} members, {down} down, {jump_ms} ms: a block of {first_ms} at {sent_ms}"
             );
-            assert_eq!(bank.leader(), leader, "a wrong clock is no reason to hand over");
-            let asked_ms = bank.true_ms();
-            let later_ms = write(&mut bank, leader, "later");
-            // Two clocks bear out only what both have reached.
-            let lower_ms = if jump_ms < 0 && members - down == 2 { first_ms } else { asked_ms - LEEWAY_MS };
-            assert!((lower_ms..=asked_ms + LEEWAY_MS).contains(&later_ms), "{members}, {down}, {jump_ms}: {later_ms}");
-            let offset = told(&mut bank, leader, "clock.offset").unwrap();
+            assert_eq!(cluster.leader(), leader, "a wrong clock is no reason to transfer leadership");
+            let sent_ms = cluster.true_ms();
+            let later_ms = write(&mut cluster, leader, "later");
+            // With two clocks, a quorum has reached only the earlier one.
+            let lower_ms = if jump_ms < 0 && members - down == 2 { first_ms } else { sent_ms - LEEWAY_MS };
+            assert!((lower_ms..=sent_ms + LEEWAY_MS).contains(&later_ms), "{members}, {down}, {jump_ms}: {later_ms}");
+            let offset = finding(&mut cluster, leader, "clock.offset").unwrap();
             let is_named = offset.starts_with("the clock of this node is ");
             assert!(is_named || members - down == 2 && offset.starts_with("the clocks of this node and n"), "{offset}");
-            bank.skew_ms[leader] = 0;
-            bank.run_ms(1_000);
-            assert_eq!(told(&mut bank, leader, "clock.offset"), None);
+            cluster.skew_ms[leader] = 0;
+            cluster.run_ms(1_000);
+            assert_eq!(finding(&mut cluster, leader, "clock.offset"), None);
         }
     }
 }
 
 #[test]
-fn a_clock_that_is_wrong_from_the_start_moves_no_block() {
-    for (members, down) in BANKS {
+fn clock_that_is_wrong_from_the_start_moves_no_timestamp() {
+    for (members, down) in SIZES {
         for wrong in 0..members - down {
-            let mut bank = Bank::new(members);
-            bank.skew_ms[wrong] = YEARS_MS;
-            (members - down..members).for_each(|id| bank.isolate(id));
-            let leader = bank.leader();
-            assert!(is_committed(&bank.outcome(leader, "open", open("alice"))));
-            let time_ms = bank.nodes[leader].state().tip().time_ms;
-            assert!(time_ms <= bank.true_ms() + LEEWAY_MS, "{members} members, {down} down: {time_ms}");
+            let mut cluster = Cluster::new(members);
+            cluster.skew_ms[wrong] = YEARS_MS;
+            (members - down..members).for_each(|id| cluster.isolate(id));
+            let leader = cluster.leader();
+            assert!(is_committed(&cluster.execute(leader, "open", open("alice"))));
+            let time_ms = cluster.node(leader).state().tip().time_ms;
+            assert!(time_ms <= cluster.true_ms() + LEEWAY_MS, "{members} members, {down} down: {time_ms}");
         }
     }
 }
 
 #[test]
-fn clocks_that_are_set_back_together_do_not_stop_the_bank() {
-    for (members, down) in [(1, 0)].into_iter().chain(BANKS) {
-        let (mut bank, leader) = bank(members, down);
-        bank.skew_ms.fill(HOUR_MS);
-        bank.run_ms(1_000);
-        let before_ms = write(&mut bank, leader, "before");
-        assert!(before_ms >= bank.true_ms() + HOUR_MS as u64 - LEEWAY_MS - WAIT_MS);
-        // A block is on its way.
-        bank.hold(0..members);
-        let token = bank.write(leader, "in-flight", credit("alice", 1));
-        bank.skew_ms.fill(0);
-        bank.run_ms(50);
-        bank.free(0..members);
-        bank.run_ms(1_000);
-        assert!(is_committed(&bank.replies[leader][&token]), "{members} members, {down} down");
-        let after_ms = bank.nodes[leader].state().tip().time_ms;
-        assert_eq!(write(&mut bank, leader, "next"), after_ms, "time stands still, payments go on");
-        assert_eq!(bank.leader(), leader);
-        let stands = told(&mut bank, leader, "clock.block_time").unwrap();
-        assert!(stands.starts_with("ledger time is 59 min ahead of the members' clocks"), "{stands}");
-        bank.skew_ms.fill(HOUR_MS);
-        bank.run_ms(1_000);
-        assert_eq!(told(&mut bank, leader, "clock.block_time"), None);
+fn setting_all_clocks_back_does_not_stop_the_cluster() {
+    for (members, down) in [(1, 0)].into_iter().chain(SIZES) {
+        let (mut cluster, leader) = setup(members, down);
+        cluster.skew_ms.fill(HOUR_MS);
+        cluster.run_ms(1_000);
+        let before_ms = write(&mut cluster, leader, "before");
+        assert!(before_ms >= cluster.true_ms() + HOUR_MS as u64 - LEEWAY_MS - WAIT_MS);
+        // A block is in flight.
+        cluster.stall_syncs(0..members);
+        let token = cluster.write(leader, "in-flight", credit("alice", 1));
+        cluster.skew_ms.fill(0);
+        cluster.run_ms(50);
+        cluster.resume_syncs(0..members);
+        cluster.run_ms(1_000);
+        assert!(is_committed(&cluster.replies[leader][&token]), "{members} members, {down} down");
+        let after_ms = cluster.node(leader).state().tip().time_ms;
+        assert_eq!(write(&mut cluster, leader, "next"), after_ms, "ledger time is frozen, but payments continue");
+        assert_eq!(cluster.leader(), leader);
+        let frozen = finding(&mut cluster, leader, "clock.block_time").unwrap();
+        assert!(frozen.starts_with("ledger time is 59 min ahead of the members' clocks"), "{frozen}");
+        cluster.skew_ms.fill(HOUR_MS);
+        cluster.run_ms(1_000);
+        assert_eq!(finding(&mut cluster, leader, "clock.block_time"), None);
     }
 }
 
 #[test]
-fn a_block_far_ahead_of_all_clocks_is_not_taken_and_another_leader_replaces_it() {
+fn block_far_ahead_of_all_clocks_is_rejected_and_its_leader_replaced() {
     for members in [3, 5] {
-        let (mut bank, old) = bank(members, 0);
+        let (mut cluster, old) = setup(members, 0);
         let others: Vec<usize> = (0..members).filter(|id| *id != old).collect();
-        bank.skew_ms.fill(YEARS_MS);
-        bank.run_ms(1_000);
-        // They are set right, and only the leader does not hear it.
-        others.iter().for_each(|id| bank.skew_ms[*id] = 0);
-        bank.cut.extend(others.iter().map(|id| (*id, old)));
+        cluster.skew_ms.fill(YEARS_MS);
+        cluster.run_ms(1_000);
+        // The followers' clocks are corrected, and only the leader does not learn of it.
+        others.iter().for_each(|id| cluster.skew_ms[*id] = 0);
+        cluster.blocked.extend(others.iter().map(|id| (*id, old)));
         for id in &others {
-            others.iter().for_each(|other| bank.event(*id, Event::Link(LinkChange::Up(NodeId::at(*other)))));
+            others.iter().for_each(|other| cluster.event(*id, Event::Link(LinkChange::Up(NodeId::at(*other)))));
         }
-        bank.deliver();
-        bank.cut.clear();
-        let token = bank.write(old, "x", credit("alice", 1));
-        assert!(bank.written[old].last().unwrap().header.time_ms > bank.true_ms() + HOUR_MS as u64);
-        bank.run_ms(3_000);
-        assert!(is_committed(&bank.replies[old][&token]), "{:?}", bank.replies[old].get(&token));
-        for node in &bank.nodes {
+        cluster.deliver();
+        cluster.blocked.clear();
+        let token = cluster.write(old, "x", credit("alice", 1));
+        assert!(cluster.written[old].last().unwrap().header.time_ms > cluster.true_ms() + HOUR_MS as u64);
+        cluster.run_ms(3_000);
+        assert!(is_committed(&cluster.replies[old][&token]), "{:?}", cluster.replies[old].get(&token));
+        for node in cluster.nodes() {
             let time_ms = node.state().tip().time_ms;
-            assert!(time_ms <= bank.true_ms() + LEEWAY_MS, "{members} members: a block of {time_ms}");
+            assert!(time_ms <= cluster.true_ms() + LEEWAY_MS, "{members} members: a block of {time_ms}");
             assert_eq!(node.state().balance(&account("alice")), Some(1));
         }
-        assert_ne!(bank.leader(), old);
-        let warned = |id: &&usize| bank.warnings[**id].iter().any(|text| text.contains("ahead of every other clock"));
-        assert!(others.iter().filter(warned).count() > members / 2, "{:?}", bank.warnings);
-        assert!(bank.stops.iter().all(Option::is_none), "{:?}", bank.stops);
+        assert_ne!(cluster.leader(), old);
+        let warned =
+            |id: &&usize| cluster.warnings[**id].iter().any(|text| text.contains("ahead of every other clock"));
+        assert!(others.iter().filter(warned).count() > members / 2, "{:?}", cluster.warnings);
+        assert!(cluster.exits.iter().all(Option::is_none), "{:?}", cluster.exits);
     }
 }
 
 #[test]
-fn a_follower_that_is_alone_in_refusing_holds_up_nobody_for_long() {
-    // Its own clock is an hour behind, and of the others it hears the leader only.
-    let (mut bank, leader) = bank(3, 0);
+fn lone_follower_that_rejects_a_timestamp_delays_commits_only_briefly() {
+    // Its clock is an hour behind, and its only contact is the leader.
+    let (mut cluster, leader) = setup(3, 0);
     let (wrong, other) = ((leader + 1) % 3, (leader + 2) % 3);
-    bank.cut.extend([(wrong, other), (other, wrong)]);
-    bank.restart(wrong, |config| config.seed = 1);
-    bank.skew_ms[wrong] = -HOUR_MS;
-    bank.run_ms(1_000);
-    let token = bank.write(leader, "x", credit("alice", 1));
-    bank.run_ms(50);
-    assert!(is_committed(&bank.replies[leader][&token]));
-    bank.run_ms(1_000);
-    assert_eq!(bank.balance_at(wrong, "alice"), Some(1), "what is committed is taken");
-    // Now the bank needs it, and a block is in flight that it does not take: the leader still counts on the other's clock.
-    bank.isolate(other);
-    let token = bank.write(leader, "y", credit("alice", 1));
-    bank.run_ms(50);
-    assert!(!bank.replies[leader].contains_key(&token));
-    bank.run_ms(2_000);
-    assert!(is_committed(&bank.replies[leader][&token]), "{:?}", bank.warnings);
-    let before_ms = bank.nodes[leader].state().tip().time_ms;
-    assert_eq!(write(&mut bank, leader, "z"), before_ms, "two clocks bear out only what both have reached");
+    cluster.blocked.extend([(wrong, other), (other, wrong)]);
+    cluster.restart(wrong, |config| config.seed = 1);
+    cluster.skew_ms[wrong] = -HOUR_MS;
+    cluster.run_ms(1_000);
+    let token = cluster.write(leader, "x", credit("alice", 1));
+    cluster.run_ms(50);
+    assert!(is_committed(&cluster.replies[leader][&token]));
+    cluster.run_ms(1_000);
+    assert_eq!(cluster.balance_at(wrong, "alice"), Some(1), "a committed block is accepted");
+    // Now the quorum needs it, and it rejects the block in flight: the leader still counts the other follower's clock.
+    cluster.isolate(other);
+    let token = cluster.write(leader, "y", credit("alice", 1));
+    cluster.run_ms(50);
+    assert!(!cluster.replies[leader].contains_key(&token));
+    cluster.run_ms(2_000);
+    assert!(is_committed(&cluster.replies[leader][&token]), "{:?}", cluster.warnings);
+    let before_ms = cluster.node(leader).state().tip().time_ms;
+    assert_eq!(write(&mut cluster, leader, "z"), before_ms, "a quorum of two has reached only the earlier clock");
 }
 
 #[test]
-fn with_fewer_clocks_than_a_majority_time_stands_still() {
-    let (mut bank, leader) = bank(3, 0);
-    let before_ms = write(&mut bank, leader, "before");
+fn ledger_time_freezes_without_a_quorum_of_clocks() {
+    let (mut cluster, leader) = setup(3, 0);
+    let before_ms = write(&mut cluster, leader, "before");
     (0..3).filter(|id| *id != leader).for_each(|id| {
-        bank.event(leader, Event::Link(LinkChange::Down(NodeId::at(id))));
+        cluster.event(leader, Event::Link(LinkChange::Down(NodeId::at(id))));
     });
-    let token = bank.write(leader, "x", credit("alice", 1));
-    assert!(is_committed(&bank.replies[leader][&token]));
-    assert_eq!(bank.nodes[leader].state().tip().time_ms, before_ms);
+    let token = cluster.write(leader, "x", credit("alice", 1));
+    assert!(is_committed(&cluster.replies[leader][&token]));
+    assert_eq!(cluster.node(leader).state().tip().time_ms, before_ms);
 }
 
 #[test]
-fn everyone_says_whose_clock_is_wrong_and_by_how_much() {
-    let (mut bank, _) = bank(3, 0);
-    bank.skew_ms[1] = -3 * HOUR_MS;
-    bank.run_ms(3_000);
-    let said = [0, 1, 2].map(|at| told(&mut bank, at, "clock.offset").unwrap());
+fn every_node_reports_the_wrong_clock_and_its_offset() {
+    let (mut cluster, _) = setup(3, 0);
+    cluster.skew_ms[1] = -3 * HOUR_MS;
+    cluster.run_ms(3_000);
+    let messages = [0, 1, 2].map(|at| finding(&mut cluster, at, "clock.offset").unwrap());
     let of_n2 = "the clock of n2 is 3 h behind the other members'";
-    assert_eq!(said, [of_n2, "the clock of this node is 3 h behind the other members'", of_n2]);
+    assert_eq!(messages, [of_n2, "the clock of this node is 3 h behind the other members'", of_n2]);
 }
 
 #[test]
-fn a_bank_of_one_follows_its_clock_and_says_when_it_jumps() {
-    let (mut bank, leader) = bank(1, 0);
-    bank.skew_ms[0] = 9_000;
-    bank.run_ms(3_000);
-    assert_eq!((told(&mut bank, 0, "clock.jump"), bank.warnings[0].len()), (None, 0));
-    bank.skew_ms[0] = 3 * HOUR_MS;
-    bank.run_ms(3_000);
-    let jump = told(&mut bank, 0, "clock.jump").unwrap();
+fn single_node_follows_its_clock_and_reports_jumps() {
+    let (mut cluster, leader) = setup(1, 0);
+    cluster.skew_ms[0] = 9_000;
+    cluster.run_ms(3_000);
+    assert_eq!((finding(&mut cluster, 0, "clock.jump"), cluster.warnings[0].len()), (None, 0));
+    cluster.skew_ms[0] = 3 * HOUR_MS;
+    cluster.run_ms(3_000);
+    let jump = finding(&mut cluster, 0, "clock.jump").unwrap();
     assert!(jump.starts_with("this machine's clock has jumped 2 h ahead"), "{jump}");
-    assert!(bank.warnings[0][0].starts_with("clock.jump: "), "{:?}", bank.warnings);
-    assert!(write(&mut bank, leader, "x") >= bank.true_ms() + 3 * HOUR_MS as u64 - WAIT_MS);
-    bank.run_ms(HOUR_MS as u64);
-    assert_eq!(told(&mut bank, 0, "clock.jump"), None);
+    assert!(cluster.warnings[0][0].starts_with("clock.jump: "), "{:?}", cluster.warnings);
+    assert!(write(&mut cluster, leader, "x") >= cluster.true_ms() + 3 * HOUR_MS as u64 - WAIT_MS);
+    cluster.run_ms(HOUR_MS as u64);
+    assert_eq!(finding(&mut cluster, 0, "clock.jump"), None);
 }

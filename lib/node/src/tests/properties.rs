@@ -1,20 +1,19 @@
-//! Whatever happens to three nodes, in whatever order: see `fuzzing` for the rules. And envelopes: no bytes break
-//! the decoder, and every frame has one spelling.
+//! Property tests: random programs for the fuzz harness, and the decoding of corrupted messages.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
 use raftbank_api::NodeRequest;
 use raftbank_codec::hostile::{assert_one_spelling, assert_survives_damage};
 
-use super::super::message::{Body, CallId, Envelope, FRAME_BYTES_MAX};
 use crate::fuzzing;
+use crate::message::{Body, CallId, Envelope, FRAME_BYTES_MAX};
 
-fn respell(bytes: &[u8]) -> Option<Vec<u8>> {
+fn reencode(bytes: &[u8]) -> Option<Vec<u8>> {
     raftbank_codec::decode::<Envelope>(bytes, FRAME_BYTES_MAX).ok().map(|envelope| raftbank_codec::encode(&envelope))
 }
 
 fn any_body() -> impl Strategy<Value = Body> {
-    let call = || (any::<u64>(), any::<u64>()).prop_map(|(life, number)| CallId { process: life, ticket: number });
+    let call = || (any::<u64>(), any::<u64>()).prop_map(|(process, ticket)| CallId { process, ticket });
     let request =
         prop_oneof![
             (vec(any::<u8>(), 0..30), "\\PC{0,9}", any::<u32>())
@@ -46,13 +45,13 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(48)))]
 
     #[test]
-    fn a_frame_survives_and_its_damage_is_seen(
+    fn message_round_trips_and_survives_corruption(
         incarnation in any::<u64>(),
         wall_ms in any::<u64>(),
         body in any_body(),
     ) {
         let bytes = raftbank_codec::encode(&Envelope { incarnation, wall_ms, body });
-        assert_survives_damage(&bytes, respell);
+        assert_survives_damage(&bytes, reencode);
     }
 }
 
@@ -60,15 +59,15 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(2_000)))]
 
     #[test]
-    fn noise_behind_a_head_is_refused_or_has_one_spelling(
+    fn noise_after_a_header_is_rejected_or_canonical(
         kind in 0_u32..9,
         raft in 0_u32..8,
         noise in vec(prop_oneof![3 => Just(0_u8), 1 => 0_u8..4, 1 => any::<u8>()], 0..150),
     ) {
         let head = [&[7_u8; 16][..], &kind.to_le_bytes()].concat();
-        assert_one_spelling(&[&head[..], &noise].concat(), respell);
+        assert_one_spelling(&[&head[..], &noise].concat(), reencode);
         let head = [&[7_u8; 16][..], &[0; 4], &[5; 8], &raft.to_le_bytes()].concat();
-        assert_one_spelling(&[&head[..], &noise].concat(), respell);
+        assert_one_spelling(&[&head[..], &noise].concat(), reencode);
     }
 }
 
@@ -76,12 +75,12 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(300)))]
 
     #[test]
-    fn any_program_keeps_the_rules(program in vec(any::<u8>(), 0..500)) {
+    fn any_program_keeps_the_invariants(program in vec(any::<u8>(), 0..500)) {
         fuzzing::run(&program);
     }
 
     #[test]
-    fn any_program_after_an_election_keeps_the_rules(
+    fn any_program_after_an_election_keeps_the_invariants(
         setup in 0_u8..16,
         program in vec(any::<u8>(), 0..500),
     ) {
@@ -90,7 +89,7 @@ proptest! {
     }
 
     #[test]
-    fn a_program_without_lies_keeps_everybody_in_agreement(setup in 0_u8..16, program in vec(any::<u8>(), 0..500)) {
+    fn honest_program_keeps_all_nodes_in_agreement(setup in 0_u8..16, program in vec(any::<u8>(), 0..500)) {
         fuzzing::run_honest(&[&[setup, 0, 0, 63], &program[..]].concat());
     }
 }

@@ -20,10 +20,10 @@ pub struct Archive {
 }
 
 impl Archive {
-    /// An archive of block 0.
+    /// Creates an archive that holds block 0.
     ///
     /// # Errors
-    /// It is no genesis block.
+    /// It is not a genesis block.
     pub fn new(genesis: &Block) -> Result<Self, Violation> {
         let (mut replay, _) = Replay::new(genesis, 0)?;
         replay.evict();
@@ -39,7 +39,7 @@ impl Archive {
         Ok(archive)
     }
 
-    /// The height of its last block.
+    /// Returns the height of its last block.
     pub fn height(&self) -> u64 {
         self.last.height
     }
@@ -47,7 +47,7 @@ impl Archive {
     /// Archives the next block.
     ///
     /// # Errors
-    /// It does not follow the one before, or uses an id again.
+    /// It does not extend the chain, or reuses an id.
     pub fn push(&mut self, block: &Block) -> Result<(), Violation> {
         let (_, touched) = self.replay.apply(block, &self.references(&self.replay, block))?;
         self.add_ids(block)?;
@@ -76,16 +76,17 @@ impl Archive {
         (self.height() + 1..=height).try_for_each(|height| self.push(&applied(reader, height)?))
     }
 
-    /// Answers a lookup.
+    /// Performs a lookup.
     pub fn fetch(&self, ids: Vec<RequestId>) -> Fetched {
         let found = ids.iter().filter_map(|id| Some((id.clone(), self.rows.get(id)?.clone()))).collect();
         Fetched { as_of: self.height(), asked: ids, found }
     }
 
-    /// The state after block `height` as a start builds it: from a snapshot, the evicted leaves and the later blocks.
+    /// Rebuilds the state after block `height` as a restart does: from a snapshot, the evicted leaves and the later
+    /// blocks.
     ///
     /// # Errors
-    /// The result is not the state that the block commits to.
+    /// The result does not match the block's state root.
     ///
     /// # Panics
     /// If the store has not applied that block.

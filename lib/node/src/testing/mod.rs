@@ -1,0 +1,13 @@
+//! Support for the unit tests, the fuzz target, the simulator and the performance counts. Never in a default build.
+//!
+//! All of them run a node in the same [`Host`], and add only their own scheduling and faults.
+
+mod archive;
+mod fixtures;
+mod host;
+mod outbox;
+
+pub use self::archive::Archive;
+pub use self::fixtures::{TICK_MS, TIMERS, config, genesis, linked, name, new_disk, signer};
+pub use self::host::Host;
+pub use self::outbox::{Effect, Outbox};

@@ -1,0 +1,36 @@
+//! Tests of whole nodes, on a network and disks that are instant unless a test says otherwise. See `cluster.rs`.
+#![allow(clippy::unwrap_used)]
+
+mod attestations;
+mod balances;
+mod basics;
+mod batches;
+mod byzantine;
+mod checkpoints;
+mod clocks;
+mod cluster;
+mod diagnosis;
+mod dry_runs;
+mod evictions;
+mod group_commit;
+mod health;
+mod holds;
+mod idle;
+mod leader_transfer;
+mod members;
+mod properties;
+mod queue;
+mod reads;
+mod retries;
+mod shutdown;
+mod stale_responses;
+mod upgrade;
+mod watchers;
+
+use raftbank_api::{ApiError, BalanceReply, FailKind, NodeReply, NodeRequest, WriteOutcome, Written};
+use raftbank_consensus::{NodeId, Role};
+use raftbank_ledger::{Operation, Request, RequestId};
+
+use self::cluster::{Cluster, account, balance, balance_of, credit, decode, genesis, is_committed, open, transfer};
+use super::message::{Body, FRAME_BYTES_MAX};
+use super::{Event, LinkChange, Node};
