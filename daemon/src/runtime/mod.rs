@@ -6,11 +6,9 @@
 //! The loop never blocks. Writes and fsyncs ([`disk`]), index reads ([`lookups`]), queries and proof of work
 //! ([`miner`]) run on other threads, and every queue into the loop is bounded.
 
-mod background;
 pub mod clients;
 pub mod clock;
 pub mod diagnosis;
-pub mod direct;
 pub mod disk;
 pub mod event_loop;
 mod index_lag;
@@ -18,11 +16,9 @@ mod last_backup;
 pub mod lookups;
 pub mod miner;
 pub mod notices;
-mod past_state;
 pub mod ports;
 pub mod relays;
 mod report;
-pub mod rights;
 pub mod scrub;
 pub mod supervisor;
 pub mod sync_times;

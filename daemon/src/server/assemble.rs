@@ -22,7 +22,9 @@ use tokio::sync::{Semaphore, mpsc};
 use crate::config::Config;
 use crate::failure::of_store;
 use crate::random;
-use crate::runtime::clients::{Clients, LISTS_MAX, READS_MAX, REPLAYS_MAX, VERIFICATIONS_MAX, Ways};
+use crate::runtime::clients::rights::{self, Rights};
+use crate::runtime::clients::workers::{BLOCKING_THREADS_MAX, Workers};
+use crate::runtime::clients::{Clients, JoinSettings};
 use crate::runtime::diagnosis::{HostProbe, PROBES_MAX};
 use crate::runtime::disk::Disk;
 use crate::runtime::lookups::Lookups;
@@ -30,7 +32,6 @@ use crate::runtime::miner::Miner;
 use crate::runtime::notices::Notices;
 use crate::runtime::ports::{LOADS_MAX, Runtime};
 use crate::runtime::relays::roster;
-use crate::runtime::rights::{self, Rights};
 use crate::runtime::scrub::Scrubber;
 use crate::runtime::supervisor::Supervisor;
 use crate::runtime::{Report, clock, event_loop};
@@ -39,8 +40,8 @@ use crate::runtime::{Report, clock, event_loop};
 const INCOMING_MAX: usize = 1_024;
 /// How long clients may take to read their last responses at shutdown.
 const SHUTDOWN_GRACE: Duration = Duration::from_millis(500);
-/// Blocking threads: all concurrent reads, plus the current nonce search and one that it replaced.
-pub const THREADS_MAX: usize = READS_MAX + VERIFICATIONS_MAX + REPLAYS_MAX + 2 * LISTS_MAX + PROBES_MAX + LOADS_MAX + 2;
+/// Blocking threads: all concurrent reads, the current nonce search, one that it replaced, and cache upkeep.
+pub const THREADS_MAX: usize = BLOCKING_THREADS_MAX + PROBES_MAX + LOADS_MAX + 3;
 
 /// Name and version, as reported to peers, relays and `status`.
 pub const SOFTWARE: &str = concat!("raftbankd/", env!("CARGO_PKG_VERSION"));
@@ -96,13 +97,13 @@ pub async fn run_node(
     let server_config =
         ServerConfig { patience: config.timers.patience(), user_names, cluster, ..ServerConfig::new(SOFTWARE) };
     let server = socket::spawn(bound, server_config, requests);
-    let (ways, rights) = (Ways { relays, secret, genesis }, Rights::new(config.node.gateways));
+    let (join, rights) = (JoinSettings { relays, secret, genesis }, Rights::new(config.node.gateways));
     let lookups =
         Lookups::start(reader.index().clone(), &reporter).map_err(Failure::io("starting the lookup threads"))?;
     let scrubber = Scrubber::start(reader.clone(), &config.node.data_dir, config.storage, reporter.clone())
         .map_err(Failure::io("starting the scrub thread"))?;
-    let clients =
-        Clients::new(reader.clone(), scrubber, node.state(), reporter.clone(), ways, rights, server.old_clients());
+    let workers = Workers::new(reader.clone(), scrubber, node.state(), reporter.clone());
+    let clients = Clients::new(workers, join, rights, server.old_clients());
     let runtime = Runtime {
         node,
         lookups,

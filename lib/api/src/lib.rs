@@ -19,6 +19,7 @@ pub mod relay_problem;
 mod reply;
 mod report;
 mod request;
+pub mod route;
 mod search;
 pub mod software;
 mod state;

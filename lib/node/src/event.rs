@@ -1,6 +1,7 @@
 //! The inputs of a [`Node`](crate::Node).
 
-use raftbank_api::{NodeRequest, OldClient, RelayConnection};
+use raftbank_api::route::Routed;
+use raftbank_api::{OldClient, RelayConnection};
 use raftbank_consensus::{NodeId, Record};
 use raftbank_ledger::Fetched;
 
@@ -48,8 +49,8 @@ pub enum Event {
     Api {
         /// Chosen by the runtime, and never reused.
         token: u64,
-        /// The request. Queries that read the store are served by the runtime instead.
-        request: NodeRequest,
+        /// The request. The runtime serves all routes other than `Leader` and `Local` itself.
+        request: Routed,
     },
     /// A client has disconnected.
     ApiGone {

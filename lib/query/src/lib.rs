@@ -30,7 +30,8 @@ mod source;
 mod span;
 pub mod wire;
 
-use raftbank_api::{FailKind, NodeReply, NodeRequest};
+use raftbank_api::route::IndexQuery;
+use raftbank_api::{FailKind, NodeReply};
 use raftbank_ledger::{Account, RequestId};
 
 pub use self::account_metadata::account_metadata;
@@ -42,7 +43,7 @@ pub use self::mistaken::{check_height, mistaken_height};
 pub use self::payment::{Part, Payment, Search, payments_of};
 pub use self::position::Position;
 pub use self::posting::{Posting, Report, add_up, post};
-pub use self::proofs::{balance_now, salted_balance_now, state_at};
+pub use self::proofs::{balance_proof, state_at};
 pub use self::refund::{RefundFacts, resolve_refund};
 pub use self::refusals::{explain, recorded_cause};
 pub use self::related::{HOLD_METADATA_KEY, related_holds};
@@ -52,43 +53,37 @@ pub use self::source::{Mention, Mentions, Source};
 
 use self::span::Span;
 
-/// Serves a read of the chain, and returns the final reply. Lists of all accounts come from [`accounts_at`].
+/// Serves a query, and returns its final reply. Lists of all accounts come from [`accounts_at`].
 ///
 /// # Errors
 /// See [`Error`].
-pub fn answer(request: &NodeRequest, source: &impl Source, sink: &impl Sink) -> Result<NodeReply, Error> {
+pub fn answer(query: &IndexQuery, source: &impl Source, sink: &impl Sink) -> Result<NodeReply, Error> {
     let head = source.head();
-    match request {
-        NodeRequest::Block { height } => blocks::block(source, *height, head),
-        NodeRequest::Blocks { from, to } => blocks::stream(source, *from, *to, head, sink),
-        NodeRequest::Inclusion { height, size } => proofs::inclusion(source, *height, *size, head),
-        NodeRequest::Consistency { old, new } => proofs::consistency(source, *old, *new, head),
-        NodeRequest::BalanceAt { account, height } => {
+    match query {
+        IndexQuery::Block(height) => blocks::block(source, *height, head),
+        IndexQuery::Blocks { from, to } => blocks::stream(source, *from, *to, head, sink),
+        IndexQuery::Inclusion { height, size } => proofs::inclusion(source, *height, *size, head),
+        IndexQuery::Consistency { old, new } => proofs::consistency(source, *old, *new, head),
+        IndexQuery::Voters => proofs::voters(source, sink),
+        IndexQuery::BalanceProof { account, height, is_salted } => {
             Account::parse(account)?;
-            balance_now(account, &state_at(source, height.unwrap_or(head), head, sink)?)
+            balance_proof(account, &state_at(source, height.unwrap_or(head), head, sink)?, *is_salted)
         }
-        NodeRequest::SaltedBalanceAt { account, height } => {
-            Account::parse(account)?;
-            salted_balance_now(account, &state_at(source, *height, head, sink)?)
-        }
-        NodeRequest::Report(query) => report::page(source, query, sink),
-        NodeRequest::Voters => proofs::voters(source, sink),
-        NodeRequest::Movements { account, from, to, after } => {
-            let account = account.as_deref().map(Account::parse).transpose()?;
-            movements::stream(source, account.as_ref(), Span { from: *from, to: *to }, *after, sink)
-        }
-        NodeRequest::History { account, from, to, window } => {
-            movements::history(source, &Account::parse(account)?, Span { from: *from, to: *to }, *window, sink)
-        }
-        NodeRequest::Refunds { payment } => {
+        IndexQuery::AccountAt { account, at } => balances::account_at(source, &Account::parse(account)?, *at),
+        IndexQuery::ResolveRefund(query) => resolve_refund(source, query),
+        IndexQuery::Report(query) => report::page(source, query, sink),
+        IndexQuery::Search(query) => search::search(source, query, sink),
+        IndexQuery::Refunds(payment) => {
             let payment = RequestId::parse(payment)
                 .map_err(|error| Error::failed(FailKind::Usage, "bad_id", error.to_string()))?;
             movements::refunds(source, &payment, sink)
         }
-        NodeRequest::Search(query) => search::search(source, query, sink),
-        NodeRequest::AccountsAt { account: Some(account), at } => {
-            balances::account_at(source, &Account::parse(account)?, *at)
+        IndexQuery::Movements { account, from, to, after } => {
+            let account = account.as_deref().map(Account::parse).transpose()?;
+            movements::stream(source, account.as_ref(), Span { from: *from, to: *to }, *after, sink)
         }
-        _ => Err(Error::failed(FailKind::Internal, "internal", "this request is not a query")),
+        IndexQuery::History { account, from, to, window } => {
+            movements::history(source, &Account::parse(account)?, Span { from: *from, to: *to }, *window, sink)
+        }
     }
 }

@@ -79,22 +79,14 @@ pub fn voters(source: &impl Source, sink: &impl Sink) -> Result<NodeReply, Error
     Ok(NodeReply::End { count })
 }
 
-/// An account's balance in this state, with its proof.
+/// An account's balance in this state with its proof and, if `is_salted`, the salt of a blinded leaf.
 ///
 /// # Errors
 /// The name is invalid.
-pub fn balance_now(account: &str, state: &State) -> Result<NodeReply, Error> {
-    Ok(NodeReply::BalanceAt(proven(&Account::parse(account)?, state)))
-}
-
-/// [`balance_now`] with the salt of a blinded leaf.
-///
-/// # Errors
-/// The name is invalid.
-pub fn salted_balance_now(account: &str, state: &State) -> Result<NodeReply, Error> {
+pub fn balance_proof(account: &str, state: &State, is_salted: bool) -> Result<NodeReply, Error> {
     let account = Account::parse(account)?;
-    let salt = state.account_salt(&account).map(|salt| salt.0);
-    Ok(NodeReply::SaltedBalanceAt { balance: proven(&account, state), salt })
+    let (balance, salt) = (proven(&account, state), state.account_salt(&account).map(|salt| salt.0));
+    Ok(if is_salted { NodeReply::SaltedBalanceAt { balance, salt } } else { NodeReply::BalanceAt(balance) })
 }
 
 fn proven(account: &Account, state: &State) -> BalanceAtReply {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use raftbank_api::route::{Listing, Route, Routed};
 use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest};
 use raftbank_ledger::{Block, Engine, Genesis, GenesisAccount, MemberKey, NodeName, Request, State};
 use raftbank_query::{Error as QueryError, Sink};
@@ -168,13 +169,14 @@ impl Chain {
 
     /// Routes a request as a node does.
     pub fn serve(&self, view: &View, request: &NodeRequest, taker: &Taker) -> Result<NodeReply, QueryError> {
-        match request {
-            NodeRequest::AccountsAt { account: None, at } => {
+        match Routed::from(request.clone()).route {
+            Route::Listing(Listing::Past { at, is_stream }) => {
                 // The node's list of names may be older than the view.
                 let known = self.states[view.height() as usize / 2].account_snapshot();
-                raftbank_query::accounts_at(view, &known, *at, false, taker)
+                raftbank_query::accounts_at(view, &known, at, is_stream, taker)
             }
-            _ => raftbank_query::answer(request, view, taker),
+            Route::Index(query) => raftbank_query::answer(&query, view, taker),
+            other => panic!("not served from the index: {other:?}"),
         }
     }
 

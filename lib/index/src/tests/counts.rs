@@ -3,7 +3,8 @@
 use std::cell::Cell;
 use std::ops::RangeInclusive;
 
-use raftbank_api::{HistoryWindow, NodeReply, NodeRequest};
+use raftbank_api::route::IndexQuery;
+use raftbank_api::{HistoryWindow, NodeReply};
 use raftbank_ledger::{Account, AccountState, Balance, Day, Entry, Hash, Header, Pending, RequestId, Returned, State};
 use raftbank_query::{Error, Mentions, Position, Source};
 
@@ -173,7 +174,7 @@ fn twenty_lines_of_a_busy_account_cost_the_same_at_any_age() {
     let reads = [1, 15].map(|blocks| {
         grow(&mut chain, blocks, 350);
         let (source, window) = (Counting(chain.view(), Cell::new(0)), HistoryWindow::Newest { lines: 20 });
-        let request = NodeRequest::History { account: "alice".to_owned(), from: None, to: None, window };
+        let request = IndexQuery::History { account: "alice".to_owned(), from: None, to: None, window };
         let reply = raftbank_query::answer(&request, &source, &Taker::new(usize::MAX)).unwrap();
         let NodeReply::History(reply) = reply else { panic!("{reply:?}") };
         let credits = 350 * chain.head() - 20;

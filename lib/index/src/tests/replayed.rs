@@ -138,7 +138,7 @@ impl<'a> Comparison<'a> {
 
     pub fn proof(&self, random: &mut Random) -> Result<(), QueryError> {
         let (account, height) = (random.pick(&random.accounts()).to_string(), random.below(self.model.head() + 1));
-        let expected = raftbank_query::salted_balance_now(&account, &self.model.states[height as usize])?;
+        let expected = raftbank_query::balance_proof(&account, &self.model.states[height as usize], true)?;
         assert_eq!(self.ask(&NodeRequest::SaltedBalanceAt { account, height })?.1, expected);
         Ok(())
     }

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use raftbank_api::{ApiError, BalanceAfter, FailKind, NodeReply, NodeRequest, RefusalCause, UPGRADE_REQUIRED};
+use raftbank_api::route::{LeaderRequest, Write};
+use raftbank_api::{ApiError, BalanceAfter, FailKind, NodeReply, RefusalCause, UPGRADE_REQUIRED};
 use raftbank_ledger::{Fetched, Outcome, accounts_named};
 
 use crate::archive::lookups::{DryRun, IdQuery};
@@ -14,9 +15,9 @@ use crate::requests::responses::{balances, decided};
 
 impl Node {
     /// Starts a dry run, after the same checks as for the `write` itself.
-    pub(crate) fn begin_dry_run(&mut self, token: u64, write: NodeRequest, height_min: u64, is_explained: bool) {
+    pub(crate) fn begin_dry_run(&mut self, token: u64, write: Write, is_explained: bool) {
+        let write = LeaderRequest::Write { write, balances: false, timeout_ms: 0 };
         let checked = ParsedRequest::parse(write).and_then(|ParsedRequest { kind, is_remainder, .. }| {
-            ApiError::unless_reached(self.chain.height(), height_min)?;
             let (needed, level) = (kind.level(), self.chain.state().level());
             if needed > level {
                 return Err(ApiError::new(FailKind::Refused, UPGRADE_REQUIRED, level_too_low(needed, level)));

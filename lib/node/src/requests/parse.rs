@@ -2,7 +2,8 @@
 
 use std::fmt::Display;
 
-use raftbank_api::{ApiError, FailKind, NodeRequest};
+use raftbank_api::route::{LeaderRequest, StateRead, Write};
+use raftbank_api::{ApiError, FailKind};
 use raftbank_ledger::{Account, Author, LEVEL_MIN, MemberChange, NodeName, Operation, Remainder, Request, RequestId};
 use raftbank_proofs::is_key;
 
@@ -29,15 +30,15 @@ impl ParsedRequest {
     /// Parses a request from a client or a peer.
     ///
     /// # Errors
-    /// The request is malformed, or is not one that a leader serves.
-    pub fn parse(request: NodeRequest) -> Result<Self, ApiError> {
+    /// The request is malformed.
+    pub fn parse(request: LeaderRequest) -> Result<Self, ApiError> {
         let usage = |code, error: &dyn Display| ApiError::new(FailKind::Usage, code, error.to_string());
-        let is_remainder = matches!(request, NodeRequest::WriteRemainder { .. });
-        let balances = is_remainder || matches!(request, NodeRequest::WriteWithBalances { .. });
+        let (is_remainder, balances) = match &request {
+            LeaderRequest::Write { write, balances, .. } => (write.is_remainder, *balances),
+            _ => (false, false),
+        };
         let (kind, bytes, local, timeout_ms) = match request {
-            NodeRequest::Write { request: bytes, by, timeout_ms }
-            | NodeRequest::WriteRemainder { request: bytes, by, timeout_ms }
-            | NodeRequest::WriteWithBalances { request: bytes, by, timeout_ms } => {
+            LeaderRequest::Write { write: Write { request: bytes, by, .. }, timeout_ms, .. } => {
                 let request = Request::decode(&bytes).map_err(decode_error)?.by(author(&by)?);
                 if let Some(why) = needs_dedicated_request(&request) {
                     return Err(usage("bad_request", &why));
@@ -49,7 +50,7 @@ impl ParsedRequest {
                 };
                 (RequestKind::Write { request, force: false }, bytes, false, timeout_ms)
             }
-            NodeRequest::ChangeMembers { request: bytes, by, force, timeout_ms } => {
+            LeaderRequest::ChangeMembers { request: bytes, by, force, timeout_ms } => {
                 let request = Request::decode(&bytes).map_err(decode_error)?.by(author(&by)?);
                 match &request.operation {
                     Operation::Member(MemberChange::Add { key, .. } | MemberChange::Rekey { key, .. })
@@ -69,42 +70,37 @@ impl ParsedRequest {
                 }
                 (RequestKind::Write { request, force }, bytes.len(), false, timeout_ms)
             }
-            NodeRequest::Finalize { id, level, force, timeout_ms } => {
+            LeaderRequest::Finalize { id, level, force, timeout_ms } => {
                 let id = RequestId::parse(&id).map_err(|error| usage("bad_id", &error))?;
                 if level <= LEVEL_MIN {
                     return Err(usage("bad_request", &format!("expected a feature level above {LEVEL_MIN}")));
                 }
                 (RequestKind::Write { request: Request::raise_level(id, level), force }, 128, false, timeout_ms)
             }
-            NodeRequest::WriteMany { requests, by, timeout_ms } => {
+            LeaderRequest::Batch { requests, by, timeout_ms } => {
                 // Counted twice: as received, and decoded.
                 let bytes = 2 * requests.len();
                 let batch = ClientBatch::new(requests, author(&by)?)?;
                 let bytes = bytes + batch.len() * size_of::<Request>();
                 (RequestKind::Batch(batch), bytes, false, timeout_ms)
             }
-            NodeRequest::Balance { account, local, timeout_ms } => {
-                let account = Account::parse(&account).map_err(|error| usage("bad_name", &error))?;
-                (RequestKind::Read(Read::Balance(account)), 64, local, timeout_ms)
+            LeaderRequest::Read { read, local, timeout_ms } => {
+                let account = |name: String| Account::parse(&name).map_err(|error| usage("bad_name", &error));
+                let (bytes, read) = match read {
+                    StateRead::Balance(name) => (64, Read::Balance(account(name)?)),
+                    StateRead::Account(name) => (64, Read::Account(account(name)?)),
+                    StateRead::Accounts => (64, Read::Accounts),
+                    StateRead::Get(key) => (key.len(), Read::Get(key)),
+                    StateRead::Keys { prefix, after } => {
+                        (prefix.len() + after.as_ref().map_or(0, Vec::len), Read::Keys(prefix, after))
+                    }
+                };
+                (RequestKind::Read(read), bytes, local, timeout_ms)
             }
-            NodeRequest::Account { account, local, timeout_ms } => {
-                let account = Account::parse(&account).map_err(|error| usage("bad_name", &error))?;
-                (RequestKind::Read(Read::Account(account)), 64, local, timeout_ms)
-            }
-            NodeRequest::Accounts { local, timeout_ms } => (RequestKind::Read(Read::Accounts), 64, local, timeout_ms),
-            NodeRequest::Get { key, local, timeout_ms } => {
-                let bytes = key.len();
-                (RequestKind::Read(Read::Get(key)), bytes, local, timeout_ms)
-            }
-            NodeRequest::Keys { prefix, after, local, timeout_ms } => {
-                let bytes = prefix.len() + after.as_ref().map_or(0, Vec::len);
-                (RequestKind::Read(Read::Keys(prefix, after)), bytes, local, timeout_ms)
-            }
-            NodeRequest::Lead { node, timeout_ms } => {
+            LeaderRequest::Lead { node, timeout_ms } => {
                 let node = NodeName::parse(&node).map_err(|error| usage("bad_name", &error))?;
                 (RequestKind::Read(Read::Leads(node)), 64, false, timeout_ms)
             }
-            _ => return Err(usage("not_here", &"this query is served from the store, not by the node")),
         };
         Ok(Self { kind, bytes, local, balances, is_remainder, timeout_ms })
     }

@@ -1,6 +1,7 @@
 //! The entry point for requests: each is answered at once, or tracked and routed to the leader.
 
-use raftbank_api::{ApiError, FailKind, NodeRequest, Question, STOPPING};
+use raftbank_api::route::{LeaderRequest, LocalRequest, Route, Routed};
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, STOPPING};
 use raftbank_consensus::NodeId;
 use raftbank_ledger::{Executed, RequestId};
 
@@ -12,50 +13,52 @@ use crate::node::Node;
 use crate::requests::kind::{LevelCheck, Read, RequestKind};
 use crate::requests::parse::ParsedRequest;
 use crate::requests::tracked::{Origin, Stage, Ticket};
-use crate::requests::tracker::Route;
+use crate::requests::tracker::NextStep;
 use crate::rules;
 
 const IS_OVERLOADED: &str = "too many requests are in flight on this node; retry shortly";
 
+/// The reply to a request that a faulty peer or host has sent to the wrong place.
+fn misrouted() -> NodeReply {
+    failed(FailKind::Usage, "not_here", "this query is served from the store, not by the node")
+}
+
 impl Node {
     /// Handles a request from a client of this node.
-    pub(crate) fn client_request(&mut self, token: u64, request: NodeRequest) {
+    pub(crate) fn client_request(&mut self, token: u64, Routed { level, height_min, route }: Routed) {
+        let is_write = matches!(&route, Route::Leader(request) if request.writes());
+        let reply = match (ApiError::unless_reached(self.chain.height(), height_min), route) {
+            _ if self.leadership.is_stopping() && !is_write => failed(FailKind::NotExecuted, STOPPING, IS_STOPPING),
+            _ if level > self.cx.config().level_max => ApiError::unsupported(&self.cx.config().software).into(),
+            (Err(lagging), _) => lagging.into(),
+            (Ok(()), Route::Leader(request)) => return self.admit(request, Origin::Client { token }),
+            (Ok(()), Route::Local(request)) => return self.serve_locally(token, request),
+            (Ok(()), Route::Index(_) | Route::Listing(_) | Route::Daemon(_)) => misrouted(),
+        };
+        self.cx.reply(token, reply);
+    }
+
+    fn serve_locally(&mut self, token: u64, request: LocalRequest) {
         let reply = match request {
-            _ if self.leadership.is_stopping() && !request.writes() => {
-                failed(FailKind::NotExecuted, STOPPING, IS_STOPPING)
-            }
-            _ if request.level() > self.cx.config().level_max => {
-                ApiError::unsupported(&self.cx.config().software).into()
-            }
-            NodeRequest::Watch(interest) => return self.watch(token, interest),
-            NodeRequest::Checkpoint { size_min, timeout_ms } => {
+            LocalRequest::Status => self.status(),
+            LocalRequest::Diagnose => self.diagnosis(),
+            LocalRequest::Queue => self.queue_status(),
+            LocalRequest::Upgrade => return self.begin_survey(Requester::Status { token }),
+            LocalRequest::Watch(interest) => return self.watch(token, interest),
+            LocalRequest::Checkpoint { size_min, timeout_ms } => {
                 return self.checkpoints.request(token, size_min, timeout_ms, self.has_leader(), &mut self.cx);
             }
-            NodeRequest::Held { account, after } => self.list_holds(account.as_deref(), after),
-            NodeRequest::HeldById { ids } => return self.query_ids(token, IdQuery::Holds, &ids),
-            NodeRequest::Expired { after, until_ms } => self.expired(after, until_ms),
-            NodeRequest::Returned { ids } => return self.query_ids(token, IdQuery::Refunds, &ids),
-            NodeRequest::RefundTotals { ids } => return self.query_ids(token, IdQuery::RefundTotals, &ids),
-            NodeRequest::DryRun { request, by, height_min } => {
-                return self.begin_dry_run(token, NodeRequest::Write { request, by, timeout_ms: 0 }, height_min, false);
-            }
-            NodeRequest::ExplainedDryRun { request, by, height_min, is_remainder } => {
-                let write = match is_remainder {
-                    true => NodeRequest::WriteRemainder { request, by, timeout_ms: 0 },
-                    false => NodeRequest::Write { request, by, timeout_ms: 0 },
-                };
-                return self.begin_dry_run(token, write, height_min, true);
-            }
-            NodeRequest::Assets { accounts } => self.assets(&accounts),
-            NodeRequest::Status => self.status(),
-            NodeRequest::Diagnose => self.diagnosis(),
-            NodeRequest::Find { id } => match RequestId::parse(&id) {
+            LocalRequest::Find(id) => match RequestId::parse(&id) {
                 Ok(parsed) => return self.query(token, IdQuery::Position, vec![parsed]),
                 Err(error) => failed(FailKind::Usage, "bad_id", &error.to_string()),
             },
-            NodeRequest::Queue => self.queue_status(),
-            NodeRequest::Upgrade => return self.begin_survey(Requester::Status { token }),
-            _ => return self.admit(request, Origin::Client { token }),
+            LocalRequest::Assets(accounts) => self.assets(&accounts),
+            LocalRequest::OpenHolds { account, after } => self.list_holds(account.as_deref(), after),
+            LocalRequest::HoldsById(ids) => return self.query_ids(token, IdQuery::Holds, &ids),
+            LocalRequest::ExpiredHolds { after, until_ms } => self.expired(after, until_ms),
+            LocalRequest::Refunded(ids) => return self.query_ids(token, IdQuery::Refunds, &ids),
+            LocalRequest::RefundTotals(ids) => return self.query_ids(token, IdQuery::RefundTotals, &ids),
+            LocalRequest::DryRun { write, is_explained } => return self.begin_dry_run(token, write, is_explained),
         };
         self.cx.reply(token, reply);
     }
@@ -69,11 +72,14 @@ impl Node {
         if !self.leadership.is_leader() || self.leadership.is_stopping() {
             return self.cx.respond_to_peer(peer, call, None);
         }
-        self.admit(request, origin);
+        match Routed::from(request).route {
+            Route::Leader(request) => self.admit(request, origin),
+            _ => origin.respond(misrouted(), &mut self.cx),
+        }
     }
 
     /// Parses a request, serves it if it is a local read, and tracks it otherwise.
-    fn admit(&mut self, request: NodeRequest, origin: Origin) {
+    fn admit(&mut self, request: LeaderRequest, origin: Origin) {
         let parsed = match ParsedRequest::parse(request) {
             Ok(parsed) => parsed,
             Err(error) => return origin.respond(error.into(), &mut self.cx),
@@ -111,7 +117,7 @@ impl Node {
             }
         }
         match self.tracker.route(ticket, &self.leadership, &self.peers, self.chain.state(), &mut self.cx) {
-            Some(Route::Block)
+            Some(NextStep::Block)
                 if self.tracker.get(ticket).is_some_and(|tracked| tracked.kind.raises_level().is_some()) =>
             {
                 if self.waits_for_archive(ticket) {
@@ -119,7 +125,7 @@ impl Node {
                 }
                 self.begin_survey(Requester::Finalize(ticket));
             }
-            Some(Route::Block) => match (self.key_check(ticket), self.membership_refusal(ticket)) {
+            Some(NextStep::Block) => match (self.key_check(ticket), self.membership_refusal(ticket)) {
                 (None, None) if self.tracker.get(ticket).is_some_and(|tracked| tracked.kind.attests()) => {
                     self.batcher.attestations.add(ticket);
                     self.queue_attestation();
@@ -130,14 +136,14 @@ impl Node {
                 (Some(check), _) => self.begin_key_check(check),
                 (None, Some(error)) => _ = self.tracker.finish(ticket, error.into(), &mut self.cx),
             },
-            Some(Route::Read) => match self.tracker.get(ticket).map(|tracked| &tracked.kind) {
+            Some(NextStep::Read) => match self.tracker.get(ticket).map(|tracked| &tracked.kind) {
                 Some(RequestKind::Read(Read::Leads(name))) => {
                     let name = name.clone();
                     self.transfer_leadership(ticket, &name);
                 }
                 _ => self.reads.add(ticket),
             },
-            Some(Route::Respond(reply)) => {
+            Some(NextStep::Respond(reply)) => {
                 if let Some(Origin::Peer { peer, .. }) = self.tracker.finish(ticket, reply, &mut self.cx) {
                     self.announce_commit(peer);
                 }

@@ -29,7 +29,7 @@ const DECLINED_BYTES_MAX: usize = 8 << 20;
 /// The next step for a request that this node serves itself.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "it is destructured at once")]
-pub(crate) enum Route {
+pub(crate) enum NextStep {
     /// Queue it for a block.
     Block,
     /// Serve it once a quorum has confirmed this node's leadership.
@@ -159,7 +159,7 @@ impl RequestTracker {
         peers: &Peers,
         state: &State,
         cx: &mut Context,
-    ) -> Option<Route> {
+    ) -> Option<NextStep> {
         if !self.is_decided_by_peer(ticket) {
             self.reduce(ticket, None);
         }
@@ -175,12 +175,12 @@ impl RequestTracker {
             if self.awaiting_balances.remove(&ticket) {
                 tracked.balances = balances(&tracked.kind, state, tracked.fetched());
             }
-            return Some(Route::Respond(reply));
+            return Some(NextStep::Respond(reply));
         }
         let tracked = self.all.get_mut(&ticket)?;
         if leadership.is_leader() {
             tracked.stage = Stage::Queued;
-            return Some(if matches!(tracked.kind, RequestKind::Read(_)) { Route::Read } else { Route::Block });
+            return Some(if matches!(tracked.kind, RequestKind::Read(_)) { NextStep::Read } else { NextStep::Block });
         }
         if !tracked.origin.is_client() {
             self.return_to_sender(ticket, cx);

@@ -9,8 +9,8 @@ use raftbank_wire::server::Responder;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep};
 
-use super::Report;
-use super::direct::Answer;
+use super::response::Response;
+use crate::runtime::Report;
 
 /// Well below a client's default timeout of 5 s between two replies.
 const KEEPALIVE_EVERY: Duration = Duration::from_secs(1);
@@ -46,7 +46,7 @@ impl Sink for Caller {
 }
 
 impl Caller {
-    /// Repeats the last progress. Returns only when the client is gone.
+    /// Repeats the last progress. Returns only when the client disconnects.
     async fn keep_alive(&self, sends_progress: bool) {
         while !self.is_closed() {
             sleep(KEEPALIVE_EVERY).await;
@@ -58,26 +58,26 @@ impl Caller {
     }
 }
 
-/// Waits for a permit of `turn`, runs `work`, and sends its answer. `sends_progress`: the protocol allows `Progress`
+/// Waits for a permit, runs `work`, and sends its response. `sends_progress`: the protocol allows `Progress`
 /// replies to this request.
 pub async fn run(
-    turn: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     responder: Responder<NodeReply>,
     sends_progress: bool,
     reports: mpsc::Sender<Report>,
-    work: impl FnOnce(&Caller) -> Answer + Send + 'static,
+    work: impl FnOnce(&Caller) -> Response + Send + 'static,
 ) {
     let caller = Arc::new(Caller { responder, progress: Mutex::new((0, 1, Instant::now())) });
     let _permit = tokio::select! {
-        permit = turn.acquire_owned() => permit,
+        permit = permits.acquire_owned() => permit,
         () = caller.keep_alive(sends_progress) => return,
     };
     let shared = Arc::clone(&caller);
     let (done, mut task) = oneshot::channel();
     let run = move || {
-        let answer = work(&shared);
+        let response = work(&shared);
         drop(shared);
-        let _ = done.send(answer);
+        let _ = done.send(response);
     };
     if sends_progress {
         // A thread of its own, because a lowered priority cannot be raised again. If it cannot start, `done` is dropped.
@@ -89,18 +89,18 @@ pub async fn run(
     } else {
         tokio::task::spawn_blocking(run);
     }
-    let answer = tokio::select! {
-        answer = &mut task => answer,
+    let response = tokio::select! {
+        response = &mut task => response,
         // The permit is held until the thread has noticed, too.
         () = caller.keep_alive(sends_progress) => task.await,
     };
     // After a panic, dropping the responder tells the client.
-    let Ok(Answer { last, report }) = answer else { return };
+    let Ok(Response { last, report }) = response else { return };
     if let (Some(last), Some(caller)) = (last, Arc::into_inner(caller)) {
         caller.responder.finish(&last);
     }
     if let Some(report) = report {
-        // Nobody listens once the node has stopped.
+        // The receiver is gone once the node has stopped.
         let _ = reports.send(report).await;
     }
 }

@@ -1,7 +1,7 @@
 //! Caches the state at the past height of the last balance proof.
 //!
 //! Rebuilding a state takes time in proportion to all accounts, and after an attestation every customer asks for the
-//! same height. Only one state is kept, because it is as large as the node's own, and only while it is in use.
+//! same height. Only one state is cached, because it is as large as the node's own, and only while it is in use.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 /// A state is dropped after a whole period of this length without a proof.
 const IDLE_PERIOD: Duration = Duration::from_secs(300);
 
-struct Kept<T> {
+struct Cached<T> {
     height: u64,
     state: T,
     /// Since the last period ended.
@@ -20,7 +20,7 @@ struct Kept<T> {
 
 /// The lock is held only to read a state, never to build or free one, so the node's own thread may take it.
 pub struct PastState<T> {
-    kept: Mutex<Option<Kept<T>>>,
+    cached: Mutex<Option<Cached<T>>>,
     filled: Notify,
 }
 
@@ -33,18 +33,18 @@ impl<T: Send + 'static> PastState<T> {
     }
 
     fn empty() -> Self {
-        Self { kept: Mutex::new(None), filled: Notify::new() }
+        Self { cached: Mutex::new(None), filled: Notify::new() }
     }
 
-    /// Reads the state at this height, if it is the one that is kept.
+    /// Reads the state at this height, if it is the one that is cached.
     pub fn read<R>(&self, height: u64, read: impl FnOnce(&T) -> R) -> Option<R> {
-        let mut kept = self.lock();
-        let kept = kept.as_mut().filter(|kept| kept.height == height)?;
-        kept.was_used = true;
-        Some(read(&kept.state))
+        let mut cached = self.lock();
+        let cached = cached.as_mut().filter(|cached| cached.height == height)?;
+        cached.was_used = true;
+        Some(read(&cached.state))
     }
 
-    /// Reads the state at this height, which replaces the kept one if it has to be built. Blocks.
+    /// Reads the state at this height, which replaces the cached one if it has to be built. Blocks.
     pub fn read_or_build<R, E>(
         &self,
         height: u64,
@@ -58,39 +58,39 @@ impl<T: Send + 'static> PastState<T> {
         drop(self.replace(None));
         let state = build()?;
         let result = read(&state);
-        drop(self.replace(Some(Kept { height, state, was_used: true })));
+        drop(self.replace(Some(Cached { height, state, was_used: true })));
         self.filled.notify_one();
         result
     }
 
-    /// Drops a state that the period has not used. Returns whether one is still kept. Blocks.
+    /// Drops a state that the period has not used. Returns whether one is still cached. Blocks.
     fn end_period(&self) -> bool {
-        let mut kept = self.lock();
-        let idle = kept.take_if(|kept| !std::mem::take(&mut kept.was_used));
-        let is_kept = kept.is_some();
-        drop(kept);
+        let mut cached = self.lock();
+        let idle = cached.take_if(|cached| !std::mem::take(&mut cached.was_used));
+        let is_cached = cached.is_some();
+        drop(cached);
         drop(idle);
-        is_kept
+        is_cached
     }
 
     async fn drop_when_idle(self: Arc<Self>) {
         loop {
             self.filled.notified().await;
-            let mut is_kept = true;
-            while is_kept {
+            let mut is_cached = true;
+            while is_cached {
                 tokio::time::sleep(IDLE_PERIOD).await;
                 let cache = Arc::clone(&self);
-                is_kept = tokio::task::spawn_blocking(move || cache.end_period()).await.unwrap_or(false);
+                is_cached = tokio::task::spawn_blocking(move || cache.end_period()).await.unwrap_or(false);
             }
         }
     }
 
-    fn replace(&self, new: Option<Kept<T>>) -> Option<Kept<T>> {
+    fn replace(&self, new: Option<Cached<T>>) -> Option<Cached<T>> {
         std::mem::replace(&mut *self.lock(), new)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Option<Kept<T>>> {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, Option<Cached<T>>> {
+        self.cached.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

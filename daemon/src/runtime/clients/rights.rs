@@ -1,31 +1,30 @@
-//! Who may ask what of this node, and who stands in the chain as the author of a request.
+//! Authorization on the Unix socket, and the author that a request is recorded with.
 //!
-//! Whoever can open the socket may write and read. Root and the user that the node runs as may do everything. Gateways
-//! speak for people of their own: they may name the author, and nothing else beyond what everybody may.
+//! Any user who can open the socket may read and write. Root and the node's own user may do everything. A gateway acts
+//! for its token holders, so it may name the author, and send the verbs that its roles guard.
 
 use raftbank_api::NodeRequest;
 use raftbank_ledger::{Author, Privilege, Verb};
 
-/// What the users of this machine may do.
+/// The permissions of this machine's users.
 pub struct Rights {
-    /// Names of users. One that the machine does not have never asks.
+    /// User names, which need not exist.
     gateways: Vec<String>,
 }
 
 impl Rights {
-    /// These users may name the author of a request.
+    /// `gateways` are the users who may name the author of a request.
     pub fn new(gateways: Vec<String>) -> Self {
         Self { gateways }
     }
 
-    /// Checks a request of this user, and puts the author into one that names none. `by_owner`: the user may also stop the
-    /// node.
+    /// Authorizes a request, and sets its author if it has none. `by_owner`: the user is root or the node's own user.
     ///
     /// # Errors
-    /// A sentence that says why this user may not ask so.
+    /// The reason for the denial.
     pub fn check(&self, request: &mut NodeRequest, user: Option<&str>, by_owner: bool) -> Result<(), String> {
         let is_gateway = user.is_some_and(|user| self.gateways.iter().any(|gateway| gateway == user));
-        match reserved(request).filter(|_| !by_owner) {
+        match required_privilege(request).filter(|_| !by_owner) {
             Some((Privilege::Gateway, _)) if is_gateway => {}
             Some((Privilege::Gateway, what)) => {
                 return Err(format!("only root, the user this node runs as, or a gateway may {what}"));
@@ -35,7 +34,7 @@ impl Rights {
         }
         let Some(by) = request.author_mut() else { return Ok(()) };
         let name = user.unwrap_or("unknown");
-        // No client's request stays without an author: the ledger tells a level record from a user's `put` by that.
+        // Only a level record has no author, which is how the ledger tells it from a user's `put`.
         if by.is_empty() {
             name.clone_into(by);
         } else if !by_owner && by != name && !is_gateway {
@@ -48,8 +47,8 @@ impl Rights {
     }
 }
 
-/// What an ordinary user may not do, and who may. No wildcard: a new request must say who may send it.
-fn reserved(request: &NodeRequest) -> Option<(Privilege, String)> {
+/// The privilege that a request needs, with a description of the action. No wildcard: each new request must decide.
+fn required_privilege(request: &NodeRequest) -> Option<(Privilege, String)> {
     let admin = |what: &str| Some((Privilege::Admin, what.to_owned()));
     match request {
         NodeRequest::ChangeMembers { .. } | NodeRequest::Invite { .. } => admin("change the membership"),
@@ -110,7 +109,7 @@ fn reserved(request: &NodeRequest) -> Option<(Privilege, String)> {
     }
 }
 
-/// What stands in the chain as the author: the user's name, or the uid if there is no name that an author can have. It may block.
+/// A user's name as an author, or the uid if the name is missing or invalid. May block on NSS.
 pub fn name_of(uid: u32) -> String {
     let name = raftbank_service::user_name(uid).filter(|name| Author::parse(name).is_ok());
     name.unwrap_or_else(|| format!("{}{uid}", Author::NUMBER))
@@ -128,7 +127,7 @@ mod tests {
     const GATEWAY: Option<&str> = Some("gateway");
 
     fn rights() -> Rights {
-        Rights::new(vec!["nobody-here".into(), "gateway".into()])
+        Rights::new(vec!["missing-user".into(), "gateway".into()])
     }
 
     fn writes(request: &[u8], by: &str) -> [NodeRequest; 3] {
@@ -141,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn only_owners_and_gateways_name_somebody_else() {
+    fn only_owners_and_gateways_may_name_another_author() {
         let rights = rights();
         for (user, by_owner, by, author) in [
             (ALICE, false, "", Some("alice")),
@@ -152,7 +151,7 @@ mod tests {
             (ROOT, true, "bob", Some("bob")),
             (GATEWAY, false, "", Some("gateway")),
             (GATEWAY, false, "bob", Some("bob")),
-            // Without the word of the operating system nobody is a gateway.
+            // A caller without peer credentials is never a gateway.
             (None, false, "", Some("unknown")),
             (None, false, "gateway", None),
         ] {
@@ -164,12 +163,12 @@ mod tests {
                 }
             }
         }
-        let refused = rights.check(&mut writes(&[], "bob")[0], ALICE, false).expect_err("not in their name");
+        let refused = rights.check(&mut writes(&[], "bob")[0], ALICE, false).expect_err("acts for another user");
         assert!(refused.contains("user alice") && refused.contains("node.gateways"), "{refused}");
     }
 
     #[test]
-    fn a_gateway_changes_neither_members_nor_leader_nor_assets() {
+    fn gateway_cannot_change_members_leader_or_assets() {
         let asset = Asset::new("EUR", 2).expect("an asset");
         let request = Request::new(RequestId::parse("a").expect("an id"), Operation::Asset(asset));
         let request = request.expect("a request").encode();
@@ -180,9 +179,9 @@ mod tests {
         let finalize = NodeRequest::Finalize { id: "f".into(), level: 2, force: false, timeout_ms: 0 };
         for mut request in [write, with_balances, change, lead, invite, finalize] {
             rights().check(&mut request, GATEWAY, false).expect_err("reserved");
-            rights().check(&mut request, ROOT, true).expect("root may do all");
+            rights().check(&mut request, ROOT, true).expect("root may do everything");
         }
-        rights().check(&mut NodeRequest::Status, GATEWAY, false).expect("everybody may read");
+        rights().check(&mut NodeRequest::Status, GATEWAY, false).expect("any user may read");
     }
 
     #[test]

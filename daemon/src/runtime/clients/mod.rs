@@ -1,0 +1,150 @@
+//! The clients of the Unix socket: authorizes each request, dispatches it by its [`Route`], and returns the responses.
+//!
+//! # Invariants
+//!
+//! - No request is served before [`rights`] has allowed it.
+//! - Nothing here blocks the event loop. A request goes to the state machine as an event, or to the [`workers`].
+//! - A worker's answer includes every block that the node had applied when the request arrived.
+
+mod background;
+mod past_state;
+mod response;
+pub mod rights;
+pub mod workers;
+
+use std::collections::BTreeMap;
+
+use raftbank_api::route::{DaemonRequest, LocalRequest, Route, Routed};
+use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, OldClient};
+use raftbank_ledger::{Block, NodeName};
+use raftbank_node::{Event, Node};
+use raftbank_proofs::Join;
+use raftbank_wire::admission::Secret;
+use raftbank_wire::old_clients::{OldProcess, OldProcesses};
+use raftbank_wire::server::{Incoming, Responder};
+use tokio::sync::watch;
+
+use self::response::failed;
+use self::rights::Rights;
+use self::workers::Workers;
+
+/// The clients that wait for a response.
+pub struct Clients {
+    /// Those whose request is in the state machine, by token.
+    waiting: BTreeMap<u64, Responder<NodeReply>>,
+    next_token: u64,
+    workers: Workers,
+    join: JoinSettings,
+    rights: Rights,
+    old: watch::Receiver<OldProcesses>,
+}
+
+/// The part of a join file that is not in the ledger's state.
+#[derive(Clone)]
+pub struct JoinSettings {
+    /// Addresses of the relays.
+    pub relays: Vec<String>,
+    /// The secret that relays and nodes share.
+    pub secret: Secret,
+    /// Block 0.
+    pub genesis: Block,
+}
+
+impl Clients {
+    /// `old` tracks the connected clients of a lower feature level.
+    pub fn new(workers: Workers, join: JoinSettings, rights: Rights, old: watch::Receiver<OldProcesses>) -> Self {
+        Self { waiting: BTreeMap::new(), next_token: 1, workers, join, rights, old }
+    }
+
+    /// Dispatches a request. Returns an event if the state machine is to serve it.
+    pub fn admit(&mut self, incoming: Incoming<NodeRequest>, node: &Node) -> Option<Event> {
+        let Incoming { mut request, by_owner, user, responder } = incoming;
+        if let Err(message) = self.rights.check(&mut request, user.as_deref(), by_owner) {
+            responder.finish(&failed(FailKind::Refused, "not_permitted", message));
+            return None;
+        }
+        let (request, state, workers) = (Routed::from(request), node.state(), &self.workers);
+        let head = state.tip().height;
+        if let Err(error) = ApiError::unless_reached(head, request.height_min) {
+            responder.finish(&error.into());
+            return None;
+        }
+        match request.route {
+            Route::Local(LocalRequest::ExpiredHolds { after, until_ms }) if state.archived().is_some() => {
+                workers.expired_holds(node.expired(after.clone(), until_ms), after, until_ms, responder);
+            }
+            Route::Leader(_) | Route::Local(_) => {
+                let token = self.next_token;
+                self.next_token += 1;
+                self.waiting.insert(token, responder);
+                return Some(Event::Api { token, request });
+            }
+            Route::Index(query) => workers.query(query, responder, state),
+            Route::Listing(listing) => workers.list(listing, responder, state),
+            Route::Daemon(DaemonRequest::Invite(name)) => _ = responder.finish(&self.join_file(&name, node)),
+            Route::Daemon(DaemonRequest::Verify(against)) => workers.verify(against, responder, head),
+            Route::Daemon(DaemonRequest::Explain(positions)) => workers.explain(&positions, responder, node),
+            Route::Daemon(DaemonRequest::Storage(backup_height)) => workers.storage(backup_height, responder),
+            Route::Daemon(DaemonRequest::BackupVerification(passed)) => workers.backup_verification(passed, responder),
+        }
+        None
+    }
+
+    /// Sends a response of the state machine. Returns false if the client has left, or was dropped as too slow.
+    pub fn reply(&mut self, token: u64, reply: NodeReply, last: bool) -> bool {
+        if let NodeReply::Account(account) = reply {
+            return self.take(token).map(|responder| self.workers.complete_account(account, responder)).is_some();
+        }
+        if last {
+            return self.take(token).is_some_and(|responder| responder.finish(&reply));
+        }
+        let Some(responder) = self.waiting.get(&token) else { return false };
+        if responder.send(&reply) {
+            return true;
+        }
+        if let Some(responder) = self.take(token) {
+            let message = "this client is too slow to keep up with the event stream; restart the watch".to_owned();
+            responder.finish(&failed(FailKind::NotExecuted, "lagging", message));
+        }
+        false
+    }
+
+    /// Removes a waiting client, for the caller to respond to.
+    pub fn take(&mut self, token: u64) -> Option<Responder<NodeReply>> {
+        self.waiting.remove(&token)
+    }
+
+    /// Forgets the clients that have disconnected, and returns an event for each.
+    pub fn sweep(&mut self) -> Vec<Event> {
+        let gone: Vec<u64> =
+            self.waiting.iter().filter(|(_, responder)| responder.is_closed()).map(|(token, _)| *token).collect();
+        for token in &gone {
+            self.waiting.remove(token);
+        }
+        gone.into_iter().map(|token| Event::ApiGone { token }).collect()
+    }
+
+    /// The connected clients of a lower feature level, if they have changed since the last call.
+    pub fn old_clients(&mut self) -> Option<Event> {
+        if !self.old.has_changed().unwrap_or(false) {
+            return None;
+        }
+        let client = |OldProcess { level, program, pid, user }: &OldProcess| {
+            let pid = pid.map(|pid| format!("pid {pid}, ")).unwrap_or_default();
+            OldClient { level: *level, name: format!("{program} ({pid}user {user})") }
+        };
+        Some(Event::OldClients(self.old.borrow_and_update().values().map(client).collect()))
+    }
+
+    fn join_file(&self, name: &str, node: &Node) -> NodeReply {
+        let found = NodeName::parse(name).ok().and_then(|name| node.members().named(&name));
+        let Some((number, member)) = found else {
+            return failed(FailKind::Refused, "unknown_member", format!("unknown member {name:?}"));
+        };
+        let JoinSettings { relays, secret, genesis } = self.join.clone();
+        let (secret, members) = (secret.to_text().trim_end().to_owned(), node.members().clone());
+        let level = node.state().level();
+        let join = Join { node: member.name.clone(), number, level, relays, secret, members, genesis };
+        NodeReply::Invitation { text: join.to_string() }
+    }
+}

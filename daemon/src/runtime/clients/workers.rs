@@ -1,0 +1,285 @@
+//! Serves the requests that bypass the state machine, on worker threads.
+//!
+//! Each class of work has its own permits, so that a slow class cannot starve a quick one.
+
+use std::sync::Arc;
+
+use raftbank_api::route::{IndexQuery, Listing};
+use raftbank_api::{AccountReply, FailKind, MANY_REQUESTS_MAX, NodeReply, VerifiedReply};
+use raftbank_index::View;
+use raftbank_ledger::{Account, Hash, Prefix, State};
+use raftbank_node::Node;
+use raftbank_query::listing::{self, NameOrder};
+use raftbank_query::{Error, Sink};
+use raftbank_store::{SledReader, StoreError};
+use raftbank_wire::server::Responder;
+use tokio::sync::{Semaphore, mpsc};
+
+use super::background::{self, Caller};
+use super::past_state::PastState;
+use super::response::{Response, failed};
+use crate::runtime::scrub::Scrubber;
+use crate::runtime::{Report, last_backup};
+use crate::verify::{self, Against};
+
+/// Concurrent reads of blocks and of proofs in the log tree.
+const BLOCK_READS_MAX: usize = 3;
+/// Concurrent reads of a few index rows, which complete a balance or resolve a refund.
+const POINT_READS_MAX: usize = 8;
+/// Concurrent report pages, searches and past balances.
+const QUERIES_MAX: usize = 16;
+/// Concurrent explanations of old refusals.
+const EXPLANATIONS_MAX: usize = 4;
+/// Concurrent verifications, and concurrent replays to a past state. Each holds a second state in memory.
+const REPLAYS_MAX: usize = 1;
+/// Concurrent streams of all accounts, and as many pages: a slow reader of a stream must not delay pages.
+const LISTINGS_MAX: usize = 2;
+/// Accounts in all snapshots that are being read or are queued. Each may keep a copy of its rows alive.
+const SNAPSHOT_ROWS_MAX: u32 = 16 << 20;
+
+/// The threads that quick work takes from tokio's blocking pool. Slow work has threads of its own.
+pub const BLOCKING_THREADS_MAX: usize = BLOCK_READS_MAX + POINT_READS_MAX + LISTINGS_MAX;
+
+/// A class of work.
+struct Pool {
+    permits: Arc<Semaphore>,
+    /// Slow work runs at a low priority and sends `Progress`, which the protocol allows only for those requests.
+    is_slow: bool,
+}
+
+impl Pool {
+    fn quick(permits: usize) -> Self {
+        Self { permits: Arc::new(Semaphore::new(permits)), is_slow: false }
+    }
+
+    fn slow(permits: usize) -> Self {
+        Self { is_slow: true, ..Self::quick(permits) }
+    }
+}
+
+/// The pools, and the data that their work reads.
+pub struct Workers {
+    reader: SledReader,
+    scrubber: Scrubber,
+    name_order: Arc<NameOrder>,
+    past_state: Arc<PastState<State>>,
+    reports: mpsc::Sender<Report>,
+    block_reads: Pool,
+    point_reads: Pool,
+    pages: Pool,
+    queries: Pool,
+    explanations: Pool,
+    verifications: Pool,
+    replays: Pool,
+    streams: Pool,
+    snapshot_rows: Arc<Semaphore>,
+}
+
+/// The index, once it has reached block `height`.
+fn view(reader: &SledReader, height: u64) -> Result<View, Error> {
+    Ok(reader.index().view_through(height)?)
+}
+
+impl Workers {
+    /// Corruption that a worker finds is sent to `reports`.
+    pub fn new(reader: SledReader, scrubber: Scrubber, state: &State, reports: mpsc::Sender<Report>) -> Self {
+        let (name_order, snapshot) = (Arc::<NameOrder>::default(), state.account_snapshot());
+        let order = Arc::clone(&name_order);
+        tokio::task::spawn_blocking(move || order.prepare(&snapshot));
+        Self {
+            reader,
+            scrubber,
+            name_order,
+            past_state: PastState::start(),
+            reports,
+            block_reads: Pool::quick(BLOCK_READS_MAX),
+            point_reads: Pool::quick(POINT_READS_MAX),
+            pages: Pool::quick(LISTINGS_MAX),
+            queries: Pool::slow(QUERIES_MAX),
+            explanations: Pool::slow(EXPLANATIONS_MAX),
+            verifications: Pool::slow(REPLAYS_MAX),
+            replays: Pool::slow(REPLAYS_MAX),
+            streams: Pool::slow(LISTINGS_MAX),
+            snapshot_rows: Arc::new(Semaphore::new(SNAPSHOT_ROWS_MAX as usize)),
+        }
+    }
+
+    fn spawn<R: Into<Response>>(
+        &self,
+        pool: &Pool,
+        responder: Responder<NodeReply>,
+        work: impl FnOnce(&SledReader, &Caller) -> R + Send + 'static,
+    ) {
+        let reader = self.reader.clone();
+        let work = move |caller: &Caller| work(&reader, caller).into();
+        tokio::spawn(background::run(Arc::clone(&pool.permits), responder, pool.is_slow, self.reports.clone(), work));
+    }
+
+    /// Serves a query from the index. The answer includes every block of `state`.
+    pub(super) fn query(&self, query: IndexQuery, responder: Responder<NodeReply>, state: &State) {
+        use IndexQuery as Q;
+        let head = state.tip().height;
+        let pool = match query {
+            Q::BalanceProof { account, height, is_salted } => {
+                return self.prove(account, height.unwrap_or(head), is_salted, responder, state);
+            }
+            Q::Block(_) | Q::Blocks { .. } | Q::Inclusion { .. } | Q::Consistency { .. } => &self.block_reads,
+            Q::ResolveRefund(_) => &self.point_reads,
+            Q::Voters => &self.replays,
+            Q::Report(_) | Q::Search(_) | Q::AccountAt { .. } => &self.queries,
+            Q::Movements { .. } | Q::History { .. } | Q::Refunds(_) => &self.queries,
+        };
+        self.spawn(pool, responder, move |reader, caller| raftbank_query::answer(&query, &view(reader, head)?, caller));
+    }
+
+    /// Proves a balance: at once if the state at that height is in memory, and otherwise after rebuilding it.
+    fn prove(&self, account: String, height: u64, is_salted: bool, responder: Responder<NodeReply>, now: &State) {
+        let (head, parsed) = (now.tip().height, Account::parse(&account));
+        let prove = move |state: &State| raftbank_query::balance_proof(&account, state, is_salted);
+        let immediate = match parsed {
+            Err(error) => Some(Err(error.into())),
+            Ok(_) if height == head => Some(prove(now)),
+            Ok(_) => self.past_state.read(height, &prove),
+        };
+        if let Some(result) = immediate {
+            if let Some(reply) = Response::from(result).last {
+                responder.finish(&reply);
+            }
+            return;
+        }
+        let past_state = Arc::clone(&self.past_state);
+        self.spawn(&self.replays, responder, move |reader, caller| {
+            let build = || raftbank_query::state_at(&view(reader, head)?, height, head, caller);
+            // A height that does not exist is refused, and must not evict the cached state.
+            if height > head { prove(&build()?) } else { past_state.read_or_build(height, build, prove) }
+        });
+    }
+
+    /// Serves a page of the accounts, all of them, or their totals.
+    pub(super) fn list(&self, request: Listing, responder: Responder<NodeReply>, state: &State) {
+        let rows = u32::try_from(state.account_count()).unwrap_or(u32::MAX).clamp(1_024, SNAPSHOT_ROWS_MAX / 4);
+        let Ok(pinned) = Arc::clone(&self.snapshot_rows).try_acquire_many_owned(rows) else {
+            let message = "too many account listings are in progress on this node; retry shortly".to_owned();
+            responder.finish(&failed(FailKind::NotExecuted, "overloaded", message));
+            return;
+        };
+        let is_page = matches!(request, Listing::Page(_) | Listing::Totals { at: None, .. });
+        let (snapshot, order) = (state.account_snapshot(), Arc::clone(&self.name_order));
+        self.spawn(if is_page { &self.pages } else { &self.streams }, responder, move |reader, caller| {
+            let (_pinned, height) = (pinned, snapshot.height);
+            match request {
+                Listing::Page(query) => Ok(listing::page(&snapshot, &order, &query)),
+                Listing::Current => listing::all(&snapshot, caller),
+                Listing::Past { at, is_stream } => {
+                    raftbank_query::accounts_at(&view(reader, height)?, &snapshot, at, is_stream, caller)
+                }
+                Listing::Totals { prefix, at: None } => {
+                    Ok(NodeReply::Totals { height, totals: snapshot.totals(&Prefix::parse(&prefix)?).encode() })
+                }
+                Listing::Totals { prefix, at: Some(at) } => {
+                    raftbank_query::totals_at(&view(reader, height)?, &snapshot, &Prefix::parse(&prefix)?, at, caller)
+                }
+            }
+        });
+    }
+
+    /// Merges the expired holds in the index into the `recent` ones that the node still has in memory.
+    pub(super) fn expired_holds(
+        &self,
+        recent: NodeReply,
+        after: (u64, String),
+        until_ms: u64,
+        responder: Responder<NodeReply>,
+    ) {
+        self.spawn(&self.block_reads, responder, move |reader, _| match recent {
+            NodeReply::Held(recent) => raftbank_query::expired(&reader.index().view(), recent, &after, until_ms),
+            refusal => Ok(refusal),
+        });
+    }
+
+    /// Adds an account's metadata as of the height of its balance, and responds.
+    pub(super) fn complete_account(&self, mut reply: AccountReply, responder: Responder<NodeReply>) {
+        self.spawn(&self.point_reads, responder, move |reader, _| -> Result<_, Error> {
+            let (account, height) = (Account::parse(&reply.balance.account)?, reply.balance.height);
+            let metadata = raftbank_query::account_metadata(&view(reader, height)?, &account, height)?;
+            reply.metadata = metadata.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
+            Ok(NodeReply::Account(reply))
+        });
+    }
+
+    /// Names the causes of refusals: at once if the node remembers all of them, and otherwise from the index.
+    pub(super) fn explain(&self, positions: &[(u64, u32)], responder: Responder<NodeReply>, node: &Node) {
+        if positions.len() > MANY_REQUESTS_MAX {
+            let message = format!("{} positions; at most {MANY_REQUESTS_MAX} at a time", positions.len());
+            responder.finish(&failed(FailKind::Usage, "too_many", message));
+            return;
+        }
+        let known: Vec<_> = positions.iter().map(|position| node.refusal_cause(*position)).collect();
+        let missing: Vec<_> =
+            positions.iter().zip(&known).filter(|(_, cause)| cause.is_none()).map(|(at, _)| *at).collect();
+        if missing.is_empty() {
+            responder.finish(&NodeReply::Explained { causes: known.into_iter().flatten().collect() });
+            return;
+        }
+        let (replays, head) = (Arc::clone(&self.replays.permits), node.state().tip().height);
+        self.spawn(&self.explanations, responder, move |reader, caller| -> Result<_, Error> {
+            let view = view(reader, head)?;
+            let mut derived =
+                raftbank_query::explain(&view, &missing, || replays.try_acquire().ok(), caller)?.into_iter();
+            let causes = known.into_iter().filter_map(|cause| cause.or_else(|| derived.next())).collect();
+            Ok(NodeReply::Explained { causes })
+        });
+    }
+
+    /// Re-executes the chain, which must contain the checkpoint `against`.
+    pub(super) fn verify(&self, against: Option<(u64, [u8; 32])>, responder: Responder<NodeReply>, head: u64) {
+        let against = against.map(|(size, root)| Against { size, root: Hash(root) });
+        self.spawn(&self.verifications, responder, move |reader, caller| {
+            let verified = view(reader, head).and_then(|_| verify_chain(reader, against.as_ref(), caller));
+            verified.unwrap_or_else(|error| Err(error).into())
+        });
+    }
+
+    /// Reports on the data directory, after recording a backup that ends at `backup_height`.
+    pub(super) fn storage(&self, backup_height: Option<u64>, responder: Responder<NodeReply>) {
+        let scrubber = self.scrubber.clone();
+        self.spawn(&self.pages, responder, move |_, _| {
+            if let Some(Err(error)) = backup_height.map(|height| last_backup::write(scrubber.data_dir(), height)) {
+                return Ok(failed(FailKind::Internal, "disk", format!("cannot record the backup: {error}")));
+            }
+            let unreadable = |error: StoreError| failed(FailKind::Internal, "disk", error.to_string());
+            Ok(scrubber.status().map_or_else(unreadable, NodeReply::Storage))
+        });
+    }
+
+    /// Reports the last verification of a backup, after recording a new result.
+    pub(super) fn backup_verification(&self, passed: Option<bool>, responder: Responder<NodeReply>) {
+        let dir = self.scrubber.data_dir().to_owned();
+        self.spawn(&self.pages, responder, move |_, _| {
+            if let Some(Err(error)) = passed.map(|passed| last_backup::write_verification(&dir, Some(passed))) {
+                return Ok(failed(FailKind::Internal, "disk", format!("cannot record the verification: {error}")));
+            }
+            Ok(NodeReply::BackupVerification(last_backup::read_verification(&dir)))
+        });
+    }
+}
+
+fn verify_chain(reader: &SledReader, against: Option<&Against>, client: &impl Sink) -> Result<Response, Error> {
+    let report = verify::books(reader, against, &mut |done, total| {
+        client.send(&NodeReply::Progress { done, total });
+        !client.is_closed()
+    });
+    let report = report.map_err(|error| Error::Storage(Box::new(error)))?.ok_or(Error::Disconnected)?;
+    // The client's checkpoint may be forged, so a mismatch with it is no reason to stop this node.
+    let corruption = report.problem.clone().filter(|_| !report.contradicted);
+    let reply = NodeReply::Verified(VerifiedReply {
+        ok: report.problem.is_none(),
+        height: report.height,
+        head: report.head.0,
+        blocks: report.blocks,
+        transactions: report.transactions,
+        uncommitted: report.uncommitted,
+        problem: report.problem,
+    });
+    Ok(Response { last: Some(reply), report: corruption.map(Report::Damaged) })
+}
