@@ -186,7 +186,7 @@ impl World {
         for request in requests {
             let token = self.next_token;
             self.next_token += 1;
-            self.members[leader].driver.push(NodeEvent::Api { token, request });
+            self.members[leader].driver.push(NodeEvent::Api { token, request: request.into() });
         }
         self.turn(leader)
     }

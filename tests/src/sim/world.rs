@@ -309,7 +309,7 @@ impl World {
                 let token = self.next_token;
                 self.next_token += 1;
                 process.queries.insert(token, (request.clone(), process.node.state().tip().height));
-                process.driver.push(node::Event::Api { token, request });
+                process.driver.push(node::Event::Api { token, request: request.into() });
             }
             Event::Mined { job, nonce, .. } => {
                 self.counts.mined += 1;
@@ -339,7 +339,7 @@ impl World {
                         client.token = Some((copy, node, epoch, token));
                     }
                 }
-                process.driver.push(node::Event::Api { token, request });
+                process.driver.push(node::Event::Api { token, request: request.into() });
             }
             Event::ApiGone { token, .. } => process.driver.push(node::Event::ApiGone { token }),
             Event::Terminate { .. } => {
