@@ -1,4 +1,4 @@
-//! What all requests share: the ways to the bank, the tokens, and what is counted.
+//! The state that all requests share: clients, tokens, limits and metrics.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -19,44 +19,44 @@ use crate::tokens::Tokens;
 use crate::tokens_file::TokensFile;
 use crate::witness::Witnesses;
 
-/// How long the bank may take for an answer. It may say itself that it takes longer.
+/// The default timeout of a call to a node. A node can extend it by reporting progress.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// Pages of accounts that are asked for at a time.
+/// The most pages of accounts that are requested concurrently.
 const PAGES_MAX: usize = 8;
 
-/// The gateway, as its requests see it.
+/// The gateway's shared state.
 #[derive(Debug)]
 pub struct App {
-    /// As it was at the start; what SIGHUP changes is not in it.
+    /// The configuration at startup, without later reloads.
     pub config: Config,
-    /// The way to the leader, or else to any node that answers.
+    /// The client of the leader, or else of any node that responds.
     pub bank: NodeClient,
-    /// Each node on its own, with its socket.
+    /// A client for each node, with its socket.
     pub nodes: Vec<(PathBuf, NodeClient)>,
-    /// Each relay on its own.
+    /// A client for each relay.
     pub relays: Vec<RelayClient>,
-    /// Who may ask.
+    /// The valid tokens.
     pub tokens: watch::Sender<Arc<Tokens>>,
-    /// Where they come from.
+    /// The file that they are loaded from.
     pub tokens_file: TokensFile,
-    /// True once the gateway ends: then streams end, too.
+    /// Becomes true at shutdown, which ends all streams.
     pub stopping: watch::Sender<bool>,
-    /// What is bounded for each token and each address.
+    /// The limits per token and per address.
     pub limits: Limits,
-    /// What Prometheus reads.
+    /// The gateway's own metrics.
     pub metrics: Metrics,
-    /// What happens in the bank.
+    /// The source of event streams.
     pub events: Arc<Feed>,
-    /// What accounts count.
+    /// The cached asset of each account.
     pub assets: KnownAssets,
-    /// Who cosigns checkpoints.
+    /// The witnesses that cosign checkpoints.
     pub witnesses: Witnesses,
     /// Pages of accounts in flight. Further ones wait here, where they cost a node nothing.
     pages: Semaphore,
 }
 
 impl App {
-    /// Nobody is asked yet.
+    /// Creates the state without connecting to any node.
     pub fn new(config: Config, tokens: Tokens) -> Arc<Self> {
         let sockets = config.bank.nodes.clone();
         let bank = NodeClient::of_any(sockets.clone(), TIMEOUT).paced().patient();
@@ -78,7 +78,7 @@ impl App {
         })
     }
 
-    /// Takes over the tokens if their file has changed.
+    /// Reloads the tokens if their file has changed.
     pub fn look_at_tokens(&self) {
         self.tokens_file.refresh(&self.tokens);
     }
@@ -86,9 +86,9 @@ impl App {
     /// One page of the accounts that `rights` may see, with every write acknowledged before the call.
     ///
     /// # Errors
-    /// Nobody answers, or too many pages are being read.
+    /// No node responds, or too many pages are being read.
     pub async fn accounts(&self, query: AccountQuery, rights: &Rights) -> Result<AccountPage, ApiError> {
-        let Ok(_turn) = timeout(self.bank.timeout(), self.pages.acquire()).await else {
+        let Ok(_permit) = timeout(self.bank.timeout(), self.pages.acquire()).await else {
             return Err(ApiError::new(
                 FailKind::NotExecuted,
                 "timeout",

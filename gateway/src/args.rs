@@ -6,7 +6,7 @@ use clap::{Parser, Subcommand};
 
 use crate::rights::Role;
 
-/// Where the configuration is looked for when `--config` is not given.
+/// The default of `--config`.
 pub const CONFIG_PATH: &str = "/etc/raftbank/httpd.toml";
 
 const EXAMPLES: &str = "\
@@ -137,7 +137,7 @@ mod tests {
     use super::Args;
 
     #[test]
-    fn the_command_line_is_consistent() {
+    fn command_line_is_consistent() {
         Args::command().debug_assert();
         let help = Args::command().render_long_help().to_string();
         assert!(help.contains("Examples:") && help.contains("--check-config"), "{help}");

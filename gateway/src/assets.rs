@@ -1,5 +1,5 @@
-//! What accounts count. An amount can only be read with its asset's decimals. An account's asset never changes, so the bank is
-//! asked for it once.
+//! Caches the asset of each account, whose decimals are needed to parse an amount. An account's asset never changes, so
+//! it is fetched only once.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,43 +11,43 @@ use raftbank_client::{ApiError, NodeClient, account, money};
 
 use crate::problem::Problem;
 
-/// Accounts that are remembered. Then they are all forgotten, and asked for again.
+/// The cache is cleared when it reaches this many accounts.
 const ACCOUNTS_MAX: usize = 100_000;
 
-/// What the bank has said so far.
+/// The cache of assets.
 #[derive(Debug)]
 pub struct KnownAssets {
     bank: NodeClient,
-    /// The bank has no assets, and never will.
+    /// Set if the ledger has no assets, which is permanent.
     whole_units: AtomicBool,
     accounts: RwLock<HashMap<Account, Asset>>,
 }
 
-/// The assets of one request's payments: of each payment that of one account at least, unless it has none that exists.
-/// `None`: the bank counts whole units.
+/// The assets of one request's payments: for each payment, that of at least one of its accounts, unless neither exists.
+/// `None` if the ledger has no assets.
 #[derive(Debug)]
 pub struct AssetsOf(Option<HashMap<Account, Asset>>);
 
 impl KnownAssets {
-    /// Nothing is known yet.
+    /// Creates an empty cache.
     pub fn new(bank: NodeClient) -> Self {
         Self { bank, whole_units: AtomicBool::new(false), accounts: RwLock::default() }
     }
 
-    /// What payments between these pairs of accounts count. The bank is asked for all of them at once.
+    /// Returns the assets of payments between these pairs of accounts. All cache misses are fetched in one call.
     ///
     /// # Errors
-    /// Nobody answers.
+    /// No node responds.
     pub async fn of<'a>(&self, pairs: impl IntoIterator<Item = [&'a str; 2]>) -> Result<AssetsOf, ApiError> {
         if self.whole_units.load(Ordering::Relaxed) {
             return Ok(AssetsOf(None));
         }
-        let (mut found, mut unknown) = self.remembered(pairs);
+        let (mut found, mut unknown) = self.cached(pairs);
         for is_second_try in [false, true] {
             if unknown.is_empty() {
                 break;
             }
-            // Only a node that is not behind can say that there is no such account.
+            // Only an up-to-date node can tell that an account does not exist.
             if is_second_try {
                 self.bank.catch_up().await?;
             }
@@ -58,14 +58,14 @@ impl KnownAssets {
                 return Ok(AssetsOf(None));
             }
             found.extend(accounts.into_iter().zip(each).filter_map(|(name, asset)| Some((name.clone(), asset?))));
-            self.remember(&found);
+            self.insert(&found);
             unknown.retain(|pair| !pair.iter().any(|name| found.contains_key(name)));
         }
         Ok(AssetsOf(Some(found)))
     }
 
-    /// The payers that are known, and the pairs whose payer is not. Names that are none are left out.
-    fn remembered<'a>(
+    /// Returns the cached payers, and the pairs whose payer is not cached. Invalid names are skipped.
+    fn cached<'a>(
         &self,
         pairs: impl IntoIterator<Item = [&'a str; 2]>,
     ) -> (HashMap<Account, Asset>, Vec<[Account; 2]>) {
@@ -73,7 +73,7 @@ impl KnownAssets {
         let (mut found, mut unknown) = (HashMap::new(), Vec::new());
         for pair in pairs {
             let [Ok(from), Ok(to)] = pair.map(Account::parse) else { continue };
-            // An amount is in the asset of who pays, whatever else is remembered: a repeat must be the same request.
+            // The payer's asset decides, whatever else is cached: a retry must yield the same request.
             match known.get(&from) {
                 Some(asset) => _ = found.insert(from, *asset),
                 None => unknown.push([from, to]),
@@ -82,7 +82,7 @@ impl KnownAssets {
         (found, unknown)
     }
 
-    fn remember(&self, found: &HashMap<Account, Asset>) {
+    fn insert(&self, found: &HashMap<Account, Asset>) {
         let mut known = self.accounts.write().unwrap_or_else(PoisonError::into_inner);
         if known.len() + found.len() > ACCOUNTS_MAX {
             known.clear();
@@ -92,10 +92,10 @@ impl KnownAssets {
 }
 
 impl AssetsOf {
-    /// Reads an amount that goes from one account to the other.
+    /// Parses the accounts and the amount of a payment.
     ///
     /// # Errors
-    /// Name or amount are none, or the bank has neither account.
+    /// A name or the amount is invalid, or neither account exists.
     pub fn money_between(&self, from: &str, to: &str, amount: &str) -> Result<(Account, Account, Money), Problem> {
         let (from, to) = (account(from)?, account(to)?);
         let Some(assets) = &self.0 else { return Ok((from, to, money::read(amount, Asset::NONE)?)) };

@@ -9,23 +9,23 @@ use serde::{Deserialize, Deserializer};
 
 use crate::witness::Endpoint;
 
-/// Most nodes, and most relays.
+/// The maximum number of nodes, and of relays.
 const SOCKETS_MAX: usize = 16;
 
 /// A valid configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// Where it listens, and for whom.
+    /// The listener, TLS and tokens.
     #[serde(default)]
     pub http: Http,
-    /// Whom it asks.
+    /// The cluster's sockets.
     #[serde(default)]
     pub bank: Bank,
-    /// What people see.
+    /// The web UI.
     #[serde(default)]
     pub page: Page,
-    /// Who cosigns checkpoints.
+    /// The witnesses that cosign checkpoints.
     #[serde(default)]
     pub witness: Witness,
     /// Logging.
@@ -39,7 +39,7 @@ pub struct Config {
 pub struct Http {
     /// An IP address and a port; port 0 takes any free one.
     pub listen: SocketAddr,
-    /// The certificate with those that lead to its authority, in PEM; empty: no TLS, and only this machine is served.
+    /// The certificate chain, in PEM. If empty, TLS is off and only loopback is served.
     pub certificate: PathBuf,
     /// The certificate's private key, in PEM.
     pub key: PathBuf,
@@ -47,7 +47,7 @@ pub struct Http {
     pub behind_proxy: bool,
     /// The file with the tokens, which `raftbank-httpd token` writes.
     pub tokens: PathBuf,
-    /// Most requests a second of one token; 0: as many as it can send.
+    /// The rate limit of each token; 0 for none.
     pub token_requests_per_second: u32,
 }
 
@@ -55,7 +55,7 @@ pub struct Http {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Bank {
-    /// Unix sockets of nodes. The leader is asked, or any that answers.
+    /// Unix sockets of nodes. Requests go to the leader, or else to any node that responds.
     #[serde(deserialize_with = "paths")]
     pub nodes: Vec<PathBuf>,
     /// Unix sockets of relays, for the web UI's topology view and fault controls.
@@ -67,7 +67,7 @@ pub struct Bank {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Page {
-    /// Let people with the role `operate` cut links between nodes. For development clusters only.
+    /// Lets users with the `operate` role cut links between nodes. For development clusters only.
     pub switchboard: bool,
 }
 
@@ -96,7 +96,7 @@ pub struct Witness {
 pub struct Log {
     /// `error`, `warn`, `info`, `debug`, `trace` or `off`.
     pub level: Level,
-    /// Folder of the rolling log files; empty: standard error only.
+    /// The directory of the rolling log files. If empty, only standard error is used.
     pub dir: PathBuf,
 }
 
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn it_serves_this_machine_if_nothing_is_said() {
+    fn listens_on_loopback_by_default() {
         let config = read("", &[]).unwrap();
         assert!(config.http.listen.ip().is_loopback() && config.http.tls().is_none() && !config.page.switchboard);
         let variables = [("RAFTBANK_HTTPD_HTTP__LISTEN", "[::1]:80"), ("RAFTBANK_HTTPD_BANK__NODES", "/a,/b")];
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_named() {
+    fn errors_name_the_file_and_the_key() {
         for (text, word) in [
             ("[http]\nlisten = \"0.0.0.0:80\"", "http.certificate"),
             ("[http]\ncertificate = \"a.pem\"", "must be set together"),
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn the_shipped_file_says_what_holds_without_it() {
+    fn sample_file_equals_the_defaults() {
         assert_eq!(read(include_str!("../../etc/httpd.toml"), &[]), read("", &[]));
     }
 }

@@ -1,4 +1,4 @@
-//! Of several nodes the gateway asks the leader. The others would only pass a payment on to it.
+//! Directs requests to the leader, which saves a follower forwarding them.
 
 use std::future::pending;
 use std::path::{Path, PathBuf};
@@ -9,10 +9,10 @@ use raftbank_client::api::{Interest, NodeRole, WatchEvent};
 use raftbank_client::{ApiError, NodeClient, OTHER_CLUSTER};
 use tokio::time::sleep;
 
-/// Between two tries to watch a node.
-const PAUSE: Duration = Duration::from_millis(500);
+/// The delay between attempts to watch a node.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// Turns `bank` to each of these nodes that begins to lead, for ever. Only speed depends on it.
+/// Points `client` at whichever of these nodes becomes the leader. Never returns. Only latency depends on it.
 pub async fn follow(bank: &NodeClient, sockets: &[PathBuf]) {
     if sockets.len() < 2 {
         return pending().await;
@@ -24,7 +24,7 @@ pub async fn follow(bank: &NodeClient, sockets: &[PathBuf]) {
                 Err(error) => tracing::debug!("cannot watch a node's role: {error}"),
                 Ok(()) => {}
             }
-            sleep(PAUSE).await;
+            sleep(RETRY_DELAY).await;
         }
     });
     join_all(each).await;

@@ -15,7 +15,7 @@
 #![forbid(unsafe_code)]
 // These macros panic on a closed pipe: use `raftbank_service::output`.
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
-// What utoipa makes of its attributes names things in full.
+// The code that utoipa generates uses qualified paths.
 #![allow(unused_qualifications)]
 
 pub mod api;

@@ -1,4 +1,4 @@
-//! What one token and one address can have of the gateway, so that there is something left for the others.
+//! Concurrency and rate limits per token and per address, so that no client starves the others.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -9,73 +9,73 @@ use std::time::{Duration, Instant};
 use axum::body::Bytes;
 use raftbank_client::ledger::Author;
 
-/// Connections in all, and of one address.
+/// The most connections in total, and from one address.
 pub const CONNECTIONS_MAX: usize = 16_384;
 const CONNECTIONS_PER_ADDRESS_MAX: usize = 2_048;
-/// Requests under way of one token, its streams included. A node takes twice as many of one gateway.
-const UNDER_WAY_PER_TOKEN_MAX: usize = 512;
+/// The most requests in flight per token, streams included. A node accepts twice as many from one gateway.
+const IN_FLIGHT_PER_TOKEN_MAX: usize = 512;
 /// Bounded queries in flight per token. They share a node's few query threads.
 const REPORTS_PER_TOKEN_MAX: usize = 8;
 /// Whole statements and exports in flight per token. They last as long as their client reads.
 const DOWNLOADS_PER_TOKEN_MAX: usize = 10;
 /// Those of them that are too long to be sent whole, of all tokens. Each holds a few pages of rows.
 pub const LONG_DOWNLOADS_MAX: usize = 16;
-/// Batches and reads of blocks under way of one token: each can take megabytes.
+/// The most batches and block reads in flight per token. Each can take megabytes.
 const LARGE_PER_TOKEN_MAX: usize = 64;
-/// Wrong secrets that one address can try a second.
+/// The most invalid secrets that one address can try per second.
 const WRONG_PER_SECOND: u32 = 10;
 const SECOND: Duration = Duration::from_secs(1);
 
-/// The bounds, and what is used of them.
+/// The limits and their current usage.
 #[derive(Debug)]
 pub struct Limits {
-    connections: Arc<Places<IpAddr>>,
-    under_way: Arc<Places<Author>>,
-    reports: Arc<Places<Author>>,
-    downloads: Arc<Places<Author>>,
-    long_downloads: Arc<Places<()>>,
-    large: Arc<Places<Author>>,
+    connections: Arc<Permits<IpAddr>>,
+    in_flight: Arc<Permits<Author>>,
+    reports: Arc<Permits<Author>>,
+    downloads: Arc<Permits<Author>>,
+    long_downloads: Arc<Permits<()>>,
+    large: Arc<Permits<Author>>,
     wrong: Rate<IpAddr>,
     requests: Rate<Author>,
 }
 
 impl Limits {
-    /// With so many requests a second of one token; 0: any number.
+    /// Creates the limits with this rate limit per token; 0 for none.
     pub fn new(requests_per_second: u32) -> Self {
         let requests_max = if requests_per_second == 0 { u32::MAX } else { requests_per_second };
         Self {
-            connections: Places::new(CONNECTIONS_PER_ADDRESS_MAX, CONNECTIONS_MAX),
-            under_way: Places::new(UNDER_WAY_PER_TOKEN_MAX, usize::MAX),
-            reports: Places::new(REPORTS_PER_TOKEN_MAX, usize::MAX),
-            downloads: Places::new(DOWNLOADS_PER_TOKEN_MAX, usize::MAX),
-            long_downloads: Places::new(LONG_DOWNLOADS_MAX, LONG_DOWNLOADS_MAX),
-            large: Places::new(LARGE_PER_TOKEN_MAX, usize::MAX),
+            connections: Permits::new(CONNECTIONS_PER_ADDRESS_MAX, CONNECTIONS_MAX),
+            in_flight: Permits::new(IN_FLIGHT_PER_TOKEN_MAX, usize::MAX),
+            reports: Permits::new(REPORTS_PER_TOKEN_MAX, usize::MAX),
+            downloads: Permits::new(DOWNLOADS_PER_TOKEN_MAX, usize::MAX),
+            long_downloads: Permits::new(LONG_DOWNLOADS_MAX, LONG_DOWNLOADS_MAX),
+            large: Permits::new(LARGE_PER_TOKEN_MAX, usize::MAX),
             wrong: Rate::new(WRONG_PER_SECOND),
             requests: Rate::new(requests_max),
         }
     }
 
-    /// A connection of this address, while the place is kept.
+    /// Acquires a permit for a connection from this address.
     pub fn connect(&self, address: IpAddr) -> Option<Place<IpAddr>> {
         self.connections.take(address)
     }
 
-    /// How many connections are open.
+    /// The number of open connections.
     pub fn connections(&self) -> usize {
         self.connections.taken.lock().unwrap_or_else(PoisonError::into_inner).1
     }
 
-    /// A request of this token, while the place is kept.
+    /// Acquires a permit for a request of this token.
     pub fn begin(&self, token: &Author) -> Option<Place<Author>> {
-        self.count(token, 1).then(|| self.under_way.take(token.clone())).flatten()
+        self.count(token, 1).then(|| self.in_flight.take(token.clone())).flatten()
     }
 
-    /// Counts payments of a batch as requests of this token. False: those were too many.
+    /// Counts the payments of a batch as requests of this token. Returns false if that exceeds its rate limit.
     pub fn count(&self, token: &Author, more: u32) -> bool {
         self.requests.max == u32::MAX || self.requests.count(token, more)
     }
 
-    /// A report for this token, while the place is kept.
+    /// Acquires a permit for a report of this token.
     pub fn report(&self, token: &Author) -> Option<Place<Author>> {
         self.reports.take(token.clone())
     }
@@ -90,33 +90,33 @@ impl Limits {
         self.long_downloads.take(())
     }
 
-    /// A batch or a read of blocks of this token, while the place is kept.
+    /// Acquires a permit for a batch or block read of this token.
     pub fn large(&self, token: &Author) -> Option<Place<Author>> {
         self.large.take(token.clone())
     }
 
-    /// Counts a wrong secret. False: that was one too many.
+    /// Counts an invalid secret. Returns false if that exceeds the address's rate limit.
     pub fn wrong_secret(&self, address: IpAddr) -> bool {
         self.wrong.count(&address, 1)
     }
 }
 
-/// Places that are given back when they are dropped.
+/// A semaphore with a limit per key and a total limit.
 #[derive(Debug)]
-struct Places<K> {
+struct Permits<K> {
     each_max: usize,
     all_max: usize,
     taken: Mutex<(HashMap<K, usize>, usize)>,
 }
 
-/// One of them.
+/// A permit, which is released when it is dropped.
 #[derive(Debug)]
 pub struct Place<K: Eq + Hash> {
     key: K,
-    of: Arc<Places<K>>,
+    of: Arc<Permits<K>>,
 }
 
-impl<K: Eq + Hash + Clone> Places<K> {
+impl<K: Eq + Hash + Clone> Permits<K> {
     fn new(each_max: usize, all_max: usize) -> Arc<Self> {
         Arc::new(Self { each_max, all_max, taken: Mutex::default() })
     }
@@ -135,18 +135,19 @@ impl<K: Eq + Hash + Clone> Places<K> {
 }
 
 impl Place<Author> {
-    /// An answer that keeps this place until its last byte is sent: one that nobody reads still takes memory.
-    pub fn until_sent(self, answer: Vec<u8>) -> Bytes {
+    /// Wraps a response so that it holds this permit until its last byte is sent: an unread response still takes
+    /// memory.
+    pub fn until_sent(self, response: Vec<u8>) -> Bytes {
         struct Unsent {
-            answer: Vec<u8>,
+            response: Vec<u8>,
             _place: Place<Author>,
         }
         impl AsRef<[u8]> for Unsent {
             fn as_ref(&self) -> &[u8] {
-                &self.answer
+                &self.response
             }
         }
-        Bytes::from_owner(Unsent { answer, _place: self })
+        Bytes::from_owner(Unsent { response, _place: self })
     }
 }
 
@@ -164,7 +165,7 @@ impl<K: Eq + Hash> Drop for Place<K> {
     }
 }
 
-/// How often something happened within this second.
+/// Counts events per key within the current second.
 #[derive(Debug)]
 struct Rate<K> {
     max: u32,
@@ -176,7 +177,7 @@ impl<K: Eq + Hash + Clone> Rate<K> {
         Self { max, counts: Mutex::new((Instant::now(), HashMap::new())) }
     }
 
-    /// So often more. False: more often than allowed.
+    /// Adds `more` events. Returns false if that exceeds the limit.
     fn count(&self, key: &K, more: u32) -> bool {
         let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
         if counts.0.elapsed() >= SECOND {
@@ -194,29 +195,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_place_is_free_again_when_it_is_dropped() {
-        let places = Places::new(2, 3);
-        let mine = [places.take("a").unwrap(), places.take("a").unwrap()];
-        assert!(places.take("a").is_none());
-        let other = places.take("b").unwrap();
-        assert!(places.take("b").is_none(), "three in all");
+    fn dropped_permit_is_released() {
+        let permits = Permits::new(2, 3);
+        let mine = [permits.take("a").unwrap(), permits.take("a").unwrap()];
+        assert!(permits.take("a").is_none());
+        let other = permits.take("b").unwrap();
+        assert!(permits.take("b").is_none(), "three in total");
         drop(mine);
-        assert!(places.take("b").is_some() && places.take("a").is_some());
+        assert!(permits.take("b").is_some() && permits.take("a").is_some());
         drop(other);
-        assert_eq!(*places.taken.lock().unwrap(), (HashMap::new(), 0));
+        assert_eq!(*permits.taken.lock().unwrap(), (HashMap::new(), 0));
     }
 
     #[test]
-    fn an_answer_keeps_its_place_while_a_part_of_it_is_left() {
-        let (places, token) = (Places::new(1, 1), Author::parse("a").unwrap());
-        let rest = places.take(token.clone()).unwrap().until_sent(vec![1, 2]).split_off(1);
-        assert!(places.take(token.clone()).is_none());
+    fn response_holds_its_permit_until_fully_sent() {
+        let (permits, token) = (Permits::new(1, 1), Author::parse("a").unwrap());
+        let rest = permits.take(token.clone()).unwrap().until_sent(vec![1, 2]).split_off(1);
+        assert!(permits.take(token.clone()).is_none());
         drop(rest);
-        assert!(places.take(token).is_some());
+        assert!(permits.take(token).is_some());
     }
 
     #[test]
-    fn each_address_and_each_token_has_a_rate_of_its_own() {
+    fn rates_are_limited_per_token_and_per_address() {
         let limits = Limits::new(3);
         let [a, b] = ["a", "b"].map(|name| Author::parse(name).unwrap());
         assert_eq!((0..5).filter(|_| limits.begin(&a).is_some()).count(), 3);

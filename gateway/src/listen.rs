@@ -1,4 +1,4 @@
-//! Connections: taken, with or without TLS, as many as there is room for, and none for longer than it is used.
+//! Accepts connections, with or without TLS, within the connection limits and timeouts.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -25,28 +25,28 @@ use tower_service::Service;
 use crate::app::App;
 use crate::caller::Peer;
 
-/// For a TLS handshake.
-const HANDSHAKE: Duration = Duration::from_secs(10);
-/// For the head of a request, from the end of the answer before on: so long a connection may be idle.
-const HEAD: Duration = Duration::from_secs(60);
-/// Longest head of a request, in bytes.
+/// The timeout of a TLS handshake.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time from the end of a response to the next request's headers, and so the idle timeout.
+const HEADER_TIMEOUT: Duration = Duration::from_secs(60);
+/// The maximum size of a request's headers, in bytes.
 const HEAD_BYTES_MAX: usize = 32 << 10;
-/// For the other side to take what it was sent, in milliseconds.
+/// How long sent data may stay unacknowledged, in milliseconds.
 const UNREAD_MS_MAX: u32 = 30_000;
-/// After a connection that could not be taken.
+/// The delay after a failed `accept`.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
-/// What a connection begins with; `None`: no TLS. It can change while the gateway runs.
+/// The TLS configuration of new connections, which a reload can change. `None` without TLS.
 pub type Tls = watch::Receiver<Option<Arc<ServerConfig>>>;
 
-/// Takes connections and serves them. Dropped, it takes no more; those that are open end once `app.stopping` says so and
-/// their request is answered.
+/// Accepts and serves connections until it is dropped. Open connections close once `app.stopping` is set and their
+/// current response is sent.
 pub async fn serve(app: Arc<App>, listener: TcpListener, tls: Tls, router: Router) {
     loop {
         let (stream, peer) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {
-                // Such as no more descriptors: some become free.
+                // For example out of file descriptors, which is temporary.
                 tracing::warn!("cannot accept a connection: {error}");
                 sleep(ACCEPT_PAUSE).await;
                 continue;
@@ -59,12 +59,12 @@ pub async fn serve(app: Arc<App>, listener: TcpListener, tls: Tls, router: Route
         let (router, tls, stopping) = (router.clone(), tls.borrow().clone(), app.stopping.subscribe());
         tokio::spawn(async move {
             let _place = place;
-            begin(stream, peer, tls, router, stopping).await;
+            serve_connection(stream, peer, tls, router, stopping).await;
         });
     }
 }
 
-async fn begin(
+async fn serve_connection(
     mut stream: TcpStream,
     peer: SocketAddr,
     tls: Option<Arc<ServerConfig>>,
@@ -79,15 +79,15 @@ async fn begin(
     // reset tells that it was cut off, so that is the default: it also holds if this process is killed.
     let _ = set_socket_linger(&stream, Some(Duration::ZERO));
     let ended = match tls {
-        None => converse(&mut stream, peer, router, stopping).await,
-        Some(config) => match timeout(HANDSHAKE, TlsAcceptor::from(config).accept(&mut stream)).await {
-            Ok(Ok(stream)) => converse(stream, peer, router, stopping).await,
+        None => serve_http(&mut stream, peer, router, stopping).await,
+        Some(config) => match timeout(HANDSHAKE_TIMEOUT, TlsAcceptor::from(config).accept(&mut stream)).await {
+            Ok(Ok(stream)) => serve_http(stream, peer, router, stopping).await,
             Ok(Err(error)) => {
                 tracing::debug!(%peer, "TLS handshake failed: {error}");
                 Ok(())
             }
             Err(_) => {
-                tracing::debug!(%peer, "TLS handshake timed out after {HANDSHAKE:?}");
+                tracing::debug!(%peer, "TLS handshake timed out after {HANDSHAKE_TIMEOUT:?}");
                 Ok(())
             }
         },
@@ -101,28 +101,28 @@ async fn begin(
     }
 }
 
-/// One request after the other.
-async fn converse(
+/// Serves the requests of one connection, in sequence.
+async fn serve_http(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     peer: SocketAddr,
     router: Router,
     mut stopping: watch::Receiver<bool>,
 ) -> hyper::Result<()> {
-    let answer = service_fn(move |request: Request<Incoming>| {
+    let service = service_fn(move |request: Request<Incoming>| {
         let (mut router, mut request) = (router.clone(), request.map(Body::new));
         request.extensions_mut().insert(Peer(peer.ip()));
         async move { Ok::<Response<Body>, Infallible>(router.call(request).await.unwrap_or_else(|never| match never {})) }
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(HEAD)
+        .header_read_timeout(HEADER_TIMEOUT)
         .max_buf_size(HEAD_BYTES_MAX)
-        .serve_connection(TokioIo::new(stream), answer);
+        .serve_connection(TokioIo::new(stream), service);
     let mut connection = pin!(connection);
-    let told = async { _ = stopping.wait_for(|stopping| *stopping).await };
+    let shutdown = async { _ = stopping.wait_for(|stopping| *stopping).await };
     tokio::select! {
         ended = &mut connection => ended,
-        () = told => {
+        () = shutdown => {
             connection.as_mut().graceful_shutdown();
             connection.await
         }

@@ -25,11 +25,11 @@ const OUTCOMES: [&str; 10] =
 /// The gateway's counters, gauges and histograms.
 #[derive(Debug)]
 pub struct Metrics {
-    /// Those of the witnesses.
+    /// The metrics of witness submissions.
     pub witnesses: WitnessMetrics,
     registry: Registry,
-    times: Family<RequestLabels, Histogram, fn() -> Histogram>,
-    answers: Family<Outcome, Counter>,
+    latencies: Family<RequestLabels, Histogram, fn() -> Histogram>,
+    responses: Family<Outcome, Counter>,
     batched: Family<Outcome, Counter>,
     connections: Gauge,
     streams: Gauge,
@@ -57,17 +57,17 @@ impl Metrics {
     pub fn new() -> Self {
         let mut registry = Registry::default();
         let buckets: fn() -> Histogram = || Histogram::new(BUCKETS);
-        let times = Family::new_with_constructor(buckets);
-        let (answers, batched) = (Family::<Outcome, Counter>::default(), Family::<Outcome, Counter>::default());
+        let latencies = Family::new_with_constructor(buckets);
+        let (responses, batched) = (Family::<Outcome, Counter>::default(), Family::<Outcome, Counter>::default());
         // Export zeros from the start: `rate()` misses the first increment of a new series.
         for outcome in OUTCOMES {
-            drop(answers.get_or_create(&[("outcome", outcome)]));
+            drop(responses.get_or_create(&[("outcome", outcome)]));
             drop(batched.get_or_create(&[("outcome", outcome)]));
         }
         let (connections, streams, certificate) = (Gauge::default(), Gauge::default(), Gauge::default());
         let about = "HTTP request latency";
-        registry.register_with_unit("raftbank_http_request_duration", about, Unit::Seconds, times.clone());
-        registry.register("raftbank_http_answers", "HTTP responses by outcome", answers.clone());
+        registry.register_with_unit("raftbank_http_request_duration", about, Unit::Seconds, latencies.clone());
+        registry.register("raftbank_http_answers", "HTTP responses by outcome", responses.clone());
         registry.register("raftbank_http_batch_transfers", "Batched transfers by outcome", batched.clone());
         registry.register("raftbank_http_connections", "Open client connections", connections.clone());
         registry.register("raftbank_http_event_streams", "Open /v1/events streams", streams.clone());
@@ -82,14 +82,14 @@ impl Metrics {
         started.set(SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_secs().cast_signed()));
         registry.register("process_start_time_seconds", "Start of the gateway in Unix time", started);
         let witnesses = WitnessMetrics::new(&mut registry);
-        Self { witnesses, registry, times, answers, batched, connections, streams, certificate, tokens_file_ok }
+        Self { witnesses, registry, latencies, responses, batched, connections, streams, certificate, tokens_file_ok }
     }
 
     /// Records one response. `verb` is the operation id of its route, if it has one.
     pub fn response(&self, verb: Option<Arc<str>>, status: u16, latency: Duration) {
         let outcome = outcome(status);
-        self.answers.get_or_create(&[("outcome", outcome)]).inc();
-        self.times.get_or_create(&RequestLabels { verb, outcome }).observe(latency.as_secs_f64());
+        self.responses.get_or_create(&[("outcome", outcome)]).inc();
+        self.latencies.get_or_create(&RequestLabels { verb, outcome }).observe(latency.as_secs_f64());
     }
 
     /// Sets the gauges that are sampled at scrape time.
@@ -115,7 +115,7 @@ impl Metrics {
         }
     }
 
-    /// The certificate in use expires at this Unix time; `None`: no TLS.
+    /// Records the Unix time at which the certificate in use expires; `None` without TLS.
     pub fn certificate(&self, expiry: Option<Duration>) {
         self.certificate.set(expiry.map_or(0, |expiry| expiry.as_secs().cast_signed()));
     }
@@ -148,7 +148,7 @@ mod tests {
     use super::{OUTCOMES, outcome};
 
     #[test]
-    fn every_status_is_an_outcome_that_is_counted_from_the_start() {
+    fn every_status_maps_to_a_preregistered_outcome() {
         for status in 100..600 {
             assert!(OUTCOMES.contains(&outcome(status)), "{status}");
         }

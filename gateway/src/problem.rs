@@ -1,4 +1,4 @@
-//! How programs are told that something is wrong: `application/problem+json` (RFC 9457) with `bankctl`'s codes.
+//! Error responses: `application/problem+json` (RFC 9457) with `bankctl`'s codes.
 
 use axum::http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{HeaderValue, StatusCode};
@@ -40,7 +40,7 @@ pub struct Problem {
     /// Zero-based index of the step at fault in a transaction.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub step: Option<usize>,
-    /// True if a dry run got this answer: nothing was recorded.
+    /// True if this is the response to a dry run: nothing was recorded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dry_run: Option<bool>,
     /// The account at fault.
@@ -57,7 +57,7 @@ const ID_CHARS_MAX: usize = 100;
 pub const PROBLEM_JSON: &str = "application/problem+json";
 
 impl Problem {
-    /// A problem.
+    /// Creates a problem, shortening an overlong `detail`.
     pub fn new(status: StatusCode, code: &str, detail: impl Into<String>) -> Self {
         let title = status.canonical_reason().unwrap_or_default();
         let (code, detail) = (code.to_owned(), shortened(detail.into(), DETAIL_CHARS_MAX));
@@ -77,18 +77,18 @@ impl Problem {
         }
     }
 
-    /// The request makes no sense.
+    /// A 400 for an invalid request.
     pub fn usage(code: &str, detail: impl Into<String>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, code, detail)
     }
 
-    /// About the write with this id.
+    /// Adds the id of the write.
     #[must_use]
     pub fn of(self, id: &str) -> Self {
         Self { id: Some(shortened(id.to_owned(), ID_CHARS_MAX)), ..self }
     }
 
-    /// About this leg and this account.
+    /// Adds the leg or step and the account at fault.
     #[must_use]
     pub fn blaming(self, culprit: &Culprit) -> Self {
         let account = culprit.account.as_ref().map(ToString::to_string).or(self.account);
@@ -97,13 +97,13 @@ impl Problem {
         Self { detail, leg: culprit.leg, step: culprit.step, account, ..self }
     }
 
-    /// About this one of several linked transfers.
+    /// Adds the leg of a linked transfer.
     #[must_use]
     pub fn in_leg(self, leg: usize) -> Self {
         self.blaming(&Culprit { leg: Some(leg), account: None, step: None })
     }
 
-    /// About this step of a transaction.
+    /// Adds the step of a transaction.
     #[must_use]
     pub fn in_step(self, step: usize) -> Self {
         self.blaming(&Culprit { leg: None, account: None, step: Some(step) })
@@ -116,7 +116,8 @@ impl Problem {
         Self { detail: plain.unwrap_or(self.detail), step: None, ..self }
     }
 
-    /// The answer to a dry run. It has a position, which marks an outcome as final, only if the id is recorded already.
+    /// Marks it as the response to a dry run. It keeps its position, which marks an outcome as final, only if the id is
+    /// already recorded.
     #[must_use]
     pub fn of_dry_run(self) -> Self {
         let is_recorded = self.duplicate == Some(true);
@@ -124,14 +125,14 @@ impl Problem {
         Self { height, index, dry_run: Some(true), ..self }
     }
 
-    /// The bank's refusal of a write, as the chain has it.
+    /// A refusal that is recorded in the chain.
     pub fn refused(code: &str, message: &str, written: &Written) -> Self {
         let Written { height, index, duplicate, .. } = *written;
         let (height, index, duplicate) = (Some(height), Some(index), Some(duplicate));
         Self { height, index, duplicate, ..Self::new(of_refusal(code), code, message) }
     }
 
-    /// The outcome of a write, unless it was done.
+    /// Checks that a write committed.
     ///
     /// # Errors
     /// The refusal.
@@ -142,7 +143,7 @@ impl Problem {
         }
     }
 
-    /// A lookup that finds nothing is no refusal of the bank: nothing of it stands in the chain.
+    /// Turns a failed lookup into a 404. It is no refusal, because nothing was recorded.
     #[must_use]
     pub fn of_lookup(self) -> Self {
         if self.status == 422 && (self.code.starts_with("unknown_") || self.code == "not_reversible") {
@@ -170,7 +171,7 @@ impl From<ApiError> for Problem {
     fn from(ApiError { kind, code, message }: ApiError) -> Self {
         let status = match kind {
             FailKind::Usage => StatusCode::BAD_REQUEST,
-            // The gateway's own rights at the node: no program can do anything about them.
+            // This is about the gateway's permissions at the node, which no client can change.
             FailKind::Refused if code == "not_permitted" => {
                 tracing::error!(
                     "the node rejected the gateway: {message}. Add the gateway's user to node.gateways \
@@ -220,7 +221,7 @@ mod tests {
     use super::Problem;
 
     #[test]
-    fn each_kind_of_failure_has_its_status() {
+    fn failure_kinds_map_to_statuses() {
         for (kind, code, status, lookup) in [
             (FailKind::Usage, "bad_range", 400, 400),
             (FailKind::Refused, "insufficient_funds", 422, 422),

@@ -1,6 +1,5 @@
-//! The program: what each flag does, and the gateway's life from start to end.
+//! Runs the command line: a subcommand, a configuration check, or the server from startup to shutdown.
 
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,23 +19,22 @@ use crate::leader;
 use crate::listen::{self, Tls};
 use crate::router::router;
 use crate::tls::Identity;
-use crate::tokens::Tokens;
-use crate::tokens::commands::{self, Issued};
+use crate::tokens::{self, Tokens};
 use crate::witness::{self, Setup};
 
 /// Name and version.
 pub const SOFTWARE: &str = concat!("raftbank-httpd/", env!("CARGO_PKG_VERSION"));
-/// Signals that wait.
+/// The capacity of the signal queue.
 const SIGNALS_MAX: usize = 16;
-/// How often the file of the tokens is looked at while nobody asks: the streams of a revoked token end within that time.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// For the answers under way when the gateway stops.
+/// How often the tokens file is polled. The streams of a revoked token end within this time.
+const TOKENS_POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How long a shutdown waits for responses in flight.
 const STOP_GRACE: Duration = Duration::from_secs(6);
 
-/// Does what the command line asks for and returns the exit code. What ends a running gateway is logged.
+/// Runs the command line and returns the exit code. A failure of the running server is logged.
 ///
 /// # Errors
-/// What ends it before there is a log.
+/// A failure before logging is set up.
 pub fn run(args: &Args) -> Result<u8, Failure> {
     let config = Config::load(&args.config)?;
     if let Some(Command::Token(command)) = &args.command {
@@ -44,7 +42,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
             let why = "--check-config changes nothing, so it cannot be combined with token add, renew or revoke";
             return Err(Failure::Usage(why.to_owned()));
         }
-        return token(&config.http.tokens, command);
+        return tokens::cli::run(&config.http.tokens, command);
     }
     if let Some(Command::SubmissionKey) = &args.command {
         if args.check_config {
@@ -60,7 +58,7 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     if args.check_config {
         dates?;
         tokens.check(&config.http.tokens)?;
-        output::text(report(&config, &tokens, witnesses.as_ref()))?;
+        output::text(summary(&config, &tokens, witnesses.as_ref()))?;
         return Ok(0);
     }
     let logging = log::init("raftbank-httpd", &[], config.log.level, &config.log.dir)?;
@@ -77,9 +75,9 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
     }
     let (tls, tls_now) = watch::channel(None);
     let gateway = Gateway { path: args.config.clone(), app: App::new(config, tokens), tls, logging: logging.clone() };
-    gateway.present(identity);
+    gateway.set_identity(identity);
     gateway.app.witnesses.configure(witnesses);
-    Ok(match runtime.block_on(gateway.live(tls_now)) {
+    Ok(match runtime.block_on(gateway.serve(tls_now)) {
         Ok(()) => logging.end(0, "stopped on request"),
         Err(failure) => logging.end(failure.exit_code(), &failure.to_string()),
     })
@@ -95,58 +93,8 @@ fn submission_key(config: &config::Witness) -> Result<u8, Failure> {
     Ok(0)
 }
 
-fn token(path: &Path, command: &TokenCommand) -> Result<u8, Failure> {
-    match command {
-        TokenCommand::Add(args) => {
-            let issued = commands::add(path, args.clone())?;
-            output::note(format_args!(
-                "Created token {}. The secret is shown only once; store it like a password.",
-                args.name
-            ));
-            announce(&issued, args.expires.as_deref())?;
-        }
-        TokenCommand::Renew { name, end_old: true, .. } => {
-            commands::end_old(path, name)?;
-            output::note(format_args!("Revoked the old secret of token {name}."));
-        }
-        TokenCommand::Renew { name, expires, .. } => {
-            let issued = commands::renew(path, name, expires.as_deref())?;
-            output::note(format_args!(
-                "Renewed token {name}. The old secret stays valid until: token renew {name} --end-old"
-            ));
-            announce(&issued, expires.as_deref())?;
-        }
-        TokenCommand::List => {
-            let (table, tokens) = commands::list(path)?;
-            output::text(table)?;
-            tokens.check(path)?;
-        }
-        TokenCommand::Revoke { name } => {
-            let warnings = commands::revoke(path, name)?;
-            output::note(format_args!("Revoked token {name}."));
-            warn(&warnings);
-        }
-    }
-    Ok(0)
-}
-
-/// Prints a secret, and on standard error when it expires. `asked` is the argument of `--expires`.
-fn announce(Issued { secret, expires, warnings }: &Issued, asked: Option<&str>) -> Result<(), Failure> {
-    if let Some(expires) = expires {
-        let minutes = asked.and_then(|text| text.strip_suffix('m')?.parse::<u64>().ok());
-        let hint = minutes.map(|count| format!(" {count}m means minutes; for months, write {count}months."));
-        output::note(format_args!("It expires at {expires}.{}", hint.unwrap_or_default()));
-    }
-    warn(warnings);
-    output::line(secret)
-}
-
-fn warn(warnings: &[String]) {
-    warnings.iter().for_each(|warning| output::note(format_args!("warning: {warning}")));
-}
-
-/// What the configuration says, a line each.
-fn report(config: &Config, tokens: &Tokens, witnesses: Option<&Setup>) -> String {
+/// Summarizes the configuration, one setting per line.
+fn summary(config: &Config, tokens: &Tokens, witnesses: Option<&Setup>) -> String {
     let list = |paths: &[std::path::PathBuf]| {
         paths.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(", ")
     };
@@ -173,11 +121,11 @@ struct Gateway {
 }
 
 impl Gateway {
-    /// From the first connection to the last.
-    async fn live(&self, tls: Tls) -> Result<(), Failure> {
+    /// Serves until a signal asks for shutdown.
+    async fn serve(&self, tls: Tls) -> Result<(), Failure> {
         let (signal_sender, mut signals) = mpsc::channel(SIGNALS_MAX);
         signals::watch(move |signal| {
-            // Nobody listens: the gateway is ending already.
+            // This fails only during shutdown.
             let _ = signal_sender.blocking_send(signal);
         })?;
         let listen = self.app.config.http.listen;
@@ -190,14 +138,14 @@ impl Gateway {
         tokio::select! {
             () = self.until_stopped(&mut signals) => {}
             () = listen::serve(Arc::clone(&self.app), listener, tls, router(&self.app)) => {}
-            () = self.look_at_tokens() => {}
+            () = self.poll_tokens() => {}
             () = self.app.events.follow() => {}
             () = self.app.witnesses.submit(&self.app.bank, &self.app.metrics.witnesses) => {}
             () = leader::follow(&self.app.bank, &self.app.config.bank.nodes) => {}
         }
         notify::stopping();
         self.app.stopping.send_replace(true);
-        // The connections are those who listen.
+        // Each open connection holds a receiver.
         let _ = timeout(STOP_GRACE, self.app.stopping.closed()).await;
         Ok(())
     }
@@ -212,7 +160,7 @@ impl Gateway {
         }
     }
 
-    /// Takes over tokens, certificate, `[witness]` and `[log]`. If one of them is wrong, nothing changes.
+    /// Reloads the tokens, the certificate, `[witness]` and `[log]`. If any of them is invalid, nothing changes.
     fn reload(&self) -> Result<(), Failure> {
         let config = Config::load(&self.path)?;
         Tokens::load(&self.app.config.http.tokens)?;
@@ -224,22 +172,22 @@ impl Gateway {
         let witnesses = Setup::load(&config.witness)?;
         self.logging.reload(config.log.level, &config.log.dir)?;
         self.app.tokens_file.read(&self.app.tokens);
-        self.present(identity);
+        self.set_identity(identity);
         self.app.witnesses.configure(witnesses);
         Ok(())
     }
 
     /// Uses this certificate for new connections; `None`: no TLS.
-    fn present(&self, identity: Option<Identity>) {
+    fn set_identity(&self, identity: Option<Identity>) {
         self.app.metrics.certificate(identity.as_ref().and_then(Identity::expiry));
         self.tls.send_replace(identity.map(|identity| identity.config));
     }
 
-    /// Looks at the tokens now and then, and feeds the supervisor's watchdog.
-    async fn look_at_tokens(&self) {
-        let (mut turn, mut watchdog) = (interval(LOOK_EVERY), Watchdog::from_env());
+    /// Polls the tokens file, and feeds the supervisor's watchdog.
+    async fn poll_tokens(&self) {
+        let (mut ticks, mut watchdog) = (interval(TOKENS_POLL_INTERVAL), Watchdog::from_env());
         loop {
-            turn.tick().await;
+            ticks.tick().await;
             watchdog.feed();
             if self.app.tokens_file.has_failed() {
                 self.app.tokens_file.read(&self.app.tokens);

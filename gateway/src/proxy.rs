@@ -1,4 +1,4 @@
-//! What changes behind a reverse proxy: every request comes from loopback, and TLS ends before the gateway.
+//! Detects a reverse proxy, behind which every request comes from loopback and TLS ends before the gateway.
 //!
 //! Any client can forge the headers that are read here. So they never grant access; they only withdraw the trust in loopback
 //! or decide on the attributes of the client's own cookie.

@@ -1,7 +1,7 @@
 //! Authorization: pure, and decided in one place.
 //!
-//! This file says what a token may read. `operation` and `transaction` say what it may write, and `redaction` what is
-//! removed from the answers to a `spend` token.
+//! This file decides what a token may read, `operation` and `transaction` what it may write, and `redaction` what is
+//! removed from the responses to a `spend` token.
 
 mod denied;
 mod limit;
@@ -23,7 +23,7 @@ pub use self::role::Role;
 pub use self::scope::Scope;
 pub use self::transaction::Refunded;
 
-/// What a token allows.
+/// The permissions of a token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rights {
     /// Its roles.
@@ -38,7 +38,7 @@ impl Rights {
     /// Checks that no part cancels another. The arguments are what the user calls the three fields.
     ///
     /// # Errors
-    /// Which part, and why.
+    /// A message that names the conflicting field.
     pub fn validate(&self, [roles, accounts, up_to]: [&str; 3]) -> Result<(), String> {
         if self.has(Role::Spend) && self.has(Role::Pay) {
             return Err(format!("{roles}: pay would lift the restrictions of spend; choose one of them"));
@@ -59,20 +59,20 @@ impl Rights {
         self.roles.contains(&role)
     }
 
-    /// It has this role.
+    /// Checks that it has this role.
     ///
     /// # Errors
-    /// It does not.
+    /// The role is missing.
     pub fn need(&self, role: Role) -> Result<(), Denied> {
         if self.has(role) { Ok(()) } else { Err(Denied::Role(role)) }
     }
 
-    /// It may read `/metrics` and nothing else.
+    /// Whether it may read `/metrics` and nothing else.
     pub fn is_metrics_only(&self) -> bool {
         !self.roles.is_empty() && self.roles.iter().all(|role| *role == Role::Metrics)
     }
 
-    /// It may read this account.
+    /// Whether it may read this account.
     pub fn sees(&self, account: &Account) -> bool {
         self.sees_name(account.as_str())
     }
@@ -89,23 +89,23 @@ impl Rights {
             || request.attestation().is_some_and(|attestation| self.sees_prefix(&attestation.prefix))
     }
 
-    /// It may read all accounts, and so whatever is in the chain.
+    /// Whether it may read all accounts, and so the whole chain.
     pub fn sees_all(&self) -> bool {
         self.has(Role::Audit) || self.accounts.is_empty()
     }
 
-    /// It may read every account with this prefix, and so their totals and attestations.
+    /// Whether it may read every account with this prefix, and so their totals and attestations.
     pub fn sees_prefix(&self, prefix: &Prefix) -> bool {
         self.sees_all() || self.covers_prefix(prefix)
     }
 
-    /// It sees only its own steps of a request, and neither metadata nor author of control requests. Other restricted
-    /// tokens see the whole of any request that touches their accounts.
+    /// Whether it sees only its own steps of a request, and neither metadata nor author of control requests. Other
+    /// restricted tokens see the whole of any request that touches their accounts.
     pub fn is_confined(&self) -> bool {
         self.has(Role::Spend) && !self.sees_all()
     }
 
-    /// It may get the receipt of a request that it can read. `is_own`: the token wrote the request.
+    /// Checks that it may get the receipt of a request that it can read. `is_own`: the token wrote the request.
     ///
     /// # Errors
     /// It is confined, and the receipt would show what is redacted elsewhere, or let it guess the block's other requests.
@@ -128,7 +128,7 @@ impl Rights {
         }
     }
 
-    /// What the names of all its accounts start with.
+    /// The common prefix of all its accounts' names.
     pub fn common_prefix(&self) -> &str {
         let names = self.accounts.iter().map(|Scope(name)| name.trim_end_matches('*'));
         let shared = |one: &str, other: &str| one.bytes().zip(other.bytes()).take_while(|(a, b)| a == b).count();
@@ -136,7 +136,7 @@ impl Rights {
         names.reduce(|one, other| &one[..shared(one, other)]).unwrap_or_default()
     }
 
-    /// Its account restriction excludes nothing.
+    /// Whether its account restriction excludes nothing.
     pub fn covers_all(&self) -> bool {
         self.accounts.is_empty() || self.accounts.iter().any(|scope| scope.0 == "*")
     }

@@ -1,4 +1,4 @@
-//! The top of the gateway: mounts the API, the web UI and the monitoring endpoints, and wraps them in middleware.
+//! Mounts the API, the web UI and the monitoring endpoints, and wraps them in middleware.
 
 use std::sync::Arc;
 

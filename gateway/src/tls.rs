@@ -1,4 +1,4 @@
-//! The gateway's certificate and private key: loading them, and saying why they cannot be used.
+//! Loads and validates the gateway's certificate and private key.
 
 use std::path::Path;
 use std::sync::Arc;

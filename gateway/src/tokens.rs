@@ -1,9 +1,10 @@
 //! API tokens. Only the SHA-256 of each secret is stored, so reading the tokens file grants no access.
 //!
-//! - [`commands`]: `raftbank-httpd token`.
+//! - [`cli`], [`commands`]: `raftbank-httpd token`.
 //! - `storage`: the file on disk. `document`: its text, entry by entry. `entry`: the format of one token.
 //! - `secret`: generating and hashing secrets. `expiry`: when they stop working.
 
+pub mod cli;
 pub mod commands;
 mod document;
 mod entry;
@@ -26,7 +27,7 @@ pub use self::expiry::Expiry;
 use self::secret::Scheme;
 use crate::rights::{Denied, Rights, Role};
 
-/// Problems that one message lists.
+/// The most problems that one message lists.
 const PROBLEMS_MAX: usize = 20;
 
 /// A token, without its secret.
@@ -46,7 +47,7 @@ pub struct Token {
     pub ids: Option<RequestId>,
     /// When a `spend` token was created, in Unix milliseconds.
     created_ms: Option<u64>,
-    /// What it allows.
+    /// Its permissions.
     pub rights: Rights,
 }
 
@@ -62,12 +63,12 @@ impl Token {
         self.rights.has(Role::Spend)
     }
 
-    /// Whether its time is up.
+    /// Whether it has expired.
     pub fn has_expired(&self) -> bool {
         self.expires.is_some_and(Expiry::has_passed)
     }
 
-    /// Returns once its time is up.
+    /// Returns once it has expired.
     pub async fn expiry(&self) {
         let Some(expires) = self.expires else { return std::future::pending().await };
         while let Some(remaining) = expires.remaining() {
@@ -77,13 +78,13 @@ impl Token {
     }
 }
 
-/// The tokens that work.
+/// The valid tokens.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tokens {
     by_sha256: BTreeMap<Hash, Arc<Token>>,
     /// Reserved prefixes of request ids.
     prefixes: Vec<RequestId>,
-    /// What is wrong with the entries that were left out.
+    /// The errors of the entries that were left out.
     problems: Vec<String>,
 }
 
@@ -146,15 +147,15 @@ impl Tokens {
         Scheme::ALL.into_iter().find_map(with).cloned()
     }
 
-    /// This token still stands, with the same rights.
+    /// Whether this token is still valid, with the same rights.
     pub fn have(&self, token: &Token) -> bool {
         !token.has_expired() && self.by_sha256.get(&token.sha256).is_some_and(|now| **now == *token)
     }
 
-    /// The token may use this id now.
+    /// Checks that the token may use this id now.
     ///
     /// # Errors
-    /// It is kept for another one, the token is limited to others, or it does not stand any more.
+    /// The id is reserved for another token or lacks this one's prefix, or the token is no longer valid.
     pub fn check_id(&self, token: &Token, id: &RequestId) -> Result<(), Denied> {
         if !self.have(token) {
             return Err(Denied::Revoked);
@@ -171,7 +172,7 @@ impl Tokens {
         }
     }
 
-    /// How many secrets there are.
+    /// The number of secrets.
     pub fn count(&self) -> usize {
         self.by_sha256.len()
     }

@@ -30,7 +30,7 @@ struct LastRead {
 type Version = (u64, u64, i64, i64);
 
 impl TokensFile {
-    /// Reads nothing yet.
+    /// Creates it without reading the file.
     pub fn new(path: PathBuf) -> Self {
         Self { path, last: Mutex::default() }
     }

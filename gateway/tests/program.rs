@@ -1,4 +1,4 @@
-//! The program as an operator meets it, without a bank.
+//! The command line of `raftbank-httpd`, without a cluster.
 #![allow(clippy::unwrap_used)]
 
 use std::fs;
@@ -17,7 +17,7 @@ fn run(dir: &Path, http: &str, arguments: &str) -> (i32, String, String) {
 }
 
 #[test]
-fn a_secret_is_printed_once_and_kept_nowhere() {
+fn secret_is_printed_once_and_not_stored() {
     let dir = tempfile::tempdir().unwrap();
     let token = |arguments: &str| run(dir.path(), "", &format!("token {arguments}"));
     let (code, secret, _) = token("add shop --role pay --ids shop:");
@@ -32,7 +32,7 @@ fn a_secret_is_printed_once_and_kept_nowhere() {
 }
 
 #[test]
-fn a_wrong_configuration_is_refused_with_its_reason() {
+fn invalid_configuration_is_refused_with_its_reason() {
     let dir = tempfile::tempdir().unwrap();
     assert_eq!(run(dir.path(), "", "--check-config").0, 0);
     for (http, reason) in [
@@ -46,7 +46,7 @@ fn a_wrong_configuration_is_refused_with_its_reason() {
 }
 
 #[test]
-fn an_unknown_key_fails_list_and_check_config_with_its_line() {
+fn unknown_key_fails_list_and_check_config_with_its_line() {
     let dir = tempfile::tempdir().unwrap();
     let run = |arguments: &str| run(dir.path(), "", arguments);
     assert_eq!([run("token add till --role pay --account b").0, run("token add other --role read").0], [0, 0]);
@@ -62,7 +62,7 @@ fn an_unknown_key_fails_list_and_check_config_with_its_line() {
 }
 
 #[test]
-fn an_option_that_would_be_ignored_is_refused_before_anything_is_written() {
+fn option_that_would_be_ignored_is_refused_before_anything_is_written() {
     let dir = tempfile::tempdir().unwrap();
     for (arguments, reason) in [
         ("--check-config token add x --role pay", "--check-config"),

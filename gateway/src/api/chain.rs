@@ -23,13 +23,13 @@ use crate::app::App;
 use crate::caller::Caller;
 use crate::problem::Problem;
 
-/// Blocks of a page: if nobody says so, and at most.
+/// The default and the maximum number of blocks in a page.
 const BLOCKS: usize = 20;
 const BLOCKS_MAX: usize = 100;
-/// A page ends with the block that brings it to so many requests.
-const REQUESTS_ENOUGH: usize = 10_000;
+/// A page ends with the block that brings it to this many requests.
+const PAGE_REQUESTS: usize = 10_000;
 
-/// All of this file.
+/// The routes of blocks, requests, assets and status.
 pub fn routes() -> OpenApiRouter<Arc<App>> {
     OpenApiRouter::new()
         .routes(routes!(blocks))
@@ -39,7 +39,7 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(status))
 }
 
-/// Which blocks.
+/// The parameters of a page of blocks.
 #[derive(Clone, Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -81,7 +81,7 @@ async fn blocks(caller: Caller, Checked(Query(query)): Checked<Query<Blocks>>) -
     while let Some(block) = blocks.next().await? {
         requests += block.entries.len();
         page.blocks.push(BlockBody::from(&block));
-        if requests >= REQUESTS_ENOUGH {
+        if requests >= PAGE_REQUESTS {
             break;
         }
     }
@@ -104,7 +104,8 @@ async fn block(caller: Caller, _: NoQuery, Checked(Path(height)): Checked<Path<u
     Ok(json(&BlockBody::from(&block.map_err(|error| Problem::from(error).of_lookup())?), Some(place)))
 }
 
-/// The node's height. If that is less than `wanted`, so is the bank's: a node that is behind does not say where the chain ends.
+/// Returns the node's height, after catching up if it is below `wanted`: a lagging node cannot tell where the chain
+/// ends.
 pub(super) async fn reach(bank: &NodeClient, wanted: u64) -> Result<u64, Problem> {
     if bank.status().await?.height < wanted {
         bank.catch_up().await?;

@@ -1,4 +1,4 @@
-//! What `/openapi.json` says beyond what utoipa derives from the handlers and their types.
+//! The parts of `/openapi.json` that utoipa does not derive from the handlers and their types.
 
 use raftbank_client::bodies::{BalanceThenBody, OriginalBody, WrittenBody};
 use raftbank_client::ledger::{MEMO_BYTES_MAX, Refusal, Verb};

@@ -53,7 +53,7 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
 #[derive(Clone, Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-struct From {
+struct Subscription {
     /// Height of the first block to stream, at most the ledger's height plus 1. Default: new events only.
     from: Option<u64>,
     /// Stream only the events that concern this account.
@@ -65,7 +65,7 @@ struct From {
 /// Server-sent events. Each event's data is a JSON object, and its id is a cursor: send the last one as `Last-Event-ID`
 /// to resume without gaps or duplicates. A cursor that is not in this ledger fails with 400 `unknown_cursor`. The
 /// stream ends when the gateway loses the quorum; reconnect, to another gateway if there is one.
-#[utoipa::path(get, path = "/v1/events", tag = "chain", params(From,
+#[utoipa::path(get, path = "/v1/events", tag = "chain", params(Subscription,
         ("last-event-id" = Option<String>, Header, description = "Id of the last event received. Overrides `from`."),
         ("event-stream-version" = Option<u8>, Header, minimum = 1, maximum = 2,
             description = "With 2, ids include the block hash, the stream starts with a `ready` event, and an \
@@ -75,7 +75,7 @@ struct From {
 async fn events(
     State(app): State<Arc<App>>,
     caller: Result<Caller, Problem>,
-    query: Result<Checked<Query<From>>, Problem>,
+    query: Result<Checked<Query<Subscription>>, Problem>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
     let version = Version::of(&headers);
@@ -85,7 +85,7 @@ async fn events(
         }
         caller => caller?,
     };
-    let (version, Checked(Query(From { from, account: name }))) = (version?, query?);
+    let (version, Checked(Query(Subscription { from, account: name }))) = (version?, query?);
     let account = name.as_deref().map(account).transpose()?;
     account.iter().try_for_each(|account| caller.see(account))?;
     let last = headers.get("last-event-id").map(|id| id.to_str().unwrap_or("?").parse::<Cursor>()).transpose()?;
@@ -98,7 +98,7 @@ async fn events(
         }
         start => start?,
     };
-    let greeting = Bytes::from(version.greeting(&start, is_from_now));
+    let preamble = Bytes::from(version.preamble(&start, is_from_now));
     let subscriber = Subscriber {
         head: app.events.listen(),
         tokens: app.tokens.subscribe(),
@@ -112,15 +112,15 @@ async fn events(
         account,
         version,
     };
-    let greeting = futures_util::stream::once(async { Ok::<_, Infallible>(greeting) });
+    let preamble = futures_util::stream::once(async { Ok::<_, Infallible>(preamble) });
     let events = unfold(Some(subscriber), |subscriber| async {
         let mut subscriber = subscriber?;
         Some(match subscriber.next_chunk().await? {
             Ok(part) => (Ok(part), Some(subscriber)),
-            Err(problem) => (Ok(subscriber.version.farewell(&problem).into()), None),
+            Err(problem) => (Ok(subscriber.version.closing_event(&problem).into()), None),
         })
     });
-    Ok(stream(Body::from_stream(futures_util::StreamExt::chain(greeting, events))))
+    Ok(stream(Body::from_stream(futures_util::StreamExt::chain(preamble, events))))
 }
 
 fn is_temporary(problem: &Problem) -> bool {
@@ -154,7 +154,7 @@ impl Version {
 
     /// Gives the client a cursor, in case the connection breaks before the first event. Some libraries take an id only
     /// from an event with data.
-    fn greeting(self, start: &Start, is_from_now: bool) -> String {
+    fn preamble(self, start: &Start, is_from_now: bool) -> String {
         let id = match (self, start.after) {
             (Self::Two, Some(after)) => format!("id: {after}\n"),
             (Self::One, Some(after)) if is_from_now => format!("id: {}\n", after.place),
@@ -166,8 +166,8 @@ impl Version {
         }
     }
 
-    /// Says why the stream ends.
-    fn farewell(self, problem: &Problem) -> String {
+    /// Formats the reason why the stream ends.
+    fn closing_event(self, problem: &Problem) -> String {
         let problem = serde_json::to_string(problem).unwrap_or_default();
         match self {
             Self::One => format!(": {problem}\n\n"),
@@ -177,7 +177,7 @@ impl Version {
 
     /// A stream that ends at once. An `EventSource` reconnects after that, and gives up for good after any other status.
     fn retry(self, problem: &Problem) -> Response {
-        stream(format!("retry: {RETRY_MS}\n{}", self.farewell(problem)).into())
+        stream(format!("retry: {RETRY_MS}\n{}", self.closing_event(problem)).into())
     }
 }
 
@@ -200,7 +200,8 @@ struct Subscriber {
 }
 
 impl Subscriber {
-    /// What is sent next, or why the stream ends. `None`: the token was revoked or has expired, or the gateway is stopping.
+    /// Returns the next chunk, or the reason why the stream ends. `None` if the token was revoked or has expired, or
+    /// the gateway is stopping.
     async fn next_chunk(&mut self) -> Option<Result<Bytes, Problem>> {
         let Self { feed, caller, account, version, next, last_block, failing_since, head, outage, tokens, stopping } =
             self;

@@ -1,4 +1,4 @@
-//! Payments in two steps: the money is held first, and moved or freed later.
+//! Holds: funds are reserved first, and captured or released later.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ use crate::app::App;
 use crate::caller::Caller;
 use crate::problem::Problem;
 
-/// All of this file.
+/// The routes of holds.
 pub fn routes() -> OpenApiRouter<Arc<App>> {
     OpenApiRouter::new().routes(routes!(hold, list)).routes(routes!(post)).routes(routes!(void))
 }
@@ -76,7 +76,7 @@ pub struct Posting {
     pub metadata: NewMetadata,
 }
 
-/// Which holds.
+/// The parameters of a page of holds.
 #[derive(Clone, Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -127,21 +127,21 @@ async fn list(caller: Caller, Checked(Query(query)): Checked<Query<Holds>>) -> R
     let after = match query.after.as_deref().map(|text| (text, text.split_once('-'))) {
         None => None,
         Some((text, parts)) => {
-            let place = parts.and_then(|(ms, id)| Some((ms.parse().ok()?, RequestId::parse(id).ok()?.to_string())));
+            let cursor = parts.and_then(|(ms, id)| Some((ms.parse().ok()?, RequestId::parse(id).ok()?.to_string())));
             let wrong =
                 || Problem::usage("bad_cursor", format!("invalid cursor {text:?}; use `next` from the previous page"));
-            Some(place.ok_or_else(wrong)?)
+            Some(cursor.ok_or_else(wrong)?)
         }
     };
-    let held = open_holds(&caller, of.as_ref(), after).await?;
-    let next = held.next.as_ref().map(|(ms, id)| format!("{ms}-{id}"));
-    Ok(Json(HoldsPage { page: HoldsBody::new(&held, of.as_ref()), next }))
+    let page = open_holds(&caller, of.as_ref(), after).await?;
+    let next = page.next.as_ref().map(|(ms, id)| format!("{ms}-{id}"));
+    Ok(Json(HoldsPage { page: HoldsBody::new(&page, of.as_ref()), next }))
 }
 
-/// The open holds that the caller may see, behind the place where the page before ended.
+/// One page of the open holds that the caller may see, after a cursor.
 ///
 /// # Errors
-/// There is no such account, or nobody answers.
+/// The account does not exist, or no node responds.
 pub async fn open_holds(
     caller: &Caller,
     of: Option<&Account>,
@@ -150,16 +150,16 @@ pub async fn open_holds(
     let (bank, rights) = (caller.bank(), &caller.token.rights);
     bank.catch_up().await?;
     loop {
-        let held = bank.held(of.map(ToString::to_string), after).await;
-        let mut held = held.map_err(|error| Problem::from(error).of_lookup())?;
-        held.rows.retain(|(_, pending)| rights.sees(&pending.from) || rights.sees(&pending.to));
-        if !held.rows.is_empty() || held.next.is_none() {
-            // The last one that the caller may see: what lies behind it is nobody else's business.
-            let last = held.rows.last().filter(|_| held.next.is_some());
-            held.next = last.map(|(id, pending)| (pending.expires_ms, id.to_string()));
-            return Ok(held);
+        let page = bank.held(of.map(ToString::to_string), after).await;
+        let mut page = page.map_err(|error| Problem::from(error).of_lookup())?;
+        page.rows.retain(|(_, pending)| rights.sees(&pending.from) || rights.sees(&pending.to));
+        if !page.rows.is_empty() || page.next.is_none() {
+            // The cursor names the last visible hold, because the node's cursor could name a foreign one.
+            let last = page.rows.last().filter(|_| page.next.is_some());
+            page.next = last.map(|(id, pending)| (pending.expires_ms, id.to_string()));
+            return Ok(page);
         }
-        after = held.next;
+        after = page.next;
     }
 }
 

@@ -1,4 +1,4 @@
-//! What programs send: each part is checked where it arrives, and what cannot be is a problem that says so.
+//! Extractors that validate the parts of a request, and reject invalid ones with a problem.
 
 use std::fmt;
 use std::time::Duration;
@@ -19,18 +19,18 @@ use utoipa::ToSchema;
 
 use crate::problem::Problem;
 
-/// Longest body of a route without a [`BodyLimit`], in bytes: linked transfers with long memos.
+/// The maximum body size of a route without a [`BodyLimit`], in bytes. It fits a linked transfer with long memos.
 const BODY_BYTES_MAX: usize = 256 << 10;
-/// For a whole body.
+/// The timeout for reading a body.
 const BODY_TIME_MAX: Duration = Duration::from_secs(30);
-/// The header that has the id of a write.
+/// The header with the idempotency key.
 pub const KEY: &str = "idempotency-key";
 
-/// A request extension: the longest body, in bytes.
+/// A request extension that overrides the maximum body size, in bytes.
 #[derive(Clone, Copy, Debug)]
 pub struct BodyLimit(pub usize);
 
-/// A body that has come in time.
+/// A body that was received within the size limit and the timeout.
 pub struct Whole(pub Bytes);
 
 impl<S: Send + Sync> FromRequest<S> for Whole {
@@ -84,7 +84,7 @@ pub struct MetadataOnly {
     pub metadata: NewMetadata,
 }
 
-/// An extractor of axum whose complaints become problems.
+/// Wraps an axum extractor, and converts its rejections to problems.
 pub struct Checked<E>(pub E);
 
 impl<S: Send + Sync, E: FromRequestParts<S, Rejection: fmt::Display>> FromRequestParts<S> for Checked<E> {
@@ -109,7 +109,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Segment {
     }
 }
 
-/// The id of a write.
+/// The idempotency key of a write.
 pub struct Key(pub RequestId);
 
 impl<S: Send + Sync> FromRequestParts<S> for Key {
@@ -140,7 +140,7 @@ fn unquoted(value: &str) -> Result<RequestId, Problem> {
 /// Reads a value date.
 ///
 /// # Errors
-/// It is none.
+/// `bad_date`.
 pub fn day(text: Option<&str>) -> Result<Option<Day>, Problem> {
     text.map(when::day).transpose().map_err(|why| Problem::usage("bad_date", why))
 }
@@ -167,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_amount_is_never_rounded() {
+    fn amount_is_never_rounded() {
         let read =
             |text: &str| serde_json::from_str::<Amount>(text).map(|amount| amount.0).map_err(|error| error.to_string());
         assert_eq!(read("\"12.50\""), Ok("12.50".to_owned()));

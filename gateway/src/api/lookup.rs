@@ -14,13 +14,13 @@ use crate::rights::{Denied, Hold};
 /// A request that the caller may see, without the author and metadata that it may not.
 ///
 /// # Errors
-/// There is none, or the caller has no access to it.
+/// It does not exist, or the caller has no access to it.
 pub async fn found(caller: &Caller, id: &RequestId) -> Result<Found, Problem> {
     let denied = || Denied::Id(format!("request {id} involves only accounts that your token has no access to")).into();
     visible(caller, id).await?.ok_or_else(denied)
 }
 
-/// The same with what came of it later, for which the chain may have to be read.
+/// As [`found`], with its hold and refunds.
 ///
 /// # Errors
 /// As [`found`].
@@ -55,7 +55,7 @@ pub async fn has_access(caller: &Caller, id: &RequestId, found: &Found) -> Resul
 /// The hold that the caller wants to post or void, in any status.
 ///
 /// # Errors
-/// There is none, or the caller has no access to it.
+/// It does not exist, or the caller has no access to it.
 pub async fn hold(caller: &Caller, id: &RequestId) -> Result<Hold, Problem> {
     let rights = &caller.token.rights;
     match any_hold(caller, id).await? {
@@ -107,7 +107,7 @@ async fn any_hold(caller: &Caller, id: &RequestId) -> Result<Option<Pending>, Pr
     let look = async || Ok::<_, Problem>(bank.held_by_id(vec![id.to_string()]).await?.rows.pop());
     let mut found = look().await?;
     if found.is_none() {
-        // Only a node that is not behind can say that there is none.
+        // Only an up-to-date node can tell that a hold does not exist.
         bank.catch_up().await?;
         found = look().await?;
     }

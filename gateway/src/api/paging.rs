@@ -2,16 +2,16 @@
 
 use crate::problem::Problem;
 
-/// How many rows a page has.
+/// Returns the requested page size, or the default.
 ///
 /// # Errors
-/// None, or too many.
-pub fn limit(asked: Option<usize>, usual: usize, most: usize) -> Result<usize, Problem> {
-    let limit = asked.unwrap_or(usual);
-    if (1..=most).contains(&limit) {
+/// It is 0 or above `max`.
+pub fn limit(requested: Option<usize>, default: usize, max: usize) -> Result<usize, Problem> {
+    let limit = requested.unwrap_or(default);
+    if (1..=max).contains(&limit) {
         return Ok(limit);
     }
-    Err(Problem::usage("bad_limit", format!("limit must be between 1 and {most}, but is {limit}")))
+    Err(Problem::usage("bad_limit", format!("limit must be between 1 and {max}, but is {limit}")))
 }
 
 #[cfg(test)]
@@ -20,7 +20,7 @@ mod tests {
     use super::limit;
 
     #[test]
-    fn a_page_has_rows_and_not_too_many() {
+    fn page_size_is_between_one_and_the_maximum() {
         assert_eq!((limit(None, 10, 20).unwrap(), limit(Some(20), 10, 20).unwrap()), (10, 20));
         assert!(limit(Some(0), 10, 20).is_err() && limit(Some(21), 10, 20).is_err());
     }

@@ -1,4 +1,4 @@
-//! What can be verified offline: receipts, balance proofs, checkpoints, consistency proofs and the keys.
+//! Everything that can be verified offline: receipts, balance proofs, checkpoints, consistency proofs and keys.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use crate::app::App;
 use crate::caller::Caller;
 use crate::problem::Problem;
 
-/// All of this file.
+/// The routes of proofs.
 pub fn routes() -> OpenApiRouter<Arc<App>> {
     OpenApiRouter::new()
         .routes(routes!(proof))
@@ -33,7 +33,7 @@ pub fn routes() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(keys))
 }
 
-/// Which checkpoint a proof leads to.
+/// Selects the checkpoint that a proof leads to.
 #[derive(Clone, Copy, Debug, IntoParams)]
 #[into_params(parameter_in = Query)]
 struct Anchor {
@@ -51,7 +51,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Anchor {
     }
 }
 
-/// Which balance to prove.
+/// The parameters of a balance proof.
 #[derive(Clone, Copy, Debug, IntoParams)]
 #[into_params(parameter_in = Query)]
 struct ProofAt {
@@ -152,7 +152,7 @@ async fn checkpoint(
     Ok(Json(CheckpointBody { stale: (!is_current).then_some(true), ..CheckpointBody::from(&checkpoint) }))
 }
 
-/// Between which checkpoints.
+/// The parameters of a consistency proof.
 #[derive(Clone, Copy, Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]

@@ -17,7 +17,7 @@ const MEANINGFUL: &str = "\
     reverses simulate since stale step steps test timeout timeoutms to transfers until validate validateonly valuedate \
     witnessed";
 
-/// The query string says nothing that the route would have to honour.
+/// Rejects a query string with any meaningful parameter.
 pub struct NoQuery;
 
 impl<S: Send + Sync> FromRequestParts<S> for NoQuery {
@@ -33,7 +33,7 @@ impl<S: Send + Sync> FromRequestParts<S> for NoQuery {
 pub enum Mode {
     /// Execute and record it.
     Commit,
-    /// Only say what it would do.
+    /// Only report its outcome.
     DryRun,
 }
 
@@ -108,7 +108,7 @@ mod tests {
     use super::meaningful;
 
     #[test]
-    fn a_field_or_option_is_recognised_in_any_spelling() {
+    fn field_or_option_is_recognised_in_any_spelling() {
         for query in
             ["amount=1", "x=1&Amount", "dry-run", "dryRun=0", "%61mount=1", "amount[]=1", "x=%ff;at=1", "?to=b"]
         {

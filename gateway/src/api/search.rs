@@ -114,7 +114,7 @@ async fn search(
 /// One page of the matches that the caller may see, with every write acknowledged before the call.
 ///
 /// # Errors
-/// The caller may not see the account, has too many reports in flight, or nobody answers.
+/// The caller may not see the account or has too many reports in flight, or no node responds.
 pub async fn find(caller: &Caller, mut query: SearchQuery) -> Result<SearchPage, Problem> {
     let (bank, rights) = (caller.bank(), &caller.token.rights);
     if let Some(name) = &query.account {
@@ -129,19 +129,19 @@ pub async fn find(caller: &Caller, mut query: SearchQuery) -> Result<SearchPage,
     let wanted = query.limit.max(1) as usize;
     // With the caller's own limit, the cursor would point at a foreign match, and so confirm a guess about its text.
     let limit = if query.account.is_some() && !rights.is_confined() { query.limit } else { SEARCH_ROWS_MAX };
-    let (mut asked, mut pages_left) = (SearchQuery { limit, ..query.clone() }, 1);
+    let (mut node_query, mut pages_left) = (SearchQuery { limit, ..query.clone() }, 1);
     if rights.is_confined() {
         // The node's cursor also shows where its work ran out, so it gets none of the criteria that could be guesses.
         let text = if query.account.is_some() { "" } else { rights.common_prefix() }.to_owned();
-        asked = SearchQuery { text, amount: None, author: None, metadata: Vec::new(), ..asked };
+        node_query = SearchQuery { text, amount: None, author: None, metadata: Vec::new(), ..node_query };
         pages_left = CONFINED_PAGES;
     }
     let mut rows = Vec::new();
     let mut end = loop {
-        let mut page = bank.search(asked.clone()).await?;
+        let mut page = bank.search(node_query.clone()).await?;
         page.rows.retain_mut(|row| redact_and_match(row, &query, rights));
         rows.append(&mut page.rows);
-        (asked.before, pages_left) = (page.end.next, pages_left - 1);
+        (node_query.before, pages_left) = (page.end.next, pages_left - 1);
         if page.end.next.is_none() || rows.len() >= wanted || pages_left == 0 {
             break page.end;
         }
@@ -182,7 +182,7 @@ impl Criteria {
             metadata: self.meta.into_iter().flatten().map(pair).collect::<Result<_, _>>()?,
             from: span.from,
             to: span.to,
-            before: after.map(|place| (place.height, place.index)),
+            before: after.map(|cursor| (cursor.height, cursor.index)),
             limit: u32::try_from(limit(self.limit, ROWS, SEARCH_ROWS_MAX as usize)?).unwrap_or(SEARCH_ROWS_MAX),
         })
     }

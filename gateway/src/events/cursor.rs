@@ -113,7 +113,7 @@ mod tests {
     use super::Cursor;
 
     #[test]
-    fn both_forms_round_trip_and_a_damaged_hash_is_refused() {
+    fn both_forms_round_trip_and_malformed_hash_is_refused() {
         let hashed = format!("12-3-{}", "ab".repeat(32));
         for text in ["12-3", &hashed] {
             assert_eq!(text.parse::<Cursor>().unwrap().to_string(), text);

@@ -1,8 +1,8 @@
-//! Where events come from. All nodes are watched, so one that is cut off or hangs holds up nothing. A block is read when a
-//! listener needs it, and kept a while for the others. A linearizable read every second shows that the nodes are current; when it
-//! fails, the streams end.
+//! The source of events. All nodes are watched, so one that is partitioned or hangs delays nothing. A block is read
+//! when a subscriber needs it, and cached for the others. A linearizable read every second confirms that the nodes are
+//! current; when it fails, the streams end.
 //!
-//! The feed has connections of its own: no payment waits behind a block that is read.
+//! The feed has its own connections, so no payment waits behind a block read.
 
 use std::collections::{HashMap, VecDeque};
 use std::path::PathBuf;
@@ -18,23 +18,23 @@ use tokio::time::{Instant, sleep};
 
 use super::block::{Events, READ_AHEAD};
 
-/// Memory for the events that are kept.
-const KEPT_BYTES_MAX: usize = 32 << 20;
-/// A block counts as new until so many have followed it.
+/// The size of the cache.
+const CACHE_BYTES_MAX: usize = 32 << 20;
+/// A block counts as new until this many have followed it.
 const NEW_BLOCKS: u64 = 64;
-/// For an answer of a node. Then the next one is asked.
+/// The timeout of a read, after which the next node is tried.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// Between two tries to watch a node.
-const PAUSE: Duration = Duration::from_millis(100);
-/// Between two reads of the quorum's height.
-const PROBE_EVERY: Duration = Duration::from_secs(1);
+/// The delay between attempts to watch a node.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
+/// The interval between reads of the quorum's height.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What happens in the bank. It is followed as long as somebody listens.
+/// Follows the chain as long as there are subscribers.
 #[derive(Debug)]
 pub struct Feed {
     nodes: Vec<NodeClient>,
-    /// Which of them blocks are read from: the first that had the newest one.
-    asked: AtomicUsize,
+    /// The node that blocks are read from: the first that had the newest one.
+    preferred: AtomicUsize,
     /// The height of each node; 0 while it is not watched.
     heights: Vec<AtomicU64>,
     /// The greatest of them.
@@ -46,36 +46,36 @@ pub struct Feed {
     /// Why the streams that are open at that moment must end.
     outage: watch::Sender<&'static str>,
     wanted: Notify,
-    kept: Mutex<Kept>,
-    /// One new block is read at a time, and one old one: whoever reads the past does not delay the present.
+    cache: Mutex<Cache>,
+    /// One new and one old block are read at a time, so that replaying history does not delay live streams.
     reading_new: tokio::sync::Mutex<()>,
     reading_old: tokio::sync::Mutex<()>,
 }
 
 impl Feed {
-    /// Of the nodes at these sockets. Nobody listens yet.
+    /// Creates an idle feed for the nodes at these sockets.
     pub fn new(bank: &NodeClient, sockets: &[PathBuf]) -> Arc<Self> {
         Arc::new(Self {
             nodes: sockets.iter().map(|socket| bank.sibling(socket, TIMEOUT)).collect(),
-            asked: AtomicUsize::new(0),
+            preferred: AtomicUsize::new(0),
             heights: sockets.iter().map(|_| AtomicU64::new(0)).collect(),
             head: watch::Sender::new(0),
             seen: AtomicU64::new(0),
             quorum: NodeClient::of_any(sockets.to_vec(), TIMEOUT).paced().patient(),
             outage: watch::Sender::new(""),
             wanted: Notify::new(),
-            kept: Mutex::default(),
+            cache: Mutex::default(),
             reading_new: tokio::sync::Mutex::default(),
             reading_old: tokio::sync::Mutex::default(),
         })
     }
 
-    /// How many listen.
+    /// The number of subscribers.
     pub fn listeners(&self) -> usize {
         self.head.receiver_count()
     }
 
-    /// Follows the bank for ever.
+    /// Watches the nodes whenever there are subscribers. Never returns.
     pub async fn follow(&self) {
         let follow_node = async |at| {
             loop {
@@ -83,7 +83,7 @@ impl Feed {
                     tracing::debug!("cannot watch a node for new blocks: {error}");
                 }
                 self.lost(at);
-                sleep(PAUSE).await;
+                sleep(RETRY_DELAY).await;
             }
         };
         loop {
@@ -98,7 +98,7 @@ impl Feed {
         }
     }
 
-    /// The height of the last block that some node has, as it changes.
+    /// Subscribes to the greatest height of any node.
     pub(crate) fn listen(&self) -> watch::Receiver<u64> {
         let head = self.head.subscribe();
         self.wanted.notify_one();
@@ -110,39 +110,39 @@ impl Feed {
         self.outage.subscribe()
     }
 
-    /// What happened in the block at this height. After an error the next node is asked.
+    /// Returns the events of the block at this height. After an error, the next call tries the next node.
     pub(crate) async fn block(&self, height: u64) -> Result<Arc<Events>, ApiError> {
-        if let Some(events) = self.kept().get(height) {
+        if let Some(events) = self.cache().get(height) {
             return Ok(events);
         }
         let is_new = self.head.borrow().saturating_sub(height) < NEW_BLOCKS;
-        let _turn = if is_new { &self.reading_new } else { &self.reading_old }.lock().await;
-        // Who had the turn before may have read it.
-        if let Some(events) = self.kept().get(height) {
+        let _guard = if is_new { &self.reading_new } else { &self.reading_old }.lock().await;
+        // The previous holder of the lock may have read it.
+        if let Some(events) = self.cache().get(height) {
             return Ok(events);
         }
-        let before_ms = height.checked_sub(1).and_then(|before| self.kept().get(before)).map(|before| before.time_ms);
-        let at = self.asked.load(Ordering::Relaxed);
+        let before_ms = height.checked_sub(1).and_then(|before| self.cache().get(before)).map(|before| before.time_ms);
+        let at = self.preferred.load(Ordering::Relaxed);
         let events = Events::read(&self.nodes[at], height, before_ms).await;
-        let events = events.inspect_err(|_| self.asked.store((at + 1) % self.nodes.len(), Ordering::Relaxed))?;
+        let events = events.inspect_err(|_| self.preferred.store((at + 1) % self.nodes.len(), Ordering::Relaxed))?;
         let last_old = self.head.borrow().saturating_sub(NEW_BLOCKS);
-        if height < last_old && events.count() < READ_AHEAD / 4 && self.kept().get(height + 1).is_none() {
-            // After an error, the listener reads these blocks one by one and meets it there.
+        if height < last_old && events.count() < READ_AHEAD / 4 && self.cache().get(height + 1).is_none() {
+            // After an error, the subscriber reads these blocks one by one and gets the error then.
             for later in events.read_ahead(&self.nodes[at], last_old).await.unwrap_or_default() {
-                self.kept().keep(later);
+                self.cache().insert(later);
             }
         }
-        Ok(self.kept().keep(events))
+        Ok(self.cache().insert(events))
     }
 
     async fn watch(&self, at: usize) -> Result<(), ApiError> {
-        // A connection for the watch alone: events that wait in it must not stand before the answer below.
+        // A dedicated connection, so that unread events cannot block the response below.
         let mut events = self.nodes[at].sibling(self.nodes[at].socket().await, TIMEOUT).watch(Interest::Blocks).await?;
-        // The first event shows that the watch has begun. It tells of new blocks only.
+        // The first event confirms that the watch has begun. Only later blocks are announced.
         events.next().await?;
         let height = self.nodes[at].status().await?.height;
-        // The node may have been restored from a backup while nobody watched.
-        *self.kept() = Kept::default();
+        // The node may have been restored from a backup while it was not watched.
+        *self.cache() = Cache::default();
         self.reached(at, height);
         while let Some(event) = events.next().await? {
             if let WatchEvent::Block { height, .. } = event {
@@ -152,30 +152,30 @@ impl Feed {
         Ok(())
     }
 
-    /// This node has the chain up to this height.
+    /// Records a node's height.
     fn reached(&self, at: usize, height: u64) {
         self.heights[at].store(height, Ordering::Relaxed);
         self.seen.fetch_max(height, Ordering::Relaxed);
         if height > *self.head.borrow() {
-            self.asked.store(at, Ordering::Relaxed);
+            self.preferred.store(at, Ordering::Relaxed);
             self.head.send_replace(height);
         }
     }
 
-    /// This node is not watched any more. It may come back with a shorter chain, or another one.
+    /// Records that a node is no longer watched. It may return with a shorter or a different chain.
     fn lost(&self, at: usize) {
         if self.heights[at].swap(0, Ordering::Relaxed) > 0 {
-            *self.kept() = Kept::default();
+            *self.cache() = Cache::default();
             let head = self.heights.iter().map(|height| height.load(Ordering::Relaxed)).max();
             self.head.send_replace(head.unwrap_or(0));
         }
     }
 
-    /// Reports an outage whenever the nodes have not kept up with a quorum for a whole timeout, or the chain has shrunk.
+    /// Reports an outage whenever the nodes have not cache up with a quorum for a whole timeout, or the chain has shrunk.
     async fn probe(&self) {
         let (mut current_at, mut last_head, mut last_quorum) = (Instant::now(), 0, 0);
         loop {
-            sleep(PROBE_EVERY).await;
+            sleep(PROBE_INTERVAL).await;
             let (head, seen) = (*self.head.borrow(), self.seen.load(Ordering::Relaxed));
             if let Ok(quorum) = self.quorum.newest_height().await {
                 if quorum < seen {
@@ -196,29 +196,29 @@ impl Feed {
         }
     }
 
-    fn kept(&self) -> MutexGuard<'_, Kept> {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+    fn cache(&self) -> MutexGuard<'_, Cache> {
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// The blocks that were read last.
+/// The most recently read blocks.
 #[derive(Debug, Default)]
-struct Kept {
+struct Cache {
     blocks: HashMap<u64, Arc<Events>>,
     /// Height and bytes of each, in the order in which they were read.
     order: VecDeque<(u64, usize)>,
     bytes: usize,
 }
 
-impl Kept {
+impl Cache {
     fn get(&self, height: u64) -> Option<Arc<Events>> {
         self.blocks.get(&height).cloned()
     }
 
-    fn keep(&mut self, events: Events) -> Arc<Events> {
+    fn insert(&mut self, events: Events) -> Arc<Events> {
         let (height, bytes) = (events.height, events.bytes());
         self.bytes += bytes;
-        while self.bytes > KEPT_BYTES_MAX
+        while self.bytes > CACHE_BYTES_MAX
             && let Some((height, bytes)) = self.order.pop_front()
         {
             self.blocks.remove(&height);
@@ -231,17 +231,17 @@ impl Kept {
 
 #[cfg(test)]
 mod tests {
-    use super::{Events, KEPT_BYTES_MAX, Kept};
+    use super::{CACHE_BYTES_MAX, Cache, Events};
 
     #[test]
-    fn what_is_kept_is_bounded_in_bytes_and_the_last_block_is_always_there() {
-        let mut kept = Kept::default();
-        let heights = |kept: &Kept| Vec::from_iter((0..10).filter(|height| kept.get(*height).is_some()));
+    fn cache_is_bounded_in_bytes_and_keeps_the_last_block() {
+        let mut cache = Cache::default();
+        let heights = |cache: &Cache| Vec::from_iter((0..10).filter(|height| cache.get(*height).is_some()));
         for height in [5, 6, 7, 8, 0] {
-            kept.keep(Events::of_bytes(height, KEPT_BYTES_MAX / 4));
+            cache.insert(Events::of_bytes(height, CACHE_BYTES_MAX / 4));
         }
-        assert_eq!(heights(&kept), [0, 7, 8]);
-        kept.keep(Events::of_bytes(9, KEPT_BYTES_MAX));
-        assert_eq!(heights(&kept), [9]);
+        assert_eq!(heights(&cache), [0, 7, 8]);
+        cache.insert(Events::of_bytes(9, CACHE_BYTES_MAX));
+        assert_eq!(heights(&cache), [9]);
     }
 }

@@ -5,19 +5,19 @@ use thiserror::Error;
 
 use super::Role;
 
-/// Why something is not allowed. Each message is a whole sentence.
+/// The reason for a denial. Each message is a whole sentence.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Denied {
     /// The role is missing.
     #[error("this request requires the {0} role, which your token does not have")]
     Role(Role),
-    /// The account is somebody else's business.
+    /// The account is outside the token's scopes.
     #[error("your token has no access to account {0}")]
     Account(Account),
-    /// Some names with this prefix are somebody else's business.
+    /// Some names with this prefix are outside the token's scopes.
     #[error("totals require a token that covers all of {0}*")]
     Prefix(Prefix),
-    /// The same, of an account that the request does not name.
+    /// An account that the request does not name is outside the token's scopes.
     #[error("this request would move money in an account that your token has no access to")]
     Foreign,
     /// Too much for one payment.
@@ -44,19 +44,19 @@ pub enum Denied {
         "a balance proof at height {0} is not fully blinded, so it could reveal accounts that your token has no access to"
     )]
     Unblinded(u64),
-    /// An id that is meant for somebody else.
+    /// The id is not available to this token.
     #[error("{0}")]
     Id(String),
-    /// The token was taken back while the request was under way.
+    /// The token was revoked while the request was in flight.
     #[error("your token expired, or was revoked or changed, while the request was in flight; nothing was executed")]
     Revoked,
-    /// Nobody may do that here.
+    /// No token may submit this verb.
     #[error("`{0}` is not available over HTTP")]
     Never(&'static str),
 }
 
 impl Denied {
-    /// For programs.
+    /// The error code.
     pub fn code(&self) -> &'static str {
         match self {
             Self::Role(_) | Self::Spend(_) | Self::Unblinded(_) | Self::Never(_) => "not_permitted",

@@ -1,7 +1,7 @@
 //! Authorizes single writes.
 //!
-//! What counts is whose money a request moves in the end. So a post, a void and a refund are judged by the payment that
-//! they are about, and a linked transfer by all of its legs together.
+//! Only whose money moves matters. So a post, a void and a refund are judged by the payment that they refer to, and a
+//! linked transfer by all of its legs together.
 
 use raftbank_client::ledger::{Account, Amount, Day, Money, Movement, Operation, Pending, Prefix, movements};
 
@@ -17,51 +17,51 @@ pub struct Hold {
 }
 
 impl Rights {
-    /// It may move money out of some account.
+    /// Whether it may move money out of some account.
     pub fn may_pay(&self) -> bool {
         [Role::Spend, Role::Pay, Role::Cash].into_iter().any(|role| self.has(role))
     }
 
-    /// It may pay from this account, to another one or out of the ledger.
+    /// Whether it may pay from this account, to another one or out of the ledger.
     pub fn pays_from(&self, account: &Account) -> bool {
         if account.is_world() { self.has(Role::Cash) } else { self.may_pay() && self.covers(account) }
     }
 
-    /// It may open its accounts, without an overdraft.
+    /// Whether it may open its accounts, without an overdraft.
     pub fn may_open(&self) -> bool {
         [Role::Pay, Role::Cash, Role::Operate].into_iter().any(|role| self.has(role))
     }
 
-    /// It may choose value dates.
+    /// Whether it may choose value dates.
     pub fn may_date(&self) -> bool {
         !self.has(Role::Spend)
     }
 
-    /// It may freeze, unfreeze and close this account, and change its overdraft.
+    /// Whether it may freeze, unfreeze and close this account, and change its overdraft.
     pub fn may_operate(&self, account: &Account) -> bool {
         self.has(Role::Operate) && self.covers(account)
     }
 
-    /// It may close and reopen the accounting period.
+    /// Whether it may close and reopen the accounting period.
     pub fn may_change_period(&self) -> bool {
         self.has(Role::Operate) && self.covers_all()
     }
 
-    /// It may attest the totals under this prefix.
+    /// Checks that it may attest the totals under this prefix.
     ///
     /// # Errors
-    /// Why not.
+    /// The reason for the denial.
     pub fn check_attest(&self, prefix: &Prefix) -> Result<(), Denied> {
         self.need(Role::Operate)?;
         if self.covers_prefix(prefix) { Ok(()) } else { Err(Denied::Prefix(prefix.clone())) }
     }
 
-    /// It may refund money that went from `from` to `to`, up to its limit.
+    /// Whether it may refund money that went from `from` to `to`, up to its limit.
     pub fn may_refund(&self, from: &Account, to: &Account) -> bool {
         self.check_payment(to, from).is_ok()
     }
 
-    /// It may give a write this value date.
+    /// Checks that it may give a write this value date.
     ///
     /// # Errors
     /// It may set none. Even today's is refused: a retry after midnight would turn it into a past date.
@@ -69,18 +69,18 @@ impl Rights {
         if date.is_none() || self.may_date() { Ok(()) } else { Err(Denied::Spend("cannot set a value date; omit it")) }
     }
 
-    /// It may pay or hold money this way, up to its limit.
+    /// Checks that it may pay or reserve money between these accounts, apart from its limit.
     ///
     /// # Errors
-    /// Why not.
+    /// The reason for the denial.
     pub fn check_payment(&self, from: &Account, to: &Account) -> Result<(), Denied> {
         self.check_leg(from, to, if self.has(Role::Spend) { Role::Spend } else { Role::Pay })
     }
 
-    /// It may submit this. `hold` is the hold that a post or a void ends.
+    /// Checks that it may submit this operation. `hold` is the hold that a post or a void ends.
     ///
     /// # Errors
-    /// Why not.
+    /// The reason for the denial.
     pub fn check(&self, operation: &Operation, hold: Option<&Hold>) -> Result<(), Denied> {
         match operation {
             Operation::Open { account, overdraft: 0, .. } => {
@@ -145,7 +145,7 @@ impl Rights {
         }
     }
 
-    /// It may end this hold whoever created it. A four-eyes hold takes an approver.
+    /// Checks that it may end this hold, whoever created it. A four-eyes hold takes an approver.
     fn check_end(&self, hold: &Pending) -> Result<(), Denied> {
         self.check_leg(&hold.from, &hold.to, if hold.not_by.is_some() { Role::Approve } else { Role::Pay })
     }
@@ -169,7 +169,7 @@ impl Rights {
         sums.into_iter().try_for_each(|sum| self.check_sum(sum, above))
     }
 
-    /// Money may go this way. `world` on either side means cash.
+    /// Checks that it may move money between these accounts. `world` on either side requires `cash`.
     fn check_leg(&self, from: &Account, to: &Account, role: Role) -> Result<(), Denied> {
         match (from.is_world(), to.is_world()) {
             (false, false) => {

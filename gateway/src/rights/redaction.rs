@@ -1,4 +1,4 @@
-//! Removes from an answer what a [confined](Rights::is_confined) token may not see. For other tokens, nothing changes.
+//! Removes from a response what a [confined](Rights::is_confined) token may not see. For other tokens, nothing changes.
 
 use raftbank_client::Posting;
 use raftbank_client::bodies::{EntryBody, LegBody, OperationBody, PostingBody, RequestBody};
@@ -81,7 +81,7 @@ impl Rights {
         serde_json::to_vec(&shown).ok() != serde_json::to_vec(&whole).ok()
     }
 
-    /// Redacts a request and what became of it.
+    /// Redacts a request with its hold and refunds.
     pub fn redact_request(&self, request: &mut RequestBody, is_own: bool) {
         if !self.is_confined() {
             return;

@@ -45,7 +45,7 @@ fn post(pending: &str, amount: Option<u64>) -> Operation {
 }
 
 #[test]
-fn only_the_account_that_pays_counts() {
+fn only_the_payer_must_be_in_scope() {
     let shop = rights(&[Role::Pay], &["shop", "shop:*"], None);
     for (operation, allowed) in [
         (transfer("shop", "alice", 5), true),
@@ -64,7 +64,7 @@ fn only_the_account_that_pays_counts() {
 }
 
 #[test]
-fn the_world_needs_cash_on_either_side_and_by_any_way() {
+fn world_on_either_side_requires_cash_for_every_verb() {
     let (pay, cash) = (rights(&[Role::Pay], &[], None), rights(&[Role::Cash], &["alice"], None));
     let credit = Operation::Credit { account: account("alice"), amount: money(5), memo: String::new() };
     for operation in [
@@ -77,12 +77,12 @@ fn the_world_needs_cash_on_either_side_and_by_any_way() {
         assert_eq!(pay.check(&operation, None), Err(Denied::Role(Role::Cash)), "{operation:?}");
         assert_eq!(cash.check(&operation, None), Ok(()), "{operation:?}");
     }
-    assert!(cash.check(&transfer("world", "bob", 5), None).is_err(), "another's account");
+    assert!(cash.check(&transfer("world", "bob", 5), None).is_err(), "a foreign account");
     assert!(cash.check(&transfer("alice", "bob", 5), None).is_err(), "no cash");
 }
 
 #[test]
-fn a_hold_is_judged_by_whose_money_it_is_and_for_four_eyes_by_a_second_person() {
+fn ending_a_hold_requires_its_payer_in_scope_or_an_approver() {
     let (pay, approve) = (rights(&[Role::Pay], &["shop"], Some("10")), rights(&[Role::Approve], &[], None));
     let hold = |from: &str, four_eyes: bool| {
         let not_by = four_eyes.then(|| Author::parse("shop").unwrap());
@@ -157,7 +157,7 @@ fn above_its_limit_a_token_can_only_hold_for_four_eyes() {
 }
 
 #[test]
-fn what_no_program_may_ask_is_refused_whatever_the_roles() {
+fn put_and_asset_are_denied_to_every_role() {
     let all = rights(Role::value_variants(), &[], None);
     let put = Operation::Put { key: b"k".to_vec(), value: Vec::new() };
     for operation in [put, Operation::Asset(Asset::new("EUR", 2).unwrap())] {
@@ -166,7 +166,7 @@ fn what_no_program_may_ask_is_refused_whatever_the_roles() {
 }
 
 #[test]
-fn who_may_read_what() {
+fn reads_are_limited_to_scopes_except_for_audit() {
     let (limited, audit) = (rights(&[Role::Pay], &["shop"], None), rights(&[Role::Audit], &["shop"], None));
     assert!(limited.sees(&account("shop")) && !limited.sees(&account("alice")) && !limited.sees_all());
     assert!(audit.sees(&account("alice")) && audit.sees_all());

@@ -9,7 +9,7 @@ use raftbank_client::ledger::{
 
 use super::{Denied, Hold, Rights};
 
-/// What has been refunded so far, by the id of the payment or hold. A missing entry counts as nothing.
+/// The totals refunded so far, by the id of the payment or hold. A missing entry counts as 0.
 pub type Refunded = BTreeMap<RequestId, Returned>;
 
 struct Check<'a> {
@@ -20,7 +20,7 @@ struct Check<'a> {
     refunded: &'a Refunded,
     /// The holds that earlier steps create.
     placed: BTreeMap<&'a RequestId, Pending>,
-    /// What earlier steps refund of each payment, step or leg.
+    /// The amounts that earlier steps refund of each payment, step or leg.
     refunding: BTreeMap<(&'a RequestId, Option<usize>), u64>,
     sums: BTreeMap<Asset, u64>,
 }

@@ -1,4 +1,4 @@
-//! What `raftbank-httpd token` does to the tokens file.
+//! The `raftbank-httpd token` commands, which edit the tokens file.
 
 use std::path::Path;
 use std::time::UNIX_EPOCH;
@@ -21,7 +21,7 @@ pub struct Issued {
     pub secret: String,
     /// When it stops working.
     pub expires: Option<Expiry>,
-    /// What the operator should know.
+    /// Warnings for the operator.
     pub warnings: Vec<String>,
 }
 
@@ -36,14 +36,14 @@ pub fn add(path: &Path, args: AddArgs) -> Result<Issued, Failure> {
     let name = &token.name;
     if document.entries.iter().any(|entry| entry.name() == Some(name.as_str())) {
         let why = format!("token {name} already exists; to replace it, first run: raftbank-httpd token revoke {name}");
-        return Err(wrong("name", why));
+        return Err(bad_argument("name", why));
     }
     for entry in &document.entries {
         if let Some((ids, other)) = token.ids.as_ref().zip(entry.ids())
             && (other.as_str().starts_with(ids.as_str()) || ids.as_str().starts_with(other.as_str()))
         {
             let name = visible(entry.name().unwrap_or("without a name"));
-            return Err(wrong(
+            return Err(bad_argument(
                 "--ids",
                 format!("prefix {ids} overlaps {other} of token {name}; choose another prefix"),
             ));
@@ -63,32 +63,32 @@ pub fn add(path: &Path, args: AddArgs) -> Result<Issued, Failure> {
 
 fn token_of(args: AddArgs) -> Result<Token, Failure> {
     let AddArgs { name, roles, accounts, up_to, ids, expires } = args;
-    let name = Author::parse(&name).map_err(|error| wrong("name", error))?;
+    let name = Author::parse(&name).map_err(|error| bad_argument("name", error))?;
     if !name.is_known() {
-        return Err(wrong("name", format!("{name} looks like a numeric user id; choose another name")));
+        return Err(bad_argument("name", format!("{name} looks like a numeric user id; choose another name")));
     }
     let accounts = accounts.into_iter().map(Scope::try_from).collect::<Result<_, _>>();
     let up_to = up_to.into_iter().map(Limit::try_from).collect::<Result<_, _>>();
     let (accounts, up_to) =
-        (accounts.map_err(|why| wrong("--account", why))?, up_to.map_err(|why| wrong("--up-to", why))?);
-    let ids = ids.as_deref().map(RequestId::parse).transpose().map_err(|why| wrong("--ids", why))?;
+        (accounts.map_err(|why| bad_argument("--account", why))?, up_to.map_err(|why| bad_argument("--up-to", why))?);
+    let ids = ids.as_deref().map(RequestId::parse).transpose().map_err(|why| bad_argument("--ids", why))?;
     let (expires, rights) = (expiry(expires.as_deref())?, Rights { roles, accounts, up_to });
     rights.validate(["--role", "--account", "--up-to"]).map_err(Failure::Usage)?;
     if rights.is_metrics_only() && (!rights.accounts.is_empty() || !rights.up_to.is_empty() || ids.is_some()) {
         let why = "cannot be combined with --account, --up-to or --ids: it only reads /metrics";
-        return Err(wrong("--role metrics", why));
+        return Err(bad_argument("--role metrics", why));
     }
     let only_reads = rights.roles.iter().all(|role| matches!(role, Role::Audit | Role::Read | Role::Metrics));
     if only_reads && rights.has(Role::Audit) && !rights.covers_all() {
         let why = "would not restrict this token, because the audit role reads every account; use --role read";
-        return Err(wrong("--account", why));
+        return Err(bad_argument("--account", why));
     }
     if rights.has(Role::Spend) && User::from_name(name.as_str()).is_ok_and(|user| user.is_some()) {
         let why = format!(
             "{name} is also a user of this machine, whose holds would count as the token's own; choose another name, \
              such as customer:{name}"
         );
-        return Err(wrong("name", why));
+        return Err(bad_argument("name", why));
     }
     Ok(Token { name, sha256: Hash::ZERO, old_sha256: None, expires, old_expires: None, ids, created_ms: None, rights })
 }
@@ -231,10 +231,10 @@ fn write_grown(path: &Path, document: &Document) -> Result<(), Failure> {
 }
 
 fn expiry(argument: Option<&str>) -> Result<Option<Expiry>, Failure> {
-    argument.map(Expiry::from_argument).transpose().map_err(|why| wrong("--expires", why))
+    argument.map(Expiry::from_argument).transpose().map_err(|why| bad_argument("--expires", why))
 }
 
-fn wrong(what: &str, why: impl std::fmt::Display) -> Failure {
+fn bad_argument(what: &str, why: impl std::fmt::Display) -> Failure {
     Failure::Usage(format!("{what}: {why}"))
 }
 

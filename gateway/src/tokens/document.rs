@@ -42,7 +42,7 @@ pub struct Entry {
     pub state: State,
 }
 
-/// What an entry holds.
+/// The result of parsing an entry.
 pub enum State {
     Valid(Box<Token>),
     /// It does not work. `problem` is `None` if the cause is a rewrite by an older version.

@@ -87,7 +87,7 @@ mod tests {
     use super::Expiry;
 
     #[test]
-    fn an_expiry_is_a_duration_a_time_or_the_last_valid_day() {
+    fn expiry_is_a_duration_a_time_or_the_last_valid_day() {
         let read = |text| Expiry::from_argument(text).map(|expiry| expiry.to_string());
         assert_eq!(read("2999-03-31").unwrap(), "2999-04-01T00:00:00Z");
         assert_eq!(read("2999-03-31T18:00+02:00").unwrap(), "2999-03-31T16:00:00Z");

@@ -37,7 +37,7 @@ pub fn read_text(path: &Path) -> Result<String, Failure> {
     String::from_utf8(bytes).map_err(|_| invalid(path, "the file is not UTF-8 text; save it as UTF-8"))
 }
 
-/// One writer at a time.
+/// Locks the file against other writers.
 pub fn lock(path: &Path) -> Result<File, Failure> {
     let file = OpenOptions::new()
         .create(true)

@@ -49,7 +49,7 @@ fn args(name: &str, ids: Option<&str>) -> AddArgs {
 }
 
 #[test]
-fn a_token_is_known_by_its_secret_until_it_is_revoked() {
+fn secret_authenticates_until_it_is_revoked() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("tokens.toml");
     assert_eq!(Tokens::load(&path).unwrap().count(), 0);
@@ -76,7 +76,7 @@ fn a_token_is_known_by_its_secret_until_it_is_revoked() {
 }
 
 #[test]
-fn a_write_restores_the_mode_and_leaves_no_temporary_file() {
+fn write_restores_the_mode_and_leaves_no_temporary_file() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("tokens.toml");
     add(&path, args("first", None)).unwrap();
@@ -87,7 +87,7 @@ fn a_write_restores_the_mode_and_leaves_no_temporary_file() {
 }
 
 #[test]
-fn nobody_can_take_an_id_that_another_token_will_need() {
+fn id_prefix_is_reserved_for_its_token() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("tokens.toml");
     let [shop, other] = ["shop:", "other:"].map(|ids| add(&path, args(&ids[..4], Some(ids))).unwrap());
@@ -110,7 +110,7 @@ fn nobody_can_take_an_id_that_another_token_will_need() {
 }
 
 #[test]
-fn a_metrics_token_is_stored_without_a_role_that_older_gateways_reject() {
+fn metrics_token_is_stored_without_a_role_that_older_gateways_reject() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("tokens.toml");
     let metrics =
@@ -127,7 +127,7 @@ fn a_metrics_token_is_stored_without_a_role_that_older_gateways_reject() {
 }
 
 #[test]
-fn an_expiring_token_is_unknown_to_older_gateways_and_never_becomes_permanent() {
+fn expiring_token_is_unknown_to_older_gateways_and_never_becomes_permanent() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("tokens.toml");
     let secret = add(&path, AddArgs { expires: Some("2999-01-01".to_owned()), ..args("temp", None) }).unwrap();
@@ -148,7 +148,7 @@ fn an_expiring_token_is_unknown_to_older_gateways_and_never_becomes_permanent() 
 }
 
 #[test]
-fn a_file_that_says_nonsense_is_refused() {
+fn malformed_file_is_rejected() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("tokens.toml");
     for text in ["[[token]]\nname = \"a\"\n", "token = 1", "\u{0}"] {
@@ -158,7 +158,7 @@ fn a_file_that_says_nonsense_is_refused() {
 }
 
 #[test]
-fn an_invalid_entry_disables_only_its_token_and_survives_rewrites() {
+fn invalid_entry_disables_only_its_token_and_survives_rewrites() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("tokens.toml");
     let till = add(&path, args("till", Some("till:"))).unwrap();
@@ -219,7 +219,7 @@ fn other_spellings_of_the_file_load_and_can_be_edited() {
 }
 
 #[test]
-fn a_full_file_takes_no_new_secret_but_revocations_take_effect() {
+fn full_file_takes_no_new_secret_but_revocations_take_effect() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("tokens.toml");
     let [first, second] = ["first", "second"].map(|name| add(&path, args(name, None)).unwrap());
@@ -236,7 +236,7 @@ fn a_full_file_takes_no_new_secret_but_revocations_take_effect() {
 }
 
 #[test]
-fn a_revocation_reaches_a_gateway_that_cannot_load_the_file() {
+fn revocation_reaches_a_gateway_that_cannot_load_the_file() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("tokens.toml");
     let secrets = ["first", "second", "third"].map(|name| add(&path, args(name, None)).unwrap());
@@ -283,7 +283,7 @@ fn older_gateways_find_no_rights_in_a_token_with_a_new_role_or_a_limit_per_asset
         fs::write(&path, text.replace("roles = []", "roles = [\"pay\"]")).unwrap();
         assert!(!works(&path, &secret) && problems(&path).contains("[token.rights]"), "an edit is not ignored");
 
-        // What their commands keep. 0.2.0 also drops `expires`.
+        // The keys that their commands keep. 0.2.0 also drops `expires`.
         let kept = &text[..text.find("[token.rights]").unwrap()];
         assert!(kept.contains("roles = []\naccounts = [\"world:METRICSONLY\"]") && kept.contains("new:"), "{kept}");
         for rewritten in
@@ -298,7 +298,7 @@ fn older_gateways_find_no_rights_in_a_token_with_a_new_role_or_a_limit_per_asset
 }
 
 #[test]
-fn a_spend_token_owns_its_name_and_only_what_was_written_since_its_creation() {
+fn spend_token_owns_its_name_and_only_what_was_written_since_its_creation() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("tokens.toml");
     let spend = |name| AddArgs { roles: vec![Role::Spend], ..args(name, None) };

@@ -21,21 +21,21 @@ use crate::api::accounts::asset_to_open;
 use crate::api::write;
 use crate::app::App;
 
-/// Accounts of a page.
+/// The page size.
 const ROWS_MAX: u32 = 200;
 
 #[derive(Deserialize)]
-struct Which {
+struct AccountsParams {
     /// A part of the name.
     #[serde(default)]
     find: String,
-    /// Only those behind this name.
+    /// The cursor: the last name on the previous page.
     #[serde(default)]
     after: String,
 }
 
 #[derive(Deserialize)]
-struct New {
+struct OpenForm {
     id: String,
     account: String,
     #[serde(default)]
@@ -43,13 +43,13 @@ struct New {
 }
 
 pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/accounts", get(all)).route("/open", post(open))
+    Router::new().route("/accounts", get(list)).route("/open", post(open))
 }
 
-async fn all(
+async fn list(
     State(app): State<Arc<App>>,
     visitor: Visitor,
-    Query(Which { find, after }): Query<Which>,
+    Query(AccountsParams { find, after }): Query<AccountsParams>,
 ) -> Result<Markup, ErrorPage> {
     let rights = &visitor.caller.token.rights;
     let query = AccountQuery { after, contains: find.trim().to_owned(), limit: ROWS_MAX, ..AccountQuery::default() };
@@ -89,7 +89,7 @@ async fn all(
     Ok(page(&visitor, "/accounts", "Accounts", &body))
 }
 
-async fn open(Sent(visitor, New { id, account, asset }): Sent<New>) -> Result<Redirect, ErrorPage> {
+async fn open(Sent(visitor, OpenForm { id, account, asset }): Sent<OpenForm>) -> Result<Redirect, ErrorPage> {
     let (id, account) = (raftbank_client::request_id(&id)?, name(&account)?);
     let code = Some(asset.as_str()).filter(|code| !code.is_empty());
     let asset = asset_to_open(&visitor.caller, &id, &account, code).await?;

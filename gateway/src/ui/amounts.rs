@@ -22,7 +22,7 @@ pub fn balance(asset: Asset, units: Balance) -> String {
     format!("{} {}", number(asset, units), asset.code()).trim_end().to_owned()
 }
 
-/// What an account can spend.
+/// An account's available amount.
 pub fn available(asset: Asset, limit: Option<Balance>) -> String {
     limit.map_or_else(|| "unlimited".to_owned(), |units| balance(asset, units))
 }
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn a_comma_that_may_be_a_decimal_point_is_never_dropped() {
+    fn possible_decimal_comma_is_kept() {
         assert_eq!([ungrouped(" 1,250.00 "), ungrouped("1,250,000")], ["1250.00", "1250000"]);
         for text in ["1,5", "1,250", "1.250,00", "12,50.00", "1,,250"] {
             assert_eq!(ungrouped(text), text);

@@ -24,12 +24,12 @@ pub struct Chart<'a> {
 }
 
 impl Chart<'_> {
-    /// Draws it.
+    /// Renders the chart.
     pub fn draw(&self) -> Markup {
         let values = || self.points.iter().filter_map(|(_, value)| *value);
         let (low, high) = (values().fold(0.0, f64::min), values().fold(0.0, f64::max));
         let high = if high > low { high } else { low + 1.0 };
-        let zero = place(0.0, low, high, SIZE.1);
+        let zero = scale(0.0, low, high, SIZE.1);
         html! {
             figure.curve {
                 figcaption { span { (self.title) } strong { (self.now) } }
@@ -58,7 +58,7 @@ impl Chart<'_> {
                 before = None;
                 continue;
             };
-            let (x, y) = (place(*moment, first, last, SIZE.0), SIZE.1 - place(*value, low, high, SIZE.1));
+            let (x, y) = (scale(*moment, first, last, SIZE.0), SIZE.1 - scale(*value, low, high, SIZE.1));
             // Writing to a `String` cannot fail.
             let _ = match before {
                 None => write!(line, "M{x:.1} {y:.1}h.1"),
@@ -70,7 +70,7 @@ impl Chart<'_> {
     }
 }
 
-fn place(value: f64, low: f64, high: f64, size: f64) -> f64 {
+fn scale(value: f64, low: f64, high: f64, size: f64) -> f64 {
     if high > low { (value - low) / (high - low) * size } else { 0.0 }
 }
 
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_known_is_a_gap() {
+    fn missing_value_leaves_a_gap() {
         let points = [(0.0, Some(0.0)), (1.0, Some(10.0)), (2.0, None), (3.0, Some(5.0)), (4.0, Some(10.0))];
         assert_eq!(chart(&points).line(0.0, 10.0), "M0.0 100.0h.1L150.0 0.0M450.0 50.0h.1L600.0 0.0");
     }

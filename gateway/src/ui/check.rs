@@ -1,5 +1,5 @@
-//! The page that checks receipts: in the browser, by scripts that share nothing with the bank. It is one file, and also
-//! works where it was saved.
+//! The page that verifies receipts in the browser, with scripts that share no code with the ledger. It is a single
+//! file, so a saved copy works too.
 
 use std::sync::{Arc, LazyLock};
 
@@ -26,7 +26,7 @@ const ABOUT_KEYS: &str = "The keys are your trust anchor. Get the keys file from
      you trust, not from this site. The browser remembers the last keys that verified a \
      receipt.";
 
-/// Only this script and this style run, and nothing is sent anywhere: also in the saved page.
+/// Allows only this script and this style, and no network access, in the saved page too.
 static POLICY: LazyLock<String> = LazyLock::new(|| {
     let hash = |text: &str| STANDARD.encode(Hash::of(&[text.as_bytes()]).0);
     format!(
@@ -40,9 +40,9 @@ pub fn router() -> Router<Arc<App>> {
     Router::new().route("/check", get(check))
 }
 
-/// For everybody: there is nothing of the bank in it.
+/// Needs no login, because it contains no ledger data.
 async fn check() -> Response {
-    // A page cannot say this of itself.
+    // Browsers ignore `frame-ancestors` in a `meta` element.
     let policy = format!("{}; frame-ancestors 'none'", *POLICY);
     ([(CONTENT_SECURITY_POLICY, policy)], document()).into_response()
 }
@@ -65,11 +65,11 @@ fn document() -> Markup {
                     p { "Verification runs entirely in your browser. Nothing is sent to a server." }
                     section #result hidden aria-live="polite" { h2 #title {} dl #proven {} }
                     form #check .card {
-                        (given("receipt", "Receipt", 8, "Paste the receipt, or choose a file."))
-                        (given("keys", "Cluster public keys", 4, ABOUT_KEYS))
+                        (text_or_file("receipt", "Receipt", 8, "Paste the receipt, or choose a file."))
+                        (text_or_file("keys", "Cluster public keys", 4, ABOUT_KEYS))
                         details {
                             summary { "Request (only if it is too long to be part of the receipt)" }
-                            (given("request", "Request", 3, "One line of JSON."))
+                            (text_or_file("request", "Request", 3, "One line of JSON."))
                         }
                         div.row {
                             button.main { "Verify" }
@@ -87,8 +87,8 @@ fn document() -> Markup {
     }
 }
 
-/// A field for a text that may be in a file.
-fn given(id: &str, label: &str, rows: u8, about: &str) -> Markup {
+/// A text area with a file picker.
+fn text_or_file(id: &str, label: &str, rows: u8, about: &str) -> Markup {
     html! {
         div.given {
             label for=(id) { (label) }
@@ -104,7 +104,7 @@ mod tests {
     use super::{POLICY, SCRIPT, STYLE, document};
 
     #[test]
-    fn the_page_is_one_file_and_its_policy_fits_it() {
+    fn page_is_self_contained_and_matches_its_policy() {
         let page = document().into_string();
         assert!(page.contains(SCRIPT) && page.contains(STYLE) && !page.contains("src="));
         assert!(!SCRIPT.contains("</script") && !STYLE.contains("</style"));

@@ -21,11 +21,11 @@ use crate::app::App;
 use crate::problem::Problem;
 use crate::rights::Role;
 
-/// Nodes whose links are shown.
+/// The most nodes whose links are shown.
 const NODES_MAX: usize = 9;
 
 #[derive(Deserialize)]
-struct Change {
+struct FaultForm {
     /// `cut`, `restore` or `heal`.
     what: String,
     #[serde(default)]
@@ -43,13 +43,13 @@ pub fn is_available(app: &App, visitor: &Visitor) -> bool {
     app.config.page.switchboard && !app.relays.is_empty() && visitor.caller.token.rights.need(Role::Operate).is_ok()
 }
 
-async fn change(State(app): State<Arc<App>>, Sent(visitor, change): Sent<Change>) -> Result<Redirect, ErrorPage> {
+async fn change(State(app): State<Arc<App>>, Sent(visitor, change): Sent<FaultForm>) -> Result<Redirect, ErrorPage> {
     visitor.caller.need(Role::Operate)?;
     if !app.config.page.switchboard {
         let why = "fault controls are for development clusters and are disabled: page.switchboard is false";
         return Err(Problem::new(StatusCode::FORBIDDEN, "no_switchboard", why).into());
     }
-    let Change { what, one, other } = change;
+    let FaultForm { what, one, other } = change;
     tracing::warn!(token = %visitor.caller.token.name, "fault injection from the web UI: {what} {one} {other}");
     let mut failed = ApiError::new(FailKind::Usage, "no_relay", "no relay is configured in bank.relays");
     // A fault set at one relay applies to all of them.

@@ -11,9 +11,9 @@ use super::session::Visitor;
 use crate::api::lookup::has_access;
 use crate::problem::Problem;
 
-/// Characters of a key after its prefix.
+/// The length of a key after its prefix.
 const SUFFIX_CHARS: usize = 16;
-/// Refused attempts of one form that are followed.
+/// The most refused attempts of one form that are followed.
 const ATTEMPTS_MAX: usize = 32;
 
 /// The key of a form.
@@ -29,9 +29,9 @@ impl FormId {
         let mut id = first.to_owned();
         for _ in 0..ATTEMPTS_MAX {
             let Ok(parsed) = RequestId::parse(&id) else { break };
-            // If no node answers, or it lags, the same key is still safe to send.
+            // If no node responds, or it lags, the same key is still safe to send.
             let Ok(found) = visitor.caller.bank().look_up(&parsed).await else { break };
-            // The outcome of a foreign request is none of the visitor's business. Sending the form gets `id_reused`.
+            // The visitor must not learn the outcome of a foreign request. Submitting the form gets `id_reused`.
             if !has_access(&visitor.caller, &parsed, &found).await.unwrap_or(false) {
                 break;
             }
@@ -49,7 +49,8 @@ pub fn fresh_id(visitor: &Visitor) -> String {
     with_prefix(visitor, &Alphanumeric.sample_string(&mut rand::rng(), SUFFIX_CHARS))
 }
 
-/// The key of a form after a failed attempt. One in the chain is spent. Any other stays: its request may be under way.
+/// The key of a form after a failed attempt. A recorded key is spent. Any other is kept, because its request may be in
+/// flight.
 pub fn id_after(visitor: &Visitor, id: &str, problem: &Problem) -> String {
     if problem.height.is_some() || problem.code == "id_reused" { derived_id(visitor, id) } else { id.to_owned() }
 }

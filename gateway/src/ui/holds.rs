@@ -24,24 +24,24 @@ use crate::problem::Problem;
 use crate::rights::Hold;
 use crate::tokens::Token;
 
-/// Holds of a page. The memo of each is in the block that placed it.
+/// The page size. Each hold's memo costs a read of the block that placed it.
 const ROWS_MAX: usize = 50;
-/// Replies of a node, of up to 1,000 holds each, that are searched for one page of approvals.
+/// The most responses of a node, of up to 1,000 holds each, that are searched for one page of approvals.
 const REPLIES_MAX: usize = 50;
 
 #[derive(Deserialize)]
-struct Which {
-    /// Only those from or to this account.
+struct HoldsParams {
+    /// Only holds from or to this account.
     #[serde(default)]
     account: String,
-    /// Expiry and id of the last hold on the page before.
+    /// The cursor: expiry and id of the last hold on the previous page.
     ms: Option<u64>,
     #[serde(default)]
     id: String,
 }
 
 #[derive(Deserialize)]
-struct End {
+struct EndForm {
     id: String,
     hold: String,
     /// `post` or `void`.
@@ -55,10 +55,13 @@ struct Listing {
 }
 
 pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/holds", get(all)).route("/approvals", get(approvals)).route("/end", post(end))
+    Router::new().route("/holds", get(list)).route("/approvals", get(approvals)).route("/end", post(end))
 }
 
-async fn all(visitor: Visitor, Query(Which { account: of, ms, id }): Query<Which>) -> Result<Markup, ErrorPage> {
+async fn list(
+    visitor: Visitor,
+    Query(HoldsParams { account: of, ms, id }): Query<HoldsParams>,
+) -> Result<Markup, ErrorPage> {
     let of = if of.is_empty() { None } else { Some(name(&of)?) };
     if let Some(of) = &of {
         visitor.caller.see(of)?;
@@ -89,7 +92,10 @@ async fn all(visitor: Visitor, Query(Which { account: of, ms, id }): Query<Which
     Ok(page(&visitor, "/holds", "Holds", &body))
 }
 
-async fn approvals(visitor: Visitor, Query(Which { ms, id, .. }): Query<Which>) -> Result<Markup, ErrorPage> {
+async fn approvals(
+    visitor: Visitor,
+    Query(HoldsParams { ms, id, .. }): Query<HoldsParams>,
+) -> Result<Markup, ErrorPage> {
     let Listing { rows, next } = listing(&visitor, None, ms.map(|ms| (ms, id)), |hold| hold.not_by.is_some()).await?;
     let mut buttons = Vec::new();
     for (id, hold, _) in &rows {
@@ -157,7 +163,7 @@ async fn listing(
     Ok(Listing { rows, next })
 }
 
-async fn end(Sent(visitor, End { id, hold, how }): Sent<End>) -> Result<Redirect, ErrorPage> {
+async fn end(Sent(visitor, EndForm { id, hold, how }): Sent<EndForm>) -> Result<Redirect, ErrorPage> {
     let (id, pending) = (request_id(&id)?, request_id(&hold)?);
     let hold = lookup::hold(&visitor.caller, &pending).await?;
     let to = format!("/request?id={pending}");
@@ -179,12 +185,12 @@ pub fn actions(visitor: &Visitor, id: &RequestId, hold: &Hold, is_listed: bool) 
         None => ("Capture", "Void"),
         Some(_) => ("Approve", if is_own { "Withdraw" } else { "Reject" }),
     };
-    let ways = [
+    let choices = [
         ("post", accept, "main", !is_own && post.is_ok()),
         ("void", refuse, "", check(Operation::Void { pending: id.clone() }).is_ok()),
     ];
     html! { @if hold.pending.is_open() { div.row {
-        @for (how, label, class, _) in ways.into_iter().filter(|way| way.3) {
+        @for (how, label, class, _) in choices.into_iter().filter(|choice| choice.3) {
             form method="post" action="/end" {
                 (guard(visitor))
                 (hidden(&[("id", &fresh_id(visitor)), ("hold", id.as_str()), ("how", how)]))
@@ -193,7 +199,7 @@ pub fn actions(visitor: &Visitor, id: &RequestId, hold: &Hold, is_listed: bool) 
         }
         @if is_own {
             p.faint { "You requested this, so someone else must approve it." }
-        } @else if let Err(denied) = &post && ways[1].3 {
+        } @else if let Err(denied) = &post && choices[1].3 {
             p.faint.sentence { (denied) "." }
         }
     } } }

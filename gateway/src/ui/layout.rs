@@ -9,7 +9,7 @@ use super::document::document;
 use super::session::Visitor;
 use crate::rights::{Rights, Role};
 
-/// The page that a token starts on: where its role has work to do.
+/// The start page that suits a token's roles.
 pub fn home(rights: &Rights) -> &'static str {
     let has = |role| rights.need(role).is_ok();
     if has(Role::Approve) && !has(Role::Operate) {
@@ -25,13 +25,13 @@ pub fn home(rights: &Rights) -> &'static str {
     }
 }
 
-/// A page with navigation. `place` is the path of the entry to highlight.
-pub fn page(visitor: &Visitor, place: &str, title: &str, body: &Markup) -> Markup {
-    page_with_query(visitor, place, title, "", body)
+/// A page with navigation. `section` is the path of the entry to highlight.
+pub fn page(visitor: &Visitor, section: &str, title: &str, body: &Markup) -> Markup {
+    page_with_query(visitor, section, title, "", body)
 }
 
 /// The same with `query` in the search box.
-pub fn page_with_query(visitor: &Visitor, place: &str, title: &str, query: &str, body: &Markup) -> Markup {
+pub fn page_with_query(visitor: &Visitor, section: &str, title: &str, query: &str, body: &Markup) -> Markup {
     let rights = &visitor.caller.token.rights;
     let entries = [
         ("/payments", "Payments", rights.sees_all()),
@@ -55,7 +55,7 @@ pub fn page_with_query(visitor: &Visitor, place: &str, title: &str, query: &str,
             button.small { "Log out" }
         }
         nav aria-label="Main" { @for (to, name, _) in entries.into_iter().filter(|entry| entry.2) {
-            a href=(to) aria-current=[(to == place).then_some("page")] { (name) }
+            a href=(to) aria-current=[(to == section).then_some("page")] { (name) }
         } }
     };
     document(title, home(rights), &top, body)

@@ -6,7 +6,7 @@
 //! - `document`, `layout`, `error_page`, `amounts`, `activity`: shared markup. `session`: login and CSRF protection.
 //! - `overview`, `chart`, `topology`, `status_poller`, `fault_controls`: the cluster's state, and fault injection.
 //! - `search`, `chain`: finding requests. `payment`, `payment_state`, `timeline`: the page of one.
-//! - `check`: the receipt verifier.
+//! - `receipts`, `check`: receipts and their verifier.
 //! - `accounts`, `account`, `statement`, `balance_chart`, `month`: accounts and their statements.
 //! - `pay`, `refund`, `review`, `holds`: moving money. `form_id`: the idempotency keys of forms.
 //! - `month_end`, `period`, `totals`: trial balance, exports, closing the books, and attestations.
@@ -32,6 +32,7 @@ mod pay;
 mod payment;
 mod payment_state;
 mod period;
+mod receipts;
 mod refund;
 mod review;
 mod search;
@@ -51,11 +52,11 @@ use tower_http::set_header::SetResponseHeaderLayer;
 
 use crate::app::App;
 
-/// Nothing is loaded from elsewhere, no script stands in a page, and nobody can put a page into a frame.
+/// Forbids resources from other origins, inline scripts and framing.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
                       form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
-/// Longest form, in bytes. Whoever logs in has no token yet.
+/// The maximum size of a form, in bytes. It is small because the login form needs no token.
 const FORM_BYTES_MAX: usize = 16 << 10;
 
 /// All routes of the web UI.
@@ -71,6 +72,7 @@ pub fn router() -> Router<Arc<App>> {
         .merge(statement::router())
         .merge(search::router())
         .merge(chain::router())
+        .merge(receipts::router())
         .merge(payment::router())
         .merge(refund::router())
         .merge(month_end::router())

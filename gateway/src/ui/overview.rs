@@ -16,7 +16,7 @@ use super::status_poller::{SAMPLES_MAX, Sample, Snapshot, StatusPoller};
 use super::topology;
 use crate::app::App;
 
-/// Findings that are shown.
+/// The most findings that are shown.
 const FINDINGS_MAX: usize = 3;
 
 pub fn router() -> Router<Arc<App>> {

@@ -28,7 +28,7 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 /// The form as it was filled in.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Payment {
+struct PaymentForm {
     /// The payment's id. It is in the form and in its URL, so a form that is sent twice pays once.
     id: String,
     from: String,
@@ -42,10 +42,10 @@ struct Payment {
 }
 
 pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/pay", get(ask).post(pay)).route("/pay/review", get(check))
+    Router::new().route("/pay", get(edit).post(pay)).route("/pay/review", get(review_page))
 }
 
-impl Payment {
+impl PaymentForm {
     fn fields(&self) -> [(&str, &str); 8] {
         let Self { id, from, to, amount, memo, date, how, days } = self;
         [
@@ -83,31 +83,33 @@ impl Payment {
     }
 }
 
-async fn ask(visitor: Visitor, Query(payment): Query<Payment>) -> Result<Response, ErrorPage> {
+async fn edit(visitor: Visitor, Query(payment): Query<PaymentForm>) -> Result<Response, ErrorPage> {
     if !visitor.caller.token.rights.may_pay() {
         return Ok(form(&visitor, &payment, &html! {}).into_response());
     }
     if payment.id.is_empty() {
-        return Ok(Redirect::to(&url("/pay", &Payment { id: fresh_id(&visitor), ..payment }.fields())).into_response());
+        return Ok(
+            Redirect::to(&url("/pay", &PaymentForm { id: fresh_id(&visitor), ..payment }.fields())).into_response()
+        );
     }
     let FormId { id, is_done } = FormId::resolve(&visitor, request_id(&payment.id)?.as_str()).await;
     let notice = html! { @if is_done { (already_submitted(&id, "/pay", "Start a new payment")) } };
-    Ok(form(&visitor, &Payment { id, ..payment }, &notice).into_response())
+    Ok(form(&visitor, &PaymentForm { id, ..payment }, &notice).into_response())
 }
 
 /// The review changes nothing, so it is a GET, which Back and reload can repeat.
-async fn check(
+async fn review_page(
     State(app): State<Arc<App>>,
     visitor: Visitor,
-    Query(payment): Query<Payment>,
+    Query(payment): Query<PaymentForm>,
 ) -> Result<Response, ErrorPage> {
     if payment.id.is_empty() {
-        return ask(visitor, Query(payment)).await;
+        return edit(visitor, Query(payment)).await;
     }
     let FormId { id, is_done } = FormId::resolve(&visitor, request_id(&payment.id)?.as_str()).await;
-    let payment = Payment { id, ..payment };
+    let payment = PaymentForm { id, ..payment };
     if is_done {
-        return ask(visitor, Query(payment)).await;
+        return edit(visitor, Query(payment)).await;
     }
     let confirm = if ["hold", "eyes"].contains(&&*payment.how) { "Confirm hold" } else { "Confirm transfer" };
     let reviewed = Reviewed { form: "/pay", action: "/pay", fields: &payment.fields(), confirm };
@@ -118,18 +120,18 @@ async fn check(
     })
 }
 
-async fn pay(State(app): State<Arc<App>>, Sent(visitor, payment): Sent<Payment>) -> Response {
+async fn pay(State(app): State<Arc<App>>, Sent(visitor, payment): Sent<PaymentForm>) -> Response {
     let sent = async { payment.write(&app, &visitor).await?.send().await };
     match sent.await {
         Ok(_) => Redirect::to(&url("/request", &[("id", &payment.id)])).into_response(),
         Err(problem) => {
             let id = id_after(&visitor, &payment.id, &problem);
-            (problem.code(), form(&visitor, &Payment { id, ..payment }, &refusal(&problem))).into_response()
+            (problem.code(), form(&visitor, &PaymentForm { id, ..payment }, &refusal(&problem))).into_response()
         }
     }
 }
 
-/// Why a form that was confirmed moved no money.
+/// Explains why a confirmed form moved no money.
 pub fn refusal(problem: &Problem) -> Markup {
     html! { @if problem.code == "id_reused" {
         p.says.bad role="alert" {
@@ -142,14 +144,14 @@ pub fn refusal(problem: &Problem) -> Markup {
     } }
 }
 
-fn form(visitor: &Visitor, payment: &Payment, notice: &Markup) -> Markup {
-    let Payment { id, from, to, amount, memo, date, how, days } = payment;
-    let ways = [
+fn form(visitor: &Visitor, payment: &PaymentForm, notice: &Markup) -> Markup {
+    let PaymentForm { id, from, to, amount, memo, date, how, days } = payment;
+    let choices = [
         ("now", "Immediate transfer"),
         ("hold", "Hold: reserve now, capture later"),
         ("eyes", "Four-eyes hold: someone else must approve"),
     ];
-    let [how, days] = [(how, "now"), (days, "7")].map(|(text, usual)| if text.is_empty() { usual } else { text });
+    let [how, days] = [(how, "now"), (days, "7")].map(|(text, default)| if text.is_empty() { default } else { text });
     let body = html! {
         (notice)
         @if !visitor.caller.token.rights.may_pay() {
@@ -164,7 +166,7 @@ fn form(visitor: &Visitor, payment: &Payment, notice: &Markup) -> Markup {
                 label { "Memo" input name="memo" value=(memo) maxlength="256"; }
                 fieldset {
                     legend { "Type" }
-                    @for (value, label) in ways {
+                    @for (value, label) in choices {
                         label.tick { input type="radio" name="how" value=(value) checked[value == how]; (label) }
                     }
                 }

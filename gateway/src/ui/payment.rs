@@ -1,4 +1,4 @@
-//! The page of one request: its present state, its movements, what relates to it, and what can be done about it.
+//! The page of one request: its current state, its movements, related requests, and the available actions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use crate::app::App;
 use crate::rights::{Denied, Hold};
 
 #[derive(Deserialize)]
-struct Which {
+struct PaymentParams {
     id: String,
     /// The key of a refund form, in links of earlier releases.
     refund: Option<String>,
@@ -35,7 +35,10 @@ pub fn router() -> Router<Arc<App>> {
     Router::new().route("/request", get(payment))
 }
 
-async fn payment(visitor: Visitor, Query(Which { id, refund }): Query<Which>) -> Result<Response, ErrorPage> {
+async fn payment(
+    visitor: Visitor,
+    Query(PaymentParams { id, refund }): Query<PaymentParams>,
+) -> Result<Response, ErrorPage> {
     let id = id.trim();
     if let Some(key) = refund {
         return Ok(Redirect::to(&url("/refund", &[("payment", id), ("id", &key)])).into_response());

@@ -1,4 +1,4 @@
-//! The present state of a payment, which is the first thing that its page says.
+//! The current state of a payment, which heads its page.
 
 use raftbank_client::ledger::{Balance, Entry, Outcome, Pending, PendingStatus};
 use raftbank_client::{Culprit, RefundablePart, when};
@@ -39,7 +39,7 @@ impl PaymentState {
         if let Some(date) = entry.request.date.filter(|date| *date > when::today()) {
             return state("Future-dated", "open", format!("The money has moved. Statements show it on {date}."));
         }
-        // An open hold is what somebody still has to act on.
+        // An open hold comes first, because it still needs action.
         let open = holds.iter().find(|hold| hold.is_open());
         let posted = holds.iter().find(|hold| hold.status == PendingStatus::Posted);
         match open.or(posted) {

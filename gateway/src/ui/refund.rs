@@ -32,13 +32,13 @@ const STEP: &str = "step-";
 /// The form as it was filled in.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Form {
+struct RefundForm {
     /// The refund's id. It is in the form and in its URL, so a form that is sent twice refunds once.
     id: String,
     payment: String,
-    /// Of a payment with one movement. Empty: all that is left.
+    /// The amount, if the payment has one movement. Empty for all that is left.
     amount: String,
-    /// Of a payment with several: `all` for all that is left, or `steps` for the amounts of its steps.
+    /// If the payment has several movements: `all` for all that is left, or `steps` for the amounts of its steps.
     scope: String,
     memo: String,
     date: String,
@@ -47,7 +47,7 @@ struct Form {
 }
 
 pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/refund", get(ask)).route("/refund/review", get(check)).route("/back", post(refund))
+    Router::new().route("/refund", get(edit)).route("/refund/review", get(review_page)).route("/back", post(refund))
 }
 
 /// The link to the form, if the visitor may refund any of these parts of a payment.
@@ -65,7 +65,7 @@ fn is_offered(visitor: &Visitor, part: &RefundablePart) -> bool {
     left(part) > 0 && visitor.caller.token.rights.may_refund(&part.from, &part.to)
 }
 
-impl Form {
+impl RefundForm {
     fn fields(&self) -> Vec<(&str, &str)> {
         let Self { id, payment, amount, scope, memo, date, .. } = self;
         let own =
@@ -122,23 +122,25 @@ impl Form {
     }
 }
 
-async fn ask(visitor: Visitor, Query(form): Query<Form>) -> Result<Response, ErrorPage> {
+async fn edit(visitor: Visitor, Query(form): Query<RefundForm>) -> Result<Response, ErrorPage> {
     if form.id.is_empty() {
-        return Ok(Redirect::to(&url("/refund", &Form { id: fresh_id(&visitor), ..form }.fields())).into_response());
+        return Ok(
+            Redirect::to(&url("/refund", &RefundForm { id: fresh_id(&visitor), ..form }.fields())).into_response()
+        );
     }
     let FormId { id, is_done } = FormId::resolve(&visitor, request_id(&form.id)?.as_str()).await;
     if is_done {
         let notice = already_submitted(&id, &url("/refund", &[("payment", &form.payment)]), "Refund more");
         return Ok(page(&visitor, "/payments", "Refund", &notice).into_response());
     }
-    Ok(draw(&visitor, &Form { id, ..form }, &html! {}).await?.into_response())
+    Ok(draw(&visitor, &RefundForm { id, ..form }, &html! {}).await?.into_response())
 }
 
-async fn check(visitor: Visitor, Query(form): Query<Form>) -> Result<Response, ErrorPage> {
+async fn review_page(visitor: Visitor, Query(form): Query<RefundForm>) -> Result<Response, ErrorPage> {
     let FormId { id, is_done } = FormId::resolve(&visitor, &form.id).await;
-    let form = Form { id, ..form };
+    let form = RefundForm { id, ..form };
     if is_done || form.id.is_empty() {
-        return ask(visitor, Query(form)).await;
+        return edit(visitor, Query(form)).await;
     }
     let fields = form.fields();
     let reviewed = Reviewed { form: "/refund", action: "/back", fields: &fields, confirm: "Confirm refund" };
@@ -149,12 +151,12 @@ async fn check(visitor: Visitor, Query(form): Query<Form>) -> Result<Response, E
     })
 }
 
-async fn refund(Sent(visitor, form): Sent<Form>) -> Result<Response, ErrorPage> {
+async fn refund(Sent(visitor, form): Sent<RefundForm>) -> Result<Response, ErrorPage> {
     let sent = async { form.write(&visitor).await?.send().await };
     let Err(problem) = sent.await.map_err(|problem| form.renumbered(problem)) else {
         return Ok(Redirect::to(&url("/request", &[("id", &form.id)])).into_response());
     };
-    let form = Form { id: id_after(&visitor, &form.id, &problem), ..form };
+    let form = RefundForm { id: id_after(&visitor, &form.id, &problem), ..form };
     // In an outage the form cannot be drawn, and what happened to the refund matters more than why.
     match draw(&visitor, &form, &refusal(&problem)).await {
         Ok(page) => Ok((problem.code(), page).into_response()),
@@ -162,7 +164,7 @@ async fn refund(Sent(visitor, form): Sent<Form>) -> Result<Response, ErrorPage> 
     }
 }
 
-async fn draw(visitor: &Visitor, form: &Form, notice: &Markup) -> Result<Markup, Problem> {
+async fn draw(visitor: &Visitor, form: &RefundForm, notice: &Markup) -> Result<Markup, Problem> {
     let parts = shown(&visitor.caller, &form.payment).await?.refundable;
     let offered = Vec::from_iter(parts.iter().filter(|part| is_offered(visitor, part)));
     let may_refund_all = parts.iter().all(|part| left(part) == 0 || is_offered(visitor, part));

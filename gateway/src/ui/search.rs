@@ -1,5 +1,5 @@
-//! The one search box. What an index can answer comes first: an exact id, accounts, and metadata values. Then a scan
-//! of the chain, which is bounded, says how far it got, and can go on.
+//! The search page. Indexed results come first: an exact id, accounts, and metadata values. A bounded scan of the chain
+//! follows, which reports how far it got and can be continued.
 
 use std::sync::Arc;
 
@@ -25,12 +25,12 @@ use crate::position::Position;
 use crate::problem::Problem;
 
 const ACCOUNTS_MAX: u32 = 10;
-/// Requests of each section.
+/// The most requests in each section.
 const ROWS_MAX: u32 = 25;
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Wanted {
+struct SearchParams {
     q: String,
     /// Continues the matches of metadata after this position.
     tagged: Option<String>,
@@ -45,7 +45,7 @@ pub fn router() -> Router<Arc<App>> {
 async fn search(
     State(app): State<Arc<App>>,
     visitor: Visitor,
-    Query(wanted): Query<Wanted>,
+    Query(wanted): Query<SearchParams>,
 ) -> Result<Markup, ErrorPage> {
     let q = wanted.q.trim();
     let page = |body: Markup| page_with_query(&visitor, "/search", "Search", q, &body);
@@ -173,7 +173,7 @@ async fn requests(
     query: SearchQuery,
     after: Option<Position>,
 ) -> Result<Option<SearchPage>, Problem> {
-    let before = after.map(|place| (place.height, place.index));
+    let before = after.map(|cursor| (cursor.height, cursor.index));
     match find(&visitor.caller, SearchQuery { before, limit: ROWS_MAX, ..query }).await {
         Err(problem) if problem.code == UNSUPPORTED => Ok(None),
         page => page.map(Some),

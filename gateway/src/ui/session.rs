@@ -1,5 +1,5 @@
-//! Who looks: a token in a cookie that no script can read. What a page sends back carries a second secret, so that no
-//! other site can send it in somebody's name.
+//! Login and CSRF protection. The token is kept in an `HttpOnly` cookie. Every form carries a CSRF token that is
+//! derived from it, so no other site can submit one in the user's name.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -25,22 +25,22 @@ use crate::caller::{Caller, Peer};
 use crate::problem::Problem;
 use crate::proxy;
 
-/// The cookie with the token. It ends with the browser.
-const NAME: &str = "raftbank";
+/// The name of the session cookie, which holds the token.
+const COOKIE_NAME: &str = "raftbank";
 
-/// Somebody who has logged in.
+/// A logged-in user.
 pub struct Visitor {
-    /// With the rights of the token.
+    /// The user's token and its permissions.
     pub caller: Caller,
-    /// What forms carry: only who knows the token can make it.
+    /// The CSRF token, which only the holder of the API token can derive.
     pub guard: String,
 }
 
-/// A form of ours, and who has sent it.
+/// A submitted form with a valid CSRF token, and its sender.
 pub struct Sent<T>(pub Visitor, pub T);
 
 #[derive(Deserialize)]
-struct Guard {
+struct CsrfField {
     #[serde(default)]
     guard: String,
 }
@@ -53,16 +53,16 @@ struct LogIn {
 }
 
 #[derive(Deserialize)]
-struct Nothing {}
+struct LogOut {}
 
 #[derive(Deserialize)]
-struct To {
+struct LoginParams {
     #[serde(default)]
     to: String,
 }
 
 pub fn router() -> Router<Arc<App>> {
-    Router::new().route("/login", get(ask).post(log_in)).route("/logout", post(log_out))
+    Router::new().route("/login", get(login_form).post(log_in)).route("/logout", post(log_out))
 }
 
 impl FromRequestParts<Arc<App>> for Visitor {
@@ -71,8 +71,8 @@ impl FromRequestParts<Arc<App>> for Visitor {
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Self, Response> {
         let here = parts.uri.path_and_query().map_or("/", |path| path.as_str());
         let Some(secret) = secret(&parts.headers) else {
-            // Browsers keep the cookie back if a link on another site leads here. Then the page asks for itself again, but
-            // without what that link has filled in: nobody else prepares a payment.
+            // Browsers withhold the cookie after a link from another site. So the page reloads itself, but without the
+            // link's query: no other site may prefill a payment.
             if parts.method == Method::GET && fetch_site(&parts.headers) == Some("cross-site") {
                 let again = html! { (DOCTYPE) meta http-equiv="refresh" content={ "0;url=" (parts.uri.path()) }; };
                 return Err(again.into_response());
@@ -95,8 +95,8 @@ impl<T: DeserializeOwned> FromRequest<Arc<App>> for Sent<T> {
         let visitor = Visitor::from_request_parts(&mut parts, app).await?;
         let body = Whole::from_request(Request::from_parts(parts, body), app).await;
         let Whole(body) = body.map_err(|problem| ErrorPage(problem).into_response())?;
-        // Their hashes are compared: how long that takes says nothing about them.
-        let given = form::<Guard>(&body).map_or(Hash::ZERO, |form| Hash::of(&[form.guard.as_bytes()]));
+        // Comparing hashes makes the timing independent of the secret.
+        let given = form::<CsrfField>(&body).map_or(Hash::ZERO, |form| Hash::of(&[form.guard.as_bytes()]));
         if given != Hash::of(&[visitor.guard.as_bytes()]) {
             tracing::warn!(token = %visitor.caller.token.name, "form rejected: invalid CSRF token");
             let why = "invalid CSRF token: the form is stale or came from another site. Log in and try again";
@@ -106,7 +106,7 @@ impl<T: DeserializeOwned> FromRequest<Arc<App>> for Sent<T> {
     }
 }
 
-/// Reads the fields of a form. Those that nobody asks for do not matter.
+/// Parses a form, ignoring unknown fields.
 fn form<T: DeserializeOwned>(body: &[u8]) -> Result<T, ErrorPage> {
     serde_urlencoded::from_bytes(body).map_err(|error| Problem::usage("bad_form", error.to_string()).into())
 }
@@ -118,10 +118,10 @@ fn guard(secret: &str) -> String {
 fn secret(headers: &HeaderMap) -> Option<&str> {
     let cookies = headers.get_all(COOKIE).iter().filter_map(|line| line.to_str().ok()).flat_map(|line| line.split(';'));
     let mut pairs = cookies.filter_map(|cookie| cookie.trim().split_once('='));
-    pairs.find(|(name, value)| *name == NAME && !value.is_empty()).map(|(_, value)| value)
+    pairs.find(|(name, value)| *name == COOKIE_NAME && !value.is_empty()).map(|(_, value)| value)
 }
 
-/// Where a request comes from, as newer browsers say.
+/// The `Sec-Fetch-Site` header of newer browsers.
 fn fetch_site(headers: &HeaderMap) -> Option<&str> {
     headers.get("sec-fetch-site")?.to_str().ok()
 }
@@ -135,19 +135,19 @@ fn to_log_in(to: &str) -> Response {
     (StatusCode::SEE_OTHER, [(LOCATION, format!("/login?{to}"))]).into_response()
 }
 
-/// A place of ours. Anything else could lead away.
-fn ours(to: &str) -> &str {
-    let is_ours =
+/// Returns `to` if it is a local path, or else `/`, to prevent open redirects.
+fn local_path(to: &str) -> &str {
+    let is_local =
         to.starts_with('/') && !to.starts_with("//") && to.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
-    if is_ours { to } else { "/" }
+    if is_local { to } else { "/" }
 }
 
 fn cookie(is_https: bool, value: &str, age: &str) -> String {
     let secure = if is_https { "; Secure" } else { "" };
-    format!("{NAME}={value}; Path=/; HttpOnly; SameSite=Strict{secure}{age}")
+    format!("{COOKIE_NAME}={value}; Path=/; HttpOnly; SameSite=Strict{secure}{age}")
 }
 
-async fn ask(Query(To { to }): Query<To>) -> Markup {
+async fn login_form(Query(LoginParams { to }): Query<LoginParams>) -> Markup {
     page(&to, None)
 }
 
@@ -160,11 +160,11 @@ async fn log_in(
 ) -> Response {
     let LogIn { token, to } = match form(&body) {
         Ok(form) => form,
-        Err(trouble) => return trouble.into_response(),
+        Err(error) => return error.into_response(),
     };
     let token = token.trim();
     let caller = match fetch_site(&headers) {
-        // Whoever is logged in with somebody else's token tells that one what they do.
+        // Prevents login CSRF: an attacker could watch what a victim does under the attacker's token.
         Some("cross-site" | "same-site") => {
             Err(Problem::new(StatusCode::FORBIDDEN, "foreign_form", "cross-site login rejected"))
         }
@@ -172,7 +172,7 @@ async fn log_in(
     };
     match caller {
         Ok(caller) => {
-            let to = Some(ours(&to)).filter(|to| *to != "/").unwrap_or(home(&caller.token.rights));
+            let to = Some(local_path(&to)).filter(|to| *to != "/").unwrap_or(home(&caller.token.rights));
             let is_https = proxy::is_https(&app.config.http, version, &headers);
             let headers = [(SET_COOKIE, cookie(is_https, token, "")), (LOCATION, to.to_owned())];
             (StatusCode::SEE_OTHER, headers).into_response()
@@ -185,7 +185,7 @@ async fn log_out(
     State(app): State<Arc<App>>,
     version: Version,
     headers: HeaderMap,
-    Sent(..): Sent<Nothing>,
+    Sent(..): Sent<LogOut>,
 ) -> Response {
     let is_https = proxy::is_https(&app.config.http, version, &headers);
     let headers = [(SET_COOKIE, cookie(is_https, "", "; Max-Age=0")), (LOCATION, "/login".to_owned())];
@@ -198,7 +198,7 @@ fn page(to: &str, problem: Option<&Problem>) -> Markup {
         &html! {
             @if let Some(problem) = problem { (alert(&problem.detail)) }
             form.card.fields method="post" action="/login" {
-                input type="hidden" name="to" value=(ours(to));
+                input type="hidden" name="to" value=(local_path(to));
                 label {
                     "API token"
                     input type="password" name="token" required autofocus autocomplete="current-password";
@@ -215,10 +215,10 @@ fn page(to: &str, problem: Option<&Problem>) -> Markup {
 mod tests {
     use axum::http::header::{COOKIE, HeaderMap, HeaderValue};
 
-    use super::{guard, ours, secret};
+    use super::{guard, local_path, secret};
 
     #[test]
-    fn the_token_is_found_among_other_cookies() {
+    fn token_is_found_among_other_cookies() {
         let mut headers = HeaderMap::new();
         assert_eq!(secret(&headers), None);
         headers.append(COOKIE, HeaderValue::from_static("a=b; xraftbank=no; raftbank="));
@@ -228,10 +228,10 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_led_away() {
+    fn login_redirects_only_to_local_paths() {
         for to in ["//evil.example", "https://evil.example", "/\\evil.example", "", "/a\nSet-Cookie: a", "/a b"] {
-            assert_eq!(ours(to), "/", "{to}");
+            assert_eq!(local_path(to), "/", "{to}");
         }
-        assert_eq!(ours("/account?name=a%20b"), "/account?name=a%20b");
+        assert_eq!(local_path("/account?name=a%20b"), "/account?name=a%20b");
     }
 }

@@ -85,7 +85,7 @@ impl StatusPoller {
         {
             let mut runner = self.runner.lock().unwrap_or_else(PoisonError::into_inner);
             match &mut *runner {
-                Some((asked, task)) if !task.is_finished() => *asked = Instant::now(),
+                Some((last_viewed, task)) if !task.is_finished() => *last_viewed = Instant::now(),
                 _ => *runner = Some((Instant::now(), tokio::spawn(Arc::clone(self).run(Arc::clone(app))))),
             }
         }
@@ -95,7 +95,7 @@ impl StatusPoller {
 
     fn is_wanted(&self) -> bool {
         let mut runner = self.runner.lock().unwrap_or_else(PoisonError::into_inner);
-        let wanted = runner.as_ref().is_some_and(|(asked, _)| asked.elapsed() < IDLE_TIMEOUT);
+        let wanted = runner.as_ref().is_some_and(|(last_viewed, _)| last_viewed.elapsed() < IDLE_TIMEOUT);
         if !wanted {
             // The next viewer must not see a stale snapshot.
             self.snapshots.send_replace(None);
@@ -171,11 +171,11 @@ fn merge(nodes: &[StatusReply]) -> Snapshot {
 /// The faults according to the first relay that responds.
 async fn faults(app: &App) -> Option<Faults> {
     for relay in &app.relays {
-        let asked = async {
+        let query = async {
             let partition = relay.partition(PartitionCommand::Show).await.ok()?;
             Some(Faults { partition, links: relay.link(LinkCommand::Show).await.ok()? })
         };
-        if let Ok(Some(faults)) = timeout(POLL_TIMEOUT, asked).await {
+        if let Ok(Some(faults)) = timeout(POLL_TIMEOUT, query).await {
             return Some(faults);
         }
     }

@@ -11,13 +11,13 @@ use super::amounts::money;
 use super::layout::{badge, count, request, time, url};
 use super::session::Visitor;
 
-/// Requests that are looked up for one page.
+/// The most requests that are looked up for one page.
 const RELATED_MAX: usize = 50;
 
 /// The timeline, unless nothing else relates to the request. `holds` are those that it places or ends.
 ///
 /// # Errors
-/// No node answers.
+/// No node responds.
 pub async fn timeline(
     visitor: &Visitor,
     shown: &Shown,

@@ -19,20 +19,20 @@ pub fn draw(snapshot: &Snapshot, is_clickable: bool) -> Markup {
     let members = &snapshot.members[..snapshot.members.len().min(NODES_MAX)];
     // Three nodes form a triangle, and four a square.
     let first = if members.len() == 4 { -0.75 * PI } else { -0.5 * PI };
-    let place = |at: usize| {
+    let position = |at: usize| {
         let angle = first + TAU * at as f64 / members.len() as f64;
         (CENTRE.0 + RING.0 * angle.cos(), CENTRE.1 + RING.1 * angle.sin())
     };
     let highest = members.iter().map(|member| member.height).max().unwrap_or(0);
     // Relays go below the lowest node and its caption.
-    let relays = (0..members.len()).map(|at| place(at).1).fold(0.0, f64::max).round() + NODE + 28.0;
+    let relays = (0..members.len()).map(|at| position(at).1).fold(0.0, f64::max).round() + NODE + 28.0;
     let height = if snapshot.relays.is_empty() { relays } else { relays + 48.0 };
     html! {
         svg.bank viewBox={ "0 0 " (WIDTH) " " (height) } role="img" aria-label=(summary(snapshot)) {
             @for (one, other) in pairs(members.len()) {
-                (link(snapshot, (&members[one].id, place(one)), (&members[other].id, place(other)), is_clickable))
+                (link(snapshot, (&members[one].id, position(one)), (&members[other].id, position(other)), is_clickable))
             }
-            @for (at, member) in members.iter().enumerate() { (node(member, place(at), highest)) }
+            @for (at, member) in members.iter().enumerate() { (node(member, position(at), highest)) }
             @let width = WIDTH / snapshot.relays.len().max(1) as f64;
             @for (at, (address, connected)) in snapshot.relays.iter().enumerate() {
                 @let (left, middle) = (width * at as f64, width * (at as f64 + 0.5));
@@ -77,8 +77,12 @@ fn node(member: &Member, (x, y): (f64, f64), highest: u64) -> Markup {
     }
 }
 
-fn short(name: &str, most: usize) -> String {
-    if name.len() <= most { name.to_owned() } else { format!("{}…", name.chars().take(most - 1).collect::<String>()) }
+fn short(name: &str, chars_max: usize) -> String {
+    if name.len() <= chars_max {
+        name.to_owned()
+    } else {
+        format!("{}…", name.chars().take(chars_max - 1).collect::<String>())
+    }
 }
 
 fn listed(names: &[String]) -> String {

@@ -25,7 +25,7 @@ use crate::rights::Role;
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Form {
+struct TotalsForm {
     id: String,
     prefix: String,
     /// A value date; empty for now.
@@ -36,7 +36,7 @@ pub fn router() -> Router<Arc<App>> {
     Router::new().route("/totals", get(show)).route("/attest", post(attest))
 }
 
-/// The month-end page's way in. `day` is that of its trial balance.
+/// The section of the month-end page. `day` is that of its trial balance.
 pub fn section(visitor: &Visitor, day: Day) -> Markup {
     let rights = &visitor.caller.token.rights;
     html! { section.card #totals {
@@ -51,7 +51,7 @@ pub fn section(visitor: &Visitor, day: Day) -> Markup {
     } }
 }
 
-/// What an attestation has recorded.
+/// The totals that an attestation recorded.
 pub fn attested(Attestation { prefix, as_of, totals }: &Attestation) -> Markup {
     html! { section.card #attested {
         h2 { "Attested totals of " (subject(prefix)) }
@@ -76,7 +76,7 @@ fn table(totals: &Totals) -> Markup {
     } } } }
 }
 
-async fn show(visitor: Visitor, Query(form): Query<Form>) -> Result<Markup, ErrorPage> {
+async fn show(visitor: Visitor, Query(form): Query<TotalsForm>) -> Result<Markup, ErrorPage> {
     let (prefix, day) = (prefix(form.prefix.trim())?, date_field(&form.at)?);
     let sums = read(&visitor.caller, &prefix, day.map(|day| When::Day(day.number()))).await?;
     let may_attest = visitor.caller.token.rights.check_attest(&prefix).is_ok();
@@ -99,7 +99,7 @@ async fn show(visitor: Visitor, Query(form): Query<Form>) -> Result<Markup, Erro
     Ok(page(&visitor, "/month-end", "Totals", &body))
 }
 
-async fn attest(Sent(visitor, form): Sent<Form>) -> Result<Redirect, ErrorPage> {
+async fn attest(Sent(visitor, form): Sent<TotalsForm>) -> Result<Redirect, ErrorPage> {
     let operation = raftbank_client::attest(prefix(&form.prefix)?);
     Write::new(&visitor.caller, request_id(&form.id)?, None, operation, None)?.send().await?;
     Ok(Redirect::to(&url("/request", &[("id", &form.id)])))

@@ -1,4 +1,4 @@
-//! What Prometheus learns about the witnesses.
+//! The Prometheus metrics of witness submissions.
 
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
@@ -67,7 +67,7 @@ impl WitnessMetrics {
         }
     }
 
-    /// There was no valid checkpoint to submit.
+    /// Records that there was no valid checkpoint to submit.
     pub(super) fn record_skipped(&self, witness: &str) {
         self.up.get_or_create(&labels(witness)).set(0);
     }

@@ -129,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_receipt_loses_only_surplus_cosignatures() {
+    fn long_receipt_loses_only_surplus_cosignatures() {
         let mut long = Receipt::parse(include_str!("../../../tests/vectors/receipt-cosigned.txt")).unwrap();
         for number in 0..15 {
             long.log.checkpoint.sign(&SignerKey::new(&"w".repeat(128), KeyKind::Witness, &[number; 32]).unwrap(), 1);

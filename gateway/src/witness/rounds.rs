@@ -14,7 +14,7 @@ use super::{Setup, WitnessMetrics, Witnessed, Witnesses};
 
 /// How long a round that has enough cosignatures waits for the rest.
 const GRACE: Duration = Duration::from_secs(1);
-/// Least pause between rounds, however many requests wait: witnesses are other people's servers.
+/// The minimum pause between rounds, however many requests wait: witnesses are other people's servers.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
 
 /// The current round.

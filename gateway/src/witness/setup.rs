@@ -17,7 +17,7 @@ use crate::{config, private_file};
 
 const KEYS: &str = "witness.keys";
 const SUBMISSION_KEY: &str = "witness.submission_key";
-/// Longest file with a submission key, in bytes.
+/// The maximum size of a submission key file, in bytes.
 const KEY_BYTES_MAX: usize = 1 << 10;
 
 /// Everything that submitting needs.

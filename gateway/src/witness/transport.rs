@@ -18,7 +18,7 @@ use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
-/// Longest head, and longest body, of a response. Post-quantum cosignatures take over 3 KiB each.
+/// The maximum size of a response's headers, and of its body. Post-quantum cosignatures take over 3 KiB each.
 const RESPONSE_BYTES_MAX: usize = 64 << 10;
 /// Version-free, because a witness is an outsider.
 const AGENT: &str = "raftbank-httpd";
@@ -39,7 +39,7 @@ impl Endpoint {
     /// Reads a witness's submission prefix.
     ///
     /// # Errors
-    /// What is wrong with the URL.
+    /// The URL is invalid.
     pub fn parse(url: &str) -> Result<Self, String> {
         let uri: Uri = url.parse().map_err(|error| format!("the URL is invalid: {error}"))?;
         let (Some(scheme @ ("http" | "https")), Some(authority)) = (uri.scheme_str(), uri.authority()) else {
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_prefix_names_the_host_port_and_path() {
+    fn prefix_names_the_host_port_and_path() {
         for (url, expected) in [
             ("https://w.example", "w.example 443 /add-checkpoint"),
             ("http://w.example/a/", "w.example 80 /a/add-checkpoint"),

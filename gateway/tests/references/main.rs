@@ -1,7 +1,7 @@
 //! The reference pages under `docs/reference` match the code. No cluster is needed.
 //!
 //! `RAFTBANK_REGENERATE=1 cargo test --workspace --test references` rewrites the generated ones. The metrics reference is
-//! checked beside its fixtures, in `src/monitoring/cluster.rs`.
+//! checked beside its fixtures, in `src/monitoring/cluster/tests.rs`.
 #![allow(clippy::unwrap_used)]
 
 mod error_codes;
