@@ -112,7 +112,7 @@ async fn who_cannot_do_it_or_is_silent_is_left_for_the_next_and_hears_no_more() 
         asked
     });
     let node = NodeClient::of_any(paths.to_vec(), Duration::from_secs(2));
-    assert!(!node.write_encoded(vec![7]).await.unwrap().duplicate, "its own copies are no repeats");
+    assert!(node.write_encoded(vec![7]).await.unwrap().duplicate, "it may have been acknowledged earlier");
     assert_eq!(node.socket().await, paths[2]);
     assert!(node.write_encoded(vec![8]).await.unwrap().duplicate);
     let Incoming { request: first, responder, .. } = unanswered.recv().await.unwrap();
@@ -144,14 +144,14 @@ async fn an_answer_is_waited_for_as_long_as_the_daemon_says_if_nobody_else_does(
 }
 
 #[tokio::test]
-async fn what_a_request_did_before_its_connection_broke_is_no_repeat() {
+async fn a_duplicate_stays_one_when_the_connection_breaks() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("node.sock");
     let (first, mut requests) = listen(&path).await;
     let again = path.clone();
     tokio::spawn(async move {
-        // It executes the request, and ends before it answers.
-        let _executed = requests.recv().await.unwrap();
+        // The node restarts before it answers.
+        let _unanswered = requests.recv().await.unwrap();
         first.shutdown(Duration::ZERO).await;
         let (_next, mut requests) = listen(&again).await;
         while let Some(incoming) = requests.recv().await {
@@ -159,8 +159,20 @@ async fn what_a_request_did_before_its_connection_broke_is_no_repeat() {
         }
     });
     let node = NodeClient::new(path, PATIENCE);
-    assert!(!node.write_encoded(vec![1]).await.unwrap().duplicate);
     assert!(node.write_encoded(vec![1]).await.unwrap().duplicate);
+}
+
+#[tokio::test]
+async fn a_generated_id_is_never_a_duplicate() {
+    let written = Written { outcome: WriteOutcome::Committed, height: 7, index: 0, duplicate: true };
+    let (_dir, _server, node) =
+        node(move |_, _| NodeReply::WrittenWithBalances { written: written.clone(), balances: Vec::new() }).await;
+    let put = Operation::Put { key: b"k".to_vec(), value: Vec::new() };
+    let request = Request::new(RequestId::parse("r").unwrap(), put).unwrap();
+    for has_generated_id in [false, true] {
+        let options = crate::WriteOptions { has_generated_id, ..Default::default() };
+        assert_eq!(node.execute(&request, options).await.unwrap().written.duplicate, !has_generated_id);
+    }
 }
 
 #[tokio::test]
