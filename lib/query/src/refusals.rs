@@ -14,7 +14,7 @@ use crate::sink::step;
 use crate::{Error, Position, Sink, Source, related_holds};
 
 /// Returns the cause of the entry at each position. `may_replay` is asked before a past state is rebuilt, which is
-/// expensive; what it returns is held meanwhile. If it declines, that block's linked transfers stay unexplained.
+/// expensive; what it returns is held meanwhile. If it declines, the refusals that need it stay unexplained.
 ///
 /// # Errors
 /// `unknown_block`, or see [`Error`].
@@ -36,7 +36,7 @@ pub fn explain<Permit>(
             return Err(Error::unknown_block(height, source.head()));
         }
         let block = decoded(source, height)?;
-        let (changes, mut linked) = (TermChanges::of(&block), Vec::new());
+        let (changes, mut needs_replay) = (TermChanges::of(&block), Vec::new());
         for (slot, index) in wanted {
             let Some(entry) = block.entries.get(index as usize) else { continue };
             let Outcome::Refused(refusal) = entry.outcome else { continue };
@@ -47,25 +47,24 @@ pub fn explain<Permit>(
             let position = Position::new(height, index);
             let holds = related_holds(source, entry, position)?;
             let lines = entry.lines(&holds);
-            if lines.len() > 1 {
-                linked.push((slot, index));
-                continue;
-            }
             let payer = lines.first().map(|line| payer(source, &changes, position, line)).transpose()?.flatten();
             // The index cannot tell a `world` that was never used from one that does not exist.
-            if payer.is_some() || !lines.first().is_some_and(|line| line.from.is_world()) {
-                let blame = Blame::of_single(&entry.request.operation, lines.first(), refusal, payer);
-                causes[slot] = blame.as_ref().map(cause).unwrap_or_default();
+            let is_unused_world = payer.is_none() && lines.first().is_some_and(|line| line.from.is_world());
+            if lines.len() > 1 || is_unused_world {
+                needs_replay.push((slot, index));
+                continue;
             }
+            let blame = Blame::of_single(&entry.request.operation, lines.first(), refusal, payer);
+            causes[slot] = blame.as_ref().map(cause).unwrap_or_default();
         }
-        if !linked.is_empty()
+        if !needs_replay.is_empty()
             && height > 0
             && let Some(_permit) = may_replay()
         {
             let before = source.state_at(height - 1, &mut |done, total| step(sink, done, total))?;
             let references = before.references(block.entries.iter().map(|entry| &entry.request));
             let blames = BTreeMap::from_iter(before.blames(&block, &source.fetch(references, height - 1)?));
-            for (slot, index) in linked {
+            for (slot, index) in needs_replay {
                 causes[slot] = blames.get(&index).map(cause).unwrap_or_default();
             }
         }
@@ -117,7 +116,6 @@ fn payer<'a>(
         Some((_, Operation::Open { asset, .. })) => Some(AccountState::new(*asset, 0)),
         // Closure is checked before the asset.
         Some(_) => Some(AccountState::new(asset, 0).closed()),
-        None if *payer == Account::world(asset) => Some(AccountState::new(asset, 0)),
         None => booked(source, payer, at.height())?,
     })
 }

@@ -26,9 +26,7 @@ fn old_refusals_have_the_cause_that_execution_found() {
                     None => blames.get(&index).map_or((None, None), |blame| (blame.leg, Some(blame.account.clone()))),
                 };
                 let found = (cause.leg, cause.account.as_deref().map(super::account));
-                // The index cannot tell whether a `world` in the wrong asset was ever used.
-                let is_of_world = entry.lines(&[]).first().is_some_and(|line| line.from.is_world());
-                assert!(found == expected || is_of_world && found == (None, None), "seed {seed}: {entry:?}: {found:?}");
+                assert_eq!(found, expected, "seed {seed}: {entry:?}");
                 seen.extend(found.1.map(|_| (entry.outcome.code(), found.0.is_some())));
             }
         }
