@@ -40,6 +40,7 @@ mod relay;
 mod relays;
 mod released;
 mod scrub;
+mod stale_nodes;
 mod syscalls;
 mod terminal;
 mod transaction_kills;

@@ -158,6 +158,8 @@ bugs! {
         "A retry is reported as not executed although this node's log still has the first copy."
     OwnCopyIsDuplicate "own-copy-is-duplicate"
         "A node reports its own retransmission of a new request as the client's duplicate."
+    RetryIsOwnCopy "retry-is-own-copy"
+        "A node that forwards a retry twice takes the acknowledged original for its own copy, and reports it as new."
     RetryNewId "retry-new-id"
         "A retry carries a new id, so a lost response pays twice."
     PendingStays "pending-stays"

@@ -74,6 +74,7 @@ pub fn suites(bug: Bug) -> &'static [TestSuite] {
         | Bug::AnyCommitAnswers
         | Bug::AnswerBeforeCommit
         | Bug::NotExecutedLie
+        | Bug::RetryIsOwnCopy
         | Bug::RetryNewId
         | Bug::AccountsDropRow
         | Bug::ClockNotCompared

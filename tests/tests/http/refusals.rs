@@ -111,8 +111,12 @@ async fn later_requests_do_not_change_the_blamed_account() {
             3 => (reserve(y, 5, 60_000), Operation::Void { pending: id(4) }, Some((1, y))),
             4 => (reserve(y, 5, 60_000), post, Some((1, y))),
             5 => (reserve(y, 5, 1), pay("a2", "a3", 1), Some((1, y))),
-            6 => (pay(y, "a3", 10), Operation::Close { account: name(y) }, None),
-            _ => (pay(y, "a3", 5), Operation::Overdraft { account: name(y), asset: Asset::NONE, overdraft: 9 }, None),
+            6 => (pay(y, "a3", 10), Operation::Close { account: name(y) }, Some((1, y))),
+            _ => (
+                pay(y, "a3", 5),
+                Operation::Overdraft { account: name(y), asset: Asset::NONE, overdraft: 9 },
+                Some((1, y)),
+            ),
         };
         let leg =
             |from: &str, amount| Leg { from: name(from), to: name("a3"), amount: units(amount), memo: String::new() };
@@ -130,5 +134,40 @@ async fn later_requests_do_not_change_the_blamed_account() {
         let culprit = node.culprit(Decided { operation: &refused, hold: None, written: &written }).await;
         let (leg, account) = wanted.map(|(leg, account)| (leg, name(account))).unzip();
         assert_eq!((culprit.leg, culprit.account), (leg, account), "case {case}");
+    }
+}
+
+#[tokio::test]
+async fn retry_of_a_refused_refund_keeps_its_outcome_and_its_cause_after_a_restart() {
+    let mut api = Api::start(Plan::new(1)).await;
+    api.commit("/v1/transfers/linked", "cart", &linked(&[("a0", "a1", "10"), ("a0", "a2", "10")]));
+    api.commit("/v1/accounts/a1/freeze", "freeze", &json!({}));
+    let told = |api: &Api| {
+        let refund = api.post("/v1/requests/cart/reverse", "rest", &json!({})).json;
+        let typo = api.post("/v1/transfers", "typo", &transfer("a0", "shop", "1")).json;
+        [refund, typo].map(|problem| json!([problem["code"], problem["leg"], problem["account"]]))
+    };
+    let expected = [json!(["account_frozen", 0, "a1"]), json!(["unknown_account", null, "shop"])];
+    assert_eq!(told(&api), expected);
+
+    api.commit("/v1/requests/cart/reverse", "leg", &json!({ "step": 1 }));
+    api.commit("/v1/accounts/a1/unfreeze", "unfreeze", &json!({}));
+    api.commit("/v1/accounts", "shop", &json!({ "account": "shop" }));
+    assert_eq!(told(&api), expected);
+    api.cluster.kill_node(0).unwrap();
+    api.cluster.start_node(0).unwrap();
+    api.cluster.leader().await.unwrap();
+    assert_eq!(told(&api), expected);
+    let tried = api.post("/v1/requests/cart/reverse?dry_run=true", "rest", &json!({})).json;
+    assert_eq!([&tried["duplicate"], &tried["leg"], &tried["account"]], [&json!(true), &json!(0), &json!("a1")]);
+    assert_eq!(api.post("/v1/requests/cart/reverse", "rest", &json!({ "memo": "other" })).code(), "id_reused");
+
+    // A token that sees only the payer of a hold does not learn its payee: by a dry run, a write or a retry.
+    api.commit("/v1/holds", "held", &hold("a2", "shop", "1"));
+    api.commit("/v1/accounts/shop/close", "close", &json!({}));
+    let till = api.add_token("till --role pay --account a2");
+    for path in ["/v1/holds/held/post?dry_run=true", "/v1/holds/held/post", "/v1/holds/held/post"] {
+        let refused = api.gateway.write(&till, path, "capture", &json!({})).unwrap();
+        assert!(refused.code() == "account_closed" && !refused.text.contains("shop"), "{}", refused.text);
     }
 }

@@ -52,6 +52,7 @@ pub fn attempts_after_return(attempts: u32) -> u32 {
 
 pub fn is_own_copy(is_proven: bool, is_possible: bool) -> bool {
     plain::is_own_copy(is_proven, is_possible) && !planted!(OwnCopyIsDuplicate)
+        || is_possible && planted!(RetryIsOwnCopy)
 }
 
 pub fn is_for_this_process(call: CallId, process: u64) -> bool {

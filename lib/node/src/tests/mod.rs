@@ -1,6 +1,7 @@
 //! Tests of whole nodes, on a network and disks that are instant unless a test says otherwise. See `cluster.rs`.
 #![allow(clippy::unwrap_used)]
 
+mod account_reads;
 mod attestations;
 mod balances;
 mod basics;
@@ -11,6 +12,7 @@ mod clocks;
 mod cluster;
 mod diagnosis;
 mod dry_runs;
+mod duplicates;
 mod evictions;
 mod group_commit;
 mod health;
@@ -21,6 +23,7 @@ mod members;
 mod properties;
 mod queue;
 mod reads;
+mod remainders;
 mod retries;
 mod shutdown;
 mod stale_responses;

@@ -1,0 +1,121 @@
+//! Refunds and balances are right at a node that is behind, and at a 0.3.0 node.
+#![allow(clippy::unwrap_used)]
+
+use std::io::{Read, Write};
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::PathBuf;
+use std::{io, thread};
+
+use raftbank_tests::cluster::network::{heal, partition};
+use raftbank_tests::cluster::{Cluster, Plan};
+use raftbank_tests::ctl::Ctl;
+use serde_json::{Value, json};
+
+fn run(ctl: &Ctl, line: &str) -> Value {
+    ctl.object(&Vec::from_iter(line.split(' '))).unwrap().1
+}
+
+/// The code of a refusal, or `committed`, with the `duplicate` flag.
+fn outcome(object: &Value) -> (&str, Option<bool>) {
+    let code = object["error"]["code"].as_str().or(object["outcome"].as_str());
+    (code.unwrap_or_else(|| panic!("{object}")), object["duplicate"].as_bool())
+}
+
+#[tokio::test]
+async fn follower_that_is_behind_refunds_the_rest_and_reports_the_freeze() {
+    let mut cluster = Cluster::start(Plan::stable(3)).await.unwrap();
+    let leader = cluster.leader().await.unwrap();
+    let (behind, third) = ((leader + 1) % 3, (leader + 2) % 3);
+    let (ctl, at_follower) = (cluster.ctl(leader), cluster.ctl(behind));
+    std::fs::write(ctl.file("legs.csv"), "a0,a1,10\na0,a2,10\n").unwrap();
+    run(&ctl, &format!("linked {} --id cart", ctl.file("legs.csv").display()));
+    for line in ["open shop", "close shop"] {
+        assert_eq!(outcome(&run(&ctl, line)).0, "committed");
+    }
+    cluster.converged().await.unwrap();
+
+    partition(&cluster, &[&[behind], &[leader, third]]).await.unwrap();
+    for line in ["refund cart 1 --step 1", "open shop --meta tier=gold", "freeze shop"] {
+        assert_eq!(outcome(&run(&ctl, line)).0, "committed");
+    }
+    let stale = run(&at_follower, "balance shop --local");
+    assert_eq!([&stale["closed"], &stale["frozen"], &stale["metadata"]], [&json!(true), &Value::Null, &Value::Null]);
+    let waiting = ["refund cart --id rest", "balance shop"].map(|line| {
+        let ctl = cluster.ctl(behind);
+        thread::spawn(move || run(&ctl, line))
+    });
+    while cluster.status(behind).await.is_none_or(|status| status.pending < 2) && !waiting[1].is_finished() {
+        tokio::task::yield_now().await;
+    }
+    heal(&cluster).await.unwrap();
+    let [refund, balance] = waiting.map(|thread| thread.join().unwrap());
+    assert_eq!((outcome(&refund), &refund["balances"]["a0"]), (("committed", Some(false)), &json!("1000000")));
+    assert_eq!([&balance["frozen"], &balance["metadata"]], [&json!(true), &json!({ "tier": "gold" })]);
+}
+
+/// A socket at which node 0 announces feature level 2, as 0.3.0 does. Clients then send it no request of level 3.
+fn as_old_node(cluster: &Cluster) -> PathBuf {
+    let (path, socket) = (cluster.file("old.sock"), cluster.socket(0));
+    let listener = UnixListener::bind(&path).unwrap();
+    let serve = move |mut client: UnixStream| -> io::Result<u64> {
+        let mut node = UnixStream::connect(&socket)?;
+        let (mut requests, mut to_node) = (client.try_clone()?, node.try_clone()?);
+        thread::spawn(move || io::copy(&mut requests, &mut to_node).and(to_node.shutdown(std::net::Shutdown::Both)));
+        let mut length = [0; 4];
+        node.read_exact(&mut length)?;
+        let mut hello = vec![0; u32::from_be_bytes(length) as usize];
+        node.read_exact(&mut hello)?;
+        hello.truncate(hello.len() - 4);
+        let level = hello.windows(7).position(|word| word == b" level=").unwrap() + 7;
+        hello[level] = b'2';
+        client.write_all(&[&length[..], &hello, &crc32fast::hash(&hello).to_le_bytes()].concat())?;
+        io::copy(&mut node, &mut client)
+    };
+    thread::spawn(move || {
+        for client in listener.incoming().flatten() {
+            let serve = serve.clone();
+            thread::spawn(move || serve(client));
+        }
+    });
+    path
+}
+
+#[tokio::test]
+async fn old_node_takes_every_refund_and_a_retry_across_its_upgrade_gets_the_first_outcome() {
+    let mut cluster = Cluster::start(Plan { level: 2, ..Plan::new(1) }).await.unwrap();
+    cluster.leader().await.unwrap();
+    let (new, old) = (cluster.ctl(0), Ctl::new(&as_old_node(&cluster), &cluster.relay_socket(), cluster.dir()));
+    std::fs::write(old.file("legs.csv"), "a0,a1,10\na0,a2,10\n").unwrap();
+    let legs = format!("linked {} --id cart", old.file("legs.csv").display());
+    let lines = [
+        ("open shop --meta tier=gold --id shop", "committed"),
+        ("transfer a0 shop 100 --id paid", "committed"),
+        ("refund paid 30 --id part", "committed"),
+        ("refund paid --id rest", "committed"),
+        ("refund paid --id nothing", "exceeds_original"),
+        ("transfer a0 a1 50 --pending 1h --id hold", "committed"),
+        ("post hold --amount 20 --id capture", "committed"),
+        ("refund capture --id of-capture", "committed"),
+        (&legs, "committed"),
+        ("refund cart 1 --step 1 --id leg", "committed"),
+        ("refund cart --id legs", "committed"),
+        ("freeze shop --id freeze", "committed"),
+        ("transfer shop a0 1 --id frozen", "account_frozen"),
+    ];
+    for (line, code) in lines {
+        assert_eq!(outcome(&run(&old, &format!("{line} --dry-run"))).0, code, "{line}");
+        let first = run(&old, line);
+        assert_eq!((outcome(&first), &first["account"]), ((code, Some(false)), &Value::Null), "{line}");
+    }
+    for ctl in [&old, &new] {
+        for (line, code) in lines {
+            assert_eq!(outcome(&run(ctl, line)), (code, Some(true)), "{line}");
+        }
+        assert_eq!(outcome(&run(ctl, "refund paid --id part")).0, "id_reused");
+        assert_eq!(outcome(&run(ctl, "refund hold --id of-capture")), ("committed", Some(true)));
+        assert_eq!(run(ctl, "balance a0")["balance"], "1000000");
+        let shop = run(ctl, "balance shop");
+        assert_eq!([&shop["frozen"], &shop["metadata"]], [&json!(true), &json!({ "tier": "gold" })]);
+    }
+    assert_eq!(run(&new, "transfer shop a0 1 --id frozen")["account"], "shop");
+}
