@@ -5,7 +5,7 @@
 //! on proof of the first. The leader has that proof for the blocks that it built. It also announces each block's
 //! forwarded requests to their senders, who can then tell even if the leader fails before it responds.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 
 use raftbank_api::{NodeReply, Written};
 use raftbank_consensus::{Index, NodeId, Term};
@@ -15,47 +15,10 @@ use crate::blocks::batcher::Proposal;
 use crate::context::Context;
 use crate::message::{Body, CallId, Inclusion};
 use crate::peers::table::Peers;
+use crate::requests::inclusions::Announcement;
 use crate::requests::tracked::{Origin, Ticket};
 use crate::requests::tracker::RequestTracker;
 use crate::rules;
-
-/// The most inclusions that are remembered. It matches the limit on tracked requests.
-const COMMITTED_MAX: usize = 65_536;
-/// The most announcements that await their commit. A leader has one block in flight, with one for each follower.
-const ANNOUNCED_MAX: usize = 64;
-
-/// The requests of one follower in a proposed block.
-#[derive(Debug)]
-struct Announcement {
-    index: Index,
-    term: Term,
-    sender: NodeId,
-    inclusions: Vec<Inclusion>,
-}
-
-/// Maps recent entries to the forwarded requests that they were executed for.
-#[derive(Debug, Default)]
-pub(super) struct Inclusions {
-    announced: VecDeque<Announcement>,
-    /// Sorted by height and first index.
-    committed: VecDeque<(u64, NodeId, Inclusion)>,
-}
-
-impl Inclusions {
-    fn announce(&mut self, announcement: Announcement) {
-        if self.announced.len() == ANNOUNCED_MAX {
-            self.announced.pop_front();
-        }
-        self.announced.push_back(announcement);
-    }
-
-    /// Returns the follower and the request that an entry was executed for.
-    fn source(&self, height: u64, index: u32) -> Option<(NodeId, CallId)> {
-        let after = self.committed.partition_point(|(at, _, inclusion)| (*at, inclusion.first) <= (height, index));
-        let (at, sender, inclusion) = self.committed.get(after.checked_sub(1)?)?;
-        (*at == height && index <= inclusion.last).then_some((*sender, inclusion.call))
-    }
-}
 
 impl RequestTracker {
     /// On the leader: remembers which entries of a proposal belong to forwarded requests, and tells their senders.
@@ -91,17 +54,7 @@ impl RequestTracker {
     /// Accepts the announcements of a committed record, whose block is at `height`. Those of a lost proposal prove
     /// nothing: a deposed leader may have executed a request that its successor had already acknowledged.
     pub fn record_committed(&mut self, index: Index, term: Term, height: u64) {
-        let Inclusions { announced, committed } = &mut self.inclusions;
-        let mut block = Vec::new();
-        announced.retain(|announcement| {
-            if (announcement.index, announcement.term) == (index, term) {
-                block.extend(announcement.inclusions.iter().map(|inclusion| (height, announcement.sender, *inclusion)));
-            }
-            announcement.index > index
-        });
-        block.sort_unstable_by_key(|(.., inclusion)| inclusion.first);
-        committed.extend(block);
-        committed.drain(..committed.len().saturating_sub(COMMITTED_MAX));
+        self.inclusions.commit(index, term, height);
     }
 
     /// Clears `duplicate` on the entries that this very request has put into the chain. Returns whether the flag remains

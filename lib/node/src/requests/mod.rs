@@ -14,6 +14,7 @@ pub(crate) mod batch;
 mod decode;
 mod duplicates;
 mod forwarding;
+mod inclusions;
 pub(crate) mod kind;
 pub(crate) mod parse;
 pub(crate) mod remainders;

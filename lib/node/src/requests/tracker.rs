@@ -9,7 +9,7 @@ use crate::action::Notice;
 use crate::context::Context;
 use crate::leadership::state::Leadership;
 use crate::peers::table::Peers;
-use crate::requests::duplicates::Inclusions;
+use crate::requests::inclusions::Inclusions;
 use crate::requests::kind::RequestKind;
 use crate::requests::parse::ParsedRequest;
 use crate::requests::remainders::RemainderRefund;
