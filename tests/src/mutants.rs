@@ -124,6 +124,10 @@ fn build(used: &[TestSuite]) -> Result<BTreeMap<String, Vec<PathBuf>>> {
         let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
         command.current_dir(workspace()).args(["test", "--quiet", "--no-run", "--message-format=json", kind]);
         command.args(["--features", "raftbank-ledger/planted-bugs", "-p", "raftbank-ledger"]);
+        // The crates of the other group do not depend on the node.
+        if kind == "--lib" {
+            command.args(["--features", "raftbank-node/planted-bugs", "-p", "raftbank-node"]);
+        }
         command.args(crates.iter().flat_map(|name| ["-p", name]));
         if !cfg!(debug_assertions) {
             command.arg("--release");
