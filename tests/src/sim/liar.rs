@@ -67,8 +67,12 @@ impl World {
         }
         let to = self.kernel.dice.pick(&others);
         let Some(process) = &self.machine(to).process else { return };
-        let victim =
-            Victim { node: &process.node, reader: &process.reader, incarnation: self.machine(to).incarnation, life: 0 };
+        let victim = Victim {
+            node: &process.node,
+            reader: &process.reader,
+            incarnation: self.machine(to).incarnation,
+            process: 0,
+        };
         let liar = self.machine(from);
         // What it says of its clock is what its honest process says: a majority's clocks have rules of their own.
         let wall_ms = liar.now(self.kernel.now_us).wall_ms;

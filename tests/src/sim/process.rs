@@ -10,44 +10,27 @@ use super::world::World;
 use crate::kernel::Simulation;
 use crate::rules::{Violation, violated};
 
-/// Most batches that share one sync, as in the daemon.
-const GROUPS_PER_SYNC_MAX: usize = 256;
-
 impl World {
-    /// The store's thread: takes what waits, and begins one sync for all of it.
+    /// Writes the queued batches and schedules the end of their fsync, unless one is in progress.
     pub(super) fn write(&mut self, node: NodeId) -> Result<(), Violation> {
         let machine = &mut self.machines[node.place()];
         let (epoch, sync_us) = (machine.epoch, machine.sync_us);
         let Some(process) = machine.process.as_mut() else { return Ok(()) };
-        while process.syncing.is_none() && !process.desk.queue.is_empty() {
-            let count = process.desk.queue.len().min(GROUPS_PER_SYNC_MAX);
-            process.desk.seen -= count;
-            let (mut newest, mut written) = (None, Ok(()));
-            for queued in process.desk.queue.drain(..count) {
-                written = written.and_then(|()| process.store.write(&queued.batch));
-                newest = queued.group.or(newest);
-            }
-            if let Err(error) = written {
-                return self.disk_failed(node, &error);
-            }
-            if newest.is_some() {
-                process.syncing = Some(newest);
+        match process.begin_sync() {
+            Ok(true) => {
                 let delay_us = self.kernel.dice.range(sync_us.0, sync_us.1);
                 self.later(delay_us, Event::SyncDone { node, epoch });
-                return Ok(());
+                Ok(())
             }
+            Ok(false) => Ok(()),
+            Err(error) => self.disk_failed(node, &error),
         }
-        Ok(())
     }
 
     pub(super) fn sync_done(&mut self, node: NodeId) -> Result<(), Violation> {
         let Some(process) = self.machine_mut(node).process.as_mut() else { return Ok(()) };
-        let newest = process.syncing.take().flatten();
-        if let Err(error) = process.store.sync() {
+        if let Err(error) = process.sync(u64::MAX) {
             return self.disk_failed(node, &error);
-        }
-        if let Some(newest) = newest {
-            process.driver.synced(newest);
         }
         self.write(node)?;
         self.turn_soon(node);
@@ -74,11 +57,8 @@ impl World {
         let (flipped, stopping) = (machine.tainted, process.stopping);
         match exit_code {
             0 if stopping => {
-                let mut failed = None;
-                for queued in process.desk.queue.drain(..) {
-                    failed = failed.or(process.store.write(&queued.batch).err());
-                }
-                failed = failed.or(process.store.sync().err()).or(process.store.sync_mark().err());
+                let failed =
+                    process.write_all().err().or(process.store.sync().err()).or(process.store.sync_mark().err());
                 if let Some(error) = failed {
                     return self.disk_failed(node, &error);
                 }
@@ -106,7 +86,7 @@ impl World {
             self.flipped_us = Some(self.kernel.now_us);
         }
         let machine = self.machine_mut(node);
-        drop(process.store);
+        drop(process.host);
         machine.disk.kill();
         let waiting: Vec<usize> = process.tokens.values().copied().collect();
         for client in waiting {

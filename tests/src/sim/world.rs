@@ -6,8 +6,9 @@ use std::rc::Rc;
 use raftbank_api::{NodeRequest, RelayConnection};
 use raftbank_consensus::{NodeId, Term};
 use raftbank_ledger::{Engine, Genesis, LEVEL_MAX, LEVEL_MIN, Members};
+use raftbank_node::testing::Effect;
 use raftbank_node::{self as node, LinkChange, Notice};
-use raftbank_store::{Reader, Store};
+use raftbank_store::Store;
 
 use super::archive::Archiving;
 use super::client::Client;
@@ -15,7 +16,7 @@ use super::counts::Counts;
 use super::event::Event;
 use super::faults::{Faults, any_clock};
 use super::liar::Liar;
-use super::machine::{Asked, Charter, Machine, TICK_MS};
+use super::machine::{ClusterSpec, Machine, TICK_MS};
 use super::observe::Observer;
 use super::operator::Operator;
 use super::queries::Answered;
@@ -32,7 +33,7 @@ const SMALL_BYTES: usize = 512;
 /// A bank and everything around it.
 pub struct World {
     pub(super) kernel: Kernel<Event>,
-    pub(super) charter: Charter,
+    pub(super) charter: ClusterSpec,
     pub(super) machines: Vec<Machine>,
     /// Which relays are up.
     pub(super) relays: Vec<bool>,
@@ -72,7 +73,7 @@ impl World {
         let difficulty = dice.pick(&[0, 0, 1, 4]);
         let genesis =
             Genesis { engine, level: dice.pick(&[LEVEL_MIN, LEVEL_MIN, LEVEL_MAX]), ..genesis(members, difficulty) };
-        let charter = Charter {
+        let charter = ClusterSpec {
             genesis: genesis.block().map_err(|error| Violation(error.to_string()))?,
             level: genesis.level,
             batch_requests_max: dice.pick(&[1, 2, 100]),
@@ -287,13 +288,10 @@ impl World {
                 return synced.or_else(|error| self.disk_failed(node, &error));
             }
             Event::Loaded { load, .. } => {
-                process.desk.loads -= 1;
                 self.counts.loads += 1;
-                let records = match process.reader.records(load.from, load.bytes_max) {
-                    Ok(records) => records,
-                    Err(error) => violated!("{node:?} cannot read its records: {error}"),
-                };
-                process.driver.push(node::Event::Loaded { peer: load.peer, from: load.from, records });
+                if let Err(error) = process.load(load) {
+                    violated!("{node:?} cannot read its records: {error}");
+                }
             }
             Event::Flush { .. } => return self.flush(node),
             Event::Archived { height, .. } => process.driver.push(node::Event::Archived { height }),
@@ -365,12 +363,12 @@ impl World {
             let machine = self.machine_mut(node);
             let now = machine.now(now_us);
             let Some(process) = machine.process.as_mut() else { return Ok(()) };
-            process.driver.step(&mut process.node, || now);
-            let ended = process.driver.perform(&mut process.desk);
+            let earlier_writes = process.queued_writes().len();
+            let ended = process.turn(now);
             let (_, _, term) = process.node.role();
             let applied = process.node.applied();
             self.kernel.trace.mix(&[now_us, u64::from(node.0), term, applied]);
-            self.performed(node)?;
+            self.perform_effects(node, earlier_writes)?;
             if let Some(ended) = ended {
                 self.kernel.line(format_args!("{node:?} ends with {}: {}", ended.exit_code, ended.reason));
                 return self.ended(node, ended.exit_code, &ended.reason);
@@ -382,23 +380,21 @@ impl World {
         self.write(node)
     }
 
-    /// Does what the node asked for.
-    fn performed(&mut self, node: NodeId) -> Result<(), Violation> {
+    /// Checks and schedules the results of a turn. The first `earlier_writes` queued writes are already checked.
+    fn perform_effects(&mut self, node: NodeId, earlier_writes: usize) -> Result<(), Violation> {
         let at = node.place();
         let epoch = self.machines[at].epoch;
         let Some(process) = self.machines[at].process.as_mut() else { return Ok(()) };
-        let asked = std::mem::take(&mut process.desk.asked);
-        let unseen = process.desk.queue.len() - process.desk.seen;
-        process.desk.seen = process.desk.queue.len();
+        let effects = std::mem::take(&mut process.outbox.effects);
         let fresh: Vec<_> =
-            process.desk.queue.iter().rev().take(unseen).rev().flat_map(|q| q.batch.state.clone()).collect();
-        let queued = process.desk.queue.iter().rev().take(unseen).flat_map(|queued| &queued.batch.writes);
+            process.queued_writes().skip(earlier_writes).flat_map(|batch| batch.state.clone()).collect();
+        let queued = process.queued_writes().skip(earlier_writes).rev().flat_map(|batch| &batch.writes);
         if let Some(level) = level_written(queued) {
             let stored = self.stores_level(node, level);
             self.judged(stored)?;
         }
         if let Some(process) = &self.machines[at].process {
-            let written = process.desk.queue.iter().rev().take(unseen).flat_map(|queued| &queued.batch.writes);
+            let written = process.queued_writes().skip(earlier_writes).rev().flat_map(|batch| &batch.writes);
             let writes = self.observer.writes(&process.node, written, &self.machines, self.kernel.now_us);
             let members = process.node.state().members();
             self.judged(writes)?;
@@ -408,23 +404,23 @@ impl World {
                 self.judged(applied)?;
             }
         }
-        for asked in asked {
-            match asked {
-                Asked::Say(to, content) => {
+        for effect in effects {
+            match effect {
+                Effect::Message(to, content) => {
                     let leaves = self.observer.leaves(&self.machines[at], to, &content);
                     self.judged(leaves)?;
                 }
-                Asked::Send(to, payload) => self.send(node, to, payload),
-                Asked::Load(load) => {
+                Effect::Frame(to, payload) => self.send(node, to, payload),
+                Effect::Load(load) => {
                     let delay_us = self.kernel.dice.range(100, 5_000);
                     self.later(delay_us, Event::Loaded { node, epoch, load });
                 }
-                Asked::Lookup(lookup) => self.look_up(node, lookup)?,
-                Asked::Reply { token, reply, last, writes } => {
+                Effect::Lookup(lookup) => self.look_up(node, lookup)?,
+                Effect::Reply { token, reply, last, writes } => {
                     let replied = self.replied(node, token, reply, last, writes);
                     self.judged(replied)?;
                 }
-                Asked::Mine(job, header) => {
+                Effect::Mine(job, header) => {
                     if let Some(process) = self.machines[at].process.as_mut() {
                         process.mining = Some(job);
                     }
@@ -432,16 +428,16 @@ impl World {
                     let delay_us = self.kernel.dice.pick(&[10, 500, 5_000, 50_000]);
                     self.later(delay_us, Event::Mined { node, epoch, job, nonce });
                 }
-                Asked::CancelMine(job) => {
+                Effect::CancelMine(job) => {
                     if let Some(process) = self.machines[at].process.as_mut() {
                         process.mining = process.mining.filter(|mining| *mining != job);
                     }
                 }
-                Asked::Gather(turn) => {
+                Effect::OpenWindow(turn) => {
                     let delay_us = self.kernel.dice.pick(&[100, 700, 5_000]);
                     self.later(delay_us, Event::Gathered { node, epoch, turn });
                 }
-                Asked::Notice(notice) => self.noticed(node, &notice)?,
+                Effect::Notice(notice) => self.noticed(node, &notice)?,
             }
         }
         self.head(node)
@@ -450,14 +446,14 @@ impl World {
     /// Looks at the node's newest signed head.
     fn head(&mut self, node: NodeId) -> Result<(), Violation> {
         let Some(process) = self.machines[node.place()].process.as_mut() else { return Ok(()) };
-        let head = process.node.head();
+        let head = process.host.node.head();
         if head == process.head.as_ref() {
             return Ok(());
         }
         process.head = head.cloned();
         if let Some(head) = head {
             self.kernel.trace.mix(&[head.head.size]);
-            let adopted = self.observer.heads.adopted(node, process.node.state().members(), head);
+            let adopted = self.observer.heads.adopted(node, process.host.node.state().members(), head);
             self.counts.heads += u64::from(*adopted.as_ref().unwrap_or(&false));
             self.judged(adopted.map(|_| ()))?;
         }

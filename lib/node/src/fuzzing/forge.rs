@@ -26,7 +26,7 @@ pub struct Victim<'a> {
     /// Its incarnation.
     pub incarnation: u64,
     /// The number that identifies its process in forwarded requests.
-    pub life: u64,
+    pub process: u64,
 }
 
 /// Returns a message for the victim that member `from` forges according to `program`.
@@ -55,7 +55,7 @@ impl Victim<'_> {
                 request: requests::request(program),
             },
             15 => Body::Answer {
-                call: CallId { process: program.near(self.life), ticket: program.byte().into() },
+                call: CallId { process: program.near(self.process), ticket: program.byte().into() },
                 reply: reply(program),
             },
             16 => Body::Beacon {

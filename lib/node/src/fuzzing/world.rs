@@ -286,8 +286,12 @@ impl World {
             (program.near(self.now(from).wall_ms), self.machines[usize::from(from)].incarnation);
         let machine = &self.machines[usize::from(id)];
         let Some(host) = machine.host() else { return };
-        let victim =
-            Victim { node: &host.node, reader: &host.reader, incarnation: machine.incarnation, life: machine.seed() };
+        let victim = Victim {
+            node: &host.node,
+            reader: &host.reader,
+            incarnation: machine.incarnation,
+            process: machine.seed(),
+        };
         let payload = victim.message(from, incarnation, (wall_ms, self.mono_ms + START_MS), program);
         self.is_tampered = true;
         self.event(id, Event::Frame { from: member(from), payload });
