@@ -14,6 +14,7 @@ from .answers import (
     Refundable,
     Request,
     Statement,
+    StatementPage,
     Status,
     Total,
     TrialBalance,
@@ -25,5 +26,6 @@ from .inputs import Amount, NewHold, Post, Refund, Step, Transfer, Void
 __all__ = [
     "Account", "Amount", "Balance", "Bank", "BankError", "Committed", "Effect", "Event", "Hold", "IdReused", "Match",
     "Movement", "NewHold", "NotExecuted", "Page", "Post", "Posting", "RecordedStep", "Refund", "Refundable", "Refused",
-    "Request", "Statement", "Status", "Step", "Total", "Transfer", "TrialBalance", "Unknown", "Void", "WrongUsage",
+    "Request", "Statement", "StatementPage", "Status", "Step", "Total", "Transfer", "TrialBalance", "Unknown", "Void",
+    "WrongUsage",
 ]

@@ -232,6 +232,13 @@ class Statement:
 
 
 @dataclass(frozen=True)
+class StatementPage(Statement):
+    """Part of a statement. The balances and totals are those of the whole statement."""
+
+    next: Optional[str] = None  # the `after` of the next page; None on the last one
+
+
+@dataclass(frozen=True)
 class Status:
     """The status of the responding node."""
 

@@ -14,6 +14,7 @@ from .answers import (
     Posting,
     Request,
     Statement,
+    StatementPage,
     Status,
     Total,
     TrialBalance,
@@ -92,9 +93,26 @@ class Reports(Client):
         return self._page(Posting, f"accounts/{segment(account)}/history", "postings", query)
 
     def statement(self, account: str, from_: Optional[When] = None, to: Optional[When] = None) -> Statement:
-        """Returns an account statement. `from_` and `to` are inclusive dates such as "2026-11-30"."""
+        """Returns a whole account statement. `from_` and `to` are inclusive dates such as "2026-11-30".
+
+        For more than about 200,000 postings, use `statement_pages`.
+        """
         query = {"from": when_text(from_), "to": when_text(to)}
         return read(Statement, self._ask(f"accounts/{segment(account)}/statement", query))
+
+    def statement_pages(self, account: str, from_: Optional[When] = None, to: Optional[When] = None, *,
+                        after: Optional[str] = None, limit: int = PAGE_MAX) -> Iterator[StatementPage]:
+        """Iterates over a statement of any length, one page of about `limit` postings at a time.
+
+        There is at least one page. To resume later, pass the `next` of the last page you processed as `after`.
+        """
+        query = {"from": when_text(from_), "to": when_text(to), "limit": limit}
+        while True:
+            page = read(StatementPage, self._ask(f"accounts/{segment(account)}/statement", {**query, "after": after}))
+            yield page
+            after = page.next
+            if after is None:
+                return
 
     def search(self, text: Optional[str] = None, *, account: Optional[str] = None, amount: Optional[Amount] = None,
                by: Optional[str] = None, metadata: Optional[Metadata] = None, from_: Optional[When] = None,

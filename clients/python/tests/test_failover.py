@@ -101,6 +101,20 @@ class Safety(unittest.TestCase):
         with Server(cut_off, page, whole) as server, Bank(server.url, "secret") as bank:
             self.assertEqual(bank.export("csv"), "a\nb\n")
 
+    def test_a_stream_without_its_last_chunk_raises(self):
+        def aborted(kind, body):
+            def step(handler):
+                head = f"HTTP/1.1 200 OK\r\nContent-Type: {kind}\r\nTransfer-Encoding: chunked\r\n\r\n"
+                handler.wfile.write(f"{head}{len(body):x}\r\n{body}\r\n".encode())
+                handler.close_connection = True
+            return step
+        for step, call in [(aborted("text/csv", "a,b\n"), lambda bank: bank.export("csv")),
+                           (aborted("application/json", '{"postings":['), lambda bank: bank.statement("shop"))]:
+            with Server(step) as server, Bank(server.url, "secret", timeout=1) as bank:
+                with self.assertRaises(NotExecuted) as caught:
+                    call(bank)
+                self.assertEqual(caught.exception.code, "connection_lost")
+
     def test_a_batch_with_much_metadata_is_split_by_size(self):
         def each(handler):
             rows = json.loads(server.seen[-1][3])["transfers"]

@@ -63,6 +63,8 @@ ABILITIES = [
     ("history", "GET /accounts/{account}/history", "history_page",
      f"{ACCOUNT}, - order newest_first, limit limit limit"),
     ("statement", "GET /accounts/{account}/statement", "statement", f"{ACCOUNT}, {SPAN}"),
+    ("statement", "GET /accounts/{account}/statement", "statement_pages",
+     f"{ACCOUNT}, {SPAN}, limit limit limit, after after after"),
     *[("find", "GET /search", method,
        f"- q text, account account account, amount amount amount, - by by, meta meta metadata, {SPAN}")
       for method in ("search", "search_page")],

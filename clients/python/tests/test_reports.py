@@ -83,6 +83,11 @@ class Reports(unittest.TestCase):
         self.assertEqual([each.id for each in first.items + second.items], newest[:4])
         self.assertEqual([each.id for each in bank.search("KÄSE", amount="0.01", to="2025-11-30")], newest[1:])
 
+        whole, pages = bank.statement("shop", "2025-11-01"), list(bank.statement_pages("shop", "2025-11-01", limit=400))
+        self.assertEqual([posting for page in pages for posting in page.postings], whole.postings)
+        self.assertEqual([(page.closing, page.next is None) for page in pages], [(10, False), (10, False), (10, True)])
+        self.assertEqual(list(bank.statement_pages("shop", "2025-11-01", after=pages[1].next)), pages[2:])
+
         self.assertEqual(bank.balance("shop", at="2025-11-30").balance, 11)
         self.assertEqual(bank.balance("shop", at=datetime.datetime.now()).balance, 10)
         for at, shop in [(None, 10), ("2025-11-30", 11)]:
