@@ -108,10 +108,10 @@ class Cluster:
         if child.returncode:
             raise RuntimeError(f"{node} did not join: {output[-300:]!r}{self.last_words()}")
 
-    def command(self, *words: object, timeout_s: int = 60) -> list[str]:
+    def command(self, *words: object, timeout_s: int = 60, output: str = "json") -> list[str]:
         sockets = [f"--socket={path}" for path in sorted(self.directory.glob("n*.sock"))]
         sockets = sockets or [f"--socket={self.directory / 'n1.sock'}"]
-        return [str(self.programs / "bankctl"), *sockets, "-o", "json", f"--timeout={timeout_s}s", *map(str, words)]
+        return [str(self.programs / "bankctl"), *sockets, "-o", output, f"--timeout={timeout_s}s", *map(str, words)]
 
     def output(self, *words: object, timeout_s: int = 60) -> bytes:
         command = self.command(*words, timeout_s=timeout_s)
@@ -124,11 +124,12 @@ class Cluster:
     def ctl(self, *words: object, timeout_s: int = 60) -> Json:
         return json.loads(self.output(*words, timeout_s=timeout_s))
 
-    def stream(self, *words: object) -> Json:
+    def stream(self, *words: object, output: str = "json") -> Json:
         """Runs a long command and discards its output. Returns its time, and its own peak memory."""
         begun = time.monotonic()
         with tempfile.TemporaryFile() as errors:
-            child = subprocess.Popen(self.command(*words, timeout_s=600), stdout=subprocess.DEVNULL, stderr=errors)
+            command = self.command(*words, timeout_s=600, output=output)
+            child = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=errors)
             peak = 0
             try:
                 # ru_maxrss would include this script, from which the child was forked.

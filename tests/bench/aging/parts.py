@@ -17,7 +17,7 @@ from typing import Callable
 
 from bank import figure, say, spread
 
-from . import backup, queries
+from . import backup, queries, reports
 from .cluster import Cluster
 from .load import Loader
 from .results import Json, Results
@@ -128,6 +128,25 @@ def hot(bench: Bench) -> None:
         loader = Loader(cluster, bench.options, "hot")
         stage = bench.options.hot if loader.grow(bench.options.hot) else loader.transfers
         survey(bench, cluster, stage, loader.heights, {"transfers": loader.transfers} | loader.recent())
+
+
+def long_reports(bench: Bench) -> None:
+    bench.begin()
+    # With two accounts, every transfer is a movement of both.
+    options, attempt = argparse.Namespace(**vars(bench.options) | {"accounts": 2}), bench.results.attempt
+    with bench.cluster() as cluster:
+        loader = Loader(cluster, options)
+        loader.grow(options.movements)
+        # Waits for the index, and starts from the memory of an idle node.
+        cluster.ctl("history", queries.SUBJECT, "--limit", 1, timeout_s=BACKFILL_TIMEOUT_S)
+        cluster.restart()
+        cluster.wait_for_gateway()
+        bench.note("account", {"movements": loader.transfers})
+        for name, measure in reports.pages(cluster, options.runs).items():
+            bench.save("pages", {name: attempt(name, measure)})
+        for name, measure in reports.long_reports(cluster, loader.transfers).items():
+            bench.save("whole", {name: attempt(name, measure)})
+        bench.save("concurrent", attempt("concurrent", partial(reports.concurrent, cluster, options.accounts)))
 
 
 def singles(bench: Bench) -> None:
@@ -353,6 +372,7 @@ ALL: dict[str, Callable[[Bench], None]] = {
     "hot": hot,
     "join": join,
     "backup": backup_and_restore,
+    "reports": long_reports,
     "singles": singles,
     "holds": holds,
     "metadata": metadata,

@@ -188,8 +188,26 @@ def convert(part: Json) -> Iterator[tuple[str, str]]:
     yield f"Converting {amount(first['transfers'])} transfers from the older build", f"{cost}; {disk}"
 
 
+def reports(part: Json) -> Iterator[tuple[str, str]]:
+    def memory(figures: Json) -> str:
+        peak = figures.get("client_peak_bytes", figures["gateway_peak_bytes"])
+        return f"peak {mib(peak)}, node +{mib(figures['node_growth_bytes'])}"
+
+    def whole(figures: Json) -> str:
+        return f"{duration(figures['seconds'])}, {round(rows / figures['seconds'], -3):,.0f} rows/s, {memory(figures)}"
+
+    rows = part["account"]["movements"]
+    yield "Movements of the account in the following reports", amount(rows)
+    yield from ((f"`{name}`", cell(with_worst, times)) for name, times in part["pages"].items())
+    yield from ((f"`{name}`", cell(whole, figures)) for name, figures in part["whole"].items())
+    stage = part["concurrent"]
+    cost = f"{duration(stage['seconds'])}, {memory(stage)}; payment p50 / p99 {latency(stage['payments'])}"
+    yield f"{stage['reports']} statements at once over HTTP, half of them read slowly", cost
+
+
 OTHERS = {
-    part.__name__: part for part in (small, rate, blinding, holds, metadata, accounts, attest, join, backup, convert)
+    part.__name__: part
+    for part in (small, rate, blinding, holds, metadata, accounts, attest, join, backup, reports, convert)
 }
 
 
