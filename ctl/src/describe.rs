@@ -130,7 +130,6 @@ pub fn inherited(row: &Moved) -> Vec<String> {
 ///
 /// # Errors
 /// No node answers.
-#[allow(dead_code, reason = "`find` is about to use it")]
 pub async fn states(node: &NodeClient, rows: &[Moved]) -> Result<Vec<String>, ApiError> {
     let placed = |row: &Moved| -> Vec<RequestId> {
         let lines = row.lines().into_iter().filter(|_| row.entry.outcome == Outcome::Committed);

@@ -21,7 +21,7 @@ const BUFFER_BYTES: usize = 256 << 10;
 const BUFFER_TIME: Duration = Duration::from_secs(1);
 
 /// The last line of text that a failure has cut off. No accounting program accepts it.
-const INCOMPLETE: &str = "INCOMPLETE: this report failed before its end";
+pub const INCOMPLETE: &str = "INCOMPLETE: this report failed before its end";
 
 /// The buffered standard output of a report.
 pub struct ReportOutput {
@@ -70,10 +70,15 @@ impl ReportOutput {
             self.bar.set_length(total);
             self.bar.set_position(done);
         }
-        if self.text.len() >= BUFFER_BYTES || self.flushed_at.elapsed() >= BUFFER_TIME {
+        if self.is_full() || self.flushed_at.elapsed() >= BUFFER_TIME {
             self.flush().await;
         }
         !reader_has_gone()
+    }
+
+    /// Whether [`ReportOutput::advance`] is due before the batch has ended.
+    pub fn is_full(&self) -> bool {
+        self.text.len() >= BUFFER_BYTES
     }
 
     /// Starts the list `name` of a JSON result, after those fields of `known` that precede it.

@@ -31,9 +31,10 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 const HEADER_TIMEOUT: Duration = Duration::from_secs(60);
 /// The maximum size of a request's headers, in bytes.
 const HEAD_BYTES_MAX: usize = 32 << 10;
-/// How long sent data may stay unacknowledged, in milliseconds.
-const UNREAD_MS_MAX: u32 = 30_000;
-/// The delay after a failed `accept`.
+/// How long a client may accept nothing, in milliseconds. Slow readers take data in bursts: `curl --limit-rate 10k`
+/// reads a megabyte and then pauses for 100 s.
+const UNREAD_MS_MAX: u32 = 120_000;
+/// After a connection that could not be taken.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// The TLS configuration of new connections, which a reload can change. `None` without TLS.

@@ -1,15 +1,16 @@
 //! `export`: the payments for an accounting program, or the chain itself.
 
 use clap::{Args, ValueEnum};
-use raftbank_client::{JournalFormat, Span, journal};
+use raftbank_client::{JournalFormat, Span};
 use raftbank_proofs::block_json;
 
 use super::blocks;
-use crate::args::SpanArg;
+use crate::args::{Format, SpanArg};
 use crate::context::Context;
 use crate::csv;
 use crate::failure::Failure;
-use crate::output::{bytes, export_line, progress};
+use crate::output::{Out, export_line, line};
+use crate::report::{INCOMPLETE, ReportOutput};
 
 /// What is printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -42,18 +43,40 @@ pub struct ExportArgs {
 
 pub async fn run(context: &mut Context, args: ExportArgs) -> Result<(), Failure> {
     let format = match args.format {
-        ExportFormat::Chain => return blocks::each(context, args.span, |block| export_line(block_json(block))).await,
+        ExportFormat::Chain => return chain(context, args.span).await,
         ExportFormat::Hledger => JournalFormat::Hledger,
         ExportFormat::Beancount => JournalFormat::Beancount,
         ExportFormat::Csv => JournalFormat::Csv,
     };
     let span = Span::from(args.span);
     let context = context.caught_up(span.to).await?;
-    if format == JournalFormat::Csv {
-        let payments = context.node.payments(None, span, progress("blocks")).await?;
-        csv::emit(&journal::payments_csv(&payments, csv::audience()));
-    } else {
-        bytes(context.node.journal(format, span, progress("blocks")).await?.as_bytes());
+    let mut journal = context.node.journal_stream(format, span, csv::audience()).await?;
+    // A journal is text, whatever the output format.
+    let out = Out::new(if format == JournalFormat::Csv { Format::Csv } else { Format::Table });
+    let mut report = ReportOutput::new(out, "blocks");
+    let write = async {
+        while let Some(piece) = journal.next().await? {
+            report.text += &piece;
+            if !report.advance(journal.progress()).await {
+                break;
+            }
+        }
+        Ok(())
+    };
+    let result = write.await;
+    report.finish(result).await
+}
+
+async fn chain(context: &mut Context, span: SpanArg) -> Result<(), Failure> {
+    let mut has_begun = false;
+    let result = blocks::each(context, span, |block| {
+        has_begun = true;
+        export_line(block_json(block));
+    })
+    .await;
+    // Any prefix of a chain verifies. In JSON, the error object marks the end.
+    if result.is_err() && has_begun && !context.out.is_json() {
+        line(INCOMPLETE);
     }
-    Ok(())
+    result
 }

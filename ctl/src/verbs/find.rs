@@ -1,17 +1,19 @@
 //! `find`: payments by memo, account, amount, metadata and day.
 
 use clap::Args;
-use raftbank_api::{SEARCH_ROWS_MAX, SearchQuery};
-use raftbank_client::bodies::{EntryBody, NewMetadata, PaymentBody, PaymentsBody};
-use raftbank_client::journal::csv::PAYMENT_COLUMNS;
-use raftbank_client::{Moved, NodeClient, Part, Payment, Search, Span, account, money, payments_of};
-use serde_json::Value;
+use raftbank_client::bodies::{EntryBody, NewMetadata, PaymentBody};
+use raftbank_client::journal::CsvWriter;
+use raftbank_client::{
+    Moved, Part, Payment, PaymentFilter, PaymentStream, RequestStream, Search, Span, account, money,
+};
+use serde_json::{Value, json};
 
 use crate::args::{Format, SpanArg, pair};
 use crate::context::Context;
-use crate::describe;
 use crate::failure::Failure;
-use crate::output::{note, progress, table, to_object, waiting};
+use crate::output::{note, to_object};
+use crate::report::{ReportOutput, Table};
+use crate::{csv, describe};
 
 /// `find`.
 #[derive(Clone, Debug, Args)]
@@ -47,77 +49,104 @@ pub async fn run(context: &mut Context, args: FindArgs) -> Result<(), Failure> {
     let context = context.caught_up(span.to).await?;
     // Here the global `--by` selects whose payments are wanted.
     let (text, author) = (args.text.unwrap_or_default().to_lowercase(), context.by.clone());
-    let search = Search { text, account: account.clone(), author };
-    let is_wanted = |payment: &Payment, part: &Part| {
-        let has_amount = |text: &str| money::read(text, part.amount.asset).is_ok_and(|money| money == part.amount);
-        search.matches(payment, part) && args.amount.as_deref().is_none_or(has_amount)
-    };
-    let (payments, mut others) = if args.meta.is_empty() {
-        (context.node.payments(account.as_ref(), span, progress("blocks")).await?, Vec::new())
-    } else {
-        let ((from, to), text, amount) = (span.bounds(), search.text.clone(), args.amount.clone());
-        let query = SearchQuery {
-            text,
-            account: args.account,
-            amount,
-            metadata: args.meta,
-            from,
-            to,
-            limit: SEARCH_ROWS_MAX,
-            ..SearchQuery::default()
-        };
-        by_metadata(&context.node, query).await?
-    };
-    // The node was not given the author, because a payment also matches the author of its hold.
-    others
-        .retain(|other| context.by.is_none() || other.entry.request.by.as_ref().map(ToString::to_string) == context.by);
-    let found: Vec<(&Payment, &Part)> = payments
-        .iter()
-        .flat_map(|payment| payment.parts.iter().map(move |part| (payment, part)))
-        .filter(|(payment, part)| is_wanted(payment, part))
-        .collect();
-    let bodies = found.iter().map(|(payment, part)| PaymentBody::new(payment, part));
-    if context.out.format == Format::Jsonl {
-        bodies.map(to_object).chain(others.iter().map(other_json)).for_each(|object| context.out.json(object));
-        return Ok(());
-    }
-    let mut object = to_object(PaymentsBody { payments: bodies.collect() });
-    if !others.is_empty() {
-        object["other_requests"] = others.iter().map(other_json).collect();
-    }
-    context.out.rows(&PAYMENT_COLUMNS, object, || {
-        let rows = found.iter().map(|(payment, part)| {
-            let memo = if part.memo.is_empty() { String::new() } else { format!("{:?}", part.memo) };
-            let (from, to) = (part.from.to_string(), part.to.to_string());
-            let (date, id) = (payment.date.to_string(), payment.id.to_string());
-            [date, id, payment.verb.to_owned(), from, to, part.amount.to_string(), memo]
-        });
-        table(["DATE", "ID", "VERB", "FROM", "TO", ">AMOUNT", "MEMO"], rows) + &others_text(&others)
-    });
-    if found.is_empty() && others.is_empty() {
+    let filter = PaymentFilter { search: Search { text, account, author }, amount: args.amount, metadata: args.meta };
+    let stream = context.node.payments_stream(filter, span).await?;
+    let mut report = ReportOutput::new(context.out, "blocks");
+    let found = write(&mut report, &context, stream).await;
+    let is_empty = found == Ok(0);
+    report.finish(found.map(drop)).await?;
+    if is_empty && context.out.format != Format::Jsonl {
         note("no matching payments");
     }
     Ok(())
 }
 
-/// All pages of a search: the payments by value date, and the requests that moved no money in chain order.
-async fn by_metadata(node: &NodeClient, mut query: SearchQuery) -> Result<(Vec<Payment>, Vec<Moved>), Failure> {
-    let (mut payments, mut others, sign) = (Vec::new(), Vec::new(), waiting());
-    loop {
-        let page = node.search(query.clone()).await?;
-        for row in page.rows {
-            match payments_of(&row) {
-                none if none.is_empty() => others.push(row),
-                some => payments.extend(some),
+/// Writes the payments and the requests that moved no money. Returns the number of matches.
+async fn write(report: &mut ReportOutput, context: &Context, mut stream: PaymentStream) -> Result<usize, Failure> {
+    let format = context.out.format;
+    let csv = CsvWriter::new(csv::audience(), format == Format::Csv && stream.has_metadata().await?);
+    let mut table = Table::new(["DATE", "ID", "VERB", "FROM", "TO", ">AMOUNT", "MEMO"]);
+    let mut count = 0;
+    match format {
+        Format::Csv => csv.payment_header(&mut report.text),
+        Format::Json => {
+            // Fields are sorted by name.
+            count += write_others(report, context, stream.other_requests()).await?;
+            report.begin_list(json!({}), "payments");
+        }
+        Format::Table | Format::Jsonl => {}
+    }
+    while let Some(payments) = stream.next().await? {
+        count += payments.len();
+        for payment in &payments {
+            let parts = payment.parts.iter();
+            match format {
+                Format::Table => parts.for_each(|part| table.row(&mut report.text, row(payment, part))),
+                Format::Csv => csv.payment(&mut report.text, payment),
+                Format::Json => parts.for_each(|part| report.item(PaymentBody::new(payment, part))),
+                Format::Jsonl => parts.for_each(|part| report.json_line(PaymentBody::new(payment, part))),
+            }
+            // Every leg repeats the metadata, so a batch can yield far more text than its own size.
+            if report.is_full() && !report.advance(stream.progress()).await {
+                return Ok(count);
             }
         }
-        query.before = page.end.next;
-        let Some((height, _)) = query.before else { break };
-        sign.set_message(format!("{} matches so far; searched back to block {height}", payments.len() + others.len()));
+        if !report.advance(stream.progress()).await {
+            return Ok(count);
+        }
     }
-    payments.sort_by_key(|payment| (payment.date, payment.height, payment.index));
-    others.reverse();
-    Ok((payments, others))
+    if format == Format::Table {
+        table.flush(&mut report.text);
+    }
+    if format == Format::Json {
+        report.end_object(json!({}));
+    } else {
+        count += write_others(report, context, stream.other_requests()).await?;
+    }
+    Ok(count)
+}
+
+/// Returns how many there are. CSV omits them, and so needs to know only whether there is one.
+async fn write_others(
+    report: &mut ReportOutput,
+    context: &Context,
+    mut stream: RequestStream,
+) -> Result<usize, Failure> {
+    let format = context.out.format;
+    let (mut table, mut count) = (Table::new(["ID", "VERB", "OUTCOME", "WHAT"]), 0);
+    while let Some(others) = stream.next().await? {
+        if count == 0 && !others.is_empty() {
+            match format {
+                Format::Table => report.text.push_str("\nholds and other requests:\n"),
+                Format::Json => report.begin_list(json!({}), "other_requests"),
+                Format::Csv => return Ok(others.len()),
+                Format::Jsonl => {}
+            }
+        }
+        count += others.len();
+        match format {
+            Format::Json => others.iter().for_each(|other| report.item(other_json(other))),
+            Format::Jsonl => others.iter().for_each(|other| report.json_line(other_json(other))),
+            Format::Table | Format::Csv => {
+                for (other, state) in others.iter().zip(describe::states(&context.node, &others).await?) {
+                    table.row(&mut report.text, other_row(other, state));
+                }
+            }
+        }
+        if !report.advance((0, 0)).await {
+            break;
+        }
+    }
+    if format == Format::Table && count > 0 {
+        table.flush(&mut report.text);
+    }
+    Ok(count)
+}
+
+fn row(payment: &Payment, part: &Part) -> [String; 7] {
+    let memo = if part.memo.is_empty() { String::new() } else { format!("{:?}", part.memo) };
+    let (from, to) = (part.from.to_string(), part.to.to_string());
+    [payment.date.to_string(), payment.id.to_string(), payment.verb.to_owned(), from, to, part.amount.to_string(), memo]
 }
 
 fn other_json(Moved { height, index, time_ms, entry, .. }: &Moved) -> Value {
@@ -128,13 +157,7 @@ fn other_json(Moved { height, index, time_ms, entry, .. }: &Moved) -> Value {
     object
 }
 
-fn others_text(others: &[Moved]) -> String {
-    if others.is_empty() {
-        return String::new();
-    }
-    let rows = others.iter().map(|Moved { entry, .. }| {
-        let (request, what) = (&entry.request, describe::about(&entry.request.operation).join("; "));
-        [request.id.to_string(), request.verb().to_owned(), entry.outcome.code().to_owned(), what]
-    });
-    format!("\n\nrequests that moved no money:\n{}", table(["ID", "VERB", "OUTCOME", "WHAT"], rows))
+fn other_row(Moved { entry, .. }: &Moved, state: String) -> [String; 4] {
+    let (request, what) = (&entry.request, describe::about(&entry.request.operation).join("; "));
+    [request.id.to_string(), request.verb().to_owned(), state, what]
 }

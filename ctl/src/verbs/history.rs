@@ -1,15 +1,14 @@
 //! `history`: all requests that name an account.
 
 use clap::Args;
-use raftbank_client::account;
-use raftbank_client::bodies::{HistoryBody, PostingBody};
-use raftbank_client::journal::csv::POSTING_COLUMNS;
+use raftbank_client::bodies::HistoryBody;
+use raftbank_client::{PostingFilter, PostingStream, Span, account};
 
-use super::postings;
+use super::postings::PostingWriter;
 use crate::args::{Format, SpanArg, number};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::output::{progress, to_object};
+use crate::report::ReportOutput;
 
 /// `history`.
 #[derive(Clone, Debug, Args)]
@@ -33,21 +32,33 @@ pub struct HistoryArgs {
 }
 
 pub async fn run(context: &mut Context, args: HistoryArgs) -> Result<(), Failure> {
-    let (account, span) = (account(&args.account)?, raftbank_client::Span::from(args.span));
+    let (account, span) = (account(&args.account)?, Span::from(args.span));
     let context = context.caught_up(span.to).await?;
-    let report = match args.limit.map(|limit| usize::try_from(limit).unwrap_or(usize::MAX)) {
-        Some(limit) => context.node.newest_postings(account, span, limit, progress("blocks")).await?,
-        None => context.node.report(account, span, progress("blocks")).await?,
+    let stream = match args.limit {
+        Some(limit) => context.node.newest_postings_stream(account, span, limit).await?,
+        None => context.node.postings_stream(account, span, PostingFilter::All).await?,
     };
-    if context.out.format == Format::Jsonl {
-        for posting in &report.postings {
-            let mut object = to_object(PostingBody::new(posting, report.asset));
-            object["account"] = report.account.as_str().into();
-            context.out.json(object);
+    let mut report = ReportOutput::new(context.out, "rows");
+    let result = write(&mut report, context.out.format, stream).await;
+    report.finish(result).await
+}
+
+async fn write(report: &mut ReportOutput, format: Format, mut stream: PostingStream) -> Result<(), Failure> {
+    let body = HistoryBody::from(&stream.header().report(Vec::new()));
+    let mut writer = match format {
+        Format::Table => PostingWriter::table(),
+        Format::Csv => PostingWriter::csv(report, stream.has_metadata().await?),
+        Format::Jsonl => PostingWriter::JsonLines,
+        Format::Json => {
+            report.begin_list(&body, "postings");
+            PostingWriter::JsonList
         }
-        return Ok(());
+    };
+    writer.write_all(report, &mut stream).await?;
+    match writer {
+        PostingWriter::Table(mut table) => table.flush(&mut report.text),
+        PostingWriter::JsonList => report.end_object(&body),
+        PostingWriter::Csv(_) | PostingWriter::JsonLines => {}
     }
-    let table = || postings::table(report.asset, &report.postings);
-    context.out.rows(&POSTING_COLUMNS, HistoryBody::from(&report), table);
     Ok(())
 }

@@ -1,9 +1,72 @@
-//! What happened to an account, as `history` and `statement` print it.
+//! The rows of `history` and `statement`, in every output format.
 
-use raftbank_client::Posting;
-use raftbank_ledger::{Asset, Outcome};
+use raftbank_client::bodies::PostingBody;
+use raftbank_client::journal::CsvWriter;
+use raftbank_client::{Posting, PostingStream, StatementHeader};
+use raftbank_ledger::{Account, Asset, Outcome};
+use serde::Serialize;
 
-use crate::{describe, output};
+use crate::failure::Failure;
+use crate::report::{ReportOutput, Table};
+use crate::{csv, describe};
+
+/// Writes postings in one format.
+pub enum PostingWriter {
+    Table(Table<8>),
+    Csv(CsvWriter),
+    /// The items of a JSON list that the caller has begun.
+    JsonList,
+    /// One JSON result for each posting.
+    JsonLines,
+}
+
+#[derive(Serialize)]
+struct PostingLine<'a> {
+    account: &'a str,
+    #[serde(flatten)]
+    posting: PostingBody,
+}
+
+impl PostingWriter {
+    pub fn table() -> Self {
+        Self::Table(Table::new(["DATE", ">BLOCK", "ID", "VERB", "WITH", ">CHANGE", ">BALANCE", "NOTE"]))
+    }
+
+    /// Writes the CSV header.
+    pub fn csv(report: &mut ReportOutput, has_metadata: bool) -> Self {
+        let writer = CsvWriter::new(csv::audience(), has_metadata);
+        writer.posting_header(&mut report.text);
+        Self::Csv(writer)
+    }
+
+    /// Writes the postings of a stream as they arrive, for as long as somebody reads them.
+    pub async fn write_all(&mut self, report: &mut ReportOutput, stream: &mut PostingStream) -> Result<(), Failure> {
+        while let Some(postings) = stream.next().await? {
+            let StatementHeader { account, asset, .. } = stream.header();
+            self.write(report, account, *asset, &postings);
+            if !report.advance(stream.progress()).await {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    pub fn write(&mut self, report: &mut ReportOutput, account: &Account, asset: Asset, postings: &[Posting]) {
+        for posting in postings {
+            match self {
+                Self::Table(table) => table.row(&mut report.text, row(posting, asset)),
+                Self::Csv(writer) => writer.posting(&mut report.text, posting, asset),
+                Self::JsonList => report.item(PostingBody::new(posting, asset)),
+                Self::JsonLines => {
+                    report.json_line(PostingLine {
+                        account: account.as_str(),
+                        posting: PostingBody::new(posting, asset),
+                    });
+                }
+            }
+        }
+    }
+}
 
 fn row(posting: &Posting, asset: Asset) -> [String; 8] {
     let notes = [
@@ -25,10 +88,4 @@ fn row(posting: &Posting, asset: Asset) -> [String; 8] {
         asset.show(posting.balance),
         notes.into_iter().flatten().collect::<Vec<_>>().join("  "),
     ]
-}
-
-/// For people.
-pub fn table<'a>(asset: Asset, postings: impl IntoIterator<Item = &'a Posting>) -> String {
-    let header = ["DATE", ">BLOCK", "ID", "VERB", "WITH", ">CHANGE", ">BALANCE", "NOTE"];
-    output::table(header, postings.into_iter().map(|posting| row(posting, asset)))
 }

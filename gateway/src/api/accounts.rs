@@ -7,18 +7,17 @@ use axum::Json;
 use axum::extract::{Query, State};
 use axum::response::Response;
 use raftbank_client::api::{AccountQuery, When};
-use raftbank_client::bodies::{
-    AccountBody, AccountsBody, BalanceBody, BalanceThenBody, NewMetadata, PostingBody, StatementBody,
+use raftbank_client::bodies::{AccountBody, AccountsBody, BalanceBody, BalanceThenBody, NewMetadata, PostingBody};
+use raftbank_client::ledger::{Account, Asset, Operation, RequestId};
+use raftbank_client::{
+    AccountPage, ApiError, NodeClient, Posting, Report, ScanAt, Span, TrialBalance, account, money, when,
 };
-use raftbank_client::ledger::{Account, Asset, Author, Operation, RequestId};
-use raftbank_client::{AccountPage, ApiError, NodeClient, Posting, Report, Span, TrialBalance, account, money, when};
 use serde::{Deserialize, Serialize};
-use tokio::task::block_in_place;
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::input::{Body, Checked, Key, Segment, moment, span};
+use super::input::{Body, Checked, Key, Segment, moment};
 use super::json::json;
 use super::paging::limit;
 use super::query::{At, Mode};
@@ -26,7 +25,6 @@ use super::responses::{Lookups, Problems, WriteParams, Writes};
 use super::write::{Done, Write};
 use crate::app::App;
 use crate::caller::Caller;
-use crate::limits;
 use crate::position::Position;
 use crate::problem::Problem;
 use crate::rights::Rights;
@@ -37,11 +35,7 @@ const ROWS_MAX: usize = 1_000;
 
 /// All of this file.
 pub fn routes() -> OpenApiRouter<Arc<App>> {
-    OpenApiRouter::new()
-        .routes(routes!(open, list))
-        .routes(routes!(balance))
-        .routes(routes!(history))
-        .routes(routes!(statement))
+    OpenApiRouter::new().routes(routes!(open, list)).routes(routes!(balance)).routes(routes!(history))
 }
 
 /// An account to open.
@@ -119,17 +113,6 @@ enum Order {
     Desc,
 }
 
-/// A period.
-#[derive(Clone, Debug, Deserialize, IntoParams)]
-#[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
-struct Between {
-    /// Start of the period: a date such as `2026-11-01`, a time, a relative time such as `-7d`, or a block height.
-    from: Option<String>,
-    /// End of the period, in the same formats. Default: now.
-    to: Option<String>,
-}
-
 /// Open an account.
 #[utoipa::path(post, path = "/v1/accounts", tag = "accounts", request_body = NewAccount, params(WriteParams),
     responses(Writes))]
@@ -176,12 +159,12 @@ async fn list(
     let query = AccountQuery {
         after,
         limit,
-        patterns: Vec::from_iter(prefix.map(|prefix| format!("{prefix}*"))),
+        patterns: Vec::from_iter(prefix.as_ref().map(|prefix| format!("{prefix}*"))),
         ..AccountQuery::default()
     };
     let AccountPage { height, rows, more, sums } = match at {
         None => app.accounts(query, rights).await?,
-        Some(at) => accounts_at(&caller, query, at).await?,
+        Some(at) => accounts_at(&caller, &query, prefix.as_ref().map_or("", Account::as_str), at).await?,
     };
     let next = rows.last().filter(|_| more > 0).map(|(name, _)| name.to_string());
     let sums = if rights.sees_all() { sums } else { BTreeMap::new() };
@@ -189,14 +172,22 @@ async fn list(
 }
 
 /// One page of the trial balance at a point in the past.
-async fn accounts_at(caller: &Caller, query: AccountQuery, at: When) -> Result<AccountPage, Problem> {
+async fn accounts_at(caller: &Caller, query: &AccountQuery, prefix: &str, at: When) -> Result<AccountPage, Problem> {
     let (bank, _place) = (caller.bank(), caller.report()?);
     bank.catch_up().await?;
-    let all = bank.accounts_at(None, when::until_now(at), |_, _| {}).await?;
-    let TrialBalance { height, rows, sums } = bank.trial_balance(all).await?;
-    let visible = rows.iter().filter(|(name, _)| caller.token.rights.sees(name));
-    let (page, more) = query.select(visible.map(|row| (row.0.as_str(), row)));
-    Ok(AccountPage { height, rows: page.into_iter().map(|(_, row)| row.clone()).collect(), more, sums })
+    let (mut rows, mut more) = (Vec::new(), 0);
+    let scan = bank.scan_accounts(
+        ScanAt::Past(when::until_now(at)),
+        |_, _| {},
+        |row| {
+            let name = row.account.as_str();
+            if name > query.after.as_str() && name.starts_with(prefix) && caller.token.rights.sees(&row.account) {
+                if rows.len() < query.limit as usize { rows.push((row.account, row.state)) } else { more += 1 }
+            }
+        },
+    );
+    let (height, sums) = scan.await?;
+    Ok(AccountPage { height, rows, more, sums })
 }
 
 /// Get a balance.
@@ -283,38 +274,4 @@ async fn newest_first(
         }
         window *= 4;
     }
-}
-
-/// Get an account statement.
-#[utoipa::path(get, path = "/v1/accounts/{account}/statement", tag = "accounts",
-    params(("account" = String, Path, description = "Account name. Write `.` as `~.` and `..` as `~..`."), Between),
-    responses((status = 200, description = "Opening balance, postings and closing balance.", body = StatementBody), Lookups))]
-async fn statement(
-    caller: Caller,
-    Segment(name): Segment,
-    Checked(Query(query)): Checked<Query<Between>>,
-) -> Result<Response, Problem> {
-    let account = account(&name)?;
-    let span = span(query.from.as_deref(), query.to.as_deref())?;
-    let (report, place) = report(&caller, account, span).await?;
-    // It can be long: others are served meanwhile.
-    Ok(block_in_place(|| {
-        let mut body = StatementBody::from(&report);
-        Rights::tidy_postings(&mut body.postings);
-        json(&body, Some(place))
-    }))
-}
-
-/// Reads what happened to an account, if the caller may see it. The place is to be kept as long as the report.
-///
-/// # Errors
-/// It may not, it has too many reports under way, there is no such account, or nobody answers.
-pub async fn report(caller: &Caller, account: Account, span: Span) -> Result<(Report, limits::Place<Author>), Problem> {
-    caller.see(&account)?;
-    let place = caller.report()?;
-    let bank = caller.bank();
-    bank.catch_up().await?;
-    let mut report = bank.report(account, span, |_, _| {}).await.map_err(|error| Problem::from(error).of_lookup())?;
-    caller.token.rights.redact_postings(&mut report.postings);
-    Ok((report, place))
 }

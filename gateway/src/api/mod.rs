@@ -22,6 +22,7 @@ pub mod query;
 mod responses;
 pub mod search;
 mod search_match;
+pub mod statement;
 pub mod totals;
 mod transactions;
 pub mod write;
@@ -38,6 +39,7 @@ use crate::proxy;
 pub fn routes() -> OpenApiRouter<Arc<App>> {
     OpenApiRouter::with_openapi(description::Description::openapi())
         .merge(accounts::routes())
+        .merge(statement::routes())
         .merge(payments::routes())
         .merge(batch::routes())
         .merge(transactions::routes())

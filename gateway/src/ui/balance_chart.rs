@@ -3,8 +3,8 @@
 use std::fmt::Write;
 
 use maud::{Markup, html};
-use raftbank_client::Report;
 use raftbank_client::ledger::{Balance, Day};
+use raftbank_client::{ChartPoint, StatementHeader};
 
 use super::amounts::{balance, number};
 use super::month::{day_at, ordinal};
@@ -15,24 +15,23 @@ const WIDTH: f64 = 1_000.0;
 const DAY_LABELS_MAX: u32 = 3;
 
 /// Draws the balance from the start of `first` to the end of `last`.
-pub fn draw(report: &Report, first: Day, last: Day) -> Markup {
+pub fn draw(header: &StatementHeader, points: &[ChartPoint], first: Day, last: Day) -> Markup {
     let (start, days) = (ordinal(first), ordinal(last).saturating_sub(ordinal(first)) + 1);
-    let balances = Vec::from_iter(report.movements().map(|posting| (ordinal(posting.date) - start, posting.balance)));
-    let all = || balances.iter().map(|(_, balance)| *balance).chain([report.opening]);
+    let all = || points.iter().flat_map(|point| [point.low, point.high]).chain([header.opening]);
     let (low, high) = (all().min().unwrap_or(0), all().max().unwrap_or(0));
     let ticks = ticks(low, high);
-    let line = line(report.opening, &balances, days, (ticks[0], ticks[ticks.len() - 1]));
-    let tell = |units| balance(report.asset, units);
+    let line = line(header.opening, points, start, days, (ticks[0], ticks[ticks.len() - 1]));
+    let tell = |units| balance(header.asset, units);
     let description = format!(
         "Balance from {first} to {last}: opens at {}, closes at {}, lowest {}, highest {}",
-        tell(report.opening),
-        tell(report.closing),
+        tell(header.opening),
+        tell(header.closing),
         tell(low),
         tell(high)
     );
     let labels = DAY_LABELS_MAX.min(days);
     html! { figure.balance role="img" aria-label=(description) {
-        div.values { @for tick in ticks.iter().rev() { span { (number(report.asset, *tick)) } } }
+        div.values { @for tick in ticks.iter().rev() { span { (number(header.asset, *tick)) } } }
         svg.plot viewBox={ "0 0 " (WIDTH) " 100" } preserveAspectRatio="none" {
             @for (at, tick) in ticks.iter().enumerate() {
                 @let y = 100.0 - 100.0 * at as f64 / (ticks.len() - 1) as f64;
@@ -60,19 +59,24 @@ fn ticks(low: Balance, high: Balance) -> Vec<Balance> {
     (first..=last.max(first + 1)).map(|at| at * step).collect()
 }
 
-/// The path through the balances, each with its day counted from the first. A value date has no time, so the postings
-/// of a day share its width evenly. Those that fall on one column become one stroke that keeps their extremes.
-fn line(opening: Balance, balances: &[(u32, Balance)], days: u32, (low, high): (Balance, Balance)) -> String {
+/// The path through the points, over `days` days from the one with the ordinal `start`. A value date has no time, so
+/// the movements of a day share its width evenly. Those that fall on one column become one stroke that keeps their
+/// extremes.
+fn line(opening: Balance, points: &[ChartPoint], start: u32, days: u32, (low, high): (Balance, Balance)) -> String {
     let y = |balance: Balance| 100.0 - 100.0 * (balance - low) as f64 / (high - low) as f64;
-    let columns = balances.chunk_by(|one, other| one.0 == other.0).flat_map(|day| {
-        day.iter().enumerate().map(|(at, (number, balance))| {
-            let moment = f64::from(*number) + (at as f64 + 0.5) / day.len() as f64;
-            ((WIDTH * moment / f64::from(days)).round() as u32, *balance)
+    let columns = points.chunk_by(|one, other| one.date == other.date).flat_map(|day| {
+        let (total, mut before) = (day.iter().map(|point| point.movements).sum::<u64>() as f64, 0.0);
+        day.iter().map(move |point| {
+            let middle = before + point.movements as f64 / 2.0;
+            before += point.movements as f64;
+            let moment = f64::from(ordinal(point.date).saturating_sub(start)) + middle / total;
+            ((WIDTH * moment / f64::from(days)).round() as u32, point)
         })
     });
     let mut path = format!("M0 {:.1}", y(opening));
     for column in Vec::from_iter(columns).chunk_by(|one, other| one.0 == other.0) {
-        let ((x, last), all) = (column[column.len() - 1], column.iter().map(|(_, balance)| *balance));
+        let (x, &ChartPoint { balance: last, .. }) = column[column.len() - 1];
+        let all = column.iter().flat_map(|(_, point)| [point.low, point.high]);
         let extremes = [all.clone().min(), all.max()].into_iter().flatten().filter(|extreme| *extreme != last);
         // Writing to a `String` cannot fail.
         let _ = write!(path, "H{x}");
@@ -83,7 +87,27 @@ fn line(opening: Balance, balances: &[(u32, Balance)], days: u32, (low, high): (
 
 #[cfg(test)]
 mod tests {
-    use super::{line, ticks};
+    use super::{Balance, ChartPoint, Day, day_at, ordinal, ticks};
+
+    /// The path through single movements, each with its day counted from the first.
+    fn line(opening: Balance, balances: &[(u32, Balance)], days: u32, range: (Balance, Balance)) -> String {
+        let start = ordinal(Day::of(0));
+        let point = |&(day, balance): &(u32, Balance)| ChartPoint {
+            date: day_at(start + day),
+            movements: 1,
+            low: balance,
+            high: balance,
+            balance,
+        };
+        super::line(opening, &Vec::from_iter(balances.iter().map(point)), start, days, range)
+    }
+
+    #[test]
+    fn a_merged_point_is_as_wide_as_its_movements_and_shows_its_extremes() {
+        let point = |movements, low, high, balance| ChartPoint { date: Day::of(0), movements, low, high, balance };
+        let path = super::line(0, &[point(9, 10, 90, 50), point(1, 25, 25, 25)], ordinal(Day::of(0)), 1, (0, 100));
+        assert_eq!(path, "M0 100.0H450V90.0V10.0V50.0H950V75.0H1000");
+    }
 
     #[test]
     fn the_axis_has_round_values_around_the_balances_and_zero() {

@@ -150,5 +150,5 @@ async fn export(visitor: Visitor, Query(Export { format, from, to }): Query<Expo
     let first = from.map(|from| format!("{from}-")).unwrap_or_default();
     let name = format!("journal-{first}to-{}.{}", to.unwrap_or_else(when::today), format.extension());
     let [from, to] = [from, to].map(|day| day.map(|day| When::Day(day.number())));
-    Ok(download(&name, journal(&visitor.caller, format, Span { from, to }, Audience::Spreadsheet).await?))
+    Ok(download(&name, journal(visitor.caller, format, Span { from, to }, Audience::Spreadsheet).await?))
 }

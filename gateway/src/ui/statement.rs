@@ -9,14 +9,10 @@ use axum::response::Response;
 use axum::routing::get;
 use maud::{Markup, html};
 use raftbank_client::api::When;
-use raftbank_client::journal::{Audience, statement_csv};
-use raftbank_client::ledger::{Day, Money, Outcome, Pending, RequestId};
-use raftbank_client::text::BOM;
-use raftbank_client::{ApiError, Found, Posting, Report, Span, account as name, when};
+use raftbank_client::ledger::{Asset, Day, Outcome, Pending, RequestId};
+use raftbank_client::{AccountSummary, ApiError, Posting, Span, StatementHeader, account as name, when};
 use serde::Deserialize;
-use tokio::task::block_in_place;
 
-use super::activity::{flows, with_hold};
 use super::amounts::{balance, change, grouped, number};
 use super::balance_chart;
 use super::document::download;
@@ -25,12 +21,12 @@ use super::layout::{account, badge, count, hidden, note, url};
 use super::month::{Month, date_field, day_at, ordinal};
 use super::payment_state::PaymentState;
 use super::session::Visitor;
-use crate::api::accounts::report;
+use crate::api::statement;
 use crate::app::App;
 use crate::problem::Problem;
 
 /// Postings of a page.
-const ROWS_MAX: usize = 50;
+const ROWS_MAX: u64 = 50;
 
 /// Which statement, and which page of it.
 #[derive(Deserialize)]
@@ -44,7 +40,7 @@ pub struct Which {
     #[serde(default)]
     to: String,
     /// The page ends with this posting. They count from the oldest, so that new ones do not shift the pages.
-    until: Option<usize>,
+    until: Option<u64>,
 }
 
 /// The days of a statement. Without a first one, it starts with the account.
@@ -99,29 +95,31 @@ impl Range {
 /// The range is invalid, the visitor may not see the account, or no node answers.
 pub async fn sections(visitor: &Visitor, which: &Which) -> Result<Markup, Problem> {
     let range = Range::of(which)?;
-    let (report, _place) = report(&visitor.caller, name(&which.name)?, range.span()).await?;
-    let future = if report.ends_today {
-        future_dated(visitor, &report, range.end()).await?
+    let (caller, account) = (&visitor.caller, name(&which.name)?);
+    caller.see(&account)?;
+    let (bank, _place) = (caller.bank(), caller.report()?);
+    bank.catch_up().await?;
+    let summary = bank.account_summary(account, range.span(), which.until.map(|until| until.max(1)), ROWS_MAX as usize);
+    let AccountSummary { header, mut postings, chart } =
+        summary.await.map_err(|error| Problem::from(error).of_lookup())?;
+    caller.token.rights.redact_postings(&mut postings);
+    let future = if header.ends_today {
+        future_dated(visitor, &header, range.end()).await?
     } else {
         html! {}
     };
-    let total = report.postings.len();
-    let end = which.until.map_or(total, |until| until.max(1).min(total));
-    let start = end.saturating_sub(ROWS_MAX);
-    let rows = rows(visitor, &report, &report.postings[start..end]).await?;
-    // A range can be long: others are served meanwhile.
-    let (chart, (came, went)) = block_in_place(|| {
-        let first = report.movements().next().map(|oldest| range.first.unwrap_or(oldest.date));
-        (first.map(|first| balance_chart::draw(&report, first, range.end())), report.sums())
-    });
+    let (total, start, end) = (header.turnover.lines, header.left_out, header.left_out + postings.len() as u64);
+    let rows = rows(visitor, header.asset, &postings).await?;
+    let first = chart.first().map(|oldest| range.first.unwrap_or(oldest.date));
+    let chart = first.map(|first| balance_chart::draw(&header, &chart, first, range.end()));
     let (from, to) = (range.first.map(|first| first.to_string()).unwrap_or_default(), range.last.to_string());
     let link = |path, until: &str| url(path, &[("name", &which.name), ("from", &from), ("to", &to), ("until", until)]);
     let in_month = |month: Month| url("/account", &[("name", &which.name), ("month", &month.to_string())]);
     let figures = [
-        ("Opening balance", report.opening),
-        ("Money in", came),
-        ("Money out", went),
-        ("Closing balance", report.closing),
+        ("Opening balance", header.opening),
+        ("Money in", header.turnover.money_in),
+        ("Money out", header.turnover.money_out),
+        ("Closing balance", header.closing),
     ];
     Ok(html! {
         (future)
@@ -143,7 +141,7 @@ pub async fn sections(visitor: &Visitor, which: &Which) -> Result<Markup, Proble
                 button { "Show" }
             }
             dl.figures {
-                @for (label, units) in figures { div { dt { (label) } dd { (balance(report.asset, units)) } } }
+                @for (label, units) in figures { div { dt { (label) } dd { (balance(header.asset, units)) } } }
             }
             @if let Some(chart) = chart { (chart) }
             @if total == 0 { p.faint { "No activity in this range." } } @else {
@@ -151,7 +149,7 @@ pub async fn sections(visitor: &Visitor, which: &Which) -> Result<Markup, Proble
                 div.row {
                     span.faint.grow {
                         (grouped(&(total - end + 1).to_string())) "–" (grouped(&(total - start).to_string()))
-                        " of " (count(total as u64, "line"))
+                        " of " (count(total, "line"))
                     }
                     @if end < total {
                         a href={ (link("/account", &(end + ROWS_MAX).to_string())) "#statement" } { "Newer" }
@@ -164,37 +162,38 @@ pub async fn sections(visitor: &Visitor, which: &Which) -> Result<Markup, Proble
 }
 
 /// Payments that are in the balance, but in no statement up to `today`.
-async fn future_dated(visitor: &Visitor, current: &Report, today: Day) -> Result<Markup, ApiError> {
+async fn future_dated(visitor: &Visitor, current: &StatementHeader, today: Day) -> Result<Markup, ApiError> {
     // The ledger accepts value dates up to 366 days ahead.
     let range = Range { first: Some(day_at(ordinal(today) + 1)), last: day_at(ordinal(today) + 367) };
-    let report = visitor.caller.bank().report(current.account.clone(), range.span(), |_, _| {}).await?;
-    if report.postings.is_empty() {
+    let (bank, account) = (visitor.caller.bank(), current.account.clone());
+    let AccountSummary { header, mut postings, .. } =
+        bank.account_summary(account, range.span(), Some(ROWS_MAX), ROWS_MAX as usize).await?;
+    if postings.is_empty() {
         return Ok(html! {});
     }
-    let shown = &report.postings[..report.postings.len().min(ROWS_MAX)];
-    let rows = rows(visitor, &report, shown).await?;
+    visitor.caller.token.rights.redact_postings(&mut postings);
+    let rows = rows(visitor, header.asset, &postings).await?;
     let [from, to] = [range.first.unwrap_or(today), range.last].map(|day| day.to_string());
     let all = url("/account", &[("name", current.account.as_str()), ("from", &from), ("to", &to)]);
     Ok(html! { section.card {
         h2 { "Future-dated" }
         p.faint {
-            "The balance above includes " (balance(report.asset, current.later)) " with a value date after today."
-            @if shown.len() < report.postings.len() { " " a href=(all) { "Show all" } }
+            "The balance above includes " (balance(header.asset, current.later)) " with a value date after today."
+            @if header.turnover.lines > ROWS_MAX { " " a href=(all) { "Show all" } }
         }
         (rows)
     } })
 }
 
 /// A table of postings, the last one first.
-async fn rows(visitor: &Visitor, report: &Report, postings: &[Posting]) -> Result<Markup, ApiError> {
-    let declined = declined_amounts(visitor, report, postings).await?;
+async fn rows(visitor: &Visitor, asset: Asset, postings: &[Posting]) -> Result<Markup, ApiError> {
     let placed = postings.iter().filter(|posting| posting.holds.is_some());
     let ids = Vec::from_iter(placed.map(|posting| hold_id(posting).to_string()));
     let holds = if ids.is_empty() { Vec::new() } else { visitor.caller.bank().held_by_id(ids).await?.rows };
-    let (holds, asset) = (BTreeMap::from_iter(holds), report.asset);
+    let holds = BTreeMap::from_iter(holds);
     Ok(html! { div.table { table.postings {
         thead { tr { th { "Value date" } th { "Details" } th.number { "Amount" } th.number { "Balance" } } }
-        tbody { @for (at, posting) in postings.iter().enumerate().rev() { tr {
+        tbody { @for posting in postings.iter().rev() { tr {
             @let hold = posting.holds.and_then(|_| holds.get(hold_id(posting)));
             td.when { time { (posting.date) } }
             td.name {
@@ -205,8 +204,8 @@ async fn rows(visitor: &Visitor, report: &Report, postings: &[Posting]) -> Resul
             td.number.change {
                 @if posting.change != 0 {
                     span.good[posting.change > 0] { (change(asset, posting.change)) }
-                } @else if let Some(amount) = declined.get(&at) {
-                    s.faint { (number(amount.asset, (*amount).into())) }
+                } @else if let Some(amount) = posting.amount.filter(|_| posting.outcome != Outcome::Committed) {
+                    s.faint { (number(amount.asset, amount.into())) }
                 } @else if let Some(hold) = hold {
                     span.faint { (number(asset, hold.amount.into())) @if hold.is_open() { " held" } }
                 }
@@ -248,36 +247,14 @@ fn marks(posting: &Posting, hold: Option<&Pending>) -> Markup {
     }
 }
 
-/// What declined postings asked for, by their place among `postings`. A posting has only the change, which is 0.
-async fn declined_amounts(
-    visitor: &Visitor,
-    report: &Report,
-    postings: &[Posting],
-) -> Result<BTreeMap<usize, Money>, ApiError> {
-    let (bank, mut amounts, mut last) = (visitor.caller.bank(), BTreeMap::new(), None::<Found>);
-    for (at, posting) in postings.iter().enumerate().filter(|(_, posting)| posting.outcome != Outcome::Committed) {
-        // A batch is declined in one block, which is then read once.
-        let block = match last.take() {
-            Some(found) if found.block.header.height == posting.height => found.block,
-            _ => bank.block(posting.height).await?,
-        };
-        let Some(entry) = block.entries.get(posting.index as usize).cloned() else { continue };
-        let flows = flows(&with_hold(&bank, last.insert(Found { block, index: posting.index, entry })).await?);
-        let mut own = flows.iter().filter(|flow| flow.from == report.account || flow.to == report.account);
-        amounts.extend(own.find(|flow| posting.leg.is_none_or(|leg| leg == flow.step)).map(|flow| (at, flow.amount)));
-    }
-    Ok(amounts)
-}
-
 /// The file that `bankctl -o csv --excel statement` writes.
 async fn csv(visitor: Visitor, Query(which): Query<Which>) -> Result<Response, ErrorPage> {
     let range = Range::of(&which)?;
-    let (report, place) = report(&visitor.caller, name(&which.name)?, range.span()).await?;
-    let text = block_in_place(|| BOM.to_owned() + &statement_csv(&report, range.span(), Audience::Spreadsheet));
+    let body = statement::csv(visitor.caller, name(&which.name)?, range.span()).await?;
     let days = match (range.month(), range.first) {
         (Some(month), _) => month.to_string(),
         (None, Some(first)) => format!("{first}-to-{}", range.last),
         (None, None) => format!("to-{}", range.last),
     };
-    Ok(download(&format!("{}-{days}.csv", which.name), place.until_sent(text.into_bytes())))
+    Ok(download(&format!("{}-{days}.csv", which.name), body))
 }

@@ -12,6 +12,7 @@ mod reports;
 mod retries;
 mod spend;
 mod strangers;
+mod streaming;
 mod tokens_file;
 mod totals;
 mod transactions;

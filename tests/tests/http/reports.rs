@@ -6,7 +6,7 @@ use raftbank_client::journal::JournalFormat;
 use raftbank_tests::cluster::Plan;
 use serde_json::{Value, json};
 
-use super::{Api, linked, op, steps, transfer, with};
+use super::{Api, hold, linked, op, steps, transfer, with};
 
 /// One field of every row on every page. `path` has a query string.
 fn pages(api: &Api, token: &str, path: &str, rows: &str, field: &str) -> Vec<Value> {
@@ -98,8 +98,17 @@ async fn balances_at_a_date_lists_by_prefix_and_exports() {
         assert_eq!(export.text.contains("opening balance"), format != "csv", "{}", export.text);
     }
     assert_eq!(api.get("/v1/export?format=pdf").status, 400);
+    api.commit("/v1/holds", "room", &hold("a0", "a1", "5"));
+    api.commit("/v1/holds/room/post", "checkout", &json!({ "metadata": { "pending": "forged" } }));
+    for (format, tags) in [
+        ("hledger", "; pending: room\n    ; meta-pending: forged"),
+        ("beancount", "pending: \"room\"\n  meta-pending:"),
+    ] {
+        let journal = api.get(&format!("/v1/export?format={format}")).text;
+        assert!(journal.contains(tags), "a capture names its hold: {journal}");
+    }
 
-    // The gateway's own bound is too large to reach here.
+    // The library's collecting function keeps its bound.
     let (node, span) =
         (api.cluster.node(0), Span { from: Some(When::Day(20_200_101)), to: Some(When::Day(20_201_231)) });
     let up_to =

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use raftbank_ledger::{Account, Asset, Pending, RequestId};
 
 use super::{code, pairs};
-use crate::{Held, Part, Payment, Posting, Report, when};
+use crate::{Held, Part, Payment, Posting, Report, StatementHeader, when};
 
 bodies! {
     /// A change to an account's balance, or a request that names the account without moving money.
@@ -93,6 +93,8 @@ bodies! {
         /// If the statement ends today: the sum of future-dated payments. The current balance includes it; `closing`
         /// does not.
         later: String,
+        /// Only in a page: the cursor of the next one, to pass as `after`; `null` on the last page.
+        next: Option<String>,
     }
 
     /// A payment, or one leg or step of it.
@@ -228,7 +230,16 @@ impl From<&Report> for StatementBody {
             went: asset.show(went),
             postings: report.movements().map(|posting| PostingBody::new(posting, asset)).collect(),
             asset: code(asset),
+            next: None,
         }
+    }
+}
+
+impl From<&StatementHeader> for StatementBody {
+    /// The balances and totals, without postings.
+    fn from(header: &StatementHeader) -> Self {
+        let (came, went) = (header.asset.show(header.turnover.money_in), header.asset.show(header.turnover.money_out));
+        Self { came, went, ..Self::from(&header.report(Vec::new())) }
     }
 }
 

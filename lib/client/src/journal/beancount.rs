@@ -1,9 +1,8 @@
-//! A ledger for beancount, whose accounts have names of another form: each of ours has one of its own there.
+//! A ledger for beancount, which restricts account names: each of ours maps to a distinct one.
 
-use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use raftbank_ledger::{Account, Asset, Balance, Day};
+use raftbank_ledger::{Account, Asset, Day};
 
 use super::tag_name;
 use crate::Payment;
@@ -12,43 +11,38 @@ use crate::text::visible;
 /// Beancount has no amounts without a currency.
 const WHOLE_UNITS: &str = "UNITS";
 
-/// The payments as a ledger. Of linked transfers each is a transaction with a memo of its own; the id is that of all.
-pub fn ledger(payments: &[Payment]) -> String {
-    let mut opened: BTreeMap<&Account, (Day, Asset)> = BTreeMap::new();
-    for payment in payments {
-        for part in &payment.parts {
-            for account in [&part.from, &part.to] {
-                // They come in the order of their days.
-                opened.entry(account).or_insert((payment.date, part.amount.asset));
-            }
+/// The first lines.
+pub const PREAMBLE: &str = "; payments of a raftbank\noption \"title\" \"raftbank\"\n\n";
+
+/// Opens an account on the day of its first use.
+pub fn declare(out: &mut String, account: &Account, asset: Asset, day: Day) {
+    _ = writeln!(out, "{day} open {} {}\n  account: {}", name(account), code(asset), quoted(account.as_str()));
+}
+
+/// Writes each part as a transaction with its own memo. They share the payment's id.
+pub fn payment(out: &mut String, payment: &Payment) {
+    let Payment { date, id, by, held_by, pending, reverses, metadata, parts, .. } = payment;
+    // Ids have no characters that need an escape.
+    for part in parts {
+        _ = write!(out, "\n{date} * {}\n  id: \"{id}\"\n", quoted(&part.memo));
+        if !by.is_empty() {
+            _ = writeln!(out, "  by: {}", quoted(by));
         }
-    }
-    let mut text = "; payments of a raftbank\noption \"title\" \"raftbank\"\n\n".to_owned();
-    for (account, (day, asset)) in opened {
-        _ = writeln!(text, "{day} open {} {}\n  account: {}", name(account), code(asset), quoted(account.as_str()));
-    }
-    for Payment { date, id, by, held_by, reverses, metadata, parts, .. } in payments {
-        for part in parts {
-            _ = write!(text, "\n{date} * {}\n  id: {}\n", quoted(&part.memo), quoted(id.as_str()));
-            if !by.is_empty() {
-                _ = writeln!(text, "  by: {}", quoted(by));
-            }
-            if !held_by.is_empty() {
-                _ = writeln!(text, "  held_by: {}", quoted(held_by));
-            }
-            if let Some(id) = reverses {
-                _ = writeln!(text, "  reverses: {}", quoted(id.as_str()));
-            }
-            for (key, value) in metadata.iter() {
-                _ = writeln!(text, "  {}: {}", tag_name(key), quoted(value));
-            }
-            let (amount, asset) = (Balance::from(part.amount), part.amount.asset);
-            for (account, change) in [(&part.from, -amount), (&part.to, amount)] {
-                _ = writeln!(text, "  {}  {} {}", name(account), asset.show(change), code(asset));
-            }
+        if !held_by.is_empty() {
+            _ = writeln!(out, "  held_by: {}", quoted(held_by));
         }
+        if let Some(id) = pending {
+            _ = writeln!(out, "  pending: \"{id}\"");
+        }
+        if let Some(id) = reverses {
+            _ = writeln!(out, "  reverses: \"{id}\"");
+        }
+        for (key, value) in metadata.iter() {
+            _ = writeln!(out, "  {}: {}", tag_name(key), quoted(value));
+        }
+        let (number, code) = (part.amount.number(), code(part.amount.asset));
+        _ = writeln!(out, "  {}  -{number} {code}\n  {}  {number} {code}", name(&part.from), name(&part.to));
     }
-    text
 }
 
 fn code(asset: Asset) -> String {
@@ -71,7 +65,7 @@ fn name(account: &Account) -> String {
     match account.as_str().strip_prefix(Account::WORLD) {
         // Behind it is nothing, or the code of an asset.
         Some(code) if account.is_world() => format!("Equity:World{code}"),
-        _ => account.as_str().split(':').fold("Assets".to_owned(), |name, part| format!("{name}:{}", component(part))),
+        _ => account.as_str().split(':').fold("Assets".to_owned(), |name, part| name + ":" + &component(part)),
     }
 }
 

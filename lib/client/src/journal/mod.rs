@@ -1,22 +1,24 @@
-//! The books in the formats of accounting programs and spreadsheets. `bankctl` and the gateway share these writers, so
+//! Payments in the formats of accounting programs and spreadsheets. `bankctl` and the gateway share these writers, so
 //! both produce the same bytes.
 
 mod beancount;
 pub mod csv;
 mod csv_writer;
 mod hledger;
+mod stream;
 
 use std::fmt::Write;
 
-use raftbank_api::{ApiError, When};
-use raftbank_ledger::{Account, Amount, Day, Metadata, Money, RequestId};
+use raftbank_api::ApiError;
 
 pub use self::csv::{Audience, payments_csv, statement_csv};
 pub use self::csv_writer::CsvWriter;
-use crate::{NodeClient, Part, Payment, Span, when};
+pub use self::stream::JournalStream;
+use crate::{NodeClient, Span};
 
 /// Tags that the exports write themselves, or that mean something to hledger or beancount.
-const RESERVED_TAGS: [&str; 9] = ["id", "by", "held_by", "reverses", "date", "date2", "type", "filename", "lineno"];
+const RESERVED_TAGS: [&str; 10] =
+    ["id", "by", "held_by", "pending", "reverses", "date", "date2", "type", "filename", "lineno"];
 /// Starts the tag of a metadata key that cannot be used as it is.
 const ESCAPED_TAG: &str = "meta-";
 
@@ -32,8 +34,7 @@ pub enum JournalFormat {
 }
 
 impl NodeClient {
-    /// The payments of a span, as this node has them. The hledger and beancount formats start with opening balances. For
-    /// `progress` see [`NodeClient::accounts_at`].
+    /// Collects [`NodeClient::journal_stream`] in memory. For `progress` see [`NodeClient::accounts_at`].
     ///
     /// # Errors
     /// As [`Client::ask`](crate::Client::ask).
@@ -57,58 +58,18 @@ impl NodeClient {
         span: Span,
         mut progress: impl FnMut(u64, u64),
     ) -> Result<String, ApiError> {
-        let mut payments = self.payments_up_to(most, None, span, &mut progress).await?;
-        let write = match format {
-            JournalFormat::Csv => return Ok(payments_csv(&payments, Audience::Program)),
-            JournalFormat::Hledger => hledger::journal,
-            JournalFormat::Beancount => beancount::ledger,
-        };
-        if let Some(before) = span.from.and_then(when::before)
-            && let Some(opening) = opening(self, before, payments.first(), progress).await?
-        {
-            payments.insert(0, opening);
+        let (mut stream, mut text) = (self.journal_stream(format, span, Audience::Program).await?, String::new());
+        while let Some(piece) = stream.next().await? {
+            if stream.payment_count > most {
+                let why = format!("the period has more than {most} payments; choose a shorter one");
+                return Err(crate::requests::misused("too_many", why));
+            }
+            text += &piece;
+            let (done, total) = stream.progress();
+            progress(done, total);
         }
-        Ok(write(&payments))
+        Ok(text)
     }
-}
-
-/// What the accounts had before a span, as one payment out of each `world`: so the balances of a journal are those of the
-/// bank, though it begins in the middle.
-async fn opening(
-    node: &NodeClient,
-    before: When,
-    first: Option<&Payment>,
-    progress: impl FnMut(u64, u64),
-) -> Result<Option<Payment>, ApiError> {
-    let rows = node.accounts_at(None, before, progress).await?.rows;
-    let mut parts = Vec::new();
-    for (name, state) in rows.into_iter().filter(|(name, _)| !name.is_world()) {
-        let (asset, mut left) = (state.asset, state.balance.unsigned_abs());
-        // On a past day it may be more than one payment can move.
-        while let Ok(amount) = Amount::new(u64::try_from(left).unwrap_or(u64::MAX).min(Amount::MAX)) {
-            let (name, world) = (name.clone(), Account::world(asset));
-            let (from, to) = if state.balance < 0 { (name, world) } else { (world, name) };
-            parts.push(Part { from, to, amount: Money { amount, asset }, memo: "opening balance".to_owned() });
-            left -= u128::from(amount.get());
-        }
-    }
-    let date = match before {
-        When::Day(number) => Day::of_number(number),
-        _ => first.map(|payment| payment.date),
-    };
-    Ok((!parts.is_empty()).then(|| Payment {
-        metadata: Metadata::default(),
-        date: date.unwrap_or_else(when::today),
-        height: 0,
-        index: 0,
-        id: RequestId::parse("opening").expect("letters"),
-        verb: "opening",
-        by: String::new(),
-        pending: None,
-        held_by: String::new(),
-        reverses: None,
-        parts,
-    }))
 }
 
 /// A metadata key as a tag that both hledger and beancount accept. No two keys share a tag, and none can pose as `by` or
