@@ -1,4 +1,4 @@
-//! Balance proofs: what an account held after a block, or that there was no such account.
+//! Balance proofs: an account's state after a block, or its absence.
 
 use std::fmt;
 
@@ -12,32 +12,32 @@ use crate::text::{self, Lines};
 
 const WHAT: &str = "the balance proof";
 const FIRST_LINE: &str = "raftbank balance v1";
-/// Where the overdraft of another account stands.
+/// Replaces the overdraft limit of a closed account.
 const CLOSED: &str = "closed";
 
-/// What an account held after a block, or that there was no such account.
+/// A proof of an account's state after a block, or of its absence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BalanceProof {
     /// The account.
     pub account: Account,
-    /// Its state; `None`: there was no such account.
+    /// Its state; `None` if it did not exist.
     pub state: Option<AccountState>,
     /// The block's header.
     pub header: Header,
     /// The salt of the account's leaf, if it has a blinded one.
     pub salt: Option<Salt>,
-    /// If there was no such account: key and value's hash of the leaf that stands in its place.
+    /// In a proof of absence: the key and value hash of the leaf on the account's path.
     pub other: Option<(Hash, Hash)>,
-    /// Leads from the account's place to the state root, the sibling first.
+    /// The path from the account's leaf to the state root, nearest sibling first.
     pub siblings: Vec<Hash>,
-    /// Leads from the block to a checkpoint.
+    /// The proof that a checkpoint covers the block.
     pub log: LogProof,
 }
 
-/// What a balance proof has proven, beside what it says.
+/// The result of verifying a balance proof.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProvenBalance<'a> {
-    /// Names of the keys that signed the head; empty if none were given.
+    /// The names of the checkpoint's signers; empty if no keys were given.
     pub signers: Vec<&'a str>,
 }
 
@@ -45,7 +45,7 @@ impl BalanceProof {
     /// Reads a balance proof.
     ///
     /// # Errors
-    /// Anything but what [`fmt::Display`] writes.
+    /// The text is malformed or not canonical.
     pub fn parse(text: &str) -> Result<Self, ProofError> {
         let mut lines = Lines::new(WHAT, text, PROOF_BYTES_MAX)?;
         lines.version("balance", 1)?;
@@ -62,14 +62,14 @@ impl BalanceProof {
         let other = lines.optional_field("other")?.map(other_leaf).transpose()?;
         let siblings = lines.hashes(256)?;
         let proof = Self { account, state, header, salt, other, siblings, log: LogProof::read(lines)? };
-        text::same(WHAT, text, &proof.to_string())?;
+        text::check_canonical(WHAT, text, &proof.to_string())?;
         Ok(proof)
     }
 
-    /// Checks it. Without keys the signatures are not looked at.
+    /// Verifies the proof. Without keys, signatures are not checked.
     ///
     /// # Errors
-    /// Why it proves nothing.
+    /// The proof is invalid.
     pub fn check<'a>(&self, keys: Option<&'a Keys>) -> Result<ProvenBalance<'a>, ProofError> {
         self.check_with(AccountState::hash, keys)
     }
@@ -98,13 +98,13 @@ impl BalanceProof {
 
 /// Reads `12.50 EUR`, or a whole number, and the overdraft.
 fn state(balance: &str, overdraft: &str) -> Result<AccountState, ProofError> {
-    let wrong = |what: &str| ProofError::malformed(WHAT, format!("its {what} is invalid"));
+    let invalid = |what: &str| ProofError::malformed(WHAT, format!("its {what} is invalid"));
     let (number, code) = balance.split_once(' ').unwrap_or((balance, ""));
-    let asset = Asset::with_decimals_of(number, code).map_err(|_| wrong("balance"))?;
-    let balance = number.replacen('.', "", 1).parse().map_err(|_| wrong("balance"))?;
+    let asset = Asset::with_decimals_of(number, code).map_err(|_| invalid("balance"))?;
+    let balance = number.replacen('.', "", 1).parse().map_err(|_| invalid("balance"))?;
     let state = match overdraft {
         CLOSED => AccountState::new(asset, 0).closed(),
-        text => AccountState::new(asset, asset.overdraft(text).map_err(|_| wrong("overdraft"))?),
+        text => AccountState::new(asset, asset.overdraft(text).map_err(|_| invalid("overdraft"))?),
     };
     Ok(state.with_balance(balance))
 }
@@ -121,7 +121,7 @@ fn other_leaf(text: &str) -> Result<(Hash, Hash), ProofError> {
 impl fmt::Display for BalanceProof {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { account, state, header, salt, other, siblings, log } = self;
-        // Without the key an altered name might be that of another account that does not exist: true, and not asked for.
+        // The key binds the name. Otherwise an altered name could still verify, as the absence of another account.
         writeln!(f, "{FIRST_LINE}\naccount {account}\nkey {}", text::base64(&account_key(account).0))?;
         match state {
             Some(state) => {

@@ -1,4 +1,4 @@
-//! Checkpoints: C2SP signed notes that name a head of the log tree.
+//! Checkpoints: C2SP signed notes over the size and root of the log tree.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -11,19 +11,19 @@ use crate::keys::Keys;
 use crate::text::{self, Lines};
 
 const WHAT: &str = "the checkpoint";
-/// Longest checkpoint, in bytes.
+/// The maximum size of a checkpoint.
 pub const CHECKPOINT_BYTES_MAX: usize = 16 << 10;
-/// Most signature lines.
+/// The maximum number of signature lines.
 const SIGNATURES_MAX: usize = 32;
-/// How a signature line begins.
+/// The prefix of a signature line.
 const DASH: &str = "\u{2014} ";
 
-/// A head of the log tree.
+/// The signed body of a checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Head {
-    /// The bank's identity: the hash of its block 0, unless it was founded anew.
+    /// The cluster id: the hash of block 0, unless the cluster was refounded.
     pub cluster_id: Hash,
-    /// How many blocks there were.
+    /// The number of blocks covered.
     pub size: u64,
     /// The root of the log tree over them.
     pub root: Hash,
@@ -43,7 +43,7 @@ pub struct SignatureLine {
     pub name: String,
     /// The key's id.
     pub id: [u8; 4],
-    /// What follows the id.
+    /// The signature bytes that follow the id.
     pub signature: Vec<u8>,
 }
 
@@ -53,22 +53,22 @@ impl fmt::Display for SignatureLine {
     }
 }
 
-/// A head with signatures. Says nothing until it was [checked](Checkpoint::check).
+/// A checkpoint with its signatures. Untrusted until it is [checked](Checkpoint::check).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Checkpoint {
-    /// The head.
+    /// The signed body.
     pub head: Head,
-    /// In the order of the lines.
+    /// The signatures, in file order.
     pub signatures: Vec<SignatureLine>,
 }
 
 impl Checkpoint {
-    /// A head that nobody has signed yet.
+    /// Creates an unsigned checkpoint.
     pub fn new(head: Head) -> Self {
         Self { head, signatures: Vec::new() }
     }
 
-    /// Adds a signature. A witness's names the time, in Unix seconds.
+    /// Adds a signature. A witness's signature includes the time, in Unix seconds.
     pub fn sign(&mut self, key: &SignerKey, time_s: u64) {
         let public = key.verifier();
         let signature = key.sign(&self.head.text(), time_s);
@@ -78,7 +78,7 @@ impl Checkpoint {
     /// Reads a checkpoint.
     ///
     /// # Errors
-    /// Anything but what [`fmt::Display`] writes.
+    /// The text is malformed or not canonical.
     pub fn parse(text: &str) -> Result<Self, ProofError> {
         let mut lines = Lines::new(WHAT, text, CHECKPOINT_BYTES_MAX)?;
         let cluster = lines.next()?;
@@ -98,15 +98,15 @@ impl Checkpoint {
             signatures.push(signature_line(lines.next()?)?);
         }
         let checkpoint = Self { head: Head { cluster_id, size, root }, signatures };
-        text::same(WHAT, text, &checkpoint.to_string())?;
+        text::check_canonical(WHAT, text, &checkpoint.to_string())?;
         Ok(checkpoint)
     }
 
-    /// Checks that it is of this bank, that a majority of the nodes and the required witnesses have signed it.
-    /// Signatures of unknown keys are ignored, as C2SP requires. Returns the names of the known signers.
+    /// Checks that the checkpoint belongs to this cluster, and that a quorum of voters and the required witnesses
+    /// signed it. Signatures of unknown keys are ignored, as C2SP requires. Returns the names of the known signers.
     ///
     /// # Errors
-    /// Why it does not count.
+    /// The cluster differs, or a signature is invalid or missing.
     pub fn check<'a>(&self, keys: &'a Keys) -> Result<Vec<&'a str>, ProofError> {
         if self.head.cluster_id != keys.cluster_id() {
             return Err(ProofError::Keys(format!(
@@ -118,7 +118,7 @@ impl Checkpoint {
         self.signed_by(keys.voters_of(self.head.size), keys.witnesses(), keys.witnesses_required())
     }
 
-    /// Checks that a majority of these nodes and `required` of the witnesses have signed it.
+    /// Checks that a quorum of `voters` and `required` witnesses signed it.
     pub(crate) fn signed_by<'a>(
         &self,
         voters: &'a [VerifierKey],
@@ -129,8 +129,8 @@ impl Checkpoint {
         let (mut names, mut nodes, mut witnesses) = (Vec::new(), 0, 0);
         let (mut seen, mut unknown) = (BTreeSet::new(), 0);
         for line in &self.signatures {
-            let is_its = |key: &&VerifierKey| key.name() == line.name && key.id() == line.id;
-            let Some(key) = voters.iter().chain(all_witnesses).find(is_its) else {
+            let is_signer = |key: &&VerifierKey| key.name() == line.name && key.id() == line.id;
+            let Some(key) = voters.iter().chain(all_witnesses).find(is_signer) else {
                 unknown += 1;
                 continue;
             };
@@ -146,9 +146,9 @@ impl Checkpoint {
             }
             names.push(key.name());
         }
-        let (of, wanted) = (voters.len(), voters.len() / 2 + 1);
-        if nodes < wanted {
-            let mut why = format!("{nodes} of {of} nodes have signed; {wanted} are needed");
+        let (of, quorum) = (voters.len(), voters.len() / 2 + 1);
+        if nodes < quorum {
+            let mut why = format!("{nodes} of {of} nodes have signed; {quorum} are needed");
             if unknown > 0 {
                 why += ". Other signatures are from keys that the keys file does not list for that height. If the membership \
                         has changed, update the file with `bankctl keys --since`";
@@ -166,13 +166,13 @@ impl Checkpoint {
 }
 
 fn signature_line(line: &str) -> Result<SignatureLine, ProofError> {
-    let wrong = || ProofError::malformed(WHAT, format!("{line:?} is not a signature line"));
-    let (name, data) = line.strip_prefix(DASH).and_then(|rest| rest.split_once(' ')).ok_or_else(wrong)?;
+    let invalid = || ProofError::malformed(WHAT, format!("{line:?} is not a signature line"));
+    let (name, data) = line.strip_prefix(DASH).and_then(|rest| rest.split_once(' ')).ok_or_else(invalid)?;
     if name.is_empty() {
-        return Err(wrong());
+        return Err(invalid());
     }
     let data = text::unbase64(WHAT, data)?;
-    let (id, signature) = data.split_first_chunk::<4>().ok_or_else(wrong)?;
+    let (id, signature) = data.split_first_chunk::<4>().ok_or_else(invalid)?;
     Ok(SignatureLine { name: name.to_owned(), id: *id, signature: signature.to_vec() })
 }
 

@@ -1,4 +1,4 @@
-//! Consistency proofs: that a newer checkpoint extends an older one. Spelled as C2SP tlog-witness asks for it.
+//! Consistency proofs, which show that a newer checkpoint extends an older one. In the format of C2SP tlog-witness.
 
 use std::fmt;
 
@@ -12,14 +12,14 @@ use crate::text::{self, Lines};
 
 const WHAT: &str = "the consistency proof";
 
-/// That the log tree of `new` begins with all of that of an older head.
+/// A proof that an older log tree is a prefix of that of `new`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsistencyProof {
     /// Size of the older tree.
     pub old_size: u64,
     /// RFC 6962 §2.1.2.
     pub hashes: Vec<Hash>,
-    /// The newer head.
+    /// The newer checkpoint.
     pub new: Checkpoint,
 }
 
@@ -27,30 +27,30 @@ impl ConsistencyProof {
     /// Reads a consistency proof.
     ///
     /// # Errors
-    /// Anything but what [`fmt::Display`] writes.
+    /// The text is malformed or not canonical.
     pub fn parse(text: &str) -> Result<Self, ProofError> {
         let mut lines = Lines::new(WHAT, text, PROOF_BYTES_MAX)?;
         let old_size = text::decimal(WHAT, lines.field("old")?)?;
         let hashes = lines.hashes(63)?;
         let proof = Self { old_size, hashes, new: Checkpoint::parse(lines.rest())? };
-        text::same(WHAT, text, &proof.to_string())?;
+        text::check_canonical(WHAT, text, &proof.to_string())?;
         Ok(proof)
     }
 
-    /// Checks it against the older head, whose signatures are the caller's to check. Without keys those of the newer one
-    /// are not looked at. Returns the signers' names.
+    /// Verifies the proof against the older checkpoint, whose signatures the caller must check. Without keys, those of
+    /// the newer one are not checked. Returns the signers' names.
     ///
     /// # Errors
-    /// Why it proves nothing.
+    /// The proof is invalid.
     pub fn check<'a>(&self, old: &Head, keys: Option<&'a Keys>) -> Result<Vec<&'a str>, ProofError> {
         let new = &self.new.head;
         if old.cluster_id != new.cluster_id {
             return Err(ProofError::NotProven("the two checkpoints are from different clusters".to_owned()));
         }
         if old.size != self.old_size {
-            let (asked, size) = (old.size, self.old_size);
+            let (expected, size) = (old.size, self.old_size);
             return Err(ProofError::NotProven(format!(
-                "the older checkpoint has size {asked}, but the proof is for size {size}"
+                "the older checkpoint has size {expected}, but the proof is for size {size}"
             )));
         }
         merkle::check_consistency((old.size, old.root), (new.size, new.root), &self.hashes)?;

@@ -1,25 +1,25 @@
-//! Why a file is not accepted.
+//! The errors of parsing and verification.
 
 use raftbank_ledger::{DecodeError, MerkleError, StateProofError};
 
 /// Characters kept at each end of a long reason.
 const KEPT_CHARS: usize = 120;
 
-/// Why a proof, a checkpoint or a key is not accepted.
+/// The reason why a proof, checkpoint or key is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProofError {
-    /// It is not spelled as docs/reference/formats.md says.
+    /// It does not follow `docs/reference/formats.md`.
     #[error("{what} is malformed: {why}")]
     Malformed {
         /// The file or the part of it.
         what: &'static str,
-        /// What is wrong.
+        /// The reason.
         why: String,
     },
-    /// The keys file is none, or is of another bank.
+    /// The keys file is invalid, or belongs to another cluster.
     #[error("{0}")]
     Keys(String),
-    /// The checkpoint does not count.
+    /// The checkpoint's signatures are invalid or insufficient.
     #[error("{0}")]
     Signature(String),
     /// The hashes do not prove what is claimed.

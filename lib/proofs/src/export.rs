@@ -1,4 +1,4 @@
-//! Reading an export: blocks as JSON lines, one after the other.
+//! Reads an export: one block per line of JSON.
 
 use std::io::{BufRead, Read};
 
@@ -8,27 +8,27 @@ use crate::error::ProofError;
 use crate::format3;
 use crate::json::parse_block;
 
-/// Longest line, in bytes: a block of 4 MiB in JSON, with every character of every memo escaped, is shorter.
+/// The maximum line length. It exceeds the JSON of a 4 MiB block in which every memo character is escaped.
 const LINE_BYTES_MAX: u64 = 64 << 20;
 
-/// Why an export cannot be read on.
+/// The reason why reading an export stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum ExportError {
     /// The file cannot be read.
     #[error("the export cannot be read: {0}")]
     Io(#[from] std::io::Error),
-    /// A line is no block.
+    /// A line is not a valid block.
     #[error("line {line}: {error}")]
     Line {
-        /// From 1.
+        /// The line number, from 1.
         line: u64,
-        /// What is wrong.
+        /// The reason.
         error: ProofError,
     },
 }
 
-/// The blocks of an export, each spelled as it must be. Whether they make a chain is for [`raftbank_ledger::Verifier`] to
-/// say. Ends after the first error.
+/// An iterator over the blocks of an export, which ends after the first error. It checks only their spelling;
+/// [`raftbank_ledger::Verifier`] checks that they form a chain.
 #[derive(Debug)]
 pub struct Export<R> {
     reader: R,
@@ -44,7 +44,7 @@ impl<R: BufRead> Export<R> {
         Self { reader, line: 0, buffer: Vec::new(), ended: false, is_format3: false }
     }
 
-    /// The same for an export of [`format3`].
+    /// [`Export::new`] for an export of [`format3`].
     pub fn format3(reader: R) -> Self {
         Self { is_format3: true, ..Self::new(reader) }
     }
@@ -53,15 +53,15 @@ impl<R: BufRead> Export<R> {
         self.buffer.clear();
         self.line += 1;
         let line = self.line;
-        let wrong = |why: &str| ExportError::Line { line, error: ProofError::malformed("the export", why) };
+        let invalid = |why: &str| ExportError::Line { line, error: ProofError::malformed("the export", why) };
         let read = self.reader.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut self.buffer)?;
         if read == 0 {
             return Ok(None);
         }
         let Some(text) = self.buffer.strip_suffix(b"\n") else {
-            return Err(wrong("this line is unterminated or too long for a block"));
+            return Err(invalid("this line is unterminated or too long for a block"));
         };
-        let text = std::str::from_utf8(text).map_err(|_| wrong("this line is not UTF-8"))?;
+        let text = std::str::from_utf8(text).map_err(|_| invalid("this line is not UTF-8"))?;
         let block = match if self.is_format3 { format3::parse_block(text) } else { parse_block(text) } {
             Err(_) if line == 1 && format3::parse_block(text).is_ok() => Err(ProofError::Format3),
             block => block,

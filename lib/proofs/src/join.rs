@@ -1,7 +1,7 @@
-//! The join file: what a new member has to know before it can talk with the others.
+//! The join file: the configuration that a new member needs to reach its peers.
 //!
-//! It holds the secret of the relays, so it is only for the operator of the new member's machine. With the secret alone nobody
-//! is a member: that takes the key that was added.
+//! It contains the relay secret, so it is only for the operator of the new member. The secret alone does not make a
+//! member: that takes the private key of the added one.
 
 use std::fmt;
 
@@ -11,11 +11,11 @@ use crate::error::ProofError;
 use crate::text::{self, Lines, base64, unbase64};
 
 const WHAT: &str = "the join file";
-/// Longest join file, in bytes: a genesis block can have many accounts.
+/// The maximum size of a join file. The genesis block can have many accounts.
 pub const JOIN_BYTES_MAX: usize = 16 << 20;
 const RELAYS_MAX: usize = 3;
 
-/// What a new member is given.
+/// A join file.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Join {
     /// The new member.
@@ -26,7 +26,7 @@ pub struct Join {
     pub level: u32,
     /// Addresses of the relays.
     pub relays: Vec<String>,
-    /// What relays and nodes share.
+    /// The secret shared by relays and nodes.
     pub secret: String,
     /// The members, this one included.
     pub members: Members,
@@ -38,36 +38,36 @@ impl Join {
     /// Reads a join file.
     ///
     /// # Errors
-    /// Anything but what [`fmt::Display`] writes.
+    /// The text is malformed or not canonical.
     pub fn parse(text: &str) -> Result<Self, ProofError> {
-        let wrong = |error: &dyn fmt::Display| ProofError::malformed(WHAT, error);
+        let invalid = |error: &dyn fmt::Display| ProofError::malformed(WHAT, error);
         let mut lines = Lines::new(WHAT, text, JOIN_BYTES_MAX)?;
         let level = match lines.version("join", 2)? {
             1 => LEVEL_MIN,
-            _ => u32::try_from(text::decimal(WHAT, lines.field("level")?)?).map_err(|error| wrong(&error))?,
+            _ => u32::try_from(text::decimal(WHAT, lines.field("level")?)?).map_err(|error| invalid(&error))?,
         };
         if level > LEVEL_MAX {
             return Err(ProofError::Newer(format!("feature level {level}")));
         }
-        let node = NodeName::parse(lines.field("node")?).map_err(|error| wrong(&error))?;
+        let node = NodeName::parse(lines.field("node")?).map_err(|error| invalid(&error))?;
         let number = text::decimal(WHAT, lines.field("number")?)?;
         let mut relays = Vec::new();
         while let Some(relay) = lines.optional_field("relay")? {
             if relays.len() == RELAYS_MAX {
-                return Err(wrong(&"it lists too many relays"));
+                return Err(invalid(&"it lists too many relays"));
             }
             relays.push(relay.to_owned());
         }
         let secret = lines.field("secret")?.to_owned();
-        let members = Members::decode(&unbase64(WHAT, lines.field("members")?)?).map_err(|error| wrong(&error))?;
+        let members = Members::decode(&unbase64(WHAT, lines.field("members")?)?).map_err(|error| invalid(&error))?;
         let genesis = Block::decode(&unbase64(WHAT, lines.field("genesis")?)?);
         let genesis = genesis.map_err(|error| ProofError::undecodable(WHAT, error))?;
-        let number = MemberNumber::try_from(number).map_err(|error| wrong(&error))?;
+        let number = MemberNumber::try_from(number).map_err(|error| invalid(&error))?;
         if members.get(number).is_none_or(|member| member.name != node) {
-            return Err(wrong(&"the new member is not in its member list"));
+            return Err(invalid(&"the new member is not in its member list"));
         }
         let join = Self { node, number, level, relays, secret, members, genesis };
-        text::same(WHAT, text, &join.to_string())?;
+        text::check_canonical(WHAT, text, &join.to_string())?;
         Ok(join)
     }
 }
@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_join_file_is_read_as_it_was_written_and_shows_its_secret_to_nobody() {
+    fn join_file_round_trips_and_debug_hides_the_secret() {
         let name = |number: u8| NodeName::parse(&format!("n{number}")).unwrap();
         let members: std::collections::BTreeMap<_, _> = (1..4).map(|n| (name(n), MemberKey([n; 32]))).collect();
         let genesis = Genesis {

@@ -8,12 +8,12 @@ use raftbank_ledger::{Hash, NodeName};
 use crate::error::ProofError;
 use crate::text;
 
-/// What a key signs.
+/// The role of a key, which determines what it signs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum KeyKind {
-    /// A member of the bank: the text of a note.
+    /// A cluster member, which signs the text of a note.
     Node,
-    /// A witness: the text and the time, see C2SP tlog-cosignature.
+    /// A witness, which signs the text and the time (C2SP tlog-cosignature).
     Witness,
 }
 
@@ -31,7 +31,7 @@ impl KeyKind {
     }
 }
 
-/// The origin line of a bank's checkpoints.
+/// The origin line of a cluster's checkpoints.
 pub fn origin(cluster_id: &Hash) -> String {
     format!("raftbank/{cluster_id}")
 }
@@ -41,13 +41,13 @@ pub fn node_key_name(cluster_id: &Hash, node: &NodeName) -> String {
     format!("{}/{node}", origin(cluster_id))
 }
 
-/// Longest name of a key, in bytes.
+/// The maximum length of a key name.
 const NAME_BYTES_MAX: usize = 128;
 
-/// Printable ASCII without a space and a plus.
+/// A name is printable ASCII without spaces and plus signs.
 fn check_name(name: &str) -> Result<(), ProofError> {
-    let fine = |byte: u8| byte.is_ascii_graphic() && byte != b'+';
-    if (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(fine) {
+    let is_allowed = |byte: u8| byte.is_ascii_graphic() && byte != b'+';
+    if (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed) {
         return Ok(());
     }
     let why =
@@ -60,19 +60,19 @@ fn key_id(name: &str, kind: KeyKind, public: &VerifyingKey) -> [u8; 4] {
     [a, b, c, d]
 }
 
-/// True if these bytes are a public key that signatures can be checked with.
+/// True if these bytes are a usable Ed25519 public key.
 pub fn is_key(public: &[u8; 32]) -> bool {
-    good_key(public).is_some()
+    valid_key(public).is_some()
 }
 
-fn good_key(public: &[u8; 32]) -> Option<VerifyingKey> {
+fn valid_key(public: &[u8; 32]) -> Option<VerifyingKey> {
     VerifyingKey::from_bytes(public).ok().filter(|key| !key.is_weak())
 }
 
-/// The X25519 public key that belongs to an Ed25519 one, by the usual map between the two curves: a node has one key, and
-/// signs and encrypts with it. `None`: it is no good key.
+/// Converts an Ed25519 public key to X25519 by the standard birational map, so that a node signs and encrypts with one
+/// key. Returns `None` for an invalid key.
 pub fn encryption_key(public: &[u8; 32]) -> Option<[u8; 32]> {
-    good_key(public).map(|key| key.to_montgomery().to_bytes())
+    valid_key(public).map(|key| key.to_montgomery().to_bytes())
 }
 
 /// A public key with its name.
@@ -84,11 +84,13 @@ pub struct VerifierKey {
 }
 
 impl VerifierKey {
+    /// Creates a key.
+    ///
     /// # Errors
-    /// A name that is none, or bytes that are no good public key.
+    /// The name or the public key is invalid.
     pub fn new(name: &str, kind: KeyKind, public: &[u8; 32]) -> Result<Self, ProofError> {
         check_name(name)?;
-        let key = good_key(public)
+        let key = valid_key(public)
             .ok_or_else(|| ProofError::malformed("a key", format!("{name}: not an Ed25519 public key")))?;
         Ok(Self { name: name.to_owned(), kind, key })
     }
@@ -96,25 +98,25 @@ impl VerifierKey {
     /// Reads a line of a keys file: `name+id+base64`.
     ///
     /// # Errors
-    /// Anything but what [`fmt::Display`] writes.
+    /// The line is malformed or not canonical.
     pub fn parse(line: &str) -> Result<Self, ProofError> {
-        let wrong = || ProofError::malformed("a key", format!("{line:?} is not name+id+base64"));
-        let (name, rest) = line.split_once('+').ok_or_else(wrong)?;
-        let (_, data) = rest.split_once('+').ok_or_else(wrong)?;
+        let invalid = || ProofError::malformed("a key", format!("{line:?} is not name+id+base64"));
+        let (name, rest) = line.split_once('+').ok_or_else(invalid)?;
+        let (_, data) = rest.split_once('+').ok_or_else(invalid)?;
         let data = text::unbase64("a key", data)?;
-        let (kind, public) = data.split_first().ok_or_else(wrong)?;
-        let kind = KeyKind::from_byte(*kind).ok_or_else(wrong)?;
-        let key = Self::new(name, kind, public.try_into().map_err(|_| wrong())?)?;
-        text::same("a key", line, &key.to_string())?;
+        let (kind, public) = data.split_first().ok_or_else(invalid)?;
+        let kind = KeyKind::from_byte(*kind).ok_or_else(invalid)?;
+        let key = Self::new(name, kind, public.try_into().map_err(|_| invalid())?)?;
+        text::check_canonical("a key", line, &key.to_string())?;
         Ok(key)
     }
 
-    /// Its name.
+    /// The key's name.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// What it signs.
+    /// The key's role.
     pub fn kind(&self) -> KeyKind {
         self.kind
     }
@@ -129,7 +131,7 @@ impl VerifierKey {
         self.key.to_bytes()
     }
 
-    /// True if this signature of this key is good for a note's text. For a witness it begins with the time.
+    /// Verifies a signature over a note's text. A witness's signature starts with the time.
     pub fn verify(&self, note: &str, signature: &[u8]) -> bool {
         let (message, signature) = match self.kind {
             KeyKind::Node => (note.to_owned(), signature),
@@ -138,7 +140,7 @@ impl VerifierKey {
                 (cosigned(u64::from_be_bytes(*time), note), signature)
             }
         };
-        // Strict: no key of small order and one signature for each message.
+        // Strict verification rejects keys of small order and malleable signatures.
         Signature::from_slice(signature)
             .is_ok_and(|signature| self.key.verify_strict(message.as_bytes(), &signature).is_ok())
     }
@@ -151,12 +153,12 @@ impl fmt::Display for VerifierKey {
     }
 }
 
-/// What a witness signs.
+/// The message that a witness signs.
 fn cosigned(time_s: u64, note: &str) -> String {
     format!("cosignature/v1\ntime {time_s}\n{note}")
 }
 
-/// A private key with its name. Its debug output has no secret in it.
+/// A private key with its name. Its debug output omits the secret.
 #[derive(Clone)]
 pub struct SignerKey {
     name: String,
@@ -168,27 +170,27 @@ impl SignerKey {
     /// A key from 32 random bytes.
     ///
     /// # Errors
-    /// A name that is none.
+    /// The name is invalid.
     pub fn new(name: &str, kind: KeyKind, seed: &[u8; 32]) -> Result<Self, ProofError> {
         check_name(name)?;
         Ok(Self { name: name.to_owned(), kind, key: SigningKey::from_bytes(seed) })
     }
 
-    /// Reads what [`SignerKey::secret`] wrote.
+    /// Parses the output of [`SignerKey::secret`].
     ///
     /// # Errors
-    /// Anything else. The error shows nothing of the text.
+    /// Any other text. The error does not quote it.
     pub fn parse(secret: &str) -> Result<Self, ProofError> {
-        let wrong = || ProofError::malformed("a private key", "it is not PRIVATE+KEY+name+id+base64, or was altered");
-        let rest = secret.strip_suffix('\n').and_then(|line| line.strip_prefix("PRIVATE+KEY+")).ok_or_else(wrong)?;
-        let (name, rest) = rest.split_once('+').ok_or_else(wrong)?;
-        let (_, data) = rest.split_once('+').ok_or_else(wrong)?;
-        let data = text::unbase64("a private key", data).map_err(|_| wrong())?;
-        let (kind, seed) = data.split_first().ok_or_else(wrong)?;
-        let kind = KeyKind::from_byte(*kind).ok_or_else(wrong)?;
-        let key = Self::new(name, kind, seed.try_into().map_err(|_| wrong())?).map_err(|_| wrong())?;
-        // The id covers name, kind and public key, and so finds every altered bit.
-        if key.secret() == secret { Ok(key) } else { Err(wrong()) }
+        let invalid = || ProofError::malformed("a private key", "it is not PRIVATE+KEY+name+id+base64, or was altered");
+        let rest = secret.strip_suffix('\n').and_then(|line| line.strip_prefix("PRIVATE+KEY+")).ok_or_else(invalid)?;
+        let (name, rest) = rest.split_once('+').ok_or_else(invalid)?;
+        let (_, data) = rest.split_once('+').ok_or_else(invalid)?;
+        let data = text::unbase64("a private key", data).map_err(|_| invalid())?;
+        let (kind, seed) = data.split_first().ok_or_else(invalid)?;
+        let kind = KeyKind::from_byte(*kind).ok_or_else(invalid)?;
+        let key = Self::new(name, kind, seed.try_into().map_err(|_| invalid())?).map_err(|_| invalid())?;
+        // The id covers name, kind and public key, so it detects every altered bit.
+        if key.secret() == secret { Ok(key) } else { Err(invalid()) }
     }
 
     /// One line, in the encoding of Go's `sumdb/note`: for a file that only its owner can read.
@@ -202,12 +204,12 @@ impl SignerKey {
         VerifierKey { name: self.name.clone(), kind: self.kind, key: self.key.verifying_key() }
     }
 
-    /// The X25519 private key that belongs to this one: see [`encryption_key`].
+    /// The corresponding X25519 private key: see [`encryption_key`].
     pub fn decryption_key(&self) -> [u8; 32] {
         self.key.to_scalar_bytes()
     }
 
-    /// Signs a note's text. A witness's signature names the time, in Unix seconds; a node's does not.
+    /// Signs a note's text. Only a witness's signature includes the time, in Unix seconds.
     pub fn sign(&self, note: &str, time_s: u64) -> Vec<u8> {
         match self.kind {
             KeyKind::Node => self.key.sign(note.as_bytes()).to_bytes().to_vec(),

@@ -1,7 +1,7 @@
-//! The keys file: the public keys of all members of a bank that vote, and of witnesses.
+//! The keys file: the public keys of a cluster's voters and of witnesses.
 //!
-//! The voters change. Whoever trusts the first keys in a file can follow: each change stands in it with the proof that a
-//! majority of those who voted before has signed it.
+//! Trust starts with the first keys in the file. Each later voter change comes with a proof that a quorum of the
+//! previous voters signed it.
 
 use std::fmt;
 
@@ -13,60 +13,63 @@ use crate::text::{self, Lines};
 use crate::voters::VotersProof;
 
 const WHAT: &str = "the keys file";
-/// Longest keys file, in bytes.
+/// The maximum size of a keys file.
 pub const KEYS_BYTES_MAX: usize = 4 << 20;
-/// In front of a change.
+/// The prefix of a voter change.
 const CHANGE: &str = "change ";
-/// In front of the number of witnesses that must sign.
+/// The prefix of the number of witnesses that must sign.
 const THRESHOLD: &str = "witnesses ";
-/// Most witnesses in one.
+/// The maximum number of witnesses.
 const WITNESSES_MAX: usize = 16;
 
-/// Whom the holder of a keys file trusts.
+/// The keys that a verifier trusts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Keys {
     cluster_id: Hash,
-    /// Who votes at first.
+    /// The initial voters.
     first: Vec<VerifierKey>,
-    /// Who votes since then, the newest last.
-    changes: Vec<Change>,
+    /// The voter changes, oldest first.
+    changes: Vec<VoterChange>,
     witnesses: Vec<VerifierKey>,
     /// How many witnesses must sign; `None`: all.
     threshold: Option<usize>,
 }
 
-/// Other members vote.
+/// A verified voter change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Change {
-    /// The block that has changed them.
+struct VoterChange {
+    /// The height of the block that made it.
     height: u64,
     voters: Vec<VerifierKey>,
     proof: VotersProof,
 }
 
 impl Keys {
+    /// Creates a set of keys without voter changes.
+    ///
     /// # Errors
-    /// No node, too many, keys of several banks, or a name or key twice.
+    /// There are no nodes or too many keys, the keys belong to several clusters, or a name or key is repeated.
     pub fn new(keys: Vec<VerifierKey>) -> Result<Self, ProofError> {
-        let wrong = |why: String| ProofError::Keys(format!("the keys file is not usable: {why}"));
+        let invalid = |why: String| ProofError::Keys(format!("the keys file is not usable: {why}"));
         let (nodes, witnesses): (Vec<_>, Vec<_>) = keys.into_iter().partition(|key| key.kind() == KeyKind::Node);
         if nodes.is_empty() || nodes.len() > VOTERS_MAX || witnesses.len() > WITNESSES_MAX {
-            return Err(wrong(format!("it has {} nodes and {} witnesses", nodes.len(), witnesses.len())));
+            return Err(invalid(format!("it has {} nodes and {} witnesses", nodes.len(), witnesses.len())));
         }
         let mut cluster_id = None;
         for node in &nodes {
-            let bank = bank_of(node.name()).ok_or_else(|| wrong(format!("{} is not a node's key", node.name())))?;
-            if *cluster_id.get_or_insert(bank) != bank {
-                return Err(wrong("its nodes belong to different clusters".to_owned()));
+            let cluster =
+                cluster_of(node.name()).ok_or_else(|| invalid(format!("{} is not a node's key", node.name())))?;
+            if *cluster_id.get_or_insert(cluster) != cluster {
+                return Err(invalid("its nodes belong to different clusters".to_owned()));
             }
         }
         let all: Vec<&VerifierKey> = nodes.iter().chain(&witnesses).collect();
         for (at, key) in all.iter().enumerate() {
             if all[..at].iter().any(|other| other.name() == key.name() || other.public() == key.public()) {
-                return Err(wrong(format!("{} or its key is listed twice", key.name())));
+                return Err(invalid(format!("{} or its key is listed twice", key.name())));
             }
         }
-        // There is a node, and it has set this.
+        // `nodes` is not empty, so this is set.
         let cluster_id = cluster_id.unwrap_or(Hash::ZERO);
         Ok(Self { cluster_id, first: nodes, changes: Vec::new(), witnesses, threshold: None })
     }
@@ -74,7 +77,7 @@ impl Keys {
     /// Reads a keys file: a key, a change or `witnesses N` on each line; empty lines and those with `#` are comments.
     ///
     /// # Errors
-    /// Any other line, keys that cannot stand together, or a change that is not proven.
+    /// A line is invalid, the keys are inconsistent, or a voter change is not proven.
     pub fn parse(text: &str) -> Result<Self, ProofError> {
         let mut lines = Lines::new(WHAT, text, KEYS_BYTES_MAX)?;
         let (mut keys, mut changes, mut threshold) = (Vec::new(), Vec::new(), None);
@@ -105,7 +108,7 @@ impl Keys {
     /// Adds a change of the voters.
     ///
     /// # Errors
-    /// A majority of those who voted before has not signed it.
+    /// A quorum of the previous voters has not signed it.
     pub fn follow(&mut self, proof: VotersProof) -> Result<(), ProofError> {
         if proof.log.checkpoint.head.cluster_id != self.cluster_id {
             return Err(ProofError::Keys("a voter change belongs to a different cluster".to_owned()));
@@ -114,26 +117,26 @@ impl Keys {
         if self.changes.last().is_some_and(|last| height <= last.height) {
             return Err(ProofError::Keys("the voter changes are out of order".to_owned()));
         }
-        self.changes.push(Change { height, voters, proof });
+        self.changes.push(VoterChange { height, voters, proof });
         Ok(())
     }
 
-    /// The bank's identity: the hash of its block 0, unless it was founded anew.
+    /// The cluster id: the hash of block 0, unless the cluster was refounded.
     pub fn cluster_id(&self) -> Hash {
         self.cluster_id
     }
 
-    /// The origin line of the bank's checkpoints.
+    /// The origin line of the cluster's checkpoints.
     pub fn origin(&self) -> String {
         origin(&self.cluster_id)
     }
 
-    /// The keys of the members that vote now.
+    /// The keys of the current voters.
     pub fn nodes(&self) -> &[VerifierKey] {
         self.changes.last().map_or(&self.first, |change| &change.voters)
     }
 
-    /// The keys that count for a head of this size: of those who voted before its last block.
+    /// The keys that count for a checkpoint of this size: those of the voters before its last block.
     pub fn voters_of(&self, size: u64) -> &[VerifierKey] {
         let since = self.changes.iter().rev().find(|change| change.height + 1 < size);
         since.map_or(&self.first, |change| &change.voters)
@@ -154,20 +157,20 @@ impl Keys {
         self.threshold.unwrap_or(self.witnesses.len())
     }
 
-    /// The members' keys alone: for a witness, which looks at a head before it has signed it.
+    /// Drops the witnesses, so that a witness can check a checkpoint before cosigning it.
     #[must_use]
     pub fn without_witnesses(self) -> Self {
         Self { witnesses: Vec::new(), threshold: None, ..self }
     }
 
-    /// How many nodes must have signed.
+    /// The quorum: the number of nodes that must sign.
     pub fn majority(&self) -> usize {
         self.nodes().len() / 2 + 1
     }
 }
 
 /// The cluster id in the name of a node's key.
-fn bank_of(name: &str) -> Option<Hash> {
+fn cluster_of(name: &str) -> Option<Hash> {
     let (cluster, node) = name.strip_prefix("raftbank/")?.split_once('/')?;
     NodeName::parse(node).ok()?;
     cluster.parse().ok().filter(|hash: &Hash| hash.to_string() == cluster)
@@ -175,11 +178,11 @@ fn bank_of(name: &str) -> Option<Hash> {
 
 impl fmt::Display for Keys {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (count, majority) = (self.first.len(), self.first.len() / 2 + 1);
-        writeln!(f, "# the {count} members of {}: a head counts if {majority} of them signed it", self.origin())?;
+        let (count, quorum) = (self.first.len(), self.first.len() / 2 + 1);
+        writeln!(f, "# the {count} members of {}: a head counts if {quorum} of them signed it", self.origin())?;
         self.first.iter().chain(&self.witnesses).try_for_each(|key| writeln!(f, "{key}"))?;
         self.threshold.iter().try_for_each(|required| writeln!(f, "{THRESHOLD}{required}"))?;
-        self.changes.iter().try_for_each(|Change { height, voters, proof }| {
+        self.changes.iter().try_for_each(|VoterChange { height, voters, proof }| {
             let names: Vec<&str> = voters.iter().filter_map(|key| key.name().rsplit('/').next()).collect();
             writeln!(
                 f,

@@ -1,8 +1,8 @@
-//! What anyone can check without a server: checkpoints, receipts, balance and consistency proofs, as text files.
+//! Text files that can be verified offline: checkpoints, receipts, balance proofs and consistency proofs.
 //!
-//! `docs/reference/formats.md` specifies every byte; `verifier/verify.py` checks the same files without any of this
-//! code. Whatever is parsed here is printed again and compared, so that each file has one spelling and no altered bit
-//! goes unseen. Files from people go through [`normalize()`] first.
+//! `docs/reference/formats.md` specifies every byte, and `verifier/verify.py` checks the same files independently.
+//! Every parser prints its result again and compares it with the input, so each file has one spelling and every altered
+//! bit is detected. Files from users go through [`normalize()`] first.
 #![forbid(unsafe_code)]
 
 mod balance;

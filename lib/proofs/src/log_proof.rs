@@ -1,4 +1,4 @@
-//! That a block is in the log tree of a checkpoint: C2SP tlog-proof.
+//! The proof that a block is in a checkpoint's log tree (C2SP tlog-proof).
 
 use std::fmt;
 
@@ -11,14 +11,14 @@ use crate::text::{self, Lines};
 
 const FIRST_LINE: &str = "c2sp.org/tlog-proof@v1";
 
-/// That a block is in the log tree of a checkpoint.
+/// A proof that a checkpoint covers a block.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogProof {
     /// The block's height.
     pub height: u64,
     /// The inclusion proof, the leaf's sibling first.
     pub hashes: Vec<Hash>,
-    /// What it leads to.
+    /// The checkpoint whose root it leads to.
     pub checkpoint: Checkpoint,
 }
 
@@ -30,11 +30,11 @@ impl LogProof {
         Ok(Self { height, hashes, checkpoint: Checkpoint::parse(lines.rest())? })
     }
 
-    /// Checks that the block with this header is in the checkpoint's tree, and that the checkpoint counts. Without keys
-    /// the signatures are not looked at. Returns the signers' names.
+    /// Checks that the block with this header is in the checkpoint's tree, and that the checkpoint is valid. Without
+    /// keys, signatures are not checked. Returns the signers' names.
     ///
     /// # Errors
-    /// Why it proves nothing.
+    /// The proof is invalid.
     pub fn check<'a>(&self, header: &Header, keys: Option<&'a Keys>) -> Result<Vec<&'a str>, ProofError> {
         let hash = header.hash();
         if header.height != self.height {

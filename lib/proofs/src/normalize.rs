@@ -1,20 +1,20 @@
 //! Undoes what e-mail and text editors do to a file, before it is parsed.
 //!
-//! This is safe because the result is parsed as strictly as ever, and every hash and signature is checked against it.
+//! This is safe because the result is still parsed strictly, and every hash and signature is checked against it.
 
 use crate::error::ProofError;
 
 /// Windows-1252 from 0x80 to 0x9f. Its other bytes are those of Latin-1.
 const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
 
-/// How many bytes to read of a file whose canonical form has at most `bytes_max`: UTF-16, line ends and indentation make it
-/// longer. [`normalize`] refuses a file that reaches this limit.
+/// The number of bytes to read of a file whose canonical form has at most `bytes_max`. UTF-16, line endings and
+/// indentation make it longer. [`normalize`] rejects a file that reaches this limit.
 pub const fn read_limit(bytes_max: usize) -> u64 {
     4 * bytes_max as u64 + 1
 }
 
-/// The canonical text of a receipt, proof, checkpoint, request, keys file or join file: UTF-8 without a byte order mark, no
-/// blanks around a line, no empty lines around the text, and a line feed after each line.
+/// The canonical text of a receipt, proof, checkpoint, request, keys file or join file: UTF-8 without a byte order
+/// mark, no blanks around a line, no empty lines around the text, and a line feed after each line.
 ///
 /// # Errors
 /// The file is too long, or is broken UTF-16.
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn only_line_ends_and_outer_blanks_are_undone() {
+    fn only_line_endings_and_outer_blanks_are_normalized() {
         for end in ["\n", "\r\n", "\r", "\r\r\n", " \t\n", "\n    ", "\u{a0}\r\n"] {
             for file in [TEXT.replace('\n', end), format!("\n{TEXT}\n").replace('\n', end)] {
                 assert_eq!(normalize(file.as_bytes(), 100).unwrap(), TEXT, "{file:?}");
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_was_cut_at_the_limit_is_refused() {
+    fn file_that_reaches_the_read_limit_is_rejected() {
         assert_eq!(normalize(b"a       ", 2).unwrap(), "a\n");
         normalize(b"a        ", 2).unwrap_err();
     }

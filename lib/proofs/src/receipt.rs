@@ -1,4 +1,4 @@
-//! Receipts: that a request is in the chain, and what became of it.
+//! Receipts, which prove that a request and its outcome are in the chain.
 
 use std::fmt;
 
@@ -12,53 +12,53 @@ use crate::text::{self, Lines};
 
 const WHAT: &str = "the receipt";
 const FIRST_LINE: &str = "raftbank receipt v1";
-/// Longest receipt that a bank makes, in bytes: with the signatures of a majority. Others may add theirs.
+/// The maximum size of a receipt as a cluster issues it, with the signatures of a quorum. Witnesses may add theirs.
 pub const RECEIPT_BYTES_MAX: usize = 4 << 10;
-/// Longest file with a proof that is read, in bytes.
+/// The maximum size of a proof file.
 pub const PROOF_BYTES_MAX: usize = 64 << 10;
-/// Longest line with a request in a receipt, the word in front of it included.
+/// The maximum length of a receipt's request line, including its keyword.
 pub(crate) const REQUEST_LINE_MAX: usize = 700;
-/// The same in a blinded block, whose salt and longer header take the difference.
+/// The limit in a blinded block, whose salt and longer header use the difference.
 const REQUEST_LINE_MAX_BLINDED: usize = 640;
 
-/// What a receipt says of the request itself.
+/// The request as a receipt includes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(clippy::large_enum_variant, reason = "there is one of them at a time")]
+#[expect(clippy::large_enum_variant, reason = "only one exists at a time")]
 pub enum ReceiptRequest {
-    /// All of it, with its outcome.
+    /// The whole request, with its outcome.
     Whole(Entry),
-    /// Its leaf hash: it is too long for a receipt, and whoever checks it must have it from elsewhere.
+    /// Only its leaf hash, because it is too long. The verifier must get the request separately.
     Leaf(Hash),
 }
 
-/// That a request is in the chain, and what became of it.
+/// A proof that a request and its outcome are in the chain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Receipt {
     /// The request.
     pub request: ReceiptRequest,
-    /// Its place in the block, from 0.
+    /// Its position in the block, from 0.
     pub index: u32,
     /// The block's header.
     pub header: Header,
     /// The request's salt, if the block is blinded.
     pub salt: Option<Salt>,
-    /// Leads from the request to the header's transaction root, the sibling first.
+    /// The path from the request to the header's transaction root, nearest sibling first.
     pub hashes: Vec<Hash>,
-    /// Leads from the block to a checkpoint.
+    /// The proof that a checkpoint covers the block.
     pub log: LogProof,
 }
 
-/// What a receipt has proven.
+/// The result of verifying a receipt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProvenReceipt<'a> {
     /// The request and its outcome.
     pub entry: Entry,
-    /// Names of the keys that signed the head; empty if none were given.
+    /// The names of the checkpoint's signers; empty if no keys were given.
     pub signers: Vec<&'a str>,
 }
 
 impl Receipt {
-    /// A receipt for `entry` of a block that is not blinded. It is written out if it is short enough.
+    /// Creates a receipt for an entry of an unblinded block. The entry is inlined if it is short enough.
     pub fn new(entry: Entry, index: u32, header: Header, hashes: Vec<Hash>, log: LogProof) -> Self {
         Self::salted(entry, index, header, None, hashes, log)
     }
@@ -68,10 +68,10 @@ impl Receipt {
     /// # Panics
     /// If the block has no such entry.
     pub fn of(block: &Block, index: u32, log: LogProof) -> Self {
-        let place = index as usize;
-        let salt = block.seed().and_then(|seed| seed.entry_salts(place + 1).pop());
-        let hashes = merkle::inclusion_of(place, &block.entry_leaves());
-        Self::salted(block.entries[place].clone(), index, block.header.clone(), salt, hashes, log)
+        let position = index as usize;
+        let salt = block.seed().and_then(|seed| seed.entry_salts(position + 1).pop());
+        let hashes = merkle::inclusion_of(position, &block.entry_leaves());
+        Self::salted(block.entries[position].clone(), index, block.header.clone(), salt, hashes, log)
     }
 
     pub(crate) fn salted(
@@ -95,7 +95,7 @@ impl Receipt {
     /// Reads a receipt.
     ///
     /// # Errors
-    /// Anything but what [`fmt::Display`] writes.
+    /// The text is malformed or not canonical.
     pub fn parse(text: &str) -> Result<Self, ProofError> {
         let mut lines = Lines::new(WHAT, text, PROOF_BYTES_MAX)?;
         lines.version("receipt", 1)?;
@@ -115,17 +115,18 @@ impl Receipt {
         }
         let hashes = lines.hashes(32)?;
         let receipt = Self { request, index, header, salt, hashes, log: LogProof::read(lines)? };
-        text::same(WHAT, text, &receipt.to_string())?;
+        text::check_canonical(WHAT, text, &receipt.to_string())?;
         Ok(receipt)
     }
 
-    /// Checks it. `apart` is the request, if the receipt has only its leaf. Without keys the signatures are not looked at.
+    /// Verifies the receipt. `supplied` is the request, if the receipt has only its leaf. Without keys, signatures are
+    /// not checked.
     ///
     /// # Errors
-    /// Why it proves nothing.
-    pub fn check<'a>(&self, apart: Option<&Entry>, keys: Option<&'a Keys>) -> Result<ProvenReceipt<'a>, ProofError> {
+    /// The receipt is invalid.
+    pub fn check<'a>(&self, supplied: Option<&Entry>, keys: Option<&'a Keys>) -> Result<ProvenReceipt<'a>, ProofError> {
         let leaf_of = |entry: &Entry| entry_leaf(self.salt.as_ref(), &entry.encode());
-        let entry = match (&self.request, apart) {
+        let entry = match (&self.request, supplied) {
             (ReceiptRequest::Whole(entry), None) => entry,
             (ReceiptRequest::Whole(entry), Some(other)) if entry == other => entry,
             (ReceiptRequest::Leaf(leaf), Some(entry)) if leaf_of(entry) == *leaf => entry,
@@ -142,7 +143,7 @@ impl Receipt {
     /// Checks that it leads from this leaf to a valid checkpoint. Returns the signers' names.
     ///
     /// # Errors
-    /// Why it proves nothing.
+    /// The receipt is invalid.
     pub fn check_leaf<'a>(&self, leaf: Hash, keys: Option<&'a Keys>) -> Result<Vec<&'a str>, ProofError> {
         let (index, count) = (self.index.into(), self.header.request_count.into());
         if merkle::root_by_inclusion(leaf, index, count, &self.hashes)? != self.header.transaction_root {
@@ -187,7 +188,7 @@ pub(crate) fn write_header(f: &mut fmt::Formatter<'_>, header: &Header, salt: Op
     salt.map_or(Ok(()), |salt| writeln!(f, "salt {}", text::base64(&salt.0)))
 }
 
-/// What the state tree holds for a value with this hash.
+/// The hash that the state tree stores for a value with this hash.
 pub(crate) fn blinded(value: Hash, salt: Option<&Salt>) -> Hash {
     salt.map_or(value, |salt| salt.blind(&value))
 }

@@ -1,4 +1,4 @@
-//! Keys and notes against known answers from outside, and the bounds that docs/reference/formats.md promises.
+//! Keys and notes against published test vectors, and the limits in `docs/reference/formats.md`.
 
 use raftbank_ledger::{
     Account, Amount, Entry, Hash, Header, NodeName, Operation, Outcome, Request, RequestId, Salt, entry_leaf,
@@ -17,7 +17,7 @@ const GO_SIGNATURE: &str =
     "x08go/ZJkuBS9UG/SffcvIAQxVBtiFupLLr8pAcElZInNIuGUgYN1FFYC2pZSNXgKvqfqdngotpRZb6KE6RyyBwJnAM=";
 
 #[test]
-fn keys_and_signatures_are_those_of_signed_notes_elsewhere() {
+fn keys_and_signatures_match_the_go_signed_note_example() {
     let signer = SignerKey::parse(GO_SIGNER).expect("a key");
     assert_eq!(signer.secret(), GO_SIGNER);
     assert_eq!(signer.verifier().to_string(), GO_VERIFIER);
@@ -29,7 +29,7 @@ fn keys_and_signatures_are_those_of_signed_notes_elsewhere() {
 }
 
 #[test]
-fn an_altered_private_key_is_none() {
+fn altered_private_key_is_rejected() {
     for bit in 0..GO_SIGNER.len() * 8 {
         let mut bytes = GO_SIGNER.as_bytes().to_vec();
         bytes[bit / 8] ^= 1 << (bit % 8);
@@ -41,7 +41,7 @@ fn an_altered_private_key_is_none() {
 }
 
 #[test]
-fn a_cosignature_covers_the_time() {
+fn cosignature_covers_the_time() {
     let witness = SignerKey::new("witness.example/w1", KeyKind::Witness, &[7; 32]).expect("a key");
     let mut signature = witness.sign("text\n", 1_700_000_000);
     assert_eq!(signature.len(), 72);
@@ -52,8 +52,8 @@ fn a_cosignature_covers_the_time() {
 }
 
 #[test]
-fn a_key_of_small_order_is_none() {
-    // The neutral element: any signature would hold.
+fn small_order_key_is_rejected() {
+    // The identity element, for which any signature would verify.
     let mut weak = [0; 32];
     weak[0] = 1;
     assert!(VerifierKey::new("n", KeyKind::Node, &weak).is_err());
@@ -68,22 +68,25 @@ fn signers(names: &[&str], cluster: &Hash) -> Vec<SignerKey> {
 }
 
 #[test]
-fn a_keys_file_is_of_one_bank_and_has_each_key_once() {
-    let (bank, other) = (Hash([1; 32]), Hash([2; 32]));
+fn keys_file_has_one_cluster_and_no_duplicates() {
+    let (cluster, other) = (Hash([1; 32]), Hash([2; 32]));
     let keys = |signers: &[SignerKey]| Keys::new(signers.iter().map(SignerKey::verifier).collect());
-    let good = keys(&signers(&["n1", "n2", "n3"], &bank)).expect("keys");
-    assert_eq!((good.majority(), good.cluster_id()), (2, bank));
+    let good = keys(&signers(&["n1", "n2", "n3"], &cluster)).expect("keys");
+    assert_eq!((good.majority(), good.cluster_id()), (2, cluster));
     assert_eq!(Keys::parse(&good.to_string()).expect("what was printed"), good);
-    assert!(Keys::parse(good.to_string().trim_end()).is_err(), "the last line has no end");
+    assert!(Keys::parse(good.to_string().trim_end()).is_err(), "the last line is unterminated");
     assert!(Keys::parse("# nothing\n").is_err());
-    assert!(keys(&[signers(&["n1", "n2"], &bank), signers(&["n3"], &other)].concat()).is_err());
-    assert!(keys(&[signers(&["n1"], &bank), signers(&["n2"], &bank)].concat()).is_err(), "one key under two names");
+    assert!(keys(&[signers(&["n1", "n2"], &cluster), signers(&["n3"], &other)].concat()).is_err());
+    assert!(
+        keys(&[signers(&["n1"], &cluster), signers(&["n2"], &cluster)].concat()).is_err(),
+        "one key under two names"
+    );
     let witness = SignerKey::new("w", KeyKind::Witness, &[9; 32]).expect("a key");
-    assert!(keys(&[witness]).is_err(), "nobody but a witness");
+    assert!(keys(&[witness]).is_err(), "a witness alone is not enough");
     for size in 1..=7 {
         let names: Vec<String> = (0..size).map(|number| format!("n{number}")).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        assert_eq!(keys(&signers(&names, &bank)).expect("keys").majority(), size / 2 + 1);
+        assert_eq!(keys(&signers(&names, &cluster)).expect("keys").majority(), size / 2 + 1);
     }
 }
 
@@ -100,7 +103,7 @@ fn transfer(memo: &str) -> Entry {
 }
 
 #[test]
-fn no_receipt_is_longer_than_promised() {
+fn receipts_stay_within_their_size_limit() {
     let cluster = Hash([0xfe; 32]);
     let names: Vec<String> = ["t", "u", "v", "w", "x", "y", "z"].iter().map(|letter| letter.repeat(32)).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
@@ -144,7 +147,7 @@ fn no_receipt_is_longer_than_promised() {
 }
 
 #[test]
-fn an_oversized_export_line_is_refused_before_it_is_parsed() {
+fn oversized_export_line_is_rejected_before_parsing() {
     let line = include_str!("../../../tests/vectors/chain.jsonl").lines().next().expect("block 0");
     let (before, after) = line.split_once("\"requests\":[").expect("a block");
     let objects = "{\"a\":0},".repeat(250_000);
@@ -164,7 +167,7 @@ fn an_oversized_export_line_is_refused_before_it_is_parsed() {
 }
 
 #[test]
-fn the_requests_that_grow_most_as_json_are_read_back() {
+fn requests_with_the_largest_json_round_trip() {
     use raftbank_ledger::{Leg, Metadata, Original, Step, Transaction};
     let (account, id) = (Account::parse("a").expect("a name"), |n| RequestId::parse(&format!("{n}")).expect("an id"));
     let amount = Amount::new(1).expect("an amount").into();

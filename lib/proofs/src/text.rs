@@ -11,7 +11,7 @@ pub(crate) fn base64(bytes: &[u8]) -> String {
     STANDARD.encode(bytes)
 }
 
-/// Reads it back; bits left over must be zero (the engine sees to that).
+/// Decodes base64. The engine rejects nonzero trailing bits.
 pub(crate) fn unbase64(what: &'static str, text: &str) -> Result<Vec<u8>, ProofError> {
     STANDARD.decode(text).map_err(|_| ProofError::malformed(what, format!("{text:?} is not base64")))
 }
@@ -55,14 +55,14 @@ impl<'a> Lines<'a> {
         Ok(line)
     }
 
-    /// The next line, which must begin with `word` and a space; what follows them.
+    /// Reads a line that must start with `word` and a space, and returns the rest.
     pub fn field(&mut self, word: &str) -> Result<&'a str, ProofError> {
         let what = self.what;
         self.optional_field(word)?
             .ok_or_else(|| ProofError::malformed(what, format!("a line that begins with {word:?} is missing")))
     }
 
-    /// The same, if the next line is such a one.
+    /// [`Lines::field`] for an optional line.
     pub fn optional_field(&mut self, word: &str) -> Result<Option<&'a str>, ProofError> {
         let mut ahead = self.clone();
         match ahead.next()?.strip_prefix(word).and_then(|rest| rest.strip_prefix(' ')) {
@@ -74,7 +74,7 @@ impl<'a> Lines<'a> {
         }
     }
 
-    /// The next line, which must be this one.
+    /// Reads a line that must equal `line`.
     pub fn exactly(&mut self, line: &str) -> Result<(), ProofError> {
         if self.next()? == line {
             return Ok(());
@@ -92,29 +92,29 @@ impl<'a> Lines<'a> {
         }
     }
 
-    /// Hashes, a line each, up to an empty line, which is taken, too.
-    pub fn hashes(&mut self, most: usize) -> Result<Vec<Hash>, ProofError> {
+    /// Reads one hash per line, up to and including an empty line.
+    pub fn hashes(&mut self, max: usize) -> Result<Vec<Hash>, ProofError> {
         let mut hashes = Vec::new();
         loop {
             let line = self.next()?;
             if line.is_empty() {
                 return Ok(hashes);
             }
-            if hashes.len() == most {
-                return Err(ProofError::malformed(self.what, format!("more than {most} hashes")));
+            if hashes.len() == max {
+                return Err(ProofError::malformed(self.what, format!("more than {max} hashes")));
             }
             hashes.push(hash(self.what, line)?);
         }
     }
 
-    /// All that is left.
+    /// The unread text.
     pub fn rest(self) -> &'a str {
         self.rest
     }
 }
 
-/// A text is accepted only if what was read from it prints as the very same text.
-pub(crate) fn same(what: &'static str, text: &str, printed: &str) -> Result<(), ProofError> {
+/// Accepts a text only if its parsed value prints as the same text.
+pub(crate) fn check_canonical(what: &'static str, text: &str, printed: &str) -> Result<(), ProofError> {
     if text == printed {
         return Ok(());
     }

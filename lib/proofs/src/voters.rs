@@ -1,4 +1,4 @@
-//! That other members vote now: told by a majority of those who voted before.
+//! The proof of a voter change, signed by a quorum of the previous voters.
 
 use std::fmt;
 
@@ -13,7 +13,7 @@ use crate::text::{self, Lines, base64, unbase64};
 const WHAT: &str = "the voter change proof";
 const FIRST_LINE: &str = "raftbank voters v1";
 
-/// Who votes since a change. It is the list of members after a block, and a head that covers this block.
+/// The member list after a voter change, with a checkpoint that covers its block.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VotersProof {
     /// The members after the block.
@@ -22,17 +22,17 @@ pub struct VotersProof {
     pub header: Header,
     /// The salt of the list's leaf, if it is blinded.
     pub salt: Option<Salt>,
-    /// Leads from the list's place to the state root, the sibling first.
+    /// The path from the list's leaf to the state root, nearest sibling first.
     pub siblings: Vec<Hash>,
-    /// Leads from the block to the checkpoint that the voters before the change have signed.
+    /// The proof that the block is in a checkpoint signed by the previous voters.
     pub log: LogProof,
 }
 
 impl VotersProof {
-    /// Reads such a proof.
+    /// Parses a voter change proof.
     ///
     /// # Errors
-    /// Anything but what [`fmt::Display`] writes.
+    /// The text is malformed or not canonical.
     pub fn parse(text: &str) -> Result<Self, ProofError> {
         let mut lines = Lines::new(WHAT, text, PROOF_BYTES_MAX)?;
         lines.version("voters", 1)?;
@@ -42,15 +42,14 @@ impl VotersProof {
         let salt = read_salt(WHAT, &header, &mut lines)?;
         let siblings = lines.hashes(256)?;
         let proof = Self { members, header, salt, siblings, log: LogProof::read(lines)? };
-        text::same(WHAT, text, &proof.to_string())?;
+        text::check_canonical(WHAT, text, &proof.to_string())?;
         Ok(proof)
     }
 
-    /// Checks it by the keys of those who voted before. Returns the height of the change, and the keys of those who vote
-    /// since.
+    /// Verifies the proof with the previous voters' keys. Returns the height of the change and the new voters' keys.
     ///
     /// # Errors
-    /// Why it proves nothing.
+    /// The proof is invalid.
     pub(crate) fn check(&self, before: &[VerifierKey]) -> Result<(u64, Vec<VerifierKey>), ProofError> {
         let value = blinded(Hash::of(&[&self.members.encode()]), self.salt.as_ref());
         let proof = StateProof { end: PlaceInTree::Value(value), siblings: self.siblings.clone() };
@@ -66,10 +65,10 @@ impl VotersProof {
         }
         let changed = self.members.unsigned();
         let changed = changed.ok_or_else(|| ProofError::NotProven("the voters have not changed".to_owned()))?;
-        let bank = &self.log.checkpoint.head.cluster_id;
+        let cluster_id = &self.log.checkpoint.head.cluster_id;
         let voters = self.members.voters();
-        let keys =
-            voters.map(|(_, voter)| VerifierKey::new(&node_key_name(bank, &voter.name), KeyKind::Node, &voter.key.0));
+        let keys = voters
+            .map(|(_, voter)| VerifierKey::new(&node_key_name(cluster_id, &voter.name), KeyKind::Node, &voter.key.0));
         Ok((changed, keys.collect::<Result<_, _>>()?))
     }
 }

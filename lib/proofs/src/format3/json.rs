@@ -18,17 +18,17 @@ pub fn is_entry(line: &str) -> bool {
 /// Reads one line of [`entry_json`], without its line feed.
 ///
 /// # Errors
-/// Any other spelling.
+/// The line is malformed or not canonical.
 pub fn parse_entry(line: &str) -> Result<Entry, ProofError> {
     let entry = read_entry(&parse_value("the request", line)?)?;
-    text::same("the request", line, &entry_json(&entry).to_string())?;
+    text::check_canonical("the request", line, &entry_json(&entry).to_string())?;
     Ok(entry)
 }
 
 /// Reads one line of an export, without its line feed. Only the block's own hash is checked.
 ///
 /// # Errors
-/// Any other spelling.
+/// The line is malformed or not canonical.
 pub fn parse_block(line: &str) -> Result<Block, ProofError> {
     parse_block_with(line, |request| {
         let entry = parse_entry(request)?;

@@ -34,7 +34,7 @@ pub fn parse_receipt(text: &str) -> Result<(Receipt, Option<Entry>), ProofError>
 /// Checks that a receipt from [`parse_receipt`] proves this request. Returns the signers' names.
 ///
 /// # Errors
-/// Why it proves nothing.
+/// The receipt is invalid.
 pub fn check_request<'a>(receipt: &Receipt, entry: &Entry, keys: Option<&'a Keys>) -> Result<Vec<&'a str>, ProofError> {
     let bytes = encode_entry(entry);
     let leaf = merkle::leaf_hash(&bytes);
@@ -61,7 +61,7 @@ pub fn is_balance(text: &str) -> bool {
 /// Reads and checks a balance proof for which [`is_balance`] holds. Returns it with the signers' names.
 ///
 /// # Errors
-/// Why it proves nothing.
+/// The proof is invalid.
 pub fn check_balance<'a>(text: &str, keys: Option<&'a Keys>) -> Result<(BalanceProof, Vec<&'a str>), ProofError> {
     let proof = BalanceProof::parse(&text.replacen("\nblock ", "\noverdraft 0\nblock ", 1))?;
     // The leaf has no asset, so a proof that names one would claim more than it proves.

@@ -30,7 +30,7 @@ fn receipt(entry: &Entry) -> Receipt {
 }
 
 #[test]
-fn a_current_transfer_cannot_be_respelled_as_a_payment_by_its_author() {
+fn current_transfer_cannot_be_reinterpreted_as_a_payment_by_its_author() {
     // In format 3, the author reads as the payer, the date as the payee, and the amount's top as a memo length.
     let account = |name| Account::parse(name).expect("a name");
     let amount = Amount::new(8 << 48 | 1).expect("an amount").into();

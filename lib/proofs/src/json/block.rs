@@ -10,7 +10,8 @@ use raftbank_ledger::{
 use serde::de::IgnoredAny;
 use serde_json::{Deserializer, Value, json};
 
-use super::{Fields, entry_json, parse_entry, parse_value};
+use super::read::{Fields, parse_entry, parse_value};
+use super::write::entry_json;
 use crate::error::ProofError;
 use crate::text;
 
@@ -23,10 +24,10 @@ pub fn block_json(block: &Block) -> Value {
     header_json(&block.header, block.blinding, block.entries.iter().map(entry_json).collect())
 }
 
-/// Reads one line of [`block_json`], without its line feed. The block's hash is compared; nothing else is checked here.
+/// Parses one line of [`block_json`], without its line feed. Only the block's own hash is verified.
 ///
 /// # Errors
-/// Any other spelling.
+/// The line is malformed or not canonical.
 pub fn parse_block(line: &str) -> Result<Block, ProofError> {
     parse_block_with(line, |request| {
         let entry = parse_entry(request)?;
@@ -51,7 +52,7 @@ pub(crate) fn parse_block_with(
         }
         entries.push(entry);
     }
-    text::same(WHAT, &without_requests, &header_json(&header, blinding, Vec::new()).to_string())?;
+    text::check_canonical(WHAT, &without_requests, &header_json(&header, blinding, Vec::new()).to_string())?;
     Ok(Block { header, blinding, entries })
 }
 
@@ -101,12 +102,12 @@ impl Fields<'_> {
             }
         }
         if !self.object.get("requests").is_some_and(Value::is_array) {
-            return Err(self.wrong("requests"));
+            return Err(self.invalid("requests"));
         }
         let (version, blinding) = match u32::try_from(self.number("version")?) {
             Ok(HEADER_VERSION) => (HEADER_VERSION, None),
             Ok(HEADER_VERSION_BLINDED) => (HEADER_VERSION_BLINDED, Some(self.blinding()?)),
-            _ => return Err(self.wrong("version")),
+            _ => return Err(self.invalid("version")),
         };
         let header = Header {
             version,
@@ -116,18 +117,18 @@ impl Fields<'_> {
             term: self.number("term")?,
             proposer: self.node("proposer")?,
             time_ms: self.number("time_ms")?,
-            request_count: u32::try_from(request_count).map_err(|_| self.wrong("requests"))?,
+            request_count: u32::try_from(request_count).map_err(|_| self.invalid("requests"))?,
             transaction_root: self.hash("transaction_root")?,
             state_root: self.hash("state_root")?,
             blinding_hash: blinding.as_ref().map(Blinding::hash),
-            difficulty: u8::try_from(self.number("difficulty")?).map_err(|_| self.wrong("difficulty"))?,
+            difficulty: u8::try_from(self.number("difficulty")?).map_err(|_| self.invalid("difficulty"))?,
             nonce: self.number("nonce")?,
         };
         Ok((header, blinding))
     }
 
     fn blinding(&self) -> Result<Blinding, ProofError> {
-        let seed = Seed(self.bytes("seed")?.try_into().map_err(|_| self.wrong("seed"))?);
+        let seed = Seed(self.bytes("seed")?.try_into().map_err(|_| self.invalid("seed"))?);
         let cursor = self.object.contains_key("backfill_cursor").then(|| self.hash("backfill_cursor")).transpose()?;
         Ok(Blinding { seed, cursor })
     }

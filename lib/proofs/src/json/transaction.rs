@@ -1,9 +1,10 @@
-//! The canonical JSON of a transaction. `originals`, `effects` and `failure` are there only if it has any.
+//! The canonical JSON of a transaction. `originals`, `effects` and `failure` are omitted if empty.
 
 use raftbank_ledger::{Effect, Failure, Leg, Original, Step, Transaction};
 use serde_json::{Value, json};
 
-use super::{Fields, operation_json, put_money, transfer};
+use super::read::Fields;
+use super::write::{operation_json, put_money, transfer};
 use crate::error::ProofError;
 
 pub(super) fn put(object: &mut Value, Transaction { steps, originals, effects, failure }: &Transaction) {
@@ -73,11 +74,16 @@ impl Fields<'_> {
 
     pub(super) fn list<T>(&self, field: &str, read: fn(&Self) -> Result<T, ProofError>) -> Result<Vec<T>, ProofError> {
         let Some(items) = self.object.get(field) else { return Ok(Vec::new()) };
-        items.as_array().ok_or_else(|| self.wrong(field))?.iter().map(|item| read(&self.nested(field, item)?)).collect()
+        items
+            .as_array()
+            .ok_or_else(|| self.invalid(field))?
+            .iter()
+            .map(|item| read(&self.nested(field, item)?))
+            .collect()
     }
 
     fn byte(&self, field: &str) -> Result<u8, ProofError> {
-        u8::try_from(self.number(field)?).map_err(|_| self.wrong(field))
+        u8::try_from(self.number(field)?).map_err(|_| self.invalid(field))
     }
 
     fn step(&self) -> Result<Step, ProofError> {
@@ -93,14 +99,14 @@ impl Fields<'_> {
                 let step = self.object.contains_key("step").then(|| self.byte("step")).transpose()?;
                 Step::Refund { request: self.id("request")?, step, amount: self.money_or_all()?, memo: self.memo()? }
             }
-            _ => return Err(self.wrong("op")),
+            _ => return Err(self.invalid("op")),
         })
     }
 
     fn quoted(&self) -> Result<Original, ProofError> {
         // Neither can be an original, and both would nest further.
         if self.text("verb")? == "reverse" || self.object.contains_key("originals") {
-            return Err(self.wrong("originals"));
+            return Err(self.invalid("originals"));
         }
         Ok(Original {
             id: self.id("id")?,
