@@ -1,65 +1,69 @@
-//! The face of the engine: what goes in, what comes out, and what the driver owes for each.
+//! The engine's inputs and outputs, and its contract with the driver.
 //!
-//! The driver's duties, in the order of an [`Output`]: send `eager` at once; validate each new record in `writes` and
-//! step [`Input::Checked`] or [`Input::Dispute`], before any other input; hand `writes` to the store as one group; when
-//! that group and all before it are durable, send its `gated` messages and step [`Input::Synced`]. Losing, repeating,
-//! delaying or reordering any message is allowed at any time. Sending a gated message early is not.
+//! For each [`Output`] the driver must, in this order:
+//!
+//! 1. Send the `eager` messages.
+//! 2. Validate each new record in `writes`, and step [`Input::Checked`] or [`Input::Dispute`] before any other input.
+//! 3. Hand `writes` to the store as one group.
+//! 4. Once that group and all earlier ones are durable, send its `gated` messages and step [`Input::Synced`].
+//!
+//! Any message may be lost, duplicated, delayed or reordered. A gated message must never be sent early.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{Entry, Message};
 
-/// A member's number, from 1. None is used again.
+/// A member's number, counted from 1 and never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeId(pub u16);
 
 impl NodeId {
-    /// The member at this place, from 0, where the members are numbered without a gap.
+    /// The id at a zero-based position, for members that are numbered consecutively.
     ///
     /// # Panics
-    /// Beyond the last number.
-    pub fn at(place: usize) -> Self {
-        Self(u16::try_from(place + 1).expect("few members"))
+    /// If the position exceeds the range of ids.
+    pub fn at(position: usize) -> Self {
+        Self(u16::try_from(position + 1).expect("few members"))
     }
 
-    /// Its place, from 0.
+    /// The zero-based position: the inverse of [`NodeId::at`].
     pub fn place(self) -> usize {
         usize::from(self.0) - 1
     }
 }
 
-/// Who takes part.
+/// A cluster configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Members {
-    /// Those whose votes and copies count, ascending; 1 to 7.
+    /// The 1 to 7 members that count towards a quorum, in ascending order.
     pub voters: Vec<NodeId>,
-    /// Those who just get all records, ascending.
+    /// The members that only replicate, in ascending order.
     pub learners: Vec<NodeId>,
 }
 
-/// A term of leadership, from 1; 0 is before the first election (Raft thesis §3.3).
+/// An election term, from 1; 0 precedes the first election (Raft thesis §3.3).
 pub type Term = u64;
 /// A position in the log. 0 is the genesis block: always present, committed, of term 0, and never sent.
 pub type Index = u64;
-/// A batch of writes that becomes durable together. Numbered 1, 2, 3, … since `open`; they complete in order.
+/// A batch of writes that becomes durable together. Groups are numbered from 1 at `open`, and complete in order.
 pub type Group = u64;
-/// The driver's name for a linearizable read, unique since `open`.
+/// The driver's id for a linearizable read, unique since `open`.
 pub type BarrierId = u64;
 
-/// One position of the log.
+/// An entry of the Raft log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
     /// Position, from 1.
     pub index: Index,
-    /// Term of the leader that made it.
+    /// The term of the leader that created it.
     pub term: Term,
     /// Payload; `None` is the no-op that a leader appends at the start of its term (Raft thesis §6.4).
     pub entry: Option<Entry>,
-    /// The members from this record on, if it changes them. The driver sees to it that this is what the entry says.
+    /// The new configuration, if this record changes it. The driver ensures that it agrees with the payload.
     pub members: Option<Box<Members>>,
 }
 
-/// What must be durable before a node speaks of it: its term, and whom it voted for in that term.
+/// The current term and vote. They must be durable before the node acts on them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HardState {
     /// Newest term this node has seen.
@@ -68,7 +72,7 @@ pub struct HardState {
     pub vote: Option<NodeId>,
 }
 
-/// Records from `first` up to the next run (or the log's end) are of `term`.
+/// A run of records with the same term, from `first` up to the next run or the end of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TermRun {
     /// First index of the run.
@@ -77,7 +81,7 @@ pub struct TermRun {
     pub term: Term,
 }
 
-/// What the store held when the node started.
+/// The state that the store recovered at startup.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Durable {
     /// Term and vote.
@@ -86,7 +90,7 @@ pub struct Durable {
     pub terms: Vec<TermRun>,
     /// The log's last index.
     pub last_index: Index,
-    /// Up to here the driver has applied; committed events start right after it.
+    /// The last index that the driver has applied. Committed events start after it.
     pub committed: Index,
     /// Every record after `committed`.
     pub tail: Vec<Record>,
@@ -97,43 +101,42 @@ pub struct Durable {
 /// Intervals in ticks of the driver's monotonic clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timers {
-    /// A leader is heard at least this often. At least 1.
+    /// The leader's heartbeat interval. At least 1.
     pub heartbeat_ticks: u32,
-    /// No election starts, and no vote is given, sooner after a leader was heard. Above `heartbeat_ticks`.
+    /// For this long after hearing from a leader, a node neither campaigns nor votes. Above `heartbeat_ticks`.
     pub election_ticks_min: u32,
-    /// An election starts at the latest this long after a leader was heard; a leader that hears no majority for this
-    /// long steps down. At least `election_ticks_min`; should be well above, or elections collide.
+    /// The longest election timeout. A leader that has not heard from a quorum for this long steps down. At least
+    /// `election_ticks_min`, and should be well above it to avoid split votes.
     pub election_ticks_max: u32,
 }
 
-/// Who may lead, and how a leader brings its log up to date: all in which the two differ.
+/// The protocols differ only in who may be elected, and how a new leader's log becomes complete.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Protocol {
-    /// Only a candidate whose log lacks nothing that its voters have.
+    /// Only a candidate whose log is as up to date as its voters' can win.
     #[default]
     Raft,
-    /// Any voter. It fetches what its log lacks from those that voted for it.
+    /// Any voter can win. It fetches missing records from those that voted for it.
     Paxos,
 }
 
-/// What one node needs to know.
+/// The configuration of one replica.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
-    /// The same at all members.
+    /// Must be the same on all members.
     pub protocol: Protocol,
     /// This node.
     pub id: NodeId,
     /// Determines every random choice. Must differ between nodes and between starts of a node.
     pub seed: u64,
-    /// Intervals.
+    /// Heartbeat and election timeouts.
     pub timers: Timers,
-    /// Bytes of records in one message. A single record above this is still sent, alone.
+    /// The maximum size of the records in one message. A larger record is sent alone.
     pub chunk_bytes_max: usize,
-    /// Bytes of committed records kept in memory for followers; older ones are asked for with [`Output::loads`].
+    /// The size of the committed records cached for followers. Older ones are requested through [`Output::loads`].
     pub cache_bytes_max: usize,
-    /// A leader tells its followers that records are committed with the next records, or with its next tick if there are none
-    /// by then, or when it is asked to ([`Input::TellCommits`]), and not in a message of its own at once. Saves most of the
-    /// messages while one write follows another.
+    /// Piggybacks the commit index on the next append, or sends it on the next tick or on [`Input::TellCommits`],
+    /// instead of at once. This saves most messages under a steady write load.
     pub tells_commits_late: bool,
 }
 
@@ -145,24 +148,24 @@ impl Timers {
     }
 }
 
-/// What happens to a node.
+/// An event that drives a replica.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
     /// One tick of the monotonic clock has passed.
     Tick,
     /// A message arrived. Anything malformed is dropped.
     Receive {
-        /// The member that sent it.
+        /// The sender.
         from: NodeId,
-        /// What it says.
+        /// The message.
         message: Message,
     },
-    /// The link to this peer was interrupted: what was in flight may be lost. Only makes recovery quicker.
+    /// The link to this peer was interrupted, so messages in flight may be lost. Only speeds up recovery.
     LinkReset(NodeId),
-    /// This group and all before it are durable, and its gated messages are on their way.
+    /// This group and all earlier ones are durable, and its gated messages were sent.
     Synced(Group),
-    /// Append an entry. Refused unless this node leads in `term`, that term's no-op is committed, the log ends at
-    /// `last_index` and no transfer is under way.
+    /// Appends an entry. Refused unless this node leads in `term`, that term's no-op is committed, the log ends at
+    /// `last_index` and no leadership transfer is in progress.
     Propose {
         /// The term in which the entry was built.
         term: Term,
@@ -170,41 +173,41 @@ pub enum Input {
         last_index: Index,
         /// Payload.
         entry: Entry,
-        /// The members from then on, if the entry changes them. One voter at most is new or gone.
+        /// The new configuration, if the entry changes it. At most one voter may be added or removed.
         members: Option<Box<Members>>,
     },
     /// Asks for a linearizable read (ReadIndex, Raft thesis §6.4).
     ReadBarrier(BarrierId),
-    /// Leader: this peer is to hear now of all that is committed, even if [`Config::tells_commits_late`]. Does nothing if it
-    /// was told already, or if this node does not lead.
+    /// Leader: sends the commit index to this peer now, despite [`Config::tells_commits_late`]. Ignored if the peer is
+    /// up to date or this node is not the leader.
     TellCommits(NodeId),
-    /// Answers [`Output::loads`], exactly once each. May hold fewer records than asked, or none after a failure.
+    /// The result of one of [`Output::loads`]; exactly one per load. May hold fewer records than requested, or none
+    /// after a failure.
     Loaded {
-        /// As asked.
+        /// As in the [`Load`].
         peer: NodeId,
-        /// As asked.
+        /// As in the [`Load`].
         from: Index,
         /// Records `from`, `from + 1`, …
         records: Vec<Record>,
     },
-    /// Leader: hand the leadership to another voter (Raft thesis §3.10): the first one, of those heard within an election
-    /// timeout, that holds the whole log durably. Until then, and until it is deposed by it, this node refuses proposals.
-    /// Answered with [`Event::HandingOver`], or [`Event::TransferFailed`] if nobody could take it within an election
-    /// timeout: then this node leads on. Ignored by a node that does not lead, and while a transfer is under way. With a
-    /// wish, only that voter may take over.
+    /// Leader: transfers leadership (Raft thesis §3.10) to the given voter, or else to the first active voter that has
+    /// the whole log durably. Proposals are refused meanwhile. Results in [`Event::HandingOver`], or in
+    /// [`Event::TransferFailed`] after an election timeout, and then this node stays leader. Ignored on other nodes and
+    /// during a transfer.
     TransferLeadership(Option<NodeId>),
-    /// `false`: step down if leading, and do not campaign. `true` (the default) lifts that.
+    /// `false` makes the node step down and stop campaigning. `true`, the default, allows it again.
     Eligible(bool),
-    /// The driver computed another result for this record than its leader. To be stepped right after the output that
-    /// wrote the record, whose `gated` messages must not be sent: then nobody has heard of it, and it is cut off as if
-    /// it had been lost on its way, and not taken again unless it is committed. Ignored for a record that is durable.
+    /// The driver's result for this record differs from the leader's. Step this right after the output that wrote the
+    /// record, and drop that output's `gated` messages. The record is then unacknowledged, so it is truncated as if
+    /// lost in transit, and not accepted again unless it commits. A durable record is not truncated.
     Dispute(Index),
-    /// The driver has validated all records up to this one. No record is committed on this node before that, whatever the
-    /// leader says. Covers this node's own proposals and [`Durable::tail`] too.
+    /// The driver has validated all records up to this one. No record commits on this node before that, whatever the
+    /// leader's commit index. Also required for this node's own proposals and for [`Durable::tail`].
     Checked(Index),
 }
 
-/// What the driver has to do, after one input.
+/// The work that one input leaves for the driver.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Output {
     /// Number of the group that `writes` and `gated` belong to. `Some` iff one of them is not empty.
@@ -226,19 +229,19 @@ pub struct Output {
 pub enum Write {
     /// Replaces term and vote.
     Hard(HardState),
-    /// Cuts the log from `from` on, then appends `records` there.
+    /// Truncates the log at `from`, then appends `records`.
     Splice {
-        /// First index that is cut, and index of the first record.
+        /// The first index to remove, and the index of the first record.
         from: Index,
-        /// None if a disputed record is only cut off.
+        /// Empty if a disputed record is only removed.
         records: Vec<Record>,
     },
 }
 
-/// Committed records that a peer needs and the engine's cache has dropped.
+/// A request to read committed records that a peer needs and that are no longer cached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Load {
-    /// For whom.
+    /// The peer that needs them.
     pub peer: NodeId,
     /// First index.
     pub from: Index,
@@ -246,19 +249,19 @@ pub struct Load {
     pub bytes_max: usize,
 }
 
-/// What the driver should know.
+/// A notification for the driver.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// These records can never change any more. In order, without gaps, each exactly once since `open`.
+    /// These records are committed. They are reported in order, without gaps, exactly once since `open`.
     Committed(Vec<Record>),
-    /// A linearizable read may be answered from any state that includes `index`.
+    /// A linearizable read may be served from any state that includes `index`.
     ReadReady {
-        /// As asked.
+        /// As in [`Input::ReadBarrier`].
         id: BarrierId,
-        /// The commit index when the read was asked.
+        /// The commit index when the read arrived.
         index: Index,
     },
-    /// This node cannot answer that read: it does not lead (any more), or too many reads are in flight.
+    /// This node cannot serve the read: it is not the leader, or too many reads are in flight.
     ReadRefused(BarrierId),
     /// The entry was not appended: it is in no log and never will be.
     Refused(Entry),
@@ -271,36 +274,35 @@ pub enum Event {
         /// This node's term.
         term: Term,
     },
-    /// A message was dropped that contradicts what this node knows for certain: its sender's memory is damaged or lost,
-    /// this node's is, or somebody lies.
+    /// A message was dropped because it contradicts a safety invariant. Either node's state is corrupt or lost, or the
+    /// sender is malicious.
     Impossible {
         /// The sender.
         from: NodeId,
-        /// What it claimed, as the rest of a sentence: "claimed …".
+        /// The sender's claim, phrased to follow the word "claimed".
         what: String,
     },
-    /// Leader: a majority of the members computed another result for this record.
+    /// Leader: a quorum disputes this record.
     Contradicted(Index),
-    /// Leader: this voter holds the whole log and was told to campaign. Said once for each that is told; whether it wins
-    /// is seen from the role.
+    /// Leader: this voter has the whole log and was sent TimeoutNow. Reported once per target. A role change shows
+    /// whether it won.
     HandingOver(NodeId),
-    /// Leader: nobody has taken over the leadership within an election timeout, or nobody is there who could. This node
-    /// leads on.
+    /// Leader: no voter was eligible, or none took over within an election timeout. This node stays leader.
     TransferFailed,
 }
 
-/// What a node does in its term.
+/// A node's role in its term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Role {
     /// Orders records.
     Leader,
-    /// Asks for votes, or asks whether it would get them (pre-vote), or fetches what its log lacks.
+    /// Requests pre-votes or votes, or fetches missing records.
     Candidate,
     /// Follows the leader, if there is one.
     Follower,
 }
 
-/// A node's view.
+/// A replica's view of itself and its peers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
     /// This node's role.
@@ -315,21 +317,20 @@ pub struct Status {
     pub committed: Index,
     /// What the commit index would be if the driver had validated every record ([`Input::Checked`]).
     pub decided: Index,
-    /// Leader, the no-op of its term is committed, and no transfer is under way.
+    /// This node is the leader, its no-op is committed, and no transfer is in progress.
     pub can_propose: bool,
-    /// The leader has heard that this node computed another result for this record, and does not take it unless it is
-    /// committed.
+    /// The record that this node has reported to its leader as disputed. It is not accepted unless it commits.
     pub disputes: Option<Index>,
-    /// The others who get records, ascending. All but `id` is known to a leader only.
+    /// The other members that receive records, in ascending order. Only a leader knows more than their ids.
     pub peers: Vec<PeerStatus>,
 }
 
 /// Another member as a leader sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerStatus {
-    /// Who.
+    /// The peer's id.
     pub id: NodeId,
-    /// Up to here its durable log is known to equal the leader's.
+    /// The match index: its durable log equals the leader's up to here.
     pub matched: Index,
     /// Heard from within an election timeout.
     pub active: bool,

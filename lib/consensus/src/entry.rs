@@ -1,4 +1,4 @@
-//! The payload of a record: bytes that the engine orders and never looks into.
+//! The payload of a record: opaque bytes that the engine orders.
 
 use std::fmt;
 use std::ops::Deref;
@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::de::{Error, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// Opaque bytes, shared between log, messages and events: a clone costs a counter. Serialized as one byte string.
+/// Reference-counted bytes, shared between log, messages and events. Serialized as one byte string.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Entry(Arc<[u8]>);
 

@@ -1,9 +1,9 @@
-//! Total order of opaque records: Raft and Multi-Paxos as one state machine without I/O or clock.
+//! Raft and Multi-Paxos over opaque records, as one state machine without I/O or a clock.
 //!
-//! The driver feeds a [`Replica`] with [`Input`]s (ticks, messages, finished syncs, proposals) and performs the
-//! [`Output`] of each: sends messages, writes and syncs records, applies what is committed. The engine itself never
-//! waits, never reads a clock and never draws random numbers that its seed does not determine, so a whole cluster can
-//! be simulated and replayed from one seed. `docs/internals/consensus.md` describes the protocol and its limits.
+//! The driver feeds a [`Replica`] with [`Input`]s (ticks, messages, completed syncs, proposals) and carries out each
+//! [`Output`]: it sends messages, writes and syncs records, and applies committed ones. The engine never blocks or
+//! reads a clock, and its randomness is seeded, so a whole cluster can be simulated and replayed from one seed.
+//! `docs/internals/consensus.md` describes the protocol and its limits.
 #![forbid(unsafe_code)]
 
 mod api;

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use crate::message::LogEnd;
 use crate::{Durable, Index, Record, Term, TermRun};
 
-/// What one record costs beside its payload, in memory and in a message.
+/// The size of a record besides its payload, in memory and in a message.
 pub(crate) const RECORD_OVERHEAD_BYTES: usize = 32;
 
 #[derive(Debug)]
@@ -113,8 +113,8 @@ impl Log {
         Some(after.checked_sub(1).map_or(0, |at| self.runs[at].term))
     }
 
-    /// The last index at or before `index` whose term is not above `term`, with its term. Both sides of a conflict use
-    /// it, so that each exchange skips all terms the other side does not have, not one record.
+    /// The last index at or before `index` whose term is at most `term`, with its term. Both sides of a conflict use
+    /// it, so that each exchange skips whole terms instead of one record.
     pub fn last_not_above(&self, index: Index, term: Term) -> LogEnd {
         let index = index.min(self.last_index);
         let mut end = index;
@@ -133,7 +133,7 @@ impl Log {
     /// Adds one record at the end.
     ///
     /// # Panics
-    /// If it leaves a gap or its term goes back.
+    /// If it leaves a gap or its term decreases.
     pub fn push(&mut self, record: Record) {
         assert_eq!(record.index, self.last_index + 1, "the log must not have gaps");
         assert!(
@@ -165,10 +165,10 @@ impl Log {
         self.synced = self.synced.min(self.last_index);
     }
 
-    /// Moves the commit index on and returns the records that it passes.
+    /// Advances the commit index, and returns the newly committed records.
     ///
     /// # Panics
-    /// If it goes back or beyond the end.
+    /// If the index decreases or exceeds the log.
     pub fn commit_to(&mut self, index: Index) -> Vec<Record> {
         assert!(
             self.commit <= index && index <= self.last_index,
@@ -198,7 +198,7 @@ impl Log {
     }
 
     fn trim(&mut self) {
-        // What is not durable yet could not be read back.
+        // A record that is not durable yet could not be loaded again.
         let keep_after = self.commit.min(self.synced);
         while self.cache_bytes > self.cache_bytes_max
             && self.cache.front().is_some_and(|record| record.index <= keep_after)
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn a_conflict_skips_whole_terms() {
+    fn conflict_search_skips_whole_terms() {
         let log = log(&[1, 1, 4, 4, 6]);
         let end = |index, term| {
             let end = log.last_not_above(index, term);
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_forgets_records_and_runs() {
+    fn truncation_drops_records_and_term_runs() {
         let mut log = log(&[1, 1, 4, 4, 6]);
         log.cut(4);
         assert_eq!(log.end(), LogEnd { last_term: 4, last_index: 3 });
@@ -261,14 +261,14 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "is committed")]
-    fn a_committed_record_is_never_cut() {
+    fn truncating_a_committed_record_panics() {
         let mut log = log(&[1, 1]);
         log.commit_to(2);
         log.cut(2);
     }
 
     #[test]
-    fn the_cache_keeps_what_is_uncommitted_and_some_of_the_rest() {
+    fn cache_keeps_uncommitted_records_and_recent_committed_ones() {
         let mut log = log(&[1; 10]);
         assert_eq!(log.first_cached(), 1); // 400 bytes, but nothing is committed
         let committed: Vec<Index> = log.commit_to(4).iter().map(|record| record.index).collect();
@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn opens_on_what_a_store_holds() {
+    fn opens_from_durable_state() {
         let tail = vec![Record { index: 3, term: 2, entry: None, members: None }];
         let terms = vec![TermRun { first: 1, term: 1 }, TermRun { first: 3, term: 2 }];
         let durable = Durable { terms, last_index: 3, committed: 2, tail, ..Durable::default() };

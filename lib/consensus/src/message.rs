@@ -1,4 +1,4 @@
-//! What members say to each other. Opaque to the driver, which only needs its kind (to log it), its term, its records.
+//! The messages between members. The driver sees only their kind, term and records.
 
 use std::fmt;
 
@@ -26,17 +26,17 @@ impl Message {
         self.append().map_or(&[], |append| &append.records)
     }
 
-    /// Index and term of the record before those that it carries; `None` for all kinds but `append` and `fetched`.
+    /// The index and term that precede its records; `None` for all kinds but `append` and `fetched`.
     pub fn previous(&self) -> Option<(Index, Term)> {
         self.append().map(|append| (append.prev_index, append.prev_term))
     }
 
-    /// What its sender says to be committed; `None` for all kinds but `append` and `fetched`.
+    /// The sender's commit index; `None` for all kinds but `append` and `fetched`.
     pub fn committed(&self) -> Option<Index> {
         self.append().map(|append| append.commit)
     }
 
-    /// Its kind in a word, for logs and programs. What only says that a leader is there is a `heartbeat` in any engine.
+    /// The kind, for logs and scripts. An empty append is a `heartbeat` in both engines.
     pub fn kind(&self) -> &'static str {
         match &self.body {
             Body::PreVote(_) => "pre-vote",
@@ -57,7 +57,7 @@ impl Message {
         }
     }
 
-    /// The last record that this message promises to be durable at its sender; `None` if it promises no records.
+    /// The last index that the sender acknowledges as durable; `None` unless this is an append reply.
     pub fn acknowledged(&self) -> Option<Index> {
         match &self.body {
             Body::AppendReply(reply) => Some(reply.acknowledged),
@@ -71,7 +71,7 @@ impl Message {
     }
 }
 
-/// What it says to its receiver, in words. Numbers without more are those of records.
+/// Describes the message for traces. Bare numbers are log indexes.
 impl fmt::Display for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let term = self.term;
@@ -113,34 +113,33 @@ impl fmt::Display for LogEnd {
 /// Kinds of messages. The order is part of the encoding: append new ones at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Body {
-    /// "Would you vote for me in `term`?" Changes nothing at the receiver (Raft thesis §9.6).
+    /// Asks whether the receiver would vote for the sender in `term`. Changes no state (Raft thesis §9.6).
     PreVote(LogEnd),
-    /// Answer; `asked` is the term of the question, the message's term is the voter's own.
+    /// `asked` is the term of the pre-vote. The message's term is the voter's own.
     PreVoteReply { asked: Term, granted: bool },
     /// RequestVote (§3.4).
     Vote(LogEnd),
-    /// Answer, of the same term: where the log of the voter ends, which it keeps as it is for this candidate (Paxos calls
-    /// that a promise). `None`: no vote.
+    /// A vote, with the end of the voter's log, which it keeps unchanged for this candidate (a promise, in Paxos).
+    /// `None` refuses the vote.
     VoteReply(Option<LogEnd>),
     /// AppendEntries (§3.5).
     Append(Append),
-    /// Answer of a follower that recognizes the leader of this very term.
+    /// The reply of a follower that accepts the sender as this term's leader.
     AppendReply(AppendReply),
-    /// "There is a newer term than yours." Carries no round: it must not vouch for anything.
+    /// Tells the receiver that its term is stale. Carries no round, so it cannot confirm a read.
     Stale,
-    /// A leader to a follower whose log ends like its own: "campaign at once" (§3.10). One that comes late names another
-    /// end, or another term, and is ignored.
+    /// Tells a follower with the same log end as the leader to campaign now (§3.10). A delayed one has another log end
+    /// or term, and is ignored.
     TimeoutNow(LogEnd),
-    /// A vote request of a candidate whom the leader itself told to campaign: it is heard although a leader was (§4.2.3).
+    /// The vote request of a transfer target. It is considered even while a leader is alive (§4.2.3).
     TransferVote(LogEnd),
-    /// Paxos: a candidate asks a voter for what follows this record in its log.
+    /// Paxos: a candidate requests the records that follow this one in a voter's log.
     Fetch(LogEnd),
-    /// The answer, in the term of the candidate. Without records, and with another record before them: the logs may still agree
-    /// there.
+    /// The reply to `Fetch`, in the candidate's term. Without records, `prev_index` is where the logs may still match.
     Fetched(Append),
 }
 
-/// How far a candidate's log reaches; decides whether it is up to date (§3.6.1).
+/// The end of a log, which determines how up to date it is (§3.6.1).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct LogEnd {
     // The order of the fields makes the derived order the one of §3.6.1.
@@ -155,8 +154,8 @@ pub(crate) struct Append {
     pub prev_term: Term,
     /// The leader's commit index.
     pub commit: Index,
-    /// Number of the leader's heartbeat round, from 1 in each term. An answer proves that the leader was recognized
-    /// after this round began (§6.4). 0 where no leader speaks.
+    /// The leader's heartbeat round, from 1 in each term. A reply proves that the follower accepted the leader after
+    /// this round began (§6.4). 0 in `Fetched`.
     pub round: u64,
     pub records: Vec<Record>,
 }
@@ -165,17 +164,17 @@ pub(crate) struct Append {
 pub(crate) struct AppendReply {
     /// Up to here the follower's log is known to equal the leader's (not necessarily durable).
     pub verified: Index,
-    /// The part of `verified` that is durable: what the leader may count.
+    /// The durable prefix of `verified`, which the leader may count.
     pub acknowledged: Index,
-    /// The round it answers.
+    /// The round of the append.
     pub round: u64,
-    /// The record before those carried did not match.
+    /// Set if the consistency check failed.
     pub conflict: Option<Conflict>,
     /// The follower disputes this record.
     pub disputed: Option<Index>,
 }
 
-/// Where the logs may still agree.
+/// A hint at where the logs may still match.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Conflict {
     /// The `prev_index` that was refused.
@@ -274,26 +273,29 @@ mod tests {
     }
 
     #[test]
-    fn it_is_told_in_words() {
-        let said = |body| Message { term: 4, body }.to_string();
+    fn messages_are_described_for_traces() {
+        let describe = |body| Message { term: 4, body }.to_string();
         let end = LogEnd { last_term: 3, last_index: 17 };
-        assert_eq!(said(Body::Vote(end)), "asks for a vote in term 4, log ends at 17 of term 3");
-        assert_eq!(said(Body::PreVoteReply { asked: 5, granted: false }), "would not vote for it in term 5");
+        assert_eq!(describe(Body::Vote(end)), "asks for a vote in term 4, log ends at 17 of term 3");
+        assert_eq!(describe(Body::PreVoteReply { asked: 5, granted: false }), "would not vote for it in term 5");
         let append = |indices: std::ops::Range<Index>| {
             let records = indices.map(|index| Record { index, term: 4, entry: None, members: None }).collect();
-            said(Body::Append(Append { prev_index: 17, prev_term: 3, commit: 17, round: 1, records }))
+            describe(Body::Append(Append { prev_index: 17, prev_term: 3, commit: 17, round: 1, records }))
         };
         assert_eq!(append(18..21), "appends 18..20, committed 17");
         assert_eq!(append(18..19), "appends 18, committed 17");
         assert_eq!(append(18..18), "leads in term 4, committed 17");
         let reply = AppendReply { verified: 20, acknowledged: 19, round: 1, conflict: None, disputed: None };
-        assert_eq!(said(Body::AppendReply(reply.clone())), "has stored all up to 19");
+        assert_eq!(describe(Body::AppendReply(reply.clone())), "has stored all up to 19");
         let conflict = Some(Conflict { refused: 17, index: 12, term: 2 });
-        assert_eq!(said(Body::AppendReply(AppendReply { conflict, ..reply })), "does not match at 17, may match at 12");
+        assert_eq!(
+            describe(Body::AppendReply(AppendReply { conflict, ..reply })),
+            "does not match at 17, may match at 12"
+        );
     }
 
     #[test]
-    fn a_length_that_lies_allocates_nothing() {
+    fn forged_length_allocates_nothing() {
         let mut bytes = raftbank_codec::encode(&Message { term: 5, body: Body::Stale });
         bytes[8] = 4; // an append without its fields
         assert!(raftbank_codec::decode::<Message>(&bytes, 1 << 20).is_err());

@@ -1,4 +1,4 @@
-//! A follower: takes records from the leader of its term, and acknowledges what it has verified and made durable.
+//! The follower: accepts records from its term's leader, and acknowledges those that are verified and durable.
 
 use super::rules::{self, Merge};
 use super::{NUMBER_MAX, Replica, State};
@@ -7,22 +7,22 @@ use crate::{Event, Index, NodeId, Term, Write};
 
 #[derive(Debug, Default)]
 pub(super) struct Follower {
-    /// The leader of the current term, once it was heard.
+    /// The leader of the current term, once known.
     pub leader: Option<NodeId>,
-    /// Up to here the log is known to equal that leader's. Not the last index: what lies beyond may be a relic.
+    /// The log matches that leader's up to here. Later records may be left over from another term.
     pub verified: Index,
-    /// What that leader was last told, or will be told with the next sync.
-    told: Option<AppendReply>,
+    /// The last reply sent, or queued behind the next sync.
+    last_reply: Option<AppendReply>,
 }
 
-/// A record for which this node computed another result than its leader. It was cut off and never acknowledged, as if
-/// it had been lost on its way, so it stands in nobody's way: this node may vote and campaign without it.
+/// A record for which this node's result differs from the leader's. It was truncated and never acknowledged, as if lost
+/// in transit, so this node may vote and campaign without it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Disputed {
     index: Index,
     term: Term,
-    /// Only the leader of this term is told.
-    told_in: Term,
+    /// The term whose leader is notified of the dispute.
+    reported_in: Term,
 }
 
 impl Follower {
@@ -30,9 +30,9 @@ impl Follower {
         Self { leader, ..Self::default() }
     }
 
-    /// What it was told last may not have arrived.
-    pub fn forget_told(&mut self) {
-        self.told = None;
+    /// Called when the last reply may have been lost.
+    pub fn forget_last_reply(&mut self) {
+        self.last_reply = None;
     }
 }
 
@@ -62,17 +62,16 @@ impl Replica {
             _ => {
                 let end = self.log.last_not_above(append.prev_index, append.prev_term);
                 let conflict = Conflict { refused: append.prev_index, index: end.last_index, term: end.last_term };
-                return self.answer_append(from, round, Some(conflict), true, false);
+                return self.reply_to_append(from, round, Some(conflict), true, false);
             }
         }
-        // A leader also writes when its commit index moves. That asks nothing; records, probes and heartbeats do.
-        let asks = carries || self.log.commit() == committed;
-        self.answer_append(from, round, None, asks, carries);
+        // An append that only advances the commit index needs no reply. Records, probes and heartbeats do.
+        let needs_reply = carries || self.log.commit() == committed;
+        self.reply_to_append(from, round, None, needs_reply, carries);
     }
 
-    /// What no leader of `term` can have sent if all members are honest and none has lost its memory (§3.2, figure 3.2:
-    /// one leader in a term, which only appends to its log and has every committed record). To drop it is always allowed,
-    /// and nothing else would be safe; to stop would let one bad member stop all others.
+    /// Describes how an append violates the safety properties (§3.2, figure 3.2: election safety, leader append-only,
+    /// leader completeness). Dropping it is always safe, whereas stopping would let one faulty member stop all others.
     pub(super) fn contradiction(&self, from: NodeId, term: Term, append: &Append) -> Option<String> {
         let verified = match (&self.state, self.leader()) {
             (_, Some(leader)) if term == self.hard.term && leader != from => {
@@ -82,9 +81,9 @@ impl Replica {
             _ => 0,
         };
         let previous = (append.prev_index, append.prev_term);
-        // Behind a gap nobody knows which members there were before.
+        // After a gap, the preceding configuration is unknown.
         let follows = self.log.term_at(previous.0) == Some(previous.1);
-        if follows && let Some(index) = self.lists.first_wrong(previous, &append.records) {
+        if follows && let Some(index) = self.configs.first_invalid_change(previous, &append.records) {
             return Some(format!("an invalid membership change in record {index}"));
         }
         let certain = verified.max(self.log.commit());
@@ -97,7 +96,7 @@ impl Replica {
 
     /// Merges an append that passed the consistency check into the log, and advances the commit index.
     fn take(&mut self, mut append: Append) {
-        self.leave_out_disputed(&mut append);
+        self.drop_disputed(&mut append);
         let State::Follower(follower) = &mut self.state else { unreachable!("only a follower accepts an append") };
         let Merge { skip, verified } = rules::merge(&self.log, follower.verified, &append);
         follower.verified = verified;
@@ -107,81 +106,81 @@ impl Replica {
         }
     }
 
-    /// Replies to an append. Unless the leader `asks` for a reply, one that repeats the previous reply is suppressed.
-    pub(super) fn answer_append(
+    /// Replies to an append. Unless it `needs_reply`, a reply that repeats the previous one is suppressed.
+    pub(super) fn reply_to_append(
         &mut self,
         to: NodeId,
         round: u64,
         conflict: Option<Conflict>,
-        asks: bool,
+        needs_reply: bool,
         carries_records: bool,
     ) {
         let State::Follower(Follower { verified, .. }) = self.state else { return };
         let reply = AppendReply { verified, acknowledged: verified, round, conflict, disputed: self.disputes() };
         let (delivery, reply) = rules::acknowledge(self, reply, carries_records);
         let State::Follower(follower) = &mut self.state else { return };
-        let repeats = |told: &AppendReply| {
-            reply.acknowledged <= told.acknowledged
-                && AppendReply { acknowledged: told.acknowledged, ..reply.clone() } == *told
+        let repeats = |last_reply: &AppendReply| {
+            reply.acknowledged <= last_reply.acknowledged
+                && AppendReply { acknowledged: last_reply.acknowledged, ..reply.clone() } == *last_reply
         };
-        if !asks && follower.told.as_ref().is_some_and(repeats) {
+        if !needs_reply && follower.last_reply.as_ref().is_some_and(repeats) {
             return;
         }
-        follower.told = Some(reply.clone());
+        follower.last_reply = Some(reply.clone());
         self.send(to, delivery, Body::AppendReply(reply));
     }
 
-    /// The record that the leader of this term is told to be disputed.
+    /// The record that is reported as disputed to this term's leader.
     pub(super) fn disputes(&self) -> Option<Index> {
-        self.disputed.filter(|disputed| disputed.told_in == self.hard.term).map(|disputed| disputed.index)
+        self.disputed.filter(|disputed| disputed.reported_in == self.hard.term).map(|disputed| disputed.index)
     }
 
-    /// The log has a record that this node disputes, and nobody has decided on it.
+    /// True if the log contains an uncommitted record that this node disputes.
     pub(super) fn holds_disputed(&self) -> bool {
         let holds = |Disputed { index, term, .. }| index > self.log.commit() && self.log.term_at(index) == Some(term);
         self.disputed.is_some_and(holds)
     }
 
-    /// The driver computed another result for a record than its leader did, and withholds the acknowledgement.
+    /// Handles [`Input::Dispute`](crate::Input::Dispute).
     pub(super) fn dispute(&mut self, index: Index) {
         if index <= self.log.commit() || index > self.log.last_index() {
-            return; // decided already (the driver will find out), or cut off meanwhile
+            return; // already committed, which the driver will notice, or truncated meanwhile
         }
         let Some(term) = self.log.term_at(index) else { return };
         if !matches!(self.state, State::Follower(_)) {
             self.become_follower(self.hard.term, None); // it cannot lead with that record
         }
         if index <= self.log.synced() {
-            // It may be acknowledged, and what is acknowledged stays: applying it will show who is wrong.
-            self.disputed = Some(Disputed { index, term, told_in: 0 });
+            // It may have been acknowledged, so it must stay. Applying it will show which node is wrong.
+            self.disputed = Some(Disputed { index, term, reported_in: 0 });
             return;
         }
         let State::Follower(follower) = &mut self.state else { return };
         follower.verified = follower.verified.min(index - 1);
         let leader = follower.leader;
-        self.disputed = Some(Disputed { index, term, told_in: self.hard.term });
+        self.disputed = Some(Disputed { index, term, reported_in: self.hard.term });
         self.cut(index);
         self.out.writes.push(Write::Splice { from: index, records: Vec::new() });
         if let Some(leader) = leader {
-            self.answer_append(leader, 0, None, true, false);
+            self.reply_to_append(leader, 0, None, true, false);
         }
     }
 
-    /// Does not take a disputed record again, unless the others have committed it: then it is this node that is wrong,
-    /// and applying it will show that.
-    pub(super) fn leave_out_disputed(&mut self, append: &mut Append) {
+    /// Drops a disputed record and its successors from an append, unless it is committed. Then this node is the one
+    /// that diverged, and applying it will show that.
+    pub(super) fn drop_disputed(&mut self, append: &mut Append) {
         let Some(disputed) = &mut self.disputed else { return };
         let Some(position) = append.records.iter().position(|record| record.index == disputed.index) else { return };
         if append.records[position].term != disputed.term || append.commit >= disputed.index {
-            self.disputed = None; // replaced by another record, or decided
+            self.disputed = None; // replaced by another record, or committed
         } else {
-            disputed.told_in = self.hard.term;
+            disputed.reported_in = self.hard.term;
             append.records.truncate(position);
         }
     }
 }
 
-/// What an honest leader of `term` could send.
+/// Whether a correct leader of `term` could have sent this append.
 pub(super) fn well_formed(term: Term, append: &Append) -> bool {
     let mut last = append.prev_term;
     append.prev_index <= NUMBER_MAX

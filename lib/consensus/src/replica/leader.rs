@@ -1,4 +1,4 @@
-//! A leader: appends, counts what is durable where, commits, and steps down when it no longer hears a majority.
+//! The leader: appends proposals, tracks replication, commits, and steps down when it loses its quorum.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -19,9 +19,9 @@ pub(super) struct Leader {
     heartbeat_due: u64,
     /// Oldest first.
     pub reads: VecDeque<Read>,
-    /// Already told to the driver.
+    /// The disputed records already reported to the driver.
     contradicted: BTreeSet<Index>,
-    /// Somebody else is to lead.
+    /// The leadership transfer in progress.
     pub transfer: Option<Transfer>,
 }
 
@@ -30,22 +30,22 @@ impl Leader {
         self.peers.get(&id).expect("the leader tracks the progress of every peer")
     }
 
-    /// Begins a round: every peer hears from this leader in this step.
+    /// Starts a heartbeat round, which sends an append to every peer in this step.
     pub fn new_round(&mut self) {
         self.round += 1;
-        self.poke_all();
+        self.append_to_all();
     }
 
     /// Every peer gets at least an empty append in this step.
-    pub fn poke_all(&mut self) {
+    pub fn append_to_all(&mut self) {
         for peer in self.peers.values_mut() {
-            peer.poked = true;
+            peer.needs_append = true;
         }
     }
 }
 
 impl Replica {
-    /// This node leads, and the no-op of its term is committed: it knows all that is committed.
+    /// True for a leader whose no-op is committed, and whose commit index is therefore current.
     pub(super) fn serves(&self) -> bool {
         matches!(&self.state, State::Leader(leader) if leader.first_index <= self.log.commit())
     }
@@ -71,27 +71,27 @@ impl Replica {
         self.splice(vec![Record { index: first_index, term: self.hard.term, entry: None, members: None }]);
     }
 
-    /// When [`Replica::leader_tick`] has to look again, if nothing else happens before.
+    /// The next tick at which [`Replica::leader_tick`] has work, unless another input arrives first.
     pub(super) fn leader_due(&self, leader: &Leader) -> u64 {
-        if leader.transfer.is_some() || leader.peers.values().any(|peer| peer.told_commit < self.log.commit()) {
+        if leader.transfer.is_some() || leader.peers.values().any(|peer| peer.sent_commit < self.log.commit()) {
             return self.now;
         }
-        let heard = self.lists.reached(leader, u64::MAX, |peer| peer.heard);
+        let heard = self.configs.reached(leader, u64::MAX, |peer| peer.heard);
         leader.heartbeat_due.min(heard.saturating_add(u64::from(self.timers.election_ticks_max)))
     }
 
     pub(super) fn leader_tick(&mut self) {
         let now = self.now;
         let State::Leader(leader) = &mut self.state else { return };
-        let heard = self.lists.reached(leader, now, |peer| peer.heard);
+        let heard = self.configs.reached(leader, now, |peer| peer.heard);
         if rules::has_lost_quorum(now - heard, self.timers) {
-            // Check-quorum (§6.2): whoever still asks this node should look for another leader.
+            // Check-quorum (§6.2): clients should look for another leader.
             return self.become_follower(self.hard.term, None);
         }
-        // No records have followed that would have told it.
+        // Send a commit index that no append has carried yet.
         let commit = self.log.commit();
         for peer in leader.peers.values_mut() {
-            peer.poked |= peer.told_commit < commit;
+            peer.needs_append |= peer.sent_commit < commit;
         }
         if now >= leader.heartbeat_due {
             leader.heartbeat_due = now + u64::from(self.timers.heartbeat_ticks);
@@ -107,11 +107,11 @@ impl Replica {
         self.transfer_tick();
     }
 
-    pub(super) fn tell_commits(&mut self, peer: NodeId) {
+    pub(super) fn send_commit_index(&mut self, peer: NodeId) {
         let commit = self.log.commit();
         let State::Leader(leader) = &mut self.state else { return };
         if let Some(peer) = leader.peers.get_mut(&peer) {
-            peer.poked |= peer.told_commit < commit;
+            peer.needs_append |= peer.sent_commit < commit;
         }
     }
 
@@ -123,27 +123,28 @@ impl Replica {
         }
         if let Some(members) = &members {
             assert!(
-                rules::is_single_change(self.lists.now(), members),
+                rules::is_single_change(self.configs.current(), members),
                 "more than one voter changes at once: {members:?}"
             );
         }
         rules::append_proposal(self, Record { index: last_index + 1, term, entry: Some(entry), members });
     }
 
-    /// A follower has answered an append of this term.
-    pub(super) fn append_answered(&mut self, from: NodeId, reply: &AppendReply) {
+    /// Handles an append reply of the current term.
+    pub(super) fn handle_append_reply(&mut self, from: NodeId, reply: &AppendReply) {
         let last_index = self.log.last_index();
         let State::Leader(leader) = &mut self.state else { return };
-        let asked = |conflict: Conflict| conflict.index <= conflict.refused && conflict.refused <= last_index;
-        let possible = reply.verified <= last_index
+        let is_valid_conflict =
+            |conflict: Conflict| conflict.index <= conflict.refused && conflict.refused <= last_index;
+        let is_valid = reply.verified <= last_index
             && reply.acknowledged <= reply.verified
             && rules::is_known_round(leader.round, reply)
-            && reply.conflict.is_none_or(asked);
+            && reply.conflict.is_none_or(is_valid_conflict);
         let Some(peer) = leader.peers.get_mut(&from) else { return };
-        if !possible {
+        if !is_valid {
             return;
         }
-        peer.answered(reply, self.now, &self.log);
+        peer.handle_reply(reply, self.now, &self.log);
         self.count_commit();
         self.confirm_reads();
         self.count_disputes();
@@ -152,22 +153,22 @@ impl Replica {
     /// Advances the commit index after a sync or an acknowledgement.
     pub(super) fn count_commit(&mut self) {
         let State::Leader(leader) = &mut self.state else { return };
-        let on_quorum = self.lists.reached(leader, rules::own_match_index(&self.log), |peer| peer.matched);
+        let on_quorum = self.configs.reached(leader, rules::own_match_index(&self.log), |peer| peer.matched);
         if let Some(index) = rules::leader_commit(&self.log, self.hard.term, on_quorum) {
             if !self.tells_commits_late {
-                leader.poke_all();
+                leader.append_to_all();
             }
             self.commit_to(index);
         }
     }
 
-    /// A majority that computed another result than this leader says that the leader is wrong.
+    /// Reports a record that a quorum disputes, which means that this leader has diverged.
     fn count_disputes(&mut self) {
         let State::Leader(leader) = &mut self.state else { return };
         let disputed: Vec<Index> = leader.peers.values().filter_map(|peer| peer.disputed).collect();
         for index in &disputed {
             let count = disputed.iter().filter(|other| *other == index).count();
-            if count >= self.lists.quorum() && leader.contradicted.insert(*index) {
+            if count >= self.configs.quorum() && leader.contradicted.insert(*index) {
                 self.out.events.push(Event::Contradicted(*index));
             }
         }

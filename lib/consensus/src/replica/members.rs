@@ -1,124 +1,124 @@
-//! Who takes part, as this node's log has it (Raft thesis, chapter 4).
+//! Membership changes (Raft thesis, chapter 4).
 //!
-//! A record can bring a new list of members. It is in force from the moment at which the record is appended, committed or
-//! not. If the record is cut off, the list before it is in force again. At most one voter changes at a time, and only after
-//! the change before it is committed. So any two majorities, of lists that follow each other, have a voter in common.
+//! A record can carry a new configuration, which takes effect when it is appended, committed or not. If the record is
+//! truncated, the previous one applies again. At most one voter changes at a time, and only after the previous change
+//! is committed, so the quorums of consecutive configurations intersect.
 
 use super::leader::Leader;
 use super::progress::Progress;
 use super::{Replica, State, rules};
 use crate::{Index, Members, NodeId, Record, Term};
 
-/// The lists of members that this node's log has.
+/// The configurations in this node's log.
 #[derive(Debug)]
-pub(super) struct Lists {
+pub(super) struct Configurations {
     id: NodeId,
-    /// Each with the index of the record that brought it, ascending. The first is committed, the others are not.
+    /// Each with the index of its record, in ascending order. Only the first is committed.
     all: Vec<(Index, Members)>,
-    /// Voters of the list in force that make a majority.
+    /// The quorum size of the current configuration.
     quorum: usize,
 }
 
-impl Lists {
-    /// `committed` is the list as of that record; `tail` are the records behind it.
+impl Configurations {
+    /// `committed` is the configuration as of `index`, and `tail` the records after it.
     pub fn open(id: NodeId, index: Index, committed: Members, tail: &[Record]) -> Self {
         assert!(
             committed.is_possible(),
             "invalid membership (needs 1 to 7 voters, and sorted, distinct ids): {committed:?}"
         );
-        let mut lists = Self { id, all: vec![(index, committed)], quorum: 0 };
-        tail.iter().for_each(|record| lists.push(record));
-        lists.count();
-        lists
+        let mut configs = Self { id, all: vec![(index, committed)], quorum: 0 };
+        tail.iter().for_each(|record| configs.push(record));
+        configs.update_quorum();
+        configs
     }
 
-    fn count(&mut self) {
-        self.quorum = rules::quorum(self.now().voters.len());
+    fn update_quorum(&mut self) {
+        self.quorum = rules::quorum(self.current().voters.len());
     }
 
-    /// The list in force.
-    pub fn now(&self) -> &Members {
+    /// The configuration in effect.
+    pub fn current(&self) -> &Members {
         rules::effective_members(&self.all).expect("the committed membership is always present")
     }
 
-    /// A record is appended.
+    /// Tracks an appended record.
     pub fn push(&mut self, record: &Record) {
         if let Some(members) = &record.members {
             self.all.push((record.index, (**members).clone()));
-            self.count();
+            self.update_quorum();
         }
     }
 
-    /// The log is cut off from there on.
+    /// Tracks a truncation at `from`.
     pub fn cut(&mut self, from: Index) {
-        // What is committed stays.
+        // The committed configuration stays.
         let kept = self.all.iter().skip(1).take_while(|(index, _)| *index < from).count();
         self.all.truncate(1 + kept);
-        self.count();
+        self.update_quorum();
     }
 
-    /// Records up to there are committed.
+    /// Tracks a commit up to `index`.
     pub fn commit(&mut self, index: Index) {
         let older = self.all.iter().skip(1).take_while(|(of, _)| *of <= index).count();
         self.all.drain(..older);
-        self.count();
+        self.update_quorum();
     }
 
     /// The other voters.
     pub fn others(&self) -> Vec<NodeId> {
-        self.now().voters.iter().copied().filter(|id| *id != self.id).collect()
+        self.current().voters.iter().copied().filter(|id| *id != self.id).collect()
     }
 
-    /// All who get records: also whoever leaves with a change that is not committed yet, so that it hears of it.
+    /// The peers that receive records. A member stays one until its removal is committed, so that it learns of it.
     fn peers(&self) -> Vec<NodeId> {
-        let lists = self.all.iter().flat_map(|(_, members)| members.voters.iter().chain(&members.learners));
-        let mut peers: Vec<NodeId> = lists.copied().filter(|id| *id != self.id).collect();
+        let configs = self.all.iter().flat_map(|(_, members)| members.voters.iter().chain(&members.learners));
+        let mut peers: Vec<NodeId> = configs.copied().filter(|id| *id != self.id).collect();
         peers.sort_unstable();
         peers.dedup();
         peers
     }
 
-    /// This node has a vote, by the list in force.
+    /// Whether this node is a voter in the current configuration.
     pub fn votes(&self) -> bool {
-        self.now().voters.contains(&self.id)
+        self.current().voters.contains(&self.id)
     }
 
-    /// This node may be needed as a leader: it has a vote, or had one before a change that is not committed yet (§4.2.2).
+    /// Whether this node may be needed as leader: it is a voter, or was one before an uncommitted change (§4.2.2).
     pub fn may_lead(&self) -> bool {
         self.all.iter().any(|(_, members)| members.voters.contains(&self.id))
     }
 
-    /// These are a majority together with this node, if it has a vote and `own` is true.
-    pub fn are_majority<'a>(&self, granted: impl Iterator<Item = &'a NodeId>, own: bool) -> bool {
-        let others = granted.filter(|id| rules::counts_for_quorum(self.now(), **id)).count();
+    /// Whether `granted` is a quorum, counting this node if `own` is set and it is a voter.
+    pub fn is_quorum<'a>(&self, granted: impl Iterator<Item = &'a NodeId>, own: bool) -> bool {
+        let others = granted.filter(|id| rules::counts_for_quorum(self.current(), **id)).count();
         others + usize::from(own && self.votes()) >= self.quorum
     }
 
-    /// So many are.
     pub fn quorum(&self) -> usize {
         self.quorum
     }
 
-    /// The highest value that a majority of the voters has reached, this node at `own`.
+    /// The highest value that a quorum has reached, where this node is at `own`.
     pub fn reached(&self, leader: &Leader, own: u64, of: impl Fn(&Progress) -> u64) -> u64 {
         let value = |id: &NodeId| if *id == self.id { own } else { leader.peers.get(id).map_or(0, &of) };
-        let mut values: Vec<u64> = rules::quorum_members(self.now()).map(value).collect();
+        let mut values: Vec<u64> = rules::quorum_members(self.current()).map(value).collect();
         values.sort_unstable_by(|a, b| b.cmp(a));
         values[self.quorum - 1]
     }
 
-    /// The first of these records that brings a change which no leader makes: of two voters at once, or before the no-op of
-    /// its term. `previous` is the record before them.
-    pub fn first_wrong(&self, previous: (Index, Term), records: &[Record]) -> Option<Index> {
+    /// Finds the first record with an invalid change: of two voters at once, or before its term's no-op. `previous` is
+    /// the record before them.
+    pub fn first_invalid_change(&self, previous: (Index, Term), records: &[Record]) -> Option<Index> {
         let before = self.all.iter().take_while(|(index, _)| *index <= previous.0).last();
-        // A list that is committed may be younger than these records: they are held already then.
+        // If the committed configuration is newer than these records, the log has them already.
         let (mut members, mut term) = (before.map(|(_, members)| members), previous.1);
         for record in records {
             if let Some(next) = &record.members {
-                // A bank that was founded anew has that in its log. Only who comes later can get it.
-                let is_past = |members: &Members| next.voters.len() == 1 && !members.has(self.id);
-                let leaps = members.is_some_and(|members| !rules::is_single_change(members, next) && !is_past(members));
-                if leaps || !rules::change_follows_noop(term, record) || !next.is_possible() {
+                // A refounding jumps to a single voter. Only members that joined later can receive that record.
+                let is_refounding = |members: &Members| next.voters.len() == 1 && !members.has(self.id);
+                let jumps =
+                    members.is_some_and(|members| !rules::is_single_change(members, next) && !is_refounding(members));
+                if jumps || !rules::change_follows_noop(term, record) || !next.is_possible() {
                     return Some(record.index);
                 }
                 members = Some(next);
@@ -144,7 +144,7 @@ impl Members {
         self.voters.contains(&id) || self.learners.contains(&id)
     }
 
-    /// At most one voter is in only one of the two lists.
+    /// True if the voters differ by at most one.
     pub fn is_near(&self, next: &Self) -> bool {
         let missing = |one: &Self, other: &Self| one.voters.iter().filter(|id| !other.voters.contains(id)).count();
         missing(self, next) + missing(next, self) <= 1
@@ -152,9 +152,9 @@ impl Members {
 }
 
 impl Replica {
-    /// The lists have changed. Whoever is new gets all records, and who has left gets none.
+    /// Updates the peers after a configuration change.
     pub(super) fn members_changed(&mut self) {
-        self.peers = self.lists.peers();
+        self.peers = self.configs.peers();
         let (next, now) = (self.log.last_index() + 1, self.now);
         let State::Leader(leader) = &mut self.state else { return };
         leader.peers.retain(|id, _| self.peers.contains(id));
@@ -163,25 +163,25 @@ impl Replica {
         }
     }
 
-    /// Records up to there are committed, and with them perhaps a change of members.
+    /// Handles a commit up to `index`, which may commit a configuration change.
     pub(super) fn members_committed(&mut self, index: Index) {
-        self.lists.commit(index);
-        let peers = self.lists.peers();
+        self.configs.commit(index);
+        let peers = self.configs.peers();
         if peers == self.peers {
             return;
         }
-        // Whoever leaves hears of it, if its link is up to date. It is not sent anything after that.
+        // A removed member gets one last append with the commit index. It learns of its removal if it is caught up.
         for id in self.peers.clone().into_iter().filter(|id| !peers.contains(id)) {
             self.send_append(id, Vec::new());
         }
         self.members_changed();
     }
 
-    /// A leader that has no vote any more leads until that is committed, and then hands over (§4.2.2). A candidate that learns
-    /// it from the log that it fetches gives up.
+    /// A removed leader leads until the removal is committed, then transfers leadership (§4.2.2). A candidate that
+    /// finds its removal in fetched records gives up.
     pub(super) fn leave_if_removed(&mut self) {
         match self.state {
-            _ if self.lists.may_lead() => {}
+            _ if self.configs.may_lead() => {}
             State::Leader(_) if !self.is_transferring() => self.transfer_leadership(None),
             State::Candidate(_) => self.become_follower(self.hard.term, None),
             _ => {}

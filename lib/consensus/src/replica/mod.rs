@@ -1,15 +1,15 @@
-//! One member of a cluster as a state machine: this file holds what all roles share — term and vote, the order in which
-//! writes become durable, timers, and the way from an input to an output. Each role has a file of its own.
+//! One member of a cluster, as a state machine. This file has what all roles share: term and vote, the ordering of
+//! writes, timers, and the path from an input to an output. Each role has its own file.
 //!
-//! Raft (Ongaro's thesis, 2014, which § refers to) and Multi-Paxos are the same but for who may win an election. What is
-//! Paxos's own is in `paxos.rs`.
+//! Raft and Multi-Paxos differ only in who may win an election; the Paxos part is in `paxos.rs`. § refers to Ongaro's
+//! thesis (2014).
 //!
-//! Three rules decide what is safe; everything else is about speed:
-//! 1. Nothing that *promises* leaves before it is durable: votes, vote requests and acknowledgements are gated, and a
-//!    node counts its own vote and its own records only once they are synced.
+//! Safety rests on three rules:
+//! 1. No promise is sent before it is durable. Votes, vote requests and acknowledgements are gated, and a node counts
+//!    its own vote and records only once they are synced.
 //! 2. A leader commits by counting only records of its own term (§3.6.2), and counts only what a follower verified
-//!    against this very leader's log.
-//! 3. Answers prove something only within the term and the round they were given for.
+//!    against this leader's log.
+//! 3. A reply is evidence only for the term and round that it answers.
 //!
 //! `rules/plain.rs` states these and the other rules of the protocol, one function each.
 
@@ -30,10 +30,10 @@ use std::collections::VecDeque;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 
-use self::election::Poll;
+use self::election::Election;
 use self::follower::{Disputed, Follower};
 use self::leader::Leader;
-use self::members::Lists;
+use self::members::Configurations;
 use self::rules::VoteRequest;
 use crate::log::Log;
 use crate::message::Body;
@@ -42,14 +42,14 @@ use crate::{
     Role, Status, Term, Timers, Write,
 };
 
-/// Terms and indexes above this are no honest member's: 2^62 elections take longer than the sun has.
+/// Terms and indexes above this are invalid: no cluster can hold 2^62 elections.
 const NUMBER_MAX: u64 = 1 << 62;
-/// No honest member has slept through so many elections: a message that speaks of a later term is dropped.
+/// The most elections that a correct member can have missed. A message from further ahead is dropped.
 pub const TERMS_SLEPT_MAX: Term = 1 << 20;
-/// Farther than that a term rises once in a heartbeat at most.
-const TERMS_AT_ONCE_MAX: Term = 16;
+/// A larger term jump is allowed at most once per heartbeat interval.
+const TERM_STEP_MAX: Term = 16;
 
-/// Most voters of a cluster.
+/// The maximum number of voters.
 const VOTERS_MAX: usize = 7;
 
 /// One member of a cluster. Its outputs are a pure function of the inputs that it has been given.
@@ -57,8 +57,8 @@ const VOTERS_MAX: usize = 7;
 pub struct Replica {
     id: NodeId,
     protocol: Protocol,
-    lists: Lists,
-    /// The others who get records, ascending.
+    configs: Configurations,
+    /// The other members that receive records, in ascending order.
     peers: Vec<NodeId>,
     timers: Timers,
     chunk_bytes_max: usize,
@@ -73,7 +73,7 @@ pub struct Replica {
     log: Log,
     /// Records up to here may be committed: the driver has checked them.
     checked: Index,
-    /// Up to here this node's records are known to be committed, checked or not.
+    /// The highest index known to be committed, whether or not it is checked.
     decided: Index,
     /// Groups that the driver has not reported durable yet, oldest first.
     syncing: VecDeque<Syncing>,
@@ -82,14 +82,14 @@ pub struct Replica {
     state: State,
     /// Ticks since `open`.
     now: u64,
-    /// When an election starts unless something happens.
+    /// The tick at which the election timeout fires.
     election_due: u64,
-    /// When the term may leap again.
-    leap_due: u64,
+    /// The tick from which another large term jump is allowed.
+    term_jump_due: u64,
     /// When a leader was last heard.
     leader_heard: Option<u64>,
     eligible: bool,
-    /// A record that this node does not take unless it is committed.
+    /// A record that this node rejects unless it is committed.
     disputed: Option<Disputed>,
 
     out: Output,
@@ -99,9 +99,9 @@ pub struct Replica {
 #[derive(Debug)]
 enum State {
     Follower(Follower),
-    /// Asks whether it would win (§9.6); its term is unchanged.
-    PreCandidate(Poll),
-    Candidate(Poll),
+    /// Runs a pre-vote (§9.6), without changing its term.
+    PreCandidate(Election),
+    Candidate(Election),
     Leader(Box<Leader>),
 }
 
@@ -114,7 +114,7 @@ enum Delivery {
     Gated,
 }
 
-/// What becomes true once a group is durable.
+/// The state that is durable once a group is.
 #[derive(Debug)]
 struct Syncing {
     group: Group,
@@ -133,7 +133,7 @@ impl Replica {
             timers.are_possible(),
             "timers must satisfy 1 <= heartbeat < minimum election timeout <= maximum: {timers:?}"
         );
-        let lists = Lists::open(id, durable.committed, durable.members.clone(), &durable.tail);
+        let configs = Configurations::open(id, durable.committed, durable.members.clone(), &durable.tail);
         let hard = rules::recovered_hard_state(&durable);
         let log = Log::open(durable, cache_bytes_max);
         assert!(
@@ -142,10 +142,10 @@ impl Replica {
             log.last_term(),
             hard.term
         );
-        let mut raft = Self {
+        let mut replica = Self {
             id,
             protocol,
-            lists,
+            configs,
             peers: Vec::new(),
             timers,
             chunk_bytes_max,
@@ -162,25 +162,24 @@ impl Replica {
             state: State::Follower(Follower::default()),
             now: 0,
             election_due: 0,
-            leap_due: 0,
+            term_jump_due: 0,
             leader_heard: None,
             eligible: true,
             disputed: None,
             out: Output::default(),
             announced: (Role::Follower, None, hard.term),
         };
-        raft.members_changed();
-        raft.reset_election_timer();
-        raft.commit_to(rules::recovered_commit(&raft.log));
-        let output = raft.finish();
-        (raft, output)
+        replica.members_changed();
+        replica.reset_election_timer();
+        replica.commit_to(rules::recovered_commit(&replica.log));
+        let output = replica.finish();
+        (replica, output)
     }
 
     /// Processes one input.
     ///
     /// # Panics
-    /// If the driver breaks its contract (a group completes out of order) or a safety invariant no longer holds.
-    /// Continuing could only do more harm.
+    /// If the driver breaks its contract (a group completes out of order) or a safety invariant is violated.
     pub fn step(&mut self, input: Input) -> Output {
         match input {
             Input::Tick => self.tick(),
@@ -189,9 +188,9 @@ impl Replica {
             Input::Synced(group) => self.synced(group),
             Input::Propose { term, last_index, entry, members } => self.propose(term, last_index, entry, members),
             Input::ReadBarrier(id) => self.read_barrier(id),
-            Input::TellCommits(peer) => self.tell_commits(peer),
+            Input::TellCommits(peer) => self.send_commit_index(peer),
             Input::Loaded { peer, from, records } => self.loaded(peer, from, records),
-            Input::TransferLeadership(wish) => self.transfer_leadership(wish),
+            Input::TransferLeadership(target) => self.transfer_leadership(target),
             Input::Eligible(eligible) => self.set_eligible(eligible),
             Input::Dispute(index) => self.dispute(index),
             Input::Checked(index) => {
@@ -228,7 +227,7 @@ impl Replica {
     /// How many of the next ticks will produce an empty output, unless another input arrives first. A driver may defer
     /// them and step them together, before the next input other than [`Input::Synced`].
     pub fn quiet_ticks(&self) -> u32 {
-        // The tick that reaches this moment does something.
+        // The first tick that has an effect.
         let due = match &self.state {
             State::Follower(_) => self.election_due,
             State::PreCandidate(_) | State::Candidate(_) => return 0,
@@ -258,68 +257,69 @@ impl Replica {
         match &self.state {
             State::Leader(_) => self.leader_tick(),
             _ if self.now >= self.election_due => self.election_timeout(),
-            State::PreCandidate(_) | State::Candidate(_) => self.poll_tick(),
+            State::PreCandidate(_) | State::Candidate(_) => self.election_tick(),
             State::Follower(_) => {}
         }
     }
 
     fn receive(&mut self, from: NodeId, message: Message) {
-        // From anyone: this node's list of members may be older than the sender's (§4.1).
+        // Accepted from any sender, because this node's configuration may be older than the sender's (§4.1).
         let Message { term, body } = message;
         let before = self.hard.term;
-        if rules::is_term_jump(before, term) && self.now < self.leap_due {
-            return; // as if it were lost: a liar must not lead farther in a minute than the others can follow in one
+        if rules::is_term_jump(before, term) && self.now < self.term_jump_due {
+            return; // dropped, so that a faulty peer cannot raise the term faster than the others can follow
         }
-        self.heard_of(from, term, body);
+        self.dispatch(from, term, body);
         if rules::is_term_jump(before, self.hard.term) {
-            self.leap_due = self.now + u64::from(self.timers.heartbeat_ticks);
+            self.term_jump_due = self.now + u64::from(self.timers.heartbeat_ticks);
         }
     }
 
-    fn heard_of(&mut self, from: NodeId, term: Term, body: Body) {
+    fn dispatch(&mut self, from: NodeId, term: Term, body: Body) {
         let limit = self.hard.term.saturating_add(TERMS_SLEPT_MAX).min(NUMBER_MAX);
         if !rules::is_term_plausible(term, limit) {
-            return self.far_term(from, term, limit, &body);
+            return self.handle_far_term(from, term, limit, &body);
         }
         match body {
-            Body::PreVote(end) => self.pre_vote_asked(from, term, end),
-            Body::PreVoteReply { asked, granted } => self.pre_vote_answered(from, term, asked, granted),
-            Body::Vote(log_end) => self.vote_asked(term, VoteRequest { candidate: from, log_end, transfer: false }),
-            Body::TransferVote(log_end) => {
-                self.vote_asked(term, VoteRequest { candidate: from, log_end, transfer: true })
+            Body::PreVote(end) => self.handle_pre_vote(from, term, end),
+            Body::PreVoteReply { asked, granted } => self.handle_pre_vote_reply(from, term, asked, granted),
+            Body::Vote(log_end) => {
+                self.handle_vote_request(term, VoteRequest { candidate: from, log_end, transfer: false })
             }
-            Body::TimeoutNow(end) => self.told_to_campaign(from, term, end),
-            Body::VoteReply(granted) => self.vote_answered(from, term, granted),
-            Body::Fetch(after) => self.fetch_asked(from, term, after),
+            Body::TransferVote(log_end) => {
+                self.handle_vote_request(term, VoteRequest { candidate: from, log_end, transfer: true })
+            }
+            Body::TimeoutNow(end) => self.handle_timeout_now(from, term, end),
+            Body::VoteReply(granted) => self.handle_vote_reply(from, term, granted),
+            Body::Fetch(after) => self.handle_fetch(from, term, after),
             Body::Fetched(append) => self.fetched(from, term, append),
             Body::Append(append) => self.append(from, term, append),
-            Body::AppendReply(reply) if term == self.hard.term => self.append_answered(from, &reply),
-            // Of an older term: it says nothing about this one. Of a newer term: no member answers like that.
+            Body::AppendReply(reply) if term == self.hard.term => self.handle_append_reply(from, &reply),
+            // A reply of an older term is irrelevant, and no correct member sends one of a newer term.
             Body::AppendReply(_) => {}
             Body::Stale if term > self.hard.term => rules::step_down(self, term),
             Body::Stale => {}
         }
     }
 
-    /// A member speaks of a term that this node cannot have slept so long for. What it says is dropped.
+    /// Drops a message whose term is implausibly far ahead.
     ///
-    /// Only where it answers "there is a newer term", or leads while this node has no leader, this node goes a bounded step
-    /// towards it. For it may be honest: a liar that has fallen silent may have led it astray step by step. The two must find
-    /// each other again, and so must a new member, which begins with term 0. To the end of all terms it would take 2^42 such
-    /// messages.
-    fn far_term(&mut self, from: NodeId, term: Term, newest: Term, body: &Body) {
+    /// The sender may still be correct: a faulty peer may have raised its term in steps, or this node may be a new
+    /// member at term 0. The two must converge, so this node takes one bounded step if the message reports a newer
+    /// term, or comes from a leader while this node has none. Exhausting the terms that way takes 2^42 messages.
+    fn handle_far_term(&mut self, from: NodeId, term: Term, newest: Term, body: &Body) {
         let what = format!("to be in term {term}, implausibly far ahead of this node's term {}", self.hard.term);
         self.out.events.push(Event::Impossible { from, what });
         match body {
             _ if term > NUMBER_MAX => {}
-            Body::PreVoteReply { asked, granted: false } => self.pre_vote_answered(from, newest, *asked, false),
+            Body::PreVoteReply { asked, granted: false } => self.handle_pre_vote_reply(from, newest, *asked, false),
             Body::Stale if newest > self.hard.term => self.become_follower(newest, None),
             Body::Append(_) if newest > self.hard.term && self.leader().is_none() => self.become_follower(newest, None),
             _ => {}
         }
     }
 
-    /// Adopts the term if it is newer, and follows. The election timer goes on, unless this node led.
+    /// Becomes a follower, adopting `term` if it is newer. The election timer keeps running, unless this node led.
     fn become_follower(&mut self, term: Term, leader: Option<NodeId>) {
         assert!(term >= self.hard.term, "the term must not decrease");
         if term > self.hard.term {
@@ -341,8 +341,8 @@ impl Replica {
 
     fn reset_election_timer(&mut self) {
         let Timers { election_ticks_min, election_ticks_max, .. } = self.timers;
-        let ticks = if self.lists.others().is_empty() {
-            1 // nobody to wait for, nobody to collide with
+        let ticks = if self.configs.others().is_empty() {
+            1 // a single voter has no split votes to avoid
         } else {
             let spread = u64::from(election_ticks_max - election_ticks_min) + 1;
             u64::from(election_ticks_min) + self.rng.next_u64() % spread
@@ -362,7 +362,7 @@ impl Replica {
         queue.push((to, Message { term: self.hard.term, body }));
     }
 
-    /// Cuts the log from the first record's index on if it reaches there, and appends.
+    /// Appends records, first truncating any that they overlap.
     fn splice(&mut self, records: Vec<Record>) {
         let Some(from) = records.first().map(|record| record.index) else { return };
         if from <= self.log.last_index() {
@@ -370,7 +370,7 @@ impl Replica {
         }
         for record in &records {
             self.log.push(record.clone());
-            self.lists.push(record);
+            self.configs.push(record);
         }
         if records.iter().any(|record| record.members.is_some()) {
             self.members_changed();
@@ -380,7 +380,7 @@ impl Replica {
 
     fn cut(&mut self, from: Index) {
         self.log.cut(from);
-        self.lists.cut(from);
+        self.configs.cut(from);
         self.members_changed();
         self.decided = self.decided.min(from - 1);
         self.checked = self.checked.min(from - 1);
@@ -389,7 +389,7 @@ impl Replica {
         }
     }
 
-    /// These records are committed; here as soon as they are checked.
+    /// Marks records as committed. They commit locally as soon as the driver has checked them.
     fn commit_to(&mut self, index: Index) {
         self.decided = self.decided.max(index);
         let records = self.log.commit_to(self.decided.min(self.checked));
@@ -403,7 +403,7 @@ impl Replica {
         let syncing = self.syncing.pop_front().expect("a sync was reported, but no group is pending");
         assert_eq!(syncing.group, group, "groups must become durable in order");
         self.hard_synced = syncing.hard;
-        // A cut lowers it, and so it may lie below what an older group reached.
+        // Truncation lowers a group's last index, possibly below that of an older group.
         self.log.set_synced(syncing.last_index.max(self.log.synced()));
         match &self.state {
             State::Candidate(_) => self.count_votes(),
@@ -412,13 +412,13 @@ impl Replica {
         }
     }
 
-    /// Turns what has accumulated into the output of a step.
+    /// Completes a step, and returns its output.
     fn finish(&mut self) -> Output {
         self.leave_if_removed();
         self.replicate();
-        self.tell_successor();
+        self.send_timeout_now();
         if self.hard != self.hard_written {
-            // No step appends records of a term before it adopts that term, so the order among them is this one.
+            // The term is written before any record of that term.
             self.hard_written = self.hard;
             self.out.writes.insert(0, Write::Hard(self.hard));
         }
@@ -438,7 +438,7 @@ impl Replica {
         std::mem::take(&mut self.out)
     }
 
-    /// What must hold after every step, in release builds too.
+    /// Runs after every step, in release builds too.
     fn check_invariants(&self) {
         let log = &self.log;
         assert!(log.commit() <= log.last_index() && log.synced() <= log.last_index());

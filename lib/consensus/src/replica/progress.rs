@@ -1,9 +1,9 @@
-//! Replication to one peer: finding where the logs agree, then keeping a bounded window of records in flight.
+//! Replication to one peer: finding where the logs match, then keeping a bounded window of records in flight.
 //!
-//! While *probing*, one append at a time looks for the last common record; an answer either agrees or names a conflict
-//! that moves `next` back over whole terms. Once found, appends are *pipelined* within a window. A lost message shows in
-//! three ways: a later append no longer fits (conflict), the answer to a round begun two heartbeats after the send still
-//! lacks it, or the driver reports a broken link.
+//! While *probing*, one append at a time searches for the last common record. A reply either matches, or reports a
+//! conflict that moves `next` back by whole terms. After a match, appends are *pipelined* within a window. A lost
+//! message is detected in three ways: a later append conflicts, the reply to a round begun two heartbeats after the
+//! send still lacks it, or the driver reports a link reset.
 
 use std::collections::VecDeque;
 
@@ -12,32 +12,33 @@ use crate::log::{Log, record_bytes};
 use crate::message::{AppendReply, Body};
 use crate::{Index, Load, NodeId, Record};
 
-/// Appends with records in flight to one peer.
+/// The maximum number of non-empty appends in flight to one peer.
 const INFLIGHT_MESSAGES_MAX: usize = 64;
-/// Bytes in flight to one peer, in chunks; a chunk is begun while less than this is under way.
+/// The window in chunks: another chunk is sent while less than this is in flight.
 const INFLIGHT_CHUNKS_MAX: usize = 4;
-/// Heartbeats after which an unanswered append is looked into, and after which a load is asked for again.
-const HEARTBEATS_PATIENCE: u32 = 2;
+/// Heartbeats after which an unacknowledged append is suspected lost.
+const RETRY_HEARTBEATS: u32 = 2;
+/// Heartbeats after which an unanswered load is requested again.
 const LOAD_HEARTBEATS_MAX: u32 = 100;
 
 #[derive(Debug)]
 pub(super) struct Progress {
-    /// Durable there and equal to this leader's log. Never goes back.
+    /// The match index: durable on the peer and equal to this leader's log. Never decreases.
     pub matched: Index,
     /// The next record to send.
     next: Index,
     /// Looking for the last common record.
     probing: bool,
-    /// While probing: the question is under way.
-    asked: bool,
+    /// While probing: a probe is in flight.
+    is_probe_sent: bool,
     /// Last index and bytes of each append that is not acknowledged.
     inflight: VecDeque<(Index, usize)>,
     inflight_bytes: usize,
     /// Heartbeats since the last record was sent, while some are not acknowledged.
     heartbeats: u32,
-    /// An answer to this round or a later one that lacks records proves them lost.
+    /// A reply to this round or a later one that lacks records proves them lost.
     suspect_from: Option<u64>,
-    /// Waits for the driver to load records from here, since that many heartbeats.
+    /// The first index of a pending load, and the heartbeats since it was requested.
     loading: Option<(Index, u32)>,
 
     /// The newest round that it answered.
@@ -46,10 +47,10 @@ pub(super) struct Progress {
     pub heard: u64,
     /// The record whose result it disputes.
     pub disputed: Option<Index>,
-    /// It gets an append in this step, if only an empty one.
-    pub poked: bool,
-    /// The commit index that the last message named.
-    pub told_commit: Index,
+    /// The peer gets an append in this step, even an empty one.
+    pub needs_append: bool,
+    /// The commit index in the last append.
+    pub sent_commit: Index,
 }
 
 impl Progress {
@@ -58,7 +59,7 @@ impl Progress {
             matched: 0,
             next,
             probing: true,
-            asked: false,
+            is_probe_sent: false,
             inflight: VecDeque::new(),
             inflight_bytes: 0,
             heartbeats: 0,
@@ -67,17 +68,17 @@ impl Progress {
             round: 0,
             heard: now,
             disputed: None,
-            poked: false,
-            told_commit: 0,
+            needs_append: false,
+            sent_commit: 0,
         }
     }
 
     /// A heartbeat interval has passed.
     pub fn heartbeat(&mut self, round: u64) {
-        // Also for what a probe carried, and what the peer held in memory when it crashed.
+        // Also covers records that a probe carried, and unsynced ones that the peer lost in a crash.
         if !self.probing && self.next > self.matched + 1 {
             self.heartbeats += 1;
-            if self.heartbeats == HEARTBEATS_PATIENCE {
+            if self.heartbeats == RETRY_HEARTBEATS {
                 self.suspect_from = Some(round);
             }
         }
@@ -92,7 +93,7 @@ impl Progress {
     fn probe(&mut self, next: Index) {
         self.next = next;
         self.probing = true;
-        self.asked = false;
+        self.is_probe_sent = false;
         self.inflight.clear();
         self.inflight_bytes = 0;
         self.heartbeats = 0;
@@ -115,7 +116,7 @@ impl Progress {
             && self.inflight_bytes < chunk_bytes_max.saturating_mul(INFLIGHT_CHUNKS_MAX)
     }
 
-    pub fn answered(&mut self, reply: &AppendReply, now: u64, log: &Log) {
+    pub fn handle_reply(&mut self, reply: &AppendReply, now: u64, log: &Log) {
         self.heard = self.heard.max(now);
         if reply.disputed.is_some() || reply.round >= self.round {
             self.disputed = reply.disputed;
@@ -123,7 +124,7 @@ impl Progress {
         self.round = self.round.max(reply.round);
         match reply.conflict {
             Some(conflict) => {
-                // One that was refused for an older question is answered already.
+                // A conflict for an older append is already handled.
                 let current =
                     if self.probing { conflict.refused + 1 == self.next } else { conflict.refused < self.next };
                 if current && conflict.refused > self.matched {
@@ -132,11 +133,11 @@ impl Progress {
                     self.probe(agree.max(self.matched) + 1);
                 }
             }
-            None => self.agreed(reply),
+            None => self.record_match(reply),
         }
     }
 
-    fn agreed(&mut self, reply: &AppendReply) {
+    fn record_match(&mut self, reply: &AppendReply) {
         self.matched = self.matched.max(reply.acknowledged);
         while let Some((last, bytes)) = self.inflight.front().copied()
             && last <= self.matched
@@ -154,7 +155,7 @@ impl Progress {
 }
 
 impl Replica {
-    /// Sends every peer what it lacks and the window allows, and an empty append to those that were poked.
+    /// Sends each peer the records that its window allows, and an empty append to those that need one.
     pub(super) fn replicate(&mut self) {
         if !matches!(self.state, State::Leader(_)) {
             return;
@@ -164,21 +165,21 @@ impl Replica {
                 self.send_append(peer, records);
             }
             let State::Leader(leader) = &self.state else { return };
-            if leader.peer(peer).poked {
+            if leader.peer(peer).needs_append {
                 self.send_append(peer, Vec::new());
             }
         }
     }
 
-    /// The records to send now. Empty while probing blindly: what to load is known only once the logs agree somewhere.
+    /// The records to send now. A probe below the cache is empty: nothing is loaded until the logs match somewhere.
     fn next_chunk(&mut self, id: NodeId) -> Option<Vec<Record>> {
         let State::Leader(leader) = &mut self.state else { return None };
         let peer = leader.peers.get_mut(&id)?;
-        // One that disputes a record does not take it before it is committed; it still hears what is.
+        // A peer rejects a record that it disputes until that commits, but it still gets heartbeats.
         let commit = self.log.commit();
         let settled = peer.disputed.is_none_or(|disputed| peer.next < disputed || commit >= disputed);
         if peer.probing {
-            let ask = !std::mem::replace(&mut peer.asked, true);
+            let ask = !std::mem::replace(&mut peer.is_probe_sent, true);
             let chunk = || self.log.chunk(peer.next, self.chunk_bytes_max).filter(|_| settled).unwrap_or_default();
             return ask.then(chunk);
         }
@@ -201,9 +202,9 @@ impl Replica {
         let State::Leader(leader) = &mut self.state else { return };
         let round = leader.round;
         let Some(peer) = leader.peers.get_mut(&to) else { return };
-        peer.poked = false;
-        peer.told_commit = self.log.commit();
-        // An empty one goes where the logs are known to agree, so that it always fits; it may overtake records.
+        peer.needs_append = false;
+        peer.sent_commit = self.log.commit();
+        // An empty append may overtake records, so it refers to the match index, which always passes the check.
         let prev_index = if records.is_empty() && !peer.probing { peer.matched } else { peer.next - 1 };
         if !peer.probing {
             peer.sent(&records);
@@ -220,16 +221,16 @@ impl Replica {
         let State::Leader(leader) = &mut self.state else { return self.loaded_for_candidate(id, from, records) };
         let Some(peer) = leader.peers.get_mut(&id) else { return };
         if peer.loading.take_if(|(wanted, _)| *wanted == from).is_none() || peer.probing || peer.next != from {
-            return; // of an earlier leadership, or no longer what the peer needs
+            return; // from an earlier term, or no longer needed
         }
         if records.is_empty() {
-            peer.loading = Some((from, LOAD_HEARTBEATS_MAX)); // asked again with the next heartbeat
+            peer.loading = Some((from, LOAD_HEARTBEATS_MAX)); // retried with the next heartbeat
             return;
         }
         self.send_append(id, records);
     }
 
-    /// What was in flight to this peer is probably lost.
+    /// Assumes that the messages in flight to this peer are lost.
     pub(super) fn link_reset(&mut self, id: NodeId) {
         match &mut self.state {
             State::Leader(leader) => {
@@ -238,9 +239,9 @@ impl Replica {
                     peer.probe(next);
                 }
             }
-            // The last answer may be lost, too: the leader's probe asks for it again.
-            State::Follower(follower) if follower.leader == Some(id) => follower.forget_told(),
-            State::PreCandidate(_) | State::Candidate(_) if self.lists.others().contains(&id) => self.ask(id),
+            // The last reply may be lost too, so the leader's probe must get a new one.
+            State::Follower(follower) if follower.leader == Some(id) => follower.forget_last_reply(),
+            State::PreCandidate(_) | State::Candidate(_) if self.configs.others().contains(&id) => self.ask(id),
             _ => {}
         }
     }

@@ -1,12 +1,12 @@
-//! Linearizable reads without a write (ReadIndex, Raft thesis §6.4): a read may be answered from any state that
-//! includes the commit index of the moment it was asked, once a majority has recognized this leader *after* that
-//! moment. Rounds order those moments; they count within a term, and only an answer of that term vouches for them.
+//! Linearizable reads without a write (ReadIndex, Raft thesis §6.4). A read may be served from any state that includes
+//! the commit index at its arrival, once a quorum has confirmed this leader *after* that moment. Heartbeat rounds order
+//! those moments. They are counted per term, and only a reply of that term confirms them.
 
 use super::leader::Leader;
 use super::{Replica, State, rules};
 use crate::{BarrierId, Event, Index};
 
-/// Reads in flight; more are refused.
+/// The maximum number of reads in flight. More are refused.
 const READS_MAX: usize = 1024;
 
 /// A read that waits for its round to be confirmed.
@@ -29,10 +29,10 @@ impl Replica {
         }
     }
 
-    /// Releases the reads whose round a majority has answered.
+    /// Releases the reads whose round a quorum has confirmed.
     pub(super) fn confirm_reads(&mut self) {
         let State::Leader(leader) = &mut self.state else { return };
-        let confirmed = self.lists.reached(leader, leader.round, |peer| peer.round);
+        let confirmed = self.configs.reached(leader, leader.round, |peer| peer.round);
         while leader.reads.front().is_some_and(|read| read.round <= confirmed) {
             if let Some(Read { id, index, .. }) = leader.reads.pop_front() {
                 self.out.events.push(Event::ReadReady { id, index });
@@ -42,7 +42,7 @@ impl Replica {
 }
 
 impl Leader {
-    /// What becomes of the reads in flight when the leadership ends.
+    /// Refuses the reads in flight, when leadership ends.
     pub(super) fn refuse_reads(&self) -> impl Iterator<Item = Event> + '_ {
         self.reads.iter().map(|read| Event::ReadRefused(read.id))
     }

@@ -165,7 +165,7 @@ pub fn read_index(replica: &Replica, id: BarrierId) -> Option<Read> {
     }
     let read = plain::read_index(replica, id)?;
     let holds_lease = || {
-        let heard = replica.lists.reached(leader, replica.now, |peer| peer.heard);
+        let heard = replica.configs.reached(leader, replica.now, |peer| peer.heard);
         replica.now - heard < u64::from(replica.timers.election_ticks_min)
     };
     // Round 0 counts as confirmed from the start.
@@ -190,7 +190,7 @@ pub fn step_down(replica: &mut Replica, term: Term) {
 pub fn reject_stale_append(follower: &mut Replica, from: NodeId, append: &Append) {
     plain::reject_stale_append(follower, from);
     if planted!(StaleReplyVouches) {
-        follower.answer_append(from, append.round, None, true, true);
+        follower.reply_to_append(from, append.round, None, true, true);
     }
 }
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use crate::log::Log;
 use crate::message::{Append, AppendReply, Body, LogEnd};
 use crate::replica::reads::Read;
-use crate::replica::{Delivery, Replica, State, TERMS_AT_ONCE_MAX};
+use crate::replica::{Delivery, Replica, State, TERM_STEP_MAX};
 use crate::{BarrierId, Durable, HardState, Index, Members, NodeId, Protocol, Record, Term, Timers};
 
 // Quorums and membership.
@@ -61,7 +61,7 @@ pub fn is_term_plausible(term: Term, limit: Term) -> bool {
 
 /// Whether adopting `term` is a large jump. Those are rate-limited.
 pub fn is_term_jump(current: Term, term: Term) -> bool {
-    term > current.saturating_add(TERMS_AT_ONCE_MAX)
+    term > current.saturating_add(TERM_STEP_MAX)
 }
 
 /// A node leads only in a term that it has made durable.
@@ -126,8 +126,9 @@ pub fn has_lost_quorum(silent_ticks: u64, timers: Timers) -> bool {
 
 // Appends.
 
-/// A leader accepts proposals once its no-op is committed; until then it may not know the committed membership (the 2015
-/// correction to §4.1). A membership change also waits until the whole log, and so the previous change, is committed.
+/// A leader accepts proposals once its no-op is committed; until then it may not know the committed membership (the
+/// 2015 correction to §4.1). A membership change also waits until the whole log, and so the previous change, is
+/// committed.
 pub fn may_propose(leader: &Replica, changes_members: bool) -> bool {
     leader.serves() && (!changes_members || leader.log.commit() == leader.log.last_index())
 }
@@ -164,8 +165,8 @@ pub fn merge(log: &Log, verified: Index, append: &Append) -> Merge {
 }
 
 /// A follower acknowledges only records that are verified and durable. `reply` acknowledges all that are verified, so
-/// it waits for the next sync if some of them are not durable. A heartbeat is answered at once, with the durable prefix,
-/// so that a slow disk does not depose the leader.
+/// it waits for the next sync if some of them are not durable. A heartbeat is answered at once, with the durable
+/// prefix, so that a slow disk does not depose the leader.
 pub fn acknowledge(follower: &Replica, reply: AppendReply, carries_records: bool) -> (Delivery, AppendReply) {
     let durable = reply.verified.min(follower.log.synced());
     if follower.hard_synced == follower.hard && (durable == reply.verified || !carries_records) {
@@ -182,8 +183,8 @@ pub fn own_match_index(log: &Log) -> Index {
     log.synced()
 }
 
-/// The leader's new commit index, given the highest index that is durable on a quorum. Only a record of the current term
-/// commits by counting replicas: an older one could still be overwritten (§3.6.2, figure 3.7).
+/// The leader's new commit index, given the highest index that is durable on a quorum. Only a record of the current
+/// term commits by counting replicas: an older one could still be overwritten (§3.6.2, figure 3.7).
 pub fn leader_commit(log: &Log, term: Term, on_quorum: Index) -> Option<Index> {
     (on_quorum > log.commit() && log.term_at(on_quorum) == Some(term)).then_some(on_quorum)
 }
@@ -197,8 +198,8 @@ pub fn follower_commit(log: &Log, verified: Index, leader_commit: Index) -> Opti
 
 // Reads.
 
-/// ReadIndex (§6.4): a leader knows the commit index only once its no-op is committed. The read then waits for a quorum to
-/// answer the next heartbeat round, which starts after the read arrived.
+/// ReadIndex (§6.4): a leader knows the commit index only once its no-op is committed. The read then waits for a quorum
+/// to answer the next heartbeat round, which starts after the read arrived.
 pub fn read_index(replica: &Replica, id: BarrierId) -> Option<Read> {
     let State::Leader(leader) = &replica.state else { return None };
     replica.serves().then(|| Read { id, index: replica.log.commit(), round: leader.round + 1 })
@@ -226,8 +227,8 @@ pub fn append_proposal(leader: &mut Replica, record: Record) {
     leader.splice(vec![record]);
 }
 
-/// A Paxos candidate has adopted records up to `end`. They may change the membership, so its votes are counted again; it
-/// leads only once it has the whole log.
+/// A Paxos candidate has adopted records up to `end`. They may change the membership, so its votes are counted again;
+/// it leads only once it has the whole log.
 pub fn continue_adoption(candidate: &mut Replica, from: NodeId, end: Index) {
     candidate.count_votes();
     if candidate.lacks_records() {

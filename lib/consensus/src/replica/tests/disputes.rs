@@ -1,8 +1,8 @@
-//! A follower whose result differs from its leader's.
+//! Followers whose result differs from the leader's.
 
 use super::*;
 
-/// A leader that proposes record 2; these followers compute another result than it did.
+/// The leader proposes record 2, and these followers dispute it.
 fn disputed_by(followers: &[usize]) -> Net {
     let mut net = Net::new(3);
     net.elect(0);
@@ -13,7 +13,7 @@ fn disputed_by(followers: &[usize]) -> Net {
 }
 
 #[test]
-fn a_disputed_record_is_cut_off_and_not_acknowledged() {
+fn disputed_record_is_truncated_and_not_acknowledged() {
     let mut net = disputed_by(&[1]);
     net.isolate(2);
     for _ in 0..30 {
@@ -22,11 +22,11 @@ fn a_disputed_record_is_cut_off_and_not_acknowledged() {
     }
     assert_eq!((net.role(0), net.committed(0)), (Role::Leader, 1), "heartbeats are still answered");
     assert_eq!(net.last(1), 1);
-    assert!(!net.said[0].contains(&Event::Contradicted(2)), "one of three is no majority");
+    assert!(!net.events[0].contains(&Event::Contradicted(2)), "one of three is no quorum");
 }
 
 #[test]
-fn a_disputed_record_that_the_others_commit_is_taken_after_all() {
+fn disputed_record_is_accepted_once_committed() {
     let mut net = disputed_by(&[1]);
     net.tick_all(30);
     assert_eq!([0, 1, 2].map(|node| net.committed(node)), [2, 2, 2]);
@@ -34,7 +34,7 @@ fn a_disputed_record_that_the_others_commit_is_taken_after_all() {
 }
 
 #[test]
-fn a_record_that_fails_the_check_is_not_committed_on_the_leaders_word() {
+fn record_that_fails_the_check_is_not_committed_locally() {
     let mut net = Net::new(3);
     net.elect(0);
     net.isolate(1);
@@ -52,12 +52,12 @@ fn a_record_that_fails_the_check_is_not_committed_on_the_leaders_word() {
 }
 
 #[test]
-fn a_majority_contradicts_the_leader_and_can_elect_another_one() {
+fn disputing_quorum_is_reported_and_can_elect_a_new_leader() {
     let mut net = disputed_by(&[1, 2]);
     net.tick_all(10);
-    assert_eq!(net.said[0].iter().filter(|event| **event == Event::Contradicted(2)).count(), 1);
+    assert_eq!(net.events[0].iter().filter(|event| **event == Event::Contradicted(2)).count(), 1);
     assert_eq!([0, 1, 2].map(|node| net.committed(node)), [1, 1, 1]);
-    net.isolate(0); // it stops: its state is damaged
+    net.isolate(0); // the leader stops because its state is corrupt
     net.elect_next(1);
     net.propose(1);
     net.deliver();
@@ -68,10 +68,10 @@ fn a_majority_contradicts_the_leader_and_can_elect_another_one() {
 }
 
 #[test]
-fn what_is_durable_may_be_acknowledged_and_is_never_cut_by_a_dispute() {
+fn dispute_never_truncates_a_durable_record() {
     let mut net = Net::new(3);
     net.elect(0);
-    net.cut = vec![(id(1), id(0)), (id(2), id(0))]; // acknowledgements are under way
+    net.cut = vec![(id(1), id(0)), (id(2), id(0))]; // the acknowledgements do not arrive
     net.propose(0);
     net.deliver();
     assert_eq!((net.last(1), net.committed(1)), (2, 1));

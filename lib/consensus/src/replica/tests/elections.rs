@@ -1,25 +1,25 @@
-//! Who becomes leader, who stays, and who must not.
+//! Elections, check-quorum and eligibility.
 
 use super::*;
 
 #[test]
-fn three_nodes_elect_one_leader_and_its_no_op_is_committed_everywhere_at_once() {
+fn election_commits_the_noop_on_all_nodes_without_another_tick() {
     let mut net = Net::new(3);
     net.elect(0);
     assert_eq!(net.role(0), Role::Leader);
     assert!(net.nodes[0].status().can_propose);
     // No further tick was needed for the followers to hear of the commit.
     assert_eq!([0, 1, 2].map(|node| net.committed(node)), [1, 1, 1]);
-    assert!(net.said[1].contains(&Event::Role { role: Role::Follower, leader: Some(id(0)), term: 1 }));
-    assert!(net.said[1].contains(&Event::Committed(vec![Record { index: 1, term: 1, entry: None, members: None }])));
+    assert!(net.events[1].contains(&Event::Role { role: Role::Follower, leader: Some(id(0)), term: 1 }));
+    assert!(net.events[1].contains(&Event::Committed(vec![Record { index: 1, term: 1, entry: None, members: None }])));
 }
 
 #[test]
-fn nodes_at_rest_say_how_long_they_may_sleep_and_wake_in_time() {
+fn quiet_ticks_count_down_to_the_next_action() {
     let mut net = Net::new(3);
     net.elect(0);
     net.tick(0, TIMERS.heartbeat_ticks);
-    // A leader sleeps until its next heartbeat; followers until they would campaign, which is soonest after the minimum.
+    // A leader is quiet until its next heartbeat, a follower until its election timeout.
     assert_eq!(net.nodes[0].quiet_ticks(), TIMERS.heartbeat_ticks - 1);
     for follower in [1, 2] {
         let quiet = net.nodes[follower].quiet_ticks();
@@ -28,20 +28,20 @@ fn nodes_at_rest_say_how_long_they_may_sleep_and_wake_in_time() {
             assert_eq!(net.nodes[follower].step(Input::Tick), Output::default());
             assert_eq!(net.nodes[follower].quiet_ticks(), left);
         }
-        // Then it asks for pre-votes, and sleeps no more.
+        // Then it sends pre-votes, and is no longer quiet.
         assert_eq!(net.nodes[follower].step(Input::Tick).eager.len(), 2);
         assert_eq!((net.role(follower), net.nodes[follower].quiet_ticks()), (Role::Candidate, 0));
     }
 }
 
 #[test]
-fn a_leader_that_nobody_answers_wakes_to_step_down() {
+fn quiet_ticks_do_not_delay_check_quorum() {
     let mut net = Net::new(3);
     net.elect(0);
     (1..3).for_each(|node| net.isolate(node));
     let mut ticks = 0;
     while net.role(0) == Role::Leader {
-        // Never asleep at the tick that ends its leadership: that one is not quiet.
+        // The tick that ends its leadership is never counted as quiet.
         let quiet = net.nodes[0].quiet_ticks();
         assert!(quiet < TIMERS.heartbeat_ticks);
         net.tick(0, quiet);
@@ -53,7 +53,7 @@ fn a_leader_that_nobody_answers_wakes_to_step_down() {
 }
 
 #[test]
-fn a_single_node_leads_alone_and_its_slow_disk_is_waited_for() {
+fn single_node_elects_itself_and_waits_for_its_disk() {
     let mut net = Net::new(1);
     net.hang_disk(0);
     net.tick(0, 100);
@@ -68,7 +68,7 @@ fn a_single_node_leads_alone_and_its_slow_disk_is_waited_for() {
 }
 
 #[test]
-fn an_even_cluster_needs_more_than_half() {
+fn even_cluster_needs_more_than_half() {
     for (members, alive, elected) in
         [(2, 1, false), (2, 2, true), (4, 2, false), (4, 3, true), (6, 3, false), (6, 4, true)]
     {
@@ -80,7 +80,7 @@ fn an_even_cluster_needs_more_than_half() {
 }
 
 #[test]
-fn votes_and_vote_requests_leave_only_when_durable() {
+fn votes_and_vote_requests_are_sent_only_when_durable() {
     let mut net = Net::new(3);
     net.hang_disk(0);
     net.hang_disk(1);
@@ -98,7 +98,7 @@ fn votes_and_vote_requests_leave_only_when_durable() {
 }
 
 #[test]
-fn a_log_that_is_behind_gets_no_vote() {
+fn outdated_log_gets_no_vote() {
     let mut net = Net::on(vec![durable(&[1, 2], 2), durable(&[1, 1, 1], 2), durable(&[1, 2], 2)], |_| {});
     net.elect(1); // longer, but of an older term (§3.6.1)
     assert_eq!((net.role(1), net.term(1)), (Role::Candidate, 2));
@@ -107,10 +107,10 @@ fn a_log_that_is_behind_gets_no_vote() {
 }
 
 #[test]
-fn a_node_that_cannot_hear_the_leader_never_deposes_it() {
+fn partitioned_node_never_deposes_the_leader() {
     let mut net = Net::new(3);
     net.elect(0);
-    net.cut = vec![(id(0), id(2)), (id(1), id(2))]; // it can send, but hears nobody
+    net.cut = vec![(id(0), id(2)), (id(1), id(2))]; // it can send, but not receive
     net.tick_all(500);
     assert_eq!((net.role(0), net.term(0), net.term(2)), (Role::Leader, 1, 1));
     assert_eq!(net.role(2), Role::Candidate);
@@ -120,14 +120,14 @@ fn a_node_that_cannot_hear_the_leader_never_deposes_it() {
 }
 
 #[test]
-fn a_vote_request_is_ignored_while_a_leader_is_alive() {
+fn vote_request_is_ignored_while_a_leader_is_alive() {
     let mut net = Net::new(3);
     net.elect(0);
     let end = crate::message::LogEnd { last_term: 9, last_index: 9 };
     let message = Message { term: 50, body: crate::message::Body::Vote(end) };
     for node in [0, 1] {
         net.step(node, Input::Receive { from: id(2), message: message.clone() });
-        assert_eq!(net.term(node), 1, "not even the term is taken");
+        assert_eq!(net.term(node), 1, "the term is not adopted either");
     }
     net.tick(1, TIMERS.election_ticks_min); // silence
     net.step(1, Input::Receive { from: id(2), message });
@@ -135,13 +135,13 @@ fn a_vote_request_is_ignored_while_a_leader_is_alive() {
 }
 
 #[test]
-fn a_leader_without_a_majority_steps_down_within_an_election_timeout() {
+fn leader_without_quorum_steps_down_within_an_election_timeout() {
     for one_way in [false, true] {
         let mut net = Net::new(3);
         net.elect(0);
         net.isolate(0);
         if one_way {
-            net.cut.retain(|(_, to)| *to == id(0)); // it sends, and hears nobody
+            net.cut.retain(|(_, to)| *to == id(0)); // it can send, but not receive
         }
         net.tick(0, TIMERS.election_ticks_max);
         assert_eq!((net.role(0), net.term(0)), (Role::Follower, 1));
@@ -154,7 +154,7 @@ fn a_leader_without_a_majority_steps_down_within_an_election_timeout() {
 }
 
 #[test]
-fn a_deposed_leader_follows_the_newer_term() {
+fn deposed_leader_follows_the_newer_term() {
     let mut net = Net::new(3);
     net.elect(0);
     net.isolate(0);
@@ -168,7 +168,7 @@ fn a_deposed_leader_follows_the_newer_term() {
 }
 
 #[test]
-fn an_ineligible_node_steps_down_and_stays_away() {
+fn ineligible_node_steps_down_and_does_not_campaign() {
     let mut net = Net::new(3);
     net.elect(0);
     net.step(0, Input::Eligible(false));
@@ -186,12 +186,12 @@ fn an_ineligible_node_steps_down_and_stays_away() {
 }
 
 #[test]
-fn lost_vote_messages_are_repeated() {
+fn lost_vote_requests_are_retried() {
     let mut net = Net::new(3);
     for _ in 0..2 * TIMERS.election_ticks_max {
         net.step(0, Input::Tick);
     }
-    net.mail.clear();
+    net.in_flight.clear();
     net.tick(0, TIMERS.heartbeat_ticks); // asks again before its own timeout
     assert_eq!(net.role(0), Role::Leader);
 }

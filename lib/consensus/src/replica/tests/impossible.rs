@@ -1,10 +1,10 @@
-//! Messages that are well-formed and that no honest member can have sent: they are dropped and nobody panics.
+//! Well-formed messages that violate safety invariants are dropped without a panic.
 
 use super::*;
 use crate::message::{Append, Body};
 use crate::replica::TERMS_SLEPT_MAX;
 
-/// Node 2 follows node 0 in term 1; records 1 and 2 are committed, record 3 is verified and not.
+/// Node 2 follows node 0 in term 1. Records 1 and 2 are committed; record 3 is only verified.
 fn following() -> Net {
     let mut net = Net::new(3);
     net.elect(0);
@@ -25,8 +25,8 @@ fn append(prev: (Index, Term), records: &[(Index, Term)]) -> Append {
 }
 
 impl Net {
-    /// Delivers a message to node 2 and returns what it says to anybody.
-    fn lie(&mut self, from: usize, term: Term, body: Body) -> Output {
+    /// Delivers a message to node 2 and returns its output.
+    fn inject(&mut self, from: usize, term: Term, body: Body) -> Output {
         self.nodes[2].step(Input::Receive { from: id(from), message: Message { term, body } })
     }
 }
@@ -37,23 +37,23 @@ fn is_dropped(output: &Output, from: usize) -> bool {
 }
 
 #[test]
-fn a_second_leader_in_a_term_is_not_heard() {
+fn second_leader_in_a_term_is_ignored() {
     let mut net = following();
-    assert!(is_dropped(&net.lie(1, 1, Body::Append(append((3, 1), &[]))), 1));
+    assert!(is_dropped(&net.inject(1, 1, Body::Append(append((3, 1), &[]))), 1));
     assert_eq!(net.nodes[2].status().leader, Some(id(0)));
-    // A leader does not hear one either.
+    // The leader ignores it too.
     let message = Message { term: 1, body: Body::Append(append((3, 1), &[])) };
     assert!(is_dropped(&net.nodes[0].step(Input::Receive { from: id(1), message }), 1));
     assert_eq!(net.role(0), Role::Leader);
 }
 
 #[test]
-fn what_is_committed_is_contradicted_by_nobody() {
-    // In the record before, in a record, by the leader and by the next one.
+fn append_that_conflicts_with_a_committed_record_is_dropped() {
+    // The conflict is in the previous index or in a record, from the current leader or the next.
     for (prev, records) in [((2, 2), &[][..]), ((1, 1), &[(2, 2)]), ((0, 0), &[(1, 1), (2, 2), (3, 2)])] {
         for from in [0, 1] {
             let mut net = following();
-            let output = net.lie(from, 2, Body::Append(append(prev, records)));
+            let output = net.inject(from, 2, Body::Append(append(prev, records)));
             assert!(is_dropped(&output, from), "{prev:?} {records:?}: {output:?}");
             assert_eq!((net.term(2), net.last(2)), (1, 3), "its term is not adopted either");
         }
@@ -61,26 +61,26 @@ fn what_is_committed_is_contradicted_by_nobody() {
 }
 
 #[test]
-fn a_leader_does_not_contradict_what_it_has_sent() {
+fn append_that_conflicts_with_the_same_leaders_records_is_dropped() {
     let mut net = following();
     net.nodes[0].step(Input::Tick);
-    // A later leader may replace record 3, which is not committed, and goes on from there in its own term only.
-    let output = net.lie(1, 3, Body::Append(append((2, 1), &[(3, 2)])));
+    // A later leader may replace the uncommitted record 3, but only once.
+    let output = net.inject(1, 3, Body::Append(append((2, 1), &[(3, 2)])));
     assert!(output.events.iter().all(|event| !matches!(event, Event::Impossible { .. })), "{output:?}");
     assert_eq!((net.term(2), net.last(2)), (3, 3));
-    assert!(is_dropped(&net.lie(1, 3, Body::Append(append((2, 1), &[(3, 3)]))), 1));
+    assert!(is_dropped(&net.inject(1, 3, Body::Append(append((2, 1), &[(3, 3)]))), 1));
 }
 
 #[test]
-fn a_new_member_comes_to_a_far_term_in_steps_and_one_that_has_a_leader_stays() {
+fn leaderless_node_approaches_a_far_term_in_steps_and_a_follower_ignores_it() {
     let far = TERMS_SLEPT_MAX + 5;
     let mut net = Net::new(3);
     for term in [TERMS_SLEPT_MAX, far] {
-        net.lie(0, far, Body::Append(append((0, 0), &[])));
+        net.inject(0, far, Body::Append(append((0, 0), &[])));
         assert_eq!(net.term(2), term);
     }
     assert_eq!(net.nodes[2].status().leader, Some(id(0)));
     let mut net = following();
-    assert!(is_dropped(&net.lie(1, far, Body::Append(append((0, 0), &[]))), 1));
+    assert!(is_dropped(&net.inject(1, far, Body::Append(append((0, 0), &[]))), 1));
     assert_eq!(net.term(2), 1);
 }

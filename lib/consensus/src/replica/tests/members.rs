@@ -1,4 +1,4 @@
-//! Members that change (Raft thesis, chapter 4).
+//! Membership changes (Raft thesis, chapter 4).
 
 use super::*;
 use crate::message::{Append, Body};
@@ -8,7 +8,7 @@ fn list(voters: &[usize], learners: &[usize]) -> Members {
     Members { voters: ids(voters), learners: ids(learners) }
 }
 
-/// So many nodes that begin with this list.
+/// A cluster of `nodes` replicas with this initial configuration.
 fn net(nodes: usize, members: &Members) -> Net {
     Net::on(vec![Durable { members: members.clone(), ..Durable::default() }; nodes], |_| {})
 }
@@ -22,30 +22,30 @@ impl Net {
     }
 
     fn voters(&self, node: usize) -> Vec<usize> {
-        self.nodes[node].lists.now().voters.iter().map(|id| id.place()).collect()
+        self.nodes[node].configs.current().voters.iter().map(|id| id.place()).collect()
     }
 }
 
 #[test]
-fn a_learner_gets_all_records_and_counts_for_nothing() {
+fn learner_replicates_but_does_not_count_for_quorum() {
     let mut net = net(4, &list(&[0, 1, 2], &[3]));
     net.elect(0);
     net.propose(0);
     net.deliver();
     assert_eq!((net.committed(0), net.last(3)), (2, 2));
-    // With it there would be three of four.
+    // The learner must not make up a quorum.
     net.isolate(1);
     net.isolate(2);
     net.propose(0);
     net.deliver();
     assert_eq!((net.last(3), net.committed(0)), (3, 2), "it holds the record, and that commits nothing");
     net.tick_all(2 * TIMERS.election_ticks_max);
-    assert_ne!(net.role(0), Role::Leader, "nor does it keep a leader in office");
+    assert_ne!(net.role(0), Role::Leader, "nor does it satisfy check-quorum");
     assert_eq!((net.role(3), net.term(3)), (Role::Follower, 1), "and it does not campaign");
 }
 
 #[test]
-fn a_learner_becomes_a_voter() {
+fn promoted_learner_counts_for_quorum() {
     let mut net = net(4, &list(&[0, 1, 2], &[3]));
     net.elect(0);
     net.change(0, list(&[0, 1, 2, 3], &[]));
@@ -63,7 +63,7 @@ fn a_learner_becomes_a_voter() {
 }
 
 #[test]
-fn a_list_is_in_force_from_the_append_and_undone_with_the_record() {
+fn configuration_applies_on_append_and_reverts_on_truncation() {
     let mut net = net(3, &list(&[0, 1, 2], &[]));
     net.elect(0);
     net.isolate(0);
@@ -72,14 +72,14 @@ fn a_list_is_in_force_from_the_append_and_undone_with_the_record() {
     net.elect_next(1);
     net.cut.clear();
     net.tick_all(TIMERS.election_ticks_max);
-    assert_eq!((net.voters(0), net.committed(0)), (vec![0, 1, 2], 2), "another record stands there");
+    assert_eq!((net.voters(0), net.committed(0)), (vec![0, 1, 2], 2), "the record was replaced");
 }
 
 #[test]
-fn no_change_before_the_last_one_or_the_no_op_is_committed() {
+fn change_waits_for_the_noop_and_the_previous_change() {
     let mut net = net(4, &list(&[0, 1, 2], &[]));
-    let refused = |net: &Net| net.said[0].iter().filter(|event| matches!(event, Event::Refused(_))).count();
-    // It leads, and nobody gets its no-op.
+    let refused = |net: &Net| net.events[0].iter().filter(|event| matches!(event, Event::Refused(_))).count();
+    // Node 0 leads, but its no-op is not delivered.
     for _ in 0..2 * TIMERS.election_ticks_max {
         net.step(0, Input::Tick);
         net.deliver_if(|_, _, message| message.records().is_empty());
@@ -96,7 +96,7 @@ fn no_change_before_the_last_one_or_the_no_op_is_committed() {
 }
 
 #[test]
-fn a_leader_that_is_removed_commits_that_and_hands_over() {
+fn removed_leader_commits_its_removal_and_transfers_leadership() {
     let mut net = net(3, &list(&[0, 1, 2], &[]));
     net.elect(0);
     net.tick_all(5);
@@ -104,10 +104,10 @@ fn a_leader_that_is_removed_commits_that_and_hands_over() {
     let committed = net.last(0);
     net.tick_all(2);
     assert!(net.committed(1) >= committed, "without its own copy");
-    assert!(net.said[0].iter().any(|event| matches!(event, Event::HandingOver(_))));
+    assert!(net.events[0].iter().any(|event| matches!(event, Event::HandingOver(_))));
     let next = [1, 2].into_iter().find(|node| net.role(*node) == Role::Leader).expect("at once");
     let term = net.term(next);
-    // It may wait for ever: it deposes nobody.
+    // The removed node never deposes the new leader.
     net.tick_all(5 * TIMERS.election_ticks_max);
     assert_eq!((net.role(next), net.term(next)), (Role::Leader, term));
     assert_ne!(net.role(0), Role::Leader);
@@ -115,7 +115,7 @@ fn a_leader_that_is_removed_commits_that_and_hands_over() {
 }
 
 #[test]
-fn two_voters_go_down_to_one_and_up_again() {
+fn cluster_shrinks_to_one_voter_and_grows_again() {
     let mut net = net(2, &list(&[0, 1], &[]));
     net.elect(0);
     net.tick_all(5);
@@ -133,12 +133,12 @@ fn two_voters_go_down_to_one_and_up_again() {
 }
 
 #[test]
-fn what_no_leader_makes_is_dropped() {
+fn invalid_membership_change_is_dropped() {
     for (records, why) in [
         (vec![(1, 5, None), (2, 5, Some(list(&[0], &[])))], "two voters at once"),
         (vec![(1, 5, Some(list(&[0, 1], &[])))], "before the no-op of its term"),
         (vec![(1, 5, None), (2, 5, Some(list(&[], &[])))], "no voters"),
-        (vec![(1, 5, None), (2, 5, Some(list(&[0, 1, 2], &[2])))], "a voter that learns"),
+        (vec![(1, 5, None), (2, 5, Some(list(&[0, 1, 2], &[2])))], "a voter that is also a learner"),
     ] {
         let mut net = net(3, &list(&[0, 1, 2], &[]));
         let record = |(index, term, members): (Index, Term, Option<Members>)| Record {
@@ -150,18 +150,18 @@ fn what_no_leader_makes_is_dropped() {
         let records = records.into_iter().map(record).collect();
         let append = Append { prev_index: 0, prev_term: 0, commit: 0, round: 1, records };
         net.step(1, Input::Receive { from: id(0), message: Message { term: 5, body: Body::Append(append) } });
-        assert!(matches!(net.said[1][..], [Event::Impossible { .. }]), "{why}: {:?}", net.said[1]);
+        assert!(matches!(net.events[1][..], [Event::Impossible { .. }]), "{why}: {:?}", net.events[1]);
         assert_eq!((net.last(1), net.term(1)), (0, 0), "{why}");
     }
 }
 
 #[test]
-fn a_change_behind_a_gap_may_be_right() {
+fn change_after_a_gap_is_not_judged() {
     let mut net = net(3, &list(&[0, 1, 2], &[]));
     let change = Some(Box::new(list(&[0], &[1])));
     let records = vec![Record { index: 8, term: 5, entry: None, members: change }];
     let append = Append { prev_index: 7, prev_term: 5, commit: 0, round: 1, records };
     net.step(1, Input::Receive { from: id(0), message: Message { term: 5, body: Body::Append(append) } });
     assert_eq!((net.last(1), net.term(1)), (0, 5), "it follows, and has to catch up");
-    assert!(!net.said[1].iter().any(|event| matches!(event, Event::Impossible { .. })));
+    assert!(!net.events[1].iter().any(|event| matches!(event, Event::Impossible { .. })));
 }

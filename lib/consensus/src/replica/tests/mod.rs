@@ -1,4 +1,4 @@
-//! Corner cases by hand: a few nodes, every message in the test's hands.
+//! Corner cases on a small in-memory cluster in which the test controls every message.
 #![allow(clippy::unwrap_used)]
 
 mod disputes;
@@ -19,19 +19,19 @@ use crate::{
 
 const TIMERS: Timers = Timers { heartbeat_ticks: 2, election_ticks_min: 10, election_ticks_max: 20 };
 
-/// A few nodes and the letters between them.
+/// The replicas and the messages in flight between them.
 struct Net {
     nodes: Vec<Replica>,
-    mail: VecDeque<(NodeId, NodeId, Message)>,
-    /// Everything each node has said.
-    said: Vec<Vec<Event>>,
+    in_flight: VecDeque<(NodeId, NodeId, Message)>,
+    /// Every event that each node has emitted.
+    events: Vec<Vec<Event>>,
     /// Nodes whose disks hang: their outputs with a group wait here.
     hung: Vec<Option<Vec<Output>>>,
-    /// Loads that nobody has answered yet, with who asked.
+    /// Unanswered loads, by node.
     wanted: Vec<(usize, Load)>,
     /// Records that fail the driver's check at a node, once each.
     rejects: Vec<(usize, Index)>,
-    /// One direction of a link each.
+    /// The blocked links, each in one direction.
     cut: Vec<(NodeId, NodeId)>,
 }
 
@@ -73,8 +73,8 @@ impl Net {
         let members = durable.len();
         let mut net = Self {
             nodes: Vec::new(),
-            mail: VecDeque::new(),
-            said: vec![Vec::new(); members],
+            in_flight: VecDeque::new(),
+            events: vec![Vec::new(); members],
             hung: vec![None; members],
             wanted: Vec::new(),
             rejects: Vec::new(),
@@ -86,8 +86,8 @@ impl Net {
             let founders = Members { voters: (0..members).map(id).collect(), learners: Vec::new() };
             let members = if durable.members == Members::default() { founders } else { durable.members.clone() };
             let tail: Vec<Index> = durable.tail.iter().map(|record| record.index).collect();
-            let (raft, output) = Replica::open(config, Durable { members, ..durable });
-            net.nodes.push(raft);
+            let (replica, output) = Replica::open(config, Durable { members, ..durable });
+            net.nodes.push(replica);
             net.absorb(node, output);
             tail.into_iter().for_each(|index| net.step(node, Input::Checked(index)));
         }
@@ -100,8 +100,8 @@ impl Net {
     }
 
     fn absorb(&mut self, node: usize, mut output: Output) {
-        self.mail.extend(output.eager.drain(..).map(|(to, message)| (id(node), to, message)));
-        self.said[node].append(&mut output.events);
+        self.in_flight.extend(output.eager.drain(..).map(|(to, message)| (id(node), to, message)));
+        self.events[node].append(&mut output.events);
         self.wanted.extend(output.loads.iter().map(|load| (node, *load)));
         if output.group.is_none() {
             return;
@@ -135,7 +135,7 @@ impl Net {
     }
 
     fn durable(&mut self, node: usize, output: Output) {
-        self.mail.extend(output.gated.into_iter().map(|(to, message)| (id(node), to, message)));
+        self.in_flight.extend(output.gated.into_iter().map(|(to, message)| (id(node), to, message)));
         self.step(node, Input::Synced(output.group.unwrap()));
     }
 
@@ -149,10 +149,10 @@ impl Net {
         }
     }
 
-    /// Delivers until nothing is left; letters for which `pass` is false are lost.
+    /// Delivers all messages, dropping those for which `pass` is false.
     fn deliver_if(&mut self, pass: impl Fn(NodeId, NodeId, &Message) -> bool) {
         for _ in 0..10_000 {
-            let Some((from, to, message)) = self.mail.pop_front() else { return };
+            let Some((from, to, message)) = self.in_flight.pop_front() else { return };
             if !self.cut.contains(&(from, to)) && pass(from, to, &message) {
                 self.step(to.place(), Input::Receive { from, message });
             }
@@ -180,7 +180,7 @@ impl Net {
         }
     }
 
-    /// Lets time pass at one node until it leads, or has had every chance to.
+    /// Ticks one node until it leads, for at most two election timeouts.
     fn elect(&mut self, node: usize) {
         for _ in 0..2 * TIMERS.election_ticks_max {
             self.step(node, Input::Tick);
@@ -191,7 +191,7 @@ impl Net {
         }
     }
 
-    /// The same after the others have not heard a leader for long enough; none of them campaigns meanwhile.
+    /// Elects `node` after the others' leader leases have expired. None of them campaigns meanwhile.
     fn elect_next(&mut self, node: usize) {
         let others: Vec<usize> =
             (0..self.nodes.len()).filter(|other| *other != node && self.role(*other) != Role::Leader).collect();
@@ -203,7 +203,7 @@ impl Net {
         others.into_iter().for_each(|other| self.step(other, Input::Eligible(true)));
     }
 
-    /// No link to or from that node.
+    /// Blocks all links to and from a node.
     fn isolate(&mut self, node: usize) {
         for other in 0..self.nodes.len() {
             self.cut.extend([(id(node), id(other)), (id(other), id(node))]);

@@ -1,9 +1,9 @@
-//! Which answers vouch for a read.
+//! The confirmation of linearizable reads.
 
 use super::*;
 
 fn ready(net: &Net, node: usize) -> Vec<(u64, Index)> {
-    let ready = net.said[node].iter().filter_map(|event| match event {
+    let ready = net.events[node].iter().filter_map(|event| match event {
         Event::ReadReady { id, index } => Some((*id, *index)),
         _ => None,
     });
@@ -11,7 +11,7 @@ fn ready(net: &Net, node: usize) -> Vec<(u64, Index)> {
 }
 
 #[test]
-fn a_read_waits_for_a_majority_that_answers_after_it() {
+fn read_waits_for_a_quorum_that_replies_after_it() {
     let mut net = Net::new(3);
     net.elect(0);
     net.step(0, Input::ReadBarrier(1));
@@ -26,7 +26,7 @@ fn a_read_waits_for_a_majority_that_answers_after_it() {
 }
 
 #[test]
-fn a_single_node_answers_at_once_and_a_follower_never() {
+fn single_node_serves_reads_at_once_and_a_follower_refuses() {
     let mut net = Net::new(1);
     net.tick(0, 2);
     net.step(0, Input::ReadBarrier(5));
@@ -34,11 +34,11 @@ fn a_single_node_answers_at_once_and_a_follower_never() {
     let mut net = Net::new(2);
     net.elect(0);
     net.step(1, Input::ReadBarrier(6));
-    assert!(net.said[1].contains(&Event::ReadRefused(6)));
+    assert!(net.events[1].contains(&Event::ReadRefused(6)));
 }
 
 #[test]
-fn a_deposed_leader_does_not_answer() {
+fn deposed_leader_refuses_reads() {
     let mut net = Net::new(3);
     net.elect(0);
     net.isolate(0);
@@ -53,20 +53,20 @@ fn a_deposed_leader_does_not_answer() {
     net.step(0, Input::Tick);
     net.deliver();
     assert!(ready(&net, 0).is_empty());
-    assert!(net.said[0].contains(&Event::ReadRefused(1)));
+    assert!(net.events[0].contains(&Event::ReadRefused(1)));
 }
 
 #[test]
-fn an_answer_of_an_older_term_or_round_vouches_for_nothing() {
+fn reply_of_an_older_term_or_round_confirms_no_read() {
     let mut net = Net::new(3);
     net.elect(0);
-    // Answers of term 1, kept back.
+    // Hold back replies of term 1.
     net.tick_all(20);
     net.step(0, Input::ReadBarrier(1));
     net.deliver_if(|_, to, _| to != id(0));
     let mut kept = Vec::new();
     net.step(0, Input::ReadBarrier(2));
-    while let Some((from, to, message)) = net.mail.pop_front() {
+    while let Some((from, to, message)) = net.in_flight.pop_front() {
         if to == id(0) {
             kept.push((from, message));
         } else {
@@ -89,17 +89,17 @@ fn an_answer_of_an_older_term_or_round_vouches_for_nothing() {
 }
 
 #[test]
-fn the_refusal_of_a_stale_append_says_nothing_but_its_term() {
+fn stale_append_is_answered_only_with_the_term() {
     let mut net = Net::new(3);
     net.elect(0);
     net.isolate(0);
     net.elect_next(1);
-    net.mail.clear();
+    net.in_flight.clear();
     net.step(0, Input::ReadBarrier(1));
-    let (_, _, append) = net.mail.iter().find(|(_, to, _)| *to == id(2)).unwrap().clone();
-    net.mail.clear();
+    let (_, _, append) = net.in_flight.iter().find(|(_, to, _)| *to == id(2)).unwrap().clone();
+    net.in_flight.clear();
     net.step(2, Input::Receive { from: id(0), message: append });
-    let answers: Vec<_> = net.mail.iter().map(|(_, to, answer)| (*to, answer.kind(), answer.term())).collect();
+    let answers: Vec<_> = net.in_flight.iter().map(|(_, to, answer)| (*to, answer.kind(), answer.term())).collect();
     assert_eq!(answers, [(id(0), "stale", 2)]);
 }
 
@@ -111,6 +111,6 @@ fn reads_in_flight_are_bounded() {
     for id in 0..2_000 {
         net.step(0, Input::ReadBarrier(id));
     }
-    let refused = net.said[0].iter().filter(|event| matches!(event, Event::ReadRefused(_))).count();
+    let refused = net.events[0].iter().filter(|event| matches!(event, Event::ReadRefused(_))).count();
     assert_eq!(refused, 2_000 - 1_024);
 }

@@ -1,11 +1,11 @@
-//! Logs that differ, messages that are lost, and what may be called committed.
+//! Log replication: conflicts, lost messages and the commit rule.
 
 use super::*;
 
 #[test]
-fn an_older_term_is_not_committed_by_counting() {
-    // Figure 3.7 of the thesis, and figure 8 of the paper: record 2 of term 2 reaches a majority in term 4, and could
-    // still be replaced by node 4's record of term 3.
+fn record_of_an_older_term_is_not_committed_by_counting() {
+    // Figure 3.7 of the thesis (figure 8 of the paper): record 2 of term 2 reaches a quorum in term 4, and could still
+    // be replaced by node 4's record of term 3.
     let logs = vec![durable(&[1, 2], 3), durable(&[1, 2], 2), durable(&[1], 2), durable(&[1], 2), durable(&[1, 3], 3)];
     let mut net = Net::on(logs, |config| config.chunk_bytes_max = 1);
     net.isolate(4);
@@ -29,12 +29,12 @@ fn an_older_term_is_not_committed_by_counting() {
     let copies = (0..5).filter(|node| net.nodes[*node].log.term_at(2) == Some(2)).count();
     assert!(copies >= 3, "record 2 is on {copies} nodes");
     assert_eq!(net.committed(0), 0);
-    net.tick(0, 10); // now the no-op passes, and takes all before it along
+    net.tick(0, 10); // now the no-op is delivered, and commits all earlier records
     assert_eq!(net.committed(0), 3);
 }
 
 #[test]
-fn a_conflict_over_several_terms_is_backed_up_term_by_term() {
+fn conflict_over_several_terms_backtracks_by_term() {
     let leader = durable(&[1, 1, 1, 4, 4, 5, 5, 6, 6, 6], 8);
     let follower = durable(&[1, 1, 1, 2, 2, 2, 2, 3, 3, 3, 3, 3, 3], 7);
     let mut net = Net::on(vec![leader, follower, durable(&[], 0)], |_| {});
@@ -56,7 +56,7 @@ fn a_conflict_over_several_terms_is_backed_up_term_by_term() {
 
 #[test]
 fn only_verified_records_are_acknowledged() {
-    // Node 1 holds relics of term 2 beyond what the leader of term 3 has sent it.
+    // Node 1 has stale records of term 2 beyond those that the leader of term 3 has sent it.
     let logs = vec![durable(&[1], 2), durable(&[1, 2, 2, 2], 2), durable(&[1], 2)];
     let mut net = Net::on(logs, |_| {});
     net.isolate(1);
@@ -65,9 +65,9 @@ fn only_verified_records_are_acknowledged() {
     let heartbeat = crate::message::Append { prev_index: 1, prev_term: 1, commit: 2, round: 1, records: Vec::new() };
     let message = Message { term: 3, body: crate::message::Body::Append(heartbeat) };
     net.step(1, Input::Receive { from: id(0), message });
-    let (_, _, reply) = net.mail.pop_back().unwrap();
+    let (_, _, reply) = net.in_flight.pop_back().unwrap();
     assert_eq!(reply.acknowledged(), Some(1));
-    assert_eq!(net.committed(1), 1, "nor is a relic committed");
+    assert_eq!(net.committed(1), 1, "nor is a stale record committed");
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn records_are_acknowledged_only_when_durable() {
 }
 
 #[test]
-fn a_leader_does_not_count_its_own_record_before_it_is_durable() {
+fn leader_counts_its_own_record_only_when_durable() {
     let mut net = Net::new(3);
     net.elect(0);
     net.isolate(2);
@@ -103,18 +103,18 @@ fn lost_appends_are_sent_again_without_a_link_reset() {
     let mut net = Net::new(3);
     net.elect(0);
     net.propose(0);
-    net.mail.clear();
+    net.in_flight.clear();
     net.tick_all(6 * TIMERS.heartbeat_ticks);
     assert_eq!([0, 1, 2].map(|node| net.committed(node)), [2, 2, 2]);
     net.propose(0);
-    net.mail.clear();
+    net.in_flight.clear();
     net.step(0, Input::LinkReset(id(1))); // and at once with one
     net.deliver();
     assert_eq!(net.committed(0), 3);
 }
 
 #[test]
-fn what_a_follower_held_in_memory_only_is_sent_again_after_its_crash() {
+fn unsynced_records_are_resent_after_a_follower_crash() {
     let mut net = Net::on(vec![durable(&[1, 1], 1), durable(&[1], 1)], |_| {});
     net.hang_disk(1);
     for _ in 0..TIMERS.election_ticks_max {
@@ -138,15 +138,15 @@ fn what_a_follower_held_in_memory_only_is_sent_again_after_its_crash() {
 }
 
 #[test]
-fn a_delayed_append_cuts_nothing_off() {
+fn delayed_append_truncates_nothing() {
     let mut net = Net::new(2);
     net.elect(0);
     net.propose(0);
-    let old: Vec<_> = net.mail.iter().cloned().collect();
+    let old: Vec<_> = net.in_flight.iter().cloned().collect();
     net.deliver();
     net.propose(0);
     net.deliver();
-    net.mail.extend(old);
+    net.in_flight.extend(old);
     net.deliver();
     assert_eq!((net.last(1), net.committed(1)), (3, 3));
 }
@@ -167,7 +167,7 @@ fn old_records_are_loaded_in_chunks() {
         net.tick(0, 1);
         for (node, load) in std::mem::take(&mut net.wanted) {
             let from = load.from as usize - 1;
-            // The first reading fails; it is asked for again.
+            // The first load fails, and is retried.
             let records = if loads == 0 { Vec::new() } else { stored[from..(from + 3).min(21)].to_vec() };
             loads += 1;
             net.step(node, Input::Loaded { peer: load.peer, from: load.from, records });
@@ -178,7 +178,7 @@ fn old_records_are_loaded_in_chunks() {
 }
 
 #[test]
-fn what_is_in_flight_is_bounded() {
+fn records_in_flight_are_bounded() {
     let mut net = Net::on(vec![Durable::default(), Durable::default()], |config| config.chunk_bytes_max = 1_000);
     net.elect(0);
     net.hang_disk(1); // nothing is acknowledged any more
@@ -200,13 +200,13 @@ fn what_is_in_flight_is_bounded() {
 }
 
 #[test]
-fn a_proposal_must_extend_the_log_of_a_serving_leader() {
+fn proposal_must_extend_the_log_of_a_serving_leader() {
     let mut net = Net::new(3);
     let entry = Entry::from(vec![1]);
     let refused = |net: &mut Net, node: usize, term, last_index| {
-        net.said[node].clear();
+        net.events[node].clear();
         net.step(node, Input::Propose { term, last_index, entry: Entry::from(vec![1]), members: None });
-        net.said[node].contains(&Event::Refused(entry.clone()))
+        net.events[node].contains(&Event::Refused(entry.clone()))
     };
     assert!(refused(&mut net, 0, 0, 0), "no leader");
     net.elect(0);
@@ -246,42 +246,42 @@ fn malformed_messages_change_nothing() {
         net.step(0, Input::Receive { from: id(1), message: Message { term: 1, body: Body::AppendReply(reply) } });
     }
     net.step(0, Input::Receive { from: id(1), message: Message { term: u64::MAX, body: Body::Stale } });
-    assert!(net.mail.is_empty());
+    assert!(net.in_flight.is_empty());
     assert_eq!((net.last(1), net.committed(0), net.role(0), net.term(0)), (1, 1, Role::Leader, 1));
 }
 
 #[test]
-fn a_message_raises_the_term_by_a_bounded_step_only() {
+fn message_raises_the_term_only_by_a_bounded_step() {
     use super::super::{NUMBER_MAX, TERMS_SLEPT_MAX};
     use crate::message::{Body, LogEnd};
     let mut net = Net::new(3);
     net.elect(0);
     net.tick(1, TIMERS.election_ticks_max);
-    net.mail.clear();
+    net.in_flight.clear();
     let before = net.term(1);
     let end = LogEnd { last_term: 9, last_index: 9 };
-    let say = |net: &mut Net, term, body| {
+    let receive = |net: &mut Net, term, body| {
         net.step(1, Input::Receive { from: id(2), message: Message { term, body } });
         net.term(1)
     };
-    // What asks for something is dropped.
+    // Requests are dropped.
     for term in [before + TERMS_SLEPT_MAX + 1, NUMBER_MAX, u64::MAX] {
-        assert_eq!(say(&mut net, term, Body::Vote(end)), before);
-        assert_eq!(say(&mut net, term, Body::TransferVote(end)), before);
+        assert_eq!(receive(&mut net, term, Body::Vote(end)), before);
+        assert_eq!(receive(&mut net, term, Body::TransferVote(end)), before);
     }
-    assert_eq!(say(&mut net, u64::MAX, Body::Stale), before);
-    assert!(net.mail.is_empty());
-    // What says that there is a newer term moves this one a step.
-    assert_eq!(say(&mut net, NUMBER_MAX, Body::Stale), before + TERMS_SLEPT_MAX);
-    // One in each heartbeat: whoever comes later has to take them all.
+    assert_eq!(receive(&mut net, u64::MAX, Body::Stale), before);
+    assert!(net.in_flight.is_empty());
+    // A report of a newer term advances the term by one step.
+    assert_eq!(receive(&mut net, NUMBER_MAX, Body::Stale), before + TERMS_SLEPT_MAX);
+    // At most one step per heartbeat, because a member that joins later has to repeat them all.
     let second = before + 2 * TERMS_SLEPT_MAX;
-    assert_eq!(say(&mut net, second, Body::Vote(end)), before + TERMS_SLEPT_MAX);
+    assert_eq!(receive(&mut net, second, Body::Vote(end)), before + TERMS_SLEPT_MAX);
     net.tick(1, TIMERS.heartbeat_ticks);
-    assert_eq!(say(&mut net, second, Body::Vote(end)), second);
+    assert_eq!(receive(&mut net, second, Body::Vote(end)), second);
 }
 
 #[test]
-fn the_last_term_is_nobodys_to_campaign_in() {
+fn no_campaign_starts_beyond_the_last_term() {
     use super::super::NUMBER_MAX;
     use crate::message::Body;
     let mut net = Net::on(vec![durable(&[], NUMBER_MAX); 3], |_| {});
@@ -292,26 +292,26 @@ fn the_last_term_is_nobodys_to_campaign_in() {
 }
 
 #[test]
-fn a_conflict_that_cannot_be_changes_nothing() {
+fn invalid_conflict_is_ignored() {
     use crate::message::{AppendReply, Body, Conflict};
     let mut net = Net::on(vec![durable(&[1, 1], 1); 3], |_| {});
-    // Nobody has answered the leader yet: it looks for where the logs agree.
+    // No follower has replied yet, so the leader is probing.
     while net.role(0) != Role::Leader {
         net.step(0, Input::Tick);
         net.deliver_if(|_, _, message| !message.kind().starts_with("append"));
     }
     assert_eq!((net.role(0), net.term(0), net.last(0)), (Role::Leader, 2, 3));
-    net.mail.clear();
+    net.in_flight.clear();
     for (refused, index) in [(u64::MAX, 1), (4, 1), (2, u64::MAX), (2, 3)] {
         let conflict = Some(Conflict { refused, index, term: 2 });
         let reply = AppendReply { verified: 0, acknowledged: 0, round: 1, conflict, disputed: None };
         net.step(0, Input::Receive { from: id(1), message: Message { term: 2, body: Body::AppendReply(reply) } });
-        assert!(net.mail.is_empty(), "refused {refused}, index {index}");
+        assert!(net.in_flight.is_empty(), "refused {refused}, index {index}");
     }
 }
 
 #[test]
-fn the_news_of_a_commit_is_answered_only_if_there_is_something_new_to_say() {
+fn commit_notification_gets_no_redundant_reply() {
     let mut net = Net::new(3);
     net.elect(0);
     let answers = std::cell::Cell::new(0);
@@ -322,15 +322,15 @@ fn the_news_of_a_commit_is_answered_only_if_there_is_something_new_to_say() {
     net.propose(0);
     net.deliver_if(count);
     assert_eq!([0, 1, 2].map(|node| net.committed(node)), [2, 2, 2]);
-    assert_eq!(answers.take(), 2, "each answers the record, and not that it is committed");
-    // A heartbeat is answered though nothing is new, and a probe at once, not with the next heartbeat.
+    assert_eq!(answers.take(), 2, "each replies to the record, but not to its commit");
+    // A heartbeat always gets a reply, and a probe gets one at once.
     (0..TIMERS.heartbeat_ticks).for_each(|_| net.step(0, Input::Tick));
     net.deliver_if(count);
     assert_eq!(answers.take(), 2);
     net.step(0, Input::LinkReset(id(1)));
     net.deliver_if(count);
     assert_eq!(answers.take(), 1);
-    // An answer that was lost is made good by the next heartbeat.
+    // The next heartbeat makes up for a lost reply.
     net.propose(0);
     net.deliver_if(|from, _, message| from != id(1) || !message.kind().starts_with("append-reply"));
     assert_eq!(net.nodes[0].status().peers[0].matched, 2);
@@ -340,25 +340,25 @@ fn the_news_of_a_commit_is_answered_only_if_there_is_something_new_to_say() {
 }
 
 #[test]
-fn a_probe_after_a_reset_is_answered_though_it_brings_the_news_of_a_commit() {
+fn probe_after_a_reset_gets_a_reply_even_if_it_advances_the_commit() {
     let mut net = Net::on(vec![Durable::default(); 3], |config| config.tells_commits_late = true);
     net.elect(0);
     net.tick(0, 1);
     net.propose(0);
     net.deliver();
     assert_eq!([0, 1].map(|node| net.committed(node)), [2, 1]);
-    // Both ends are told of the reset. The probe has no records, and what it is answered with was said before.
+    // Both ends see the reset. The probe has no records, and its reply repeats the previous one.
     net.step(1, Input::LinkReset(id(0)));
     net.step(0, Input::LinkReset(id(1)));
     net.deliver();
-    // Without that answer the leader would not send on before its next heartbeat.
+    // Without that reply the leader would send nothing until its next heartbeat.
     net.propose(0);
     net.deliver();
     assert_eq!(net.nodes[0].status().peers[0].matched, 3);
 }
 
 #[test]
-fn a_commit_that_is_told_late_is_told_with_the_next_records_or_the_next_tick() {
+fn deferred_commit_index_is_sent_with_the_next_append_or_tick() {
     let mut net = Net::on(vec![Durable::default(); 3], |config| config.tells_commits_late = true);
     net.elect(0);
     net.tick(0, 1);
@@ -374,7 +374,7 @@ fn a_commit_that_is_told_late_is_told_with_the_next_records_or_the_next_tick() {
         assert_eq!([0, 1, 2].map(|node| net.committed(node)), [written, written - 1, written - 1]);
     }
     assert_eq!(appends.take(), 16, "one for each record and follower");
-    // One of them is told at once, and not twice; it does not answer.
+    // On request, one follower is notified at once and only once. It does not reply.
     let messages = std::cell::Cell::new(0);
     for _ in 0..2 {
         net.step(0, Input::TellCommits(id(2)));
@@ -386,16 +386,16 @@ fn a_commit_that_is_told_late_is_told_with_the_next_records_or_the_next_tick() {
         });
     }
     assert_eq!((messages.take(), [0, 1, 2].map(|node| net.committed(node))), (1, [9, 8, 9]));
-    // The leader does not sleep over it.
+    // The leader is not quiet while a notification is due.
     assert_eq!(net.nodes[0].quiet_ticks(), 0);
     net.step(0, Input::Tick);
     net.deliver_if(count);
     assert_eq!([0, 1, 2].map(|node| net.committed(node)), [9, 9, 9]);
-    // Lost: the heartbeat tells it again.
+    // If it is lost, the next heartbeat repeats it.
     net.propose(0);
     net.deliver();
     net.step(0, Input::Tick);
-    net.mail.clear();
+    net.in_flight.clear();
     (0..TIMERS.heartbeat_ticks).for_each(|_| net.step(0, Input::Tick));
     net.deliver();
     assert_eq!([0, 1, 2].map(|node| net.committed(node)), [10, 10, 10]);

@@ -1,9 +1,9 @@
-//! Leadership transfer: who takes over, when, and what a word that comes late can do.
+//! Leadership transfer: the choice of successor, timeouts, and delayed TimeoutNow messages.
 
 use super::*;
 use crate::message::{Body, LogEnd};
 
-/// Three nodes and more, the first leads, and one entry is committed everywhere.
+/// A cluster in which node 0 leads and one entry is committed everywhere.
 fn led(members: usize) -> Net {
     let mut net = Net::new(members);
     net.elect(0);
@@ -17,34 +17,34 @@ fn leader(net: &Net) -> Option<usize> {
     (0..net.nodes.len()).find(|node| net.role(*node) == Role::Leader)
 }
 
-fn told(net: &Net) -> Vec<NodeId> {
-    let told = |event: &Event| if let Event::HandingOver(to) = event { Some(*to) } else { None };
-    net.said[0].iter().filter_map(told).collect()
+fn notified(net: &Net) -> Vec<NodeId> {
+    let notified = |event: &Event| if let Event::HandingOver(to) = event { Some(*to) } else { None };
+    net.events[0].iter().filter_map(notified).collect()
 }
 
 fn failed(net: &Net) -> bool {
-    net.said[0].contains(&Event::TransferFailed)
+    net.events[0].contains(&Event::TransferFailed)
 }
 
 fn refusals(net: &Net, node: usize) -> usize {
-    net.said[node].iter().filter(|event| matches!(event, Event::Refused(_))).count()
+    net.events[node].iter().filter(|event| matches!(event, Event::Refused(_))).count()
 }
 
 #[test]
-fn the_next_leader_takes_over_without_a_tick() {
+fn successor_takes_over_without_a_tick() {
     for members in 2..=7 {
         let mut net = led(members);
         net.step(0, Input::TransferLeadership(None));
         net.deliver();
         assert_eq!(leader(&net), Some(1), "{members} members");
-        assert_eq!((net.term(1), told(&net)), (2, vec![id(1)]));
+        assert_eq!((net.term(1), notified(&net)), (2, vec![id(1)]));
         assert!(net.nodes[1].status().can_propose && !failed(&net));
         assert!((0..members).all(|node| net.nodes[node].status().leader == Some(id(1))));
     }
 }
 
 #[test]
-fn nothing_is_appended_while_it_lasts_and_nobody_is_told_before_everything_is_durable_there() {
+fn transfer_refuses_proposals_and_waits_until_the_successor_is_durable() {
     let mut net = led(3);
     [1, 2].into_iter().for_each(|node| net.hang_disk(node));
     net.propose(0);
@@ -52,18 +52,18 @@ fn nothing_is_appended_while_it_lasts_and_nobody_is_told_before_everything_is_du
     net.step(0, Input::TransferLeadership(None));
     net.propose(0);
     net.deliver();
-    assert_eq!((net.last(0), refusals(&net, 0), told(&net)), (3, 1, vec![]));
+    assert_eq!((net.last(0), refusals(&net, 0), notified(&net)), (3, 1, vec![]));
     assert!(!net.nodes[0].status().can_propose);
     net.free_disk(2);
     net.deliver();
-    assert_eq!((leader(&net), told(&net)), (Some(2), vec![id(2)]));
+    assert_eq!((leader(&net), notified(&net)), (Some(2), vec![id(2)]));
     net.free_disk(1);
     net.deliver();
-    assert_eq!(net.committed(0), 4, "the record that was under way, and the no-op");
+    assert_eq!(net.committed(0), 4, "the record in flight, and the no-op");
 }
 
 #[test]
-fn with_nobody_to_take_over_the_leader_leads_on() {
+fn transfer_without_a_successor_fails() {
     for members in [1, 3] {
         let mut net = led(members);
         (1..members).for_each(|node| net.isolate(node));
@@ -76,7 +76,7 @@ fn with_nobody_to_take_over_the_leader_leads_on() {
 }
 
 #[test]
-fn it_is_given_up_after_an_election_timeout_and_the_leader_leads_on() {
+fn transfer_times_out_and_the_leader_stays() {
     let mut net = led(3);
     net.step(0, Input::TransferLeadership(None));
     for _ in 0..TIMERS.election_ticks_max {
@@ -85,7 +85,7 @@ fn it_is_given_up_after_an_election_timeout_and_the_leader_leads_on() {
         net.deliver_if(|_, _, message| message.kind() != "timeout-now");
     }
     assert!(failed(&net));
-    assert_eq!(told(&net), [id(1), id(2)], "the first did not take over, and so the second was told");
+    assert_eq!(notified(&net), [id(1), id(2)], "the first did not take over, so the second was tried");
     net.propose(0);
     net.deliver();
     assert_eq!((leader(&net), net.term(0), net.committed(2)), (Some(0), 1, 3));
@@ -95,7 +95,7 @@ fn it_is_given_up_after_an_election_timeout_and_the_leader_leads_on() {
 }
 
 #[test]
-fn one_that_is_told_not_to_lead_does_not_take_over_and_the_next_one_does() {
+fn ineligible_successor_is_skipped() {
     let mut net = led(3);
     net.step(1, Input::Eligible(false));
     net.step(0, Input::TransferLeadership(None));
@@ -106,28 +106,28 @@ fn one_that_is_told_not_to_lead_does_not_take_over_and_the_next_one_does() {
 }
 
 #[test]
-fn a_word_that_is_lost_is_said_again() {
+fn lost_timeout_now_is_resent() {
     let mut net = led(3);
     net.step(0, Input::TransferLeadership(None));
-    net.mail.clear();
+    net.in_flight.clear();
     net.tick_all(TIMERS.heartbeat_ticks);
-    assert_eq!((leader(&net), told(&net)), (Some(1), vec![id(1)]));
+    assert_eq!((leader(&net), notified(&net)), (Some(1), vec![id(1)]));
 }
 
-/// Three nodes, of which the second has no vote.
+/// Three nodes, of which the second is a learner.
 fn with_a_learner() -> Net {
     let members = Members { voters: vec![id(0), id(2)], learners: vec![id(1)] };
     Net::on(vec![Durable { members, ..Durable::default() }; 3], |_| {})
 }
 
 #[test]
-fn a_silent_voter_and_a_learner_are_not_chosen() {
+fn silent_voter_and_learner_are_not_chosen() {
     let mut net = led(3);
     net.isolate(1);
     net.tick_all(TIMERS.election_ticks_max);
     net.step(0, Input::TransferLeadership(None));
     net.deliver();
-    assert_eq!(told(&net), [id(2)]);
+    assert_eq!(notified(&net), [id(2)]);
 
     let mut net = with_a_learner();
     net.elect(0);
@@ -135,11 +135,11 @@ fn a_silent_voter_and_a_learner_are_not_chosen() {
     assert_eq!(net.last(1), 1, "it holds everything, and has no vote");
     net.step(0, Input::TransferLeadership(None));
     net.deliver();
-    assert_eq!((told(&net), leader(&net)), (vec![id(2)], Some(2)));
+    assert_eq!((notified(&net), leader(&net)), (vec![id(2)], Some(2)));
 }
 
 #[test]
-fn a_learner_does_not_campaign_when_told() {
+fn learner_ignores_timeout_now() {
     let mut net = with_a_learner();
     net.elect(0);
     net.tick_all(5);
@@ -150,50 +150,52 @@ fn a_learner_does_not_campaign_when_told() {
 }
 
 #[test]
-fn a_word_that_is_late_false_or_repeated_deposes_nobody() {
-    let word = |term, end| Message { term, body: Body::TimeoutNow(end) };
+fn stale_forged_or_duplicate_timeout_now_is_ignored() {
+    let timeout_now = |term, end| Message { term, body: Body::TimeoutNow(end) };
     let mut net = led(3);
     let end = net.nodes[1].log.end();
     let longer = LogEnd { last_index: 9, ..end };
-    // Not of the leader, of another term, about another log.
-    for (from, message) in [(2, word(1, end)), (0, word(0, end)), (0, word(2, end)), (0, word(1, longer))] {
+    // The wrong sender, term or log end.
+    for (from, message) in
+        [(2, timeout_now(1, end)), (0, timeout_now(0, end)), (0, timeout_now(2, end)), (0, timeout_now(1, longer))]
+    {
         net.step(1, Input::Receive { from: id(from), message });
         net.deliver();
         assert_eq!((leader(&net), net.term(1)), (Some(0), 1));
     }
-    // It was delayed: the leader has given up and gone on.
+    // Delayed until after the log has grown.
     net.propose(0);
     net.deliver();
-    net.step(1, Input::Receive { from: id(0), message: word(1, end) });
+    net.step(1, Input::Receive { from: id(0), message: timeout_now(1, end) });
     net.deliver();
     assert_eq!((leader(&net), net.term(1)), (Some(0), 1));
-    // It is repeated when it has done its work, to the node that leads now and to one that follows it.
+    // Duplicated after the transfer, to the new leader and to a follower.
     let end = net.nodes[1].log.end();
     net.step(0, Input::TransferLeadership(None));
     net.deliver();
     for node in [1, 2] {
-        net.step(node, Input::Receive { from: id(0), message: word(1, end) });
+        net.step(node, Input::Receive { from: id(0), message: timeout_now(1, end) });
         net.deliver();
         assert_eq!((leader(&net), net.term(0)), (Some(1), 2));
     }
-    // The same word in the very term and with the very log that it is about is an ordinary transfer.
+    // With the right term and log end, it is an ordinary transfer.
     let end = net.nodes[2].log.end();
-    net.step(2, Input::Receive { from: id(1), message: word(2, end) });
+    net.step(2, Input::Receive { from: id(1), message: timeout_now(2, end) });
     net.deliver();
     assert_eq!((leader(&net), net.term(0)), (Some(2), 3));
 }
 
 #[test]
-fn a_named_candidate_gets_no_second_vote_and_none_for_a_log_that_lacks_something() {
+fn transfer_vote_obeys_one_vote_per_term_and_the_election_restriction() {
     let ask = |term, end| Message { term, body: Body::TransferVote(end) };
     let mut net = led(5);
-    net.mail.clear();
+    net.in_flight.clear();
     let end = net.nodes[1].log.end();
     let behind = LogEnd { last_index: end.last_index - 1, ..end };
     let votes = |net: &mut Net, from: usize, message: Message| {
         net.step(4, Input::Receive { from: id(from), message });
-        let granted = net.mail.iter().any(|(_, to, message)| *to == id(from) && message.kind() == "vote-granted");
-        net.mail.clear();
+        let granted = net.in_flight.iter().any(|(_, to, message)| *to == id(from) && message.kind() == "vote-granted");
+        net.in_flight.clear();
         granted
     };
     assert!(!votes(&mut net, 1, ask(7, behind)));
@@ -204,10 +206,10 @@ fn a_named_candidate_gets_no_second_vote_and_none_for_a_log_that_lacks_something
 }
 
 #[test]
-fn a_named_candidate_that_does_not_win_goes_on_as_any_other() {
+fn successor_that_loses_falls_back_to_ordinary_elections() {
     let mut net = led(3);
     net.step(0, Input::TransferLeadership(None));
-    net.deliver_if(|_, _, message| message.kind() != "transfer-vote"); // as if nobody knew what that is
+    net.deliver_if(|_, _, message| message.kind() != "transfer-vote"); // as if no peer supported it
     assert_eq!((net.role(1), net.term(1)), (Role::Candidate, 2));
     for _ in 0..3 * TIMERS.election_ticks_max {
         (0..3).for_each(|node| net.step(node, Input::Tick));
@@ -221,47 +223,47 @@ fn a_named_candidate_that_does_not_win_goes_on_as_any_other() {
 }
 
 #[test]
-fn reads_that_wait_are_refused_when_the_leader_is_relieved() {
+fn pending_reads_are_refused_after_a_transfer() {
     let mut net = led(3);
     net.step(0, Input::ReadBarrier(5));
     net.step(0, Input::TransferLeadership(None));
     net.deliver_if(|_, to, message| to != id(0) || message.kind() != "append-reply");
     assert_eq!(leader(&net), Some(1));
-    assert!(net.said[0].contains(&Event::ReadRefused(5)));
+    assert!(net.events[0].contains(&Event::ReadRefused(5)));
 }
 
 #[test]
-fn who_does_not_lead_hands_nothing_over() {
+fn follower_ignores_a_transfer_request() {
     let mut net = led(3);
     net.step(1, Input::TransferLeadership(None));
     net.deliver();
     assert_eq!((leader(&net), net.term(1)), (Some(0), 1));
-    assert!(!net.said[1].contains(&Event::TransferFailed));
+    assert!(!net.events[1].contains(&Event::TransferFailed));
 }
 
 #[test]
-fn only_the_one_that_is_wished_for_takes_over() {
-    for wish in [1, 2, 4] {
+fn only_the_requested_target_takes_over() {
+    for target in [1, 2, 4] {
         let mut net = led(5);
-        net.step(0, Input::TransferLeadership(Some(id(wish))));
+        net.step(0, Input::TransferLeadership(Some(id(target))));
         net.deliver();
-        assert_eq!((leader(&net), net.term(0), told(&net)), (Some(wish), 2, vec![id(wish)]));
+        assert_eq!((leader(&net), net.term(0), notified(&net)), (Some(target), 2, vec![id(target)]));
     }
-    // It lacks something, and the others do not.
+    // The target lags, and the others are caught up.
     let mut net = led(3);
     net.hang_disk(2);
     net.propose(0);
     net.deliver();
     net.step(0, Input::TransferLeadership(Some(id(2))));
     net.deliver();
-    assert_eq!((leader(&net), told(&net)), (Some(0), vec![]));
+    assert_eq!((leader(&net), notified(&net)), (Some(0), vec![]));
     net.free_disk(2);
     net.deliver();
-    assert_eq!((leader(&net), told(&net)), (Some(2), vec![id(2)]));
+    assert_eq!((leader(&net), notified(&net)), (Some(2), vec![id(2)]));
 }
 
 #[test]
-fn if_the_one_that_is_wished_for_does_not_take_over_the_leader_leads_on() {
+fn leader_stays_if_the_target_does_not_take_over() {
     let mut net = led(3);
     net.step(1, Input::Eligible(false));
     net.step(0, Input::TransferLeadership(Some(id(1))));
@@ -270,36 +272,36 @@ fn if_the_one_that_is_wished_for_does_not_take_over_the_leader_leads_on() {
         net.tick_all(1);
     }
     assert!(failed(&net));
-    assert_eq!(told(&net), [id(1)], "and nobody else, though it was there");
+    assert_eq!(notified(&net), [id(1)], "no other voter is tried");
     net.propose(0);
     net.deliver();
     assert_eq!((leader(&net), net.term(2), net.committed(2)), (Some(0), 1, 3));
 }
 
 #[test]
-fn a_wish_that_cannot_come_true_is_given_up_at_once() {
-    // One that nobody hears, a learner, a stranger, and the leader itself.
+fn transfer_to_an_ineligible_target_fails_at_once() {
+    // An unreachable voter, a learner, a non-member, and the leader itself.
     let mut silent = led(3);
     silent.isolate(1);
     silent.tick_all(TIMERS.election_ticks_max);
     let mut learner = with_a_learner();
     learner.elect(0);
     learner.tick_all(5);
-    for (mut net, wish) in [(silent, 1), (learner, 1), (led(3), 6), (led(3), 0)] {
+    for (mut net, target) in [(silent, 1), (learner, 1), (led(3), 6), (led(3), 0)] {
         let term = net.term(0);
-        net.step(0, Input::TransferLeadership(Some(id(wish))));
-        assert!(failed(&net) && net.nodes[0].status().can_propose, "{wish}");
+        net.step(0, Input::TransferLeadership(Some(id(target))));
+        assert!(failed(&net) && net.nodes[0].status().can_propose, "{target}");
         net.deliver();
-        assert_eq!((leader(&net), net.term(0), told(&net)), (Some(0), term, vec![]));
+        assert_eq!((leader(&net), net.term(0), notified(&net)), (Some(0), term, vec![]));
     }
 }
 
 #[test]
-fn a_wish_changes_nothing_about_a_transfer_that_is_under_way() {
+fn second_request_does_not_affect_a_transfer_in_progress() {
     let mut net = led(3);
     net.step(0, Input::TransferLeadership(Some(id(2))));
     net.step(0, Input::TransferLeadership(Some(id(1))));
     net.step(0, Input::TransferLeadership(None));
     net.deliver();
-    assert_eq!((leader(&net), told(&net)), (Some(2), vec![id(2)]));
+    assert_eq!((leader(&net), notified(&net)), (Some(2), vec![id(2)]));
 }
