@@ -52,6 +52,7 @@ pub fn check_transfer(
     if overlay.mode == Mode::Replay {
         return Ok((from_slot, to_slot));
     }
+    #[allow(unused_qualifications, reason = "the parent module selects the plain rule or its mutant")]
     if !super::has_funds(overlay, from, payer, amount) {
         return Err(Refusal::InsufficientFunds);
     }
