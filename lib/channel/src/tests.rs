@@ -2,9 +2,11 @@
 
 use proptest::prelude::*;
 
+use super::replay_window::WINDOW;
+use super::session::{CHUNK_BYTES, CHUNKS_MAX};
 use super::*;
 
-const PAUSE_MS: u64 = 250;
+const BACKOFF_MS: u64 = 250;
 
 /// A private key and its public key.
 fn key(seed: u8) -> ([u8; 32], [u8; 32]) {
@@ -13,7 +15,7 @@ fn key(seed: u8) -> ([u8; 32], [u8; 32]) {
 
 fn channels(id: u16, cluster: u8, keys: &[u8], seed: u8) -> Channels {
     let keys = keys.iter().map(|seed| key(*seed).0).collect();
-    Channels::new(Identity { cluster: [cluster; 32], id, keys }, [seed; 32], PAUSE_MS)
+    Channels::new(Identity { cluster: [cluster; 32], id, keys }, [seed; 32], BACKOFF_MS)
 }
 
 /// Two nodes that know each other.
@@ -25,7 +27,7 @@ fn pair() -> [Channels; 2] {
 }
 
 /// Delivers frames in both directions until none are left, and returns the payloads that each side received.
-fn carry(pair: &mut [Channels; 2], mut wire: Vec<(usize, Vec<u8>)>, now_ms: u64) -> [Vec<Vec<u8>>; 2] {
+fn deliver(pair: &mut [Channels; 2], mut wire: Vec<(usize, Vec<u8>)>, now_ms: u64) -> [Vec<Vec<u8>>; 2] {
     let mut said = [Vec::new(), Vec::new()];
     while let Some((to, frame)) = wire.pop() {
         let arrival = pair[to].open(if to == 0 { 2 } else { 1 }, &frame, now_ms).unwrap();
@@ -39,7 +41,7 @@ fn carry(pair: &mut [Channels; 2], mut wire: Vec<(usize, Vec<u8>)>, now_ms: u64)
 fn connected() -> [Channels; 2] {
     let mut pair = pair();
     let initiations = pair[0].tick(0).into_iter().map(|(_, frame)| (1, frame)).collect();
-    carry(&mut pair, initiations, 0);
+    deliver(&mut pair, initiations, 0);
     assert!(pair[0].is_open(2) && !pair[1].is_open(1), "the responder waits for the first data frame");
     let hello = pair[0].seal(2, b"hello").unwrap();
     assert_eq!(pair[1].open(1, &hello, 0).unwrap().said.unwrap(), b"hello");
@@ -48,7 +50,7 @@ fn connected() -> [Channels; 2] {
 }
 
 #[test]
-fn contents_of_every_length_arrive() {
+fn payloads_of_any_length_round_trip() {
     let [mut one, mut two] = connected();
     for length in [0, 1, CHUNK_BYTES - 1, CHUNK_BYTES, CHUNK_BYTES + 1, 3 * CHUNK_BYTES, 5_000_000] {
         let content = vec![7; length];
@@ -61,7 +63,7 @@ fn contents_of_every_length_arrive() {
 }
 
 #[test]
-fn oversized_content_is_dropped_and_the_session_goes_on() {
+fn oversized_payload_is_dropped_and_the_session_continues() {
     let [mut one, mut two] = connected();
     assert_eq!(one.seal(2, &vec![7; CHUNKS_MAX * CHUNK_BYTES]), None);
     let frame = one.seal(2, b"next").unwrap();
@@ -69,15 +71,15 @@ fn oversized_content_is_dropped_and_the_session_goes_on() {
 }
 
 #[test]
-fn no_damage_is_taken_for_a_word() {
+fn corrupt_frames_yield_no_payload() {
     for (length, step) in [(0, 1), (40, 1), (CHUNK_BYTES, 997), (CHUNK_BYTES + 3, 997)] {
         let [mut one, mut two] = connected();
         let frame = one.seal(2, &vec![7; length]).unwrap();
         for at in (0..frame.len()).step_by(step).chain(frame.len().saturating_sub(40)..frame.len()) {
             for bit in 0..8 {
-                let mut bent = frame.clone();
-                bent[at] ^= 1 << bit;
-                let said = two.open(1, &bent, 0).map(|arrival| (arrival.said, arrival.is_new));
+                let mut corrupted = frame.clone();
+                corrupted[at] ^= 1 << bit;
+                let said = two.open(1, &corrupted, 0).map(|arrival| (arrival.said, arrival.is_new));
                 assert!(matches!(said, Err(Damaged) | Ok((None, false))), "byte {at}, bit {bit}");
             }
             assert!(!matches!(two.open(1, &frame[..at], 0), Ok(Arrival { said: Some(_), .. })), "cut at {at}");
@@ -89,14 +91,14 @@ fn no_damage_is_taken_for_a_word() {
     let (_, initiation) = one.tick(0).remove(0);
     for at in 0..initiation.len() {
         two.tick(0);
-        let mut bent = initiation.clone();
-        bent[at] ^= 1;
-        assert_eq!(two.open(1, &bent, 0).unwrap_or_default(), Arrival::default(), "byte {at}");
+        let mut corrupted = initiation.clone();
+        corrupted[at] ^= 1;
+        assert_eq!(two.open(1, &corrupted, 0).unwrap_or_default(), Arrival::default(), "byte {at}");
     }
 }
 
 #[test]
-fn a_frame_is_taken_once_in_any_order() {
+fn each_frame_is_accepted_once_in_any_order() {
     let [mut one, mut two] = connected();
     let frames: Vec<Vec<u8>> = (0..200_u8).map(|number| one.seal(2, &[number]).unwrap()).collect();
     let mut order: Vec<usize> = (0..200).map(|at| at * 77 % 200).collect();
@@ -114,17 +116,17 @@ fn a_frame_is_taken_once_in_any_order() {
 }
 
 #[test]
-fn only_the_two_of_one_bank_find_a_session() {
+fn handshake_needs_matching_key_cluster_and_number() {
     let other_key = |pair: &mut [Channels; 2]| pair[0] = channels(1, 9, &[3], 11);
-    let other_bank = |pair: &mut [Channels; 2]| pair[0] = channels(1, 8, &[1], 11);
+    let other_cluster = |pair: &mut [Channels; 2]| pair[0] = channels(1, 8, &[1], 11);
     let other_number = |pair: &mut [Channels; 2]| pair[0] = channels(3, 9, &[1], 11);
-    for change in [other_key, other_bank, other_number] {
+    for change in [other_key, other_cluster, other_number] {
         let mut pair = pair();
         change(&mut pair);
         pair[0].set_peers([(2, key(2).1)], 0);
-        let initiation = pair[0].tick(PAUSE_MS).remove(0).1;
+        let initiation = pair[0].tick(BACKOFF_MS).remove(0).1;
         assert_eq!(pair[1].open(1, &initiation, 0), Err(UnknownKey));
-        let initiation = pair[1].tick(PAUSE_MS).remove(0).1;
+        let initiation = pair[1].tick(BACKOFF_MS).remove(0).1;
         assert_eq!(pair[0].open(2, &initiation, 0), Err(UnknownKey));
     }
     let mut pair = pair();
@@ -133,24 +135,24 @@ fn only_the_two_of_one_bank_find_a_session() {
 }
 
 #[test]
-fn whoever_knows_an_old_key_is_answered() {
+fn peer_that_knows_the_old_key_can_connect() {
     let mut pair = pair();
     // The second node has a new key and keeps its old one, which the first node knows.
     pair[1] = channels(2, 9, &[5, 2], 12);
     pair[1].set_peers([(1, key(1).1)], 0);
     let initiations = pair[0].tick(0).into_iter().map(|(_, frame)| (1, frame)).collect();
-    carry(&mut pair, initiations, 0);
+    deliver(&mut pair, initiations, 0);
     assert!(pair[0].is_open(2));
     // Learning the new key requires a new session.
     pair[0].set_peers([(2, key(5).1)], 0);
     assert!(!pair[0].is_open(2));
     let initiations = pair[0].tick(0).into_iter().map(|(_, frame)| (1, frame)).collect();
-    carry(&mut pair, initiations, 0);
+    deliver(&mut pair, initiations, 0);
     assert!(pair[0].is_open(2));
 }
 
 #[test]
-fn a_peer_that_tries_all_its_keys_causes_no_damage() {
+fn peer_that_tries_all_its_keys_is_not_reported_as_corrupt() {
     let [_, mut two] = pair();
     let mut one = channels(1, 9, &[3, 4, 5, 6, 7, 8, 9, 1], 11);
     one.set_peers([(2, key(2).1)], 0);
@@ -166,7 +168,7 @@ fn a_peer_that_tries_all_its_keys_causes_no_damage() {
 }
 
 #[test]
-fn a_link_that_damages_every_handshake_is_reported() {
+fn link_that_corrupts_every_handshake_is_reported() {
     let [mut one, mut two] = pair();
     for round in 0..10 {
         let now_ms = round * BACKOFF_MS_MAX;
@@ -179,14 +181,14 @@ fn a_link_that_damages_every_handshake_is_reported() {
 }
 
 #[test]
-fn a_repeated_initiation_pushes_no_session_out() {
+fn replayed_initiation_evicts_no_session() {
     let mut pair = pair();
     let initiation = pair[0].tick(0).remove(0).1;
-    carry(&mut pair, vec![(1, initiation.clone())], 0);
+    deliver(&mut pair, vec![(1, initiation.clone())], 0);
     let hello = pair[0].seal(2, b"hello").unwrap();
     pair[1].open(1, &hello, 0).unwrap();
     for now_ms in 0..1_000 {
-        let (_, other) = channels_initiation(now_ms);
+        let (_, other) = recorded_initiation(now_ms);
         let _ = pair[1].open(1, &other, now_ms);
         assert_eq!(pair[1].open(1, &initiation, now_ms).unwrap(), Arrival::default());
         pair[1].tick(now_ms);
@@ -196,14 +198,14 @@ fn a_repeated_initiation_pushes_no_session_out() {
 }
 
 /// A recorded initiation from an earlier process of the first node.
-fn channels_initiation(number: u64) -> (u16, Vec<u8>) {
+fn recorded_initiation(number: u64) -> (u16, Vec<u8>) {
     let mut earlier = channels(1, 9, &[1], u8::try_from(number % 200).unwrap());
     earlier.set_peers([(2, key(2).1)], 0);
     earlier.tick(0).remove(0)
 }
 
 #[test]
-fn who_begins_anew_is_heard_again_soon() {
+fn restarted_peer_reconnects_with_one_handshake() {
     let mut pair = connected();
     for restarted in [0, 1] {
         let id = restarted as u16 + 1;
@@ -216,7 +218,7 @@ fn who_begins_anew_is_heard_again_soon() {
             .flat_map(|from| pair[from].tick(now_ms).into_iter().map(move |(_, f)| (1 - from, f)))
             .collect();
         assert_eq!(initiations.len(), 1, "only one side initiates");
-        carry(&mut pair, initiations, now_ms);
+        deliver(&mut pair, initiations, now_ms);
         for from in [0, 1] {
             let frame = pair[from].seal(2 - from as u16, b"well?").unwrap();
             assert_eq!(pair[1 - from].open(from as u16 + 1, &frame, now_ms).unwrap().said.unwrap(), b"well?");
@@ -229,7 +231,7 @@ fn bad_network(loss: u32, delay_ms: u64, seed: u64) -> (usize, usize) {
     let mut pair = pair();
     let mut random = ChaCha20Rng::seed_from_u64(seed);
     let mut wire: Vec<(u64, usize, Vec<u8>)> = Vec::new();
-    let (mut sent, mut heard) = (0_usize, std::collections::BTreeSet::new());
+    let (mut sent, mut received) = (0_usize, std::collections::BTreeSet::new());
     for now_ms in (0..120_000).step_by(10) {
         let mut new = Vec::new();
         for from in [0, 1] {
@@ -245,7 +247,7 @@ fn bad_network(loss: u32, delay_ms: u64, seed: u64) -> (usize, usize) {
             let arrival = pair[to].open(2 - to as u16, &frame, now_ms).unwrap();
             new.extend(arrival.reply.map(|reply| (1 - to, reply)));
             if let Some(said) = arrival.said {
-                assert!(heard.insert(said), "twice");
+                assert!(received.insert(said), "twice");
             }
         }
         for (to, frame) in new {
@@ -256,24 +258,24 @@ fn bad_network(loss: u32, delay_ms: u64, seed: u64) -> (usize, usize) {
             }
         }
     }
-    (heard.len(), sent)
+    (received.len(), sent)
 }
 
 #[test]
-fn a_bad_network_costs_only_what_it_loses() {
+fn unreliable_network_loses_only_dropped_frames() {
     for (loss, delay_ms) in [(0, 0), (30, 0), (0, 5_000), (30, 5_000)] {
         for seed in 0..4 {
-            let (heard, sent) = bad_network(loss, delay_ms, seed);
+            let (received, sent) = bad_network(loss, delay_ms, seed);
             // Half of the frames are sent twice, so 21% are lost entirely.
             let least = if loss == 0 { 80 } else { 60 };
-            assert!(heard * 100 >= sent * least, "{loss} % lost, up to {delay_ms} ms: {heard} of {sent}");
+            assert!(received * 100 >= sent * least, "{loss} % lost, up to {delay_ms} ms: {received} of {sent}");
         }
     }
 }
 
 proptest! {
     #[test]
-    fn noise_is_no_frame(kind in 0_u8..5, noise in proptest::collection::vec(any::<u8>(), 0..200)) {
+    fn random_frames_are_ignored(kind in 0_u8..5, noise in proptest::collection::vec(any::<u8>(), 0..200)) {
         let [_, mut two] = connected();
         let frame = [&[kind][..], &noise].concat();
         prop_assert!(two.open(1, &frame, 0).unwrap_or_default() == Arrival::default());
