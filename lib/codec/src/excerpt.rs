@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
-/// The text, or its start and end if it has more than `chars_max` characters. Messages name the place first and the
-/// cause last, so the middle goes.
+/// Returns the text, or only its start and end if it exceeds `chars_max` characters. Messages name the location first
+/// and the cause last, so the middle is dropped.
 pub fn excerpt(text: &str, chars_max: usize) -> Cow<'_, str> {
     if text.chars().nth(chars_max).is_none() {
         return Cow::Borrowed(text);

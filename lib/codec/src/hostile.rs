@@ -1,15 +1,14 @@
-//! For tests of decoders: damaged bytes, and the rule that every value has exactly one spelling.
+//! Helpers for testing decoders: corrupted inputs, and the rule that each value has exactly one encoding.
 //!
-//! `respell` decodes bytes and encodes what it got; `None` where the decoder refuses. A decoder keeps the rule if
-//! whatever it accepts is spelled with exactly the bytes that it was given.
+//! `respell` decodes bytes and encodes the result again, or returns `None` if the decoder rejects them. A decoder is
+//! canonical if every input that it accepts is encoded back to the same bytes.
 
 /// The number of cases for a slow property test: `long` with `RAFTBANK_LONG=1`, otherwise a quarter of it.
 pub fn cases(long: u32) -> u32 {
     if std::env::var("RAFTBANK_LONG").is_ok_and(|value| value == "1") { long } else { long / 4 }
 }
 
-/// What a bad line, a bad disk or a bad neighbour makes of `good`: cut at every byte, longer by a byte or eight, and
-/// one bit flipped at every place.
+/// Corruptions of `good`: every truncation, one or eight appended bytes, and every single bit flip.
 pub fn damaged(good: &[u8]) -> impl Iterator<Item = Vec<u8>> + '_ {
     let cut = (0..good.len()).map(move |length| good[..length].to_vec());
     let longer = [&[0][..], &[1], &[0xff], &[0; 8], &[0xff; 8]].into_iter().map(move |tail| [good, tail].concat());
@@ -21,24 +20,20 @@ pub fn damaged(good: &[u8]) -> impl Iterator<Item = Vec<u8>> + '_ {
     cut.chain(longer).chain(flipped)
 }
 
-/// These bytes are refused, or are the one spelling of what they mean. True if they were accepted.
+/// Asserts that `bytes` are rejected or canonical. Returns true if they were accepted.
 ///
 /// # Panics
-/// If they are another spelling.
+/// If they are accepted but not canonical.
 pub fn assert_one_spelling(bytes: &[u8], respell: impl Fn(&[u8]) -> Option<Vec<u8>>) -> bool {
     let Some(again) = respell(bytes) else { return false };
-    assert_eq!(
-        hex::encode(&again),
-        hex::encode(bytes),
-        "accepted bytes (right) are not how their value is spelled (left)"
-    );
+    assert_eq!(hex::encode(&again), hex::encode(bytes), "the accepted bytes (right) are not canonical (left)");
     true
 }
 
-/// `good` is accepted, and every damage to it is refused or means something else that is spelled just so.
+/// Asserts that `good` is accepted, and that each corruption of it is rejected or is another canonical encoding.
 ///
 /// # Panics
-/// If that is not true.
+/// If the assertion fails.
 pub fn assert_survives_damage(good: &[u8], respell: impl Fn(&[u8]) -> Option<Vec<u8>>) {
     assert!(assert_one_spelling(good, &respell), "refused: {}", hex::encode(good));
     for bytes in damaged(good) {
@@ -46,14 +41,19 @@ pub fn assert_survives_damage(good: &[u8], respell: impl Fn(&[u8]) -> Option<Vec
     }
 }
 
-/// As [`assert_survives_damage`], for bytes with a checksum: no single damage is accepted at all.
+/// [`assert_survives_damage`] for bytes with a checksum: every corruption must be rejected.
 ///
 /// # Panics
-/// If one is.
+/// If one is accepted.
 pub fn assert_notices_damage(good: &[u8], respell: impl Fn(&[u8]) -> Option<Vec<u8>>) {
     assert!(assert_one_spelling(good, &respell), "refused: {}", hex::encode(good));
     for bytes in damaged(good) {
-        assert!(respell(&bytes).is_none(), "damage passed: {}\ninstead of {}", hex::encode(&bytes), hex::encode(good));
+        assert!(
+            respell(&bytes).is_none(),
+            "corruption accepted: {}\ninstead of {}",
+            hex::encode(&bytes),
+            hex::encode(good)
+        );
     }
 }
 
@@ -62,20 +62,20 @@ mod tests {
     use super::{assert_notices_damage, assert_survives_damage, damaged};
 
     #[test]
-    fn one_byte_has_every_damage() {
+    fn one_byte_has_fourteen_corruptions() {
         let all: Vec<Vec<u8>> = damaged(&[0]).collect();
         assert_eq!(all.len(), 1 + 5 + 8);
         assert!(!all.contains(&vec![0]));
     }
 
     #[test]
-    fn a_plain_byte_keeps_the_rule() {
+    fn identity_decoder_is_canonical() {
         assert_survives_damage(&[7], |bytes| (bytes.len() == 1).then(|| bytes.to_vec()));
     }
 
     #[test]
-    #[should_panic(expected = "not how their value is spelled")]
-    fn a_second_spelling_is_found() {
+    #[should_panic(expected = "are not canonical")]
+    fn second_encoding_is_detected() {
         // Everything but zero is "true".
         assert_survives_damage(&[1], |bytes| match bytes {
             [byte] => Some(vec![u8::from(*byte != 0)]),
@@ -84,8 +84,8 @@ mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "damage passed")]
-    fn a_missing_checksum_is_found() {
+    #[should_panic(expected = "corruption accepted")]
+    fn missing_checksum_is_detected() {
         assert_notices_damage(&[1], |bytes| (bytes.len() == 1).then(|| bytes.to_vec()));
     }
 }

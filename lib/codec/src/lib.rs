@@ -1,8 +1,8 @@
-//! The one bounded binary codec of every stored and sent envelope, and the only user of bincode.
+//! The size-limited binary codec for every stored and sent envelope, and the only user of bincode.
 //!
-//! Integers are little-endian and of fixed width, lengths are `u64`, `None`/`Some` and `bool` are one byte, an enum's
-//! variant is a `u32`. Trailing bytes are refused, so every value has exactly one spelling. What is *hashed* is never
-//! written by this codec: blocks and requests have canonical bytes of their own (see the ledger).
+//! Integers are little-endian and fixed-width, lengths are `u64`, `Option` tags and `bool` are one byte, and an enum's
+//! variant is a `u32`. Trailing bytes are rejected, so every value has exactly one encoding. Hashed data never uses
+//! this codec: blocks and requests have their own canonical bytes (see the ledger).
 #![forbid(unsafe_code)]
 
 mod excerpt;
@@ -19,7 +19,7 @@ use serde::de::DeserializeOwned;
 
 pub use crate::excerpt::excerpt;
 
-/// Bytes that are no value of the wanted type.
+/// The error for bytes that do not decode to the requested type.
 #[derive(Debug, thiserror::Error)]
 #[error("malformed data: {0}")]
 pub struct CodecError(#[from] bincode::Error);
@@ -27,7 +27,7 @@ pub struct CodecError(#[from] bincode::Error);
 impl CodecError {
     /// An enum has a variant that this build does not know. Enums are append-only, so a later version may have sent it.
     pub fn is_unknown_variant(&self) -> bool {
-        // Serde reports this only in words; a test pins them.
+        // Serde reports this only as text, which a test pins.
         matches!(&*self.0, bincode::ErrorKind::Custom(why) if why.contains("expected variant index"))
     }
 }
@@ -47,8 +47,7 @@ pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
 /// Decodes a value from exactly these bytes.
 ///
 /// # Errors
-/// More than `limit` bytes, truncated, trailing or otherwise malformed bytes. No more than `limit` bytes are allocated
-/// on the word of a length prefix.
+/// The input exceeds `limit` or is malformed. A length prefix never causes an allocation above `limit`.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8], limit: u64) -> Result<T, CodecError> {
     if u64::try_from(bytes.len()).unwrap_or(u64::MAX) > limit {
         return Err(CodecError(Box::new(bincode::ErrorKind::SizeLimit)));
@@ -101,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_variant_is_told_from_malformed_bytes() {
+    fn unknown_variant_is_distinguished_from_malformed_bytes() {
         assert!(decode::<Sample>(&[2, 0, 0, 0, 9, 9], 100).unwrap_err().is_unknown_variant());
         assert!(decode::<Option<Sample>>(&[1, 2, 0, 0, 0], 100).unwrap_err().is_unknown_variant());
         for malformed in [&[1, 0, 0, 0][..], &[0, 0, 0, 0, 0], &[2]] {
@@ -110,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn a_length_that_lies_allocates_nothing() {
+    fn forged_length_allocates_nothing() {
         let mut bytes = encode(&vec![0_u8; 4]);
         bytes[..8].copy_from_slice(&u64::MAX.to_le_bytes());
         assert!(decode::<Vec<u8>>(&bytes, 1 << 20).is_err());

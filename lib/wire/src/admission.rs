@@ -1,16 +1,17 @@
-//! How a node gets into a relay: the handshake XNpsk0 of the Noise protocol.
+//! The handshake by which a relay admits a node (Noise XNpsk0).
 //!
-//! Relays and nodes share a secret, without which nobody reads or says a word of this. Then the node proves that it has the
-//! private key of the place that it wants. A stranger hears nothing at all, not even who listens.
+//! The secret that relays and nodes share protects every message. The node then proves that it has the private key of
+//! the member that it claims to be. A peer without the secret gets no response, so it cannot even identify the service.
 //!
-//! | who | says |
+//! | sender | message |
 //! | --- | --- |
 //! | node | its version |
 //! | relay | its version |
 //! | node | [`Hello`], encrypted with its key |
 //! | relay | [`Answer`] |
 //!
-//! Each is a frame of its own. What the relay carries after that is sealed by the nodes: see `raftbank-channel`.
+//! Each message is one frame. The frames that the relay forwards afterwards are encrypted end to end: see
+//! `raftbank-channel`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -23,25 +24,26 @@ use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::time::timeout;
 
-use crate::control::Seal;
 use crate::faults::Faults;
 use crate::frame::{ADMISSION_BYTES_MAX, Frame, FrameError, Patience, read_frame};
+use crate::seal::Seal;
 
-/// Never changes, because released programs refuse any other. New abilities are new control frames ([`crate::control`]).
+/// Never changes, because released programs refuse any other. New abilities are new control frames
+/// ([`crate::control`]).
 const VERSION: u16 = 1;
 const PROLOGUE: &[u8] = b"raftbank relay";
 const PATTERN: &str = "Noise_XNpsk0_25519_AESGCM_SHA256";
 
-/// What relays and nodes share. Its debug output does not show it.
+/// The secret shared by relays and nodes. Its debug output is redacted.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret([u8; 32]);
 
-/// A text that is no secret. It says nothing of the text.
+/// The error for an invalid secret. It does not quote the input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("a relay secret must be 64 hexadecimal digits; generate one with `raftbank-relayd --new-secret`")]
 pub struct SecretError;
 
-/// What to do where the file with the secret is not there.
+/// The advice for a missing secret file.
 pub const NO_SECRET: &str = "no such file. Copy it from another machine in the cluster or, for the first relay, create it with \
  `(umask 077; raftbank-relayd --new-secret > FILE)`";
 
@@ -51,7 +53,7 @@ impl Secret {
         Self(bytes)
     }
 
-    /// For a file that only its owner can read.
+    /// The contents of a secret file, which only its owner may read.
     pub fn to_text(&self) -> String {
         self.0.iter().map(|byte| format!("{byte:02x}")).collect::<String>() + "\n"
     }
@@ -75,26 +77,26 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// Who a node is, and whom it takes for a member.
+/// A node's identity and its view of the membership.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Hello {
-    /// The bank's identity: the hash of its block 0, unless it was founded anew.
+    /// The cluster id: the hash of block 0, unless the cluster was refounded.
     pub cluster_id: [u8; 32],
     /// The node's number.
     pub number: u16,
     /// Its name.
     pub node: String,
-    /// The random number that its data folder was born with.
+    /// The random id of its data directory.
     pub incarnation: u64,
     /// Name and version, such as `raftbankd/0.1.0`.
     pub software: String,
-    /// The members, as far as it knows.
+    /// Its member list.
     pub roster: Roster,
-    /// The faults that it has heard of.
+    /// The injected faults that it knows of.
     pub faults: Faults,
 }
 
-/// The members as a relay has to know them.
+/// The member list in the form that a relay needs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Roster {
     /// Counts the changes of the list.
@@ -103,32 +105,32 @@ pub struct Roster {
     pub members: Vec<Place>,
 }
 
-/// A member's place at a relay.
+/// A member in a [`Roster`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Place {
-    /// The member's number: frames name it by this.
+    /// The member's number, which addresses its frames.
     pub number: u16,
     /// Its name.
     pub name: String,
     /// Its X25519 public key.
     pub key: [u8; 32],
-    /// It votes.
+    /// Whether it is a voter.
     pub votes: bool,
 }
 
-/// The relay's answer to [`Hello`].
+/// The relay's response to [`Hello`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Answer {
-    /// Come in.
+    /// The node is admitted.
     Welcome {
-        /// Numbers of the members that are connected, the new one not included.
+        /// The numbers of the other connected members.
         connected: Vec<u16>,
     },
-    /// Stay out.
+    /// The node is refused.
     Refuse {
-        /// For programs: `other_cluster`, `not_a_member`, `already_connected`, …
+        /// A stable code: `other_cluster`, `not_a_member`, `already_connected`, …
         code: String,
-        /// For people.
+        /// A message for the operator.
         message: String,
     },
 }
@@ -136,33 +138,33 @@ pub enum Answer {
 /// Why a handshake failed.
 #[derive(Debug, Error)]
 pub enum AdmissionError {
-    /// No whole frame arrived, or none could be written.
+    /// A frame could not be read or written.
     #[error(transparent)]
     Frame(#[from] FrameError),
-    /// The other side does not know the secret, or something has changed on the way.
+    /// The peer has another secret, or a message was modified in transit.
     #[error("the peer has a different secret (relay.secret) or is not a raftbank program")]
     Stranger,
-    /// The other side speaks another version.
+    /// The peer uses another protocol version.
     #[error(
         "the peer uses protocol version {theirs}, but this program uses version {VERSION}; run the same release \
          on both"
     )]
     Version {
-        /// The other side's.
+        /// The peer's version.
         theirs: u16,
     },
-    /// What it says cannot be read.
+    /// A message cannot be decoded.
     #[error("malformed handshake: {0}")]
     Malformed(#[from] raftbank_codec::CodecError),
 }
 
-/// The handshake's state with its connection.
-struct Talk<'a, S> {
+/// A connection during the handshake, with the timeout for each step.
+struct Exchange<'a, S> {
     stream: &'a mut S,
     limit: Duration,
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> Talk<'_, S> {
+impl<S: AsyncRead + AsyncWrite + Unpin> Exchange<'_, S> {
     async fn write(&mut self, message: Vec<u8>) -> Result<(), AdmissionError> {
         let frame = Frame::plain(message).into_bytes();
         let write = async {
@@ -174,18 +176,18 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<'_, S> {
     }
 
     async fn read(&mut self) -> Result<Vec<u8>, AdmissionError> {
-        let patience = Patience { idle: Some(self.limit), frame: self.limit };
-        Ok(read_frame(self.stream, ADMISSION_BYTES_MAX, patience).await?)
+        let timeouts = Patience { idle: Some(self.limit), frame: self.limit };
+        Ok(read_frame(self.stream, ADMISSION_BYTES_MAX, timeouts).await?)
     }
 
-    async fn say(&mut self, handshake: &mut HandshakeState, content: &[u8]) -> Result<(), AdmissionError> {
+    async fn send(&mut self, handshake: &mut HandshakeState, content: &[u8]) -> Result<(), AdmissionError> {
         let mut message = vec![0; content.len() + 128];
         let length = handshake.write_message(content, &mut message).map_err(|_| AdmissionError::Stranger)?;
         message.truncate(length);
         self.write(message).await
     }
 
-    async fn hear(&mut self, handshake: &mut HandshakeState) -> Result<Vec<u8>, AdmissionError> {
+    async fn receive(&mut self, handshake: &mut HandshakeState) -> Result<Vec<u8>, AdmissionError> {
         let message = self.read().await?;
         let mut content = vec![0; message.len()];
         let length = handshake.read_message(&message, &mut content).map_err(|_| AdmissionError::Stranger)?;
@@ -193,8 +195,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<'_, S> {
         Ok(content)
     }
 
-    async fn hear_version(&mut self, handshake: &mut HandshakeState) -> Result<(), AdmissionError> {
-        match <[u8; 2]>::try_from(self.hear(handshake).await?).map(u16::from_be_bytes) {
+    async fn receive_version(&mut self, handshake: &mut HandshakeState) -> Result<(), AdmissionError> {
+        match <[u8; 2]>::try_from(self.receive(handshake).await?).map(u16::from_be_bytes) {
             Ok(VERSION) => Ok(()),
             Ok(theirs) => Err(AdmissionError::Version { theirs }),
             Err(_) => Err(AdmissionError::Stranger),
@@ -208,7 +210,7 @@ fn builder(secret: &Secret) -> Builder<'_> {
     builder.expect("each is set once")
 }
 
-/// The node's side: asks for the place of this key, each step within `limit`.
+/// The node's side: requests admission as the member with this key. `limit` applies to each step.
 ///
 /// # Errors
 /// See [`AdmissionError`].
@@ -218,33 +220,34 @@ pub async fn ask(
     hello: &Hello,
     limit: Duration,
 ) -> Result<(Answer, Seal), AdmissionError> {
-    let mut talk = Talk { stream, limit };
+    let mut exchange = Exchange { stream, limit };
     let handshake = builder(secret).local_private_key(key).and_then(Builder::build_initiator);
     let mut handshake = handshake.expect("the secret and the key are there");
-    talk.say(&mut handshake, &VERSION.to_be_bytes()).await?;
+    exchange.send(&mut handshake, &VERSION.to_be_bytes()).await?;
     // A relay hangs up on a first message that it cannot decrypt.
-    talk.hear_version(&mut handshake).await.map_err(|error| match error {
+    exchange.receive_version(&mut handshake).await.map_err(|error| match error {
         AdmissionError::Frame(FrameError::Closed) => AdmissionError::Stranger,
         error => error,
     })?;
-    talk.say(&mut handshake, &encode(hello)).await?;
+    exchange.send(&mut handshake, &encode(hello)).await?;
     let seal = Seal::new(handshake.into_stateless_transport_mode().map_err(|_| AdmissionError::Stranger)?);
-    let content = seal.open(&talk.read().await?).ok_or(AdmissionError::Stranger)?;
+    let content = seal.open(&exchange.read().await?).ok_or(AdmissionError::Stranger)?;
     Ok((decode(&content, ADMISSION_BYTES_MAX.into())?, seal))
 }
 
-/// A node that waits for its answer.
+/// A node that has completed the handshake and awaits the [`Answer`].
 #[derive(Debug)]
 pub struct Asking {
-    /// Who it says it is.
+    /// Its claimed identity.
     pub hello: Hello,
-    /// The X25519 public key that it has proven to have.
+    /// The X25519 public key whose possession it has proved.
     pub key: [u8; 32],
-    /// For all that both say to each other from now on.
+    /// Protects all later control frames.
     pub seal: Seal,
 }
 
-/// The relay's side: listens to a node, each step within `limit`. Strangers hear nothing.
+/// The relay's side: receives a node's request. `limit` applies to each step. A peer without the secret gets no
+/// response.
 ///
 /// # Errors
 /// See [`AdmissionError`].
@@ -253,31 +256,31 @@ pub async fn listen(
     secret: &Secret,
     limit: Duration,
 ) -> Result<Asking, AdmissionError> {
-    let mut talk = Talk { stream, limit };
+    let mut exchange = Exchange { stream, limit };
     let mut handshake = builder(secret).build_responder().expect("the secret is there");
-    let version = talk.hear_version(&mut handshake).await;
+    let version = exchange.receive_version(&mut handshake).await;
     if matches!(version, Ok(()) | Err(AdmissionError::Version { .. })) {
-        // Whoever knows the secret may know which version to install.
-        talk.say(&mut handshake, &VERSION.to_be_bytes()).await?;
+        // A peer that has the secret may learn which version to install.
+        exchange.send(&mut handshake, &VERSION.to_be_bytes()).await?;
     }
     version?;
-    let hello = decode(&talk.hear(&mut handshake).await?, ADMISSION_BYTES_MAX.into())?;
+    let hello = decode(&exchange.receive(&mut handshake).await?, ADMISSION_BYTES_MAX.into())?;
     let key = handshake.get_remote_static().and_then(|key| key.try_into().ok()).ok_or(AdmissionError::Stranger)?;
     let seal = Seal::new(handshake.into_stateless_transport_mode().map_err(|_| AdmissionError::Stranger)?);
     Ok(Asking { hello, key, seal })
 }
 
-/// Answers a node.
+/// Sends the relay's decision.
 ///
 /// # Errors
-/// The socket's.
+/// The write failed or timed out.
 pub async fn answer(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     seal: &Seal,
     answer: &Answer,
     limit: Duration,
 ) -> Result<(), AdmissionError> {
-    Talk { stream, limit }.write(seal.seal(&encode(answer))).await
+    Exchange { stream, limit }.write(seal.seal(&encode(answer))).await
 }
 
 #[cfg(test)]
@@ -307,7 +310,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn both_sides_understand_each_other() {
+    async fn handshake_exchanges_hello_and_answer() {
         let welcome = Answer::Welcome { connected: vec![1, 300] };
         let (mut node, mut relay) = duplex(64);
         let sent = welcome.clone();
@@ -318,21 +321,21 @@ mod tests {
         });
         let (answer, _) = ask(&mut node, (&secret(3), &[9; 32]), &hello(), LIMIT).await.unwrap();
         assert_eq!(answer, welcome);
-        let (heard, key) = listening.await.unwrap();
-        assert_eq!(heard, hello());
+        let (received, key) = listening.await.unwrap();
+        assert_eq!(received, hello());
         assert_ne!(key, [9; 32], "the public key, not the private one");
     }
 
     #[tokio::test]
-    async fn a_stranger_hears_nothing() {
+    async fn peer_without_the_secret_gets_no_response() {
         for noise in [b"GET / HTTP/1.1\r\n\r\n".to_vec(), Frame::plain(vec![7; 66]).into_bytes(), vec![0; 4]] {
             let (mut node, mut relay) = duplex(1 << 10);
             node.write_all(&noise).await.unwrap();
             listen(&mut relay, &secret(3), LIMIT).await.unwrap_err();
             drop(relay);
-            let mut heard = Vec::new();
-            node.read_to_end(&mut heard).await.unwrap();
-            assert!(heard.is_empty());
+            let mut received = Vec::new();
+            node.read_to_end(&mut received).await.unwrap();
+            assert!(received.is_empty());
         }
         let (mut node, mut relay) = duplex(1 << 10);
         let listening = tokio::spawn(async move { listen(&mut relay, &secret(3), LIMIT).await.unwrap_err() });
@@ -342,7 +345,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn silence_ends_a_handshake() {
+    async fn silent_peer_times_out() {
         let (_node, mut relay) = duplex(64);
         assert!(matches!(listen(&mut relay, &secret(3), LIMIT).await, Err(AdmissionError::Frame(FrameError::Idle(_)))));
         let (mut node, _relay) = duplex(16);
@@ -350,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_is_read_as_it_was_written_and_never_shown() {
+    fn secret_round_trips_and_is_redacted() {
         let secret = secret(0xa5);
         assert_eq!(secret.to_text().parse::<Secret>(), Ok(secret.clone()));
         assert!(!format!("{secret:?}").contains("a5"));

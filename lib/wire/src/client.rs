@@ -1,7 +1,7 @@
-//! A connection to a Unix socket: many calls in flight, each with a deadline.
+//! The client end of a Unix socket: many calls in flight, each with a deadline.
 //!
-//! Every failure says whether the request can have had an effect: [`ClientError::not_sent`] is true only if not one
-//! byte of it was, or ever will be, handed to the socket.
+//! Every failure tells whether the request can have had an effect: [`ClientError::not_sent`] is true only if no byte of
+//! it was, or ever will be, written to the socket.
 
 use std::collections::HashMap;
 use std::io;
@@ -24,43 +24,43 @@ use crate::quiet;
 use raftbank_api::software::{LEVEL_MAX, Software, announced_cluster};
 use raftbank_api::{ApiError, FailKind, NodeRequest, Question, Reply};
 
-/// Name and version that servers are told.
+/// The name and version announced to servers.
 const SOFTWARE: &str = concat!("raftbank-wire/", env!("CARGO_PKG_VERSION"));
-/// Most frames and bytes that wait to be written.
+/// The limits of the write queue.
 const QUEUE_FRAMES_MAX: usize = 1_024;
 const QUEUE_BYTES_MAX: usize = 4 << 20;
-/// Items of a stream that wait to be taken; then the connection is not read until some are.
+/// The items buffered per stream. When they are full, the connection is not read.
 const STREAM_ITEMS_MAX: usize = 64;
-/// Limit for a frame that has begun to arrive, and for the server to take a byte.
+/// The timeout for completing a partial frame, and for a write without progress.
 const STALL: Duration = Duration::from_secs(10);
-/// Bytes that are read from the socket at a time.
+/// The size of the read buffer.
 const READ_BYTES: usize = 64 << 10;
-/// Pause between attempts while a server has no room for more connections in its backlog.
+/// The retry interval while the server's listen backlog is full.
 const BACKLOG_PAUSE: Duration = Duration::from_millis(10);
 
-/// Why a call has no answer.
+/// The reason why a call has no response.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ClientError {
-    /// No server takes connections at this path.
+    /// No server accepts connections at this path.
     #[error("{}: {what}", path.display())]
     Unreachable {
         /// The socket.
         path: PathBuf,
-        /// Why not, and what to do.
+        /// The cause, with advice.
         what: String,
     },
-    /// The server does not take this client, and says why.
+    /// The server refused this client.
     #[error("refused by the server: {message}")]
     Refused {
-        /// For programs.
+        /// A stable code.
         code: String,
-        /// For people.
+        /// A message for the user.
         message: String,
     },
     /// The request was not sent.
     #[error("the request was not sent: {0}")]
     NotSent(String),
-    /// The request was handed to the socket, and no answer came: nobody knows whether it was executed.
+    /// The request was written but got no response, so its outcome is unknown.
     #[error("no response: {0}")]
     Lost(String),
 }
@@ -72,8 +72,8 @@ impl ClientError {
     }
 }
 
-/// A connection to a Unix socket of a node or of the relay. Clones share it; it is closed with the last of them, and with
-/// it end its streams: keep one clone as long as a receiver of [`Connection::stream`].
+/// A connection to the Unix socket of a node or relay. Clones share it. Dropping the last one closes it and ends its
+/// streams, so keep a clone for as long as a receiver of [`Connection::stream`].
 #[derive(Clone, Debug)]
 pub struct Connection<Q: Question> {
     inner: Arc<Inner<Q>>,
@@ -85,14 +85,14 @@ pub type NodeConnection = Connection<NodeRequest>;
 #[derive(Debug)]
 struct Inner<Q: Question> {
     shared: Arc<Shared<Q::Reply>>,
-    /// As many calls as the server takes at a time.
+    /// One permit per call that the server accepts concurrently.
     permits: Semaphore,
     server: Software,
     cluster: Option<[u8; 32]>,
     patience: Duration,
 }
 
-/// What calls and the connection's task share.
+/// The state shared by the calls and the connection's task.
 #[derive(Debug)]
 struct Shared<R> {
     queue: Arc<Queue>,
@@ -102,9 +102,9 @@ struct Shared<R> {
 #[derive(Debug)]
 struct Waiting<R> {
     next_id: u64,
-    answers: HashMap<u64, Waiter<R>>,
-    /// Why the connection is over.
-    over: Option<String>,
+    waiters: HashMap<u64, Waiter<R>>,
+    /// Set once the connection has ended.
+    closed_reason: Option<String>,
 }
 
 #[derive(Debug)]
@@ -117,7 +117,7 @@ impl<Q: Question> Connection<Q> {
     /// Connects, within `limit`.
     ///
     /// # Errors
-    /// Nobody listens, the server does not answer in time, or it refuses.
+    /// No server listens, or it does not respond in time, or it refuses.
     pub async fn connect(path: impl AsRef<Path>, limit: Duration) -> Result<Self, ClientError> {
         let path = path.as_ref();
         let deadline = Instant::now() + limit;
@@ -136,9 +136,9 @@ impl<Q: Question> Connection<Q> {
         };
         let shared = Arc::new(Shared {
             queue: Queue::new(QUEUE_FRAMES_MAX, QUEUE_BYTES_MAX),
-            waiting: Mutex::new(Waiting { next_id: CONNECTION_ID + 1, answers: HashMap::new(), over: None }),
+            waiting: Mutex::new(Waiting { next_id: CONNECTION_ID + 1, waiters: HashMap::new(), closed_reason: None }),
         });
-        tokio::spawn(converse(stream, Arc::clone(&shared)));
+        tokio::spawn(run_connection(stream, Arc::clone(&shared)));
         let permits = Semaphore::new(in_flight_max.clamp(1, 1 << 16) as usize);
         let patience = Duration::from_millis(patience_ms.into());
         Ok(Self { inner: Arc::new(Inner { shared, permits, server, cluster, patience }) })
@@ -152,40 +152,41 @@ impl<Q: Question> Connection<Q> {
     /// The identity of the server's cluster; `None` for a relay. A node of level 1 does not announce it and is asked.
     ///
     /// # Errors
-    /// That node does not answer within `limit`.
+    /// That node does not respond within `limit`.
     pub async fn cluster(&self, limit: Duration) -> Result<Option<[u8; 32]>, ClientError> {
         let Some(question) = Q::about_cluster().filter(|_| self.inner.server.level == 1) else {
             return Ok(self.inner.cluster);
         };
-        let unknown = |why: String| ClientError::NotSent(format!("the node did not report its cluster id: {why}"));
+        let unknown =
+            |reason: String| ClientError::NotSent(format!("the node did not report its cluster id: {reason}"));
         let reply = self.call(&question, limit).await.map_err(|error| unknown(error.to_string()))?;
         Ok(reply.into_result().map_err(|error| unknown(error.message))?.cluster())
     }
 
-    /// The answer to a request that the server cannot know, which is therefore not sent.
+    /// The local response to a request above the server's feature level, which is not sent.
     fn unsupported(&self, request: &Q) -> Option<Q::Reply> {
         (request.level() > self.inner.server.level).then(|| ApiError::unsupported(self.server()).into())
     }
 
-    /// How long an answer may take, as the server says.
+    /// The response timeout that the server recommends.
     pub fn patience(&self) -> Duration {
         self.inner.patience
     }
 
-    /// The other one is a clone of this connection.
+    /// Whether `other` is a clone of this connection.
     pub fn is_same(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.inner, &other.inner)
     }
 
-    /// The connection is over; every further call fails.
+    /// Whether the connection has ended, so that every call fails.
     pub fn is_closed(&self) -> bool {
-        self.inner.shared.waiting().over.is_some()
+        self.inner.shared.waiting().closed_reason.is_some()
     }
 
-    /// Asks, and waits for the one answer for at most `limit`. Giving up earlier (dropping the future) is safe.
+    /// Sends a request and waits up to `limit` for its response. Cancel safe.
     ///
     /// # Errors
-    /// The connection is over, or `limit` has passed; see [`ClientError::not_sent`].
+    /// The connection ended or the call timed out; see [`ClientError::not_sent`].
     pub async fn call(&self, request: &Q, limit: Duration) -> Result<Q::Reply, ClientError> {
         if let Some(reply) = self.unsupported(request) {
             return Ok(reply);
@@ -212,9 +213,9 @@ impl<Q: Question> Connection<Q> {
         answer
     }
 
-    /// Asks for a stream. It ends after its last item; if it cannot be had, or the connection breaks, the last item is
-    /// a `Failed` with the code `connection_lost`. While items are not taken, the whole connection waits: a slow taker
-    /// has a connection of its own. Dropping the receiver ends the stream.
+    /// Opens a stream. If it cannot be opened or the connection breaks, the last item is a `Failed` with the code
+    /// `connection_lost`. A slow consumer blocks the whole connection, so it should have its own. Dropping the receiver
+    /// cancels the stream.
     pub async fn stream(&self, request: &Q) -> mpsc::Receiver<Q::Reply> {
         let (sender, receiver) = mpsc::channel(STREAM_ITEMS_MAX);
         if let Some(reply) = self.unsupported(request) {
@@ -223,7 +224,7 @@ impl<Q: Question> Connection<Q> {
         }
         let failed = sender.clone();
         match self.send(KIND_STREAM, request, Instant::now() + STALL, |_| Waiter::Stream(sender)).await {
-            Ok(sent) => sent.leave(),
+            Ok(sent) => sent.detach(),
             Err(error) => {
                 let _ = failed.try_send(lost(&error.to_string()));
             }
@@ -247,7 +248,7 @@ impl<Q: Question> Connection<Q> {
         }
         let ticket = Ticket::default();
         let id = shared.register(waiter(ticket.clone())).map_err(ClientError::NotSent)?;
-        let sent = Sent { shared, id, ticket, left: false };
+        let sent = Sent { shared, id, ticket, is_detached: false };
         let frame = Frame::numbered(id, kind, body).with_ticket(sent.ticket.clone());
         let frame = match shared.queue.offer(frame) {
             Ok(()) => return Ok(sent),
@@ -255,7 +256,7 @@ impl<Q: Question> Connection<Q> {
         };
         match timeout_at(deadline, shared.queue.push_wait(frame)).await {
             Ok(Ok(())) => Ok(sent),
-            Ok(Err(_)) => Err(ClientError::NotSent(shared.over())),
+            Ok(Err(_)) => Err(ClientError::NotSent(shared.closed_reason())),
             Err(_) => Err(ClientError::NotSent("the server no longer accepts requests".to_owned())),
         }
     }
@@ -263,31 +264,31 @@ impl<Q: Question> Connection<Q> {
 
 impl<Q: Question> Drop for Inner<Q> {
     fn drop(&mut self) {
-        // What was queued is still written; then the connection's task ends.
+        // Queued frames are still written before the connection's task ends.
         self.shared.queue.close();
     }
 }
 
-/// A request that was queued. When dropped, its answer is no longer wanted, unless it was left to itself.
+/// A queued request. Dropping it withdraws the request and discards its response, unless it is detached.
 struct Sent<'a, R> {
     shared: &'a Shared<R>,
     id: u64,
     ticket: Ticket,
-    left: bool,
+    is_detached: bool,
 }
 
 impl<R> Sent<'_, R> {
-    /// The answers are wanted without this guard.
-    fn leave(mut self) {
-        self.left = true;
+    /// Keeps receiving responses after this guard is gone.
+    fn detach(mut self) {
+        self.is_detached = true;
     }
 }
 
 impl<R> Drop for Sent<'_, R> {
     fn drop(&mut self) {
-        if !self.left {
+        if !self.is_detached {
             self.ticket.withdraw();
-            self.shared.waiting().answers.remove(&self.id);
+            self.shared.waiting().waiters.remove(&self.id);
         }
     }
 }
@@ -299,47 +300,47 @@ impl<R> Shared<R> {
 
     fn register(&self, waiter: Waiter<R>) -> Result<u64, String> {
         let mut waiting = self.waiting();
-        if let Some(over) = &waiting.over {
-            return Err(over.clone());
+        if let Some(closed_reason) = &waiting.closed_reason {
+            return Err(closed_reason.clone());
         }
         let id = waiting.next_id;
         waiting.next_id += 1;
-        waiting.answers.insert(id, waiter);
+        waiting.waiters.insert(id, waiter);
         Ok(id)
     }
 
-    fn over(&self) -> String {
-        self.waiting().over.clone().unwrap_or_else(|| "the connection was closed".to_owned())
+    fn closed_reason(&self) -> String {
+        self.waiting().closed_reason.clone().unwrap_or_else(|| "the connection was closed".to_owned())
     }
 
-    /// The connection is over: everyone who waits is told what is known.
-    fn end(&self, why: &str)
+    /// Ends the connection, and fails each waiter as not sent or lost.
+    fn end(&self, reason: &str)
     where
         R: From<ApiError>,
     {
-        let answers = {
+        let waiters = {
             let mut waiting = self.waiting();
-            waiting.over.get_or_insert_with(|| why.to_owned());
-            std::mem::take(&mut waiting.answers)
+            waiting.closed_reason.get_or_insert_with(|| reason.to_owned());
+            std::mem::take(&mut waiting.waiters)
         };
         self.queue.discard();
-        for waiter in answers.into_values() {
+        for waiter in waiters.into_values() {
             match waiter {
                 Waiter::Call(sender, ticket) => {
                     let error = if ticket.withdraw() { ClientError::NotSent } else { ClientError::Lost };
-                    let _ = sender.send(Err(error(why.to_owned())));
+                    let _ = sender.send(Err(error(reason.to_owned())));
                 }
                 Waiter::Stream(sender) => {
-                    // A taker that is behind sees the stream end without its last item.
-                    let _ = sender.try_send(lost(why));
+                    // A consumer with a full buffer sees the stream end without this item.
+                    let _ = sender.try_send(lost(reason));
                 }
             }
         }
     }
 }
 
-fn lost<R: From<ApiError>>(why: &str) -> R {
-    ApiError::new(FailKind::NotExecuted, "connection_lost", why).into()
+fn lost<R: From<ApiError>>(reason: &str) -> R {
+    ApiError::new(FailKind::NotExecuted, "connection_lost", reason).into()
 }
 
 /// Connects; waits while the server's backlog is full.
@@ -367,27 +368,27 @@ fn explain(error: &io::Error) -> String {
 }
 
 /// The connection's task.
-async fn converse<R: Reply>(stream: UnixStream, shared: Arc<Shared<R>>) {
+async fn run_connection<R: Reply>(stream: UnixStream, shared: Arc<Shared<R>>) {
     let (reader, mut writer) = match quiet::split(stream) {
         Ok(halves) => halves,
         Err(error) => return shared.end(&error.to_string()),
     };
     let mut reader = BufReader::with_capacity(READ_BYTES, reader);
-    let why = tokio::select! {
-        why = read(&mut reader, &shared) => why,
+    let reason = tokio::select! {
+        reason = read(&mut reader, &shared) => reason,
         written = shared.queue.write_to(&mut writer, STALL) => match written {
             Ok(()) => "the connection was closed".to_owned(),
-            // The server may have said why before it closed the connection.
+            // The server may have sent a reason before closing the connection.
             Err(error) => match tokio::time::timeout(Duration::from_millis(100), read(&mut reader, &shared)).await {
-                Ok(why) => why,
+                Ok(reason) => reason,
                 Err(_) => error.to_string(),
             },
         },
     };
-    shared.end(&why);
+    shared.end(&reason);
 }
 
-/// Reads answers until the connection ends, and tells why it did.
+/// Delivers responses until the connection ends, and returns the reason.
 async fn read<R: Reply>(reader: &mut BufReader<impl AsyncRead + Unpin>, shared: &Shared<R>) -> String {
     loop {
         let bytes = match next_frame(reader, REPLY_BYTES_MAX, Patience { idle: None, frame: STALL }).await {
@@ -412,9 +413,9 @@ async fn deliver<R: Reply>(shared: &Shared<R>, id: u64, last: bool, reply: R) {
     let stream = {
         let mut waiting = shared.waiting();
         if last {
-            match waiting.answers.remove(&id) {
+            match waiting.waiters.remove(&id) {
                 Some(Waiter::Call(sender, _)) => {
-                    // Whoever asked may have given up.
+                    // The caller may have given up.
                     let _ = sender.send(Ok(reply));
                     return;
                 }
@@ -422,14 +423,14 @@ async fn deliver<R: Reply>(shared: &Shared<R>, id: u64, last: bool, reply: R) {
                 None => return,
             }
         } else {
-            match waiting.answers.get(&id) {
+            match waiting.waiters.get(&id) {
                 Some(Waiter::Stream(sender)) => sender.clone(),
                 Some(Waiter::Call(..)) | None => return,
             }
         }
     };
     if stream.send(reply).await.is_err() && !last {
-        shared.waiting().answers.remove(&id);
+        shared.waiting().waiters.remove(&id);
         let _ = shared.queue.push_over(Frame::numbered(id, KIND_CANCEL, Vec::new()));
     }
 }

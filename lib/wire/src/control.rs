@@ -1,92 +1,43 @@
-//! What the relay itself says to a node and the other way round, beside what it carries: frames with the tag [`TAG`].
+//! Control frames: the messages between a node and the relay itself, with the tag [`TAG`].
 //!
-//! They are sealed with the keys of the handshake. Whoever stands between the two can delay and lose them, and can't make them
-//! up: a false list of members would lock the real ones out.
-
-use std::fmt;
-use std::sync::atomic::{AtomicU64, Ordering};
+//! They are sealed with the handshake's keys. An attacker on the path can delay or drop them but not forge them, which
+//! matters because a false member list would lock the real members out.
 
 use raftbank_codec::{decode, encode};
-use snow::StatelessTransportState;
 
 use crate::admission::Roster;
 use crate::faults::{Elsewhere, Faults};
 use crate::frame::{ADMISSION_BYTES_MAX, Frame};
+pub use crate::seal::Seal;
 
 /// The tag of control frames; no member has this number.
 pub const TAG: u16 = 0;
 
-/// Bytes of a frame's number.
-const NUMBER_BYTES: usize = 8;
-/// So many more bytes has what is sealed.
-const TAG_BYTES: usize = 16;
-
-/// Seals and opens what node and relay say to each other.
-pub struct Seal {
-    keys: StatelessTransportState,
-    /// Number of the next that is sealed here.
-    next: AtomicU64,
-    /// Least number that is opened here: none is taken twice.
-    least: AtomicU64,
-}
-
-impl Seal {
-    /// With the keys of a handshake.
-    pub(crate) fn new(keys: StatelessTransportState) -> Self {
-        Self { keys, next: AtomicU64::new(0), least: AtomicU64::new(0) }
-    }
-
-    /// The content's number, and the content sealed.
-    pub fn seal(&self, content: &[u8]) -> Vec<u8> {
-        let number = self.next.fetch_add(1, Ordering::Relaxed);
-        let mut message = vec![0; NUMBER_BYTES + content.len() + TAG_BYTES];
-        message[..NUMBER_BYTES].copy_from_slice(&number.to_be_bytes());
-        let sealed = self.keys.write_message(number, content, &mut message[NUMBER_BYTES..]);
-        sealed.expect("control frames are short, and there is room");
-        message
-    }
-
-    /// The content, if the other side has sealed it, and nothing later was opened before.
-    pub fn open(&self, message: &[u8]) -> Option<Vec<u8>> {
-        let (number, sealed) = message.split_first_chunk::<NUMBER_BYTES>()?;
-        let number = u64::from_be_bytes(*number);
-        let mut content = vec![0; sealed.len().checked_sub(TAG_BYTES)?];
-        self.keys.read_message(number, sealed, &mut content).ok()?;
-        (number >= self.least.fetch_max(number.checked_add(1)?, Ordering::Relaxed)).then_some(content)
-    }
-}
-
-impl fmt::Debug for Seal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Seal(…)")
-    }
-}
-
 /// A control frame.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Control {
-    /// "Are you there?" Sent by the relay once a second; either side may ask.
+    /// A liveness probe. The relay sends one per second, and either side may.
     Ping,
-    /// The answer to `Ping`.
+    /// The response to `Ping`.
     Pong,
     /// The member with this number has connected.
     LinkUp(u16),
-    /// The member with this number has gone. A fault that was set on purpose is not told.
+    /// The member with this number has disconnected. Injected faults are not reported.
     LinkDown(u16),
-    /// Either way: these are the members now, as far as the sender knows.
+    /// Both directions: the sender's member list.
     Members(Roster),
-    /// Either way: these faults are ordered.
+    /// Both directions: the injected faults.
     Faults(Faults),
-    /// A node to the relay: how far its other relays are.
+    /// Node to relay: the fault versions of the node's other relays.
     Elsewhere(Vec<Elsewhere>),
-    /// The relay to a node, after the welcome: its announcement ([`raftbank_api::software`]). Nodes of every level skip control
-    /// frames that they do not know. A relay of level 1 closes the connection instead, so a node may send a new kind only
-    /// after this.
+    /// The relay to a node, after the welcome: its announcement ([`raftbank_api::software`]). Nodes of every level skip
+    /// control frames that they do not know. A relay of level 1 closes the connection instead, so a node may send a new
+    /// kind only after this.
     Software(String),
 }
 
 impl Control {
-    /// The frame that says so.
+    /// Encodes the frame, not yet sealed.
     pub fn frame(&self) -> Frame {
         let about = |kind: u8, member: &u16| [&[kind][..], &member.to_be_bytes()].concat();
         Frame::tagged(
@@ -104,7 +55,7 @@ impl Control {
         )
     }
 
-    /// Reads the payload of a frame with the tag [`TAG`]; `None` if it says nothing that is known here.
+    /// Decodes the payload of a frame with the tag [`TAG`]; `None` if it is unknown or malformed.
     pub fn parse(payload: &[u8]) -> Option<Self> {
         Some(match *payload {
             [0] => Self::Ping,

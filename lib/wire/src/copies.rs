@@ -1,12 +1,13 @@
 //! Holds back the redundant copies of small frames while a member is busy, so that they leave in one write.
 //!
-//! A copy matters only if the first relay loses or delays the frame. Sent one by one, copies double the relays' work and
-//! wake every node twice for each commit. A frame after a pause is not held back, so the relays keep racing for heartbeats.
+//! A copy matters only if the first relay loses or delays the frame. Sent one by one, copies double the relays' work
+//! and wake every node twice for each commit. A frame after a pause is not held back, so the relays keep racing for
+//! heartbeats.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-/// The longest that a copy waits, and so what the failure of a relay can add to one commit.
+/// The longest that a copy waits, which bounds the latency that a relay failure adds to a commit.
 const DELAY: Duration = Duration::from_millis(5);
 const COPIES_MAX: usize = 1_024;
 
@@ -27,7 +28,7 @@ pub struct Copies {
 }
 
 impl Copies {
-    /// Notes a frame for a member. True if its copies may wait.
+    /// Records a frame for a member. Returns true if its copies may wait.
     pub fn may_hold(&mut self, to: u16, now: Instant) -> bool {
         self.sent.insert(to, now).is_some_and(|last| now < last + DELAY) && self.held.len() < COPIES_MAX
     }

@@ -1,24 +1,24 @@
-//! What is around a request and a reply in its frame: an id (`u64`, big-endian), a byte, and the encoded rest.
+//! The envelope of a request or response: an id (`u64`, big-endian), one byte, and the encoded body.
 //!
-//! The client chooses ids above 0 and never uses one twice on a connection; the server repeats them. The byte of a
-//! request is its kind, that of a reply says whether more will follow. Replies with the id 0 are about the connection.
+//! The client chooses ids above 0 and never reuses one on a connection; the server echoes them. In a request the byte
+//! is its kind. In a response it tells whether more follow.
 
-/// The id of replies that are about the connection itself, which is closed after it.
+/// The id of a response about the connection itself, which is then closed.
 pub const CONNECTION_ID: u64 = 0;
 /// A request follows.
 pub const KIND_REQUEST: u8 = 0;
-/// The stream with this id is no longer wanted; nothing follows.
+/// Cancels the stream with this id. Has no body.
 pub const KIND_CANCEL: u8 = 1;
-/// A request follows that is answered by several replies. Only these can be cancelled.
+/// A request with several responses. Only these can be cancelled.
 pub const KIND_STREAM: u8 = 2;
 /// More replies with this id will come.
 pub const MORE: u8 = 0;
 /// This is the last reply with this id.
 pub const LAST: u8 = 1;
-/// Bytes before the encoded rest.
+/// The size of the envelope.
 pub const HEAD_BYTES: usize = 9;
 
-/// A frame of a client: id, kind, rest.
+/// Splits a client's frame into id, kind and body.
 pub fn parse_request(bytes: &[u8]) -> Option<(u64, u8, &[u8])> {
     let (head, body) = bytes.split_first_chunk::<HEAD_BYTES>()?;
     let (id, kind) = (u64::from_be_bytes(*head.first_chunk()?), head[8]);
@@ -26,7 +26,7 @@ pub fn parse_request(bytes: &[u8]) -> Option<(u64, u8, &[u8])> {
     (known && id != CONNECTION_ID).then_some((id, kind, body))
 }
 
-/// A frame of a server: id, whether it is the last, rest.
+/// Splits a server's frame into id, last flag and body.
 pub fn parse_reply(bytes: &[u8]) -> Option<(u64, bool, &[u8])> {
     let (head, body) = bytes.split_first_chunk::<HEAD_BYTES>()?;
     let last = match head[8] {

@@ -1,62 +1,62 @@
-//! The faults that an operator has ordered at a relay, as relays and nodes tell each other of them.
+//! The network faults that an operator has injected, as relays and nodes exchange them.
 //!
-//! A fault holds on all ways between two nodes, so the nodes pass it on to their other relays. A relay believes what a majority
-//! of the members tell.
+//! A fault applies to every path between two nodes, so the nodes pass it on to their other relays. A relay accepts the
+//! faults that a quorum of members reports.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// Most cuts at a time, so that all faults fit into a hello.
+/// The maximum number of cuts, so that all faults fit in a hello.
 pub const CUTS_MAX: usize = 256;
 
-/// All faults of the moment.
+/// The current set of faults.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Faults {
-    /// The newer one counts: the time of the order in Unix milliseconds. 0: no operator has ever ordered one.
+    /// The time of the last change in Unix milliseconds, or 0 if there was none. The higher version wins.
     pub version: u64,
-    /// What is ordered.
+    /// The active faults.
     pub set: Vec<Fault>,
 }
 
-/// A fault, and when it ends by itself.
+/// A fault with its optional expiry.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Fault {
-    /// What it does.
+    /// The effect.
     pub kind: FaultKind,
-    /// In milliseconds from now.
+    /// The remaining duration; `None` if it lasts until it is healed.
     pub ends_in_ms: Option<u64>,
 }
 
-/// What a fault does. Members are known by their names.
+/// The effect of a fault. Members are identified by name.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum FaultKind {
     /// Nothing passes between these groups.
     Partition(Vec<Vec<String>>),
-    /// One direction carries nothing.
+    /// Nothing passes in one direction.
     Cut {
         /// The sender.
         from: String,
         /// The receiver.
         to: String,
     },
-    /// Each message is held back for its own random time between these, in milliseconds.
+    /// Each message is delayed by a random time in this range, in milliseconds.
     Delay(u32, u32),
-    /// Each message is lost by this chance, in percent.
+    /// Each message is dropped with this probability, in percent.
     Loss(f64),
 }
 
-/// How far another relay is, as a node sees it.
+/// The state of another relay, as a node sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Elsewhere {
-    /// Its address, as the node has it.
+    /// Its address in the node's configuration.
     pub address: String,
-    /// The version of its faults; `None`: the node is not connected to it.
+    /// The version of its faults; `None` if the node is not connected to it.
     pub version: Option<u64>,
 }
 
 impl Faults {
-    /// The same after so long.
+    /// Returns the faults that remain after `elapsed`.
     #[must_use]
     pub fn after(mut self, elapsed: Duration) -> Self {
         let elapsed_ms = u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX);
@@ -67,7 +67,7 @@ impl Faults {
         self
     }
 
-    /// The same order of an operator. What has ended by itself may be left out in one of the two.
+    /// Whether both stem from the same command. Ignores faults that expire, which either may have dropped.
     pub fn is_same(&self, other: &Self) -> bool {
         let lasting = |faults: &Self| {
             let lasts = |fault: &&Fault| fault.ends_in_ms.is_none();
@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_has_ended_is_gone_and_the_order_stays_the_same() {
+    fn expired_faults_are_dropped_without_changing_the_identity() {
         let loss = |ends_in_ms| Fault { kind: FaultKind::Loss(5.0), ends_in_ms };
         let faults = Faults { version: 3, set: vec![loss(None), loss(Some(100))] };
         let later = faults.clone().after(Duration::from_millis(40));

@@ -1,7 +1,7 @@
-//! Frames: a length (`u32`, big-endian) and so many bytes.
+//! Frames: a length (`u32`, big-endian), followed by that many bytes.
 //!
-//! The length is checked before anything is allocated, memory grows only as bytes arrive, and a frame that has begun
-//! must end within a deadline: neither a lie about the length nor a slow sender costs more than its connection.
+//! The length is checked before anything is allocated, memory grows only as bytes arrive, and a partial frame must
+//! complete within a deadline. A forged length or a slow sender therefore costs only its own connection.
 
 use std::io::{self, IoSlice};
 use std::sync::Arc;
@@ -14,32 +14,31 @@ use tokio::time::timeout;
 
 pub use raftbank_api::{PEER_BYTES_MAX, REPLY_BYTES_MAX, REQUEST_BYTES_MAX};
 
-/// Longest frame of a handshake, in bytes after the length.
+/// The maximum size of a client handshake frame, excluding the length.
 pub const HANDSHAKE_BYTES_MAX: u32 = 4_096;
-/// Longest frame of a node's handshake with a relay, in bytes after the length: it names all members and faults.
+/// The maximum size of a relay handshake frame, excluding the length. It lists all members and faults.
 pub const ADMISSION_BYTES_MAX: u32 = 32 << 10;
 
-/// Memory that a frame gets before its bytes have arrived.
+/// The most memory allocated for a frame before its bytes arrive.
 const FIRST_BYTES_MAX: usize = 64 << 10;
-/// A frame's length.
 const LENGTH_BYTES: usize = 4;
 const TAG_BYTES: usize = 2;
-/// Length, id and flags: the longest head of a frame.
+/// The longest frame header: length, id and kind.
 const HEAD_BYTES_MAX: usize = 13;
 
-/// Why no frame was read. The connection is of no use any more.
+/// The reason why no frame was read. The connection is unusable afterwards.
 #[derive(Debug, Error)]
 pub enum FrameError {
-    /// The other side closed the connection between two frames.
+    /// The peer closed the connection between frames.
     #[error("the connection was closed")]
     Closed,
-    /// The other side closed the connection within a frame.
+    /// The peer closed the connection within a frame.
     #[error("the connection was closed in the middle of a frame")]
     Truncated,
     /// The length is above the limit.
     #[error("frame length of {bytes} bytes exceeds the limit of {max}")]
     TooLong {
-        /// As announced.
+        /// The declared length.
         bytes: u32,
         /// The limit.
         max: u32,
@@ -47,9 +46,9 @@ pub enum FrameError {
     /// The frame is too short for what it must hold.
     #[error("frame length of {bytes} bytes is below the minimum of {min}")]
     TooShort {
-        /// As announced.
+        /// The declared length.
         bytes: u32,
-        /// The least.
+        /// The minimum.
         min: u32,
     },
     /// The rest of a frame did not arrive in time.
@@ -58,23 +57,23 @@ pub enum FrameError {
     /// Nothing arrived in time.
     #[error("no data received for {0:.1?}")]
     Idle(Duration),
-    /// The operating system's word.
+    /// An I/O error.
     #[error(transparent)]
     Io(#[from] io::Error),
 }
 
-/// How long a reader waits.
+/// The timeouts of a reader.
 #[derive(Clone, Copy, Debug)]
 pub struct Patience {
-    /// For a frame to begin; none: for ever.
+    /// For the first byte of a frame; `None` waits indefinitely.
     pub idle: Option<Duration>,
-    /// For a frame that has begun to end.
+    /// For the rest of the frame.
     pub frame: Duration,
 }
 
 /// Reads a frame of up to `max` bytes.
 ///
-/// Not safe to cancel: a read that was given up leaves the connection within a frame.
+/// Not cancel safe: a cancelled read leaves the connection within a frame.
 ///
 /// # Errors
 /// See [`FrameError`].
@@ -90,9 +89,9 @@ where
     .await
 }
 
-/// Reads a frame of up to `max` bytes that begins with a tag; the tag is returned apart, without moving the rest.
+/// Reads a frame of up to `max` bytes that starts with a tag. Returns the tag separately, to avoid moving the body.
 ///
-/// Not safe to cancel, as [`read_frame`].
+/// Not cancel safe.
 ///
 /// # Errors
 /// See [`FrameError`].
@@ -110,7 +109,7 @@ where
     .await
 }
 
-/// As [`read_frame`], and without waiting or setting up a deadline if the whole frame is in the reader's buffer.
+/// [`read_frame`] with a fast path that sets no timer if the whole frame is buffered.
 ///
 /// # Errors
 /// See [`FrameError`].
@@ -126,7 +125,7 @@ where
     read_frame(reader, max, patience).await
 }
 
-/// As [`read_tagged`], and as quick as [`next_frame`].
+/// [`read_tagged`] with the fast path of [`next_frame`].
 ///
 /// # Errors
 /// See [`FrameError`].
@@ -146,7 +145,7 @@ where
     read_tagged(reader, max, patience).await
 }
 
-/// The first frame in these bytes, without its length, if all of it is there and it is not too long.
+/// Returns the body of the first frame, if it is complete and within the limit.
 fn buffered(bytes: &[u8], max: u32) -> Option<&[u8]> {
     let (length, rest) = bytes.split_first_chunk::<LENGTH_BYTES>()?;
     let length = u32::from_be_bytes(*length);
@@ -204,7 +203,7 @@ async fn body<R: AsyncRead + Unpin>(reader: &mut R, bytes: u32) -> Result<Vec<u8
     Ok(body)
 }
 
-/// A frame that is ready to be written: its body is moved here.
+/// A frame that is ready to be written. It owns its body, which is never copied to add the header.
 #[derive(Debug)]
 pub struct Frame {
     head: [u8; HEAD_BYTES_MAX],
@@ -214,7 +213,7 @@ pub struct Frame {
 }
 
 impl Frame {
-    /// A frame of just these bytes.
+    /// Creates a frame without a tag.
     ///
     /// # Panics
     /// If there are 4 GiB or more; callers check their own, much smaller limits.
@@ -230,7 +229,7 @@ impl Frame {
         Self::with_head(&tag.to_be_bytes(), body)
     }
 
-    /// A frame of a client or for a client: an id (`u64`, big-endian), a kind, and the rest.
+    /// Creates a frame with a client envelope: id, kind and body.
     pub(crate) fn numbered(id: u64, kind: u8, body: Vec<u8>) -> Self {
         let mut head = [0; 9];
         head[..8].copy_from_slice(&id.to_be_bytes());
@@ -252,53 +251,53 @@ impl Frame {
         Self { head, head_bytes: 4 + u8::try_from(extra.len()).unwrap_or(0), body, ticket: None }
     }
 
-    /// The tag of a tagged frame; 0 of a plain one.
+    /// The tag; 0 for a plain frame.
     pub fn tag(&self) -> u16 {
         u16::from_be_bytes([self.head[4], self.head[5]])
     }
 
-    /// What is behind the tag, or the id and kind.
+    /// The bytes after the header.
     pub(crate) fn body(&self) -> &[u8] {
         &self.body
     }
 
-    /// All bytes on the wire, the length included.
+    /// The size on the wire, including the length.
     pub fn wire_bytes(&self) -> usize {
         usize::from(self.head_bytes) + self.body.len()
     }
 
-    /// All bytes on the wire, in one piece.
+    /// The bytes on the wire, concatenated.
     pub fn into_bytes(self) -> Vec<u8> {
         [&self.head[..usize::from(self.head_bytes)], &self.body].concat()
     }
 
-    /// The parts to be written one after the other.
+    /// Header and body, for a vectored write.
     pub(crate) fn slices(&self) -> [IoSlice<'_>; 2] {
         [IoSlice::new(&self.head[..usize::from(self.head_bytes)]), IoSlice::new(&self.body)]
     }
 
-    /// Marks the frame as handed to the socket. False: it was withdrawn and must not be written.
-    pub(crate) fn depart(&self) -> bool {
-        self.ticket.as_ref().is_none_or(Ticket::depart)
+    /// Marks the frame as written. Returns false if it was withdrawn and must be skipped.
+    pub(crate) fn mark_written(&self) -> bool {
+        self.ticket.as_ref().is_none_or(Ticket::mark_written)
     }
 }
 
-/// Tells whether a frame was handed to the socket, and lets it be withdrawn before that.
+/// Tracks whether a frame was written, and lets it be withdrawn before that.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Ticket(Arc<AtomicU8>);
 
 const WAITING: u8 = 0;
-const DEPARTED: u8 = 1;
+const WRITTEN: u8 = 1;
 const WITHDRAWN: u8 = 2;
 
 impl Ticket {
-    fn depart(&self) -> bool {
-        self.0.compare_exchange(WAITING, DEPARTED, Ordering::AcqRel, Ordering::Acquire).is_ok()
+    fn mark_written(&self) -> bool {
+        self.0.compare_exchange(WAITING, WRITTEN, Ordering::AcqRel, Ordering::Acquire).is_ok()
     }
 
-    /// True: not one byte of the frame was written, and none ever will be.
+    /// Returns true if no byte of the frame was written, and guarantees that none will be.
     pub fn withdraw(&self) -> bool {
-        self.0.compare_exchange(WAITING, WITHDRAWN, Ordering::AcqRel, Ordering::Acquire) != Err(DEPARTED)
+        self.0.compare_exchange(WAITING, WITHDRAWN, Ordering::AcqRel, Ordering::Acquire) != Err(WRITTEN)
     }
 }
 
@@ -320,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn one_piece_or_two_are_the_same_bytes() {
+    fn slices_and_bytes_agree() {
         let frame = Frame::tagged(9, b"ab".to_vec());
         assert_eq!(bytes(&frame), frame.into_bytes());
     }
@@ -338,7 +337,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn frames_are_read_as_they_were_written() {
+    async fn frames_round_trip() {
         let (mut near, mut far) = tokio::io::duplex(1 << 10);
         let large: Vec<u8> = (0..1_000_000_u32).map(|n| n as u8).collect();
         let sent = large.clone();
@@ -368,7 +367,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_frame_cut_anywhere_is_an_error() {
+    async fn truncated_frame_is_an_error() {
         let whole = bytes(&Frame::tagged(1, b"abc".to_vec()));
         for cut in 1..whole.len() {
             let mut part = &whole[..cut];
@@ -377,7 +376,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn silence_and_slowness_end() {
+    async fn idle_and_slow_senders_time_out() {
         let patience = Patience { idle: Some(Duration::from_secs(3)), frame: Duration::from_secs(2) };
         let (mut near, mut far) = tokio::io::duplex(64);
         assert!(matches!(read_frame(&mut near, 100, patience).await, Err(FrameError::Idle(_))));
@@ -391,13 +390,13 @@ mod tests {
         assert!(matches!(read_frame(&mut near, 100, patience).await, Err(FrameError::Slow(_))));
     }
 
-    /// Gives its bytes, then nothing; remembers the largest buffer that it was offered.
-    struct Stingy {
+    /// Yields its bytes, then EOF. Records the largest buffer that it was offered.
+    struct ShortReader {
         bytes: Vec<u8>,
         offered_max: usize,
     }
 
-    impl AsyncRead for Stingy {
+    impl AsyncRead for ShortReader {
         fn poll_read(
             mut self: Pin<&mut Self>,
             _: &mut Context<'_>,
@@ -412,25 +411,25 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn memory_follows_what_has_arrived() {
+    async fn memory_grows_only_with_received_bytes() {
         for (arrived, memory_max) in [(100, FIRST_BYTES_MAX), (1 << 20, 1 << 20)] {
             let mut bytes = (8_u32 << 20).to_be_bytes().to_vec();
             bytes.resize(4 + arrived, 1);
-            let mut reader = Stingy { bytes, offered_max: 0 };
+            let mut reader = ShortReader { bytes, offered_max: 0 };
             assert!(matches!(read_frame(&mut reader, 8 << 20, PATIENT).await, Err(FrameError::Truncated)));
             assert!(reader.offered_max <= memory_max, "{} for {arrived}", reader.offered_max);
         }
     }
 
     #[test]
-    fn a_frame_departs_or_is_withdrawn_never_both() {
+    fn frame_is_written_or_withdrawn_but_never_both() {
         let ticket = Ticket::default();
         let frame = Frame::plain(Vec::new()).with_ticket(ticket.clone());
-        assert!(frame.depart());
+        assert!(frame.mark_written());
         assert!(!ticket.withdraw());
         let ticket = Ticket::default();
         let frame = Frame::plain(Vec::new()).with_ticket(ticket.clone());
         assert!(ticket.withdraw() && ticket.withdraw());
-        assert!(!frame.depart());
+        assert!(!frame.mark_written());
     }
 }

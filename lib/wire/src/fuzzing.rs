@@ -1,6 +1,6 @@
-//! For tests and fuzz targets only: each decoder of this crate that has no public path, followed by its encoder.
+//! Round trips through this crate's private decoders, for tests and fuzz targets.
 //!
-//! `respell_…` decodes bytes and encodes what it got; `None` where the bytes are refused.
+//! Each `respell_…` decodes bytes and encodes the result again, or returns `None` if they are rejected.
 
 use raftbank_codec::encode;
 use serde::Serialize;
@@ -20,49 +20,49 @@ fn respell_handshake<T: Greeting>(bytes: &[u8]) -> Option<Vec<u8>> {
     parse::<T>(bytes).ok().map(|value| spell(&value))
 }
 
-/// What a client asks.
+/// Round-trips a request.
 pub fn respell_request<Q: Question>(bytes: &[u8]) -> Option<Vec<u8>> {
     respell::<Q>(bytes, REQUEST_BYTES_MAX)
 }
 
-/// What is answered.
+/// Round-trips a response.
 pub fn respell_reply<Q: Question>(bytes: &[u8]) -> Option<Vec<u8>> {
     respell::<Q::Reply>(bytes, REPLY_BYTES_MAX)
 }
 
-/// The request that these bytes are.
+/// Decodes a request.
 pub fn decode_request<Q: Question>(bytes: &[u8]) -> Option<Q> {
     raftbank_codec::decode(bytes, REQUEST_BYTES_MAX.into()).ok()
 }
 
-/// What is around a request in its frame.
+/// Round-trips a request envelope.
 pub fn respell_request_head(bytes: &[u8]) -> Option<Vec<u8>> {
     let (id, kind, body) = parse_request(bytes)?;
     Some(Frame::numbered(id, kind, body.to_vec()).into_bytes()[4..].to_vec())
 }
 
-/// What is around a reply in its frame.
+/// Round-trips a response envelope.
 pub fn respell_reply_head(bytes: &[u8]) -> Option<Vec<u8>> {
     let (id, last, body) = parse_reply(bytes)?;
     Some(Frame::numbered(id, if last { LAST } else { MORE }, body.to_vec()).into_bytes()[4..].to_vec())
 }
 
-/// The payload of a control frame.
+/// Round-trips the payload of a control frame.
 pub fn respell_control(bytes: &[u8]) -> Option<Vec<u8>> {
     Some(Control::parse(bytes)?.frame().into_bytes()[6..].to_vec())
 }
 
-/// A client's first frame.
+/// Round-trips a client's first frame.
 pub fn respell_client_hello(bytes: &[u8]) -> Option<Vec<u8>> {
     respell_handshake::<ClientHello>(bytes)
 }
 
-/// The server's answer.
+/// Round-trips the server's first frame.
 pub fn respell_server_hello(bytes: &[u8]) -> Option<Vec<u8>> {
     respell_handshake::<ServerHello>(bytes)
 }
 
-/// A client's first frame and its two answers.
+/// Samples of a client's first frame and its two possible responses.
 pub fn handshakes() -> [Vec<u8>; 3] {
     let (code, message, software) = ("c".to_owned(), "m".to_owned(), "s".to_owned());
     let api = |answer| spell(&answer);

@@ -1,8 +1,7 @@
-//! The handshake of a client with a Unix socket.
+//! The handshake on a Unix socket.
 //!
-//! Both sides begin with a frame of an 8-byte magic, the protocol's version (`u16`, big-endian), a body and a CRC-32 over
-//! all of it. Magic and version are read before the body, so that programs of different versions refuse each other in
-//! words.
+//! Each side starts with a frame that holds an 8-byte magic, the protocol version (`u16`, big-endian), a body and a
+//! CRC-32 of all that. Magic and version precede the body, so that mismatched versions get a clear error.
 
 use std::io;
 use std::time::Duration;
@@ -17,15 +16,15 @@ use tokio::time::timeout;
 use crate::frame::{ADMISSION_BYTES_MAX, Frame, FrameError, HANDSHAKE_BYTES_MAX, Patience, read_frame};
 use raftbank_api::Daemon;
 
-/// Version of the handshake, and of the relay's file `members`. It never changes, because released programs refuse any
-/// other: what a program supports is told by [`raftbank_api::software`].
+/// The version of the handshake, and of the relay's `members` file. It never changes, because released programs refuse
+/// any other. Capabilities are announced through [`raftbank_api::software`].
 const VERSION: u16 = 1;
 /// Magic and version.
 const PREFIX_BYTES: usize = 10;
 /// Bytes of the checksum, at the end.
 const CHECKSUM_BYTES: usize = 4;
 
-/// What one side of a handshake says.
+/// A handshake message.
 pub trait Greeting: Serialize + DeserializeOwned {
     /// Tells the protocols apart.
     const MAGIC: [u8; 8];
@@ -46,56 +45,56 @@ greetings!(b"rbnk-api": ClientHello, ServerHello);
 pub(crate) struct ClientHello {
     /// Name and version.
     pub software: String,
-    /// Whom it wants to ask.
+    /// The daemon that it expects.
     pub daemon: Daemon,
 }
 
 impl ClientHello {
-    /// Whether it is for this daemon.
+    /// Checks that the client expects this daemon.
     pub fn for_daemon(self, daemon: Daemon) -> Result<Self, HelloError> {
         if self.daemon == daemon { Ok(self) } else { Err(HelloError::WrongSocket(daemon)) }
     }
 }
 
-/// The answer to [`ClientHello`].
+/// The response to [`ClientHello`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum ServerHello {
-    /// Come in.
+    /// The client is accepted.
     Welcome {
         software: String,
         in_flight_max: u32,
-        /// How long an answer may take at this daemon's pace. A client that waits for less may miss it.
+        /// The longest that a response may take with this daemon's timeouts. A client that waits less may miss it.
         patience_ms: u32,
     },
-    /// Stay out.
+    /// The client is refused.
     Refuse { code: String, message: String },
 }
 
 /// Why a handshake failed.
 #[derive(Debug, Error)]
 pub enum HelloError {
-    /// No whole frame arrived.
+    /// No complete frame arrived.
     #[error(transparent)]
     Frame(#[from] FrameError),
-    /// The other side speaks something else.
+    /// The peer speaks another protocol.
     #[error("the peer does not speak the raftbank protocol")]
     Foreign,
-    /// Its bytes have changed on the way.
+    /// The checksum does not match.
     #[error(
         "the handshake was corrupted in transit, or the peer runs release 9810521 and needs that release's programs"
     )]
     Damaged,
-    /// The other side speaks another version.
+    /// The peer uses another protocol version.
     #[error(
         "the peer uses protocol version {theirs}, but this program uses version {ours}; run the same release on both"
     )]
     Version {
-        /// The other side's.
+        /// The peer's version.
         theirs: u16,
-        /// This side's.
+        /// This program's version.
         ours: u16,
     },
-    /// A client wants another daemon.
+    /// The client expects another daemon.
     #[error("{}", match .0 {
         Daemon::Node => "this is a node socket; use the relay's socket instead",
         Daemon::Relay => "this is a relay socket; use a node's socket instead",
@@ -104,13 +103,13 @@ pub enum HelloError {
     /// The body is malformed.
     #[error("malformed handshake: {0}")]
     Malformed(#[from] raftbank_codec::CodecError),
-    /// The answer could not be written.
+    /// The response could not be written.
     #[error(transparent)]
     Io(#[from] io::Error),
 }
 
 impl HelloError {
-    /// For programs.
+    /// The stable error code.
     pub fn code(&self) -> &'static str {
         match self {
             Self::Frame(FrameError::Slow(_) | FrameError::Idle(_)) => "handshake_timeout",
@@ -122,19 +121,19 @@ impl HelloError {
     }
 }
 
-/// Reads what the other side says within `limit`.
+/// Reads the peer's handshake message within `limit`.
 ///
 /// # Errors
 /// See [`HelloError`].
 pub async fn read<T: Greeting>(reader: &mut (impl AsyncRead + Unpin), limit: Duration) -> Result<T, HelloError> {
-    let patience = Patience { idle: Some(limit), frame: limit };
-    parse(&read_frame(reader, HANDSHAKE_BYTES_MAX, patience).await?)
+    let timeouts = Patience { idle: Some(limit), frame: limit };
+    parse(&read_frame(reader, HANDSHAKE_BYTES_MAX, timeouts).await?)
 }
 
-/// Says something within `limit`.
+/// Writes a handshake message within `limit`.
 ///
 /// # Errors
-/// The socket's.
+/// The write failed or timed out.
 pub async fn write(
     writer: &mut (impl AsyncWrite + Unpin),
     greeting: &impl Greeting,
@@ -149,7 +148,7 @@ pub async fn write(
     Ok(())
 }
 
-/// Says hello and reads the answer, each within `limit`.
+/// Sends a hello and reads the response, each within `limit`.
 ///
 /// # Errors
 /// See [`HelloError`].
@@ -162,10 +161,10 @@ pub async fn greet<A: Greeting>(
     read(stream, limit).await
 }
 
-/// Reads what [`spell`] wrote.
+/// Decodes the output of [`spell`].
 ///
 /// # Errors
-/// It is something else, or damaged.
+/// The bytes are foreign or corrupt.
 pub fn parse<T: Greeting>(bytes: &[u8]) -> Result<T, HelloError> {
     if !bytes.starts_with(&T::MAGIC) {
         return Err(HelloError::Foreign);
@@ -182,7 +181,7 @@ pub fn parse<T: Greeting>(bytes: &[u8]) -> Result<T, HelloError> {
     Ok(decode(body, u64::from(ADMISSION_BYTES_MAX))?)
 }
 
-/// Magic, version, content and checksum.
+/// Encodes a message: magic, version, body and checksum.
 pub fn spell<T: Greeting>(greeting: &T) -> Vec<u8> {
     let mut bytes = [&T::MAGIC[..], &VERSION.to_be_bytes(), &encode(greeting)].concat();
     bytes.extend(crc32fast::hash(&bytes).to_le_bytes());
@@ -223,7 +222,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn both_sides_understand_each_other() {
+    async fn handshake_exchanges_both_hellos() {
         let (mut client, mut server) = tokio::io::duplex(64);
         let answer = ServerHello::Welcome { software: "s".into(), in_flight_max: 5, patience_ms: 6 };
         let sent = answer.clone();
@@ -237,28 +236,29 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn others_are_told_apart() {
+    async fn foreign_and_malformed_hellos_get_distinct_errors() {
         let attempt = async |bytes: Vec<u8>| {
             let (mut client, mut server) = tokio::io::duplex(8_192);
             client.write_all(&bytes).await.unwrap();
             read::<ClientHello>(&mut server, LIMIT).await.unwrap_err()
         };
         let framed = |bytes: Vec<u8>| Frame::plain(bytes).into_bytes();
-        let said = |version: u8, body: &[u8]| framed(checked([&ClientHello::MAGIC[..], &[0, version], body].concat()));
-        let error = attempt(said(7, &encode(&hello()))).await;
+        let hello_frame =
+            |version: u8, body: &[u8]| framed(checked([&ClientHello::MAGIC[..], &[0, version], body].concat()));
+        let error = attempt(hello_frame(7, &encode(&hello()))).await;
         assert!(matches!(error, HelloError::Version { theirs: 7, ours: VERSION }), "{error}");
         let error = attempt(framed(b"short".to_vec())).await;
         assert!(matches!(error, HelloError::Foreign), "{error}");
-        assert!(matches!(attempt(said(1, b"n1")).await, HelloError::Malformed(_)));
+        assert!(matches!(attempt(hello_frame(1, b"n1")).await, HelloError::Malformed(_)));
         let error = attempt(b"GET / HTTP/1.1\r\n\r\n".to_vec()).await;
         assert!(matches!(error, HelloError::Frame(FrameError::TooLong { .. })), "{error}");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn silence_ends_a_handshake() {
+    async fn silent_peer_times_out() {
         let (_client, mut server) = tokio::io::duplex(64);
         assert_eq!(read::<ClientHello>(&mut server, LIMIT).await.unwrap_err().code(), "handshake_timeout");
-        // The other side neither reads nor answers.
+        // The peer neither reads nor responds.
         let (mut client, _server) = tokio::io::duplex(16);
         assert_eq!(greet::<ServerHello>(&mut client, &hello(), LIMIT).await.unwrap_err().code(), "handshake_timeout");
     }

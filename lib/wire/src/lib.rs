@@ -2,7 +2,7 @@
 //!
 //! This crate moves messages. [`raftbank_api`] defines them.
 //!
-//! - [`frame`] and [`queue`]: length-prefixed frames, and bounded queues of them in front of a socket.
+//! - [`frame`] and [`queue`]: length-prefixed frames, and bounded queues of them for a socket.
 //! - [`client`] and [`server`]: both ends of a Unix socket.
 //! - [`admission`], [`control`] and [`link`]: a node's TCP connection to a relay. [`paths`] combines several.
 //! - [`faults`]: the faults that relays inject.
@@ -26,6 +26,7 @@ pub mod paths;
 mod properties;
 pub mod queue;
 mod quiet;
+mod seal;
 pub mod server;
 pub mod timer;
 pub mod user_names;

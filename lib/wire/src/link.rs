@@ -1,8 +1,9 @@
-//! A node's one TCP connection: to the relay, which carries frames to the other members.
+//! A node's TCP connection to one relay, which forwards its frames to the other members.
 //!
-//! The connection is made anew for ever, with growing pauses. Frames may be lost at any time, in silence: whoever sends
-//! repeats what matters. What is known for certain is told apart: [`LinkSender::send`] returns false only if not one
-//! byte of the frame was or will be written.
+//! The link reconnects indefinitely, with backoff. Frames may be lost silently at any time, so senders retransmit what
+//! matters. [`LinkSender::send`] returns false only if no byte of the frame was or will be written.
+
+mod backoff;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -12,6 +13,7 @@ use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
+use self::backoff::Backoff;
 use crate::admission::{AdmissionError, Answer, Hello, Roster, Secret, ask};
 use crate::control::{self, Control, Seal};
 use crate::faults::Faults;
@@ -20,49 +22,50 @@ use crate::queue::Queue;
 use raftbank_api::relay_problem::RelayProblem;
 use raftbank_api::software::Software;
 
-/// Bytes that are read from the socket at a time.
+/// The size of the read buffer.
 const READ_BYTES: usize = 64 << 10;
-/// A connection that lasted this long was a good one: the next attempt comes soon.
-const GOOD_AFTER: Duration = Duration::from_secs(1);
-/// So much the clock of a relay may be ahead.
-const AHEAD_MAX: Duration = Duration::from_secs(24 * 3_600);
-/// Tries after a loss before the pauses between them grow.
+/// A connection that lasted this long resets the backoff.
+const STABLE_AFTER: Duration = Duration::from_secs(1);
+/// The furthest that a relay's clock may be ahead.
+const CLOCK_SKEW_MAX: Duration = Duration::from_secs(24 * 3_600);
+/// The number of reconnection attempts before the backoff starts to grow.
 const QUICK_TRIES: u32 = 20;
-/// Consecutive handshakes that must be cut short before the secret is blamed: a relay that is killed cuts one short too.
+/// Consecutive handshakes that must be cut short before the secret is blamed: a relay that is killed cuts one short
+/// too.
 const WRONG_SECRET_TRIES: u32 = 3;
 /// Consecutive pings at which the relay's member list must be behind: during a member change it lags for a moment.
 const STALE_PINGS: u32 = 3;
 
-/// How a link behaves. [`LinkConfig::new`] gives values for a local network.
+/// The limits and timeouts of a link. [`LinkConfig::new`] has defaults for a local network.
 #[derive(Clone)]
 #[allow(missing_debug_implementations, reason = "it has a private key")]
 pub struct LinkConfig {
     /// `host:port` of the relay; resolved at each attempt.
     pub address: String,
-    /// What relays and nodes share.
+    /// The secret shared by relays and nodes.
     pub secret: Secret,
-    /// The node's X25519 private keys. While it gets a new one, it has both, and tries one after the other.
+    /// The node's X25519 private keys. During a key rotation it has two, and tries them in turn.
     pub keys: Vec<[u8; 32]>,
-    /// Most frames that wait to be written.
+    /// The maximum number of queued frames.
     pub queue_frames_max: usize,
-    /// Most bytes that wait to be written.
+    /// The maximum number of queued bytes.
     pub queue_bytes_max: usize,
-    /// Most events that wait to be taken; then nothing more is read.
+    /// The maximum number of undelivered events. Then reading stops.
     pub events_max: usize,
-    /// Limit for an attempt to connect.
+    /// The connect timeout.
     pub connect: Duration,
-    /// Limit for the handshake.
+    /// The timeout for each step of the handshake.
     pub handshake: Duration,
-    /// A relay that says nothing for so long is dead; it pings once a second.
+    /// A relay that is silent for this long is considered dead. It pings once a second.
     pub idle: Duration,
-    /// Limit for a frame that has begun to arrive.
+    /// The timeout for completing a partial frame.
     pub frame: Duration,
-    /// Limit for the relay to take a byte.
+    /// The timeout for a write without progress.
     pub stall: Duration,
-    /// Pause after each of the first failures (a relay that a supervisor starts again is back in a fraction of a second),
-    /// and the longest; each is drawn from its upper half.
+    /// The initial and maximum delay before reconnecting, before jitter. The first attempts keep the initial delay,
+    /// because a supervisor restarts a relay within a fraction of a second.
     pub backoff: (Duration, Duration),
-    /// The same after a refusal, growing from the first.
+    /// The initial and maximum delay after a refusal. It grows from the first attempt.
     pub refused_backoff: (Duration, Duration),
 }
 
@@ -87,14 +90,14 @@ impl LinkConfig {
     }
 }
 
-/// What happens on a link.
+/// An event on a link.
 #[derive(Clone, Debug, PartialEq)]
 pub enum LinkEvent {
-    /// The relay let this node in.
+    /// The relay admitted this node.
     Connected,
-    /// The connection is gone; all peers are out of reach.
+    /// The connection is lost, and with it all peers on this relay.
     Disconnected,
-    /// The relay does not let this node in, and why, in a sentence. It is asked again later.
+    /// The relay refused this node, for this reason. The link retries later.
     Refused(String),
     /// The link has diagnosed a [`RelayProblem`]. `None`: the last problem or refusal no longer applies.
     Problem(Option<String>),
@@ -102,13 +105,13 @@ pub enum LinkEvent {
     PeerUp(u16),
     /// The member with this number has left the relay.
     PeerDown(u16),
-    /// An operator has ordered these faults at the relay, or at another one.
+    /// An operator has injected these faults, at this relay or another.
     Faults(Faults),
     /// A frame from the member with this number.
     Frame {
-        /// Its number.
+        /// The sender's number.
         from: u16,
-        /// What it sent.
+        /// The frame's body.
         payload: Vec<u8>,
     },
 }
@@ -116,59 +119,59 @@ pub enum LinkEvent {
 /// Sends frames through a link.
 #[derive(Clone, Debug, Default)]
 pub struct LinkSender {
-    /// The queue of the present connection.
+    /// The write queue of the current connection.
     queue: Arc<Mutex<Option<Arc<Queue>>>>,
-    /// How long the relay's last answer took on it.
+    /// The last measured round trip on it.
     round_trip: Arc<Mutex<Option<Duration>>>,
-    /// What the relay has announced on it.
+    /// The relay's announcement on it.
     software: Arc<Mutex<Option<Software>>>,
 }
 
-/// What a link has to say, and to whom.
+/// The sender of a link's events, which tags them with the link's index.
 struct Events {
-    place: usize,
+    index: usize,
     sender: mpsc::Sender<(usize, LinkEvent)>,
 }
 
-/// Nobody wants the events any more.
-struct Unwanted;
+/// The receiver of the events is gone.
+struct ReceiverDropped;
 
 impl Events {
-    async fn send(&self, event: LinkEvent) -> Result<(), Unwanted> {
-        self.sender.send((self.place, event)).await.map_err(|_| Unwanted)
+    async fn send(&self, event: LinkEvent) -> Result<(), ReceiverDropped> {
+        self.sender.send((self.index, event)).await.map_err(|_| ReceiverDropped)
     }
 }
 
-/// What each relay is told at the beginning of a connection.
+/// The [`Hello`] that a node sends at the start of each connection, shared by all its links.
 #[derive(Debug)]
 pub struct Introduction {
     hello: Hello,
-    /// When the faults in it were heard of.
+    /// When its faults were received.
     faults_at: Instant,
 }
 
 impl Introduction {
-    /// Says this until something changes.
+    /// Starts with this hello.
     pub fn new(hello: Hello) -> Arc<Mutex<Self>> {
         Arc::new(Mutex::new(Self { hello, faults_at: Instant::now() }))
     }
 
-    /// As it is now.
+    /// Returns the hello, with its faults aged to the present.
     pub fn hello(&self) -> Hello {
         Hello { faults: self.hello.faults.clone().after(self.faults_at.elapsed()), ..self.hello.clone() }
     }
 
-    /// The members have changed.
+    /// Updates the member list.
     pub fn set_members(&mut self, roster: Roster) {
         self.hello.roster = roster;
     }
 
-    /// Takes faults over, if they are newer. Returns whether they are.
+    /// Adopts `faults` if they are newer, and returns whether they were.
     pub fn heard(&mut self, faults: &Faults) -> bool {
-        // The version is the time of the order. A relay that lies about it could make its faults the last ones for ever.
+        // The version is a timestamp. Without a bound, a faulty relay could make its faults permanent.
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let is_possible = faults.version <= u64::try_from((now + AHEAD_MAX).as_millis()).unwrap_or(u64::MAX);
-        let is_newer = is_possible && faults.version > self.hello.faults.version;
+        let is_plausible = faults.version <= u64::try_from((now + CLOCK_SKEW_MAX).as_millis()).unwrap_or(u64::MAX);
+        let is_newer = is_plausible && faults.version > self.hello.faults.version;
         if is_newer {
             (self.hello.faults, self.faults_at) = (faults.clone(), Instant::now());
         }
@@ -176,49 +179,50 @@ impl Introduction {
     }
 }
 
-/// Starts a link, whose events bear this `place`. It ends when their receiver is dropped.
+/// Starts a link whose events carry `index`. It ends when their receiver is dropped.
 ///
 /// # Panics
 /// Outside a tokio runtime.
 pub fn spawn_link(
     config: LinkConfig,
     introduction: Arc<Mutex<Introduction>>,
-    place: usize,
+    index: usize,
     sender: mpsc::Sender<(usize, LinkEvent)>,
 ) -> LinkSender {
     let link = LinkSender::default();
-    tokio::spawn(run(config, introduction, link.clone(), Events { place, sender }));
+    tokio::spawn(run(config, introduction, link.clone(), Events { index, sender }));
     link
 }
 
 impl LinkSender {
-    /// A link that is connected, with what waits to be written.
+    /// Creates a connected link that writes to `queue`.
     #[cfg(test)]
-    pub(crate) fn over(queue: Arc<Queue>) -> Self {
+    pub(crate) fn connected_to(queue: Arc<Queue>) -> Self {
         Self { queue: Arc::new(Mutex::new(Some(queue))), ..Self::default() }
     }
 
-    /// Tells the relay something, if it is connected.
+    /// Sends a control frame, if connected.
     pub fn tell(&self, control: &Control) {
         if let Some(queue) = self.queue().as_ref() {
-            // Closed: the next connection begins with all that counts. And there are few changes: no bound is needed.
+            // If the queue is closed, the next hello carries the current state. Changes are rare, so no bound is
+            // needed.
             let _ = queue.push_over(control.frame());
         }
     }
 
-    /// Queues a frame for the member with this number. False: it was not taken and will never be sent. True: it may arrive.
+    /// Queues a frame for a member. Returns true if it may arrive, and false if it will never be sent.
     pub fn send(&self, to: u16, payload: Vec<u8>) -> bool {
         payload.len() + 2 <= PEER_BYTES_MAX as usize
             && to != control::TAG
             && self.queue().as_ref().is_some_and(|queue| queue.push(Frame::tagged(to, payload)).is_ok())
     }
 
-    /// To the relay and back, as of the last second or so; `None`: not connected, or not known yet.
+    /// The round trip to the relay, measured about once a second; `None` if disconnected or not yet measured.
     pub fn round_trip(&self) -> Option<Duration> {
         *self.round_trip.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What the relay runs; `None`: not connected, or a relay of level 1.
+    /// The relay's software; `None` if disconnected, or for a relay of level 1.
     pub fn software(&self) -> Option<Software> {
         self.software.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -237,12 +241,12 @@ impl LinkSender {
 }
 
 /// How an attempt ended.
-enum End {
-    /// Nobody wants the events any more.
-    Unwanted,
-    /// No connection, or not any more.
+enum AttemptEnd {
+    /// The receiver of the events is gone.
+    ReceiverDropped,
+    /// The connection could not be made, or broke.
     Failed(String),
-    /// The relay said no.
+    /// The relay refused this node.
     Refused(String),
     /// The handshake ended as it does with a wrong secret.
     Stranger,
@@ -251,53 +255,53 @@ enum End {
 async fn run(config: LinkConfig, introduction: Arc<Mutex<Introduction>>, sender: LinkSender, events: Events) {
     let mut keys = config.keys.iter().cycle();
     let mut key = keys.next().copied().unwrap_or_default();
-    let mut pause = Pause::new(config.backoff, QUICK_TRIES);
-    let mut refused_pause = Pause::new(config.refused_backoff, 0);
-    let (mut strangers, mut has_problem) = (0_u32, false);
+    let mut backoff = Backoff::new(config.backoff, QUICK_TRIES);
+    let mut refused_backoff = Backoff::new(config.refused_backoff, 0);
+    let (mut failed_handshakes, mut has_problem) = (0_u32, false);
     // Consecutive refusals, one for each key that was tried.
     let mut refusals = Vec::new();
     loop {
         let started = Instant::now();
         let end = tokio::select! {
             biased;
-            () = events.sender.closed() => End::Unwanted,
+            () = events.sender.closed() => AttemptEnd::ReceiverDropped,
             end = attempt(&config, &key, &introduction, &sender, &events) => end,
         };
         let was_connected = sender.queue().take().inspect(|queue| queue.discard()).is_some();
         sender.set_round_trip(None);
         sender.set_software(None);
         if was_connected {
-            if started.elapsed() >= GOOD_AFTER {
-                pause = Pause::new(config.backoff, QUICK_TRIES);
+            if started.elapsed() >= STABLE_AFTER {
+                backoff = Backoff::new(config.backoff, QUICK_TRIES);
             }
-            refused_pause = Pause::new(config.refused_backoff, 0);
+            refused_backoff = Backoff::new(config.refused_backoff, 0);
             if events.send(LinkEvent::Disconnected).await.is_err() {
                 return;
             }
         }
-        strangers = if matches!(end, End::Stranger) { strangers.saturating_add(1) } else { 0 };
-        if !matches!(end, End::Refused(_)) {
+        failed_handshakes = if matches!(end, AttemptEnd::Stranger) { failed_handshakes.saturating_add(1) } else { 0 };
+        if !matches!(end, AttemptEnd::Refused(_)) {
             refusals.clear();
         }
         let (wait, event) = match end {
-            End::Unwanted => return,
-            End::Failed(what) => {
+            AttemptEnd::ReceiverDropped => return,
+            AttemptEnd::Failed(what) => {
                 tracing::warn!(address = config.address, "relay connection failed: {what}; retrying");
-                (pause.next(), (has_problem && !was_connected).then_some(LinkEvent::Problem(None)))
+                (backoff.next(), (has_problem && !was_connected).then_some(LinkEvent::Problem(None)))
             }
-            End::Stranger => {
+            AttemptEnd::Stranger => {
                 let message = RelayProblem::WrongSecret.message("the handshake failed");
                 tracing::warn!(address = config.address, "{message}; retrying");
-                (pause.next(), (strangers == WRONG_SECRET_TRIES).then_some(LinkEvent::Problem(Some(message))))
+                (backoff.next(), (failed_handshakes == WRONG_SECRET_TRIES).then_some(LinkEvent::Problem(Some(message))))
             }
-            End::Refused(message) => {
+            AttemptEnd::Refused(message) => {
                 key = keys.next().copied().unwrap_or_default();
                 refusals.push(message);
                 // After a rekey the relay expects another key. A pause before trying it would cost a leader its term.
                 if refusals.len() < config.keys.len() {
                     (Duration::ZERO, None)
                 } else {
-                    (refused_pause.next(), std::mem::take(&mut refusals).into_iter().next().map(LinkEvent::Refused))
+                    (refused_backoff.next(), std::mem::take(&mut refusals).into_iter().next().map(LinkEvent::Refused))
                 }
             }
         };
@@ -315,58 +319,34 @@ async fn run(config: LinkConfig, introduction: Arc<Mutex<Introduction>>, sender:
     }
 }
 
-/// Growing pauses with jitter.
-struct Pause {
-    next: Duration,
-    max: Duration,
-    quick_tries: u32,
-}
-
-impl Pause {
-    /// The first `quick_tries` pauses do not grow.
-    fn new((min, max): (Duration, Duration), quick_tries: u32) -> Self {
-        Self { next: min, max, quick_tries }
-    }
-
-    /// Between half of the pause and all of it, so that members that lost the relay together do not return together.
-    fn next(&mut self) -> Duration {
-        let pause = self.next;
-        match self.quick_tries.checked_sub(1) {
-            Some(left) => self.quick_tries = left,
-            None => self.next = (pause * 2).min(self.max),
-        }
-        pause.mul_f64(rand::random_range(0.5..=1.0))
-    }
-}
-
-/// One connection, from its beginning to its end.
+/// Runs one connection until it ends.
 async fn attempt(
     config: &LinkConfig,
     key: &[u8; 32],
     introduction: &Mutex<Introduction>,
     sender: &LinkSender,
     events: &Events,
-) -> End {
+) -> AttemptEnd {
     let mut stream = match timeout(config.connect, TcpStream::connect(&config.address)).await {
         Ok(Ok(stream)) => stream,
-        Ok(Err(error)) => return End::Failed(format!("cannot connect: {error}")),
-        Err(_) => return End::Failed(format!("cannot connect within {:?}", config.connect)),
+        Ok(Err(error)) => return AttemptEnd::Failed(format!("cannot connect: {error}")),
+        Err(_) => return AttemptEnd::Failed(format!("cannot connect within {:?}", config.connect)),
     };
     if let Err(error) = stream.set_nodelay(true) {
-        return End::Failed(format!("TCP_NODELAY: {error}"));
+        return AttemptEnd::Failed(format!("TCP_NODELAY: {error}"));
     }
     let hello = introduction.lock().unwrap_or_else(PoisonError::into_inner).hello();
     let (connected, seal) = match ask(&mut stream, (&config.secret, key), &hello, config.handshake).await {
         Ok((Answer::Welcome { connected }, seal)) => (connected, seal),
-        Ok((Answer::Refuse { message, .. }, _)) => return End::Refused(message),
-        Err(AdmissionError::Stranger) => return End::Stranger,
-        Err(error) => return End::Failed(format!("handshake: {error}")),
+        Ok((Answer::Refuse { message, .. }, _)) => return AttemptEnd::Refused(message),
+        Err(AdmissionError::Stranger) => return AttemptEnd::Stranger,
+        Err(error) => return AttemptEnd::Failed(format!("handshake: {error}")),
     };
     let queue = Queue::new(config.queue_frames_max, config.queue_bytes_max);
     let seal = queue.seal_control(seal);
     *sender.queue() = Some(Arc::clone(&queue));
     {
-        // During the handshake there was no connection to tell of a change. The lock keeps a newer one behind this.
+        // Changes during the handshake had no connection to go to. Holding the lock orders newer ones after these.
         let now = introduction.lock().unwrap_or_else(PoisonError::into_inner);
         if now.hello.roster != hello.roster {
             sender.tell(&Control::Members(now.hello.roster.clone()));
@@ -375,12 +355,12 @@ async fn attempt(
             sender.tell(&Control::Faults(now.hello().faults));
         }
     }
-    let arrivals = [LinkEvent::Connected].into_iter().chain(connected.into_iter().map(LinkEvent::PeerUp));
+    let initial_events = [LinkEvent::Connected].into_iter().chain(connected.into_iter().map(LinkEvent::PeerUp));
     let (reader, mut writer) = stream.split();
     let reading = async {
-        for event in arrivals {
+        for event in initial_events {
             if events.send(event).await.is_err() {
-                return End::Unwanted;
+                return AttemptEnd::ReceiverDropped;
             }
         }
         read(&mut BufReader::with_capacity(READ_BYTES, reader), config, (&queue, seal), introduction, sender, events)
@@ -389,13 +369,14 @@ async fn attempt(
     tokio::select! {
         end = reading => end,
         written = queue.write_to(&mut writer, config.stall) => match written {
-            Ok(()) => End::Failed("the connection was closed".to_owned()),
-            Err(error) => End::Failed(error.to_string()),
+            Ok(()) => AttemptEnd::Failed("the connection was closed".to_owned()),
+            Err(error) => AttemptEnd::Failed(error.to_string()),
         },
     }
 }
 
-/// Whether a relay keeps up with member changes. A stale one still admits the members that it knows, but never the new ones.
+/// Whether a relay keeps up with member changes. A stale one still admits the members that it knows, but never the new
+/// ones.
 #[derive(Default)]
 struct RelayMembers {
     /// The version of its list. Relays of level 1 do not send it.
@@ -425,43 +406,44 @@ async fn read<R>(
     introduction: &Mutex<Introduction>,
     sender: &LinkSender,
     events: &Events,
-) -> End
+) -> AttemptEnd
 where
     R: tokio::io::AsyncRead + Unpin,
 {
-    let patience = Patience { idle: Some(config.idle), frame: config.frame };
-    let mut asked: Option<Instant> = None;
+    let timeouts = Patience { idle: Some(config.idle), frame: config.frame };
+    let mut ping_sent: Option<Instant> = None;
     let mut members = RelayMembers::default();
     loop {
-        let (tag, payload) = match next_tagged(reader, PEER_BYTES_MAX, patience).await {
+        let (tag, payload) = match next_tagged(reader, PEER_BYTES_MAX, timeouts).await {
             Ok(frame) => frame,
-            Err(error @ FrameError::TooLong { .. }) => return End::Failed(format!("protocol error: {error}")),
-            Err(error) => return End::Failed(error.to_string()),
+            Err(error @ FrameError::TooLong { .. }) => return AttemptEnd::Failed(format!("protocol error: {error}")),
+            Err(error) => return AttemptEnd::Failed(error.to_string()),
         };
         let event = if tag != control::TAG {
             LinkEvent::Frame { from: tag, payload }
         } else {
             let Some(payload) = seal.open(&payload) else {
-                return End::Failed("a frame failed authentication: it was modified in transit".to_owned());
+                return AttemptEnd::Failed("a frame failed authentication: it was modified in transit".to_owned());
             };
             match Control::parse(&payload) {
                 Some(Control::Ping) => {
-                    // One answer per ping, and one question back: as bounded as the pings are.
-                    let mut says = vec![Control::Pong];
-                    // An answer is missing if the relay had too much to say.
-                    if asked.is_none_or(|asked| asked.elapsed() >= config.idle) {
-                        asked = Some(Instant::now());
-                        says.push(Control::Ping);
+                    // One pong and at most one ping per ping received, so these are bounded too.
+                    let mut replies = vec![Control::Pong];
+                    // The relay drops a pong if its queue is full, so ping again after a while.
+                    if ping_sent.is_none_or(|ping_sent| ping_sent.elapsed() >= config.idle) {
+                        ping_sent = Some(Instant::now());
+                        replies.push(Control::Ping);
                     }
-                    if says.iter().any(|control| queue.push_over(control.frame()).is_err()) {
-                        return End::Failed("the connection was closed".to_owned());
+                    if replies.iter().any(|control| queue.push_over(control.frame()).is_err()) {
+                        return AttemptEnd::Failed("the connection was closed".to_owned());
                     }
                     let own = introduction.lock().unwrap_or_else(PoisonError::into_inner).hello.roster.version;
                     let Some(event) = members.compare(own) else { continue };
                     event
                 }
                 Some(Control::Pong) => {
-                    sender.set_round_trip(asked.take().map(|asked| asked.elapsed()).or(sender.round_trip()));
+                    sender
+                        .set_round_trip(ping_sent.take().map(|ping_sent| ping_sent.elapsed()).or(sender.round_trip()));
                     continue;
                 }
                 Some(Control::Software(announced)) => {
@@ -479,7 +461,7 @@ where
             }
         };
         if events.send(event).await.is_err() {
-            return End::Unwanted;
+            return AttemptEnd::ReceiverDropped;
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The connected clients of a socket that support a lower feature level than its server.
 //!
-//! They decode blocks themselves and fail on a verb that they do not know, so an operator must hear of them before an
-//! upgrade is finalized.
+//! They decode blocks themselves and fail on an unknown verb, so an operator must see them before finalizing an
+//! upgrade.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -19,7 +19,7 @@ pub struct OldProcess {
     pub level: u32,
     /// Its executable's name, or else what it announced.
     pub program: String,
-    /// Its process id, if the operating system tells.
+    /// Its process id, if the operating system reports it.
     pub pid: Option<i32>,
     /// Its user's name, or else the uid, or `unknown`.
     pub user: String,

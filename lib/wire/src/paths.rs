@@ -1,9 +1,9 @@
-//! The ways from a node to the others: a link to each of up to three relays.
+//! Relay selection: a node's links to up to three relays.
 //!
-//! Any of the relays can die, hang or lose frames, so what is small goes through all of them, and the second copy is dropped
-//! by whoever gets it (`raftbank-channel`). What is large takes one way: that on which the last fresh frame of its receiver has
-//! come. A relay may carry small frames only, by a fault or on purpose. So what has to be sent again goes through all of them,
-//! and the way on which it was lost is avoided for a while.
+//! Any relay can die, hang or drop frames. Small frames therefore go through all of them, and the receiver drops the
+//! duplicates (`raftbank-channel`). A large frame takes the relay that delivered the last fresh frame from its
+//! recipient. A faulty or malicious relay may forward only small frames, so a retransmission goes through all relays,
+//! and the one that lost the frame is avoided for a while.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -18,29 +18,29 @@ use crate::faults::{Elsewhere, Faults};
 use crate::link::{Introduction, LinkConfig, LinkEvent, LinkSender, spawn_link};
 use raftbank_api::RelayConnection;
 
-/// Most relays of a node.
+/// The maximum number of relays per node.
 pub const RELAYS_MAX: usize = 3;
-/// Votes, heartbeats, acknowledgements and single requests are no longer than this.
+/// Votes, heartbeats, acknowledgements and single requests fit this size.
 const SMALL_BYTES: usize = 512;
 /// How long large frames avoid a relay that has lost one.
 const AVOIDED_FOR: Duration = Duration::from_secs(30);
 
-/// What has happened on the way to the others.
+/// An event on any of a node's relays.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PathEvent {
     /// [`Paths::relays`] has changed.
     Relays,
-    /// A member has connected to a relay: it may have begun anew.
+    /// A member has connected to a relay, possibly after a restart.
     Up(u16),
-    /// A member has left the last relay over which it could be reached.
+    /// A member has left its last relay.
     Down(u16),
-    /// A frame, which may be a second copy.
+    /// A frame, which may be a duplicate.
     Frame {
-        /// Who sent it, as the relay says.
+        /// The sender, according to the relay.
         from: u16,
-        /// Which relay has brought it.
+        /// The index of the relay that delivered it.
         relay: usize,
-        /// Its content.
+        /// The frame's body.
         payload: Vec<u8>,
     },
 }
@@ -52,27 +52,27 @@ struct Relay {
     connection: RelayConnection,
     /// The members that are connected to it.
     members: BTreeSet<u16>,
-    /// The version of the faults that it has told.
+    /// The version of the faults that it has reported.
     faults: u64,
 }
 
-/// All ways to the others.
+/// A node's links to all its relays.
 #[derive(Debug)]
 pub struct Paths {
     relays: Vec<Relay>,
     introduction: Arc<Mutex<Introduction>>,
-    /// By member: the relay that brought its last fresh frame.
-    quickest: BTreeMap<u16, usize>,
+    /// By member: the relay that delivered its last fresh frame.
+    fastest: BTreeMap<u16, usize>,
     /// By member: the relay that took the last large frame.
-    taken: BTreeMap<u16, usize>,
+    last_large: BTreeMap<u16, usize>,
     /// By member: the relay that has lost a large frame, and until when it is avoided.
     lossy: BTreeMap<u16, (usize, Instant)>,
     copies: Copies,
 }
 
 impl Paths {
-    /// Connects to relays, each with its own configuration and the same hello. What they bring comes with the relay's place;
-    /// all end when the receiver is dropped.
+    /// Connects to each relay with the same hello. Events carry the relay's index, and all links end when the receiver
+    /// is dropped.
     ///
     /// # Panics
     /// Outside a tokio runtime.
@@ -80,9 +80,9 @@ impl Paths {
         let events_max = configs.iter().map(|config| config.events_max).sum::<usize>().max(1);
         let (events, receiver) = mpsc::channel(events_max);
         let introduction = Introduction::new(hello);
-        let relay = |(place, config): (usize, LinkConfig)| {
+        let relay = |(index, config): (usize, LinkConfig)| {
             let connection = RelayConnection { address: config.address.clone(), ..RelayConnection::default() };
-            let link = spawn_link(config, Arc::clone(&introduction), place, events.clone());
+            let link = spawn_link(config, Arc::clone(&introduction), index, events.clone());
             Relay { link, connection, members: BTreeSet::new(), faults: 0 }
         };
         let relays = configs.into_iter().enumerate().map(relay).collect();
@@ -90,8 +90,8 @@ impl Paths {
             Self {
                 relays,
                 introduction,
-                quickest: BTreeMap::new(),
-                taken: BTreeMap::new(),
+                fastest: BTreeMap::new(),
+                last_large: BTreeMap::new(),
                 lossy: BTreeMap::new(),
                 copies: Copies::default(),
             },
@@ -99,40 +99,40 @@ impl Paths {
         )
     }
 
-    /// The connections as they are now.
+    /// The current state of each connection.
     pub fn relays(&self) -> Vec<RelayConnection> {
         self.relays.iter().map(|relay| relay.connection.clone()).collect()
     }
 
-    /// How long the way to each relay and back takes, in microseconds; `None`: not known.
+    /// The round trip to each relay in microseconds, if known.
     pub fn round_trips_us(&self) -> Vec<Option<u64>> {
         let us = |took: Duration| u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
         self.relays.iter().map(|relay| relay.link.round_trip().map(us)).collect()
     }
 
-    /// Name and version of each relay; `None`: not known.
+    /// The name and version of each relay, if known.
     pub fn relay_versions(&self) -> impl Iterator<Item = Option<String>> {
         self.relays.iter().map(|relay| relay.link.software().map(|software| software.name))
     }
 
-    /// Takes what a link has brought.
-    pub fn arrived(&mut self, place: usize, event: LinkEvent) -> Option<PathEvent> {
-        let relay = self.relays.get_mut(place)?;
+    /// Processes a link's event.
+    pub fn arrived(&mut self, index: usize, event: LinkEvent) -> Option<PathEvent> {
+        let relay = self.relays.get_mut(index)?;
         Some(match event {
-            LinkEvent::Frame { from, payload } => PathEvent::Frame { from, relay: place, payload },
+            LinkEvent::Frame { from, payload } => PathEvent::Frame { from, relay: index, payload },
             LinkEvent::Connected => {
                 (relay.connection.connected, relay.connection.refused, relay.faults) = (true, None, 0);
-                self.tell_elsewhere();
+                self.report_other_relays();
                 PathEvent::Relays
             }
             LinkEvent::Disconnected => {
                 (relay.connection.connected, relay.connection.refused) = (false, None);
                 relay.members.clear();
-                self.tell_elsewhere();
+                self.report_other_relays();
                 PathEvent::Relays
             }
-            LinkEvent::Refused(why) => {
-                relay.connection.refused = Some(why);
+            LinkEvent::Refused(reason) => {
+                relay.connection.refused = Some(reason);
                 PathEvent::Relays
             }
             LinkEvent::Problem(problem) => {
@@ -150,15 +150,15 @@ impl Paths {
             }
             LinkEvent::Faults(faults) => {
                 relay.faults = faults.version;
-                self.pass_on(place, &faults);
+                self.propagate_faults(index, &faults);
                 return None;
             }
         })
     }
 
-    /// This relay has brought a frame of that member first.
+    /// Records that this relay was the first to deliver a frame from `member`.
     pub fn was_quickest(&mut self, relay: usize, member: u16) {
-        self.quickest.insert(member, relay);
+        self.fastest.insert(member, relay);
     }
 
     /// Sends a frame to a member. It may be lost.
@@ -167,22 +167,22 @@ impl Paths {
             return self.send_small(to, payload, Instant::now());
         }
         let lossy = self.lossy.get(&to).filter(|(_, until)| Instant::now() < *until).map(|(relay, _)| *relay);
-        let quickest = self.quickest.get(&to);
-        // The quickest first, and one that loses last.
-        let ways = (0..self.relays.len()).filter(|relay| self.relays[*relay].members.contains(&to));
-        if let Some(way) = ways.min_by_key(|relay| (Some(*relay) == lossy, Some(relay) != quickest)) {
-            self.taken.insert(to, way);
-            self.relays[way].link.send(to, payload);
+        let fastest = self.fastest.get(&to);
+        // Prefer the fastest relay, and use a lossy one only as a last resort.
+        let paths = (0..self.relays.len()).filter(|relay| self.relays[*relay].members.contains(&to));
+        if let Some(path) = paths.min_by_key(|relay| (Some(*relay) == lossy, Some(relay) != fastest)) {
+            self.last_large.insert(to, path);
+            self.relays[path].link.send(to, payload);
         }
     }
 
     fn send_small(&mut self, to: u16, payload: Vec<u8>, now: Instant) {
-        let ways = || (0..self.relays.len()).filter(|relay| self.relays[*relay].members.contains(&to));
-        let first = ways().min_by_key(|relay| Some(relay) != self.quickest.get(&to));
+        let paths = || (0..self.relays.len()).filter(|relay| self.relays[*relay].members.contains(&to));
+        let first = paths().min_by_key(|relay| Some(relay) != self.fastest.get(&to));
         let Some(first) = first.filter(|_| self.copies.may_hold(to, now)) else {
             return self.send_everywhere(to, payload);
         };
-        for relay in ways().filter(|relay| *relay != first) {
+        for relay in paths().filter(|relay| *relay != first) {
             self.copies.hold(HeldCopy { relay, to, payload: payload.clone() }, now);
         }
         self.relays[first].link.send(to, payload);
@@ -200,18 +200,18 @@ impl Paths {
         }
     }
 
-    /// Sends what was sent before, and seems to be lost.
+    /// Retransmits a frame that seems lost, through all relays.
     pub fn send_again(&mut self, to: u16, payload: Vec<u8>) {
-        if let Some(way) = self.taken.remove(&to).filter(|_| payload.len() > SMALL_BYTES) {
-            self.lossy.insert(to, (way, Instant::now() + AVOIDED_FOR));
+        if let Some(path) = self.last_large.remove(&to).filter(|_| payload.len() > SMALL_BYTES) {
+            self.lossy.insert(to, (path, Instant::now() + AVOIDED_FOR));
         }
         self.send_everywhere(to, payload);
     }
 
     fn send_everywhere(&self, to: u16, payload: Vec<u8>) {
-        let mut ways = self.relays.iter().filter(|relay| relay.members.contains(&to)).peekable();
-        while let Some(relay) = ways.next() {
-            if ways.peek().is_none() {
+        let mut paths = self.relays.iter().filter(|relay| relay.members.contains(&to)).peekable();
+        while let Some(relay) = paths.next() {
+            if paths.peek().is_none() {
                 relay.link.send(to, payload);
                 return;
             }
@@ -219,27 +219,27 @@ impl Paths {
         }
     }
 
-    /// The members have changed: the relays are told, also those that are out of reach at the moment.
+    /// Sends a new member list to the relays. Those that are unreachable get it in the next hello.
     pub fn set_members(&self, roster: Roster) {
         self.introduction().set_members(roster.clone());
         let members = Control::Members(roster);
         self.relays.iter().for_each(|relay| relay.link.tell(&members));
     }
 
-    /// A relay has told of faults: they hold on all ways.
-    fn pass_on(&self, from: usize, faults: &Faults) {
+    /// Passes one relay's faults on to the others, because they apply to every path.
+    fn propagate_faults(&self, from: usize, faults: &Faults) {
         if self.introduction().heard(faults) {
             let faults = Control::Faults(faults.clone());
-            let others = self.relays.iter().enumerate().filter(|(place, _)| *place != from);
+            let others = self.relays.iter().enumerate().filter(|(index, _)| *index != from);
             others.for_each(|(_, relay)| relay.link.tell(&faults));
         }
-        self.tell_elsewhere();
+        self.report_other_relays();
     }
 
-    /// Tells each relay how far the others are.
-    fn tell_elsewhere(&self) {
-        for (place, relay) in self.relays.iter().enumerate().filter(|_| self.relays.len() > 1) {
-            let others = self.relays.iter().enumerate().filter(|(other, _)| *other != place);
+    /// Reports to each relay the fault versions of the others.
+    fn report_other_relays(&self) {
+        for (index, relay) in self.relays.iter().enumerate().filter(|_| self.relays.len() > 1) {
+            let others = self.relays.iter().enumerate().filter(|(other, _)| *other != index);
             let elsewhere = |(_, other): (usize, &Relay)| Elsewhere {
                 address: other.connection.address.clone(),
                 version: other.connection.connected.then_some(other.faults),
@@ -260,11 +260,11 @@ mod tests {
     use crate::frame::Frame;
     use crate::queue::Queue;
 
-    /// Two relays that are connected, with what waits for them.
+    /// Two connected relays, with their write queues.
     fn two() -> (Paths, [Arc<Queue>; 2]) {
         let queues = [(); 2].map(|()| Queue::new(100, 1 << 20));
         let relay = |queue: &Arc<Queue>| Relay {
-            link: LinkSender::over(Arc::clone(queue)),
+            link: LinkSender::connected_to(Arc::clone(queue)),
             connection: RelayConnection::default(),
             members: BTreeSet::new(),
             faults: 0,
@@ -282,8 +282,8 @@ mod tests {
         let paths = Paths {
             relays,
             introduction: Introduction::new(hello),
-            quickest: BTreeMap::new(),
-            taken: BTreeMap::new(),
+            fastest: BTreeMap::new(),
+            last_large: BTreeMap::new(),
             lossy: BTreeMap::new(),
             copies: Copies::default(),
         };
@@ -299,10 +299,10 @@ mod tests {
     }
 
     #[test]
-    fn small_frames_take_all_ways_and_large_ones_the_quickest() {
+    fn small_frames_take_all_relays_and_large_ones_the_fastest() {
         let (mut paths, queues) = two();
         paths.send(2, vec![0; 9]);
-        assert_eq!(sent(&queues), [0, 0], "it is nowhere");
+        assert_eq!(sent(&queues), [0, 0], "the member is on no relay");
         assert_eq!(paths.arrived(1, LinkEvent::PeerUp(2)), Some(PathEvent::Up(2)));
         assert_eq!(sent(&queues), [0, 0]);
         paths.send(2, vec![0; 9]);
@@ -312,14 +312,14 @@ mod tests {
         paths.send(2, vec![0; 9]);
         paths.send_copies(Instant::now() + Duration::from_secs(1));
         assert_eq!(sent(&queues), [1, 1]);
-        for quickest in [1, 0, 1] {
-            paths.was_quickest(quickest, 2);
+        for fastest in [1, 0, 1] {
+            paths.was_quickest(fastest, 2);
             paths.send(2, vec![0; 999]);
             let mut wanted = [0, 0];
-            wanted[quickest] = 1;
+            wanted[fastest] = 1;
             assert_eq!(sent(&queues), wanted);
         }
-        // That way is gone.
+        // The member leaves the fastest relay.
         assert_eq!(paths.arrived(1, LinkEvent::PeerDown(2)), None);
         paths.send(2, vec![0; 999]);
         assert_eq!(sent(&queues), [1, 0]);
@@ -347,12 +347,12 @@ mod tests {
     }
 
     #[test]
-    fn a_relay_that_loses_large_frames_is_avoided() {
+    fn relay_that_drops_large_frames_is_avoided() {
         let (mut paths, queues) = two();
         for relay in [0, 1] {
             paths.arrived(relay, LinkEvent::PeerUp(2));
         }
-        // It brings small ones first, and loses large ones.
+        // Relay 0 is fastest for small frames, but drops large ones.
         paths.was_quickest(0, 2);
         paths.send(2, vec![0; 999]);
         assert_eq!(sent(&queues), [1, 0]);
@@ -361,14 +361,14 @@ mod tests {
         paths.was_quickest(0, 2);
         paths.send(2, vec![0; 999]);
         assert_eq!(sent(&queues), [0, 1]);
-        // It is better than none.
+        // It is still used as a last resort.
         paths.arrived(1, LinkEvent::PeerDown(2));
         paths.send(2, vec![0; 999]);
         assert_eq!(sent(&queues), [1, 0]);
     }
 
     #[test]
-    fn faults_of_one_relay_are_passed_on_once() {
+    fn faults_are_propagated_once() {
         let (mut paths, queues) = two();
         let faults = |version| LinkEvent::Faults(Faults { version, set: Vec::new() });
         for relay in [0, 1] {
@@ -376,17 +376,17 @@ mod tests {
         }
         sent(&queues);
         paths.arrived(0, faults(5));
-        // And each hears how far the other is.
+        // Each relay also gets the other's fault version.
         assert_eq!(sent(&queues), [1, 2]);
         paths.arrived(1, faults(5));
         assert_eq!(sent(&queues), [1, 1]);
         assert_eq!(paths.introduction().hello().faults.version, 5);
         paths.arrived(1, faults(4));
-        assert_eq!(paths.introduction().hello().faults.version, 5, "an old one");
+        assert_eq!(paths.introduction().hello().faults.version, 5, "an older version is ignored");
     }
 
     #[test]
-    fn a_lost_relay_takes_its_ways_along() {
+    fn disconnected_relay_is_not_used() {
         let (mut paths, queues) = two();
         for relay in [0, 1] {
             paths.arrived(relay, LinkEvent::Connected);

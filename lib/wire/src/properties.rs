@@ -1,5 +1,5 @@
-//! What must be true of every frame, handshake, request and reply: no bytes break a decoder, every value survives, and
-//! every value has one spelling.
+//! Properties of all frames, handshakes, requests and responses: no input panics a decoder, every value round-trips,
+//! and every value has one encoding.
 #![allow(clippy::unwrap_used)]
 
 mod api;

@@ -1,7 +1,7 @@
-//! A bounded queue of frames in front of a socket.
+//! A bounded queue of frames to be written to a socket.
 //!
-//! Bounded by count and by bytes. The writing side takes all that waits and hands it to the socket in one call, so a
-//! lone frame leaves at once and a crowd leaves together.
+//! Bounded by count and by bytes. The writer passes all waiting frames to the socket in one call, so a single frame
+//! leaves at once and a burst is batched.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
@@ -16,14 +16,14 @@ use tokio::time::timeout;
 use crate::control::{Seal, TAG};
 use crate::frame::Frame;
 
-/// Most frames handed to the socket in one call (each is up to two slices; Linux takes 1,024).
+/// The maximum number of frames per write. Each is up to two slices, and Linux accepts 1,024.
 const BATCH_FRAMES_MAX: usize = 64;
-/// Most bytes handed to the socket in one call, unless one frame alone has more.
+/// The maximum number of bytes per write, unless a single frame is larger.
 const BATCH_BYTES_MAX: usize = 256 << 10;
-/// So many bytes in all are copied together: cheaper than a slice for each part of each frame.
+/// Batches up to this size are copied into one buffer, which is cheaper than a vectored write.
 const COPIED_BYTES_MAX: usize = 16 << 10;
 
-/// Why a frame was not taken. Not one byte of it will be written.
+/// The reason why a frame was rejected. No byte of it will be written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rejected {
     /// The queue is full.
@@ -32,21 +32,21 @@ pub enum Rejected {
     Closed,
 }
 
-/// The queue; shared by whoever sends and the one task that writes.
+/// The queue, shared by any number of senders and one writer task.
 #[derive(Debug)]
 pub struct Queue {
     frames_max: usize,
     bytes_max: usize,
     inner: Mutex<Inner>,
-    /// A frame waits, or the queue was closed.
+    /// Signalled when a frame is queued or the queue is closed.
     ready: Notify,
-    /// Frames have left, or the queue was closed.
+    /// Signalled when frames leave or the queue is closed.
     room: Notify,
-    /// The same for threads. Told only if some wait, for it is a call of the system each time.
+    /// `room` for blocking threads.
     room_for_threads: Condvar,
-    /// Seals the control frames of a node's connection, when they leave.
+    /// Seals the control frames of a relay connection as they are written.
     seal: OnceLock<Seal>,
-    /// Bytes that wait in this queue and others that share this.
+    /// The bytes in this queue and all others that share the counter.
     all: Arc<AtomicUsize>,
 }
 
@@ -55,17 +55,17 @@ struct Inner {
     frames: VecDeque<Frame>,
     bytes: usize,
     closed: bool,
-    /// Threads in [`Queue::push_blocking`] that wait for room. To wake nobody is a system call as well.
+    /// The threads waiting in [`Queue::push_blocking`]. Notifying costs a system call even if there are none.
     threads: usize,
 }
 
 impl Queue {
-    /// A queue of at most so many frames with so many bytes. A single frame above `bytes_max` fits into an empty queue.
+    /// Creates a queue with these limits. A single frame above `bytes_max` fits into an empty queue.
     pub fn new(frames_max: usize, bytes_max: usize) -> Arc<Self> {
         Self::counted(frames_max, bytes_max, Arc::default())
     }
 
-    /// The same, which adds what waits to `all`.
+    /// [`Queue::new`] with a shared counter of queued bytes.
     pub(crate) fn counted(frames_max: usize, bytes_max: usize, all: Arc<AtomicUsize>) -> Arc<Self> {
         Arc::new(Self {
             frames_max,
@@ -79,7 +79,7 @@ impl Queue {
         })
     }
 
-    /// From now on control frames are sealed when they leave. Only for a queue of tagged frames.
+    /// Seals all control frames that are written from now on. Only for a queue of tagged frames.
     pub fn seal_control(&self, seal: Seal) -> &Seal {
         self.seal.get_or_init(|| seal)
     }
@@ -92,10 +92,10 @@ impl Queue {
         self.put(frame, false).map_err(|(_, rejected)| rejected)
     }
 
-    /// As [`Queue::push`]; gives the frame back if it is not taken.
+    /// [`Queue::push`] that returns a rejected frame.
     ///
     /// # Errors
-    /// The frame: the queue is full or closed.
+    /// The queue is full or closed.
     pub(crate) fn offer(&self, frame: Frame) -> Result<(), Frame> {
         self.put(frame, false).map_err(|(frame, _)| frame)
     }
@@ -111,15 +111,15 @@ impl Queue {
     /// Appends a frame as soon as there is room.
     ///
     /// # Errors
-    /// The queue is closed. Waiting is the caller's to limit; giving up is safe.
+    /// The queue is closed. The caller must bound the wait, which is cancel safe.
     pub async fn push_wait(&self, mut frame: Frame) -> Result<(), Rejected> {
         loop {
             let room = self.room.notified();
             tokio::pin!(room);
-            // Before the look, so that room made between the look and the wait is not missed.
+            // Register first, so that room made between the check and the wait is not missed.
             room.as_mut().enable();
             match self.put(frame, false) {
-                Err((back, Rejected::Full)) => frame = back,
+                Err((returned, Rejected::Full)) => frame = returned,
                 Err((_, Rejected::Closed)) => return Err(Rejected::Closed),
                 Ok(()) => return Ok(()),
             }
@@ -154,7 +154,7 @@ impl Queue {
         }
     }
 
-    /// Removes the waiting frames that `keep` does not want, and tells how many.
+    /// Removes the queued frames for which `keep` is false, and returns their number.
     pub fn retain(&self, mut keep: impl FnMut(&Frame) -> bool) -> usize {
         let mut inner = self.lock();
         let before = inner.frames.len();
@@ -168,27 +168,27 @@ impl Queue {
         removed
     }
 
-    /// Frames that wait.
+    /// The number of queued frames.
     pub fn len(&self) -> usize {
         self.lock().frames.len()
     }
 
-    /// No frame waits.
+    /// True if no frame is queued.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Bytes that wait.
+    /// The number of queued bytes.
     pub fn bytes(&self) -> usize {
         self.lock().bytes
     }
 
-    /// Bytes that wait here and in the other queues that are counted together.
+    /// The bytes in all queues that share this one's counter.
     pub(crate) fn bytes_of_all(&self) -> usize {
         self.all.load(Ordering::Relaxed)
     }
 
-    /// Takes no more frames; those that wait are still written.
+    /// Rejects further frames. Queued ones are still written.
     pub fn close(&self) {
         let mut inner = self.lock();
         inner.closed = true;
@@ -196,7 +196,7 @@ impl Queue {
         self.ready.notify_one();
     }
 
-    /// Takes no more frames and drops those that wait.
+    /// Rejects further frames and drops the queued ones.
     pub fn discard(&self) {
         let mut inner = self.lock();
         inner.closed = true;
@@ -206,7 +206,7 @@ impl Queue {
         self.ready.notify_one();
     }
 
-    /// No more frames are taken.
+    /// True if further frames are rejected.
     pub fn is_closed(&self) -> bool {
         self.lock().closed
     }
@@ -214,7 +214,7 @@ impl Queue {
     /// Writes frames until the queue is closed and empty. One task at a time.
     ///
     /// # Errors
-    /// The socket's, or `TimedOut` when the other side takes no byte for `stall`.
+    /// A write failed, or made no progress for `stall` (`TimedOut`).
     pub async fn write_to<W: AsyncWrite + Unpin>(&self, writer: &mut W, stall: Duration) -> io::Result<()> {
         let mut batch = Vec::new();
         loop {
@@ -232,12 +232,12 @@ impl Queue {
             }
             write_batch(writer, &batch, stall).await?;
             batch.clear();
-            // A thread that fills the queue as quickly as it is emptied must not keep this one for itself.
+            // Yield, so that a sender that keeps the queue full cannot starve other tasks.
             tokio::task::coop::consume_budget().await;
         }
     }
 
-    /// Fills `batch` from the front. True: closed and empty.
+    /// Moves the next frames into `batch`. Returns true if the queue is closed and empty.
     fn take(&self, batch: &mut Vec<Frame>) -> bool {
         let mut inner = self.lock();
         let (before, mut bytes) = (inner.frames.len(), 0);
@@ -248,24 +248,24 @@ impl Queue {
             let Some(frame) = inner.frames.pop_front() else { break };
             let left = inner.bytes - frame.wire_bytes();
             self.subtract(&mut inner, left);
-            if frame.depart() {
+            if frame.mark_written() {
                 bytes += frame.wire_bytes();
                 batch.push(frame);
             }
         }
-        let over = inner.closed && inner.frames.is_empty() && batch.is_empty();
+        let is_done = inner.closed && inner.frames.is_empty() && batch.is_empty();
         if before > inner.frames.len() {
             self.made_room(inner);
         }
-        over
+        is_done
     }
 
-    fn put(&self, frame: Frame, over: bool) -> Result<(), (Frame, Rejected)> {
+    fn put(&self, frame: Frame, ignore_limits: bool) -> Result<(), (Frame, Rejected)> {
         let mut inner = self.lock();
         if inner.closed {
             return Err((frame, Rejected::Closed));
         }
-        if !over && !self.has_room(&inner, &frame) {
+        if !ignore_limits && !self.has_room(&inner, &frame) {
             return Err((frame, Rejected::Full));
         }
         self.add(&mut inner, frame);
@@ -280,7 +280,7 @@ impl Queue {
         inner.frames.push_back(frame);
     }
 
-    /// So many bytes are left.
+    /// Lowers the queued bytes to `left`.
     fn subtract(&self, inner: &mut Inner, left: usize) {
         self.all.fetch_sub(inner.bytes - left, Ordering::Relaxed);
         inner.bytes = left;
@@ -291,7 +291,7 @@ impl Queue {
             || (inner.frames.len() < self.frames_max && inner.bytes + frame.wire_bytes() <= self.bytes_max)
     }
 
-    /// Wakes whoever waits for room, once the lock is free.
+    /// Releases the lock, then wakes the senders that wait for room.
     fn made_room(&self, inner: MutexGuard<'_, Inner>) {
         let threads = inner.threads;
         drop(inner);
@@ -302,7 +302,7 @@ impl Queue {
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        // Nothing panics while it holds the lock, and the queue is whole between any two statements.
+        // Nothing panics under the lock, and the queue is consistent between any two statements.
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -380,7 +380,7 @@ mod tests {
         queue.push(frame(40)).unwrap();
 
         let queue = Queue::new(100, 100);
-        queue.push(frame(1_000)).unwrap(); // alone it may be larger, or it could never be sent
+        queue.push(frame(1_000)).unwrap(); // an oversized frame fits an empty queue, or it could never be sent
         assert_eq!(queue.push(frame(5)), Err(Rejected::Full));
         queue.close();
         assert_eq!(queue.push(frame(5)), Err(Rejected::Closed));
@@ -389,7 +389,7 @@ mod tests {
     }
 
     #[test]
-    fn frames_can_be_taken_back_while_they_wait() {
+    fn queued_frames_can_be_removed() {
         let queue = Queue::new(10, 1_000);
         for tag in [1, 2, 1, 3] {
             queue.push(Frame::tagged(tag, vec![0; 5])).unwrap();
@@ -419,7 +419,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_withdrawn_is_not_written() {
+    async fn withdrawn_frame_is_not_written() {
         let queue = Queue::new(10, 1_000);
         let tickets = [Ticket::default(), Ticket::default()];
         for (ticket, text) in tickets.iter().zip([b"one", b"two"]) {
@@ -434,7 +434,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_reader_that_does_not_read_ends_the_writer() {
+    async fn stalled_reader_times_out_the_writer() {
         let queue = Queue::new(10, 1_000);
         let (_near, mut far) = tokio::io::duplex(10);
         queue.push(frame(100)).unwrap();
@@ -474,7 +474,7 @@ mod tests {
     }
 
     #[test]
-    fn a_thread_gives_up_after_its_limit() {
+    fn blocking_push_times_out() {
         let queue = Queue::new(1, 1_000);
         queue.push(frame(10)).unwrap();
         assert_eq!(queue.push_blocking(frame(10), Duration::from_millis(1)), Err(Rejected::Full));

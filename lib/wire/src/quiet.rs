@@ -1,7 +1,7 @@
-//! A Unix socket in two halves, which waits for room to write only when there is none.
+//! A split Unix socket that polls for writability only while it is full.
 //!
-//! The kernel tells whoever listens for room on a Unix socket each time the other side has read something. Tokio's own
-//! stream always listens: each answer that is read wakes the server, and each request that is read wakes the client.
+//! The kernel signals writability on a Unix socket each time the peer reads. Tokio's own stream is always registered
+//! for it, so each response that is read wakes the server, and each request that is read wakes the client.
 
 use std::io::{self, IoSlice, Read, Write};
 use std::net::Shutdown;
@@ -25,14 +25,14 @@ pub struct Reader {
 #[derive(Debug)]
 pub struct Writer {
     socket: Arc<Socket>,
-    /// While there is no room: a second descriptor, for epoll knows each of them once.
+    /// While the socket is full: a duplicate descriptor, because epoll registers each one only once.
     full: Option<AsyncFd<Socket>>,
 }
 
-/// Takes a stream apart.
+/// Splits a stream into its halves.
 ///
 /// # Errors
-/// The operating system's.
+/// The socket cannot be registered.
 ///
 /// # Panics
 /// Outside a tokio runtime.
@@ -58,7 +58,7 @@ impl AsyncRead for Reader {
             let wanted = room.len();
             match guard.get_inner().as_ref().read(room) {
                 Ok(bytes) => {
-                    // Less than there was room for: all is read, and what comes after it is told.
+                    // A short read drained the socket. New data signals readiness again.
                     if 0 < bytes && bytes < wanted {
                         guard.clear_ready();
                     }
@@ -90,10 +90,10 @@ impl Writer {
             }
             let full = match self.full.take() {
                 Some(full) => full,
-                // Tells at once if there is room by now.
+                // Signals at once if there is room by now.
                 None => listen(self.socket.try_clone()?, Interest::WRITABLE)?,
             };
-            // Cleared before the next try: room that comes after that try is told.
+            // Cleared before the next attempt, so that room made after it is signalled.
             ready!(self.full.insert(full).poll_write_ready(cx))?.clear_ready();
         }
     }
@@ -139,7 +139,7 @@ mod tests {
     const LIMIT: Duration = Duration::from_secs(60);
 
     #[tokio::test]
-    async fn what_does_not_fit_waits_for_room_and_arrives_whole() {
+    async fn large_write_waits_for_room_and_arrives_intact() {
         let (near, far) = UnixStream::pair().unwrap();
         let ((mut reader, _far_writer), (_near_reader, mut writer)) = (split(far).unwrap(), split(near).unwrap());
         let sent: Vec<u8> = (0..8_000_000_u32).map(|n| (n * 7 % 251) as u8).collect();
@@ -150,9 +150,9 @@ mod tests {
             }
             let waited = writer.full.is_some();
             writer.shutdown().await.unwrap();
-            assert!(!waited, "what is written is not waited for");
+            assert!(!waited, "a completed write leaves no registration");
         });
-        // The writer finds no room first.
+        // Let the writer fill the socket first.
         sleep(Duration::from_millis(20)).await;
         let mut received = Vec::new();
         timeout(LIMIT, reader.read_to_end(&mut received)).await.expect("no wake-up is lost").unwrap();
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_question_and_an_answer_a_thousand_times() {
+    async fn request_response_loop_loses_no_wakeup() {
         let (near, far) = UnixStream::pair().unwrap();
         let ((mut reader, mut writer), (mut far_reader, mut far_writer)) = (split(near).unwrap(), split(far).unwrap());
         let echo = tokio::spawn(async move {
@@ -186,13 +186,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_writer_without_room_notices_that_the_other_side_is_gone() {
+    async fn blocked_writer_notices_a_closed_peer() {
         let (near, far) = UnixStream::pair().unwrap();
         let (_reader, mut writer) = split(near).unwrap();
         let writing = tokio::spawn(async move { writer.write_all(&vec![7; 8 << 20]).await });
         sleep(Duration::from_millis(20)).await;
         assert!(!writing.is_finished());
         drop(far);
-        assert!(timeout(LIMIT, writing).await.expect("it is told").unwrap().is_err());
+        assert!(timeout(LIMIT, writing).await.expect("the writer is woken").unwrap().is_err());
     }
 }

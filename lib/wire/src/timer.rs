@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn it_never_wakes_too_early_and_a_wait_that_was_given_up_harms_nothing() {
+    async fn timer_never_fires_early_and_survives_cancellation() {
         let timer = Timer::new().unwrap();
         let begun = Instant::now();
         let long = timer.until(begun + Duration::from_secs(3_600));

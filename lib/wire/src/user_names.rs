@@ -1,7 +1,8 @@
 //! The names of the users at the other end of a socket.
 //!
-//! A name may come from a directory service that is slow or down, so it is looked up on a thread of its own, and only that user's
-//! connections wait. It is looked up once for each connection and not cached beyond it, because a uid can pass to another user.
+//! A name may come from a directory service that is slow or down, so it is looked up on a thread of its own, and only
+//! that user's connections wait. It is looked up once for each connection and not cached beyond it, because a uid can
+//! pass to another user.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -10,7 +11,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
-/// Lookups under way, each for a different uid. A lookup that hangs cannot be cancelled and keeps its thread.
+/// The maximum number of concurrent lookups, one per uid. A hung lookup cannot be cancelled and keeps its thread.
 const LOOKUPS_MAX: usize = 256;
 
 type Lookup = watch::Receiver<Option<Arc<str>>>;
@@ -19,37 +20,37 @@ type Lookup = watch::Receiver<Option<Arc<str>>>;
 #[derive(Debug)]
 pub struct UserNames {
     name_of: fn(u32) -> String,
-    under_way: Mutex<HashMap<u32, Lookup>>,
+    in_progress: Mutex<HashMap<u32, Lookup>>,
 }
 
 impl UserNames {
     /// `name_of` may block.
     pub fn new(name_of: fn(u32) -> String) -> Arc<Self> {
-        Arc::new(Self { name_of, under_way: Mutex::default() })
+        Arc::new(Self { name_of, in_progress: Mutex::default() })
     }
 
-    /// Starts a lookup, or joins the one under way. `None`: no thread is available.
+    /// Starts a lookup, or joins the one in progress. Returns `None` if no thread is available.
     fn start(self: &Arc<Self>, uid: u32) -> Option<Lookup> {
-        let mut under_way = self.under_way();
-        if let Some(lookup) = under_way.get(&uid) {
+        let mut in_progress = self.in_progress();
+        if let Some(lookup) = in_progress.get(&uid) {
             return Some(lookup.clone());
         }
-        if under_way.len() >= LOOKUPS_MAX {
+        if in_progress.len() >= LOOKUPS_MAX {
             return None;
         }
         let (names, (result, lookup)) = (Arc::clone(self), watch::channel(None));
         let look_up = move || {
             let name = (names.name_of)(uid);
-            names.under_way().remove(&uid);
+            names.in_progress().remove(&uid);
             result.send_replace(Some(name.into()));
         };
         std::thread::Builder::new().name("user-name".to_owned()).spawn(look_up).ok()?;
-        under_way.insert(uid, lookup.clone());
+        in_progress.insert(uid, lookup.clone());
         Some(lookup)
     }
 
-    fn under_way(&self) -> MutexGuard<'_, HashMap<u32, Lookup>> {
-        self.under_way.lock().unwrap_or_else(PoisonError::into_inner)
+    fn in_progress(&self) -> MutexGuard<'_, HashMap<u32, Lookup>> {
+        self.in_progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -58,7 +59,7 @@ impl UserNames {
 pub(crate) struct User {
     names: Arc<UserNames>,
     pub uid: u32,
-    /// With its start.
+    /// The lookup, and when it started.
     lookup: Option<(Lookup, Instant)>,
     name: Option<Arc<str>>,
 }
@@ -69,14 +70,14 @@ impl User {
         Self { names, uid, lookup: None, name: None }
     }
 
-    /// The name, if it is known `patience` after the first call at the latest. A later call may still get it.
-    pub async fn name(&mut self, patience: Duration) -> Option<Arc<str>> {
+    /// Returns the name, waiting until `timeout` after the first call at most. A later call may still get it.
+    pub async fn name(&mut self, timeout: Duration) -> Option<Arc<str>> {
         if self.name.is_none() {
             if self.lookup.is_none() {
                 self.lookup = Some((self.names.start(self.uid)?, Instant::now()));
             }
             let (lookup, started) = self.lookup.as_mut()?;
-            let name = timeout_at(*started + patience, lookup.wait_for(Option::is_some)).await.ok()?.ok()?;
+            let name = timeout_at(*started + timeout, lookup.wait_for(Option::is_some)).await.ok()?.ok()?;
             self.name.clone_from(&name);
         }
         self.name.clone()
@@ -93,7 +94,7 @@ mod tests {
     const LONG: Duration = Duration::from_secs(30);
 
     #[tokio::test]
-    async fn a_name_lasts_as_long_as_its_connection() {
+    async fn name_is_cached_per_connection() {
         static LOOKUPS: AtomicU32 = AtomicU32::new(0);
         let names = UserNames::new(|_| format!("user{}", LOOKUPS.fetch_add(1, Ordering::Relaxed)));
         let (mut first, mut second) = (User::new(Arc::clone(&names), 7), User::new(names, 7));
@@ -103,7 +104,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_lookup_that_hangs_takes_one_thread_and_delays_no_other_user() {
+    async fn hung_lookup_uses_one_thread_and_delays_no_other_user() {
         static DIRECTORY: Barrier = Barrier::new(2);
         let names = UserNames::new(|uid| {
             if uid == 7 {

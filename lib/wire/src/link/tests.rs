@@ -57,13 +57,13 @@ async fn accept_sealed(listener: &TcpListener, answer: Answer) -> (TcpStream, Se
     (stream, asking.seal)
 }
 
-/// A control frame as it travels.
+/// A control frame as it is on the wire.
 fn sealed(seal: &Seal, control: &Control) -> Frame {
     Frame::tagged(control::TAG, seal.seal(control.frame().body()))
 }
 
 /// The next control frame that the link has sent.
-async fn told(relay: &mut TcpStream, seal: &Seal) -> Option<Control> {
+async fn next_control(relay: &mut TcpStream, seal: &Seal) -> Option<Control> {
     let (tag, payload) = read_tagged(relay, 100, PATIENT).await.unwrap();
     assert_eq!(tag, control::TAG);
     Control::parse(&seal.open(&payload).unwrap())
@@ -74,13 +74,13 @@ fn welcome(connected: &[u16]) -> Answer {
 }
 
 async fn next(events: &mut Receiver<(usize, LinkEvent)>) -> LinkEvent {
-    let (place, event) = timeout(LIMIT, events.recv()).await.unwrap().unwrap();
-    assert_eq!(place, 7);
+    let (index, event) = timeout(LIMIT, events.recv()).await.unwrap().unwrap();
+    assert_eq!(index, 7);
     event
 }
 
 #[tokio::test]
-async fn frames_go_both_ways_and_peers_come_and_go() {
+async fn link_delivers_frames_and_peer_events() {
     let (listener, address) = listen().await;
     let (sender, mut events) = spawn(config(&address));
     assert!(!sender.send(1, b"early".to_vec()), "not connected: provably not sent");
@@ -98,13 +98,13 @@ async fn frames_go_both_ways_and_peers_come_and_go() {
     assert_eq!(next(&mut events).await, LinkEvent::PeerDown(1));
     assert_eq!(next(&mut events).await, LinkEvent::PeerUp(1));
     sender.tell(&Control::Members(Roster::default()));
-    assert_eq!(told(&mut relay, &seal).await, Some(Control::Members(Roster::default())));
+    assert_eq!(next_control(&mut relay, &seal).await, Some(Control::Members(Roster::default())));
     relay.write_all(&sealed(&seal, &Control::Ping).into_bytes()).await.unwrap();
-    assert_eq!(told(&mut relay, &seal).await, Some(Control::Pong));
+    assert_eq!(next_control(&mut relay, &seal).await, Some(Control::Pong));
 }
 
 #[tokio::test]
-async fn members_and_faults_that_change_during_the_handshake_are_told_after_it() {
+async fn changes_during_the_handshake_are_sent_after_it() {
     let (listener, address) = listen().await;
     let (introduction, (sender, _events)) = (introduction(), mpsc::channel(8));
     spawn_link(config(&address), Arc::clone(&introduction), 7, sender);
@@ -115,20 +115,20 @@ async fn members_and_faults_that_change_during_the_handshake_are_told_after_it()
     let faults = Faults { version: 3, ..Faults::default() };
     assert!(introduction.lock().unwrap().heard(&faults));
     admission::answer(&mut relay, &seal, &welcome(&[]), LIMIT).await.unwrap();
-    assert_eq!(told(&mut relay, &seal).await, Some(Control::Members(roster)));
-    assert_eq!(told(&mut relay, &seal).await, Some(Control::Faults(faults)));
+    assert_eq!(next_control(&mut relay, &seal).await, Some(Control::Members(roster)));
+    assert_eq!(next_control(&mut relay, &seal).await, Some(Control::Faults(faults)));
 }
 
 #[tokio::test]
-async fn the_way_to_the_relay_and_back_is_measured_while_there_is_one() {
+async fn round_trip_is_measured_while_connected() {
     let (listener, address) = listen().await;
     let (sender, mut events) = spawn(config(&address));
     let (mut relay, seal) = accept_sealed(&listener, welcome(&[])).await;
     assert_eq!(next(&mut events).await, LinkEvent::Connected);
     assert_eq!(sender.round_trip(), None);
     relay.write_all(&sealed(&seal, &Control::Ping).into_bytes()).await.unwrap();
-    assert_eq!(told(&mut relay, &seal).await, Some(Control::Pong));
-    assert_eq!(told(&mut relay, &seal).await, Some(Control::Ping), "it asks back");
+    assert_eq!(next_control(&mut relay, &seal).await, Some(Control::Pong));
+    assert_eq!(next_control(&mut relay, &seal).await, Some(Control::Ping), "it pings back");
     let pause = Duration::from_millis(20);
     sleep(pause).await;
     for control in [Control::Pong, Control::LinkUp(1)] {
@@ -142,14 +142,14 @@ async fn the_way_to_the_relay_and_back_is_measured_while_there_is_one() {
 }
 
 #[tokio::test]
-async fn whoever_stands_between_makes_nothing_up_and_repeats_nothing() {
+async fn forged_or_replayed_control_frame_ends_the_connection() {
     let (listener, address) = listen().await;
     let (_sender, mut events) = spawn(config(&address));
-    for repeats in [false, true] {
+    for is_replay in [false, true] {
         let (mut relay, seal) = accept_sealed(&listener, welcome(&[])).await;
         assert_eq!(next(&mut events).await, LinkEvent::Connected);
         let up = sealed(&seal, &Control::LinkUp(1)).into_bytes();
-        if repeats {
+        if is_replay {
             relay.write_all(&up).await.unwrap();
             assert_eq!(next(&mut events).await, LinkEvent::PeerUp(1));
             relay.write_all(&up).await.unwrap();
@@ -161,7 +161,7 @@ async fn whoever_stands_between_makes_nothing_up_and_repeats_nothing() {
 }
 
 #[tokio::test]
-async fn a_lost_relay_is_found_again() {
+async fn link_reconnects() {
     let (listener, address) = listen().await;
     let (sender, mut events) = spawn(config(&address));
     for _ in 0..3 {
@@ -171,7 +171,7 @@ async fn a_lost_relay_is_found_again() {
         assert_eq!(next(&mut events).await, LinkEvent::Disconnected);
         assert!(!sender.send(1, b"lost".to_vec()));
     }
-    drop(listener); // nobody listens for a while
+    drop(listener); // the relay is down for a while
     sleep(Duration::from_millis(20)).await;
     let listener = TcpListener::bind(&address).await.unwrap();
     let _relay = accept(&listener, welcome(&[])).await;
@@ -179,7 +179,7 @@ async fn a_lost_relay_is_found_again() {
 }
 
 #[tokio::test]
-async fn a_refusal_is_told_and_asked_again() {
+async fn refusal_is_reported_and_retried() {
     let (listener, address) = listen().await;
     let (_sender, mut events) = spawn(config(&address));
     let refuse = Answer::Refuse { code: "other_cluster".into(), message: "compare genesis.toml".into() };
@@ -190,15 +190,15 @@ async fn a_refusal_is_told_and_asked_again() {
 }
 
 #[tokio::test]
-async fn a_relay_that_falls_silent_or_talks_nonsense_is_left() {
+async fn silent_or_garbled_relay_is_disconnected() {
     let (listener, address) = listen().await;
     let mut config = config(&address);
     config.idle = Duration::from_millis(20);
     config.frame = Duration::from_millis(20);
-    // The good handshakes have to meet this too, on a busy machine.
+    // Long enough for the valid handshakes on a busy machine.
     config.handshake = Duration::from_secs(1);
     let (_sender, mut events) = spawn(config);
-    // Silent; 4 GiB; a half frame; an empty one.
+    // Silence, a length of 4 GiB, a partial frame, an empty frame.
     for bytes in [&[][..], &[0xff; 64], &[0, 0, 1, 0, 7, 7], &[0; 4]] {
         let mut relay = accept(&listener, welcome(&[])).await;
         assert_eq!(next(&mut events).await, LinkEvent::Connected);
@@ -214,7 +214,7 @@ async fn a_relay_that_falls_silent_or_talks_nonsense_is_left() {
 }
 
 #[tokio::test]
-async fn what_waits_is_bounded_and_a_relay_that_does_not_read_is_left() {
+async fn write_queue_is_bounded_and_a_stalled_relay_is_disconnected() {
     let (listener, address) = listen().await;
     let mut config = config(&address);
     config.queue_bytes_max = 1 << 20;
@@ -229,7 +229,7 @@ async fn what_waits_is_bounded_and_a_relay_that_does_not_read_is_left() {
     }
     assert!(!sender.send(1, vec![0; PEER_BYTES_MAX as usize]), "too long for a frame");
     assert!(!sender.send(control::TAG, vec![0]), "not a member");
-    // The rest of what a socket takes is taken, then the relay is given up.
+    // The socket buffer fills, and then the write times out.
     while sender.queue().is_some() {
         sender.send(1, vec![0; 64 << 10]);
         sleep(Duration::from_millis(1)).await;
@@ -238,12 +238,12 @@ async fn what_waits_is_bounded_and_a_relay_that_does_not_read_is_left() {
 }
 
 #[tokio::test]
-async fn a_link_nobody_listens_to_ends() {
+async fn link_ends_when_its_receiver_is_dropped() {
     let (listener, address) = listen().await;
     let (sender, events) = spawn(config(&address));
     let mut relay = accept(&listener, welcome(&[])).await;
     drop(events);
-    // Closed, or reset if the answer to the handshake was still unread.
+    // Closed, or reset if the handshake response was still unread.
     let error = read_tagged(&mut relay, 100, PATIENT).await.unwrap_err();
     assert!(matches!(error, FrameError::Closed | FrameError::Io(_)), "{error}");
     while sender.queue().is_some() {
@@ -252,9 +252,9 @@ async fn a_link_nobody_listens_to_ends() {
 }
 
 #[test]
-fn pauses_grow_only_after_the_quick_tries() {
+fn backoff_grows_only_after_the_quick_tries() {
     let (min, max) = (Duration::from_millis(50), Duration::from_millis(300));
-    let mut pause = Pause::new((min, max), 3);
+    let mut pause = Backoff::new((min, max), 3);
     let within =
         |drawn: Duration, whole: Duration| assert!(drawn >= whole / 2 && drawn <= whole, "{drawn:?} of {whole:?}");
     for whole in [50, 50, 50, 50, 100, 200, 300, 300] {
@@ -263,7 +263,7 @@ fn pauses_grow_only_after_the_quick_tries() {
 }
 
 #[test]
-fn a_relay_is_stale_only_while_its_member_list_stays_behind() {
+fn relay_is_stale_only_while_its_member_list_stays_behind() {
     let mut members = RelayMembers::default();
     assert!((0..9).all(|_| members.compare(5).is_none()), "a relay of level 1 sends no list");
     members.version = Some(4);

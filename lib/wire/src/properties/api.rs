@@ -1,4 +1,4 @@
-//! Requests and replies, and what is around them in a frame.
+//! Requests, responses and their envelopes.
 
 use std::fmt::Debug;
 
@@ -14,7 +14,7 @@ use crate::frame::{Frame, REPLY_BYTES_MAX};
 use crate::fuzzing::{respell_reply, respell_reply_head, respell_request, respell_request_head};
 use raftbank_api::{NodeRequest, RelayRequest};
 
-/// Bytes that get past the variant's number more often than chance would let them.
+/// Random bytes that usually start with a valid variant index.
 fn noise() -> impl Strategy<Value = Vec<u8>> {
     (0_u32..38, prop::collection::vec(prop_oneof![3 => Just(0_u8), 1 => 0_u8..4, 2 => any::<u8>()], 0..120))
         .prop_map(|(variant, rest)| [&variant.to_le_bytes()[..], &rest].concat())
@@ -24,19 +24,22 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(64)))]
 
     #[test]
-    fn a_request_survives_and_its_damage_is_seen(node in values::request(), relay in values::relay_request()) {
-        survives(&node, respell_request::<NodeRequest>);
-        survives(&relay, respell_request::<RelayRequest>);
+    fn request_round_trips_and_corruption_is_detected(node in values::request(), relay in values::relay_request()) {
+        assert_round_trip(&node, respell_request::<NodeRequest>);
+        assert_round_trip(&relay, respell_request::<RelayRequest>);
     }
 
     #[test]
-    fn a_reply_survives_and_its_damage_is_seen(node in values::reply(), relay in values::relay_reply()) {
-        survives(&node, respell_reply::<NodeRequest>);
-        survives(&relay, respell_reply::<RelayRequest>);
+    fn response_round_trips_and_corruption_is_detected(node in values::reply(), relay in values::relay_reply()) {
+        assert_round_trip(&node, respell_reply::<NodeRequest>);
+        assert_round_trip(&relay, respell_reply::<RelayRequest>);
     }
 }
 
-fn survives<T: Serialize + DeserializeOwned + Debug + PartialEq>(value: &T, respell: fn(&[u8]) -> Option<Vec<u8>>) {
+fn assert_round_trip<T: Serialize + DeserializeOwned + Debug + PartialEq>(
+    value: &T,
+    respell: fn(&[u8]) -> Option<Vec<u8>>,
+) {
     let bytes = encode(value);
     assert_eq!(decode::<T>(&bytes, REPLY_BYTES_MAX.into()).unwrap(), *value);
     assert_survives_damage(&bytes, respell);
@@ -46,7 +49,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(raftbank_codec::hostile::cases(4_000)))]
 
     #[test]
-    fn noise_is_refused_or_has_one_spelling(bytes in noise()) {
+    fn noise_is_rejected_or_canonical(bytes in noise()) {
         assert_one_spelling(&bytes, respell_request::<NodeRequest>);
         assert_one_spelling(&bytes, respell_reply::<NodeRequest>);
         assert_one_spelling(&bytes, respell_request::<RelayRequest>);
@@ -54,7 +57,7 @@ proptest! {
     }
 
     #[test]
-    fn heads_of_requests_and_replies_have_one_spelling(
+    fn envelopes_are_canonical(
         head in prop::collection::vec(prop_oneof![2 => 0_u8..4, 1 => any::<u8>()], 0..14),
     ) {
         assert_one_spelling(&head, respell_request_head);
@@ -65,7 +68,7 @@ proptest! {
     }
 
     #[test]
-    fn a_numbered_frame_is_read_as_it_was_written(id in 1_u64.., body in prop::collection::vec(any::<u8>(), 0..40)) {
+    fn envelope_round_trips(id in 1_u64.., body in prop::collection::vec(any::<u8>(), 0..40)) {
         let bytes = Frame::numbered(id, KIND_REQUEST, body.clone()).into_bytes();
         prop_assert_eq!(envelope::parse_request(&bytes[4..]), Some((id, KIND_REQUEST, &body[..])));
     }

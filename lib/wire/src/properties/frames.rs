@@ -1,4 +1,4 @@
-//! Frames as they come from a socket in pieces of any size, handshakes, control frames, and the spelling of partitions.
+//! Frames that arrive in arbitrary pieces, handshakes, and control frames.
 
 use std::io;
 use std::pin::Pin;
@@ -17,7 +17,7 @@ use raftbank_api::Daemon;
 
 const PATIENT: Patience = Patience { idle: None, frame: Duration::from_secs(3_600) };
 
-/// A socket that hands out so many bytes at a time, over and over, and ends.
+/// A socket that yields its bytes in reads of these sizes, cyclically, and then EOF.
 struct Pieces<'a> {
     left: &'a [u8],
     sizes: Vec<usize>,
@@ -41,7 +41,7 @@ fn run<T>(work: impl Future<Output = T>) -> T {
 
 proptest! {
     #[test]
-    fn frames_are_read_as_they_were_written_however_they_arrive(
+    fn frames_round_trip_under_any_fragmentation(
         bodies in vec((any::<u16>(), vec(any::<u8>(), 0..300)), 0..5),
         sizes in vec(1_usize..40, 1..6),
         cut in any::<prop::sample::Index>(),
@@ -57,7 +57,7 @@ proptest! {
             let end = read_tagged(&mut whole, 302, PATIENT).await.unwrap_err();
             assert!(matches!(end, FrameError::Closed), "{end}");
             if !bytes.is_empty() {
-                // Ends somewhere: all whole frames are read, then the end is seen for what it is.
+                // A truncated stream yields all complete frames, then the right kind of EOF.
                 let mut part = Pieces { left: &bytes[..cut.index(bytes.len())], sizes, turn: 0 };
                 let mut left = part.left.len();
                 loop {
@@ -73,7 +73,7 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_are_frames_up_to_the_first_that_is_none(
+    fn arbitrary_bytes_parse_up_to_the_first_invalid_frame(
         bytes in vec(prop_oneof![3 => Just(0_u8), 1 => any::<u8>()], 0..200),
         sizes in vec(1_usize..40, 1..6),
     ) {
@@ -84,12 +84,12 @@ proptest! {
                 assert!(body.len() <= 64);
                 again.extend(Frame::plain(body).into_bytes());
             }
-            assert_eq!(again, bytes[..again.len()], "what was read is what stood there");
+            assert_eq!(again, bytes[..again.len()], "the frames are a prefix of the input");
         });
     }
 
     #[test]
-    fn control_frames_have_one_spelling(payload in vec(0_u8..6, 0..4)) {
+    fn control_frames_are_canonical(payload in vec(0_u8..6, 0..4)) {
         assert_one_spelling(&payload, respell_control);
     }
 }
@@ -98,7 +98,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn answers_survive_and_their_damage_is_seen(
+    fn hellos_round_trip_and_corruption_is_rejected(
         code in "\\PC{0,8}",
         message in "\\PC{0,8}",
         software in "\\PC{0,8}",
@@ -113,7 +113,7 @@ proptest! {
     }
 
     #[test]
-    fn noise_behind_a_magic_is_refused_or_has_one_spelling(
+    fn noise_after_the_magic_is_rejected_or_canonical(
         noise in vec(prop_oneof![3 => Just(0_u8), 1 => 0_u8..4, 1 => any::<u8>()], 0..120),
     ) {
         for magic in ["rbnk-api\0\x01", ""] {

@@ -1,4 +1,4 @@
-//! Any request and any reply, all variants equally often.
+//! Strategies for requests and responses, with all variants equally likely.
 
 use proptest::collection::vec;
 use proptest::option;
@@ -22,7 +22,7 @@ fn bytes() -> impl Strategy<Value = Vec<u8>> {
     vec(any::<u8>(), 0..20)
 }
 
-/// A finite number: what is not equal to itself cannot be compared.
+/// A finite number, because NaN never compares equal.
 fn percent() -> impl Strategy<Value = f64> {
     prop_oneof![0.0..=100.0, -1e9..1e9, Just(-0.0), Just(f64::MAX), Just(f64::INFINITY)]
 }

@@ -1,41 +1,46 @@
-//! The server and the client against each other, and the server against those who break the rules.
+//! Tests of the server with the client, and with peers that violate the protocol.
 #![allow(clippy::unwrap_used)]
 
 use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
+use raftbank_api::{ApiError, BalanceReply, Daemon, FailKind, Interest, NodeReply, NodeRequest, RelayRequest, When};
+use raftbank_codec::{decode, encode};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha20Rng;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{UnixListener, UnixStream};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
 
 use super::*;
 use crate::client::{ClientError, Connection, NodeConnection};
-use crate::envelope::parse_reply;
-use crate::frame::read_frame;
-use crate::hello::{ClientHello, greet};
-use raftbank_api::{BalanceReply, Interest, NodeReply, NodeRequest, RelayRequest, When};
+use crate::envelope::{self, CONNECTION_ID, parse_reply};
+use crate::frame::{Frame, Patience, REPLY_BYTES_MAX, read_frame};
+use crate::hello::{self, ClientHello, ServerHello, greet};
 
 const LIMIT: Duration = Duration::from_secs(20);
 const PATIENT: Patience = Patience { idle: Some(LIMIT), frame: LIMIT };
 
-/// Answers `Balance` with the name's length, `Get` and writes never (it keeps the responder), `Blocks` with a stream, `Watch`
-/// with events until they are not wanted, `Status` by dropping the responder.
-struct Bank {
+/// A server with a stub handler. `Balance` returns the name's length, `Get` and writes get no response, `Blocks`
+/// streams, `Watch` streams until it is cancelled, and `Status` drops the responder.
+struct TestServer {
     _dir: TempDir,
     path: PathBuf,
     server: Server,
     task: JoinHandle<usize>,
 }
 
-async fn bank(adjust: impl FnOnce(&mut ServerConfig)) -> Bank {
+async fn fixture(adjust: impl FnOnce(&mut ServerConfig)) -> TestServer {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("bank.sock");
     let mut config = ServerConfig::new("bank/1");
     adjust(&mut config);
     let (sender, requests) = mpsc::channel(64);
     let server = spawn(bind(&path).await.unwrap(), config, sender);
-    Bank { _dir: dir, path, server, task: tokio::spawn(work(requests)) }
+    TestServer { _dir: dir, path, server, task: tokio::spawn(work(requests)) }
 }
 
 async fn work(mut requests: mpsc::Receiver<Incoming<NodeRequest>>) -> usize {
@@ -77,16 +82,16 @@ fn balance(account: String, local: bool) -> NodeReply {
     NodeReply::Balance(BalanceReply { account, state, held: 0, pending: 0, height: 0, local })
 }
 
-fn ask(name: &str) -> NodeRequest {
+fn balance_request(name: &str) -> NodeRequest {
     NodeRequest::Balance { account: name.into(), local: false, timeout_ms: 1 }
 }
 
-fn never() -> NodeRequest {
+fn unanswered_request() -> NodeRequest {
     NodeRequest::Get { key: vec![1], local: false, timeout_ms: 1 }
 }
 
-async fn works(client: &NodeConnection) {
-    assert_eq!(client.call(&ask("alice"), LIMIT).await.unwrap(), balance("alice".into(), false));
+async fn assert_serves(client: &NodeConnection) {
+    assert_eq!(client.call(&balance_request("alice"), LIMIT).await.unwrap(), balance("alice".into(), false));
 }
 
 async fn raw(path: &Path) -> UnixStream {
@@ -97,24 +102,24 @@ async fn raw(path: &Path) -> UnixStream {
     stream
 }
 
-/// Reads what is left until the connection ends.
+/// Reads until the connection ends.
 async fn rest(stream: &mut UnixStream) -> Vec<u8> {
     let mut bytes = Vec::new();
-    // A reset after the last word is an end, too.
+    // A reset after the last byte also counts as the end.
     let _ = timeout(LIMIT, stream.read_to_end(&mut bytes)).await.unwrap();
     bytes
 }
 
 #[tokio::test]
-async fn an_unknown_request_is_unsupported_and_the_connection_stays_open() {
-    let bank = bank(|_| {}).await;
-    let mut stream = raw(&bank.path).await;
+async fn unknown_request_is_unsupported_and_the_connection_stays_open() {
+    let fixture = fixture(|_| {}).await;
+    let mut stream = raw(&fixture.path).await;
     let unknown_interest = [&encode(&NodeRequest::Watch(Interest::Node))[..4], &[99, 0, 0, 0]].concat();
     let unsupported = NodeReply::Failed(ApiError::unsupported("bank/1"));
     let requests = [
         (vec![200, 0, 0, 0, 1, 2, 3], unsupported.clone()),
         (unknown_interest, unsupported),
-        (encode(&ask("alice")), balance("alice".into(), false)),
+        (encode(&balance_request("alice")), balance("alice".into(), false)),
     ];
     for (id, (body, expected)) in (1..).zip(requests) {
         stream.write_all(&Frame::numbered(id, envelope::KIND_REQUEST, body).into_bytes()).await.unwrap();
@@ -125,12 +130,12 @@ async fn an_unknown_request_is_unsupported_and_the_connection_stays_open() {
 
 #[tokio::test]
 async fn clients_that_announce_no_level_are_listed_while_they_are_connected() {
-    let bank = bank(|_| {}).await;
-    let mut old = bank.server.old_clients();
-    let new = NodeConnection::connect(&bank.path, LIMIT).await.unwrap();
-    works(&new).await;
+    let fixture = fixture(|_| {}).await;
+    let mut old = fixture.server.old_clients();
+    let new = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap();
+    assert_serves(&new).await;
     assert!(old.borrow().is_empty());
-    let stream = raw(&bank.path).await;
+    let stream = raw(&fixture.path).await;
     let listed = timeout(LIMIT, old.wait_for(|all| !all.is_empty())).await.unwrap().unwrap().clone();
     let listed: Vec<_> = listed.values().map(|process| (process.level, process.pid)).collect();
     assert_eq!(listed, [(1, i32::try_from(std::process::id()).ok())]);
@@ -139,7 +144,7 @@ async fn clients_that_announce_no_level_are_listed_while_they_are_connected() {
 }
 
 #[tokio::test]
-async fn a_server_of_level_1_is_not_sent_what_would_make_it_hang_up() {
+async fn level_1_server_is_not_sent_newer_requests() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("old.sock");
     let listener = UnixListener::bind(&path).unwrap();
@@ -160,15 +165,15 @@ async fn a_server_of_level_1_is_not_sent_what_would_make_it_hang_up() {
 
 #[tokio::test]
 async fn many_calls_share_a_connection() {
-    let bank = bank(|_| {}).await;
-    let client = NodeConnection::connect(&bank.path, LIMIT).await.unwrap();
+    let fixture = fixture(|_| {}).await;
+    let client = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap();
     assert_eq!(client.server(), "bank/1");
     let mut calls = JoinSet::new();
     for n in 0..3_000 {
         let client = client.clone();
         calls.spawn(async move {
             let name = "x".repeat(n % 60);
-            let reply = client.call(&ask(&name), LIMIT).await.unwrap();
+            let reply = client.call(&balance_request(&name), LIMIT).await.unwrap();
             assert_eq!(reply, balance(name, false));
         });
     }
@@ -178,30 +183,32 @@ async fn many_calls_share_a_connection() {
 }
 
 #[tokio::test]
-async fn answers_overtake_and_deadlines_end_calls() {
-    let bank = bank(|_| {}).await;
-    let client = NodeConnection::connect(&bank.path, LIMIT).await.unwrap();
+async fn responses_may_be_reordered_and_calls_time_out() {
+    let fixture = fixture(|_| {}).await;
+    let client = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap();
     let slow = {
         let client = client.clone();
-        tokio::spawn(async move { client.call(&never(), Duration::from_millis(50)).await })
+        tokio::spawn(async move { client.call(&unanswered_request(), Duration::from_millis(50)).await })
     };
-    works(&client).await;
+    assert_serves(&client).await;
     let error = slow.await.unwrap().unwrap_err();
     assert!(matches!(&error, ClientError::Lost(_)) && !error.not_sent(), "{error:?}");
-    works(&client).await;
-    // A responder that is dropped says so.
+    assert_serves(&client).await;
+    // A dropped responder sends an error.
     let reply = client.call(&NodeRequest::Status, LIMIT).await.unwrap();
     assert!(matches!(reply, NodeReply::Failed(ApiError { kind: FailKind::NotExecuted, .. })), "{reply:?}");
 }
 
 #[tokio::test]
-async fn requests_in_flight_are_bounded_and_what_was_never_sent_is_known() {
-    let bank = bank(|config| config.in_flight_max = 4).await;
-    let client = NodeConnection::connect(&bank.path, LIMIT).await.unwrap();
+async fn requests_in_flight_are_bounded_and_unsent_ones_are_reported() {
+    let fixture = fixture(|config| config.in_flight_max = 4).await;
+    let client = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap();
     let mut calls = JoinSet::new();
     for _ in 0..6 {
         let client = client.clone();
-        calls.spawn(async move { client.call(&never(), Duration::from_millis(50)).await.unwrap_err().not_sent() });
+        calls.spawn(async move {
+            client.call(&unanswered_request(), Duration::from_millis(50)).await.unwrap_err().not_sent()
+        });
     }
     let mut not_sent = 0;
     while let Some(call) = calls.join_next().await {
@@ -213,9 +220,9 @@ async fn requests_in_flight_are_bounded_and_what_was_never_sent_is_known() {
 }
 
 #[tokio::test]
-async fn streams_wait_for_their_taker_and_end() {
-    let bank = bank(|_| {}).await;
-    let client = NodeConnection::connect(&bank.path, LIMIT).await.unwrap();
+async fn streams_apply_backpressure_and_can_be_cancelled() {
+    let fixture = fixture(|_| {}).await;
+    let client = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap();
     let mut blocks = client.stream(&NodeRequest::Blocks { from: When::Height(0), to: Some(When::Height(500)) }).await;
     for n in 0..500_u64 {
         if n % 100 == 0 {
@@ -229,51 +236,51 @@ async fn streams_wait_for_their_taker_and_end() {
     let mut watch = client.stream(&NodeRequest::Watch(Interest::Node)).await;
     assert!(matches!(watch.recv().await.unwrap(), NodeReply::Progress { .. }));
     drop(watch);
-    works(&client).await;
+    assert_serves(&client).await;
     // The stream's task ends because it was cancelled, not because the connection did.
-    let Bank { server, task, .. } = bank;
+    let TestServer { server, task, .. } = fixture;
     server.shutdown(LIMIT).await;
     timeout(LIMIT, task).await.unwrap().unwrap();
 }
 
 #[tokio::test]
-async fn a_stop_answers_what_is_in_flight() {
-    let bank = bank(|_| {}).await;
-    let client = NodeConnection::connect(&bank.path, LIMIT).await.unwrap();
+async fn shutdown_responds_to_requests_in_flight() {
+    let fixture = fixture(|_| {}).await;
+    let client = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap();
     let write = NodeRequest::Write { request: vec![1], by: String::new(), timeout_ms: 1 };
     let batch = NodeRequest::WriteMany { requests: vec![1], by: String::new(), timeout_ms: 1 };
-    let asked = [(never(), FailKind::NotExecuted), (write, FailKind::Unknown), (batch, FailKind::Unknown)];
+    let asked = [(unanswered_request(), FailKind::NotExecuted), (write, FailKind::Unknown), (batch, FailKind::Unknown)];
     let waiting = asked.map(|(request, kind)| {
         let client = client.clone();
         (kind, tokio::spawn(async move { client.call(&request, LIMIT).await }))
     });
-    works(&client).await;
-    // No more requests come: the bank lets go of what it kept, and each of those is told.
-    bank.server.shutdown(LIMIT).await;
+    assert_serves(&client).await;
+    // The handler drops its responders when the requests end, and each sends an error.
+    fixture.server.shutdown(LIMIT).await;
     for (wanted, reply) in waiting {
         let reply = reply.await.unwrap().unwrap();
-        let is_told =
+        let is_notified =
             matches!(&reply, NodeReply::Failed(ApiError { kind, code, .. }) if *kind == wanted && code == "no_answer");
-        assert!(is_told, "{wanted:?}: {reply:?}");
+        assert!(is_notified, "{wanted:?}: {reply:?}");
     }
-    assert!(!bank.path.exists());
-    assert!(client.call(&ask("alice"), LIMIT).await.unwrap_err().not_sent());
-    let error = NodeConnection::connect(&bank.path, LIMIT).await.unwrap_err();
+    assert!(!fixture.path.exists());
+    assert!(client.call(&balance_request("alice"), LIMIT).await.unwrap_err().not_sent());
+    let error = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap_err();
     assert!(error.to_string().contains("check that the daemon is running"), "{error}");
 }
 
 #[tokio::test]
-async fn a_connection_that_breaks_is_told() {
-    let bank = bank(|_| {}).await;
-    let client = NodeConnection::connect(&bank.path, LIMIT).await.unwrap();
+async fn broken_connection_fails_calls_and_streams() {
+    let fixture = fixture(|_| {}).await;
+    let client = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap();
     let waiting = {
         let client = client.clone();
-        tokio::spawn(async move { client.call(&never(), LIMIT).await })
+        tokio::spawn(async move { client.call(&unanswered_request(), LIMIT).await })
     };
     let mut watch = client.stream(&NodeRequest::Watch(Interest::Node)).await;
     watch.recv().await.unwrap();
-    works(&client).await;
-    drop(bank.server);
+    assert_serves(&client).await;
+    drop(fixture.server);
     let error = waiting.await.unwrap().unwrap_err();
     assert!(matches!(error, ClientError::Lost(_)), "{error:?}");
     let mut last = None;
@@ -282,28 +289,28 @@ async fn a_connection_that_breaks_is_told() {
     }
     assert!(matches!(last, Some(NodeReply::Failed(ApiError { code, .. })) if code == "connection_lost"));
     assert!(client.is_closed());
-    assert!(client.call(&ask("alice"), LIMIT).await.unwrap_err().not_sent());
+    assert!(client.call(&balance_request("alice"), LIMIT).await.unwrap_err().not_sent());
 }
 
 #[tokio::test]
-async fn those_who_break_the_rules_are_closed_and_others_unharmed() {
-    let bank = bank(|config| {
+async fn protocol_violations_close_only_their_own_connection() {
+    let fixture = fixture(|config| {
         // The well-behaved client has to meet these too, on a busy machine.
         config.frame = Duration::from_millis(500);
         config.handshake = Duration::from_millis(500);
     })
     .await;
-    let client = NodeConnection::connect(&bank.path, LIMIT).await.unwrap();
+    let client = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap();
     let mut noise = vec![0; 4_096];
     ChaCha20Rng::seed_from_u64(1).fill_bytes(&mut noise);
     noise[0] = 0xff;
     // Before the handshake: random bytes, 4 GiB, half a frame, nothing at all, another protocol.
     for bytes in [&noise[..], &[0xff; 4], &[0, 0, 0, 40, 1], &[], b"\0\0\0\x0cPOST / HTTP/1.1\r\n"] {
-        let mut stream = UnixStream::connect(&bank.path).await.unwrap();
+        let mut stream = UnixStream::connect(&fixture.path).await.unwrap();
         stream.write_all(bytes).await.unwrap();
-        let said = rest(&mut stream).await;
-        assert!(said.windows(8).any(|window| window == b"rbnk-api"), "{bytes:?} was told why: {said:?}");
-        works(&client).await;
+        let received = rest(&mut stream).await;
+        assert!(received.windows(8).any(|window| window == b"rbnk-api"), "{bytes:?} was told why: {received:?}");
+        assert_serves(&client).await;
     }
     // After it.
     let garbage = Frame::numbered(1, 0, [vec![0; 4], vec![0xa5; 30]].concat()).into_bytes();
@@ -320,83 +327,84 @@ async fn those_who_break_the_rules_are_closed_and_others_unharmed() {
         (&garbage[..], "bad_request"),
         (&trailing[..], "bad_request"),
     ] {
-        let mut stream = raw(&bank.path).await;
+        let mut stream = raw(&fixture.path).await;
         stream.write_all(bytes).await.unwrap();
-        let said = rest(&mut stream).await;
-        let (id, last, body) = parse_reply(&said[4..]).unwrap();
+        let received = rest(&mut stream).await;
+        let (id, last, body) = parse_reply(&received[4..]).unwrap();
         let error: ApiError = decode(body, 10_000).unwrap();
         assert_eq!((id, last), (CONNECTION_ID, true));
         assert_eq!(error.code, code, "{error:?}");
-        works(&client).await;
+        assert_serves(&client).await;
     }
     // A slow sender: each byte is in time, the frame is not.
-    let mut stream = raw(&bank.path).await;
+    let mut stream = raw(&fixture.path).await;
     stream.write_all(&[0, 0, 0xff, 0xff]).await.unwrap();
     let started = Instant::now();
     while stream.write_all(&[0]).await.is_ok() && started.elapsed() < LIMIT {
         sleep(Duration::from_millis(5)).await;
     }
-    let said = rest(&mut stream).await;
-    assert!(said.windows(8).any(|window| window == b"too_slow"), "{said:?}");
-    works(&client).await;
+    let received = rest(&mut stream).await;
+    assert!(received.windows(8).any(|window| window == b"too_slow"), "{received:?}");
+    assert_serves(&client).await;
 }
 
 #[tokio::test]
-async fn a_client_that_does_not_read_is_closed() {
-    let bank = bank(|config| config.stall = Duration::from_millis(50)).await;
-    let client = NodeConnection::connect(&bank.path, LIMIT).await.unwrap();
-    let mut deaf = raw(&bank.path).await;
+async fn client_that_does_not_read_is_closed() {
+    let fixture = fixture(|config| config.stall = Duration::from_millis(50)).await;
+    let client = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap();
+    let mut stalled = raw(&fixture.path).await;
     let blocks = encode(&NodeRequest::Blocks { from: When::Height(0), to: Some(When::Height(1_000)) });
-    deaf.write_all(&Frame::numbered(1, 0, blocks).into_bytes()).await.unwrap();
+    stalled.write_all(&Frame::numbered(1, 0, blocks).into_bytes()).await.unwrap();
     let started = Instant::now();
-    while deaf.write_all(&Frame::numbered(2, 1, Vec::new()).into_bytes()).await.is_ok() && started.elapsed() < LIMIT {
+    while stalled.write_all(&Frame::numbered(2, 1, Vec::new()).into_bytes()).await.is_ok() && started.elapsed() < LIMIT
+    {
         sleep(Duration::from_millis(5)).await;
     }
     assert!(started.elapsed() < LIMIT);
-    works(&client).await;
+    assert_serves(&client).await;
 }
 
 #[tokio::test]
-async fn connections_are_bounded_and_told_so() {
-    let bank = bank(|config| (config.connections_max, config.reserved) = (2, 0)).await;
-    let first = NodeConnection::connect(&bank.path, LIMIT).await.unwrap();
-    let second = NodeConnection::connect(&bank.path, LIMIT).await.unwrap();
-    let error = NodeConnection::connect(&bank.path, LIMIT).await.unwrap_err();
+async fn connections_above_the_limit_are_refused() {
+    let fixture = fixture(|config| (config.connections_max, config.reserved) = (2, 0)).await;
+    let first = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap();
+    let second = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap();
+    let error = NodeConnection::connect(&fixture.path, LIMIT).await.unwrap_err();
     assert!(matches!(&error, ClientError::Refused { message, .. } if message.contains("2 connections")), "{error}");
-    works(&first).await;
+    assert_serves(&first).await;
     drop(second);
     let started = Instant::now();
-    while NodeConnection::connect(&bank.path, LIMIT).await.is_err() && started.elapsed() < LIMIT {
+    while NodeConnection::connect(&fixture.path, LIMIT).await.is_err() && started.elapsed() < LIMIT {
         sleep(Duration::from_millis(1)).await;
     }
-    works(&first).await;
-    works(&NodeConnection::connect(&bank.path, LIMIT).await.unwrap_or_else(|_| first.clone())).await;
+    assert_serves(&first).await;
+    assert_serves(&NodeConnection::connect(&fixture.path, LIMIT).await.unwrap_or_else(|_| first.clone())).await;
 }
 
 #[tokio::test]
-async fn who_wants_another_daemon_is_told_so() {
-    let bank = bank(|_| {}).await;
-    let error = Connection::<RelayRequest>::connect(&bank.path, LIMIT).await.unwrap_err();
+async fn client_of_the_wrong_daemon_is_refused() {
+    let fixture = fixture(|_| {}).await;
+    let error = Connection::<RelayRequest>::connect(&fixture.path, LIMIT).await.unwrap_err();
     let (code, message) =
         ("wrong_socket".to_owned(), "this is a node socket; use the relay's socket instead".to_owned());
     assert_eq!(error, ClientError::Refused { code, message });
 }
 
 #[tokio::test]
-async fn a_client_that_leaves_is_survived() {
-    let bank = bank(|_| {}).await;
+async fn server_survives_clients_that_disconnect_early() {
+    let fixture = fixture(|_| {}).await;
     for _ in 0..20 {
-        let mut stream = raw(&bank.path).await;
+        let mut stream = raw(&fixture.path).await;
         for id in 1..20 {
-            let frame = Frame::numbered(id, 0, encode(&ask("bob")));
+            let frame = Frame::numbered(id, 0, encode(&balance_request("bob")));
             stream.write_all(&frame.into_bytes()).await.unwrap();
         }
     }
-    works(&NodeConnection::connect(&bank.path, LIMIT).await.unwrap()).await;
+    assert_serves(&NodeConnection::connect(&fixture.path, LIMIT).await.unwrap()).await;
 }
 
 #[tokio::test]
-async fn a_live_socket_is_refused_and_a_dead_one_replaced() {
+async fn bind_refuses_a_live_socket_and_replaces_a_stale_one() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("s");
     let bound = bind(&path).await.unwrap();
@@ -414,7 +422,7 @@ async fn a_live_socket_is_refused_and_a_dead_one_replaced() {
 }
 
 #[tokio::test]
-async fn a_server_that_never_answers_the_handshake_is_given_up() {
+async fn connect_times_out_without_a_handshake() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("s");
     let bound = bind(&path).await.unwrap();
@@ -426,11 +434,11 @@ async fn a_server_that_never_answers_the_handshake_is_given_up() {
 }
 
 #[tokio::test]
-async fn reading_a_frame_twice_is_not_needed() {
+async fn coalesced_and_split_frames_are_both_served() {
     // Two requests in one write, and one in two writes.
-    let bank = bank(|_| {}).await;
-    let mut stream = raw(&bank.path).await;
-    let frame = |id| Frame::numbered(id, 0, encode(&ask("bob"))).into_bytes();
+    let fixture = fixture(|_| {}).await;
+    let mut stream = raw(&fixture.path).await;
+    let frame = |id| Frame::numbered(id, 0, encode(&balance_request("bob"))).into_bytes();
     stream.write_all(&[frame(1), frame(2)].concat()).await.unwrap();
     let (head, tail) = (&frame(3)[..5], &frame(3)[5..]);
     stream.write_all(head).await.unwrap();
