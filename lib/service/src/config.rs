@@ -1,4 +1,4 @@
-//! Configuration: one TOML file, each key of which an environment variable can override.
+//! Configuration: one TOML file. Environment variables can override every key.
 
 use std::collections::HashMap;
 use std::ffi::OsString;
@@ -12,42 +12,42 @@ use serde::{Deserialize, Deserializer};
 
 use crate::failure::Failure;
 
-/// Longest configuration file, in bytes.
+/// Maximum size of a configuration file in bytes.
 const FILE_BYTES_MAX: u64 = 1 << 20;
-/// Longest path of a Unix socket, in bytes (`sockaddr_un` less its final zero).
+/// Maximum length of a Unix socket path in bytes (`sockaddr_un` without the terminating zero).
 const SOCKET_PATH_BYTES_MAX: usize = 107;
 
-/// All that a daemon reads at its start. A type that denies unknown fields makes unknown keys errors, in the file and in the
-/// environment alike.
+/// A daemon's configuration. If the type denies unknown fields, unknown keys are errors both in the file and in the
+/// environment.
 pub trait Settings: DeserializeOwned {
-    /// Begins the names of the variables: with `RAFTBANKD`, `RAFTBANKD_NODE__ID=n1` overrides `id` of `[node]`.
+    /// The prefix of environment variables: with `RAFTBANKD`, `RAFTBANKD_NODE__ID=n1` overrides `id` in `[node]`.
     const PREFIX: &'static str;
 
-    /// Keys that an earlier release named differently: section, former name, name.
+    /// Keys that were renamed since an earlier release, as (section, old name, new name).
     const RENAMED: &'static [(&'static str, &'static str, &'static str)] = &[];
 
-    /// Looks at the values that their types alone don't restrict.
+    /// Validates constraints that the types cannot express.
     ///
     /// # Errors
-    /// The first that cannot be: its key, and what is wrong.
+    /// A message with the first invalid key and the problem.
     fn check(&self) -> Result<(), String>;
 
     /// Reads `path` and the environment, and checks every value.
     ///
     /// # Errors
-    /// One sentence that names the file, and the key if it is about one.
+    /// A one-line message that names the file and, if there is one, the key.
     fn load(path: &Path) -> Result<Self, Failure> {
         let mut text = String::new();
         std::fs::File::open(path)
             .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text))
-            .map_err(|error| Failure::unreadable(path, error, |what| wrong(path, &what)))?;
+            .map_err(|error| Failure::unreadable(path, error, |what| invalid(path, &what)))?;
         if text.len() as u64 > FILE_BYTES_MAX {
-            return Err(wrong(path, &format!("is longer than {FILE_BYTES_MAX} bytes")));
+            return Err(invalid(path, &format!("is longer than {FILE_BYTES_MAX} bytes")));
         }
         read(path, &text, None)
     }
 
-    /// As [`Settings::load`], with `text` in place of the file's and `variables` in place of the environment's.
+    /// Like [`Settings::load`], but reads `text` instead of the file and `variables` instead of the environment.
     ///
     /// # Errors
     /// As [`Settings::load`].
@@ -57,9 +57,9 @@ pub trait Settings: DeserializeOwned {
     }
 }
 
-/// Without `variables` it takes those of the process.
+/// Parses and validates the settings. `variables` defaults to the process environment.
 fn read<T: Settings>(path: &Path, text: &str, variables: Option<HashMap<String, String>>) -> Result<T, Failure> {
-    let mut variables = variables.map_or_else(process_variables::<T>, Ok).map_err(|what| wrong(path, &what))?;
+    let mut variables = variables.map_or_else(process_variables::<T>, Ok).map_err(|what| invalid(path, &what))?;
     variables.retain(|name, value| !is_service_link(name, value));
     let environment = Environment::with_prefix(T::PREFIX).prefix_separator("_").separator("__").source(Some(variables));
     let settings: T = config::Config::builder()
@@ -71,8 +71,8 @@ fn read<T: Settings>(path: &Path, text: &str, variables: Option<HashMap<String, 
             forbid_rounding(&mut config.cache);
             config.try_deserialize()
         })
-        .map_err(|error| wrong(path, &error.to_string()))?;
-    settings.check().map_err(|what| wrong(path, &what))?;
+        .map_err(|error| invalid(path, &error.to_string()))?;
+    settings.check().map_err(|what| invalid(path, &what))?;
     Ok(settings)
 }
 
@@ -98,15 +98,16 @@ fn rename(root: &mut Value, (section, former, current): (&str, &str, &str)) -> R
 /// The variables of this process that have the prefix of `T`.
 fn process_variables<T: Settings>() -> Result<HashMap<String, String>, String> {
     let prefix = format!("{}_", T::PREFIX);
-    let ours = |(name, value): (OsString, OsString)| {
+    let with_prefix = |(name, value): (OsString, OsString)| {
         let name = name.into_string().ok().filter(|name| name.to_uppercase().starts_with(&prefix))?;
         Some(value.into_string().map(|value| (name.clone(), value)).map_err(|_| format!("{name} is not UTF-8")))
     };
-    std::env::vars_os().filter_map(ours).collect()
+    std::env::vars_os().filter_map(with_prefix).collect()
 }
 
 /// Whether Kubernetes or Docker set this variable for a service that is named like the daemon, such as
-/// `RAFTBANK_HTTPD_PORT=tcp://10.0.0.1:8645`. Every setting has `__` in its name. Other unknown names stay errors: they are typos.
+/// `RAFTBANK_HTTPD_PORT=tcp://10.0.0.1:8645`. Every setting has `__` in its name. Other unknown names stay errors: they
+/// are typos.
 fn is_service_link(name: &str, value: &str) -> bool {
     let has_port_number = name.split("_PORT_").skip(1).any(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));
     let is_link = name.ends_with("_SERVICE_HOST")
@@ -116,8 +117,8 @@ fn is_service_link(name: &str, value: &str) -> bool {
     is_link && !name.contains("__")
 }
 
-/// The `config` crate rounds a float that is given for an integer, so 0.4 would mean 0, which often means "unlimited". As a
-/// string it is refused there, with its key.
+/// The `config` crate rounds a float that is given for an integer, so 0.4 would mean 0, which often means "unlimited".
+/// As a string it is refused there, with its key.
 fn forbid_rounding(value: &mut Value) {
     match &mut value.kind {
         ValueKind::Float(number) if number.fract() != 0.0 || number.abs() > u64::MAX as f64 => {
@@ -129,10 +130,10 @@ fn forbid_rounding(value: &mut Value) {
     }
 }
 
-/// Reads a list of strings, or one string with commas between its items, as a variable of the environment has it.
+/// Deserializes a list of strings, or one comma-separated string, which is how environment variables pass lists.
 ///
 /// # Errors
-/// It is neither.
+/// The value is neither.
 pub fn list<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
     #[derive(Deserialize)]
     #[serde(untagged, expecting = "a list of strings")]
@@ -146,16 +147,16 @@ pub fn list<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D
     })
 }
 
-/// A sentence on one line. The parser quotes the offending line or value, however long.
-fn wrong(path: &Path, what: &str) -> Failure {
+/// Builds a bounded one-line error. The parser quotes the offending line or value in full, however long it is.
+fn invalid(path: &Path, what: &str) -> Failure {
     let what = what.split_whitespace().collect::<Vec<_>>().join(" ");
     Failure::Usage(format!("configuration {}: {}", path.display(), excerpt(&what, 600)))
 }
 
-/// Checks the path of a Unix socket that the setting `key` names.
+/// Validates the Unix socket path in the setting `key`.
 ///
 /// # Errors
-/// It is empty or too long.
+/// The path is empty or too long.
 pub fn check_socket(key: &str, path: &Path) -> Result<(), String> {
     match path.as_os_str().len() {
         0 => Err(format!("{key} is empty: set it to a path")),
@@ -261,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_said_with_file_and_key() {
+    fn errors_name_the_file_and_the_key() {
         type Case<'a> = (&'a str, &'a [(&'a str, &'a str)], &'a str);
         let cases: [Case<'_>; 7] = [
             ("[room]\nname = \"blue\"\nguests = []\n", &[], "seats"),

@@ -1,9 +1,9 @@
-//! What an error of the system says about a file or folder that a daemon needs, and what to do about it.
+//! Diagnoses I/O errors on a daemon's files and suggests a remedy.
 //!
-//! The same number can mean different things. `ENOSPC` is what a full disk says, and one with space but without inodes.
-//! Under `ProtectSystem=strict` (`systemd.exec(5)`) the unit sees each file system through a mount of its own that is
-//! read-only, but for a few folders: a write elsewhere ends in the same error as one to a disk that the kernel made
-//! read-only after a failure. The file system's own figures and flags tell them apart (`proc_pid_mountinfo(5)`).
+//! One errno can have several causes. `ENOSPC` means either a full disk or no free inodes. Under `ProtectSystem=strict`
+//! (`systemd.exec(5)`) a unit sees read-only mounts except for a few directories, so a write elsewhere fails with the
+//! same error as on a disk that the kernel remounted read-only after a failure. The file system's statistics and mount
+//! flags distinguish these cases (`proc_pid_mountinfo(5)`).
 
 use std::fs;
 use std::io::{self, ErrorKind};
@@ -13,23 +13,21 @@ use std::path::Path;
 
 use rustix::fs::{Mode, OFlags};
 
-use crate::failure::{EXIT_DISK, Failure};
-
 /// `EIO`: the device failed. The standard library has no stable kind for it.
 const EIO: i32 = 5;
-/// `EUCLEAN`: the file system is damaged.
+/// `EUCLEAN`: the file system is corrupt.
 const EUCLEAN: i32 = 117;
 /// `ENFILE` and `EMFILE`: the system, or this process, has no file descriptors left.
 const NO_DESCRIPTORS: [i32; 2] = [23, 24];
-/// A start or a flush that fails removes what it had created, so up to this many inodes are free again afterwards.
+/// Fewer free inodes count as none: a failed start or flush removes its files, which frees up to this many.
 const INODES_MIN: u64 = 32;
 
-/// What may pass by itself, or be mended while a supervisor tries again. It never means that what is stored is damaged.
+/// An I/O fault that may be transient or be repaired while the supervisor retries. It never implies corrupt data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
     /// No space is left.
     Full,
-    /// The user's share of the disk is used up.
+    /// The user's disk quota is exhausted.
     Quota,
     /// The file system is mounted read-only, or the kernel made it so after an error.
     ReadOnly,
@@ -40,7 +38,7 @@ pub(crate) enum Fault {
 }
 
 impl Fault {
-    /// What an error says; `None` if it is about something else.
+    /// Classifies an error; `None` if it is none of these faults.
     pub fn of(error: &io::Error) -> Option<Self> {
         match (error.kind(), error.raw_os_error()) {
             (ErrorKind::StorageFull, _) => Some(Self::Full),
@@ -52,7 +50,7 @@ impl Fault {
         }
     }
 
-    /// What has happened and what to do next, in one clause.
+    /// The cause and the remedy, as a clause to append to the error.
     fn advice(self) -> &'static str {
         match self {
             Self::Full => {
@@ -78,66 +76,76 @@ impl Fault {
     }
 }
 
-/// What to do about an error, to be put behind it; empty if that is not known.
+/// Returns the advice to append to an error, or an empty string.
 pub(crate) fn advice(error: &io::Error) -> &'static str {
     Fault::of(error).map_or("", Fault::advice)
 }
 
-/// What lies behind `error` on `path`, which the setting `key` names, if a look there tells more than the error itself.
-/// `what` was attempted.
-pub(crate) fn cause(key: &str, path: &Path, what: &str, error: &io::Error) -> Option<Failure> {
+/// The cause of an I/O error, found by inspecting the file system. Each variant holds the complete message.
+#[derive(Debug)]
+pub(crate) enum Diagnosis {
+    /// The systemd unit or the file's ownership denies access. The disk is healthy.
+    Misconfigured(String),
+    /// The file system has free space but no free inodes.
+    NoInodes(String),
+}
+
+/// Inspects `path`, the value of the setting `key`, after the operation `what` failed with `error`. Returns `None` if
+/// that reveals nothing beyond the error itself.
+pub(crate) fn diagnose(key: &str, path: &Path, what: &str, error: &io::Error) -> Option<Diagnosis> {
     match error.kind() {
-        ErrorKind::ReadOnlyFilesystem => outside_unit(key, path).map(Failure::Usage),
+        ErrorKind::ReadOnlyFilesystem => outside_unit(key, path).map(Diagnosis::Misconfigured),
         ErrorKind::PermissionDenied => {
             let (user, path) = (user(rustix::process::geteuid().as_raw()), path.display());
-            Some(Failure::Usage(format!(
+            Some(Diagnosis::Misconfigured(format!(
                 "{what}: {error}; the process runs as user {user}, who must own {path} and its contents: run \
                  `chown -R {user} {path}` as root, then restart it; this is not a disk failure"
             )))
         }
-        ErrorKind::StorageFull => without_inodes(path)
-            .map(|advice| Failure::Other { exit_code: EXIT_DISK, text: format!("{what}: {error}; {advice}") }),
+        ErrorKind::StorageFull => {
+            inode_advice(path).map(|advice| Diagnosis::NoInodes(format!("{what}: {error}; {advice}")))
+        }
         _ => None,
     }
 }
 
-/// What to do if the file system of `path` has space left and no inodes. One clause.
-fn without_inodes(path: &Path) -> Option<String> {
-    let there = path.ancestors().find(|folder| folder.exists())?;
-    let figures = rustix::fs::statvfs(there).ok()?;
-    // Some file systems make inodes as they need them, and have no figure.
-    (figures.f_files > 0 && figures.f_favail < INODES_MIN && figures.f_bavail > 0).then(|| {
+/// Returns advice if the file system of `path` has free space but no free inodes.
+fn inode_advice(path: &Path) -> Option<String> {
+    let existing = path.ancestors().find(|dir| dir.exists())?;
+    let stats = rustix::fs::statvfs(existing).ok()?;
+    // File systems that allocate inodes on demand report a total of zero.
+    (stats.f_files > 0 && stats.f_favail < INODES_MIN && stats.f_bavail > 0).then(|| {
         format!(
             "the file system has free space but almost no inodes left (see `df -i {}`): remove files, most likely \
              many small ones, then restart the node; no acknowledged data is lost",
-            there.display()
+            existing.display()
         )
     })
 }
 
-/// Gives the folder `made`, and all in it, to whom the folder above belongs: a service that runs as that user has to open it.
-/// Only root can make a folder for others; everybody else keeps it.
+/// Recursively gives `dir` to the owner of its parent directory, so that a service running as that user can open it.
+/// Does nothing unless the process runs as root.
 ///
 /// # Errors
-/// The file system says no.
-pub fn hand_over(made: &Path) -> io::Result<()> {
-    let made = std::path::absolute(made)?;
-    let above = fs::metadata(made.parent().unwrap_or(&made))?;
-    if !rustix::process::geteuid().is_root() || above.uid() == 0 {
+/// Any I/O error.
+pub fn hand_over(dir: &Path) -> io::Result<()> {
+    let dir = std::path::absolute(dir)?;
+    let parent = fs::metadata(dir.parent().unwrap_or(&dir))?;
+    if !rustix::process::geteuid().is_root() || parent.uid() == 0 {
         return Ok(());
     }
-    let mut left = vec![made];
-    while let Some(path) = left.pop() {
-        lchown(&path, Some(above.uid()), Some(above.gid()))?;
+    let mut remaining = vec![dir];
+    while let Some(path) = remaining.pop() {
+        lchown(&path, Some(parent.uid()), Some(parent.gid()))?;
         if fs::symlink_metadata(&path)?.is_dir() {
             let entries = fs::read_dir(&path)?.map(|entry| Ok(entry?.path()));
-            left.extend(entries.collect::<io::Result<Vec<_>>>()?);
+            remaining.extend(entries.collect::<io::Result<Vec<_>>>()?);
         }
     }
     Ok(())
 }
 
-/// The name of the user with this number, through NSS. It blocks while a directory service does not answer.
+/// Looks up a user name through NSS. Blocks while a directory service is unresponsive.
 pub fn user_name(id: u32) -> Option<String> {
     nix::unistd::User::from_uid(id.into()).ok().flatten().map(|user| user.name)
 }
@@ -146,35 +154,35 @@ fn user(id: u32) -> String {
     user_name(id).unwrap_or_else(|| id.to_string())
 }
 
-/// What to do about a path that cannot be written if that comes from the unit's settings and not from the disk: the path's
-/// mount is read-only and its file system is not. A whole sentence.
+/// Returns a complete message if `path` is read-only because of the systemd unit, not the disk: its mount is read-only,
+/// but the file system is writable.
 fn outside_unit(key: &str, path: &Path) -> Option<String> {
     let path = std::path::absolute(path).ok()?;
-    let there = path.ancestors().find(|folder| folder.exists())?;
-    is_closed_here_only(there)?.then(|| {
-        let folder = if there == path && !path.is_dir() { path.parent().unwrap_or(there) } else { there };
+    let existing = path.ancestors().find(|dir| dir.exists())?;
+    is_read_only_mount(existing)?.then(|| {
+        let dir = if existing == path && !path.is_dir() { path.parent().unwrap_or(existing) } else { existing };
         format!(
             "{key} = \"{}\" is outside the directories that the systemd unit may write to: the disk is healthy, but mounted \
              read-only for this process. Use a directory that the unit creates (under /var/lib, /var/log or /run), or run \
              `systemctl edit` on the unit, add the lines [Service] and ReadWritePaths={}, and restart it",
             path.display(),
-            folder.display()
+            dir.display()
         )
     })
 }
 
-/// Whether `path` lies on a read-only mount of a file system that others may write; `None` if the kernel does not say.
-fn is_closed_here_only(path: &Path) -> Option<bool> {
-    // Needs no right to read the folder.
+/// Whether `path` is on a read-only mount of a writable file system; `None` if the kernel does not report it.
+fn is_read_only_mount(path: &Path) -> Option<bool> {
+    // `O_PATH` needs no read permission.
     let opened = rustix::fs::open(path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty()).ok()?;
-    let about = fs::read_to_string(format!("/proc/self/fdinfo/{}", opened.as_raw_fd())).ok()?;
-    let id = about.lines().find_map(|line| line.strip_prefix("mnt_id:"))?.trim();
-    // Mounts may have names that are not text.
-    is_mount_closed(&String::from_utf8_lossy(&fs::read("/proc/self/mountinfo").ok()?), id)
+    let fdinfo = fs::read_to_string(format!("/proc/self/fdinfo/{}", opened.as_raw_fd())).ok()?;
+    let id = fdinfo.lines().find_map(|line| line.strip_prefix("mnt_id:"))?.trim();
+    // Mount points need not be UTF-8.
+    is_read_only_in(&String::from_utf8_lossy(&fs::read("/proc/self/mountinfo").ok()?), id)
 }
 
-/// The same of the mount with this id, from the text of `mountinfo`. A line that is odd is skipped.
-fn is_mount_closed(mounts: &str, id: &str) -> Option<bool> {
+/// The same check for the mount `id` in the text of `mountinfo`. Malformed lines are skipped.
+fn is_read_only_in(mounts: &str, id: &str) -> Option<bool> {
     let read_only = |options: &str| options.split(',').any(|option| option == "ro");
     mounts.lines().find_map(|line| {
         let (mount, system) = line.split_once(" - ")?;
@@ -182,7 +190,7 @@ fn is_mount_closed(mounts: &str, id: &str) -> Option<bool> {
         if mount.next() != Some(id) {
             return None;
         }
-        // Id, parent, device, root and mount point come before the mount's options; type and source before the system's.
+        // The mount options follow id, parent, device, root and mount point; the file system's follow type and source.
         Some(read_only(mount.nth(4)?) && !read_only(system.split(' ').nth(2)?))
     })
 }
@@ -192,46 +200,47 @@ mod tests {
     use std::io;
     use std::path::Path;
 
-    use super::{cause, hand_over, is_closed_here_only, is_mount_closed, outside_unit};
+    use super::{Diagnosis, diagnose, hand_over, is_read_only_in, is_read_only_mount, outside_unit};
 
     #[test]
-    fn a_folder_belongs_to_whom_the_one_above_does() {
-        let dir = tempfile::tempdir().expect("a temporary folder");
-        let made = dir.path().join("n1");
-        std::fs::create_dir(&made).expect("made");
-        std::fs::write(made.join("meta"), "").expect("written");
-        let owner = |path: &Path| std::os::unix::fs::MetadataExt::uid(&std::fs::metadata(path).expect("there"));
-        let before = owner(&made);
-        hand_over(&made).expect("nothing to do");
-        assert_eq!(owner(&made), before);
-        // Only root can give it away.
+    fn hand_over_gives_a_directory_to_the_owner_of_its_parent() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let created = dir.path().join("n1");
+        std::fs::create_dir(&created).expect("created");
+        std::fs::write(created.join("meta"), "").expect("written");
+        let owner = |path: &Path| std::os::unix::fs::MetadataExt::uid(&std::fs::metadata(path).expect("exists"));
+        let before = owner(&created);
+        hand_over(&created).expect("nothing to do");
+        assert_eq!(owner(&created), before);
+        // Only root can change the owner.
         if std::os::unix::fs::chown(dir.path(), Some(4_242), None).is_ok() {
-            hand_over(&made).expect("given");
-            assert_eq!((owner(&made), owner(&made.join("meta"))), (4_242, 4_242));
+            hand_over(&created).expect("handed over");
+            assert_eq!((owner(&created), owner(&created.join("meta"))), (4_242, 4_242));
         }
     }
 
     #[test]
-    fn a_look_at_a_folder_that_is_well_finds_another_user_at_most() {
-        let dir = tempfile::tempdir().expect("a temporary folder");
-        let look =
-            |number| cause("node.data_dir", &dir.path().join("n1"), "opening", &io::Error::from_raw_os_error(number));
+    fn a_healthy_directory_yields_only_the_ownership_diagnosis() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let diagnosis = |number| {
+            diagnose("node.data_dir", &dir.path().join("n1"), "opening", &io::Error::from_raw_os_error(number))
+        };
         for number in [28, 30, 5] {
-            assert!(look(number).is_none(), "{number}");
+            assert!(diagnosis(number).is_none(), "{number}");
         }
-        let advice = look(13).expect("told").to_string();
+        let Some(Diagnosis::Misconfigured(advice)) = diagnosis(13) else { panic!("no ownership diagnosis") };
         assert!(advice.contains("chown -R ") && advice.contains(&dir.path().display().to_string()), "{advice}");
     }
 
     #[test]
-    fn a_mount_of_the_unit_is_told_from_a_disk_that_is_read_only() {
+    fn a_read_only_unit_mount_is_distinguished_from_a_read_only_disk() {
         let mounts = "odd\n\
             35 1 254:0 / / rw,relatime shared:1 - ext4 /dev/vda rw,discard\n\
             36 35 254:0 / /srv/a\\040b ro,nosuid,relatime shared:1 master:2 - ext4 /dev/vda rw,errors=remount-ro\n\
             37 35 254:16 / /data rw,relatime - ext4 /dev/vdb ro,errors=remount-ro\n\
             38 35 254:16 / /media ro,relatime - ext4 /dev/vdb ro\n\
             39 35 0:5 / /short ro\n";
-        for (id, closed) in [
+        for (id, expected) in [
             ("35", Some(false)),
             ("36", Some(true)),
             ("37", Some(false)),
@@ -240,11 +249,11 @@ mod tests {
             ("3", None),
             ("", None),
         ] {
-            assert_eq!(is_mount_closed(mounts, id), closed, "{id}");
+            assert_eq!(is_read_only_in(mounts, id), expected, "{id}");
         }
-        let dir = tempfile::tempdir().expect("a temporary folder");
-        assert_eq!(is_closed_here_only(dir.path()), Some(false));
-        assert_eq!(is_closed_here_only(Path::new("/no/such/folder")), None);
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        assert_eq!(is_read_only_mount(dir.path()), Some(false));
+        assert_eq!(is_read_only_mount(Path::new("/no/such/dir")), None);
         assert_eq!(outside_unit("node.data_dir", dir.path()), None);
     }
 }

@@ -1,4 +1,4 @@
-//! What can end a daemon, and with which exit code.
+//! Fatal errors of a daemon and their exit codes.
 
 use std::io;
 use std::path::Path;
@@ -7,58 +7,58 @@ use std::process::ExitCode;
 use raftbank_codec::excerpt;
 use thiserror::Error;
 
-use crate::disk::{self, Fault};
+use crate::disk::{self, Diagnosis, Fault};
 use crate::journal;
 
-/// Exit code: internal error, or something that may pass by itself. A supervisor tries again.
+/// Exit code: an internal or transient error. A supervisor should restart the daemon.
 pub const EXIT_INTERNAL: u8 = 1;
-/// Exit code: wrong usage or configuration. A supervisor must not try again.
+/// Exit code: invalid usage or configuration. A supervisor must not restart the daemon.
 pub const EXIT_USAGE: u8 = 2;
-/// Exit code: corruption found. A supervisor must not try again.
+/// Exit code: corrupt data. A supervisor must not restart the daemon.
 pub const EXIT_CORRUPT: u8 = 6;
-/// Exit code: the disk is full, read-only or failed. It may be mended while a supervisor tries again.
+/// Exit code: the disk is full, read-only or has failed. It may be repaired while a supervisor retries.
 pub const EXIT_DISK: u8 = 7;
 
-/// Longest reason that a daemon ends with. A reason may quote a setting of any length.
+/// Maximum length of an exit message, which may quote a setting of any length.
 pub(crate) const REASON_CHARS_MAX: usize = 4_000;
 
-/// Why a daemon ends other than as asked. Each message is a whole sentence for the operator.
+/// A fatal error. Each message is a complete sentence for the operator.
 #[derive(Debug, Error)]
 pub enum Failure {
-    /// Wrong usage or configuration.
+    /// Invalid usage or configuration.
     #[error("{0}")]
     Usage(String),
-    /// What is stored is damaged.
+    /// Stored data is corrupt.
     #[error("{0}")]
     Corrupt(String),
-    /// Anything else that is known.
+    /// Any other known failure.
     #[error("{text}")]
     Other {
-        /// One of those in docs/reference/exit-codes.md.
+        /// A code from docs/reference/exit-codes.md.
         exit_code: u8,
-        /// The sentence.
+        /// The message.
         text: String,
     },
-    /// The operating system refused something.
+    /// An operating system error.
     #[error("{what}: {source}{}", disk::advice(source))]
     Io {
-        /// What was attempted.
+        /// The operation that failed.
         what: String,
-        /// Why it failed.
+        /// The cause.
         source: io::Error,
-        /// The exit code, unless the error itself says that the disk is to blame, or somebody's rights.
+        /// The exit code, unless the cause is a disk fault or a permission error.
         otherwise: u8,
     },
 }
 
 impl Failure {
-    /// An [`Failure::Io`] that has nothing to do with a disk, as far as is known.
+    /// Returns a function that wraps an I/O error in [`Failure::Io`], by default as an internal error.
     pub fn io(what: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
         let what = what.into();
         move |source| Self::Io { what, source, otherwise: EXIT_INTERNAL }
     }
 
-    /// The path that the setting `key` names cannot be used. That is wrong configuration, unless it may pass by itself.
+    /// The failure for an unusable path in the setting `key`: a configuration error, unless the cause is a disk fault.
     pub fn of_setting(key: &str, path: &Path, source: io::Error) -> Self {
         let what = format!("{key} = \"{}\" cannot be used", path.display());
         match Fault::of(&source) {
@@ -67,7 +67,7 @@ impl Failure {
         }
     }
 
-    /// A file cannot be read. `usage` words that as a configuration error, unless the disk is to blame.
+    /// The failure for an unreadable file. `usage` builds the configuration error, unless the cause is a disk fault.
     pub fn unreadable(path: &Path, source: io::Error, usage: impl FnOnce(String) -> Self) -> Self {
         match Fault::of(&source) {
             None => usage(format!("cannot be read: {source}")),
@@ -75,16 +75,17 @@ impl Failure {
         }
     }
 
-    /// This failure after a look at the path that the setting `key` names. An error of the system can have a cause that is
-    /// no fault of the disk.
+    /// Refines an I/O failure by inspecting the path in the setting `key`: the cause may not be the disk.
     pub fn at(self, key: &str, path: &Path) -> Self {
-        match &self {
-            Self::Io { what, source, .. } => disk::cause(key, path, what, source).unwrap_or(self),
-            _ => self,
+        let Self::Io { what, source, .. } = &self else { return self };
+        match disk::diagnose(key, path, what, source) {
+            Some(Diagnosis::Misconfigured(text)) => Self::Usage(text),
+            Some(Diagnosis::NoInodes(text)) => Self::Other { exit_code: EXIT_DISK, text },
+            None => self,
         }
     }
 
-    /// The exit code. The same cause has the same code wherever it is met.
+    /// Returns the exit code. The same cause has the same code wherever it occurs.
     pub fn exit_code(&self) -> u8 {
         match self {
             Self::Usage(_) => EXIT_USAGE,
@@ -100,7 +101,7 @@ impl Failure {
     }
 }
 
-/// The end of a daemon's `main`: says why it failed before there was a log.
+/// Converts the result of a daemon's `main` to an exit code, and prints a failure that occurred before logging started.
 pub fn exit(name: &str, result: Result<u8, Failure>) -> ExitCode {
     result
         .unwrap_or_else(|failure| {
@@ -127,14 +128,14 @@ mod tests {
     use super::Failure;
 
     #[test]
-    fn a_cause_has_its_exit_code_wherever_it_is_met() {
+    fn the_exit_code_depends_on_the_cause() {
         for (number, code, of_setting, word) in [
             (28, 7, 7, "the disk is full"),
             (30, 7, 7, "read-only"),
             (5, 7, 7, "dmesg"),
             (24, 1, 1, "LimitNOFILE"),
             (13, 2, 2, "denied"),
-            // What nobody mends by waiting is configuration.
+            // An error that a retry cannot fix is a configuration error.
             (2, 1, 2, "No such file"),
         ] {
             let error = || io::Error::from_raw_os_error(number);

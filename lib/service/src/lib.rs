@@ -1,5 +1,5 @@
-//! What the daemons share: configuration from a file and the environment, logs, signals, exit codes, and word to the
-//! supervisor and its watchdog.
+//! Infrastructure shared by the daemons: configuration, logging, signals, exit codes, and systemd notifications and
+//! watchdog.
 #![forbid(unsafe_code)]
 
 pub mod config;

@@ -1,9 +1,9 @@
-//! Logs: to the journal in its own protocol where standard error is one of its streams (`journal.rs`), else as lines to
-//! standard error; and to daily files when a folder is given.
+//! Logging: to the journal if standard error is a journal stream (`journal.rs`), otherwise to standard error; and to
+//! daily files if a directory is configured.
 //!
-//! Lines of this project's own crates are shown from the given level on, those of other crates from `warn` on. The lines
-//! for files go through a thread of their own. None of them is dropped: when too many wait for the disk, logging waits,
-//! too. Warnings that repeat themselves are counted (`repeats.rs`).
+//! The level applies to this project's crates; other crates log only warnings and errors. A dedicated thread writes the
+//! files and drops nothing: logging blocks while its queue is full. Repeated warnings are suppressed and counted
+//! (`repeats.rs`).
 
 use std::error::Error;
 use std::fs;
@@ -21,19 +21,17 @@ use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Registry, reload};
 
 use crate::failure::Failure;
+pub use crate::journal::NOTICE;
 use crate::journal::{self, Journal};
 use crate::notify;
 use crate::repeats::Repeats;
 
-/// Lines that may wait for the disk, and for the journal.
-pub(crate) const QUEUED_LINES_MAX: usize = 8_192;
-/// The name (`name: NOTICE`) of an event of level info that is normal and yet worth an operator's eye: priority 5 in the
-/// journal instead of 6.
-pub const NOTICE: &str = "notice";
-/// Daily files that are kept.
+/// Maximum number of lines queued for the files, and for the journal.
+const QUEUED_LINES_MAX: usize = 8_192;
+/// Number of daily files to keep.
 const FILES_MAX: usize = 14;
 
-/// From which level on lines are shown: `log.level` of every daemon's configuration.
+/// The minimum level that is logged: `log.level` in every daemon's configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "String")]
 pub struct Level(pub LevelFilter);
@@ -60,64 +58,64 @@ impl TryFrom<String> for Level {
     }
 }
 
-/// The running log. Clones are the same log.
+/// A handle to the running logger. Clones share it.
 #[derive(Clone)]
 pub struct Logging {
     name: &'static str,
     filter: reload::Handle<Targets, Registry>,
-    /// The file of the moment.
+    /// The current log file.
     file: Arc<Mutex<Option<LogFile>>>,
     journal: Option<Journal>,
     repeats: Repeats,
 }
 
-/// Starts logging for this process. `name` is the program's and begins the names of the files, as in
-/// `raftbankd.2026-01-31.log`; `about` are fields that each line has in the journal, such as `("NODE", "n1")`. Without a
-/// `dir`, that is with an empty one, there are no files.
+/// Starts logging for this process. `name` is the program's name and the prefix of its files, as in
+/// `raftbankd.2026-01-31.log`. `common` are journal fields for every line, such as `("NODE", "n1")`. An empty `dir`
+/// disables the files.
 ///
 /// # Errors
-/// A folder that cannot be made or written, or a second call.
-pub fn init(name: &'static str, about: &[(&str, &str)], level: Level, dir: &Path) -> Result<Logging, Failure> {
+/// The directory cannot be created or written, or logging has already been started.
+pub fn init(name: &'static str, common: &[(&str, &str)], level: Level, dir: &Path) -> Result<Logging, Failure> {
     let (filter, filter_handle) = reload::Layer::new(targets(level));
     let file = Arc::new(Mutex::new(file(name, dir)?));
-    let (journal, without) = match journal::is_stderr().then(|| Journal::start(name, about)) {
+    let (journal, journal_error) = match journal::is_stderr().then(|| Journal::start(name, common, QUEUED_LINES_MAX)) {
         Some(Ok(journal)) => (Some(journal), None),
         Some(Err(error)) => (None, Some(error)),
         None => (None, None),
     };
     let (to_stderr, to_file) = (journal.is_none(), Arc::clone(&file));
     let stderr = move || OptionalWriter::from(to_stderr.then(io::stderr));
-    let file_of_now = move || {
-        // A panic elsewhere must not take the log with it.
+    let current_file = move || {
+        // Keep logging after a panic in another thread.
         let file = to_file.lock().unwrap_or_else(PoisonError::into_inner);
         OptionalWriter::from(file.as_ref().map(|file| file.writer.clone()))
     };
-    // Each line goes to both. An error of one way does not stop the other, and never the program.
+    // Each line goes to both writers. An error in one stops neither the other nor the program.
     let lines = tracing_subscriber::fmt::layer().with_ansi(false).log_internal_errors(false);
-    let lines = lines.with_writer(file_of_now.and(stderr));
+    let lines = lines.with_writer(current_file.and(stderr));
     let repeats = Repeats::start();
     let layers = Registry::default().with(filter).with(lines).with(journal.clone()).with(repeats.clone());
     layers.try_init().map_err(|error| Failure::Usage(format!("logging is already set up: {error}")))?;
-    if let Some(error) = without {
+    if let Some(error) = journal_error {
         tracing::warn!("cannot use the journal socket, logging to standard error instead: {error}");
     }
     Ok(Logging { name, filter: filter_handle, file, journal, repeats })
 }
 
 impl Logging {
-    /// Takes another level and opens the files anew, also in another folder or in none.
+    /// Changes the level and reopens the files, possibly in another directory or none.
     ///
     /// # Errors
-    /// As [`init`]; nothing has changed then.
+    /// As [`init`]. The old settings then stay in effect.
     pub fn reload(&self, level: Level, dir: &Path) -> Result<(), Failure> {
         let file = file(self.name, dir)?;
-        // It fails only if there is no log any more.
+        // This fails only if the subscriber is gone.
         let _ = self.filter.reload(targets(level));
         self.replace(file);
         Ok(())
     }
 
-    /// The last words of a program: says why it ends, also to the supervisor, and writes out what waits. Returns the exit code.
+    /// Logs the reason for exiting, reports it to the supervisor and flushes the log. Returns `exit_code`.
     pub fn end(&self, exit_code: u8, reason: &str) -> u8 {
         let reason = &*raftbank_codec::excerpt(reason, crate::failure::REASON_CHARS_MAX);
         match exit_code {
@@ -170,7 +168,7 @@ fn file(name: &str, dir: &Path) -> Result<Option<LogFile>, Failure> {
     Ok(Some(LogFile { writer, _guard: guard }))
 }
 
-/// What the operating system said, with its kind.
+/// Extracts the operating system error, keeping its kind.
 fn system_error(error: &InitError) -> io::Error {
     let source = error.source().and_then(|source| source.downcast_ref::<io::Error>());
     match source.and_then(io::Error::raw_os_error) {
@@ -179,7 +177,7 @@ fn system_error(error: &InitError) -> io::Error {
     }
 }
 
-/// An open log file; dropping the guard writes out what waits.
+/// An open log file. Dropping the guard flushes it.
 struct LogFile {
     writer: NonBlocking,
     _guard: WorkerGuard,
@@ -212,7 +210,7 @@ mod tests {
     fn lines_reach_the_files_and_follow_a_reload() {
         let (first, second) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let (info, debug) = (Level::default(), level("debug").unwrap());
-        // One cannot be made, and in the other no file can be.
+        // The first directory cannot be created, and the second is not writable.
         for dir in ["/proc/none", "/proc"] {
             let Err(failure) = init("sample", &[], info, Path::new(dir)) else { panic!("{dir}") };
             assert!(failure.exit_code() == 2 && failure.to_string().contains("os error"), "{failure}");

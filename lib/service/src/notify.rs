@@ -1,8 +1,8 @@
-//! Word to the supervisor (`sd_notify(3)`). Without one, that is without `NOTIFY_SOCKET`, nothing happens.
+//! Notifications to the service manager (`sd_notify(3)`). Without `NOTIFY_SOCKET` they do nothing.
 //!
-//! A supervisor that does not read must not hold a daemon up. So what can be said again later is dropped when its socket is
-//! full, and what cannot waits for a second at most. The `sd-notify` crate does not fit: its sends block without a
-//! timeout, and it does not support abstract socket names.
+//! A supervisor that does not read must not block the daemon. When its socket is full, periodic notifications are
+//! dropped and one-off notifications wait for at most a second. The `sd-notify` crate does not fit: its sends block
+//! without a timeout, and it does not support abstract socket names.
 
 use std::ffi::{OsStr, OsString};
 use std::io;
@@ -11,55 +11,54 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::time::Duration;
 
-/// How long a word that is said only once waits for a supervisor whose socket is full.
-const WAIT_MAX: Duration = Duration::from_secs(1);
-/// How long the word that the service is up waits, on a thread of its own. A supervisor that has not heard it by then has
-/// ended the service.
-const READY_WAIT_MAX: Duration = Duration::from_secs(600);
-/// Longest line of status, in bytes; what is beyond is cut.
+/// Timeout for a one-off notification while the supervisor's socket is full.
+const SEND_TIMEOUT: Duration = Duration::from_secs(1);
+/// Timeout for `READY=1`, which waits on its own thread. By then the supervisor has given up on the service.
+const READY_TIMEOUT: Duration = Duration::from_secs(600);
+/// Longer status lines are truncated.
 const STATUS_BYTES_MAX: usize = 1_024;
 
-/// The service is up; and its first line of status.
+/// Reports that the service is ready, with its first status line.
 pub fn ready(line: &str) {
     ready_at(supervisor(), format!("{}READY=1\n", status_of(line)));
 }
 
 fn ready_at(supervisor: Option<OsString>, text: String) {
-    if !tell(supervisor.as_deref(), &text, None) {
-        // Without a thread it is lost, and the supervisor starts the service again.
-        let wait = move || tell(supervisor.as_deref(), &text, Some(READY_WAIT_MAX));
+    if !notify(supervisor.as_deref(), &text, None) {
+        // If the thread cannot start, the notification is lost and the supervisor restarts the service.
+        let wait = move || notify(supervisor.as_deref(), &text, Some(READY_TIMEOUT));
         drop(std::thread::Builder::new().name("ready".to_owned()).spawn(wait));
     }
 }
 
-/// One line for `systemctl status`; line breaks become spaces. It may be lost.
+/// Sets the line that `systemctl status` shows; line breaks become spaces. Best effort.
 pub fn status(line: &str) {
-    tell(supervisor().as_deref(), &status_of(line), None);
+    notify(supervisor().as_deref(), &status_of(line), None);
 }
 
-/// The service has begun to stop.
+/// Reports that the service is stopping.
 pub fn stopping() {
-    tell(supervisor().as_deref(), "STOPPING=1\n", Some(WAIT_MAX));
+    notify(supervisor().as_deref(), "STOPPING=1\n", Some(SEND_TIMEOUT));
 }
 
-/// The last line of status: why the service has ended.
+/// Sets the final status line: the reason for exiting.
 pub(crate) fn ended(reason: &str) {
-    tell(supervisor().as_deref(), &status_of(reason), Some(WAIT_MAX));
+    notify(supervisor().as_deref(), &status_of(reason), Some(SEND_TIMEOUT));
 }
 
-/// The start goes on: the supervisor waits for `more` from now on, with a line of status. What follows may be long and
-/// silent, so this word waits for a supervisor that is slow: were it lost, a start that goes well would be ended.
+/// Extends the start timeout to `more` from now and sets the status line. This waits for a slow supervisor, because
+/// losing it could get a healthy but long start killed.
 pub fn extend(more: Duration, line: &str) {
     let text = format!("EXTEND_TIMEOUT_USEC={}\n{}", more.as_micros(), status_of(line));
-    tell(supervisor().as_deref(), &text, Some(WAIT_MAX));
+    notify(supervisor().as_deref(), &text, Some(SEND_TIMEOUT));
 }
 
-/// The service is alive.
+/// Sends a watchdog keep-alive.
 pub(crate) fn alive() {
-    tell(supervisor().as_deref(), "WATCHDOG=1\n", None);
+    notify(supervisor().as_deref(), "WATCHDOG=1\n", None);
 }
 
-/// Where the supervisor listens: a path, or `@` and an abstract name.
+/// The supervisor's socket: a path, or `@` and an abstract name.
 fn supervisor() -> Option<OsString> {
     std::env::var_os("NOTIFY_SOCKET")
 }
@@ -72,8 +71,8 @@ fn status_of(line: &str) -> String {
     format!("STATUS={}\n", line[..end].replace(['\n', '\r'], " "))
 }
 
-/// Waits for so long while the supervisor's socket is full. False: the word is lost.
-fn tell(supervisor: Option<&OsStr>, text: &str, wait: Option<Duration>) -> bool {
+/// Sends `text`, waiting up to `wait` while the socket is full. Returns false if it was not sent.
+fn notify(supervisor: Option<&OsStr>, text: &str, wait: Option<Duration>) -> bool {
     let sent = supervisor.map_or(Ok(()), |name| send(name, text, wait));
     if let Err(error) = &sent {
         tracing::debug!("cannot notify the service manager: {error}");
@@ -99,7 +98,7 @@ mod tests {
     use std::os::unix::net::{SocketAddr, UnixDatagram};
     use std::time::Duration;
 
-    use super::{STATUS_BYTES_MAX, ready_at, send, status_of, tell};
+    use super::{STATUS_BYTES_MAX, notify, ready_at, send, status_of};
 
     fn next(socket: &UnixDatagram) -> String {
         let mut bytes = [0; 64];
@@ -108,21 +107,21 @@ mod tests {
     }
 
     #[test]
-    fn a_supervisor_that_does_not_read_holds_nothing_up_and_hears_what_matters_later() {
+    fn a_stalled_supervisor_does_not_block_and_gets_ready_later() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("notify");
         let socket = UnixDatagram::bind(&path).unwrap();
         socket.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
-        // The kernel's bound on waiting datagrams is some hundreds at most.
-        assert!((0..100_000).any(|_| !tell(Some(path.as_os_str()), "FULL=1\n", None)));
+        // The kernel queues at most a few hundred datagrams.
+        assert!((0..100_000).any(|_| !notify(Some(path.as_os_str()), "FULL=1\n", None)));
         assert!(send(path.as_os_str(), "LATE=1\n", Some(Duration::from_millis(1))).is_err());
         ready_at(Some(path.into_os_string()), "READY=1\n".to_owned());
         while next(&socket) != "READY=1\n" {}
-        assert!(tell(None, "READY=1\n", None), "without a supervisor nobody misses it");
+        assert!(notify(None, "READY=1\n", None), "succeeds without a supervisor");
     }
 
     #[test]
-    fn a_path_and_an_abstract_name_are_reached() {
+    fn path_and_abstract_sockets_work() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("notify");
         let name = format!("raftbank-test-{}", std::process::id());

@@ -1,5 +1,5 @@
-//! What a daemon's one-off commands print. Unlike `println!`, nothing here panics when a pipe is closed: a reader that
-//! has had enough, as `head` does, says nothing about what the command did.
+//! Output of a daemon's one-off commands. Unlike `println!`, these functions do not panic on a closed pipe: a reader
+//! that exits early, like `head`, does not mean that the command failed.
 
 use std::fmt::Display;
 use std::io::{self, ErrorKind, Write};
@@ -23,10 +23,10 @@ pub fn line(line: impl Display) -> Result<(), Failure> {
     text(format_args!("{line}\n"))
 }
 
-/// Judges a write to standard output.
+/// Converts the result of a write to standard output, ignoring a closed pipe.
 ///
 /// # Errors
-/// Output was lost for another reason than a closed pipe, such as a full disk.
+/// Output was lost for any other reason, such as a full disk.
 pub fn written(result: io::Result<()>) -> Result<(), Failure> {
     match result {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => {
@@ -36,12 +36,12 @@ pub fn written(result: io::Result<()>) -> Result<(), Failure> {
     }
 }
 
-/// Writes a line to standard error, if anyone reads it.
+/// Writes a line to standard error, ignoring errors.
 pub fn note(line: impl Display) {
     status(format_args!("{line}\n"));
 }
 
-/// As [`note`], without ending the line.
+/// Like [`note`], without the line break.
 pub fn status(text: impl Display) {
     let _ = io::stderr().write_all(text.to_string().as_bytes());
 }

@@ -1,8 +1,8 @@
-//! Warnings and errors that repeat themselves are said once, and then counted; so are lines of `info` that flood the log.
+//! Log rate limiting: a repeated warning or error is logged once and then counted. So are floods of `info` lines.
 //!
-//! A stranger at a port, a peer or a disk can make a daemon complain thousands of times a second. This layer holds for
-//! every line of a daemon, so no code that warns has to think of it. Two lines are the same if they come from the same
-//! place in the code with the same message: what differs each time, such as an address, belongs into a field.
+//! A port scanner, a peer or a disk can trigger thousands of warnings per second. This layer covers every event, so
+//! call sites need no limiting of their own. Two events are equal if they have the same call site and message, so
+//! values that vary, such as an address, belong in fields.
 
 use std::collections::HashMap;
 use std::fmt::{self, Write};
@@ -15,104 +15,104 @@ use tracing::field::{Field, Visit};
 use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::layer::{Context, Layer};
 
-/// How often it is told how many there were since; a line that did not come for so long is a new one.
-const EVERY: Duration = Duration::from_secs(60);
-/// Different messages of one place in the code that are told apart: strangers choose some of the words.
+/// Interval between summaries. A message that was absent for this long is logged again.
+const SUMMARY_INTERVAL: Duration = Duration::from_secs(60);
+/// Maximum number of distinct messages tracked per call site, because remote peers control some of the text.
 const MESSAGES_MAX: usize = 8;
-/// So often a line of `info` is said first: an election or a client that comes and goes is news each time.
+/// An `info` message is logged this many times before it is suppressed: each election or reconnect is of interest.
 const INFOS_MAX: u64 = 100;
-/// The name of the lines that tell the counts. They are not counted themselves.
+/// The event name of summaries, which are never suppressed.
 const COUNT: &str = "count";
 
 /// The layer. Clones share their counts.
 #[derive(Clone)]
 pub(crate) struct Repeats {
-    said: Arc<Mutex<Said>>,
+    recent: Arc<Mutex<Recent>>,
     wake: SyncSender<()>,
 }
 
-/// What was said lately, by its place in the code.
-type Said = HashMap<Identifier, Vec<Line>>;
+/// Recent messages by call site.
+type Recent = HashMap<Identifier, Vec<Line>>;
 
 struct Line {
     level: Level,
     message: String,
-    /// How often it came since that was told last.
+    /// Occurrences since the last summary.
     times: u64,
 }
 
 impl Line {
-    /// So often it is said; what is beyond is counted.
-    fn said_max(&self) -> u64 {
+    /// The number of occurrences that are logged before suppression starts.
+    fn logged_max(&self) -> u64 {
         if self.level == Level::INFO { INFOS_MAX } else { 1 }
     }
 }
 
 impl Repeats {
-    /// Starts the thread that tells the counts.
+    /// Starts the thread that logs the summaries.
     pub fn start() -> Self {
         let (wake, woken) = mpsc::sync_channel(1);
-        let repeats = Self { said: Arc::default(), wake };
-        let said = Arc::clone(&repeats.said);
+        let repeats = Self { recent: Arc::default(), wake };
+        let recent = Arc::clone(&repeats.recent);
         let work = move || {
             while woken.recv().is_ok() {
-                std::thread::sleep(EVERY);
-                while tell(&said) {
-                    std::thread::sleep(EVERY);
+                std::thread::sleep(SUMMARY_INTERVAL);
+                while summarize(&recent) {
+                    std::thread::sleep(SUMMARY_INTERVAL);
                 }
             }
         };
-        // Without a thread they are told at the end.
+        // If the thread cannot start, the summaries are logged at exit.
         drop(std::thread::Builder::new().name("repeats".to_owned()).spawn(work));
         repeats
     }
 
-    /// Tells what has been counted until now.
+    /// Logs the summaries now.
     pub fn flush(&self) {
-        tell(&self.said);
+        summarize(&self.recent);
     }
 
-    /// Whether this is to be said. If not, it is counted.
-    fn is_new(&self, event: &Event<'_>) -> bool {
+    /// Counts the event and returns whether to log it.
+    fn should_log(&self, event: &Event<'_>) -> bool {
         let mut message = Message(String::new());
         event.record(&mut message);
         let level = *event.metadata().level();
-        let mut said = self.said.lock().unwrap_or_else(PoisonError::into_inner);
-        let lines = said.entry(event.metadata().callsite()).or_default();
-        let place = lines.iter().position(|line| line.message == message.0).unwrap_or(lines.len());
-        if place == lines.len() && place < MESSAGES_MAX {
+        let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
+        let lines = recent.entry(event.metadata().callsite()).or_default();
+        let index = lines.iter().position(|line| line.message == message.0).unwrap_or(lines.len());
+        if index == lines.len() && index < MESSAGES_MAX {
             lines.push(Line { level, message: String::new(), times: 0 });
-            // Full: the thread is awake, or will be.
+            // If the channel is full, a wake-up is already pending.
             let _ = self.wake.try_send(());
         }
-        let line = &mut lines[place.min(MESSAGES_MAX - 1)];
+        let line = &mut lines[index.min(MESSAGES_MAX - 1)];
         line.message = message.0;
         line.times += 1;
-        line.times <= line.said_max()
+        line.times <= line.logged_max()
     }
 }
 
 impl<S: Subscriber> Layer<S> for Repeats {
     fn event_enabled(&self, event: &Event<'_>, _: Context<'_, S>) -> bool {
         let metadata = event.metadata();
-        *metadata.level() > Level::INFO || metadata.name() == COUNT || self.is_new(event)
+        *metadata.level() > Level::INFO || metadata.name() == COUNT || self.should_log(event)
     }
 }
 
-/// Tells each count and begins anew; forgets what did not come again. False: nothing is left.
-fn tell(said: &Mutex<Said>) -> bool {
+/// Logs a summary of each suppressed message and forgets those that did not recur. Returns whether any remain.
+fn summarize(recent: &Mutex<Recent>) -> bool {
     let mut counts = Vec::new();
-    let mut lines = said.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut lines = recent.lock().unwrap_or_else(PoisonError::into_inner);
     lines.retain(|_, lines| {
-        lines.retain(|line| line.times > line.said_max());
+        lines.retain(|line| line.times > line.logged_max());
         for line in &mut *lines {
-            counts.push((line.level, line.times - line.said_max(), line.message.clone()));
-            line.times = line.said_max();
+            counts.push((line.level, line.times - line.logged_max(), line.message.clone()));
+            line.times = line.logged_max();
         }
         !lines.is_empty()
     });
-    let is_left = !lines.is_empty();
-    // Whoever logs takes the lock.
+    let any_remain = !lines.is_empty();
+    // Logging takes this lock.
     drop(lines);
     for (level, again, message) in counts {
         match level {
@@ -121,10 +121,10 @@ fn tell(said: &Mutex<Said>) -> bool {
             _ => tracing::info!(name: COUNT, "{again} more like this within a minute: {message}"),
         }
     }
-    is_left
+    any_remain
 }
 
-/// Takes an event's message and nothing else.
+/// Extracts an event's message.
 struct Message(String);
 
 impl Visit for Message {
@@ -146,7 +146,7 @@ mod tests {
 
     use super::{INFOS_MAX, MESSAGES_MAX, Message, Repeats};
 
-    /// Keeps what gets through.
+    /// Records the messages that pass the filter.
     #[derive(Clone, Default)]
     struct Log(Arc<Mutex<Vec<String>>>);
 
@@ -164,13 +164,13 @@ mod tests {
         }
     }
 
-    /// A stranger is refused.
+    /// Logs from a single call site.
     fn refused(port: u32, why: &str) {
         tracing::warn!(port, "refused: {why}");
     }
 
     #[test]
-    fn what_repeats_itself_is_said_once_and_then_counted() {
+    fn a_repeated_warning_is_logged_once_and_then_counted() {
         let (repeats, log) = (Repeats::start(), Log::default());
         let subscriber = Registry::default().with(log.clone()).with(repeats.clone());
         tracing::subscriber::with_default(subscriber, || {
@@ -184,19 +184,19 @@ mod tests {
             assert_eq!(log.take(), ["refused: no", "another matter", "each is news", "each is news", "each is news"]);
             repeats.flush();
             assert_eq!(log.take(), ["29999 more like this within a minute: refused: no"]);
-            // It goes on, and it ends.
+            // The warning recurs once, then stops.
             refused(1, "no");
             assert_eq!(log.take().len(), 0);
             repeats.flush();
             assert_eq!(log.take(), ["1 more like this within a minute: refused: no"]);
             repeats.flush();
             refused(2, "no");
-            assert_eq!(log.take(), ["refused: no"], "after a quiet minute it is news again");
+            assert_eq!(log.take(), ["refused: no"], "logged again after a quiet minute");
         });
     }
 
     #[test]
-    fn news_is_told_each_time_until_it_floods_the_log() {
+    fn info_lines_are_logged_until_they_flood() {
         let (repeats, log) = (Repeats::start(), Log::default());
         tracing::subscriber::with_default(Registry::default().with(log.clone()).with(repeats.clone()), || {
             for term in 0..20_000 {
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stranger_who_chooses_the_words_does_not_fill_the_log() {
+    fn varying_messages_from_one_call_site_are_bounded() {
         let (repeats, log) = (Repeats::start(), Log::default());
         tracing::subscriber::with_default(Registry::default().with(log.clone()).with(repeats.clone()), || {
             for number in 0..1_000 {

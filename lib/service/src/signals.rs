@@ -1,4 +1,4 @@
-//! Signals, on a thread of their own: `SIGTERM` and `SIGINT` stop, `SIGHUP` reloads.
+//! Signal handling on a dedicated thread: `SIGTERM` and `SIGINT` stop, `SIGHUP` reloads.
 
 use std::thread;
 
@@ -7,7 +7,7 @@ use signal_hook::iterator::Signals;
 
 use crate::failure::Failure;
 
-/// What the operator wants.
+/// The action that a signal requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Signal {
     /// Stop cleanly.
@@ -40,12 +40,12 @@ mod tests {
     use super::{Signal, watch};
 
     #[test]
-    fn signals_arrive_in_words() {
+    fn signals_are_mapped_to_actions() {
         let (sender, receiver) = mpsc::channel();
         watch(move |signal| sender.send(signal).unwrap()).unwrap();
-        for (number, word) in [(SIGHUP, Signal::Reload), (SIGTERM, Signal::Stop)] {
+        for (number, expected) in [(SIGHUP, Signal::Reload), (SIGTERM, Signal::Stop)] {
             signal_hook::low_level::raise(number).unwrap();
-            assert_eq!(receiver.recv_timeout(Duration::from_secs(10)).unwrap(), word);
+            assert_eq!(receiver.recv_timeout(Duration::from_secs(10)).unwrap(), expected);
         }
     }
 }
