@@ -1,4 +1,4 @@
-//! What operators ask on the Unix socket, and the answers.
+//! Handles operator requests from the Unix socket.
 
 use std::sync::Arc;
 
@@ -9,15 +9,15 @@ use tokio::sync::mpsc;
 use crate::faults::FaultError;
 use crate::hub::Hub;
 
-/// Answers requests until there are no more.
+/// Serves requests until the channel closes.
 pub async fn serve(hub: Arc<Hub>, mut requests: mpsc::Receiver<Incoming<RelayRequest>>) {
     while let Some(Incoming { request, responder, .. }) = requests.recv().await {
-        // False: whoever asked has gone.
-        responder.finish(&answer(&hub, &request).await);
+        // The client may have disconnected.
+        responder.finish(&handle(&hub, &request).await);
     }
 }
 
-async fn answer(hub: &Hub, request: &RelayRequest) -> RelayReply {
+async fn handle(hub: &Hub, request: &RelayRequest) -> RelayReply {
     let refused = |code, error: FaultError| ApiError::new(FailKind::Usage, code, error.to_string()).into();
     match request {
         RelayRequest::Status => RelayReply::Status(hub.status()),

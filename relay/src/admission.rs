@@ -1,9 +1,9 @@
-//! Who may connect, and which faults hold: as a majority of the members tells it.
+//! Admission control: the member list and the fault set, as a quorum of the members reports them.
 //!
-//! The relay belongs to nobody. It has no list of its own to be kept by hand: each node that comes in tells the members that it
-//! knows, and the faults that it has heard of. One node may lie, or may have slept through a change, so a majority of the voters
-//! has to say the same. Before that has happened once since the relay began, it carries nothing: an operator may have ordered
-//! faults at another relay meanwhile.
+//! The relay has no configured member list. Each connecting node reports the members and the faults that it knows. A
+//! single node may lie or be stale, so a report takes effect only when a quorum of voters agrees. After a restart the
+//! relay forwards nothing until a quorum has reported, because an operator may have set faults on another relay
+//! meanwhile.
 
 use std::collections::BTreeMap;
 
@@ -13,89 +13,89 @@ use raftbank_wire::faults::Faults;
 use raftbank_wire::hello::Greeting;
 use serde::{Deserialize, Serialize};
 
-/// Why a node has to stay out.
+/// The reason why a node is not admitted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// For programs.
+    /// A machine-readable code.
     pub code: &'static str,
-    /// For people: what is wrong and what to do.
+    /// The problem and its remedy, for operators.
     pub message: String,
 }
 
-/// A bank and its members: what the relay keeps in its folder.
+/// A cluster's id and members, as stored in the relay's data directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Bank {
-    /// The bank's identity: the hash of its block 0, unless it was founded anew.
+pub struct ClusterInfo {
+    /// The cluster id: the hash of block 0, unless the cluster was refounded.
     pub cluster_id: [u8; 32],
-    /// Who may connect.
+    /// The member list.
     pub roster: Roster,
 }
 
-impl Greeting for Bank {
+impl Greeting for ClusterInfo {
     const MAGIC: [u8; 8] = *b"rbnkbank";
 }
 
-/// What a connected node has told.
+/// A connected node's latest report.
 #[derive(Clone, Debug)]
-struct Told {
-    bank: Bank,
+struct NodeReport {
+    cluster: ClusterInfo,
     faults: Faults,
 }
 
-/// What has changed because a majority says so.
+/// The changes that a quorum has newly agreed on.
 #[derive(Debug, Default, PartialEq)]
 pub struct Agreed {
-    /// These are the members now.
-    pub bank: Option<Bank>,
-    /// These faults are ordered.
+    /// The new member list.
+    pub cluster: Option<ClusterInfo>,
+    /// The new fault set.
     pub faults: Option<Faults>,
 }
 
-/// The bank that this relay serves.
+/// The admission state of the cluster that this relay serves.
 #[derive(Debug, Default)]
 pub struct Admission {
-    bank: Option<Bank>,
-    /// By the number of a connected member.
-    told: BTreeMap<u16, Told>,
-    /// Version of the faults that hold here.
+    cluster: Option<ClusterInfo>,
+    /// Reports by member number.
+    reports: BTreeMap<u16, NodeReport>,
+    /// The version of the fault set in effect here.
     faults: u64,
-    /// A majority has told both since this relay began.
+    /// Whether a quorum has reported since the relay started.
     is_open: bool,
 }
 
 impl Admission {
-    /// For the bank that the relay served before, if it knows one.
-    pub fn new(bank: Option<Bank>) -> Self {
-        Self { bank, ..Self::default() }
+    /// Starts with the stored cluster, if there is one.
+    pub fn new(cluster: Option<ClusterInfo>) -> Self {
+        Self { cluster, ..Self::default() }
     }
 
-    /// The bank that is served.
-    pub fn bank(&self) -> Option<&Bank> {
-        self.bank.as_ref()
+    /// Returns the cluster that the relay serves, once it is known.
+    pub fn cluster(&self) -> Option<&ClusterInfo> {
+        self.cluster.as_ref()
     }
 
-    /// The relay carries frames.
+    /// Whether the relay may forward frames.
     pub fn is_open(&self) -> bool {
         self.is_open
     }
 
-    /// The place of a node that has proven to have this key.
+    /// Returns the member entry of a node that has proven that it holds `key`.
     ///
     /// # Errors
-    /// It belongs to another bank, or is no member of this one.
+    /// The node belongs to another cluster, or is not a member of this one.
     pub fn check(&self, hello: &Hello, key: &[u8; 32]) -> Result<Place, Refusal> {
-        if self.bank.as_ref().is_some_and(|bank| bank.cluster_id != hello.cluster_id) {
+        if self.cluster.as_ref().is_some_and(|cluster| cluster.cluster_id != hello.cluster_id) {
             let detail = "either a new cluster was forced with --refound, or genesis.toml or relay.addresses differ between the nodes";
             return Err(Refusal { code: "other_cluster", message: RelayProblem::OtherCluster.message(detail) });
         }
-        // Whoever is the first to come says itself who is a member. That counts only once a majority of those says so.
-        let roster = self.bank.as_ref().map_or(&hello.roster, |bank| &bank.roster);
-        let place = roster.members.iter().find(|place| place.number == hello.number && place.key == *key);
-        place.cloned().ok_or_else(|| {
-            let (known, told) = (roster.version, hello.roster.version);
-            let message = if known < told {
+        // Until a cluster is known, a node is checked against its own list. That list takes effect only with a quorum.
+        let roster = self.cluster.as_ref().map_or(&hello.roster, |cluster| &cluster.roster);
+        let member = roster.members.iter().find(|member| member.number == hello.number && member.key == *key);
+        member.cloned().ok_or_else(|| {
+            let (known, reported) = (roster.version, hello.roster.version);
+            let message = if known < reported {
                 RelayProblem::StaleMembers.message(&format!(
-                    "its member list (version {known}) is older than this node's (version {told}) and does not include this node"
+                    "its member list (version {known}) is older than this node's (version {reported}) and does not include this node"
                 ))
             } else {
                 "this node's key is not in the member list: the node was removed or its key has changed. Run \
@@ -106,71 +106,74 @@ impl Admission {
         })
     }
 
-    /// A connected member tells of members and faults. Returns what that changes.
-    pub fn told(&mut self, number: u16, hello: &Hello) -> Agreed {
-        let bank = Bank { cluster_id: hello.cluster_id, roster: hello.roster.clone() };
-        self.told.insert(number, Told { bank, faults: hello.faults.clone() });
+    /// Records the members and faults in a connecting member's hello. Returns the resulting changes.
+    pub fn report_hello(&mut self, number: u16, hello: &Hello) -> Agreed {
+        let cluster = ClusterInfo { cluster_id: hello.cluster_id, roster: hello.roster.clone() };
+        self.reports.insert(number, NodeReport { cluster, faults: hello.faults.clone() });
         self.agree()
     }
 
-    /// A connected member has other members now.
-    pub fn told_members(&mut self, number: u16, roster: Roster) -> Agreed {
-        if let Some(told) = self.told.get_mut(&number) {
-            told.bank.roster = roster;
+    /// Records a member's new member list.
+    pub fn report_members(&mut self, number: u16, roster: Roster) -> Agreed {
+        if let Some(report) = self.reports.get_mut(&number) {
+            report.cluster.roster = roster;
         }
         self.agree()
     }
 
-    /// A connected member has heard of faults.
-    pub fn told_faults(&mut self, number: u16, faults: Faults) -> Agreed {
-        if let Some(told) = self.told.get_mut(&number) {
-            told.faults = faults;
+    /// Records a member's new fault set.
+    pub fn report_faults(&mut self, number: u16, faults: Faults) -> Agreed {
+        if let Some(report) = self.reports.get_mut(&number) {
+            report.faults = faults;
         }
         self.agree()
     }
 
-    /// A quorum is connected and knows of no newer faults than this relay, so an order here builds on all earlier ones.
+    /// Whether a connected quorum knows no newer faults than this relay, so that a command here builds on all earlier
+    /// ones.
     pub fn has_current_faults(&self) -> bool {
-        self.bank.as_ref().is_some_and(|bank| self.is_majority(&bank.roster, |told| told.faults.version <= self.faults))
+        self.cluster
+            .as_ref()
+            .is_some_and(|cluster| self.has_quorum(&cluster.roster, |report| report.faults.version <= self.faults))
     }
 
-    /// An operator has ordered faults here.
-    pub fn ordered(&mut self, version: u64) {
+    /// Records the version of the faults that an operator has set here.
+    pub fn set_faults_version(&mut self, version: u64) {
         self.faults = version;
     }
 
-    /// A member has gone.
-    pub fn gone(&mut self, number: u16) {
-        self.told.remove(&number);
+    /// Forgets the report of a disconnected member.
+    pub fn forget(&mut self, number: u16) {
+        self.reports.remove(&number);
     }
 
     fn agree(&mut self) -> Agreed {
         let mut agreed = Agreed::default();
-        let version = self.bank.as_ref().map_or(0, |bank| bank.roster.version);
-        let newer = self.told.values().map(|told| &told.bank).find(|bank| {
-            let judges = self.bank.as_ref().map_or(&bank.roster, |known| &known.roster);
-            bank.roster.version > version && self.is_majority(judges, |told| told.bank == **bank)
+        let version = self.cluster.as_ref().map_or(0, |cluster| cluster.roster.version);
+        let newer = self.reports.values().map(|report| &report.cluster).find(|cluster| {
+            let deciding = self.cluster.as_ref().map_or(&cluster.roster, |known| &known.roster);
+            cluster.roster.version > version && self.has_quorum(deciding, |report| report.cluster == **cluster)
         });
-        if let Some(bank) = newer.cloned() {
-            self.bank = Some(bank.clone());
-            agreed.bank = Some(bank);
+        if let Some(cluster) = newer.cloned() {
+            self.cluster = Some(cluster.clone());
+            agreed.cluster = Some(cluster);
         }
-        let Some(bank) = &self.bank else { return agreed };
-        let newer = self.told.values().map(|told| &told.faults).find(|faults| {
-            faults.version > self.faults && self.is_majority(&bank.roster, |told| told.faults.is_same(faults))
+        let Some(cluster) = &self.cluster else { return agreed };
+        let newer = self.reports.values().map(|report| &report.faults).find(|faults| {
+            faults.version > self.faults && self.has_quorum(&cluster.roster, |report| report.faults.is_same(faults))
         });
         if let Some(faults) = newer.cloned() {
             self.faults = faults.version;
             agreed.faults = Some(faults);
         }
-        self.is_open |= self.is_majority(&bank.roster, |_| true);
+        self.is_open |= self.has_quorum(&cluster.roster, |_| true);
         agreed
     }
 
-    /// A majority of the voters of a list has told what is asked.
-    fn is_majority(&self, roster: &Roster, says: impl Fn(&Told) -> bool) -> bool {
-        let voters = || roster.members.iter().filter(|place| place.votes);
-        let agree = voters().filter(|place| self.told.get(&place.number).is_some_and(&says)).count();
+    /// Whether the reports of a quorum of the voters in `roster` satisfy `matches`.
+    fn has_quorum(&self, roster: &Roster, matches: impl Fn(&NodeReport) -> bool) -> bool {
+        let voters = || roster.members.iter().filter(|member| member.votes);
+        let agree = voters().filter(|member| self.reports.get(&member.number).is_some_and(&matches)).count();
         2 * agree > voters().count()
     }
 }
@@ -180,11 +183,11 @@ impl Admission {
 mod tests {
     use super::*;
 
-    /// A list with the members of these numbers, all of which vote. Their keys are their numbers.
+    /// A member list of voters with these numbers. Each key is derived from the number.
     fn roster(version: u64, numbers: &[u16]) -> Roster {
-        let place =
+        let member =
             |number: &u16| Place { number: *number, name: format!("n{number}"), key: key(*number), votes: true };
-        Roster { version, members: numbers.iter().map(place).collect() }
+        Roster { version, members: numbers.iter().map(member).collect() }
     }
 
     fn key(number: u16) -> [u8; 32] {
@@ -204,17 +207,17 @@ mod tests {
     }
 
     #[test]
-    fn the_first_majority_brings_the_bank() {
+    fn the_first_quorum_establishes_the_cluster() {
         let mut admission = Admission::default();
         let first = hello(1, roster(1, &[1, 2, 3]), 0);
         assert_eq!(admission.check(&first, &key(1)).unwrap().name, "n1");
         assert_eq!(admission.check(&first, &key(2)).unwrap_err().code, "not_a_member");
-        assert_eq!(admission.told(1, &first), Agreed::default());
-        // One with a list of its own making.
-        assert_eq!(admission.told(9, &hello(9, roster(7, &[7, 8, 9]), 0)), Agreed::default());
+        assert_eq!(admission.report_hello(1, &first), Agreed::default());
+        // A node with a made-up member list.
+        assert_eq!(admission.report_hello(9, &hello(9, roster(7, &[7, 8, 9]), 0)), Agreed::default());
         assert!(!admission.is_open());
-        let agreed = admission.told(2, &hello(2, roster(1, &[1, 2, 3]), 0));
-        assert_eq!(agreed.bank.unwrap().roster, roster(1, &[1, 2, 3]));
+        let agreed = admission.report_hello(2, &hello(2, roster(1, &[1, 2, 3]), 0));
+        assert_eq!(agreed.cluster.unwrap().roster, roster(1, &[1, 2, 3]));
         assert!(admission.is_open());
         let other = Hello { cluster_id: [2; 32], ..hello(3, roster(1, &[1, 2, 3]), 0) };
         assert_eq!(admission.check(&other, &key(3)).unwrap_err().code, "other_cluster");
@@ -222,26 +225,26 @@ mod tests {
     }
 
     #[test]
-    fn members_change_when_most_of_the_old_ones_say_so() {
-        let bank = Bank { cluster_id: [1; 32], roster: roster(5, &[1, 2, 3]) };
-        let mut admission = Admission::new(Some(bank));
-        // A member gone bad wants to be alone.
-        assert_eq!(admission.told(1, &hello(1, roster(9, &[1]), 0)), Agreed::default());
-        admission.told(2, &hello(2, roster(5, &[1, 2, 3]), 0));
+    fn a_quorum_of_the_old_members_changes_the_list() {
+        let cluster = ClusterInfo { cluster_id: [1; 32], roster: roster(5, &[1, 2, 3]) };
+        let mut admission = Admission::new(Some(cluster));
+        // A faulty member claims to be the only one.
+        assert_eq!(admission.report_hello(1, &hello(1, roster(9, &[1]), 0)), Agreed::default());
+        admission.report_hello(2, &hello(2, roster(5, &[1, 2, 3]), 0));
         assert!(admission.is_open());
-        admission.told(3, &hello(3, roster(5, &[1, 2, 3]), 0));
-        assert_eq!(admission.told_members(2, roster(6, &[2, 3, 4])), Agreed::default());
-        let agreed = admission.told_members(3, roster(6, &[2, 3, 4]));
-        assert_eq!(agreed.bank.unwrap().roster.version, 6);
+        admission.report_hello(3, &hello(3, roster(5, &[1, 2, 3]), 0));
+        assert_eq!(admission.report_members(2, roster(6, &[2, 3, 4])), Agreed::default());
+        let agreed = admission.report_members(3, roster(6, &[2, 3, 4]));
+        assert_eq!(agreed.cluster.unwrap().roster.version, 6);
         assert!(admission.check(&hello(4, roster(6, &[2, 3, 4]), 0), &key(4)).is_ok());
         assert!(admission.check(&hello(1, roster(6, &[2, 3, 4]), 0), &key(1)).is_err());
-        // Who lags changes nothing.
-        assert_eq!(admission.told_members(2, roster(5, &[1, 2, 3])), Agreed::default());
+        // A stale report changes nothing.
+        assert_eq!(admission.report_members(2, roster(5, &[1, 2, 3])), Agreed::default());
     }
 
     #[test]
-    fn a_stale_list_is_told_apart_from_a_removed_member() {
-        let admission = Admission::new(Some(Bank { cluster_id: [1; 32], roster: roster(5, &[1, 2, 3]) }));
+    fn a_stale_list_is_distinguished_from_a_removed_member() {
+        let admission = Admission::new(Some(ClusterInfo { cluster_id: [1; 32], roster: roster(5, &[1, 2, 3]) }));
         let problem = |version| {
             let refusal = admission.check(&hello(4, roster(version, &[1, 2, 4]), 0), &key(4)).unwrap_err();
             RelayProblem::of(&refusal.message)
@@ -250,18 +253,18 @@ mod tests {
     }
 
     #[test]
-    fn a_restarted_relay_takes_the_faults_before_it_opens() {
+    fn a_restarted_relay_adopts_the_faults_before_it_opens() {
         let members = [1, 2, 3, 4, 5];
-        let mut admission = Admission::new(Some(Bank { cluster_id: [1; 32], roster: roster(1, &members) }));
+        let mut admission = Admission::new(Some(ClusterInfo { cluster_id: [1; 32], roster: roster(1, &members) }));
         for number in [1, 2] {
-            assert_eq!(admission.told(number, &hello(number, roster(1, &members), 8)), Agreed::default());
+            assert_eq!(admission.report_hello(number, &hello(number, roster(1, &members), 8)), Agreed::default());
             assert!(!admission.is_open());
         }
-        let agreed = admission.told(3, &hello(3, roster(1, &members), 8));
+        let agreed = admission.report_hello(3, &hello(3, roster(1, &members), 8));
         assert_eq!(agreed.faults.unwrap().version, 8);
         assert!(admission.is_open());
-        // One member cannot order any.
+        // A single member cannot set faults.
         let lie = Faults { version: 99, set: Vec::new() };
-        assert_eq!(admission.told_faults(1, lie), Agreed::default());
+        assert_eq!(admission.report_faults(1, lie), Agreed::default());
     }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Parser;
 
-/// Where the configuration is looked for when `--config` is not given.
+/// The default of `--config`.
 pub const CONFIG_PATH: &str = "/etc/raftbank/relayd.toml";
 
 const EXAMPLES: &str = "\

@@ -1,4 +1,4 @@
-//! The relay's configuration: one TOML file, each key of which an environment variable can override.
+//! The relay's configuration: one TOML file. Environment variables can override every key.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -14,7 +14,7 @@ use crate::admission::Refusal;
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
-    /// Where it listens, and for whom.
+    /// Sockets, files and admission.
     pub relay: Relay,
     /// Logging.
     #[serde(default)]
@@ -25,13 +25,13 @@ pub struct Config {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Relay {
-    /// Where nodes connect: an IP address and a port; port 0 takes any free one.
+    /// The IP address and port for nodes. Port 0 picks a free port.
     pub listen: SocketAddr,
     /// The file with the secret that relays and nodes share.
     #[serde(default = "default_secret")]
     pub secret: PathBuf,
-    /// The relay's folder: there it keeps who may connect.
-    #[serde(default = "default_folder")]
+    /// The data directory, where the member list is stored.
+    #[serde(default = "default_data_dir")]
     pub data_dir: PathBuf,
     /// The Unix socket for `bankctl`.
     #[serde(default = "default_socket")]
@@ -76,9 +76,9 @@ impl Relay {
 pub struct Log {
     /// `error`, `warn`, `info`, `debug`, `trace` or `off`.
     pub level: Level,
-    /// Folder of the rolling log files; empty: standard error only.
+    /// The directory for daily log files. Empty: log to standard error only.
     pub dir: PathBuf,
-    /// Log every message and what became of it.
+    /// Log every message with its routing decision.
     pub messages: bool,
 }
 
@@ -86,7 +86,7 @@ fn default_secret() -> PathBuf {
     PathBuf::from("/etc/raftbank/relay.secret")
 }
 
-fn default_folder() -> PathBuf {
+fn default_data_dir() -> PathBuf {
     PathBuf::from("/var/lib/raftbank-relay")
 }
 
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_named() {
+    fn errors_name_the_file_and_the_key() {
         let with = |line: &str| format!("{GOOD}{line}\n");
         let cases = [
             (with("lisen = 1"), "lisen"),

@@ -1,8 +1,8 @@
-//! The TCP connections of nodes: accepting, the handshake, reading, writing, and noticing when one has died.
+//! The TCP connections of nodes: accepting, the handshake, reading, writing and failure detection.
 //!
-//! A connection costs its own task and bounded memory. Whatever a stranger or a broken node sends ends that connection
-//! and touches no other. Strangers are not answered, have two seconds, and keep nobody out: where there are too many, the
-//! oldest of them goes.
+//! Each connection has its own task and bounded memory, and invalid input closes only that connection. Unauthenticated
+//! peers get no response and two seconds for the handshake. They cannot lock nodes out: at the limit, the oldest
+//! handshake is aborted.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -24,51 +24,51 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 use crate::admission::Refusal;
 use crate::hub::{Hub, SOFTWARE, Session, already_connected};
 
-/// Most connections at a time that are in their handshake.
-const STRANGERS_MAX: usize = 64;
-/// For a whole handshake.
-const HANDSHAKE_LIMIT: Duration = Duration::from_secs(2);
-/// How often a node is asked for a sign of life.
-const PING_EVERY: Duration = Duration::from_secs(1);
-/// A node that says nothing for so long, though it is asked, is gone.
-const IDLE_LIMIT: Duration = Duration::from_secs(5);
-/// For a frame that has begun to end.
-const FRAME_LIMIT: Duration = Duration::from_secs(10);
-/// A node that takes not one byte for so long is gone.
-const STALL_LIMIT: Duration = Duration::from_secs(10);
-/// The present connection of a member has so long to answer before another one may replace it.
-const PROBE_LIMIT: Duration = Duration::from_secs(2);
-/// How long, and for how many bytes, a refused peer is listened to so that it can read why.
+/// Maximum number of concurrent handshakes.
+const HANDSHAKES_MAX: usize = 64;
+/// Timeout for the whole handshake.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
+/// Interval between pings.
+const PING_INTERVAL: Duration = Duration::from_secs(1);
+/// A node that sends nothing for this long, despite pings, is disconnected.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Timeout for the rest of a frame after its first byte.
+const FRAME_TIMEOUT: Duration = Duration::from_secs(10);
+/// A node that reads nothing for this long is disconnected.
+const STALL_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time for a member's existing connection to answer a ping before a new connection may replace it.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+/// Limits for draining a refused peer's input, so that it can read the refusal.
 const LINGER: Duration = Duration::from_secs(1);
 const LINGER_BYTES_MAX: u64 = 1 << 20;
 /// Pause after an error of `accept`, such as too many open files.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// Read from the socket at once.
+/// Size of the read buffer.
 const READ_BYTES: usize = 64 << 10;
 
-/// Connections whose handshake is not over, by their number.
+/// The tasks of unfinished handshakes, by connection number.
 #[derive(Debug, Default)]
-struct Strangers(Mutex<BTreeMap<u64, AbortHandle>>);
+struct Handshakes(Mutex<BTreeMap<u64, AbortHandle>>);
 
-impl Strangers {
-    /// One more has come. If there are too many, the oldest has to go.
-    fn came(&self, number: u64, task: AbortHandle) {
+impl Handshakes {
+    /// Adds a handshake, aborting the oldest ones above the limit.
+    fn insert(&self, number: u64, task: AbortHandle) {
         let mut tasks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         tasks.insert(number, task);
-        while tasks.len() > STRANGERS_MAX {
+        while tasks.len() > HANDSHAKES_MAX {
             tasks.pop_first().into_iter().for_each(|(_, oldest)| oldest.abort());
         }
     }
 
-    /// Its handshake is over.
-    fn known(&self, number: u64) {
+    /// Removes a finished handshake.
+    fn remove(&self, number: u64) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(&number);
     }
 }
 
-/// Accepts nodes that know the secret, for ever.
+/// Accepts nodes that know the secret. Never returns.
 pub async fn accept(hub: Arc<Hub>, listener: TcpListener, secret: Secret) {
-    let (strangers, secret) = (Arc::new(Strangers::default()), Arc::new(secret));
+    let (handshakes, secret) = (Arc::new(Handshakes::default()), Arc::new(secret));
     for number in 0_u64.. {
         let (stream, peer) = match listener.accept().await {
             Ok(accepted) => accepted,
@@ -78,17 +78,18 @@ pub async fn accept(hub: Arc<Hub>, listener: TcpListener, secret: Secret) {
                 continue;
             }
         };
-        let (hub, secret, known) = (Arc::clone(&hub), Arc::clone(&secret), Arc::clone(&strangers));
-        // On one thread: the task does not begin before the next `await` here, so its handle is there first.
+        let (hub, secret, pending) = (Arc::clone(&hub), Arc::clone(&secret), Arc::clone(&handshakes));
+        // The runtime is single-threaded: the task cannot start before the next `await` here, so it is inserted first.
         let task = tokio::spawn(async move {
             if let Err(error) = stream.set_nodelay(true) {
                 tracing::debug!("{peer}: {error}");
             }
             let mut stream = stream;
-            let asking = timeout(HANDSHAKE_LIMIT, admission::listen(&mut stream, &secret, HANDSHAKE_LIMIT)).await;
-            known.known(number);
-            match asking {
-                Ok(Ok(asking)) => serve(&hub, stream, peer, asking).await,
+            let applicant =
+                timeout(HANDSHAKE_TIMEOUT, admission::listen(&mut stream, &secret, HANDSHAKE_TIMEOUT)).await;
+            pending.remove(number);
+            match applicant {
+                Ok(Ok(applicant)) => serve(&hub, stream, peer, applicant).await,
                 Ok(Err(AdmissionError::Frame(FrameError::Closed))) => {
                     tracing::debug!("{peer} disconnected during the handshake")
                 }
@@ -96,46 +97,46 @@ pub async fn accept(hub: Arc<Hub>, listener: TcpListener, secret: Secret) {
                 Err(_) => tracing::warn!(%peer, "closing a connection without a response: the handshake timed out"),
             }
         });
-        strangers.came(number, task.abort_handle());
+        handshakes.insert(number, task.abort_handle());
     }
 }
 
-/// One connection from its handshake to its end.
-async fn serve(hub: &Hub, stream: TcpStream, peer: SocketAddr, asking: Asking) {
-    let session = match admit(hub, &asking).await {
+/// Serves an authenticated connection until it closes.
+async fn serve(hub: &Hub, stream: TcpStream, peer: SocketAddr, applicant: Asking) {
+    let session = match admit(hub, &applicant).await {
         Ok(session) => session,
         Err(refusal) => {
-            tracing::warn!(%peer, "refused node {:?}: {}", asking.hello.node, refusal.message);
-            hub.refused(&asking.hello.node, &refusal);
-            return refuse(stream, asking, refusal).await;
+            tracing::warn!(%peer, "refused node {:?}: {}", applicant.hello.node, refusal.message);
+            hub.record_refusal(&applicant.hello.node, &refusal);
+            return refuse(stream, applicant, refusal).await;
         }
     };
-    let (software, incarnation) = (&asking.hello.software, asking.hello.incarnation);
-    let node = asking.hello.node.clone();
+    let (software, incarnation) = (&applicant.hello.software, applicant.hello.incarnation);
+    let node = applicant.hello.node.clone();
     tracing::info!(?software, incarnation = format_args!("{incarnation:016x}"), "{node} connected from {peer}");
-    let reason = carry(hub, &session, stream, asking).await;
+    let reason = forward(hub, &session, stream, applicant).await;
     hub.disconnect(&session);
     tracing::info!("{node} disconnected: {reason}");
 }
 
-/// Lets a node in. One that is connected already is asked for a sign of life first, and replaced if it gives none.
+/// Admits a node. If it is already connected, the old connection is pinged, and replaced only if it does not answer.
 async fn admit(hub: &Hub, Asking { hello, key, .. }: &Asking) -> Result<Session, Refusal> {
-    let present = hub.check(hello, key)?;
-    if present.is_none() {
+    let existing = hub.check(hello, key)?;
+    if existing.is_none() {
         return hub.connect(hello, key, None);
     }
-    if timeout(PROBE_LIMIT, hub.probe(hello.number)).await.is_err() {
+    if timeout(PROBE_TIMEOUT, hub.probe(hello.number)).await.is_err() {
         tracing::warn!("replacing the unresponsive connection of {} with its new one", hello.node);
-        return hub.connect(hello, key, present);
+        return hub.connect(hello, key, existing);
     }
-    // It answered, or its end was noticed meanwhile, as after a kill and a quick restart.
+    // The old connection answered, or was found closed meanwhile, as after a crash and a quick restart.
     if hub.check(hello, key)?.is_some() { Err(already_connected(&hello.node)) } else { hub.connect(hello, key, None) }
 }
 
-async fn refuse(mut stream: TcpStream, asking: Asking, refusal: Refusal) {
+async fn refuse(mut stream: TcpStream, applicant: Asking, refusal: Refusal) {
     let answer = Answer::Refuse { code: refusal.code.to_owned(), message: refusal.message };
-    // The other side may be gone: then nobody misses the answer.
-    if admission::answer(&mut stream, &asking.seal, &answer, HANDSHAKE_LIMIT).await.is_ok()
+    // Errors do not matter: the peer may have disconnected.
+    if admission::answer(&mut stream, &applicant.seal, &answer, HANDSHAKE_TIMEOUT).await.is_ok()
         && stream.shutdown().await.is_ok()
     {
         // Closing with unread bytes would reset the connection, and the answer could be lost with it.
@@ -144,20 +145,20 @@ async fn refuse(mut stream: TcpStream, asking: Asking, refusal: Refusal) {
     }
 }
 
-/// Carries messages both ways until the connection ends. Says why it did.
-async fn carry(hub: &Hub, session: &Session, mut stream: TcpStream, asking: Asking) -> String {
+/// Forwards messages in both directions until the connection ends. Returns the reason.
+async fn forward(hub: &Hub, session: &Session, mut stream: TcpStream, applicant: Asking) -> String {
     let answer = Answer::Welcome { connected: session.connected.clone() };
-    let seal = session.queue.seal_control(asking.seal);
-    if let Err(error) = admission::answer(&mut stream, seal, &answer, HANDSHAKE_LIMIT).await {
+    let seal = session.queue.seal_control(applicant.seal);
+    if let Err(error) = admission::answer(&mut stream, seal, &answer, HANDSHAKE_TIMEOUT).await {
         return error.to_string();
     }
     let _ = session.queue.push_over(Control::Software(Software::announce(SOFTWARE, LEVEL_MAX)).frame());
     let (reader, mut writer) = stream.into_split();
     tokio::select! {
         reason = read(hub, session, reader, seal) => reason,
-        result = session.queue.write_to(&mut writer, STALL_LIMIT) => match result {
+        result = session.queue.write_to(&mut writer, STALL_TIMEOUT) => match result {
             Ok(()) => "the connection was replaced, or the node stopped reading".to_owned(),
-            Err(error) if is_gone(&error) => "the connection was closed".to_owned(),
+            Err(error) if is_disconnect(&error) => "the connection was closed".to_owned(),
             Err(error) => error.to_string(),
         },
         () = ping(session) => "its queue was closed".to_owned(),
@@ -166,21 +167,21 @@ async fn carry(hub: &Hub, session: &Session, mut stream: TcpStream, asking: Aski
 
 async fn read(hub: &Hub, session: &Session, reader: OwnedReadHalf, seal: &Seal) -> String {
     let mut reader = BufReader::with_capacity(READ_BYTES, reader);
-    let patience = Patience { idle: Some(IDLE_LIMIT), frame: FRAME_LIMIT };
+    let timeouts = Patience { idle: Some(IDLE_TIMEOUT), frame: FRAME_TIMEOUT };
     loop {
-        let (tag, payload) = match next_tagged(&mut reader, PEER_BYTES_MAX, patience).await {
+        let (tag, payload) = match next_tagged(&mut reader, PEER_BYTES_MAX, timeouts).await {
             Ok(frame) => frame,
-            Err(FrameError::Io(error)) if is_gone(&error) => return "the connection was closed".to_owned(),
+            Err(FrameError::Io(error)) if is_disconnect(&error) => return "the connection was closed".to_owned(),
             Err(error) => return error.to_string(),
         };
-        hub.heard(session);
+        hub.record_activity(session);
         if tag == control::TAG {
             let opened = seal.open(&payload);
             if opened.as_deref().is_some_and(Control::is_newer) {
                 continue;
             }
             let control = opened.and_then(|payload| Control::parse(&payload));
-            if !control.is_some_and(|control| hub.told(session, control)) {
+            if !control.is_some_and(|control| hub.handle_control(session, control)) {
                 return "it sent an unexpected control frame".to_owned();
             }
         } else if !hub.route(session, tag, payload) {
@@ -189,17 +190,17 @@ async fn read(hub: &Hub, session: &Session, reader: OwnedReadHalf, seal: &Seal) 
     }
 }
 
-/// Asks for a sign of life at intervals.
+/// Pings the node periodically until its queue closes.
 async fn ping(session: &Session) {
-    let mut ticks = interval_at(Instant::now() + PING_EVERY, PING_EVERY);
+    let mut ticks = interval_at(Instant::now() + PING_INTERVAL, PING_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     while !session.queue.is_closed() {
         ticks.tick().await;
-        // A full queue: the node hears enough.
+        // With a full queue, the node receives enough traffic anyway.
         let _ = session.queue.push(Control::Ping.frame());
     }
 }
 
-fn is_gone(error: &io::Error) -> bool {
+fn is_disconnect(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe)
 }

@@ -10,7 +10,7 @@ use atomic_write_file::unix::OpenOptionsExt;
 use raftbank_wire::frame::ADMISSION_BYTES_MAX;
 use raftbank_wire::hello;
 
-use crate::admission::Bank;
+use crate::admission::ClusterInfo;
 
 const FILE_NAME: &str = "members";
 
@@ -18,7 +18,7 @@ const FILE_NAME: &str = "members";
 ///
 /// # Errors
 /// The file is unreadable or corrupt.
-pub fn read(dir: &Path) -> io::Result<Option<Bank>> {
+pub fn read(dir: &Path) -> io::Result<Option<ClusterInfo>> {
     let file = match File::open(dir.join(FILE_NAME)) {
         Ok(file) => file,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
@@ -33,10 +33,10 @@ pub fn read(dir: &Path) -> io::Result<Option<Bank>> {
 ///
 /// # Errors
 /// Any I/O error. The file then holds either the old or the new list.
-pub fn write(dir: &Path, bank: &Bank) -> io::Result<()> {
+pub fn write(dir: &Path, cluster: &ClusterInfo) -> io::Result<()> {
     // The systemd unit's system call filter forbids chown.
     let mut file = AtomicWriteFile::options().preserve_owner(false).open(dir.join(FILE_NAME))?;
-    file.write_all(&hello::spell(bank))?;
+    file.write_all(&hello::spell(cluster))?;
     file.commit()
 }
 
@@ -53,12 +53,13 @@ mod tests {
     fn the_member_list_round_trips_and_corruption_is_detected() {
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(read(dir.path()).unwrap(), None);
-        let place = |number: u16| Place { number, name: "n".repeat(64), key: [7; 32], votes: true };
-        let bank = Bank { cluster_id: [1; 32], roster: Roster { version: 3, members: (1..40).map(place).collect() } };
+        let member = |number: u16| Place { number, name: "n".repeat(64), key: [7; 32], votes: true };
+        let cluster =
+            ClusterInfo { cluster_id: [1; 32], roster: Roster { version: 3, members: (1..40).map(member).collect() } };
         fs::write(dir.path().join(FILE_NAME), "an earlier list").unwrap();
-        write(dir.path(), &bank).unwrap();
+        write(dir.path(), &cluster).unwrap();
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1, "no temporary file is left");
-        assert_eq!(read(dir.path()).unwrap(), Some(bank));
+        assert_eq!(read(dir.path()).unwrap(), Some(cluster));
         let path = dir.path().join(FILE_NAME);
         let mut bytes = fs::read(&path).unwrap();
         bytes[100] ^= 1;

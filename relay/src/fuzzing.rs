@@ -1,5 +1,5 @@
-//! For tests and fuzz targets only: bytes as a program of what members and operators do to the relay, and what must be
-//! true of the relay after each step.
+//! For tests and fuzz targets only: interprets bytes as a sequence of member and operator actions, and checks the
+//! relay's invariants after each step.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,13 +11,13 @@ use raftbank_wire::queue::Queue;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
-use crate::admission::{Admission, Bank};
+use crate::admission::{Admission, ClusterInfo};
 use crate::router::{QUEUE_BYTES_MAX, QUEUE_MESSAGES_MAX, Router};
 
-/// Most steps of one program.
+/// Maximum number of steps in a program.
 const STEPS_MAX: usize = 400;
 
-/// What is left of a program; its end reads as zeros.
+/// The unread part of a program. Reads past the end return zeros.
 struct Program<'a>(&'a [u8]);
 
 impl Program<'_> {
@@ -42,7 +42,7 @@ impl Program<'_> {
         String::from_utf8_lossy(&self.chunk()).into_owned()
     }
 
-    /// A member's name most of the time.
+    /// Returns a string that is usually a member's name.
     fn name(&mut self) -> String {
         match self.byte() % 5 {
             number @ 0..4 => format!("n{}", number + 1),
@@ -62,7 +62,7 @@ impl Program<'_> {
 struct World {
     router: Router,
     admission: Admission,
-    /// By place; the member's number is one more.
+    /// The members' names; member `n` is at index `n - 1`.
     members: Vec<String>,
     sessions: Vec<Option<(u64, Arc<Queue>)>>,
     now: Instant,
@@ -72,7 +72,7 @@ struct World {
 /// Runs a program.
 ///
 /// # Panics
-/// If the relay breaks a rule.
+/// If an invariant is violated.
 pub fn run(program: &[u8]) {
     let mut program = Program(program);
     let count = 1 + usize::from(program.byte() % 4);
@@ -80,7 +80,7 @@ pub fn run(program: &[u8]) {
     let mut router = Router::new(false).expect("random numbers");
     router.set_members(&roster(1, count));
     router.open();
-    router.chance = ChaCha8Rng::seed_from_u64(program.byte().into());
+    router.rng = ChaCha8Rng::seed_from_u64(program.byte().into());
     let mut world = World {
         router,
         admission: Admission::default(),
@@ -96,22 +96,22 @@ pub fn run(program: &[u8]) {
         world.step(&mut program);
         world.check();
     }
-    // However much was delayed, it ends.
+    // Every delay ends eventually.
     world.now += Duration::from_secs(3_600);
     world.router.advance(world.now);
     assert_eq!(world.router.counters().delayed_now, 0);
     world.check();
 }
 
-/// So many members, whose keys are their numbers.
+/// Returns a list of `count` members whose keys are derived from their numbers.
 fn roster(version: u64, count: usize) -> Roster {
-    let place = |number: u16| Place {
+    let member = |number: u16| Place {
         number,
         name: format!("n{number}"),
         key: [u8::try_from(number).unwrap_or(0); 32],
         votes: true,
     };
-    Roster { version, members: (1..=u16::try_from(count).unwrap_or(0)).map(place).collect() }
+    Roster { version, members: (1..=u16::try_from(count).unwrap_or(0)).map(member).collect() }
 }
 
 impl World {
@@ -128,8 +128,8 @@ impl World {
                 Some(RelayRequest::Partition(command)) => self.partition(&command),
                 Some(RelayRequest::Link(command)) => self.link(&command),
                 _ => match Control::parse(&[&[5][..], &program.chunk()].concat()) {
-                    // Another relay may tell anything.
-                    Some(Control::Faults(faults)) => self.router.take_faults(faults, self.now),
+                    // Another relay may send any fault set.
+                    Some(Control::Faults(faults)) => self.router.import_faults(faults, self.now),
                     _ => self.router.advance(self.now),
                 },
             },
@@ -140,7 +140,7 @@ impl World {
     fn connect(&mut self, member: u16) {
         let Some(slot) = self.sessions.get_mut(usize::from(member) - 1) else { return };
         let (session, queue) = self.router.connect(member, "test/1".to_owned());
-        assert!(slot.as_ref().is_none_or(|(old, _)| *old < session), "sessions are never numbered twice");
+        assert!(slot.as_ref().is_none_or(|(old, _)| *old < session), "session numbers are never reused");
         if let Some((_, old)) = slot.replace((session, queue)) {
             assert!(old.is_closed());
         }
@@ -153,7 +153,7 @@ impl World {
         };
         let wrong = u64::from(other);
         if wrong != session {
-            assert!(!self.router.disconnect(member, wrong), "of another session");
+            assert!(!self.router.disconnect(member, wrong), "another session cannot be ended");
         } else {
             assert!(self.router.disconnect(member, session));
             assert!(queue.is_closed() && queue.is_empty());
@@ -162,7 +162,7 @@ impl World {
     }
 
     fn route(&mut self, from: u16, to: u16, payload: Vec<u8>) {
-        // Only a connection that is there brings messages.
+        // Only connected members send messages.
         if self.sessions.get(usize::from(from) - 1).is_some_and(Option::is_some) {
             self.routed += 1;
             self.router.route(self.now, from, to, payload);
@@ -210,24 +210,27 @@ impl World {
             roster: roster((program.byte() % 4).into(), usize::from(program.byte() % 6)),
             faults: raftbank_wire::faults::Faults { version: (program.byte() % 4).into(), set: Vec::new() },
         };
-        let before = self.admission.bank().cloned();
+        let before = self.admission.cluster().cloned();
         match self.admission.check(&hello, &key) {
-            Ok(place) => {
-                assert_eq!((place.number, place.key), (number, key));
-                assert!(before.as_ref().is_none_or(|bank| bank.cluster_id == hello.cluster_id));
-                self.admission.told(number, &hello);
+            Ok(member) => {
+                assert_eq!((member.number, member.key), (number, key));
+                assert!(before.as_ref().is_none_or(|cluster| cluster.cluster_id == hello.cluster_id));
+                self.admission.report_hello(number, &hello);
             }
-            // It goes into logs.
+            // The message is logged.
             Err(refusal) => assert!(!refusal.message.chars().any(char::is_control), "{:?}", refusal.message),
         }
         if program.byte() == 0 {
-            self.admission.gone(number);
+            self.admission.forget(number);
         }
-        let (now, was) = (self.admission.bank(), before.as_ref());
-        assert!(was.is_none() || now.is_some() && (now == was || now.map(version) > was.map(version)), "it only grows");
+        let (now, was) = (self.admission.cluster(), before.as_ref());
+        assert!(
+            was.is_none() || now.is_some() && (now == was || now.map(version) > was.map(version)),
+            "the version of the member list only increases"
+        );
     }
 
-    /// The faults as operators see them.
+    /// Returns the faults as operators see them.
     fn shown(&mut self) -> (Option<Vec<Vec<String>>>, Option<LinkReply>) {
         let partition = self.router.partition(&PartitionCommand::Show, self.now);
         let link = self.router.link_faults(&LinkCommand::Show, self.now);
@@ -235,9 +238,9 @@ impl World {
     }
 
     fn check(&mut self) {
-        // Faults that have ended are gone before anybody looks.
+        // Expire faults before checking.
         self.router.advance(self.now);
-        assert!(self.router.next_moment().is_none_or(|moment| moment > self.now));
+        assert!(self.router.next_deadline().is_none_or(|due| due > self.now));
         let RelayCounters {
             forwarded,
             forwarded_bytes: _,
@@ -249,25 +252,25 @@ impl World {
             dropped_absent,
         } = self.router.counters();
         let dropped = dropped_partition + dropped_cut + dropped_loss + dropped_overflow + dropped_absent;
-        assert_eq!(forwarded + delayed_now + dropped, self.routed, "every message has one fate");
+        assert_eq!(forwarded + delayed_now + dropped, self.routed, "every message is counted exactly once");
 
-        let (Some(groups), Some(link)) = self.shown() else { panic!("shown at any time") };
+        let (Some(groups), Some(link)) = self.shown() else { panic!("queries never fail") };
         let name = |number: u16| self.members.get(usize::from(number) - 1).cloned().unwrap_or_default();
         let apart = |from: u16, to: u16| {
             let together = groups.iter().any(|group| group.contains(&name(from)) && group.contains(&name(to)));
             !together || link.cuts.iter().any(|cut| cut.from == name(from) && cut.to == name(to))
         };
-        for (place, session) in (1_u16..).zip(&self.sessions) {
-            assert_eq!(self.router.session(place), session.as_ref().map(|(number, _)| *number));
+        for (to, session) in (1_u16..).zip(&self.sessions) {
+            assert_eq!(self.router.session(to), session.as_ref().map(|(number, _)| *number));
             let Some((_, queue)) = session else { continue };
-            assert!(queue.len() <= QUEUE_MESSAGES_MAX + 300, "{} wait", queue.len());
+            assert!(queue.len() <= QUEUE_MESSAGES_MAX + 300, "{} frames are queued", queue.len());
             let mut bytes = 0;
             queue.retain(|frame| {
                 bytes += frame.wire_bytes();
                 let from = frame.tag();
                 if from != control::TAG {
-                    assert!(usize::from(from) <= self.members.len() && from != place, "from {from} to {place}");
-                    assert!(!apart(from, place), "what may no longer pass does not wait");
+                    assert!(usize::from(from) <= self.members.len() && from != to, "from {from} to {to}");
+                    assert!(!apart(from, to), "no blocked message is queued");
                 }
                 true
             });
@@ -276,8 +279,8 @@ impl World {
     }
 }
 
-fn version(bank: &Bank) -> u64 {
-    bank.roster.version
+fn version(cluster: &ClusterInfo) -> u64 {
+    cluster.roster.version
 }
 
 fn partition_command(program: &mut Program<'_>) -> PartitionCommand {
@@ -286,7 +289,7 @@ fn partition_command(program: &mut Program<'_>) -> PartitionCommand {
         1 => PartitionCommand::Heal,
         2 => PartitionCommand::Set { groups: program.text(), for_ms: program.until() },
         shape => {
-            // Groups that name everybody, as most do.
+            // Groups that name every member, so that most commands are valid.
             let separators = program.byte();
             let mut groups = String::new();
             for number in 1..shape {

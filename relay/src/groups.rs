@@ -1,18 +1,15 @@
-//! The spelling of a partition: `n1,n2/n3` puts n1 and n2 into one group and n3 into another.
+//! The syntax of a partition: `n1,n2/n3` puts n1 and n2 into one group and n3 into another.
 
-use crate::faults::FaultError;
-
-/// Longest spelling that is looked at, in bytes.
+/// Maximum input length in bytes.
 pub const GROUPS_BYTES_MAX: usize = 1_024;
 
-/// Reads `text` as groups of `members`. Every member has to be named exactly once; spaces around names are ignored.
+/// Parses `text` as groups of `members`. Every member must appear exactly once. Spaces around names are ignored.
 ///
 /// # Errors
-/// Anything else, with a sentence for whoever typed it.
-pub fn parse(text: &str, members: &[String]) -> Result<Vec<Vec<String>>, FaultError> {
-    let wrong = |what: String| Err(FaultError(what));
+/// A message for the operator.
+pub fn parse(text: &str, members: &[String]) -> Result<Vec<Vec<String>>, String> {
     if text.len() > GROUPS_BYTES_MAX {
-        return wrong(format!("the groups are {} bytes long: the limit is {GROUPS_BYTES_MAX}", text.len()));
+        return Err(format!("the groups are {} bytes long: the limit is {GROUPS_BYTES_MAX}", text.len()));
     }
     let mut groups = Vec::new();
     let mut missing: Vec<&str> = members.iter().map(String::as_str).collect();
@@ -20,15 +17,15 @@ pub fn parse(text: &str, members: &[String]) -> Result<Vec<Vec<String>>, FaultEr
         let mut names = Vec::new();
         for name in group.split(',').map(str::trim) {
             if name.is_empty() {
-                return wrong(format!("\"{text}\" has an empty node name: write groups as in n1,n2/n3"));
+                return Err(format!("\"{text}\" has an empty node name: write groups as in n1,n2/n3"));
             }
             if !members.iter().any(|member| member == name) {
-                return wrong(format!("there is no node \"{name}\": the members are {}", members.join(", ")));
+                return Err(format!("there is no node \"{name}\": the members are {}", members.join(", ")));
             }
-            let Some(place) = missing.iter().position(|member| *member == name) else {
-                return wrong(format!("node {name} is named twice: name every node exactly once"));
+            let Some(index) = missing.iter().position(|member| *member == name) else {
+                return Err(format!("node {name} is named twice: name every node exactly once"));
             };
-            missing.remove(place);
+            missing.remove(index);
             names.push(name.to_owned());
         }
         groups.push(names);
@@ -36,7 +33,7 @@ pub fn parse(text: &str, members: &[String]) -> Result<Vec<Vec<String>>, FaultEr
     if missing.is_empty() {
         return Ok(groups);
     }
-    wrong(format!("the groups omit {}: name every node exactly once, as in n1,n2/n3", missing.join(", ")))
+    Err(format!("the groups omit {}: name every node exactly once, as in n1,n2/n3", missing.join(", ")))
 }
 
 #[cfg(test)]
@@ -49,7 +46,7 @@ mod tests {
     }
 
     #[test]
-    fn every_member_once_in_any_order() {
+    fn accepts_every_member_once_in_any_order() {
         assert_eq!(parse("n1,n2/n3", &members()).unwrap(), [vec!["n1", "n2"], vec!["n3"]]);
         assert_eq!(parse("n3/n1/n2", &members()).unwrap(), [["n3"], ["n1"], ["n2"]]);
         assert_eq!(parse(" n1 , n3/ n2", &members()).unwrap(), [vec!["n1", "n3"], vec!["n2"]]);
@@ -57,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_else_is_an_error_with_a_reason() {
+    fn rejects_invalid_groups_with_a_reason() {
         let long = "n1,".repeat(1_000);
         for (reason, texts) in [
             ("omit n3:", &["n1,n2"][..]),
@@ -68,7 +65,7 @@ mod tests {
             ("3000 bytes long", &[&long]),
         ] {
             for text in texts {
-                let error = parse(text, &members()).unwrap_err().to_string();
+                let error = parse(text, &members()).unwrap_err();
                 assert!(error.contains(reason), "{text:?}: {error}");
             }
         }

@@ -1,6 +1,6 @@
-//! What all connections share: the router, admission, and the timer for what is delayed and what ends by itself.
+//! The state that all connections share: the router, admission, and the timer for delayed messages and expiring faults.
 
-mod orders;
+mod unconfirmed;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,8 +17,8 @@ use rand::RngExt;
 use rand::rngs::SysError;
 use tokio::sync::Notify;
 
-use self::orders::{Command, Orders};
-use crate::admission::{Admission, Agreed, Bank, Refusal};
+use self::unconfirmed::{FaultCommand, Unconfirmed};
+use crate::admission::{Admission, Agreed, ClusterInfo, Refusal};
 use crate::config::{Config, Relay};
 use crate::data_dir;
 use crate::faults::FaultError;
@@ -28,22 +28,23 @@ use crate::router::Router;
 /// Name and version, as nodes and `status` see it.
 pub const SOFTWARE: &str = concat!("raftbank-relayd/", env!("CARGO_PKG_VERSION"));
 
-/// How long an operator waits until the other relays know of his order. They are told within a few milliseconds, if at all.
-const ELSEWHERE_LIMIT: Duration = Duration::from_secs(1);
-/// Running nodes have reconnected this long after a relay's start. Until then an order waits for them.
-const RECONNECT_LIMIT: Duration = Duration::from_secs(3);
-/// A version is raised by a random amount below this, so that simultaneous orders at two relays get different ones.
+/// How long a fault command waits for the other relays to confirm it. If they can, they do so within milliseconds.
+const CONFIRM_WAIT: Duration = Duration::from_secs(1);
+/// Time after startup by which running nodes have reconnected. Until then, a fault command waits for them.
+const RECONNECT_WAIT: Duration = Duration::from_secs(3);
+/// A version is raised by a random amount below this, so that simultaneous commands at two relays get different
+/// versions.
 const VERSION_JITTER: u64 = 1_000;
 
-/// Shared by all tasks. Nothing waits while it holds the lock.
+/// The state shared by all tasks. The lock is never held across an `await`.
 #[derive(Debug)]
 pub struct Hub {
     state: Mutex<State>,
-    /// The timer has to look again.
-    sooner: Notify,
-    /// A node has told of faults, or how far the other relays are.
-    elsewhere: Notify,
-    /// Who may connect, and where the list of members is kept.
+    /// Wakes the timer loop to recompute its deadline.
+    reschedule: Notify,
+    /// Notified when a node reports faults, or the state of the other relays.
+    other_relays: Notify,
+    /// The admission settings and the data directory.
     config: Relay,
     started: Instant,
 }
@@ -53,134 +54,134 @@ struct State {
     router: Router,
     admission: Admission,
     refusals: Refusals,
-    orders: Orders,
-    /// By member: its connection was heard.
-    heard: BTreeMap<u16, Arc<Notify>>,
-    /// By member: how far the other relays are.
-    elsewhere: BTreeMap<u16, Vec<Elsewhere>>,
+    unconfirmed: Unconfirmed,
+    /// Per member: notified whenever its connection receives a frame.
+    activity: BTreeMap<u16, Arc<Notify>>,
+    /// Per member: the fault versions that it has seen at its other relays.
+    other_relays: BTreeMap<u16, Vec<Elsewhere>>,
 }
 
 /// A connected member's session.
 #[derive(Debug)]
 pub struct Session {
-    /// Its number.
+    /// The member's number.
     pub member: u16,
-    /// Tells this connection of the member from its others.
+    /// Distinguishes this connection from the member's other ones.
     pub number: u64,
-    /// What is to be written to it.
+    /// The outgoing frames.
     pub queue: Arc<Queue>,
-    /// Who else is connected.
+    /// The other connected members.
     pub connected: Vec<u16>,
-    /// The connection was heard.
-    heard: Arc<Notify>,
+    /// Notified whenever the connection receives a frame.
+    activity: Arc<Notify>,
 }
 
 impl Hub {
-    /// For the bank that this relay served before, if it knows one.
+    /// Creates the hub, with the stored cluster if there is one.
     ///
     /// # Errors
-    /// The operating system has no random numbers.
-    pub fn new(config: &Config, bank: Option<Bank>) -> Result<Arc<Self>, SysError> {
+    /// The system's random number generator is unavailable.
+    pub fn new(config: &Config, cluster: Option<ClusterInfo>) -> Result<Arc<Self>, SysError> {
         let mut router = Router::new(config.log.messages)?;
-        if let Some(bank) = &bank {
-            router.set_members(&bank.roster);
+        if let Some(cluster) = &cluster {
+            router.set_members(&cluster.roster);
         }
         Ok(Arc::new(Self {
             state: Mutex::new(State {
                 router,
-                admission: Admission::new(bank),
+                admission: Admission::new(cluster),
                 refusals: Refusals::default(),
-                orders: Orders::default(),
-                heard: BTreeMap::new(),
-                elsewhere: BTreeMap::new(),
+                unconfirmed: Unconfirmed::default(),
+                activity: BTreeMap::new(),
+                other_relays: BTreeMap::new(),
             }),
-            sooner: Notify::new(),
-            elsewhere: Notify::new(),
+            reschedule: Notify::new(),
+            other_relays: Notify::new(),
             config: config.relay.clone(),
             started: Instant::now(),
         }))
     }
 
-    /// Whether the node with this key may connect at all; its present session if it has one.
+    /// Checks that the node with this key may connect. Returns its existing session, if any.
     ///
     /// # Errors
     /// See [`Admission::check`].
     pub fn check(&self, hello: &Hello, key: &[u8; 32]) -> Result<Option<u64>, Refusal> {
         let state = self.lock();
-        let place = state.admission.check(hello, key)?;
-        self.config.allows(&hello.cluster_id, &place.name)?;
+        let entry = state.admission.check(hello, key)?;
+        self.config.allows(&hello.cluster_id, &entry.name)?;
         Ok(state.router.session(hello.number))
     }
 
-    /// Connects a node in place of the session `replaced`.
+    /// Connects a node, replacing the session `replaced`.
     ///
     /// # Errors
-    /// It may not connect any more, or has another session by now.
+    /// The node is no longer admitted, or has opened another session meanwhile.
     pub fn connect(&self, hello: &Hello, key: &[u8; 32], replaced: Option<u64>) -> Result<Session, Refusal> {
         let mut state = self.lock();
-        let place = state.admission.check(hello, key)?;
-        let (member, present) = (place.number, state.router.session(place.number));
-        if present.is_some() && present != replaced {
-            return Err(already_connected(&place.name));
+        let entry = state.admission.check(hello, key)?;
+        let (member, existing) = (entry.number, state.router.session(entry.number));
+        if existing.is_some() && existing != replaced {
+            return Err(already_connected(&entry.name));
         }
-        // Before some of them have come, nobody knows who is a member.
-        state.router.add_member(&place);
-        state.refusals.forget(&place.name);
+        // The member list is unknown until a quorum has connected.
+        state.router.add_member(&entry);
+        state.refusals.forget(&entry.name);
         let (number, queue) = state.router.connect(member, hello.software.clone());
-        let agreed = state.admission.told(member, hello);
-        // The member itself hears of who is there with its welcome.
+        let agreed = state.admission.report_hello(member, hello);
+        // The welcome message tells the new member who else is connected.
         let connected = state.router.reachable().into_iter().filter(|other| *other != member).collect();
-        if let Some(bank) = state.admission.bank() {
-            let _ = queue.push_over(Control::Members(bank.roster.clone()).frame());
+        if let Some(cluster) = state.admission.cluster() {
+            let _ = queue.push_over(Control::Members(cluster.roster.clone()).frame());
         }
         self.apply(&mut state, agreed);
         let faults = state.router.faults(Instant::now());
         if matches!(&faults, Control::Faults(faults) if faults.version > 0) {
             let _ = queue.push_over(faults.frame());
         }
-        let heard = Arc::clone(state.heard.entry(member).or_default());
-        self.sooner.notify_one();
-        Ok(Session { member, number, queue, connected, heard })
+        let activity = Arc::clone(state.activity.entry(member).or_default());
+        self.reschedule.notify_one();
+        Ok(Session { member, number, queue, connected, activity })
     }
 
-    /// Does what a majority of the members has told.
+    /// Applies the changes that a quorum has agreed on.
     fn apply(&self, state: &mut State, agreed: Agreed) {
-        if let Some(bank) = agreed.bank {
-            let members: Vec<_> = bank.roster.members.iter().map(|place| place.name.as_str()).collect();
-            tracing::info!(version = bank.roster.version, "the members are {}", members.join(", "));
-            state.router.set_members(&bank.roster);
-            state.router.tell_members(&bank.roster);
-            if let Err(error) = data_dir::write(&self.config.data_dir, &bank) {
+        if let Some(cluster) = agreed.cluster {
+            let members: Vec<_> = cluster.roster.members.iter().map(|entry| entry.name.as_str()).collect();
+            tracing::info!(version = cluster.roster.version, "the members are {}", members.join(", "));
+            state.router.set_members(&cluster.roster);
+            state.router.broadcast_members(&cluster.roster);
+            if let Err(error) = data_dir::write(&self.config.data_dir, &cluster) {
                 let dir = self.config.data_dir.display();
                 tracing::warn!("cannot save the member list in {dir}: {error}; it will be relearned after a restart");
             }
         }
         if let Some(faults) = agreed.faults {
-            state.take_faults(faults);
+            state.import_faults(faults);
         }
-        state.publish_orders();
-        self.elsewhere.notify_waiters();
+        state.publish_commands();
+        self.other_relays.notify_waiters();
         if state.admission.is_open() {
             state.router.open();
         }
-        self.sooner.notify_one();
+        self.reschedule.notify_one();
     }
 
-    /// A member tells of something else than frames. False: no node says that.
-    pub fn told(&self, session: &Session, control: Control) -> bool {
+    /// Handles a control frame. Returns false for a frame that nodes never send.
+    pub fn handle_control(&self, session: &Session, control: Control) -> bool {
         let mut state = self.lock();
         if state.router.session(session.member) != Some(session.number) {
             return true;
         }
         let agreed = match control {
-            Control::Members(roster) => state.admission.told_members(session.member, roster),
-            Control::Faults(faults) => state.admission.told_faults(session.member, faults),
+            Control::Members(roster) => state.admission.report_members(session.member, roster),
+            Control::Faults(faults) => state.admission.report_faults(session.member, faults),
             Control::Elsewhere(relays) => {
-                state.told_elsewhere(session.member, relays);
-                self.elsewhere.notify_waiters();
+                state.report_other_relays(session.member, relays);
+                self.other_relays.notify_waiters();
                 return true;
             }
-            // Only as often as it is heard, and never beyond the bound: a full queue is sign of life enough.
+            // One pong per ping, within the queue's limit: a full queue already shows that the relay is alive.
             Control::Ping => {
                 let _ = session.queue.push(Control::Pong.frame());
                 return true;
@@ -192,79 +193,79 @@ impl Hub {
         true
     }
 
-    /// Ends a session. False: it had ended before.
+    /// Ends a session. Returns false if it had already ended.
     pub fn disconnect(&self, session: &Session) -> bool {
         let mut state = self.lock();
         let ended = state.router.disconnect(session.member, session.number);
-        // A member that was removed has no session any more, and no say.
+        // A removed member has no session either, and its report no longer counts.
         if state.router.session(session.member).is_none() {
-            state.admission.gone(session.member);
-            state.elsewhere.remove(&session.member);
+            state.admission.forget(session.member);
+            state.other_relays.remove(&session.member);
         }
         drop(state);
-        self.sooner.notify_one();
-        // Who waits for a sign of life looks again.
-        session.heard.notify_waiters();
+        self.reschedule.notify_one();
+        // Wake any probe of this connection.
+        session.activity.notify_waiters();
         ended
     }
 
-    /// A session's connection has brought a message. False: the session has ended.
+    /// Routes a message from a session. Returns false if the session has ended.
     pub fn route(&self, session: &Session, to: u16, payload: Vec<u8>) -> bool {
         let mut state = self.lock();
         if state.router.session(session.member) != Some(session.number) {
             return false;
         }
         state.router.route(Instant::now(), session.member, to, payload);
-        if state.router.next_moment().is_some() {
-            self.sooner.notify_one();
+        if state.router.next_deadline().is_some() {
+            self.reschedule.notify_one();
         }
         true
     }
 
-    /// A session's connection has brought a sign of life.
-    pub fn heard(&self, session: &Session) {
-        session.heard.notify_waiters();
+    /// Records that a session's connection has received a frame.
+    pub fn record_activity(&self, session: &Session) {
+        session.activity.notify_waiters();
     }
 
-    /// Asks a member's connection for a sign of life and waits for it, or for the end of its session.
+    /// Pings a member's connection and waits until it receives a frame or its session ends.
     pub async fn probe(&self, member: u16) {
-        let heard = Arc::clone(self.lock().heard.entry(member).or_default());
-        let heard = heard.notified();
-        tokio::pin!(heard);
-        heard.as_mut().enable();
+        let activity = Arc::clone(self.lock().activity.entry(member).or_default());
+        let activity = activity.notified();
+        tokio::pin!(activity);
+        activity.as_mut().enable();
         self.lock().router.ping(member);
-        heard.await;
+        activity.await;
     }
 
-    /// Carries an operator's command out.
+    /// Executes a partition command.
     ///
     /// # Errors
-    /// A sentence; nothing has changed then.
+    /// The command is invalid. Nothing is changed.
     pub async fn partition(&self, command: &PartitionCommand) -> Result<PartitionReply, FaultError> {
-        let order = (*command != PartitionCommand::Show).then(|| Command::Partition(command.clone()));
+        let change = (*command != PartitionCommand::Show).then(|| FaultCommand::Partition(command.clone()));
         let apply = |router: &mut Router, now| router.partition(command, now);
         let (reply, not_at) =
-            self.order(order, apply, |router, now| router.partition(&PartitionCommand::Show, now)).await?;
+            self.execute(change, apply, |router, now| router.partition(&PartitionCommand::Show, now)).await?;
         Ok(PartitionReply { not_at, ..reply })
     }
 
-    /// Carries an operator's command out.
+    /// Executes a link command.
     ///
     /// # Errors
-    /// A sentence; nothing has changed then.
+    /// The command is invalid. Nothing is changed.
     pub async fn link(&self, command: &LinkCommand) -> Result<LinkReply, FaultError> {
-        let order = (*command != LinkCommand::Show).then(|| Command::Link(command.clone()));
+        let change = (*command != LinkCommand::Show).then(|| FaultCommand::Link(command.clone()));
         let apply = |router: &mut Router, now| router.link_faults(command, now);
         let (reply, not_at) =
-            self.order(order, apply, |router, now| router.link_faults(&LinkCommand::Show, now)).await?;
+            self.execute(change, apply, |router, now| router.link_faults(&LinkCommand::Show, now)).await?;
         Ok(LinkReply { not_at, ..reply })
     }
 
-    /// Applies a command. If it is an order, waits a moment until the other relays hold it. Returns the reply, and the
-    /// relays that are behind.
-    async fn order<R>(
+    /// Applies a command. If it is a `change`, waits briefly until the other relays confirm it. Returns the reply and
+    /// the relays that are behind.
+    async fn execute<R>(
         &self,
-        order: Option<Command>,
+        change: Option<FaultCommand>,
         apply: impl Fn(&mut Router, Instant) -> Result<R, FaultError>,
         show: impl Fn(&mut Router, Instant) -> Result<R, FaultError>,
     ) -> Result<(R, Vec<String>), FaultError> {
@@ -272,19 +273,19 @@ impl Hub {
         let (reply, is_deferred) = {
             let mut state = self.lock();
             let reply = apply(&mut state.router, now)?;
-            // A query does not wait: many may look at once, while the other relays can't answer.
-            let Some(order) = order else { return Ok((reply, state.behind())) };
-            state.orders.add(order, now);
-            state.publish_orders();
-            (reply, state.orders.is_unpublished())
+            // A query does not wait: many may run at once while the other relays are unreachable.
+            let Some(change) = change else { return Ok((reply, state.behind())) };
+            state.unconfirmed.add(change, now);
+            state.publish_commands();
+            (reply, state.unconfirmed.is_unpublished())
         };
-        self.sooner.notify_one();
-        let deadline = (now + ELSEWHERE_LIMIT).max(self.started + RECONNECT_LIMIT);
+        self.reschedule.notify_one();
+        let deadline = (now + CONFIRM_WAIT).max(self.started + RECONNECT_WAIT);
         loop {
-            let told = self.elsewhere.notified();
-            tokio::pin!(told);
-            told.as_mut().enable();
-            if self.lock().is_settled() || tokio::time::timeout_at(deadline.into(), told).await.is_err() {
+            let reported = self.other_relays.notified();
+            tokio::pin!(reported);
+            reported.as_mut().enable();
+            if self.lock().is_settled() || tokio::time::timeout_at(deadline.into(), reported).await.is_err() {
                 break;
             }
         }
@@ -294,144 +295,145 @@ impl Hub {
         Ok((reply, state.behind()))
     }
 
-    /// The relay's state.
+    /// Returns the relay's status.
     pub fn status(&self) -> RelayStatusReply {
         let state = self.lock();
         RelayStatusReply {
             software: SOFTWARE.to_owned(),
             uptime_ms: u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX),
-            cluster_id: state.admission.bank().map(|bank| bank.cluster_id),
+            cluster_id: state.admission.cluster().map(|cluster| cluster.cluster_id),
             members: state.router.shown_members(),
             faults: state.router.has_faults(),
             counters: state.router.counters(),
         }
     }
 
-    /// The relay's health.
+    /// Returns the status with the recent refusals.
     pub fn diagnosis(&self) -> RelayDiagnosis {
         RelayDiagnosis { status: self.status(), refused: self.lock().refusals.shown(Instant::now()) }
     }
 
-    /// Remembers that a node was not let in.
-    pub fn refused(&self, node: &str, refusal: &Refusal) {
+    /// Records that a node was refused.
+    pub fn record_refusal(&self, node: &str, refusal: &Refusal) {
         self.lock().refusals.add(node, refusal, Instant::now());
     }
 
-    /// Logs every message from now on, or none.
+    /// Turns the logging of every message on or off.
     pub fn log_messages(&self, on: bool) {
         self.lock().router.log_messages = on;
     }
 
-    /// Does what time brings, for ever.
+    /// Runs [`Hub::run`] without a watchdog or status reports.
     pub async fn run_timer(&self) {
         self.run(Watchdog::default(), |_| ()).await;
     }
 
-    /// The router's loop: forwards what is due, ends faults, tells of changes and feeds the watchdog once a turn. It
-    /// shares its thread and its lock with all connections, so whoever hangs with either in hand stops it, too. For ever.
+    /// The timer loop: forwards delayed messages, expires faults, reports status changes and feeds the watchdog. Never
+    /// returns. It shares its thread and lock with all connections, so a hang in any of them starves the watchdog too.
     ///
-    /// `tell` gets the line of the present state at once and after each change.
-    pub async fn run(&self, mut watchdog: Watchdog, mut tell: impl FnMut(&str)) {
-        let (mut shown, timer) = (String::new(), Timer::new().ok());
+    /// `report` receives the status line at the start and after each change.
+    pub async fn run(&self, mut watchdog: Watchdog, mut report: impl FnMut(&str)) {
+        let (mut reported, timer) = (String::new(), Timer::new().ok());
         loop {
-            let (awaited, line) = {
+            let (deadline, line) = {
                 let mut state = self.lock();
                 state.router.advance(Instant::now());
-                (state.router.next_moment(), state.router.summary())
+                (state.router.next_deadline(), state.router.summary())
             };
-            if line != shown {
-                tell(&line);
-                shown = line;
+            if line != reported {
+                report(&line);
+                reported = line;
             }
             watchdog.feed();
             tokio::select! {
-                () = self.sooner.notified() => {}
-                () = sleep_until(timer.as_ref(), awaited.into_iter().chain(watchdog.due()).min()) => {}
+                () = self.reschedule.notified() => {}
+                () = sleep_until(timer.as_ref(), deadline.into_iter().chain(watchdog.due()).min()) => {}
             }
         }
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        // A panic under the lock is a bug; the network goes on for the others.
+        // A panic under the lock is a bug, but the relay keeps serving the other connections.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl State {
-    /// Adopts the faults of another relay, and keeps the orders that it has not heard of.
-    fn take_faults(&mut self, faults: Faults) {
+    /// Adopts another relay's faults, then reapplies the local commands that they may lack.
+    fn import_faults(&mut self, faults: Faults) {
         let now = Instant::now();
-        self.router.take_faults(faults, now);
-        for (command, given) in self.orders.replay(now) {
-            // It was valid when it was given. If a member that it names has left since, it has no effect.
+        self.router.import_faults(faults, now);
+        for (command, issued) in self.unconfirmed.replay(now) {
+            // The command was valid when it was issued. If it names a member that has left since, it has no effect.
             let _ = match command {
-                Command::Partition(command) => self.router.partition(&command, given).map(drop),
-                Command::Link(command) => self.router.link_faults(&command, given).map(drop),
+                FaultCommand::Partition(command) => self.router.partition(&command, issued).map(drop),
+                FaultCommand::Link(command) => self.router.link_faults(&command, issued).map(drop),
             };
         }
     }
 
-    /// Tells the nodes of new orders, unless this relay may have missed earlier ones, which its set would undo.
-    fn publish_orders(&mut self) {
-        if !self.orders.is_unpublished() || !self.admission.has_current_faults() {
+    /// Sends the faults to the nodes after a new command, unless this relay may have missed earlier commands, which its
+    /// set would undo.
+    fn publish_commands(&mut self) {
+        if !self.unconfirmed.is_unpublished() || !self.admission.has_current_faults() {
             return;
         }
-        // The clock only tells the later one of two orders at two relays.
+        // The clock only orders commands issued at different relays.
         let unix_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
         let earliest = u64::try_from(unix_ms).unwrap_or(0).max(self.router.faults_version().saturating_add(1));
-        let jitter = if self.elsewhere.is_empty() { 0 } else { self.router.chance.random_range(0..VERSION_JITTER) };
+        let jitter = if self.other_relays.is_empty() { 0 } else { self.router.rng.random_range(0..VERSION_JITTER) };
         let now = Instant::now();
-        let version = self.router.ordered(now, earliest.saturating_add(jitter));
-        self.admission.ordered(version);
-        self.orders.published(now);
+        let version = self.router.publish_faults(now, earliest.saturating_add(jitter));
+        self.admission.set_faults_version(version);
+        self.unconfirmed.published(now);
     }
 
-    /// A node has told how far its other relays are.
-    fn told_elsewhere(&mut self, member: u16, relays: Vec<Elsewhere>) {
-        self.elsewhere.insert(member, relays);
+    /// Records the fault versions that a node has seen at its other relays.
+    fn report_other_relays(&mut self, member: u16, relays: Vec<Elsewhere>) {
+        self.other_relays.insert(member, relays);
         let version = Some(self.router.faults_version());
-        let connected = || self.elsewhere.values().flatten().filter(|relay| relay.version.is_some());
-        // A newer version confirms nothing: it may have been made without this one.
+        let connected = || self.other_relays.values().flatten().filter(|relay| relay.version.is_some());
+        // A newer version confirms nothing: it may not include this one.
         let holds = |address: &str| connected().any(|relay| relay.address == address && relay.version == version);
         if connected().all(|relay| holds(&relay.address)) {
-            self.orders.confirmed();
+            self.unconfirmed.confirmed();
         }
     }
 
-    /// The relays at which some node has not seen the faults of this one. None that no node can reach: nothing goes over
-    /// it.
+    /// Returns the relays at which some node has not yet seen this relay's faults. Relays that no node can reach are
+    /// omitted, because they carry no traffic.
     fn behind(&self) -> Vec<String> {
-        let (version, is_unpublished) = (self.router.faults_version(), self.orders.is_unpublished());
+        let (version, is_unpublished) = (self.router.faults_version(), self.unconfirmed.is_unpublished());
         let is_behind = |relay: &&Elsewhere| relay.version.is_some_and(|known| is_unpublished || known < version);
         let mut addresses: Vec<String> =
-            self.elsewhere.values().flatten().filter(is_behind).map(|relay| relay.address.clone()).collect();
+            self.other_relays.values().flatten().filter(is_behind).map(|relay| relay.address.clone()).collect();
         addresses.sort_unstable();
         addresses.dedup();
         addresses
     }
 
-    /// An operator has nothing to wait for.
+    /// Whether a fault command has nothing left to wait for.
     fn is_settled(&self) -> bool {
         // Nodes that have only this relay report no others.
-        let is_confirmed = self.orders.is_empty() || self.elsewhere.is_empty();
-        let serves_nobody = self.admission.bank().is_none() && self.router.connected().is_empty();
-        serves_nobody || !self.orders.is_unpublished() && is_confirmed && self.behind().is_empty()
+        let is_confirmed = self.unconfirmed.is_empty() || self.other_relays.is_empty();
+        let serves_nobody = self.admission.cluster().is_none() && self.router.connected().is_empty();
+        serves_nobody || !self.unconfirmed.is_unpublished() && is_confirmed && self.behind().is_empty()
     }
 }
 
-/// The refusal of a second connection of the same member.
+/// Builds the refusal for a member's second connection.
 pub fn already_connected(node: &str) -> Refusal {
     let message = format!("{node} already has a live connection: two processes must not run as the same node");
     Refusal { code: "already_connected", message }
 }
 
 /// Tokio's timer is only the fallback, because it would turn a delay of 1 ms into 2 ms.
-async fn sleep_until(timer: Option<&Timer>, moment: Option<Instant>) {
-    let Some(moment) = moment else { return std::future::pending().await };
+async fn sleep_until(timer: Option<&Timer>, deadline: Option<Instant>) {
+    let Some(deadline) = deadline else { return std::future::pending().await };
     if let Some(timer) = timer
-        && timer.until(moment).await.is_ok()
+        && timer.until(deadline).await.is_ok()
     {
         return;
     }
-    tokio::time::sleep_until(moment.into()).await;
+    tokio::time::sleep_until(deadline.into()).await;
 }

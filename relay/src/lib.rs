@@ -1,12 +1,12 @@
-//! The relay all nodes of a raftbank talk through, with faults on request.
+//! The relay that routes messages between the nodes of a raftbank cluster and can inject network faults.
 //!
 //! - [`args`], [`config`]: the command line and the configuration.
-//! - [`faults`], [`groups`], [`router`], [`admission`]: what becomes of a message and who may connect, without I/O.
+//! - [`faults`], [`groups`], [`router`], [`admission`]: routing, fault injection and admission, without I/O.
 //! - [`data_dir`], [`secret`]: the relay's files.
 //! - [`hub`], [`conn`], [`admin`]: the nodes' TCP connections and the operator's Unix socket.
-//! - [`server`]: the program's life from start to end.
+//! - [`server`]: startup and shutdown.
 //!
-//! The relay sees sealed bytes: what nodes say to each other is none of its business.
+//! Payloads are opaque to the relay: the nodes seal them end to end.
 #![forbid(unsafe_code)]
 // These macros panic on a closed pipe: use `raftbank_service::output`.
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]

@@ -1,4 +1,4 @@
-//! `raftbank-relayd`: the relay of a raftbank.
+//! `raftbank-relayd`, the relay daemon.
 
 use std::process::ExitCode;
 

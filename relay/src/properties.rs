@@ -1,4 +1,4 @@
-//! Whatever members and operators do in whatever order, the relay keeps its rules; and no text breaks its configuration.
+//! Property tests: the relay's invariants hold under any sequence of actions, and its parsers handle any text.
 
 use std::path::Path;
 
@@ -13,7 +13,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2_000))]
 
     #[test]
-    fn any_program_of_members_and_operators_keeps_the_rules(program in vec(any::<u8>(), 0..600)) {
+    fn invariants_hold_for_any_sequence_of_actions(program in vec(any::<u8>(), 0..600)) {
         crate::fuzzing::run(&program);
     }
 
@@ -29,7 +29,7 @@ proptest! {
             named.sort();
             prop_assert_eq!(named, members.clone());
             let plain = groups.iter().map(|group| group.join(",")).collect::<Vec<_>>().join("/");
-            prop_assert_eq!(groups::parse(&plain, &members).expect("its own spelling"), groups);
+            prop_assert_eq!(groups::parse(&plain, &members).expect("the canonical form parses"), groups);
         }
     }
 

@@ -1,4 +1,4 @@
-//! Who was not let in lately, and why: for operators, who see nothing of a node that never gets in.
+//! Recently refused nodes and the reasons. Operators have no other view of a node that is never admitted.
 
 use std::collections::VecDeque;
 use std::time::Instant;
@@ -7,18 +7,18 @@ use raftbank_api::{Refused, RefusedNode, printable};
 
 use crate::admission::Refusal;
 
-/// So many are remembered; the one that was refused longest ago goes.
+/// Maximum number of entries. The least recently refused is evicted.
 const KEPT_MAX: usize = 16;
-/// Longest name and message that is kept, in bytes. The name is a stranger's.
+/// Length limits for the node name, which is untrusted, and for the message.
 const NODE_BYTES_MAX: usize = 32;
 const MESSAGE_CHARS_MAX: usize = 1_000;
 
-/// The last refusals, the newest last, and when each was said last.
+/// The recent refusals, oldest first, each with the time of its last occurrence.
 #[derive(Debug, Default)]
 pub struct Refusals(VecDeque<(RefusedNode, Instant)>);
 
 impl Refusals {
-    /// A node was refused.
+    /// Records a refusal.
     pub fn add(&mut self, node: &str, refusal: &Refusal, now: Instant) {
         let (node, code) = (printable(node, NODE_BYTES_MAX), refusal.code);
         let known = self.0.iter().position(|(entry, _)| entry.node == node && entry.refused.code == code);
@@ -33,12 +33,12 @@ impl Refusals {
         ));
     }
 
-    /// A node was let in: what was held against it is over.
+    /// Removes the refusals of a node that has been admitted.
     pub fn forget(&mut self, node: &str) {
         self.0.retain(|(entry, _)| entry.node != node);
     }
 
-    /// For operators.
+    /// Returns the entries for `bankctl`.
     pub fn shown(&self, now: Instant) -> Vec<RefusedNode> {
         let shown = |(entry, last): &(RefusedNode, Instant)| {
             let mut entry = entry.clone();
@@ -61,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_refusal_is_counted_and_others_are_bounded() {
+    fn repeats_are_counted_and_entries_are_bounded() {
         let (now, mut refusals) = (Instant::now(), Refusals::default());
         for _ in 0..3 {
             refusals.add("n1", &refusal("other_cluster"), now);

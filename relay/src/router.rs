@@ -1,8 +1,8 @@
-//! Where messages wait and where they go. No I/O: connections hand messages in; time is handed in.
+//! Message routing and queueing. No I/O: the connections pass in messages, and the caller supplies the time.
 //!
-//! Each connected member has one bounded queue, which its connection writes out. Delayed messages wait apart, ordered
-//! by the moment at which they go on, bounded per destination as well. What does not fit is dropped and counted: to the
-//! nodes the relay is a network, and networks lose messages.
+//! Each connected member has one bounded queue, which its connection drains. Delayed messages are stored separately,
+//! ordered by due time and also bounded per destination. Whatever does not fit is dropped and counted: the nodes treat
+//! the relay as a lossy network.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,32 +11,31 @@ use std::time::Instant;
 use raftbank_api::{LinkCommand, LinkReply, PartitionCommand, PartitionReply, RelayCounters, RelayMember};
 use raftbank_wire::admission::{Place, Roster};
 use raftbank_wire::control::{self, Control};
-use raftbank_wire::faults::Faults as Told;
+use raftbank_wire::faults::Faults;
 use raftbank_wire::frame::Frame;
 use raftbank_wire::queue::{Queue, Rejected};
 use rand::SeedableRng;
 use rand::rngs::{SysError, SysRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::faults::{Fate, FaultError, Faults, Reason};
+use crate::faults::{ActiveFaults, Fate, FaultError, Reason};
 
-/// Most messages that wait for one destination, and as many again that are delayed on their way to it.
+/// Maximum number of messages queued for one destination. The same limit applies to its delayed messages.
 pub const QUEUE_MESSAGES_MAX: usize = 16_384;
-/// Most bytes that wait for one destination, and as many again that are delayed on their way to it.
+/// Maximum number of bytes queued for one destination. The same limit applies to its delayed messages.
 pub const QUEUE_BYTES_MAX: usize = 32 << 20;
-/// Length and tag of a frame.
+/// The size of a frame's length and tag.
 const TAGGED_HEAD_BYTES: usize = 6;
-/// Most words about peers on top of a full queue; a member that reads nothing for so long is disconnected.
-const CHANGES_MAX: usize = 256;
+/// Control frames allowed on top of a full queue. A member that falls further behind is disconnected.
+const CONTROL_FRAMES_MAX: usize = 256;
 
-/// A member.
 #[derive(Debug)]
 struct Member {
     name: String,
     key: [u8; 32],
     link: Option<Link>,
-    /// What is delayed on its way to it.
-    held: Load,
+    /// The delayed messages addressed to this member.
+    delayed: Backlog,
 }
 
 /// A member's connection.
@@ -47,14 +46,14 @@ struct Link {
     queue: Arc<Queue>,
 }
 
-/// Messages and bytes that wait for one destination.
+/// The number and total size of the delayed messages for one destination.
 #[derive(Clone, Copy, Debug, Default)]
-struct Load {
+struct Backlog {
     messages: usize,
     bytes: usize,
 }
 
-impl Load {
+impl Backlog {
     fn has_room(self, bytes: usize) -> bool {
         self.messages < QUEUE_MESSAGES_MAX && self.bytes + bytes <= QUEUE_BYTES_MAX
     }
@@ -70,26 +69,25 @@ impl Load {
     }
 }
 
-/// A delayed message.
 #[derive(Debug)]
-struct Held {
+struct DelayedMessage {
     from: u16,
     to: u16,
     payload: Vec<u8>,
 }
 
-/// The relay's heart.
+/// Routes messages between members, applying the faults.
 #[derive(Debug)]
 pub struct Router {
-    /// By number.
+    /// The members by number.
     members: BTreeMap<u16, Member>,
-    /// Nothing is carried before the members and the faults are known.
+    /// Nothing is forwarded until the members and the faults are known.
     is_open: bool,
-    faults: Faults,
-    pub(crate) chance: ChaCha8Rng,
-    /// By the moment at which it goes on; the number keeps equal moments apart.
-    held: BTreeMap<(Instant, u64), Held>,
-    held_count: u64,
+    faults: ActiveFaults,
+    pub(crate) rng: ChaCha8Rng,
+    /// Delayed messages by due time and a sequence number that breaks ties.
+    delayed: BTreeMap<(Instant, u64), DelayedMessage>,
+    delayed_count: u64,
     sessions: u64,
     counters: RelayCounters,
     /// Log every message.
@@ -97,81 +95,81 @@ pub struct Router {
 }
 
 impl Router {
-    /// For nobody yet, and without faults.
+    /// Creates a router without members or faults.
     ///
     /// # Errors
-    /// The operating system has no random numbers.
+    /// The system's random number generator is unavailable.
     pub fn new(log_messages: bool) -> Result<Self, SysError> {
         Ok(Self {
-            faults: Faults::default(),
+            faults: ActiveFaults::default(),
             members: BTreeMap::new(),
             is_open: false,
-            chance: ChaCha8Rng::try_from_rng(&mut SysRng)?,
-            held: BTreeMap::new(),
-            held_count: 0,
+            rng: ChaCha8Rng::try_from_rng(&mut SysRng)?,
+            delayed: BTreeMap::new(),
+            delayed_count: 0,
             sessions: 0,
             counters: RelayCounters::default(),
             log_messages,
         })
     }
 
-    /// These are the members now. Whoever is none any more, or has another key, loses its connection.
+    /// Replaces the member list. A member that was removed or has a new key is disconnected.
     pub fn set_members(&mut self, roster: &Roster) {
         let stays = |number: &u16, member: &Member| {
-            roster.members.iter().any(|place| place.number == *number && place.key == member.key)
+            roster.members.iter().any(|entry| entry.number == *number && entry.key == member.key)
         };
         let gone = self.members.iter().filter(|(number, member)| !stays(number, member)).map(|(number, _)| *number);
         for number in gone.collect::<Vec<_>>() {
             if let Some(session) = self.session(number) {
                 self.disconnect(number, session);
             }
-            self.purge_held(|held| [held.from, held.to].contains(&number).then_some(Reason::Absent));
+            self.purge_delayed(|delayed| [delayed.from, delayed.to].contains(&number).then_some(Reason::Absent));
             self.members.remove(&number);
         }
-        roster.members.iter().for_each(|place| self.add_member(place));
+        roster.members.iter().for_each(|entry| self.add_member(entry));
     }
 
     /// Sends the member list to all connected nodes, which report a relay that is behind.
-    pub fn tell_members(&self, roster: &Roster) {
-        self.tell(control::TAG, &Control::Members(roster.clone()));
+    pub fn broadcast_members(&self, roster: &Roster) {
+        self.broadcast(control::TAG, &Control::Members(roster.clone()));
     }
 
-    /// This is a member, too.
-    pub fn add_member(&mut self, place: &Place) {
-        let (name, key) = (place.name.clone(), place.key);
-        self.members.entry(place.number).or_insert(Member { name, key, link: None, held: Load::default() });
+    /// Adds a member, unless its number is already known.
+    pub fn add_member(&mut self, entry: &Place) {
+        let (name, key) = (entry.name.clone(), entry.key);
+        self.members.entry(entry.number).or_insert(Member { name, key, link: None, delayed: Backlog::default() });
         self.faults.set_members(self.members.values().map(|member| member.name.clone()).collect());
     }
 
-    /// From now on frames are carried. Everybody hears who is there.
+    /// Starts forwarding, and announces the connected members to each other.
     pub fn open(&mut self) {
         if !std::mem::replace(&mut self.is_open, true) {
-            self.connected().into_iter().for_each(|member| self.tell(member, &Control::LinkUp(member)));
+            self.connected().into_iter().for_each(|member| self.broadcast(member, &Control::LinkUp(member)));
         }
     }
 
-    /// A member's name.
+    /// Returns a member's name.
     pub fn name(&self, number: u16) -> &str {
         self.members.get(&number).map_or("?", |member| &member.name)
     }
 
-    /// Who is connected.
+    /// Returns the connected members.
     pub fn connected(&self) -> Vec<u16> {
         self.members.iter().filter(|(_, member)| member.link.is_some()).map(|(number, _)| *number).collect()
     }
 
-    /// Whom a new connection may reach.
+    /// Returns the members that a new connection can reach.
     pub fn reachable(&self) -> Vec<u16> {
         if self.is_open { self.connected() } else { Vec::new() }
     }
 
-    /// The session of a member's connection, if it has one.
+    /// Returns the session of a member's connection, if any.
     pub fn session(&self, member: u16) -> Option<u64> {
         self.link(member).map(|link| link.session)
     }
 
-    /// Connects a member; a connection that it had is closed. Returns the session and the queue to be written out: it
-    /// is closed when the session has ended.
+    /// Connects a member, closing its previous connection. Returns the session and its outgoing queue, which is closed
+    /// when the session ends.
     pub fn connect(&mut self, member: u16, software: String) -> (u64, Arc<Queue>) {
         if let Some(old) = self.session(member) {
             self.disconnect(member, old);
@@ -182,12 +180,12 @@ impl Router {
             member.link = Some(Link { session, software, queue: Arc::clone(&queue) });
         }
         if self.is_open {
-            self.tell(member, &Control::LinkUp(member));
+            self.broadcast(member, &Control::LinkUp(member));
         }
         (session, queue)
     }
 
-    /// Ends a session. What waits for it, or is delayed on its way to it, is dropped. False: it had ended before.
+    /// Ends a session and drops its queued and delayed messages. Returns false if it had already ended.
     pub fn disconnect(&mut self, member: u16, session: u64) -> bool {
         if self.session(member) != Some(session) {
             return false;
@@ -197,77 +195,82 @@ impl Router {
             self.purge_queue(member, &link.queue, |_| Some(Reason::Absent));
             link.queue.discard();
         }
-        self.purge_held(|held| (held.to == member).then_some(Reason::Absent));
-        self.tell(member, &Control::LinkDown(member));
+        self.purge_delayed(|delayed| (delayed.to == member).then_some(Reason::Absent));
+        self.broadcast(member, &Control::LinkDown(member));
         true
     }
 
-    /// Asks a member's connection for a sign of life.
+    /// Pings a member's connection.
     pub fn ping(&self, member: u16) {
         if let Some(link) = self.link(member)
-            && link.queue.len() < QUEUE_MESSAGES_MAX + CHANGES_MAX
+            && link.queue.len() < QUEUE_MESSAGES_MAX + CONTROL_FRAMES_MAX
         {
-            // Closed: the session is about to end, which answers the question.
+            // If the queue is closed, the session is about to end, which also ends the probe.
             let _ = link.queue.push_over(Control::Ping.frame());
         }
     }
 
-    /// A member's connection has read a message.
+    /// Routes an incoming message.
     pub fn route(&mut self, now: Instant, from: u16, to: u16, payload: Vec<u8>) {
-        // Faults that have ended must not touch it, whether or not their timer has fired yet.
+        // Expired faults must not apply, even if the timer has not fired yet.
         self.advance(now);
         let bytes = payload.len();
         if from == to || !self.is_open || self.link(to).is_none() {
-            return self.dropped(from, to, bytes, Reason::Absent);
+            return self.record_drop(from, to, bytes, Reason::Absent);
         }
         let name = |number| self.members.get(&number).map_or("?", |member| member.name.as_str());
-        match self.faults.judge(name(from), name(to), &mut self.chance) {
-            Fate::Drop(reason) => self.dropped(from, to, bytes, reason),
+        match self.faults.judge(name(from), name(to), &mut self.rng) {
+            Fate::Drop(reason) => self.record_drop(from, to, bytes, reason),
             Fate::Forward => self.enqueue(from, to, payload),
             Fate::Delay(delay) => {
-                match self.members.get_mut(&to).map(|member| &mut member.held).filter(|load| load.has_room(bytes)) {
-                    Some(load) => load.add(bytes),
-                    None => return self.dropped(from, to, bytes, Reason::Overflow),
+                match self
+                    .members
+                    .get_mut(&to)
+                    .map(|member| &mut member.delayed)
+                    .filter(|backlog| backlog.has_room(bytes))
+                {
+                    Some(backlog) => backlog.add(bytes),
+                    None => return self.record_drop(from, to, bytes, Reason::Overflow),
                 }
                 self.log(from, to, bytes, || format!("delayed by {delay:?}"));
-                self.held_count += 1;
-                self.held.insert((now + delay, self.held_count), Held { from, to, payload });
+                self.delayed_count += 1;
+                self.delayed.insert((now + delay, self.delayed_count), DelayedMessage { from, to, payload });
             }
         }
     }
 
-    /// Does what time brings: faults end, delayed messages go on.
+    /// Expires faults and forwards the delayed messages that are due.
     pub fn advance(&mut self, now: Instant) {
         for ended in self.faults.expire(now) {
             tracing::info!("{ended} has expired");
         }
-        while let Some(entry) = self.held.first_entry() {
+        while let Some(entry) = self.delayed.first_entry() {
             if entry.key().0 > now {
                 break;
             }
-            let Held { from, to, payload } = entry.remove();
+            let DelayedMessage { from, to, payload } = entry.remove();
             self.release(to, payload.len());
             self.enqueue(from, to, payload);
         }
     }
 
-    /// A delayed message for this member has gone.
+    /// Accounts for a delayed message to `to` that was forwarded or dropped.
     fn release(&mut self, to: u16, bytes: usize) {
         if let Some(member) = self.members.get_mut(&to) {
-            member.held.remove(bytes);
+            member.delayed.remove(bytes);
         }
     }
 
-    /// When [`Router::advance`] has something to do next.
-    pub fn next_moment(&self) -> Option<Instant> {
-        let held = self.held.first_key_value().map(|((moment, _), _)| *moment);
-        held.into_iter().chain(self.faults.next_end()).min()
+    /// Returns the time when [`Router::advance`] next has work to do.
+    pub fn next_deadline(&self) -> Option<Instant> {
+        let delayed = self.delayed.first_key_value().map(|((due, _), _)| *due);
+        delayed.into_iter().chain(self.faults.next_expiry()).min()
     }
 
-    /// Carries a command out. What waits and may no longer pass is dropped.
+    /// Applies a partition command and drops the waiting messages that it blocks.
     ///
     /// # Errors
-    /// A sentence; nothing has changed then.
+    /// The command is invalid. Nothing is changed.
     pub fn partition(&mut self, command: &PartitionCommand, now: Instant) -> Result<PartitionReply, FaultError> {
         self.advance(now);
         self.faults.partition(command, now)?;
@@ -282,10 +285,10 @@ impl Router {
         Ok(PartitionReply { groups, heals_in_ms, not_at: Vec::new() })
     }
 
-    /// Carries a command out. What waits and may no longer pass is dropped; what is delayed keeps its delay.
+    /// Applies a link command and drops the waiting messages that it blocks. Delayed messages keep their due time.
     ///
     /// # Errors
-    /// A sentence; nothing has changed then.
+    /// The command is invalid. Nothing is changed.
     pub fn link_faults(&mut self, command: &LinkCommand, now: Instant) -> Result<LinkReply, FaultError> {
         self.advance(now);
         self.faults.link(command, now)?;
@@ -299,44 +302,44 @@ impl Router {
         Ok(reply)
     }
 
-    /// An operator has ordered something at this Unix time. All nodes hear of it, and tell the other relays. Returns its
-    /// version.
-    pub fn ordered(&mut self, now: Instant, unix_ms: u64) -> u64 {
-        let version = self.faults.ordered(unix_ms);
-        self.tell_faults(now);
+    /// Gives the faults a new version from this Unix time and sends them to all nodes, which pass them on to the other
+    /// relays. Returns the version.
+    pub fn publish_faults(&mut self, now: Instant, unix_ms: u64) -> u64 {
+        let version = self.faults.bump_version(unix_ms);
+        self.broadcast_faults(now);
         version
     }
 
-    /// Which order of an operator holds here.
+    /// Returns the version of the fault set.
     pub fn faults_version(&self) -> u64 {
         self.faults.version()
     }
 
-    /// The faults for a member that comes.
+    /// Returns the control frame with the fault set.
     pub fn faults(&self, now: Instant) -> Control {
-        Control::Faults(self.faults.told(now))
+        Control::Faults(self.faults.export(now))
     }
 
-    fn tell_faults(&mut self, now: Instant) {
+    fn broadcast_faults(&mut self, now: Instant) {
         // No member has the number 0, so this goes to all.
         let faults = self.faults(now);
-        self.tell(control::TAG, &faults);
+        self.broadcast(control::TAG, &faults);
     }
 
-    /// Takes over what was ordered at another relay.
-    pub fn take_faults(&mut self, told: Told, now: Instant) {
-        self.faults.take(told, now);
+    /// Replaces the faults with a set from another relay.
+    pub fn import_faults(&mut self, faults: Faults, now: Instant) {
+        self.faults.import(faults, now);
         self.purge();
-        self.tell_faults(now);
+        self.broadcast_faults(now);
         tracing::info!("applying the faults that were set on another relay");
     }
 
-    /// A partition, a cut, a delay or a loss is set.
+    /// Whether a partition, a cut, a delay or a loss rate is set.
     pub fn has_faults(&self) -> bool {
         self.faults.any()
     }
 
-    /// Who is connected and whether faults are set, as in `n1, n3 of 3 members connected; faults are set`.
+    /// Returns a status line, such as `n1, n3 of 3 members connected; faults are set`.
     pub fn summary(&self) -> String {
         let names: Vec<&str> = self.connected().into_iter().map(|number| self.name(number)).collect();
         let members = self.members.len();
@@ -351,12 +354,12 @@ impl Router {
         connected + faults
     }
 
-    /// What has been carried and dropped.
+    /// Returns the traffic counters.
     pub fn counters(&self) -> RelayCounters {
-        RelayCounters { delayed_now: self.held.len() as u64, ..self.counters }
+        RelayCounters { delayed_now: self.delayed.len() as u64, ..self.counters }
     }
 
-    /// All members as `status` shows them.
+    /// Returns the members for `status`.
     pub fn shown_members(&self) -> Vec<RelayMember> {
         let shown = self.members.values().map(|Member { name, link, .. }| RelayMember {
             id: name.clone(),
@@ -383,25 +386,26 @@ impl Router {
                 self.counters.forwarded_bytes += bytes as u64;
                 self.log(from, to, bytes, || "forwarded".to_owned());
             }
-            Err(Rejected::Full) => self.dropped(from, to, bytes, Reason::Overflow),
-            Err(Rejected::Closed) => self.dropped(from, to, bytes, Reason::Absent),
+            Err(Rejected::Full) => self.record_drop(from, to, bytes, Reason::Overflow),
+            Err(Rejected::Closed) => self.record_drop(from, to, bytes, Reason::Absent),
         }
     }
 
-    /// Tells all others about a member.
-    fn tell(&self, about: u16, change: &Control) {
-        for (_, member) in self.members.iter().filter(|(number, _)| **number != about) {
+    /// Sends a control frame to all connected members but `except`.
+    fn broadcast(&self, except: u16, message: &Control) {
+        for (_, member) in self.members.iter().filter(|(number, _)| **number != except) {
             let Some(link) = &member.link else { continue };
-            if link.queue.len() >= QUEUE_MESSAGES_MAX + CHANGES_MAX {
+            if link.queue.len() >= QUEUE_MESSAGES_MAX + CONTROL_FRAMES_MAX {
                 // The connection finds its queue closed and ends the session.
                 link.queue.discard();
             }
-            // Closed: the session is about to end, and the next one begins with a list of who is connected.
-            let _ = link.queue.push_over(change.frame());
+            // If the queue is closed, the session is about to end. The next one starts with the list of connected
+            // members.
+            let _ = link.queue.push_over(message.frame());
         }
     }
 
-    /// Drops what waits in a queue or is delayed and may no longer pass.
+    /// Drops the queued and delayed messages that the faults now block.
     fn purge(&mut self) {
         let faults = std::mem::take(&mut self.faults);
         let names: BTreeMap<u16, String> =
@@ -412,11 +416,11 @@ impl Router {
                 self.purge_queue(to, &queue, |from| faults.blocks(name(from), name(to)));
             }
         }
-        self.purge_held(|held| faults.blocks(name(held.from), name(held.to)));
+        self.purge_delayed(|delayed| faults.blocks(name(delayed.from), name(delayed.to)));
         self.faults = faults;
     }
 
-    /// Drops the messages in a queue for whose sender `drops` gives a reason.
+    /// Drops the queued messages for whose sender `drops` returns a reason.
     fn purge_queue(&mut self, to: u16, queue: &Queue, drops: impl Fn(u16) -> Option<Reason>) {
         let mut gone = Vec::new();
         queue.retain(|frame| {
@@ -427,24 +431,24 @@ impl Router {
         });
         for (from, wire_bytes, reason) in gone {
             let bytes = wire_bytes.saturating_sub(TAGGED_HEAD_BYTES);
-            // It was counted as forwarded when it was queued, and has not been after all.
+            // It was counted as forwarded when it was queued.
             self.counters.forwarded -= 1;
             self.counters.forwarded_bytes -= bytes as u64;
-            self.dropped(from, to, bytes, reason);
+            self.record_drop(from, to, bytes, reason);
         }
     }
 
-    fn purge_held(&mut self, drops: impl Fn(&Held) -> Option<Reason>) {
-        let doomed: Vec<_> = self.held.iter().filter_map(|(key, held)| Some((*key, drops(held)?))).collect();
-        for (key, reason) in doomed {
-            if let Some(held) = self.held.remove(&key) {
-                self.release(held.to, held.payload.len());
-                self.dropped(held.from, held.to, held.payload.len(), reason);
+    fn purge_delayed(&mut self, drops: impl Fn(&DelayedMessage) -> Option<Reason>) {
+        let blocked: Vec<_> = self.delayed.iter().filter_map(|(key, delayed)| Some((*key, drops(delayed)?))).collect();
+        for (key, reason) in blocked {
+            if let Some(delayed) = self.delayed.remove(&key) {
+                self.release(delayed.to, delayed.payload.len());
+                self.record_drop(delayed.from, delayed.to, delayed.payload.len(), reason);
             }
         }
     }
 
-    fn dropped(&mut self, from: u16, to: u16, bytes: usize, reason: Reason) {
+    fn record_drop(&mut self, from: u16, to: u16, bytes: usize, reason: Reason) {
         let counter = match reason {
             Reason::Partition => &mut self.counters.dropped_partition,
             Reason::Cut => &mut self.counters.dropped_cut,

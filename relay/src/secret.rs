@@ -9,10 +9,10 @@ use raftbank_wire::admission::{NO_SECRET, Secret};
 use rand::TryRng;
 use rand::rngs::SysRng;
 
-/// Reads it.
+/// Reads the secret from `path`.
 ///
 /// # Errors
-/// There is none, or it is none.
+/// The file is missing, unreadable or malformed.
 pub fn load(path: &Path) -> Result<Secret, Failure> {
     let text = fs::read_to_string(path).map_err(|source| match source.kind() {
         ErrorKind::NotFound => Failure::Usage(format!("relay.secret, {}: {NO_SECRET}", path.display())),
@@ -21,11 +21,11 @@ pub fn load(path: &Path) -> Result<Secret, Failure> {
     text.parse().map_err(|error| Failure::Usage(format!("relay.secret, {}: {error}", path.display())))
 }
 
-/// Makes a new one.
+/// Generates a new secret.
 ///
 /// # Errors
-/// The system has no random numbers.
-pub fn make() -> Result<Secret, Failure> {
+/// The system's random number generator is unavailable.
+pub fn generate() -> Result<Secret, Failure> {
     let mut bytes = [0; 32];
     let filled = SysRng.try_fill_bytes(&mut bytes);
     filled.map_err(|error| {

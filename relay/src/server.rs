@@ -1,4 +1,4 @@
-//! The program: what each flag does, and the relay's life from start to end.
+//! The relay's entry point: one-off commands, startup and shutdown.
 
 use std::io;
 use std::path::Path;
@@ -19,31 +19,31 @@ use crate::config::{Config, default_socket};
 use crate::hub::{Hub, SOFTWARE};
 use crate::{admin, conn, data_dir, secret};
 
-/// Requests of operators that wait.
+/// Capacity of the queue of operator requests.
 const REQUESTS_MAX: usize = 64;
-/// Operators' connections at a time.
+/// Maximum number of operator connections.
 const OPERATORS_MAX: usize = 64;
-/// Signals that wait.
+/// Capacity of the signal queue.
 const SIGNALS_MAX: usize = 16;
-/// For the answers in flight when the relay stops.
+/// Time for responses in flight at shutdown.
 const STOP_GRACE: Duration = Duration::from_millis(500);
 
 /// The socket in the sample configuration of release 9810521. Under systemd, that directory now belongs to the node.
 const FORMER_SOCKET: &str = "/run/raftbank/relayd.sock";
 
-/// Does what the command line asks for and returns the exit code. What ends a running relay is logged.
+/// Runs the command line and returns the exit code. Failures of a running relay are logged.
 ///
 /// # Errors
-/// What ends it before there is a log.
+/// A failure that occurs before logging starts.
 pub fn run(args: &Args) -> Result<u8, Failure> {
     if args.new_secret {
-        output::text(secret::make()?.to_text())?;
+        output::text(secret::generate()?.to_text())?;
         return Ok(0);
     }
     let config = Config::load(&args.config)?;
     if args.check_config {
         secret::load(&config.relay.secret)?;
-        output::text(report(&config))?;
+        output::text(summarize(&config))?;
         return Ok(0);
     }
     let logging = log::init("raftbank-relayd", &[], config.log.level, &config.log.dir)?;
@@ -51,14 +51,14 @@ pub fn run(args: &Args) -> Result<u8, Failure> {
         .enable_all()
         .build()
         .map_err(Failure::io("cannot start the async runtime"))?;
-    Ok(match runtime.block_on(live(&args.config, &config, &logging)) {
+    Ok(match runtime.block_on(serve(&args.config, &config, &logging)) {
         Ok(()) => logging.end(0, "stopped on request"),
         Err(failure) => logging.end(failure.exit_code(), &failure.to_string()),
     })
 }
 
-/// What the configuration says, a line each.
-fn report(config: &Config) -> String {
+/// Formats the output of `--check-config`, one setting per line.
+fn summarize(config: &Config) -> String {
     let relay = &config.relay;
     let messages = if config.log.messages { "logged" } else { "not logged" };
     let mut lines = vec![
@@ -73,25 +73,25 @@ fn report(config: &Config) -> String {
     lines.iter().map(|(name, value)| format!("{name:<14}{value}\n")).collect()
 }
 
-/// From the first open socket to the last.
-async fn live(path: &Path, config: &Config, logging: &Logging) -> Result<(), Failure> {
+/// Opens the sockets and serves them until a stop signal.
+async fn serve(path: &Path, config: &Config, logging: &Logging) -> Result<(), Failure> {
     let (signal_sender, mut signals) = mpsc::channel(SIGNALS_MAX);
-    // Before the sockets: a stop that comes during the start is a clean one, too.
+    // Before the sockets, so that a stop during startup is clean too.
     signals::watch(move |signal| {
-        // Nobody listens: the relay is ending already.
+        // The receiver is gone if the relay is already stopping.
         let _ = signal_sender.blocking_send(signal);
     })?;
     let (secret, dir) = (secret::load(&config.relay.secret)?, &config.relay.data_dir);
     std::fs::create_dir_all(dir).map_err(|source| Failure::of_setting("relay.data_dir", dir, source))?;
-    let bank = data_dir::read(dir).unwrap_or_else(|error| {
+    let cluster = data_dir::read(dir).unwrap_or_else(|error| {
         tracing::warn!("cannot read the member list in {}: {error}; relearning it from the nodes", dir.display());
         None
     });
-    let hub = Hub::new(config, bank)
+    let hub = Hub::new(config, cluster)
         .map_err(|error| Failure::io("cannot read the system's random number generator")(io::Error::other(error)))?;
     let listener = TcpListener::bind(config.relay.listen).await.map_err(cannot_listen(config))?;
     let address = listener.local_addr().map_err(cannot_listen(config))?;
-    // Last: this leaves a file behind.
+    // Bind last, because it creates a file.
     let mut socket = config.relay.socket.clone();
     let mut bound = server::bind(&socket).await;
     if socket == Path::new(FORMER_SOCKET) && matches!(bound, Err(BindError::Io { .. })) {
@@ -109,36 +109,36 @@ async fn live(path: &Path, config: &Config, logging: &Logging) -> Result<(), Fai
     })?;
 
     let (requests, requests_in) = mpsc::channel(REQUESTS_MAX);
-    let bounds = ServerConfig { connections_max: OPERATORS_MAX, ..ServerConfig::new(SOFTWARE) };
-    let operators = server::spawn(bound, bounds, requests);
+    let limits = ServerConfig { connections_max: OPERATORS_MAX, ..ServerConfig::new(SOFTWARE) };
+    let operators = server::spawn(bound, limits, requests);
     tracing::info!(
         %address,
         socket = %socket.display(),
         "{SOFTWARE} starting; it forwards no messages until a quorum of members has connected"
     );
-    let mut say = notify::ready as fn(&str);
-    let tell = |summary: &str| {
-        say(&format!("listening on {address}; {summary}"));
-        say = notify::status;
+    let mut send_status = notify::ready as fn(&str);
+    let report_status = |summary: &str| {
+        send_status(&format!("listening on {address}; {summary}"));
+        send_status = notify::status;
     };
     tokio::select! {
         () = until_stopped(path, &hub, logging, &mut signals) => {}
         () = conn::accept(Arc::clone(&hub), listener, secret) => {}
         () = admin::serve(Arc::clone(&hub), requests_in) => {}
-        () = hub.run(Watchdog::from_env(), tell) => {}
+        () = hub.run(Watchdog::from_env(), report_status) => {}
     }
     notify::stopping();
     operators.shutdown(STOP_GRACE).await;
     Ok(())
 }
 
-/// A port becomes free again, and an address may come with the network. The right to a port does not come by itself.
+/// A busy port or a missing address is transient, so a supervisor retries. A permission error is not.
 fn cannot_listen(config: &Config) -> impl Fn(io::Error) -> Failure {
     let what = format!("cannot listen on relay.listen = \"{}\"", config.relay.listen);
     move |source| Failure::io(&what)(source)
 }
 
-/// Reloads as often as asked, and returns when asked to stop.
+/// Handles reload signals until a stop signal arrives.
 async fn until_stopped(path: &Path, hub: &Hub, logging: &Logging, signals: &mut mpsc::Receiver<Signal>) {
     while let Some(Signal::Reload) = signals.recv().await {
         if let Err(error) = reload(path, hub, logging) {
@@ -147,7 +147,7 @@ async fn until_stopped(path: &Path, hub: &Hub, logging: &Logging, signals: &mut 
     }
 }
 
-/// Only `[log]` is taken over. A configuration that is wrong changes nothing.
+/// Reloads only `[log]`. An invalid configuration changes nothing.
 fn reload(path: &Path, hub: &Hub, logging: &Logging) -> Result<(), Failure> {
     let log = Config::load(path)?.log;
     logging.reload(log.level, &log.dir)?;

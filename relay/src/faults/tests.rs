@@ -1,4 +1,4 @@
-//! What each fault does to a message, and what a wrong command leaves alone.
+//! Tests of each fault's effect on messages, and of invalid commands.
 #![allow(clippy::unwrap_used)]
 
 use std::time::{Duration, Instant};
@@ -7,15 +7,15 @@ use raftbank_api::{LinkCommand, PartitionCommand};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
-use super::{Fate, Fault, Faults, Kind, Reason, Told};
+use super::{ActiveFaults, Fate, Fault, FaultKind, Faults, Reason};
 
-fn three() -> Faults {
-    let mut faults = Faults::default();
+fn three_members() -> ActiveFaults {
+    let mut faults = ActiveFaults::default();
     faults.set_members(["n1", "n2", "n3"].map(String::from).to_vec());
     faults
 }
 
-fn chance() -> ChaCha8Rng {
+fn rng() -> ChaCha8Rng {
     ChaCha8Rng::seed_from_u64(7)
 }
 
@@ -28,44 +28,44 @@ fn cut(a: &str, b: &str, one_way: bool, for_ms: Option<u64>) -> LinkCommand {
 }
 
 #[test]
-fn a_partition_separates_groups_and_only_them() {
-    let (mut faults, now) = (three(), Instant::now());
+fn a_partition_blocks_only_messages_between_groups() {
+    let (mut faults, now) = (three_members(), Instant::now());
     faults.partition(&set("n3/n1,n2", None), now).unwrap();
     assert!(faults.any());
-    assert_eq!(faults.judge("n1", "n2", &mut chance()), Fate::Forward);
-    assert_eq!(faults.judge("n2", "n1", &mut chance()), Fate::Forward);
+    assert_eq!(faults.judge("n1", "n2", &mut rng()), Fate::Forward);
+    assert_eq!(faults.judge("n2", "n1", &mut rng()), Fate::Forward);
     for (from, to) in [("n1", "n3"), ("n3", "n1"), ("n2", "n3"), ("n3", "n2")] {
-        assert_eq!(faults.judge(from, to, &mut chance()), Fate::Drop(Reason::Partition));
+        assert_eq!(faults.judge(from, to, &mut rng()), Fate::Drop(Reason::Partition));
     }
     let (groups, heals) = faults.show_partition(now);
     assert_eq!((groups, heals), (vec![vec!["n3".to_owned()], vec!["n1".to_owned(), "n2".to_owned()]], None));
 
     faults.partition(&PartitionCommand::Heal, now).unwrap();
     assert!(!faults.any());
-    assert_eq!(faults.judge("n1", "n3", &mut chance()), Fate::Forward);
+    assert_eq!(faults.judge("n1", "n3", &mut rng()), Fate::Forward);
     assert_eq!(faults.show_partition(now).0.len(), 1);
 }
 
 #[test]
-fn a_wrong_partition_changes_nothing() {
-    let (mut faults, now) = (three(), Instant::now());
+fn an_invalid_partition_changes_nothing() {
+    let (mut faults, now) = (three_members(), Instant::now());
     faults.partition(&set("n1/n2,n3", Some(5_000)), now).unwrap();
     let before = faults.show_partition(now);
-    for wrong in ["", "n1,n2", "n1,n2,n3,n3", "n1/n2/n4", "n1//n2,n3", "n1,n2/n3/", "n1 n2/n3", "heal"] {
-        let error = faults.partition(&set(wrong, None), now).unwrap_err();
+    for invalid in ["", "n1,n2", "n1,n2,n3,n3", "n1/n2/n4", "n1//n2,n3", "n1,n2/n3/", "n1 n2/n3", "heal"] {
+        let error = faults.partition(&set(invalid, None), now).unwrap_err();
         assert!(!error.to_string().is_empty());
-        assert_eq!(faults.show_partition(now), before, "{wrong:?}");
+        assert_eq!(faults.show_partition(now), before, "{invalid:?}");
     }
-    for wrong in [0, u64::MAX] {
-        faults.partition(&set("n1,n2,n3", Some(wrong)), now).unwrap_err();
+    for invalid in [0, u64::MAX] {
+        faults.partition(&set("n1,n2,n3", Some(invalid)), now).unwrap_err();
         assert_eq!(faults.show_partition(now), before);
     }
 }
 
 #[test]
-fn every_fault_can_end_by_itself() {
-    let (mut faults, now) = (three(), Instant::now());
-    assert_eq!(faults.next_end(), None);
+fn every_fault_can_expire() {
+    let (mut faults, now) = (three_members(), Instant::now());
+    assert_eq!(faults.next_expiry(), None);
     faults.partition(&set("n1/n2,n3", Some(1_000)), now).unwrap();
     faults.link(&cut("n1", "n2", true, Some(2_000)), now).unwrap();
     faults.link(&LinkCommand::Delay { min_ms: 1, max_ms: 2, for_ms: Some(3_000) }, now).unwrap();
@@ -73,7 +73,7 @@ fn every_fault_can_end_by_itself() {
     assert_eq!(faults.show_partition(now).1, Some(1_000));
     for (second, word) in [(1, "partition"), (2, "cut from n1 to n2"), (3, "delay"), (4, "loss")] {
         let end = now + Duration::from_secs(second);
-        assert_eq!(faults.next_end(), Some(end));
+        assert_eq!(faults.next_expiry(), Some(end));
         assert!(faults.expire(end - Duration::from_millis(1)).is_empty());
         let ended = faults.expire(end);
         assert!(ended.len() == 1 && ended[0].contains(word), "{ended:?}");
@@ -83,14 +83,14 @@ fn every_fault_can_end_by_itself() {
 
 #[test]
 fn a_cut_has_a_direction() {
-    let (mut faults, now) = (three(), Instant::now());
+    let (mut faults, now) = (three_members(), Instant::now());
     faults.link(&cut("n1", "n2", true, None), now).unwrap();
     assert_eq!(faults.blocks("n1", "n2"), Some(Reason::Cut));
     assert_eq!(faults.blocks("n2", "n1"), None);
     faults.link(&cut("n3", "n2", false, None), now).unwrap();
     assert_eq!((faults.blocks("n3", "n2"), faults.blocks("n2", "n3")), (Some(Reason::Cut), Some(Reason::Cut)));
     assert_eq!(faults.show_link(now).cuts.len(), 3);
-    // Once more is not twice.
+    // Repeating a cut replaces it.
     faults.link(&cut("n1", "n2", true, Some(9)), now).unwrap();
     assert_eq!(faults.show_link(now).cuts.len(), 3);
 
@@ -102,9 +102,9 @@ fn a_cut_has_a_direction() {
 }
 
 #[test]
-fn wrong_link_commands_change_nothing() {
-    let (mut faults, now) = (three(), Instant::now());
-    let wrong = [
+fn invalid_link_commands_change_nothing() {
+    let (mut faults, now) = (three_members(), Instant::now());
+    let invalid = [
         cut("n1", "n4", false, None),
         cut("n1", "n1", false, None),
         cut("n1", "n2", false, Some(0)),
@@ -115,7 +115,7 @@ fn wrong_link_commands_change_nothing() {
         LinkCommand::Loss { percent: 100.1, for_ms: None },
         LinkCommand::Loss { percent: f64::NAN, for_ms: None },
     ];
-    for command in wrong {
+    for command in invalid {
         faults.link(&command, now).unwrap_err();
         assert!(!faults.any(), "{command:?}");
     }
@@ -123,24 +123,24 @@ fn wrong_link_commands_change_nothing() {
 
 #[test]
 fn delays_are_drawn_for_each_message() {
-    let (mut faults, now, mut chance) = (three(), Instant::now(), chance());
+    let (mut faults, now, mut rng) = (three_members(), Instant::now(), rng());
     faults.link(&LinkCommand::Delay { min_ms: 10, max_ms: 20, for_ms: None }, now).unwrap();
     let mut delays = Vec::new();
     for _ in 0..100 {
-        let Fate::Delay(delay) = faults.judge("n1", "n2", &mut chance) else { panic!("no delay") };
+        let Fate::Delay(delay) = faults.judge("n1", "n2", &mut rng) else { panic!("no delay") };
         assert!((Duration::from_millis(10)..=Duration::from_millis(20)).contains(&delay), "{delay:?}");
         delays.push(delay);
     }
-    // They overtake each other.
+    // So messages can be reordered.
     assert!(!delays.is_sorted());
 }
 
 #[test]
-fn loss_takes_its_part() {
-    let (mut faults, now, mut chance) = (three(), Instant::now(), chance());
+fn loss_drops_the_given_percentage() {
+    let (mut faults, now, mut rng) = (three_members(), Instant::now(), rng());
     let mut lost = |percent: f64| {
         faults.link(&LinkCommand::Loss { percent, for_ms: None }, now).unwrap();
-        (0..10_000).filter(|_| faults.judge("n1", "n2", &mut chance) == Fate::Drop(Reason::Loss)).count()
+        (0..10_000).filter(|_| faults.judge("n1", "n2", &mut rng) == Fate::Drop(Reason::Loss)).count()
     };
     assert_eq!(lost(0.0), 0);
     assert_eq!(lost(100.0), 10_000);
@@ -149,19 +149,31 @@ fn loss_takes_its_part() {
 }
 
 #[test]
-fn another_relay_has_the_same_faults_and_time_goes_on() {
-    let (mut faults, now) = (three(), Instant::now());
+fn exported_faults_keep_their_remaining_time() {
+    let (mut faults, now) = (three_members(), Instant::now());
     faults.partition(&set("n1/n2,n3", None), now).unwrap();
     faults.link(&cut("n1", "n2", true, Some(2_000)), now).unwrap();
-    assert_eq!((faults.ordered(700), faults.ordered(600)), (700, 701), "the later one counts, whatever the clock says");
+    assert_eq!(
+        (faults.bump_version(700), faults.bump_version(600)),
+        (700, 701),
+        "versions increase even if the clock goes back"
+    );
     let later = now + Duration::from_secs(1);
-    let (mut other, told) = (three(), faults.told(later));
-    other.take(told.clone(), later);
-    assert_eq!(other.told(later), told);
-    assert_eq!((other.show_partition(later), other.next_end()), (faults.show_partition(later), faults.next_end()));
-    // What is none is none.
-    let wrong = [Kind::Loss(f64::NAN), Kind::Delay(9, 3), Kind::Delay(1, u32::MAX), Kind::Partition(Vec::new())];
-    let set = wrong.map(|kind| Fault { kind, ends_in_ms: None }).to_vec();
-    other.take(Told { version: 900, set }, later);
+    let (mut other, exported) = (three_members(), faults.export(later));
+    other.import(exported.clone(), later);
+    assert_eq!(other.export(later), exported);
+    assert_eq!(
+        (other.show_partition(later), other.next_expiry()),
+        (faults.show_partition(later), faults.next_expiry())
+    );
+    // Invalid and empty faults are ignored.
+    let invalid = [
+        FaultKind::Loss(f64::NAN),
+        FaultKind::Delay(9, 3),
+        FaultKind::Delay(1, u32::MAX),
+        FaultKind::Partition(Vec::new()),
+    ];
+    let set = invalid.map(|kind| Fault { kind, ends_in_ms: None }).to_vec();
+    other.import(Faults { version: 900, set }, later);
     assert!(!other.any());
 }
