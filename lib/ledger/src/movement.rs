@@ -2,9 +2,9 @@
 
 use crate::amount::Balance;
 use crate::asset::Money;
+use crate::holds::Pending;
 use crate::lines::{self, HoldRef};
 use crate::names::Account;
-use crate::pending::Pending;
 use crate::request::Operation;
 
 /// Money that a request moves, or would have moved had it not been refused.

@@ -1,10 +1,10 @@
-//! The driver's check of each new record. A record that passes gets no line in the trace: what it lets the node commit
-//! is printed with the input that brought it.
+//! The driver's validation of each new record. A record that passes gets no line in the trace; any commit that it
+//! allows is printed with the input that delivered it.
 
 use raftbank_consensus::{Event, Index, Input, Output, Replica, Write};
 
 use super::Name;
-use super::world::{Done, Node, World};
+use super::world::{Node, StepResult, World};
 
 impl World {
     /// Checks the records that `output` writes, one by one. Returns the first that fails.
@@ -25,9 +25,9 @@ impl World {
         None
     }
 
-    /// The record failed its check. Unless it is durable already, it is neither written nor acknowledged, and nor is any
-    /// record after it.
-    pub fn dispute(&mut self, node: Name, index: Index) -> Done {
+    /// Handles a record that failed its check. Unless it is durable already, neither it nor any later record is written
+    /// or acknowledged.
+    pub fn dispute(&mut self, node: Name, index: Index) -> StepResult {
         for unsynced in &mut self.node(node)?.disk.queue {
             for write in &mut unsynced.writes {
                 if let Write::Splice { records, .. } = write

@@ -1,4 +1,4 @@
-//! A tiny disk: what is durable, and the writes on their way there. A crash forgets the latter.
+//! A simulated disk: the durable state, and the unsynced writes that a crash loses.
 
 use std::collections::VecDeque;
 
@@ -10,9 +10,9 @@ pub struct Image {
     pub hard: HardState,
     /// From index 1.
     pub records: Vec<Record>,
-    /// The state that was saved with it covers records up to here. 0 in most scripts: the commit index is volatile.
+    /// The last applied index. 0 in most scripts, because the commit index is volatile.
     pub applied: Index,
-    /// Those before the first record.
+    /// The configuration before the first record.
     pub members: Members,
 }
 
@@ -27,7 +27,7 @@ impl Image {
         }
     }
 
-    /// What an engine opens on.
+    /// The state that a replica opens with.
     pub fn durable(&self) -> Durable {
         let mut terms: Vec<TermRun> = Vec::new();
         for record in &self.records {
@@ -56,7 +56,7 @@ pub struct Unsynced {
     pub gated: Vec<(NodeId, Message)>,
 }
 
-/// What is durable, and what is not yet.
+/// The durable state and the unsynced groups.
 #[derive(Debug, Default)]
 pub struct Disk {
     pub durable: Image,
@@ -64,14 +64,14 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// What the process sees.
+    /// The contents including unsynced writes.
     pub fn visible(&self) -> Image {
         let mut image = self.durable.clone();
         self.queue.iter().flat_map(|unsynced| &unsynced.writes).for_each(|write| image.write(write));
         image
     }
 
-    /// The oldest group becomes durable.
+    /// Makes the oldest group durable.
     pub fn sync(&mut self) -> Option<Unsynced> {
         let unsynced = self.queue.pop_front()?;
         unsynced.writes.iter().for_each(|write| self.durable.write(write));

@@ -1,13 +1,13 @@
-//! What the drivers of the nodes do: sync, crash, start again, propose, load.
+//! The driver's actions: sync, crash, restart, propose and load.
 
 use raftbank_consensus::{Entry, Index, Input, Members, Record, Term};
 
 use super::Name;
 use super::wire;
-use super::world::{Done, Node, World, name};
+use super::world::{Node, StepResult, World, name};
 
 impl World {
-    pub fn sync(&mut self, node: Name, groups: Option<usize>) -> Done {
+    pub fn sync(&mut self, node: Name, groups: Option<usize>) -> StepResult {
         let waiting = self.node(node)?.disk.queue.len();
         if waiting < groups.unwrap_or(1) {
             return Err(format!("{waiting} groups are not synced").into());
@@ -24,7 +24,7 @@ impl World {
         Ok(())
     }
 
-    pub fn crash(&mut self, node: Name, keep: usize) -> Done {
+    pub fn crash(&mut self, node: Name, keep: usize) -> StepResult {
         self.engine(node)?;
         let Node { engine, disk, .. } = self.node(node)?;
         *engine = None;
@@ -35,7 +35,7 @@ impl World {
         Ok(())
     }
 
-    pub fn restart(&mut self, node: Name) -> Done {
+    pub fn restart(&mut self, node: Name) -> StepResult {
         if self.node(node)?.engine.is_some() {
             return Err("it is not down".into());
         }
@@ -51,7 +51,7 @@ impl World {
         last: Option<Index>,
         bytes: usize,
         members: Option<Members>,
-    ) -> Done {
+    ) -> StepResult {
         let status = self.engine(node)?.status();
         let (term, last_index) = (term.unwrap_or(status.term), last.unwrap_or(status.last_index));
         let entry = Entry::from(format!("{text:.<bytes$}").into_bytes());
@@ -62,7 +62,7 @@ impl World {
         )
     }
 
-    pub fn load(&mut self, node: Name, records: Option<usize>) -> Done {
+    pub fn load(&mut self, node: Name, records: Option<usize>) -> StepResult {
         let Node { loads, disk, .. } = self.node(node)?;
         let load = loads.pop_front().ok_or("nothing is to be loaded")?;
         let mut bytes = 0;

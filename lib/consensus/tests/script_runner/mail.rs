@@ -1,5 +1,5 @@
-//! Messages under way, in the order in which they were sent, and what a script may do with them. All commands take the
-//! same filter: `from=n1 to=n2 kind=append`, of those the first `count=2`, or only the second (`pick=2`).
+//! The messages in flight, in send order, and the commands that act on them. All take the same filter, `from=n1 to=n2
+//! kind=append`, optionally limited to the first matches (`count=2`) or to one (`pick=2`).
 
 use std::error::Error;
 
@@ -11,13 +11,13 @@ use super::world::{World, id};
 
 /// A message between two nodes.
 #[derive(Clone)]
-pub struct Letter {
+pub struct Envelope {
     pub from: Name,
     pub to: Name,
     pub message: Message,
 }
 
-/// Which messages.
+/// A selection of messages.
 pub struct Filter {
     from: Option<Name>,
     to: Option<Name>,
@@ -38,21 +38,21 @@ impl Filter {
         })
     }
 
-    fn fits(&self, letter: &Letter) -> bool {
-        self.from.is_none_or(|from| from == letter.from)
-            && self.to.is_none_or(|to| to == letter.to)
-            && self.kind.as_ref().is_none_or(|kind| kind == letter.message.kind())
+    fn fits(&self, envelope: &Envelope) -> bool {
+        self.from.is_none_or(|from| from == envelope.from)
+            && self.to.is_none_or(|to| to == envelope.to)
+            && self.kind.as_ref().is_none_or(|kind| kind == envelope.message.kind())
     }
 
-    /// Takes these out of `letters`. A script that means messages which do not exist is wrong.
-    fn take(&self, letters: &mut Vec<Letter>) -> Result<Vec<Letter>, Box<dyn Error>> {
+    /// Removes the matches from `envelopes`. No match is an error in the script.
+    fn take(&self, envelopes: &mut Vec<Envelope>) -> Result<Vec<Envelope>, Box<dyn Error>> {
         let mut seen = 0;
-        let (taken, left): (Vec<_>, Vec<_>) = std::mem::take(letters).into_iter().partition(|letter| {
-            let fits = self.fits(letter);
+        let (taken, left): (Vec<_>, Vec<_>) = std::mem::take(envelopes).into_iter().partition(|envelope| {
+            let fits = self.fits(envelope);
             seen += usize::from(fits);
             fits && self.count.is_none_or(|count| seen <= count) && self.pick.is_none_or(|pick| seen == pick)
         });
-        *letters = left;
+        *envelopes = left;
         if taken.is_empty() { Err("no such message".into()) } else { Ok(taken) }
     }
 }
@@ -60,44 +60,44 @@ impl Filter {
 impl World {
     pub fn mail_command(&mut self, command: &str, filter: &Filter) -> Result<(), Box<dyn Error>> {
         match command {
-            // Those under way now, not those that they cause.
+            // Only the messages in flight now, not those that they cause.
             "deliver" => {
-                for letter in filter.take(&mut self.mail)? {
-                    self.deliver(letter)?;
+                for envelope in filter.take(&mut self.mail)? {
+                    self.deliver(envelope)?;
                 }
             }
             "drop" => {
-                for letter in filter.take(&mut self.mail)? {
-                    self.print_letter("lost", &letter);
+                for envelope in filter.take(&mut self.mail)? {
+                    self.print_envelope("lost", &envelope);
                 }
             }
-            // Keeps them back until they are released.
+            // Holds them back until `release`.
             "hold" => {
-                for letter in filter.take(&mut self.mail)? {
-                    self.print_letter("held", &letter);
-                    self.held.push(letter);
+                for envelope in filter.take(&mut self.mail)? {
+                    self.print_envelope("held", &envelope);
+                    self.held.push(envelope);
                 }
             }
-            // Keeps a second copy back.
+            // Holds back a duplicate.
             "copy" => {
-                for letter in filter.take(&mut self.mail.clone())? {
-                    self.print_letter("copied", &letter);
-                    self.held.push(letter);
+                for envelope in filter.take(&mut self.mail.clone())? {
+                    self.print_envelope("copied", &envelope);
+                    self.held.push(envelope);
                 }
             }
-            // They are under way again, behind all others.
+            // Puts them back at the end of the queue.
             "release" => {
-                let letters = filter.take(&mut self.held)?;
-                self.mail.extend(letters);
+                let envelopes = filter.take(&mut self.held)?;
+                self.mail.extend(envelopes);
             }
             _ => return Err(format!("no such command: {command}").into()),
         }
         Ok(())
     }
 
-    fn print_letter(&mut self, what: &str, letter: &Letter) {
-        let text = wire::message(&letter.message);
-        self.line(&format!("{what}: n{} -> n{} {text}", letter.from.0 + 1, letter.to.0 + 1));
+    fn print_envelope(&mut self, what: &str, envelope: &Envelope) {
+        let text = wire::message(&envelope.message);
+        self.line(&format!("{what}: n{} -> n{} {text}", envelope.from.0 + 1, envelope.to.0 + 1));
     }
 
     /// Sends over a link that may be cut, to a node that may be down.
@@ -107,20 +107,20 @@ impl World {
         let text = wire::message(&message);
         self.line(&format!("  -> n{} {text}{}", to.0 + 1, if lost { " (lost)" } else { "" }));
         if !lost {
-            self.mail.push(Letter { from, to, message });
+            self.mail.push(Envelope { from, to, message });
         }
     }
 
-    pub fn deliver(&mut self, letter: Letter) -> Result<(), Box<dyn Error>> {
-        if self.nodes[letter.to.0].engine.is_none() {
-            self.print_letter("lost", &letter);
+    pub fn deliver(&mut self, envelope: Envelope) -> Result<(), Box<dyn Error>> {
+        if self.nodes[envelope.to.0].engine.is_none() {
+            self.print_envelope("lost", &envelope);
             return Ok(());
         }
-        let head = format!("<- n{} {}", letter.from.0 + 1, wire::message(&letter.message));
-        self.step(letter.to, &head, Input::Receive { from: id(letter.from), message: letter.message })
+        let head = format!("<- n{} {}", envelope.from.0 + 1, wire::message(&envelope.message));
+        self.step(envelope.to, &head, Input::Receive { from: id(envelope.from), message: envelope.message })
     }
 
-    /// Nothing leaves that promises more than the sender's disk holds: a second look at what `gated` is for.
+    /// Asserts that a message promises only what is durable, as an independent check of `gated`.
     fn check_promise(&self, from: Name, message: &Message) {
         let (durable, term) = (&self.nodes[from.0].disk.durable, message.term());
         match message.kind() {

@@ -1,6 +1,6 @@
-//! The commands of the scripts. Time, disks, links and messages do only what a script says, so each step is in the
-//! reader's hands. What a command prints: what happened to a node, and indented what the node made of it. `->` is a
-//! message that leaves, `after #2 ->` one that leaves once group 2 is durable.
+//! The script commands. Time, disks, links and messages do only what a script says. Each command prints the inputs of
+//! each node and, indented, their effects. `->` is a message that is sent, and `after #2 ->` one that is sent once
+//! group 2 is durable.
 
 mod checks;
 mod disk;
@@ -46,14 +46,14 @@ impl<T: FromStr> FromStr for Dotted<T> {
     }
 }
 
-/// Beside these, `mail.rs` has: deliver, drop, hold, copy, release.
+/// `mail.rs` adds `deliver`, `drop`, `hold`, `copy` and `release`.
 #[derive(goldenscript::Command)]
 pub enum Command {
     /// Starts nodes with empty disks, and timers in ticks: a heartbeat, and the shortest and longest election timeout.
     Cluster {
         #[arg(key)]
         nodes: usize,
-        /// So many of them are members, and vote; all if this is left out.
+        /// The number of initial voters; all nodes by default.
         #[arg(key)]
         voters: Option<usize>,
         #[arg(key)]
@@ -69,7 +69,7 @@ pub enum Command {
         #[arg(key)]
         cache: Option<usize>,
     },
-    /// Gives a node another past: the terms of its records, its term and vote. It starts anew on them.
+    /// Replaces a node's disk with these record terms, term and vote, and restarts it.
     Disk {
         node: Name,
         #[arg(key)]
@@ -90,29 +90,29 @@ pub enum Command {
     Pass { ticks: u32 },
     /// Everything is delivered and synced (but on slow disks) until nothing is left to do.
     Settle,
-    /// The short way to a leader: the others wait out their leader and do not campaign, this one does; all settles.
+    /// Elects this node: the others' leader leases expire without a campaign, then it campaigns and all settles.
     Elect { node: Name },
 
-    /// The oldest groups become durable: all of them, or so many.
+    /// Syncs the oldest `groups` groups, or all.
     Sync { node: Name, groups: Option<usize> },
     /// `settle` does not sync this disk.
     Slow { node: Name },
     /// `settle` syncs it again.
     Fast { node: Name },
-    /// Forgets what is not durable, but for the oldest `keep` groups.
+    /// Loses the unsynced groups, except for the oldest `keep`.
     Crash {
         node: Name,
         #[arg(key)]
         keep: Option<usize>,
     },
-    /// Starts again on what is durable.
+    /// Restarts from the durable state.
     Restart { node: Name },
 
     /// Cuts all links between groups of nodes, as in `partition n1.n2 n3`.
     Partition { groups: Vec<Dotted<Name>> },
     /// Cuts one direction of a link.
     Cut { from: Name, to: Name },
-    /// All links work.
+    /// Restores all links.
     Heal,
     /// The driver of the first node notices that its link to the second was interrupted.
     #[command(name = "link-reset")]
@@ -129,10 +129,10 @@ pub enum Command {
         /// Its size.
         #[arg(key)]
         bytes: Option<usize>,
-        /// It changes who votes.
+        /// The new voters, for a membership change.
         #[arg(key)]
         voters: Option<Dotted<Name>>,
-        /// With `voters`: and who learns.
+        /// The new learners; needs `voters`.
         #[arg(key)]
         learners: Option<Dotted<Name>>,
     },
@@ -142,16 +142,16 @@ pub enum Command {
     Reject { node: Name, index: Index },
     /// The driver disputes a record that is in the log already.
     Dispute { node: Name, index: Index },
-    /// A leader is to hand over to another.
+    /// Starts a leadership transfer.
     Transfer { node: Name },
     /// Whether a node may lead.
     Eligible { node: Name, eligible: bool },
-    /// Answers the oldest load: with all that was asked for, or with so many records.
+    /// Completes the oldest load, with at most `records` records.
     Load { node: Name, records: Option<usize> },
 
-    /// How the nodes see themselves.
+    /// Prints the nodes' status.
     Status { node: Option<Name> },
-    /// What the nodes hold.
+    /// Prints the nodes' logs.
     Log { node: Option<Name> },
     #[command(other)]
     Mail(goldenscript::Command),
@@ -163,7 +163,7 @@ impl goldenscript::Runner for World {
     fn run(&mut self, command: &Command, _: &goldenscript::Context) -> Result<String, Box<dyn Error>> {
         self.out.clear();
         let done = self.execute(command);
-        // Seen only if the script fails, and then useful: the walk up to there.
+        // Shown only if the script fails, as the trace up to that point.
         println!("{}", self.out);
         done.map(|()| std::mem::take(&mut self.out))
     }

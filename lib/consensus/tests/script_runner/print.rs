@@ -1,4 +1,4 @@
-//! What is printed.
+//! The output of `status` and `log`.
 
 use raftbank_consensus::{NodeId, Role, Term};
 
@@ -47,7 +47,7 @@ impl World {
     }
 }
 
-/// A role in words.
+/// Formats a role for the trace.
 pub fn role_text(role: Role, leader: Option<NodeId>, term: Term) -> String {
     match (role, leader) {
         (Role::Leader, _) => format!("leader t={term}"),

@@ -1,13 +1,13 @@
-//! Time that passes, and the short ways through an exchange.
+//! Ticks, and commands that run a whole exchange.
 
 use raftbank_consensus::{Input, Output, Role};
 
 use super::Name;
-use super::world::{Done, Node, World};
+use super::world::{Node, StepResult, World};
 
 impl World {
-    /// Prints nothing if nothing comes of it.
-    pub fn tick(&mut self, node: Name) -> Done {
+    /// Prints nothing for a quiet tick.
+    pub fn tick(&mut self, node: Name) -> StepResult {
         let output = self.engine(node)?.step(Input::Tick);
         if output != Output::default() {
             self.line(&format!("n{} ticks", node.0 + 1));
@@ -16,7 +16,7 @@ impl World {
         Ok(())
     }
 
-    pub fn campaign(&mut self, node: Name) -> Done {
+    pub fn campaign(&mut self, node: Name) -> StepResult {
         for _ in 0..100 {
             let before = self.out.len();
             self.tick(node)?;
@@ -27,7 +27,7 @@ impl World {
         Err("it does not campaign".into())
     }
 
-    pub fn pass(&mut self, ticks: u32) -> Done {
+    pub fn pass(&mut self, ticks: u32) -> StepResult {
         for _ in 0..ticks {
             for node in self.names() {
                 if self.nodes[node.0].engine.is_some() {
@@ -39,11 +39,11 @@ impl World {
         Ok(())
     }
 
-    pub fn settle(&mut self) -> Done {
+    pub fn settle(&mut self) -> StepResult {
         for _ in 0..10_000 {
             if !self.mail.is_empty() {
-                let letter = self.mail.remove(0);
-                self.deliver(letter)?;
+                let envelope = self.mail.remove(0);
+                self.deliver(envelope)?;
                 continue;
             }
             let ready = |node: &Node| !node.slow && node.engine.is_some();
@@ -58,7 +58,7 @@ impl World {
         Err("the exchange does not end".into())
     }
 
-    pub fn elect(&mut self, node: Name) -> Done {
+    pub fn elect(&mut self, node: Name) -> StepResult {
         let waits = self.node(node)?.config.timers.election_ticks_min;
         let mut others = self.names();
         others.retain(|other| {

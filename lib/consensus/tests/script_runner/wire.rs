@@ -1,11 +1,10 @@
-//! Messages as a reader sees them. Their fields are private to the crate, so they are read back from their bytes, as
-//! another member would do it.
+//! Formats messages for the trace. Their fields are private, so they are decoded from their bytes.
 
 use raftbank_consensus::{Index, Message, NodeId, Record, Term};
 use serde::Deserialize;
 
 #[derive(Deserialize)]
-struct Seen {
+struct DecodedMessage {
     _term: Term,
     body: Body,
 }
@@ -61,8 +60,8 @@ pub fn name(id: NodeId) -> String {
     format!("n{}", id.0)
 }
 
-/// `4@2=x`: index, term, payload. A no-op has no payload. Behind a change of members the voters stand in braces, and `+`
-/// before those that learn.
+/// Formats a record as `4@2=x`: index, term, payload. A no-op has no payload. A membership change appends `{voters +
+/// learners}`.
 pub fn record(record: &Record) -> String {
     let payload = record.entry.as_ref().map(|entry| String::from_utf8_lossy(entry).trim_end_matches('.').to_owned());
     let joined = |ids: &[NodeId]| ids.iter().map(|id| name(*id)).collect::<Vec<_>>().join(".");
@@ -74,15 +73,15 @@ pub fn record(record: &Record) -> String {
     format!("{}@{}{payload}{}", record.index, record.term, members.unwrap_or_default())
 }
 
-/// Records, one after the other.
+/// Formats records, separated by spaces.
 pub fn records(records: &[Record]) -> String {
     records.iter().map(record).collect::<Vec<_>>().join(" ")
 }
 
-/// Kind, term, and all that matters of the rest.
+/// Formats a message's kind, term and relevant fields.
 pub fn message(message: &Message) -> String {
     let bytes = raftbank_codec::encode(message);
-    let Seen { body, .. } =
+    let DecodedMessage { body, .. } =
         raftbank_codec::decode(&bytes, bytes.len() as u64).expect("what was encoded can be decoded");
     let mut text = format!("{} t={}", message.kind(), message.term());
     match body {

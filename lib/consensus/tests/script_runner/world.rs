@@ -1,4 +1,4 @@
-//! The nodes, and what happens to them.
+//! The simulated cluster.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::error::Error;
@@ -10,11 +10,11 @@ use raftbank_consensus::{
 use super::Name;
 use super::checks::accept;
 use super::disk::{Disk, Image, Unsynced};
-use super::mail::Letter;
+use super::mail::Envelope;
 use super::print::role_text;
 use super::wire;
 
-pub type Done = Result<(), Box<dyn Error>>;
+pub type StepResult = Result<(), Box<dyn Error>>;
 
 /// One member.
 pub struct Node {
@@ -25,9 +25,9 @@ pub struct Node {
     pub slow: bool,
     pub config: Config,
     pub loads: VecDeque<Load>,
-    /// Records that fail its driver's next check of them.
+    /// The records that will fail their next check.
     pub rejects: BTreeSet<Index>,
-    /// Last record it has called committed since it started.
+    /// The last index that it has reported as committed since it started.
     committed: Index,
 }
 
@@ -36,12 +36,12 @@ pub struct Node {
 pub struct World {
     pub protocol: Protocol,
     pub nodes: Vec<Node>,
-    pub mail: Vec<Letter>,
-    pub held: Vec<Letter>,
+    pub mail: Vec<Envelope>,
+    pub held: Vec<Envelope>,
     pub cut: BTreeSet<(Name, Name)>,
-    /// What the command prints.
+    /// The output of the current command.
     pub out: String,
-    /// What any node has called committed, from index 1.
+    /// The records that any node has committed, from index 1.
     history: Vec<Record>,
     leaders: BTreeMap<Term, Name>,
     /// The members before the first record.
@@ -117,15 +117,15 @@ impl World {
         *committed = disk.durable.applied;
         let durable = disk.durable.durable();
         let tail = durable.committed + 1..=durable.last_index;
-        let (mut raft, mut output) = Replica::open(config.clone(), durable);
-        tail.for_each(|index| accept(&mut raft, index, &mut output));
-        *engine = Some(raft);
+        let (mut replica, mut output) = Replica::open(config.clone(), durable);
+        tail.for_each(|index| accept(&mut replica, index, &mut output));
+        *engine = Some(replica);
         self.line(&format!("n{} starts", node.0 + 1));
         self.absorb(node, output);
     }
 
-    /// One input; prints `what` and what the node makes of it.
-    pub fn step(&mut self, node: Name, what: &str, input: Input) -> Done {
+    /// Steps one input, and prints `what` with its effects.
+    pub fn step(&mut self, node: Name, what: &str, input: Input) -> StepResult {
         let output = self.engine(node)?.step(input);
         self.line(&format!("n{} {what}", node.0 + 1));
         self.absorb(node, output);
@@ -199,13 +199,13 @@ impl World {
         self.line(&format!("  {text}"));
     }
 
-    /// All nodes call the same records committed, in order.
+    /// Asserts that all nodes commit the same records, in order.
     fn check_committed(&mut self, node: Name, record: &Record) {
         let committed = &mut self.nodes[node.0].committed;
         *committed += 1;
         assert_eq!(record.index, *committed, "committed records come in order");
         let at = record.index as usize - 1;
-        // A node may have started on a state that covers records which nobody has committed in this script.
+        // A node may have started with applied records that no node committed in this script.
         match self.history.get(at) {
             Some(known) => assert_eq!(known, record, "two nodes committed different records"),
             None if at == self.history.len() => self.history.push(record.clone()),

@@ -4,8 +4,8 @@
 //!
 //! - The **originals** are the payments that steps refund. The client supplies them, and the ledger checks each against
 //!   the digest of its id, so execution never reads an old block.
-//! - The **result** is filled in by execution. It says which money the posts, voids and refunds moved, which depends on
-//!   the state, so that a block or a receipt can be read on its own.
+//! - The **result** is filled in by execution. It records the money that the posts, voids and refunds moved, which
+//!   depends on the state, so that a block or a receipt can be read on its own.
 
 use std::borrow::Cow;
 
@@ -92,7 +92,7 @@ pub struct Effect {
     pub amount: Money,
 }
 
-/// Where a transaction was refused.
+/// The step at which a transaction was refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
     /// The step, from 0.
@@ -193,8 +193,8 @@ impl Transaction {
         self.originals.binary_search_by(|original| original.id.cmp(id)).ok().map(|at| &self.originals[at])
     }
 
-    /// The parts that a refund step refunds, in order, each with its number in the original. Without an original, `request` is
-    /// taken for a hold.
+    /// The parts that a refund step refunds, in order, each with its number in the original. Without an original,
+    /// `request` is taken for a hold.
     pub fn refunded<'a>(&'a self, request: &'a RequestId, step: Option<u8>) -> Vec<(u8, Refundable<'a>)> {
         match self.original(request) {
             Some(original) => original.refundable(step),
@@ -275,7 +275,7 @@ impl Original {
                 let parts = transaction.steps.iter().map(|step| match step {
                     Step::Transfer(leg) => moved(leg),
                     Step::Post { hold, .. } => Some(Refundable::Hold(hold)),
-                    // The step that posts it stands for it in the whole, and a voided hold moved nothing.
+                    // In a full refund the step that posts it represents it, and a voided hold moved nothing.
                     Step::Hold { id, .. } if only.is_none() && transaction.ended_holds().any(|hold| hold == id) => None,
                     Step::Hold { id, .. } => Some(Refundable::Hold(id)),
                     Step::Void { .. } | Step::Refund { .. } => None,
