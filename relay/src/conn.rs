@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use raftbank_api::software::{LEVEL_MAX, Software};
-use raftbank_wire::admission::{self, AdmissionError, Answer, Asking, Secret};
+use raftbank_wire::admission::{self, AdmissionError, Answer, Applicant, Secret};
 use raftbank_wire::control::{self, Control, Seal};
 use raftbank_wire::frame::{FrameError, PEER_BYTES_MAX, Patience, next_tagged};
 use raftbank_wire::server::ACCEPT_ADVICE;
@@ -102,7 +102,7 @@ pub async fn accept(hub: Arc<Hub>, listener: TcpListener, secret: Secret) {
 }
 
 /// Serves an authenticated connection until it closes.
-async fn serve(hub: &Hub, stream: TcpStream, peer: SocketAddr, applicant: Asking) {
+async fn serve(hub: &Hub, stream: TcpStream, peer: SocketAddr, applicant: Applicant) {
     let session = match admit(hub, &applicant).await {
         Ok(session) => session,
         Err(refusal) => {
@@ -120,7 +120,7 @@ async fn serve(hub: &Hub, stream: TcpStream, peer: SocketAddr, applicant: Asking
 }
 
 /// Admits a node. If it is already connected, the old connection is pinged, and replaced only if it does not answer.
-async fn admit(hub: &Hub, Asking { hello, key, .. }: &Asking) -> Result<Session, Refusal> {
+async fn admit(hub: &Hub, Applicant { hello, key, .. }: &Applicant) -> Result<Session, Refusal> {
     let existing = hub.check(hello, key)?;
     if existing.is_none() {
         return hub.connect(hello, key, None);
@@ -133,7 +133,7 @@ async fn admit(hub: &Hub, Asking { hello, key, .. }: &Asking) -> Result<Session,
     if hub.check(hello, key)?.is_some() { Err(already_connected(&hello.node)) } else { hub.connect(hello, key, None) }
 }
 
-async fn refuse(mut stream: TcpStream, applicant: Asking, refusal: Refusal) {
+async fn refuse(mut stream: TcpStream, applicant: Applicant, refusal: Refusal) {
     let answer = Answer::Refuse { code: refusal.code.to_owned(), message: refusal.message };
     // Errors do not matter: the peer may have disconnected.
     if admission::answer(&mut stream, &applicant.seal, &answer, HANDSHAKE_TIMEOUT).await.is_ok()
@@ -146,7 +146,7 @@ async fn refuse(mut stream: TcpStream, applicant: Asking, refusal: Refusal) {
 }
 
 /// Forwards messages in both directions until the connection ends. Returns the reason.
-async fn forward(hub: &Hub, session: &Session, mut stream: TcpStream, applicant: Asking) -> String {
+async fn forward(hub: &Hub, session: &Session, mut stream: TcpStream, applicant: Applicant) -> String {
     let answer = Answer::Welcome { connected: session.connected.clone() };
     let seal = session.queue.seal_control(applicant.seal);
     if let Err(error) = admission::answer(&mut stream, seal, &answer, HANDSHAKE_TIMEOUT).await {

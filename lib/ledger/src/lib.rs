@@ -66,7 +66,6 @@ pub use controls::{FROZEN, FROZEN_PREFIX, PERIOD_KEY, closed_through, frozen_key
 pub use day::Day;
 pub use genesis::{Engine, GENESIS_KEY, Genesis, GenesisAccount, GenesisError, GenesisInfo, GenesisTransfer, Number};
 pub use hash::{Hash, HashError};
-use holds as pending;
 pub use holds::{EXPIRED_PER_BLOCK, Pending, PendingStatus, Pendings, pending_key};
 pub use ids::{IdRecord, Ids};
 pub use ledger::{BACKFILL_PER_BLOCK, Blame, Decision, Executed, Touched, value_key};

@@ -237,7 +237,7 @@ pub async fn ask(
 
 /// A node that has completed the handshake and awaits the [`Answer`].
 #[derive(Debug)]
-pub struct Asking {
+pub struct Applicant {
     /// Its claimed identity.
     pub hello: Hello,
     /// The X25519 public key whose possession it has proved.
@@ -255,7 +255,7 @@ pub async fn listen(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     secret: &Secret,
     limit: Duration,
-) -> Result<Asking, AdmissionError> {
+) -> Result<Applicant, AdmissionError> {
     let mut exchange = Exchange { stream, limit };
     let mut handshake = builder(secret).build_responder().expect("the secret is there");
     let version = exchange.receive_version(&mut handshake).await;
@@ -267,7 +267,7 @@ pub async fn listen(
     let hello = decode(&exchange.receive(&mut handshake).await?, ADMISSION_BYTES_MAX.into())?;
     let key = handshake.get_remote_static().and_then(|key| key.try_into().ok()).ok_or(AdmissionError::Stranger)?;
     let seal = Seal::new(handshake.into_stateless_transport_mode().map_err(|_| AdmissionError::Stranger)?);
-    Ok(Asking { hello, key, seal })
+    Ok(Applicant { hello, key, seal })
 }
 
 /// Sends the relay's decision.
@@ -315,9 +315,9 @@ mod tests {
         let (mut node, mut relay) = duplex(64);
         let sent = welcome.clone();
         let listening = tokio::spawn(async move {
-            let asking = listen(&mut relay, &secret(3), LIMIT).await.unwrap();
-            answer(&mut relay, &asking.seal, &sent, LIMIT).await.unwrap();
-            (asking.hello, asking.key)
+            let applicant = listen(&mut relay, &secret(3), LIMIT).await.unwrap();
+            answer(&mut relay, &applicant.seal, &sent, LIMIT).await.unwrap();
+            (applicant.hello, applicant.key)
         });
         let (answer, _) = ask(&mut node, (&secret(3), &[9; 32]), &hello(), LIMIT).await.unwrap();
         assert_eq!(answer, welcome);

@@ -23,7 +23,7 @@ impl Configurations {
     /// `committed` is the configuration as of `index`, and `tail` the records after it.
     pub fn open(id: NodeId, index: Index, committed: Members, tail: &[Record]) -> Self {
         assert!(
-            committed.is_possible(),
+            committed.is_valid(),
             "invalid membership (needs 1 to 7 voters, and sorted, distinct ids): {committed:?}"
         );
         let mut configs = Self { id, all: vec![(index, committed)], quorum: 0 };
@@ -118,7 +118,7 @@ impl Configurations {
                 let is_refounding = |members: &Members| next.voters.len() == 1 && !members.has(self.id);
                 let jumps =
                     members.is_some_and(|members| !rules::is_single_change(members, next) && !is_refounding(members));
-                if jumps || !rules::change_follows_noop(term, record) || !next.is_possible() {
+                if jumps || !rules::change_follows_noop(term, record) || !next.is_valid() {
                     return Some(record.index);
                 }
                 members = Some(next);
@@ -131,7 +131,7 @@ impl Configurations {
 
 impl Members {
     /// 1 to 7 voters, each once, and no learner among them.
-    pub fn is_possible(&self) -> bool {
+    pub fn is_valid(&self) -> bool {
         let Self { voters, learners } = self;
         let ascends = |ids: &[NodeId]| ids.is_sorted_by(|one, next| one < next);
         (1..=super::VOTERS_MAX).contains(&voters.len())
@@ -145,7 +145,7 @@ impl Members {
     }
 
     /// True if the voters differ by at most one.
-    pub fn is_near(&self, next: &Self) -> bool {
+    pub fn is_single_change(&self, next: &Self) -> bool {
         let missing = |one: &Self, other: &Self| one.voters.iter().filter(|id| !other.voters.contains(id)).count();
         missing(self, next) + missing(next, self) <= 1
     }

@@ -1,7 +1,7 @@
 //! The kinds of step, and what a request says about its steps before it is executed.
 
+use crate::holds::PendingStatus;
 use crate::names::{Account, RequestId};
-use crate::pending::PendingStatus;
 use crate::request::{Operation, Step};
 
 /// What a step does, whether it is a single verb or part of a transaction.

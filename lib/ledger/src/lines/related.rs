@@ -1,9 +1,9 @@
 //! The holds that lines depend on. They are all that an entry does not carry itself: a refund quotes its payment.
 
 use crate::block::Entry;
+use crate::holds::Pending;
 use crate::names::RequestId;
 use crate::outcome::Outcome;
-use crate::pending::Pending;
 use crate::request::{Metadata, Operation};
 
 /// A hold with the texts that its capture, void and refunds inherit.

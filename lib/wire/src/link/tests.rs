@@ -51,10 +51,10 @@ async fn accept(listener: &TcpListener, answer: Answer) -> TcpStream {
 
 async fn accept_sealed(listener: &TcpListener, answer: Answer) -> (TcpStream, Seal) {
     let (mut stream, _) = listener.accept().await.unwrap();
-    let asking = admission::listen(&mut stream, &secret(), LIMIT).await.unwrap();
-    assert_eq!(asking.hello.node, "n1");
-    admission::answer(&mut stream, &asking.seal, &answer, LIMIT).await.unwrap();
-    (stream, asking.seal)
+    let applicant = admission::listen(&mut stream, &secret(), LIMIT).await.unwrap();
+    assert_eq!(applicant.hello.node, "n1");
+    admission::answer(&mut stream, &applicant.seal, &answer, LIMIT).await.unwrap();
+    (stream, applicant.seal)
 }
 
 /// A control frame as it is on the wire.

@@ -34,7 +34,7 @@ pub fn effective_members(in_log: &[(Index, Members)]) -> Option<&Members> {
 
 /// At most one voter is added or removed at a time, so that the old and new quorums intersect (§4.1).
 pub fn is_single_change(old: &Members, new: &Members) -> bool {
-    old.is_near(new)
+    old.is_single_change(new)
 }
 
 /// A membership change is never the first record of its term: the leader's no-op precedes it.
