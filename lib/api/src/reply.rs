@@ -198,6 +198,11 @@ pub enum NodeReply {
     },
     /// One page of a report.
     Report(Box<crate::ReportReply>),
+    /// Part of the response to `SearchLines`. It may precede or follow the rows that it belongs to.
+    RelatedHolds {
+        /// The holds.
+        rows: Vec<crate::RelatedHoldRow>,
+    },
 }
 
 impl NodeReply {

@@ -352,6 +352,9 @@ pub enum NodeRequest {
     },
     /// One page of a report, from this node. Response: `Report`, after any number of `Progress`.
     Report(Box<crate::ReportQuery>),
+    /// As `Search`, but captures, voids and refunds also match the metadata of their hold or payment, and the stream
+    /// includes `RelatedHolds`.
+    SearchLines(Box<crate::SearchQuery>),
 }
 
 impl Question for NodeRequest {
@@ -426,6 +429,7 @@ impl Question for NodeRequest {
             Self::SaltedBalanceAt { .. }
             | Self::Totals { .. }
             | Self::Report(_)
+            | Self::SearchLines(_)
             | Self::Account { .. }
             | Self::WriteRemainder { .. }
             | Self::ResolveRefund { .. }

@@ -45,3 +45,23 @@ pub struct SearchEnd {
     /// How many requests were examined.
     pub examined: u64,
 }
+
+/// A hold that the lines of a search result depend on.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RelatedHoldRow {
+    /// Height of the result's block.
+    pub height: u64,
+    /// The result's index in that block.
+    pub index: u32,
+    /// The hold's id.
+    pub id: String,
+    /// The hold as it was placed, canonically encoded.
+    #[serde(with = "serde_bytes")]
+    pub pending: Vec<u8>,
+    /// Its memo.
+    pub memo: String,
+    /// The metadata of the request that placed it.
+    pub metadata: Vec<(String, String)>,
+    /// If the result refunds the hold: the metadata of the request that captured it.
+    pub capture_metadata: Vec<(String, String)>,
+}

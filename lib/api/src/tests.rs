@@ -594,7 +594,21 @@ fn dry_runs_searches_and_refund_totals() {
     let metadata = vec![("k".to_owned(), "v".to_owned())];
     let query = SearchQuery { text: "t".into(), amount: Some("1".into()), metadata, limit: 9, ..Default::default() };
     let start = variant(39).text("t").byte(0).byte(1).text("1").byte(0).long(1).text("k").text("v");
-    check(NodeRequest::Search(Box::new(query)), start.byte(0).byte(0).byte(0).short(9));
+    check(NodeRequest::Search(Box::new(query.clone())), start.byte(0).byte(0).byte(0).short(9));
+    let start = variant(51).text("t").byte(0).byte(1).text("1").byte(0).long(1).text("k").text("v");
+    check(NodeRequest::SearchLines(Box::new(query)), start.byte(0).byte(0).byte(0).short(9));
+    let (id, memo, metadata) = ("h".to_owned(), "m".to_owned(), vec![("k".to_owned(), "v".to_owned())]);
+    let hold = RelatedHoldRow {
+        height: 4,
+        index: 5,
+        id,
+        pending: b"p".to_vec(),
+        memo,
+        metadata,
+        capture_metadata: Vec::new(),
+    };
+    let start = variant(44).long(1).long(4).short(5).text("h").text("p").text("m");
+    check(NodeReply::RelatedHolds { rows: vec![hold] }, start.long(1).text("k").text("v").long(0));
     let end = SearchEnd { next: Some((4, 5)), time_ms: 6, examined: 7 };
     check(NodeReply::Searched(end), variant(33).byte(1).long(4).short(5).long(6).long(7));
 

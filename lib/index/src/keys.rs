@@ -9,7 +9,7 @@
 //! | `h` id, height | the hold, which finished at that height |
 //! | `i` bucket, position | (hash of an id, its position) each |
 //! | `l` height | the last day of the closed period after that block, or 0 |
-//! | `m` hash, position | nothing: the request may have this metadata pair, or this value under any key |
+//! | `m` hash, position | usually nothing: the request may have or inherit this metadata pair, or this value under any key; see [`crate::rows::metadata`] |
 //! | `n` level, index | a node of the log tree, from level 4 up |
 //! | `p` account, position | the account's postings from that position on; see [`crate::postings`] |
 //! | `r` id, height | the payment's refund total as of that height; in a blinded block, after 0xff and the block's seed |

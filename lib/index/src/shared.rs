@@ -86,8 +86,9 @@ impl Index {
             match tables.open(&path) {
                 Ok(segment) if is_same(&segment) => segments.push(Arc::new(segment)),
                 Ok(_) => notes.push(format!("discarding {}: it is misnamed or from another index", path.display())),
-                Err(error @ Error::Corrupt(_)) => notes
-                    .push(format!("rebuilt an index segment that was unfinished, or found corrupt before: {error}")),
+                Err(error @ Error::Corrupt(_)) => notes.push(format!(
+                    "rebuilt an index segment that was outdated, unfinished, or found corrupt before: {error}"
+                )),
                 Err(error) => return Err(error),
             }
         }

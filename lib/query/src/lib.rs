@@ -72,7 +72,7 @@ pub fn answer(query: &IndexQuery, source: &impl Source, sink: &impl Sink) -> Res
         IndexQuery::AccountAt { account, at } => balances::account_at(source, &Account::parse(account)?, *at),
         IndexQuery::ResolveRefund(query) => resolve_refund(source, query),
         IndexQuery::Report(query) => report::page(source, query, sink),
-        IndexQuery::Search(query) => search::search(source, query, sink),
+        IndexQuery::Search { query, with_holds } => search::search(source, query, *with_holds, sink),
         IndexQuery::Refunds(payment) => {
             let payment = RequestId::parse(payment)
                 .map_err(|error| Error::failed(FailKind::Usage, "bad_id", error.to_string()))?;

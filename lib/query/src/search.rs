@@ -3,18 +3,24 @@
 
 use std::ops::RangeInclusive;
 
-use raftbank_api::{FailKind, NodeReply, SEARCH_ROWS_MAX, SearchEnd, SearchQuery};
+use raftbank_api::{FailKind, NodeReply, RelatedHoldRow, SEARCH_ROWS_MAX, SearchEnd, SearchQuery};
 use raftbank_ledger::{Account, Day, Entry, METADATA_PAIRS_MAX, RelatedHold};
 
 use crate::blocks::decoded;
 use crate::movements::Rows;
+use crate::sink::deliver;
 use crate::span::{Bounds, Span};
+use crate::wire::pairs;
 use crate::{Error, Matcher, Position, Sink, Source, related_holds};
 
 /// The work of one call, in requests that are read in sequence: about a fifth of a second.
 const BUDGET: u64 = 200_000;
 /// The cost of a random read, in the same unit.
 const READ_COST: u64 = 40;
+/// Bytes of inherited metadata that cost one unit to send.
+const BYTES_PER_COST: u64 = 32;
+/// With the largest metadata, a reply then has about 1 MiB.
+const HOLDS_PER_REPLY: usize = 64;
 /// No text in a request is longer.
 const TEXT_BYTES_MAX: usize = 1_024;
 /// Pairs of metadata with more index rows than this count as equally common.
@@ -22,11 +28,14 @@ const PROBE_ROWS_MAX: u64 = 2_000;
 
 struct Search<'a, S, K> {
     source: &'a S,
+    sink: &'a K,
     query: &'a SearchQuery,
     matcher: Matcher<'a>,
     account: Option<&'a Account>,
     bounds: Bounds,
     rows: Rows<'a, S, K>,
+    /// The holds of the rows, not yet sent. `None` if the client does not take them.
+    holds: Option<Vec<RelatedHoldRow>>,
     found: u32,
     spent: u64,
     end: SearchEnd,
@@ -45,17 +54,26 @@ pub fn check_size(query: &SearchQuery) -> Result<(), Error> {
     Ok(())
 }
 
-pub fn search(source: &impl Source, query: &SearchQuery, sink: &impl Sink) -> Result<NodeReply, Error> {
+/// Streams one page. Without `with_holds`, inherited metadata is not searched either: the client could not tell which
+/// line a match came from, and so whether its user may see that line.
+pub fn search(
+    source: &impl Source,
+    query: &SearchQuery,
+    with_holds: bool,
+    sink: &impl Sink,
+) -> Result<NodeReply, Error> {
     check_size(query)?;
     let account = query.account.as_deref().map(Account::parse).transpose()?;
     let bounds = Span { from: query.from, to: query.to }.bounds(source, source.head())?;
     let mut search = Search {
         source,
+        sink,
         query,
-        matcher: Matcher::new(query).without_inherited_metadata(),
+        matcher: if with_holds { Matcher::new(query) } else { Matcher::new(query).without_inherited_metadata() },
         account: account.as_ref(),
         bounds,
         rows: Rows::new(source, sink),
+        holds: with_holds.then(Vec::new),
         found: 0,
         spent: 0,
         end: SearchEnd { next: None, time_ms: 0, examined: 0 },
@@ -72,6 +90,7 @@ pub fn search(source: &impl Source, query: &SearchQuery, sink: &impl Sink) -> Re
         }
     }
     search.rows.flush()?;
+    search.flush_holds()?;
     Ok(NodeReply::Searched(if search.is_spent() {
         search.end
     } else {
@@ -148,6 +167,7 @@ impl<S: Source, K: Sink> Search<'_, S, K> {
             self.spent += READ_COST * holds.len() as u64;
             if self.matcher.matches(entry, |id| RelatedHold::find(&holds, id)) {
                 self.rows.push(position, time_ms, entry)?;
+                holds.iter().try_for_each(|hold| self.push_hold(position, hold))?;
                 self.found += 1;
             }
         }
@@ -155,5 +175,34 @@ impl<S: Source, K: Sink> Search<'_, S, K> {
         self.end =
             SearchEnd { next: Some((position.height(), position.index())), time_ms, examined: self.end.examined + 1 };
         Ok(!self.is_spent())
+    }
+
+    fn push_hold(&mut self, position: Position, hold: &RelatedHold) -> Result<(), Error> {
+        let Some(holds) = &mut self.holds else { return Ok(()) };
+        let row = hold_row(position, hold);
+        let inherited = row.metadata.iter().chain(&row.capture_metadata);
+        // The client keeps a page in memory, and one entry can inherit megabytes.
+        self.spent += inherited.map(|(key, value)| (key.len() + value.len()) as u64).sum::<u64>() / BYTES_PER_COST;
+        holds.push(row);
+        if holds.len() >= HOLDS_PER_REPLY { self.flush_holds() } else { Ok(()) }
+    }
+
+    fn flush_holds(&mut self) -> Result<(), Error> {
+        match self.holds.as_mut().map(std::mem::take) {
+            Some(rows) if !rows.is_empty() => deliver(self.sink, &NodeReply::RelatedHolds { rows }),
+            _ => Ok(()),
+        }
+    }
+}
+
+fn hold_row(position: Position, hold: &RelatedHold) -> RelatedHoldRow {
+    RelatedHoldRow {
+        height: position.height(),
+        index: position.index(),
+        id: hold.id.to_string(),
+        pending: hold.pending.encode(),
+        memo: hold.memo.clone(),
+        metadata: pairs(&hold.metadata),
+        capture_metadata: pairs(&hold.capture_metadata),
     }
 }

@@ -57,7 +57,7 @@ fn verb(byte: u8) -> Result<&'static str, DecodeError> {
     Verb::from_byte(byte).map(Verb::name).ok_or_else(|| DecodeError::Newer(format!("verb {byte}")))
 }
 
-fn pairs(metadata: &Metadata) -> Vec<(String, String)> {
+pub(crate) fn pairs(metadata: &Metadata) -> Vec<(String, String)> {
     metadata.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
 }
 

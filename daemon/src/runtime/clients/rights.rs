@@ -97,6 +97,7 @@ fn required_privilege(request: &NodeRequest) -> Option<(Privilege, String)> {
         | NodeRequest::History { .. }
         | NodeRequest::Refunds { .. }
         | NodeRequest::Search(_)
+        | NodeRequest::SearchLines(_)
         | NodeRequest::RefundTotals { .. }
         | NodeRequest::Report(_)
         | NodeRequest::Storage

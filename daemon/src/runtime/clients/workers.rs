@@ -126,7 +126,7 @@ impl Workers {
             Q::Block(_) | Q::Blocks { .. } | Q::Inclusion { .. } | Q::Consistency { .. } => &self.block_reads,
             Q::ResolveRefund(_) => &self.point_reads,
             Q::Voters => &self.replays,
-            Q::Report(_) | Q::Search(_) | Q::AccountAt { .. } => &self.queries,
+            Q::Report(_) | Q::Search { .. } | Q::AccountAt { .. } => &self.queries,
             Q::Movements { .. } | Q::History { .. } | Q::Refunds(_) => &self.queries,
         };
         self.spawn(pool, responder, move |reader, caller| raftbank_query::answer(&query, &view(reader, head)?, caller));

@@ -1,4 +1,3 @@
-
 use std::collections::BTreeSet;
 
 use prometheus_client::encoding::text::encode;
