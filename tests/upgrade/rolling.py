@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from checks import expect, expect_error, passed
-from client_checks import run_example, use_bankctl, use_gateway
+from client_checks import NEEDS_NEWER_THAN_0_2_0, run_example, use_bankctl, use_gateway
 from cluster import GATEWAY, Cluster, Failure, Process, wait_for
 from load import Listener, Load, chain_ids
 from raftbank import Bank
@@ -58,9 +58,9 @@ class Upgrade:
 
     def new_clients_use_old_nodes(self) -> None:
         """Operators may upgrade their tools first."""
-        use_bankctl(self.cluster, self.new, "new-ctl")
+        use_bankctl(self.cluster, self.new, "new-ctl", NEEDS_NEWER_THAN_0_2_0)
         self.cluster.start(NEW_GATEWAY)
-        use_gateway(self.cluster, NEW_GATEWAY, self.token, "new-http")
+        use_gateway(self.cluster, NEW_GATEWAY, self.token, "new-http", NEEDS_NEWER_THAN_0_2_0)
         connection = self.cluster.connect(NEW_GATEWAY)
         connection.request("GET", "/metrics")
         metrics = connection.getresponse().read().decode()
@@ -69,9 +69,7 @@ class Upgrade:
         expect("raftbank_node_scrub" in metrics, False, "scrub metrics of released nodes")
         self.cluster.stop(NEW_GATEWAY)
         expect(self.cluster.ctl("status", at="n1")["storage"], None, "the storage of a released node")
-        newest = self.cluster.ctl("history", "new-ctl-account", "--limit", "2", at="n1")["postings"]
-        expect(newest, self.cluster.ctl("history", "new-ctl-account", at="n1")["postings"][-2:], "the newest postings")
-        passed("the new bankctl and gateway work against released nodes")
+        passed("the new bankctl and gateway work against released nodes, and reports ask for an upgrade")
         expect_error(self.cluster.bankctl("-o", "json", "upgrade", at="n1"), 2, "unsupported")
         passed("`bankctl upgrade` is unsupported on a released node")
 
@@ -112,6 +110,8 @@ class Upgrade:
         for gateway in (GATEWAY, OLD_GATEWAY):
             (event,) = self.events(gateway, self.cursor, 1)
             expect(event.id, self.event_after_cursor.id, f"the event after a released cursor on {gateway}")
+        newest = self.cluster.ctl("history", "new-ctl-account", "--limit", "2", at="n1")["postings"]
+        expect(newest, self.cluster.ctl("history", "new-ctl-account", at="n1")["postings"][-2:], "the newest postings")
         passed("blocks, ids, receipts and cursors from before the conversion are valid")
 
     def old_clients_use_new_nodes(self) -> None:

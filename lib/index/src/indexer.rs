@@ -8,12 +8,13 @@ use std::path::Path;
 use std::sync::{Arc, PoisonError};
 
 use raftbank_ledger::{Block, Fetched, Replay, State, Touched};
+use raftbank_query::Position;
 
 use crate::progress::{OnProgress, Progress, meter};
 use crate::rows::{OpenRows, Replayed, metadata};
-use crate::segment::Span;
+use crate::segment::{Row, Span};
 use crate::snapshot::{Restored, Snapshot, broken, work_of};
-use crate::{Error, Index, Limits, View, blocks, keys, merge, value_dates};
+use crate::{Error, Index, Limits, View, blocks, digest, keys, merge, postings, value_dates};
 
 /// The writing side of an index.
 pub struct Indexer {
@@ -143,10 +144,7 @@ impl Indexer {
         let Some(replay) = self.replay.as_mut().filter(|_| first < view.blocks) else { return Ok(()) };
         let span = Span { first, last: view.height(), level: 0, requests: self.requests, salt: view.salt };
         let memtable = view.memtable();
-        let rows = memtable.range(Bound::Unbounded, Bound::Unbounded).map(|(key, value)| {
-            let value = if key[0] == keys::CORRECTIONS { value_dates::fold_corrections(&value)?.into() } else { value };
-            Ok((key, value))
-        });
+        let rows = memtable.range(Bound::Unbounded, Bound::Unbounded).map(finish_row);
         let segment = Arc::new(view.tables.write(span, rows, &mut meter("writing an index segment", on_progress))?);
         drop(memtable);
         let mut current = self.index.lock();
@@ -189,4 +187,16 @@ impl Indexer {
         }
         view.finish(replay, on_progress)
     }
+}
+
+/// Completes a row of the memtable with what can be computed only once nothing more is appended to it.
+fn finish_row((key, value): Row) -> Result<Row, Error> {
+    let (position, is_long) = (Position(keys::suffix(&key)), value.len() >= digest::ROW_BYTES_MIN);
+    let finished = match key[0] {
+        keys::CORRECTIONS => Some(value_dates::fold_corrections(&value)?),
+        keys::DATED if is_long => value_dates::with_digest(position, &value),
+        keys::POSTINGS if is_long => postings::with_digest(position, &value),
+        _ => None,
+    };
+    Ok((key, finished.map_or(value, Into::into)))
 }

@@ -12,6 +12,7 @@ extern crate raftbank_planted;
 mod audit;
 mod blocks;
 mod chunk;
+mod digest;
 mod error;
 mod ids;
 mod indexer;

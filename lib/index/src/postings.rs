@@ -1,6 +1,6 @@
 //! An account's postings: one [`Mention`] for each request that names it, in chain order.
 //!
-//! A row starts with the account's state before its first mention, the position at which this memtable first saw the
+//! A row starts with its [`digest`], the account's state before its first mention, the position at which this memtable first saw the
 //! account, the history lines since then, and the day on which all of the row's blocks were booked.
 
 use std::collections::BTreeSet;
@@ -8,10 +8,11 @@ use std::collections::BTreeSet;
 use raftbank_ledger::{Account, AccountState, Balance, Day};
 use raftbank_query::{Mention, Mentions, Position};
 
+use crate::digest::Digest;
 use crate::memtable::{Handle, Memtable};
 use crate::segment::Row;
 use crate::view::Scan;
-use crate::{Error, View, keys, mention, varint};
+use crate::{Error, View, digest, keys, mention, varint};
 
 /// A longer row is continued in a new one, so that a busy account's newest postings are read alone.
 pub const ROW_BYTES: usize = 2_048;
@@ -51,6 +52,7 @@ impl Writer {
             Some(row) => row,
             None => {
                 let mut head = Vec::with_capacity(64);
+                head.push(digest::NONE);
                 mention::put_state(&mut head, self.state);
                 varint::put(&mut head, (position.0 - first.0).into());
                 varint::put(&mut head, self.lines.into());
@@ -75,26 +77,49 @@ fn after(state: Option<AccountState>, change: Balance, terms: Option<AccountStat
     terms.or(state).map(|state| state.with_balance(balance))
 }
 
+/// A row whose mentions are still encoded.
+struct Parsed<'a> {
+    digest: Option<Digest<'a>>,
+    opening: Option<AccountState>,
+    /// The position at which its memtable first saw the account.
+    first: Position,
+    /// The lines from `first` up to this row.
+    lines: u64,
+    day: Day,
+    mentions: &'a [u8],
+}
+
+fn parse(position: Position, mut row: &[u8]) -> Option<Parsed<'_>> {
+    let (digest, opening) = (digest::take(&mut row)?, mention::take_state(&mut row)?);
+    let first = Position(position.0.checked_sub(varint::take(&mut row)?)?);
+    let (lines, day) = (varint::take(&mut row)?, Day::of_number(varint::take(&mut row)?)?);
+    Some(Parsed { digest, opening, first, lines, day, mentions: row })
+}
+
+/// See [`digest::add`].
+pub fn with_digest(position: Position, row: &[u8]) -> Option<Vec<u8>> {
+    digest::add(row, parse(position, row)?.mentions, position)
+}
+
 /// A row, decoded up to a position.
 struct Decoded {
     opening: Option<AccountState>,
     closing: Option<AccountState>,
-    /// The position at which its memtable first saw the account.
     first: Position,
     /// The lines from `first` on.
     lines: u64,
 }
 
-/// Calls `each` with the mentions of a row up to and including `through`.
+/// Calls `each` with the mentions of a row up to and including `through`. With `may_sum`, it uses the digest if that
+/// ends no later.
 #[inline]
-fn decode((key, row): &Row, through: Position, mut each: impl FnMut(Mention)) -> Result<Decoded, Error> {
+fn decode((key, row): &Row, through: Position, may_sum: bool, mut each: impl FnMut(Mention)) -> Result<Decoded, Error> {
     let mut read = || {
-        let (mut input, position) = (&row[..], Position(keys::suffix(key)));
-        let opening = mention::take_state(&mut input)?;
-        let first = Position(position.0.checked_sub(varint::take(&mut input)?)?);
-        let (mut lines, day) = (varint::take::<u64>(&mut input)?, Day::of_number(varint::take(&mut input)?)?);
+        let position = Position(keys::suffix(key));
+        let Parsed { digest, opening, first, mut lines, day, mentions } = parse(position, row)?;
+        let mentions = digest.filter(|digest| may_sum && digest.last <= through).map_or(mentions, |digest| digest.runs);
         let (mut balance, mut last_terms) = (opening.map_or(0, |state| state.balance), opening);
-        mention::read_all(input, position, day, |mention, terms| {
+        mention::read_all(mentions, position, day, |mention, terms| {
             if mention.position <= through {
                 balance = balance.wrapping_add(mention.change);
                 lines += u64::from(mention.lines);
@@ -109,14 +134,24 @@ fn decode((key, row): &Row, through: Position, mut each: impl FnMut(Mention)) ->
     read().ok_or_else(|| Error::malformed("row of postings"))
 }
 
+/// The order and the detail in which postings are read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Reading {
+    Forward,
+    Reverse,
+    /// Forward, from the digests where possible.
+    Summed,
+}
+
 impl View {
     /// The account's postings from `from` to `to`, a row at a time.
     pub(crate) fn mentions(
         &self,
         account: &Account,
         (from, to): (Position, Position),
-        is_reverse: bool,
+        reading: Reading,
     ) -> Result<Mentions<'_>, Error> {
+        let is_reverse = reading == Reading::Reverse;
         let to = to.min(Position::end_of(self.height()));
         if from > to {
             return Ok(Box::new(|_| Ok(false)));
@@ -130,11 +165,12 @@ impl View {
         Ok(Box::new(move |batch| {
             let Some(row) = (if is_done { None } else { rows.next().transpose()? }) else { return Ok(false) };
             let (position, length) = (Position(keys::suffix(&row.0)), batch.len());
-            let Decoded { opening, closing, .. } = decode(&row, to, |mention| {
-                if mention.position >= from {
-                    batch.push(mention);
-                }
-            })?;
+            let Decoded { opening, closing, .. } =
+                decode(&row, to, reading == Reading::Summed && position >= from, |mention| {
+                    if mention.position >= from {
+                        batch.push(mention);
+                    }
+                })?;
             let (near, far) = if is_reverse { (closing, opening) } else { (opening, closing) };
             if expected.replace(far).is_some_and(|expected| expected != near) {
                 return Err(self.corrupt(position.height(), "has a gap in an account's postings").into());
@@ -151,7 +187,7 @@ impl View {
     fn decoded_through(&self, account: &Account, position: Position) -> Result<Option<Decoded>, Error> {
         let position = position.min(Position::end_of(self.height()));
         let row = self.last_row(&keys::named(keys::POSTINGS, account.as_str()), position.0, position.height())?;
-        row.map(|row| decode(&row, position, drop)).transpose()
+        row.map(|row| decode(&row, position, true, drop)).transpose()
     }
 
     /// The account after the request at a position.

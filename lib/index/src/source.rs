@@ -7,6 +7,7 @@ use raftbank_ledger::{
 };
 use raftbank_query::{Error as QueryError, Mentions, Position, Source};
 
+use crate::postings::Reading;
 use crate::view::Scan;
 use crate::{Error, View, keys};
 
@@ -77,7 +78,11 @@ impl Source for View {
         span: RangeInclusive<Position>,
         is_reverse: bool,
     ) -> Result<Mentions<'_>, QueryError> {
-        Ok(self.mentions(account, span.into_inner(), is_reverse)?)
+        Ok(self.mentions(account, span.into_inner(), if is_reverse { Reading::Reverse } else { Reading::Forward })?)
+    }
+
+    fn summed_mentions(&self, account: &Account, span: RangeInclusive<Position>) -> Result<Mentions<'_>, QueryError> {
+        Ok(self.mentions(account, span.into_inner(), Reading::Summed)?)
     }
 
     fn dated_mentions(
@@ -86,8 +91,9 @@ impl Source for View {
         first: (u32, Position),
         last: u32,
         heights: RangeInclusive<u64>,
+        may_sum: bool,
     ) -> Result<Mentions<'_>, QueryError> {
-        Ok(self.dated_mentions(account, first, last, heights)?)
+        Ok(self.dated_mentions(account, first, last, heights, may_sum)?)
     }
 
     fn lines_through(&self, account: &Account, position: Position) -> Result<u64, QueryError> {

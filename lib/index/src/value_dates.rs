@@ -1,7 +1,9 @@
 //! The requests whose value date is not their block's day: listed by value date, and summed up as corrections of the
 //! booked balances.
 
+use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
+use std::ops::RangeInclusive;
 
 use raftbank_ledger::{Account, Balance, Day};
 use raftbank_query::{Mention, Mentions, Position};
@@ -9,47 +11,58 @@ use raftbank_query::{Mention, Mentions, Position};
 use crate::memtable::{Handle, Memtable};
 use crate::postings::ROW_BYTES;
 use crate::view::Scan;
-use crate::{Error, View, keys, mention, merge, varint};
+use crate::{Error, View, digest, keys, mention, merge, varint};
 
 /// Appends to the rows of value dates in the current memtable.
 #[derive(Default)]
 pub struct Writer {
-    /// The open rows by prefix, each with its last position.
-    rows: HashMap<Vec<u8>, (Handle, Position)>,
+    /// The open rows of requests, by prefix.
+    lists: HashMap<Vec<u8>, OpenList>,
+    /// The open rows of corrections, by prefix.
+    corrections: HashMap<Vec<u8>, Handle>,
+}
+
+struct OpenList {
+    row: Handle,
+    last: Position,
+    /// Its requests were booked before their value date. The others sort after that day's own blocks, so a digest must
+    /// not add up both.
+    is_ahead: bool,
+    is_full: bool,
 }
 
 impl Writer {
     /// Lists a request under its value date: for an account, or without one among all requests.
     pub fn push(&mut self, memtable: &mut Memtable, account: Option<&Account>, date: Day, next: &Mention) {
+        let (position, is_ahead) = (next.position, date > next.day);
+        let mut open = |prefix: &[u8]| {
+            let row = memtable.insert(keys::with(prefix, position.0), vec![digest::NONE]);
+            OpenList { row, last: position, is_ahead, is_full: false }
+        };
         let prefix = keys::with(&dated_prefix(account), date.number().into());
-        let (row, previous) = self.open_row(memtable, prefix, next.position, ROW_BYTES);
+        let list = match self.lists.entry(prefix) {
+            Entry::Occupied(mut list) if list.get().is_ahead != is_ahead || list.get().is_full => {
+                list.insert(open(list.key()));
+                list.into_mut()
+            }
+            list => list.or_insert_with_key(|prefix| open(prefix)),
+        };
+        let row = memtable.value_mut(list.row);
         // The key has the date.
-        mention::put(row, previous, &Mention { date: None, ..*next }, None);
+        mention::put(row, list.last, &Mention { date: None, ..*next }, None);
+        (list.last, list.is_full) = (position, row.len() >= ROW_BYTES);
         if let Some(account) = account {
-            let prefix = keys::named(keys::CORRECTIONS, account.as_str());
-            let (row, _) = self.open_row(memtable, prefix, next.position, usize::MAX);
-            put_correction(row, next.position.height(), date.number(), next.change);
-            put_correction(row, next.position.height(), next.day.number(), -next.change);
+            let row = self.corrections.entry(keys::named(keys::CORRECTIONS, account.as_str()));
+            let row = *row.or_insert_with_key(|prefix| memtable.insert(keys::with(prefix, position.0), Vec::new()));
+            put_correction(memtable.value_mut(row), position.height(), date.number(), next.change);
+            put_correction(memtable.value_mut(row), position.height(), next.day.number(), -next.change);
         }
     }
+}
 
-    /// The row to append the request at `position` to, and the previous position in it.
-    fn open_row<'a>(
-        &mut self,
-        memtable: &'a mut Memtable,
-        prefix: Vec<u8>,
-        position: Position,
-        bytes_max: usize,
-    ) -> (&'a mut Vec<u8>, Position) {
-        if let Some((row, last)) = self.rows.get_mut(&prefix)
-            && memtable.value_mut(*row).len() < bytes_max
-        {
-            return (memtable.value_mut(*row), std::mem::replace(last, position));
-        }
-        let row = memtable.insert(keys::with(&prefix, position.0), Vec::new());
-        self.rows.insert(prefix, (row, position));
-        (memtable.value_mut(row), position)
-    }
+/// See [`digest::add`].
+pub fn with_digest(position: Position, row: &[u8]) -> Option<Vec<u8>> {
+    digest::add(row, row.strip_prefix(&[digest::NONE])?, position)
 }
 
 fn dated_prefix(account: Option<&Account>) -> Vec<u8> {
@@ -99,7 +112,8 @@ impl View {
         account: Option<&Account>,
         first @ (first_day, from): (u32, Position),
         last_day: u32,
-        heights: std::ops::RangeInclusive<u64>,
+        heights: RangeInclusive<u64>,
+        may_sum: bool,
     ) -> Result<Mentions<'_>, Error> {
         let prefix = dated_prefix(account);
         let [start, end] = [first_day.into(), u64::from(last_day) + 1].map(|day| keys::with(&prefix, day));
@@ -107,13 +121,19 @@ impl View {
         let row = if from.0 == 0 { None } else { self.last_row(&start, from.0, from.height())? };
         let start = row.map_or(start, |(key, _)| key.to_vec());
         // Every segment can have rows of every day.
-        let parts = self.parts(&Scan { keys: &start[..]..=&end[..], heights, is_reverse: false });
+        let parts = self.parts(&Scan { keys: &start[..]..=&end[..], heights: heights.clone(), is_reverse: false });
         let mut rows = merge::union(parts.into_iter().map(|part| self.rows_of(part, &start, &end, false)).collect())?;
         Ok(Box::new(move |batch| {
             let Some((key, row)) = rows.next().transpose()? else { return Ok(false) };
             let mut read = || {
                 let day = Day::of_number(keys::suffix(key.get(..key.len().checked_sub(8)?)?).try_into().ok()?)?;
-                mention::read_all(&row, Position(keys::suffix(&key)), day, |mention, _| {
+                let (position, mut mentions) = (Position(keys::suffix(&key)), &row[..]);
+                let is_inside = |last: Position| {
+                    (day.number(), position) >= first
+                        && [position, last].iter().all(|end| heights.contains(&end.height()))
+                };
+                let digest = digest::take(&mut mentions)?.filter(|digest| may_sum && is_inside(digest.last));
+                mention::read_all(digest.map_or(mentions, |digest| digest.runs), position, day, |mention, _| {
                     if (day.number(), mention.position) >= first && mention.position.height() <= self.height() {
                         batch.push(Mention { date: Some(day), ..mention });
                     }

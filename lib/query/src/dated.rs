@@ -23,6 +23,7 @@ fn mentions<'a>(
         (first.map_or(0, Day::number), Position(0)),
         last.map_or(u32::MAX, Day::number),
         heights,
+        false,
     )
 }
 

@@ -78,15 +78,22 @@ pub trait Source {
         is_reverse: bool,
     ) -> Result<Mentions<'_>, Error>;
 
+    /// Like [`Source::mentions`] in chain order, but one mention may be the sum of a run of requests, at the position of
+    /// the first. They share their day, `is_period_closed`, and whether they have a `date`. The lowest and the highest
+    /// balance are at the end of a run.
+    fn summed_mentions(&self, account: &Account, span: RangeInclusive<Position>) -> Result<Mentions<'_>, Error>;
+
     /// The requests that were booked on another day than their value date, sorted by value date and position: those that
     /// name the account, or without one all that committed. They run from `first` to the end of day `last`, with days as
-    /// `YYYYMMDD`. `heights` is a hint: requests of other blocks may be included, but none beyond the head.
+    /// `YYYYMMDD`. `heights` is a hint: requests of other blocks may be included, but none beyond the head. With `may_sum`, runs
+    /// within `heights` may be added up as in [`Source::summed_mentions`].
     fn dated_mentions(
         &self,
         account: Option<&Account>,
         first: (u32, Position),
         last: u32,
         heights: RangeInclusive<u64>,
+        may_sum: bool,
     ) -> Result<Mentions<'_>, Error>;
 
     /// The sum of [`Mention::lines`] up to and including a position.

@@ -97,14 +97,19 @@ impl Source for Counting {
         Ok(self.count_each(self.count().mentions(account, span, is_reverse)?))
     }
 
+    fn summed_mentions(&self, account: &Account, span: RangeInclusive<Position>) -> Result<Mentions<'_>, Error> {
+        Ok(self.count_each(self.count().summed_mentions(account, span)?))
+    }
+
     fn dated_mentions(
         &self,
         account: Option<&Account>,
         first: (u32, Position),
         last: u32,
         heights: RangeInclusive<u64>,
+        may_sum: bool,
     ) -> Result<Mentions<'_>, Error> {
-        Ok(self.count_each(self.count().dated_mentions(account, first, last, heights)?))
+        Ok(self.count_each(self.count().dated_mentions(account, first, last, heights, may_sum)?))
     }
 
     fn lines_through(&self, account: &Account, position: Position) -> Result<u64, Error> {

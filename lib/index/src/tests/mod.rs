@@ -9,6 +9,7 @@ mod crashes;
 mod damage;
 mod golden;
 mod model;
+mod pages;
 mod proofs;
 mod random;
 mod refusals;

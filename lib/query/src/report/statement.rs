@@ -9,15 +9,18 @@ use raftbank_ledger::Balance;
 use super::Page;
 use super::chart::Chart;
 use super::postings::Scope;
-use super::walk::SortKey;
+use super::walk::{Candidates, SortKey, Walk};
 use crate::balances::{SpanBalances, balance_before, booked};
 use crate::sink::check_connected;
 use crate::source::visit;
 use crate::wire::asset_row;
 use crate::{Error, Mention, Position, Sink, Source};
 
-/// Keys between two waypoints of a survey, and between two checks of the connection.
-const WAYPOINT_EVERY: u64 = 1 << 14;
+/// The least mentions between two waypoints of a survey, and between two checks of the connection. One can be the sum of hundreds
+/// of requests.
+const WAYPOINT_EVERY: u64 = 256;
+/// Up to this many lines, a chart is drawn from single requests: their sums would give too few points.
+const DETAILED_CHART_LINES_MAX: u64 = 200_000;
 
 /// A point of a walk: a request, with the rows and the balance before it.
 #[derive(Clone, Copy)]
@@ -69,7 +72,10 @@ pub fn figures<S: Source>(
             (start, rows, Turnover::default(), Chart::default())
         }
         start => {
-            let survey = survey(scope, opening, with_chart, sink)?;
+            let mut survey = survey_of(scope, Candidates::AccountSums(account), opening, with_chart, sink)?;
+            if with_chart && survey.turnover.lines <= DETAILED_CHART_LINES_MAX {
+                survey.chart = survey_of(scope, Candidates::Account(account), opening, true, sink)?.chart;
+            }
             let start = match start {
                 StatementStart::At(cursor) => seek_cursor(scope, &survey, cursor)?,
                 StatementStart::Window { until: Some(until), rows } => {
@@ -94,8 +100,9 @@ pub fn figures<S: Source>(
     Ok((ReportRows::Statement(figures), Some(ReportPart::Postings(next))))
 }
 
-fn survey<S: Source>(
-    scope: &Scope<'_, S>,
+fn survey_of<'a, S: Source>(
+    scope: &Scope<'a, S>,
+    candidates: Candidates<'a>,
     opening: Balance,
     with_chart: bool,
     sink: &impl Sink,
@@ -103,9 +110,11 @@ fn survey<S: Source>(
     let mut waypoints = vec![Waypoint { key: SortKey::default(), rows: 0, balance: opening }];
     let (mut turnover, mut chart) = (Turnover::default(), Chart::default());
     let (mut rows, mut balance, mut keys) = (0, opening, 0_u64);
-    scope.walk.run(SortKey::default(), |key, mention| {
+    Walk { candidates, ..scope.walk }.run(SortKey::default(), |key, mention| {
         keys += 1;
-        if keys.is_multiple_of(WAYPOINT_EVERY) {
+        // The spacing grows, so that the waypoints stay few.
+        if keys > WAYPOINT_EVERY + waypoints.len() as u64 / 4 {
+            keys = 0;
             check_connected(sink)?;
             waypoints.push(Waypoint { key, rows, balance });
         }

@@ -36,6 +36,8 @@ impl SortKey {
 pub enum Candidates<'a> {
     /// Those that name an account.
     Account(&'a Account),
+    /// The same, with runs of them added up: see [`Source::summed_mentions`].
+    AccountSums(&'a Account),
     /// Those that may have a metadata pair, and in value-date order every dated request.
     Metadata(&'a (String, String)),
     /// Every request.
@@ -110,6 +112,7 @@ impl<'a, S: Source> Walk<'a, S> {
         let span = position..=Position::end_of(end - 1);
         match self.candidates {
             Candidates::Account(account) => source.mentions(account, span, false),
+            Candidates::AccountSums(account) => source.summed_mentions(account, span),
             Candidates::Metadata(pair) => Ok(with_metadata(source, pair, span)),
             Candidates::All => Ok(all_requests(source, span)),
         }
@@ -123,9 +126,13 @@ impl<'a, S: Source> Walk<'a, S> {
         }
         let (first_day, last_day) = self.bounds.days.unwrap_or_default();
         let first = first.max(SortKey { day: first_day.map_or(0, Day::number), position: Position(0) });
-        let account = if let Candidates::Account(account) = self.candidates { Some(account) } else { None };
-        let last_day = last_day.map_or(u32::MAX, Day::number);
-        self.source.dated_mentions(account, (first.day, first.position), last_day, heights.start..=heights.end - 1)
+        let (account, may_sum) = match self.candidates {
+            Candidates::Account(account) => (Some(account), false),
+            Candidates::AccountSums(account) => (Some(account), true),
+            Candidates::Metadata(_) | Candidates::All => (None, false),
+        };
+        let (last_day, heights) = (last_day.map_or(u32::MAX, Day::number), heights.start..=heights.end - 1);
+        self.source.dated_mentions(account, (first.day, first.position), last_day, heights, may_sum)
     }
 }
 

@@ -1,0 +1,452 @@
+//! The pages of reports: their rows against a replay of the chain, and their cost.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+
+use raftbank_api::{
+    FailKind, NodeReply, NodeRequest, PAGE_ROWS_MAX, PaymentRow, PaymentsPage, PostingFilter, PostingRow, ReportPart,
+    ReportQuery, ReportReply, ReportRows, RowCursor, StatementFigures, StatementStart, Turnover, When,
+};
+use raftbank_ledger::{Account, Balance, Day, Genesis, Metadata, Operation, Original, Outcome, Refusal, Request};
+use raftbank_query::{
+    Error, Mentions, Moved, Payment, Position, Posting, Source, add_up, line_has_metadata, payments_of, post,
+    related_holds,
+};
+
+use super::chain::{Chain, SMALL, Taker, code, genesis};
+use super::counts::Counting;
+use super::model::{Model, Span};
+use super::random::Random;
+use super::{DAY, NOON, account, cases, credit, id, money, open, request};
+use crate::{Limits, View};
+
+/// The pages of one report.
+struct Reader<'a, S> {
+    source: &'a S,
+    span: Span,
+    height: Option<u64>,
+}
+
+impl<S: Source> Reader<'_, S> {
+    fn request(&self, part: ReportPart) -> NodeRequest {
+        NodeRequest::Report(Box::new(ReportQuery { from: self.span.0, to: self.span.1, height: self.height, part }))
+    }
+
+    fn page(&self, part: ReportPart) -> ReportReply {
+        match raftbank_query::answer(&self.request(part), self.source, &Taker::new(usize::MAX)) {
+            Ok(NodeReply::Report(page)) => *page,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn pages(&self, first: ReportPart) -> Vec<ReportRows> {
+        let pages = std::iter::successors(Some(self.page(first)), |page| Some(self.page(page.next.clone()?)));
+        pages.map(|page| page.rows).collect()
+    }
+
+    /// A statement's figures, and the request for its first `limit` rows.
+    fn open(
+        &self,
+        name: &str,
+        filter: PostingFilter,
+        start: StatementStart,
+        limit: u32,
+    ) -> (StatementFigures, ReportPart) {
+        let page = self.page(ReportPart::Statement { account: name.to_owned(), filter, start, with_chart: true });
+        let (ReportRows::Statement(figures), Some(ReportPart::Postings(mut next))) = (page.rows, page.next) else {
+            panic!("not a statement")
+        };
+        next.limit = limit;
+        (figures, ReportPart::Postings(next))
+    }
+
+    fn statement(
+        &self,
+        name: &str,
+        filter: PostingFilter,
+        start: StatementStart,
+        limit: u32,
+    ) -> (StatementFigures, Vec<PostingRow>) {
+        let ((figures, first), mut all, mut last_balance) = (self.open(name, filter, start, limit), Vec::new(), None);
+        for page in self.pages(first) {
+            let ReportRows::Postings { rows, balance } = page else { panic!("{page:?}") };
+            assert!(rows.len() <= limit as usize);
+            all.extend(rows);
+            last_balance = Some(balance);
+        }
+        assert_eq!(last_balance, Some(figures.closing));
+        (figures, all)
+    }
+
+    fn payments(&self, first: PaymentsPage) -> Vec<PaymentRow> {
+        let rows = |page| if let ReportRows::Payments { rows, .. } = page { rows } else { panic!("{page:?}") };
+        self.pages(ReportPart::Payments(first)).into_iter().flat_map(rows).collect()
+    }
+}
+
+const FIRST: StatementStart = StatementStart::At(RowCursor { day: 0, position: 0, skip: 0 });
+
+fn reader<S>(source: &S, span: Span) -> Reader<'_, S> {
+    Reader { source, span, height: None }
+}
+
+fn is_of_days(span: Span) -> bool {
+    [span.0, span.1].iter().any(|when| matches!(when, Some(When::Day(_))))
+}
+
+/// The model's requests of a span in chain order, with their related holds; and the balance before them.
+fn requests(model: &Model<'_>, view: &View, name: Option<&Account>, span: Span) -> (Vec<Moved>, Balance) {
+    let (rows, around) = model.movements(name, span, None);
+    let moved = rows.into_iter().map(|row| {
+        let booked = model.requests.iter().find(|booked| booked.place() == (row.height, row.index)).unwrap();
+        let related = related_holds(view, &booked.moved.entry, Position::new(row.height, row.index)).unwrap();
+        Moved { related, ..booked.moved.clone() }
+    });
+    (moved.collect(), around.before)
+}
+
+fn expected_postings(model: &Model<'_>, view: &View, name: &Account, span: Span) -> (Balance, Vec<Posting>) {
+    let (state, (requests, opening)) = (model.states.last().unwrap(), requests(model, view, Some(name), span));
+    let mut postings = Vec::new();
+    requests.iter().for_each(|moved| post(name, moved, |posting| postings.push(posting)));
+    if is_of_days(span) {
+        postings.sort_by_key(|posting| posting.date);
+    }
+    add_up(opening, &mut postings);
+    if matches!(span.1, Some(When::Day(last)) if state.closed_through().is_some_and(|closed| last <= closed.number())) {
+        postings.retain(|posting| posting.outcome != Outcome::Refused(Refusal::PeriodClosed));
+        return (opening, postings);
+    }
+    for posting in postings.iter_mut().filter(|posting| posting.change != 0 && posting.reverses.is_none()) {
+        let Some(total) = state.returned(posting.pending.as_ref().unwrap_or(&posting.id)) else { continue };
+        let units = total.of(posting.leg.filter(|_| posting.pending.is_none()), posting.change.unsigned_abs() as u64);
+        posting.returned = (units > 0).then(|| (units.to_string(), total.by.to_string()));
+    }
+    (opening, postings)
+}
+
+fn random_span(model: &Model<'_>, random: &mut Random) -> Span {
+    let (by_days, days) = (random.one_in(2), (random.time_ms - NOON) / DAY + 12);
+    let mut ends = [0, 0].map(|_| random.below(if by_days { days } else { model.head() + 1 }));
+    ends.sort_unstable();
+    let when = |end| if by_days { When::Day(Day::of(NOON - 6 * DAY + end * DAY).number()) } else { When::Height(end) };
+    ends.map(|end| Some(when(end)).filter(|_| !random.one_in(3))).into()
+}
+
+fn compare_statement(reader: &Reader<'_, View>, model: &Model<'_>, random: &mut Random) {
+    let (name, filter) =
+        (random.pick(&random.accounts()), random.pick(&[PostingFilter::All, PostingFilter::Movements]));
+    let (opening, postings) = expected_postings(model, reader.source, &name, reader.span);
+    let changes = || postings.iter().map(|posting| posting.change);
+    let turnover = Turnover {
+        lines: postings.len() as u64,
+        movements: changes().filter(|change| *change != 0).count() as u64,
+        money_in: changes().map(|change| change.max(0)).sum(),
+        money_out: changes().map(|change| -change.min(0)).sum(),
+    };
+    let selected = postings.iter().filter(|posting| filter == PostingFilter::All || posting.change != 0);
+    let expected = Vec::from_iter(selected.cloned().map(PostingRow::from));
+    let (count, limit) = (expected.len() as u64, random.pick(&[1, 3, PAGE_ROWS_MAX]));
+    let context = format!("{name} {filter:?} {:?} at {:?}", reader.span, reader.height);
+
+    let (figures, rows) = reader.statement(name.as_str(), filter, FIRST, limit);
+    assert_eq!((figures.opening, figures.turnover, figures.rows), (opening, turnover, count), "{context}");
+    assert_eq!(rows, expected, "{context}");
+    assert_eq!(figures.chart.iter().map(|point| point.movements).sum::<u64>(), turnover.movements);
+    assert_eq!(figures.chart.last().map_or(opening, |point| point.balance), figures.closing);
+    for row in rows {
+        assert_eq!(PostingRow::from(Posting::try_from(row.clone()).unwrap()), row);
+    }
+
+    let (rows, until) = (random.below(8), random.below(count + 3));
+    let mut starts = vec![
+        (StatementStart::Newest { rows }, count.saturating_sub(rows)),
+        (StatementStart::Window { until: Some(until), rows }, until.min(count).saturating_sub(rows)),
+    ];
+    // The cursor alone, without its balance, must lead to the same rows.
+    if let Some(ReportPart::Postings(next)) = reader.page(reader.open(name.as_str(), filter, FIRST, 5).1).next {
+        starts.push((StatementStart::At(next.cursor), 5));
+    }
+    for (start, left_out) in starts {
+        let (figures, rows) = reader.statement(name.as_str(), filter, start, PAGE_ROWS_MAX);
+        assert_eq!((figures.left_out, figures.rows), (left_out, count - left_out), "{context} {start:?}");
+        assert_eq!(rows, expected[left_out as usize..], "{context} {start:?}");
+    }
+
+    // Any cursor yields the true rows from some point on.
+    let day = random.pick(&[0, 1, Day::of(NOON + 3 * DAY).number(), 20_261_299, u32::MAX]);
+    let position = [0, random.below((model.head() + 9) << 16), u64::MAX];
+    let cursor = RowCursor { day, position: random.pick(&position), skip: random.pick(&[0, 1, u32::MAX]) };
+    let (figures, rows) = reader.statement(name.as_str(), filter, StatementStart::At(cursor), PAGE_ROWS_MAX);
+    assert_eq!(rows, expected[figures.left_out as usize..], "{context} {cursor:?}");
+}
+
+fn compare_payments(reader: &Reader<'_, View>, model: &Model<'_>, random: &mut Random) {
+    let mut all = Vec::from_iter(requests(model, reader.source, None, reader.span).0.iter().flat_map(payments_of));
+    all.sort_by_key(|payment| payment.date);
+    let name = random.one_in(2).then(|| random.pick(&random.accounts()));
+    let with_own_legs = |mut payment: Payment| {
+        payment.parts.retain(|part| name.as_ref().is_none_or(|name| [&part.from, &part.to].contains(&name)));
+        (!payment.parts.is_empty()).then(|| PaymentRow::from(payment))
+    };
+    let limit = random.pick(&[2, PAGE_ROWS_MAX]);
+    let page = PaymentsPage { account: name.as_ref().map(ToString::to_string), limit, ..PaymentsPage::default() };
+    let expected = Vec::from_iter(all.iter().cloned().filter_map(with_own_legs));
+    assert_eq!(reader.payments(page.clone()), expected, "{page:?} {:?}", reader.span);
+    let tagged = Vec::from_iter(expected.into_iter().filter(|row| !row.metadata.is_empty()));
+    assert_eq!(reader.payments(PaymentsPage { with_metadata: true, ..page }), tagged);
+
+    let mut first_payments = BTreeMap::new();
+    for payment in &all {
+        for name in payment.parts.iter().flat_map(|part| [&part.from, &part.to]) {
+            first_payments.entry(name.clone()).or_insert(payment.date.number());
+        }
+    }
+    let mut expected = Vec::from_iter(random.accounts().iter().map(|name| {
+        let opening = model.movements(Some(name), reader.span, None).1.before;
+        (name.to_string(), opening, first_payments.get(name).copied())
+    }));
+    expected.retain(|(_, opening, first_payment)| *opening != 0 || first_payment.is_some());
+    expected.sort();
+    let ReportRows::Accounts(rows) = reader.page(ReportPart::Accounts { after: None }).rows else { panic!() };
+    assert_eq!(Vec::from_iter(rows.into_iter().map(|row| (row.account, row.opening, row.first_payment))), expected);
+}
+
+/// Through the metadata index, with inherited pairs.
+fn compare_metadata_search(reader: &Reader<'_, View>, model: &Model<'_>, random: &mut Random) {
+    let (metadata, mut expected) = (vec![random.pair()], Vec::new());
+    for moved in requests(model, reader.source, None, reader.span).0 {
+        let date = moved.entry.request.date.unwrap_or(Day::of(moved.time_ms)).number();
+        let lines =
+            moved.lines().into_iter().filter(|line| line.moved && line_has_metadata(&moved.entry, line, &metadata));
+        expected.extend(lines.map(|line| (date, moved.entry.request.id.to_string(), line.amount.amount.get())));
+    }
+    expected.sort_by_key(|(date, ..)| *date);
+    let page = PaymentsPage { metadata, limit: random.pick(&[1, PAGE_ROWS_MAX]), ..PaymentsPage::default() };
+    let legs = |PaymentRow { request, legs, .. }| {
+        legs.into_iter().map(move |leg| (request.day, request.id.clone(), leg.amount.0))
+    };
+    assert_eq!(Vec::from_iter(reader.payments(page.clone()).into_iter().flat_map(legs)), expected, "{page:?}");
+
+    // Every request with the pair is listed once, as a payment or as another request.
+    let rows = |page| if let ReportRows::OtherRequests(rows) = page { rows } else { panic!("{page:?}") };
+    let others = Vec::from_iter(reader.pages(ReportPart::OtherRequests(page.clone())).into_iter().flat_map(rows));
+    assert!(others.is_sorted_by(|one, next| (one.height, one.index) < (next.height, next.index)));
+    let (key, value) = &page.metadata[0];
+    for name in random.accounts() {
+        for Moved { height, index, entry, .. } in requests(model, reader.source, Some(&name), reader.span).0 {
+            let is_payment = expected.iter().any(|(_, id, _)| id == entry.request.id.as_str());
+            let is_other = others.iter().any(|row| (row.height, row.index) == (height, index));
+            assert!(
+                is_payment != is_other || (!is_other && entry.request.metadata.get(key) != Some(value)),
+                "{entry:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn pages_equal_a_replay_of_the_chain_up_to_their_height() {
+    for seed in 1..cases(6, 40) {
+        println!("seed {seed}");
+        let (chain, mut random) = Random::chain(seed, 24, Limits { flush_requests: 48, merge_segments: 2 });
+        let view = chain.view();
+        // Later blocks, flushes and merges must not show.
+        for height in [chain.head(), 6 + random.below(12)] {
+            let model = Model::new(&chain.blocks[..=height as usize], &chain.states[..=height as usize]);
+            for round in 0..8 {
+                let reader = Reader { source: &view, span: random_span(&model, &mut random), height: Some(height) };
+                compare_statement(&reader, &model, &mut random);
+                if round % 2 == 0 {
+                    compare_payments(&reader, &model, &mut random);
+                } else {
+                    compare_metadata_search(&reader, &model, &mut random);
+                }
+            }
+        }
+    }
+}
+
+fn dated(name: &str, operation: Operation, time_ms: u64) -> Request {
+    request(name, operation).dated(Some(Day::of(time_ms))).unwrap()
+}
+
+fn days(first_ms: u64, last_ms: u64) -> Span {
+    [first_ms, last_ms].map(|time_ms| Some(When::Day(Day::of(time_ms).number()))).into()
+}
+
+/// 18,000 credits of 1 to alice in six blocks of one day. Every other one of the last block is backdated.
+fn busy_chain() -> Chain {
+    let mut chain = Chain::with(&genesis(), Limits { flush_requests: 5_000, merge_segments: 2 });
+    for block in 0..6 {
+        let time_of = |index: u64| if block == 5 && index.is_multiple_of(2) { NOON - DAY } else { NOON };
+        let credits = (0..3_000).map(|index| dated(&format!("{block}-{index}"), credit("alice", 1), time_of(index)));
+        chain.push(NOON, credits.collect());
+    }
+    chain
+}
+
+#[test]
+fn page_of_a_busy_account_reads_only_its_own_chunks() {
+    let chain = busy_chain();
+    for span in [(Some(When::Height(1)), None), days(NOON - DAY, NOON)] {
+        for until in [50, 1_520, 9_000, 17_000, 18_000] {
+            let view = chain.view();
+            let (reader, start) = (reader(&view, span), StatementStart::Window { until: Some(until), rows: 50 });
+            let (figures, first) = reader.open("alice", PostingFilter::Movements, start, 50);
+            assert_eq!((figures.turnover.money_in, figures.left_out), (18_000, until - 50));
+            assert!(figures.chart.len() <= 2_002, "{}", figures.chart.len());
+            let ReportRows::Postings { rows, .. } = reader.page(first).rows else { panic!() };
+            assert!(rows.iter().map(|row| row.balance as u64).eq(until - 49..=until), "{span:?} {until}");
+            // Most are headers, for the binary searches over days.
+            assert!(view.chunks.loads() <= 24, "{span:?} {until}: {} chunks", view.chunks.loads());
+        }
+    }
+
+    let view = chain.view();
+    let (figures, rows) =
+        reader(&view, (None, None)).statement("alice", PostingFilter::Movements, FIRST, PAGE_ROWS_MAX);
+    assert_eq!((figures.closing, rows.len()), (18_000, 18_000));
+    assert_eq!(view.chunks.loads(), 6 * 3_000_u64.div_ceil(64), "each chunk is decompressed once");
+
+    let source = Counting(chain.view(), Cell::new(0));
+    let newest =
+        reader(&source, (None, None)).statement("alice", PostingFilter::All, StatementStart::Newest { rows: 20 }, 99);
+    assert_eq!((newest.0.left_out, newest.1.len()), (1 + 18_000 - 20, 20));
+    assert!(source.1.get() < 120, "{} reads for the newest 20 rows", source.1.get());
+
+    let unlimited = PaymentsPage { limit: u32::MAX, ..PaymentsPage::default() };
+    let page = reader(&view, (None, None)).page(ReportPart::Payments(unlimited.clone()));
+    assert!(matches!(page.rows, ReportRows::Payments { rows, .. } if rows.len() == PAGE_ROWS_MAX as usize));
+    let request = reader(&view, (None, None)).request(ReportPart::Payments(unlimited));
+    let view = chain.view();
+    assert!(matches!(raftbank_query::answer(&request, &view, &Taker::new(0)), Err(Error::Disconnected)));
+    assert!(view.chunks.loads() <= 3, "a page stops when its client has left");
+}
+
+#[test]
+fn digests_give_the_figures_of_single_requests() {
+    let mut chain = Chain::with(&genesis(), Limits { flush_requests: 6_000, merge_segments: 2 });
+    let mut random = Random::new(0);
+    // Two days of blocks. Some are dated to the second day in advance, and some back to it or to the first.
+    for (block, (booked, value_date)) in [(0, 0), (0, 1), (1, 1), (2, 1), (2, 0), (2, 2)].into_iter().enumerate() {
+        let payment = |index| {
+            let (account, amount, memo) = (account("alice"), money(1 + random.below(900)), String::new());
+            let operation = match random.one_in(2) {
+                true => Operation::Credit { account, amount, memo },
+                false => Operation::Debit { account, amount, memo },
+            };
+            dated(&format!("{block}-{index}"), operation, NOON + DAY * if index == 700 { 2 } else { value_date })
+        };
+        chain.push(NOON + booked * DAY, (0..1_000).map(payment).collect());
+    }
+    let (view, alice) = (chain.view(), account("alice"));
+    for (span, height) in [((None, None), 6), (days(NOON, NOON + 2 * DAY), 6), (days(NOON + DAY, NOON + DAY), 4)] {
+        let model = Model::new(&chain.blocks[..=height], &chain.states[..=height]);
+        let (all, around) = model.movements(Some(&alice), span, None);
+        let reader = Reader { source: &view, span, height: Some(height as u64) };
+        let (figures, rows) = reader.statement("alice", PostingFilter::All, FIRST, PAGE_ROWS_MAX);
+        let money_in = rows.iter().map(|row| row.change.max(0)).sum();
+        assert_eq!(
+            (figures.rows, figures.opening, figures.turnover.money_in),
+            (all.len() as u64, around.before, money_in)
+        );
+        for until in (1..=rows.len()).step_by(431) {
+            let start = StatementStart::Window { until: Some(until as u64), rows: 1 };
+            let page = reader.page(reader.open("alice", PostingFilter::All, start, 1).1).rows;
+            assert!(
+                matches!(page, ReportRows::Postings { rows: found, .. } if found == rows[until - 1..until]),
+                "{until}"
+            );
+        }
+    }
+
+    // The balances at the ends of the runs, as a chart sees them.
+    let balances = |mut mentions: Mentions<'_>| {
+        let (mut all, mut balance) = (Vec::new(), 0);
+        while mentions(&mut all).unwrap() {}
+        Vec::from_iter(all.iter().map(|mention| {
+            balance += mention.change;
+            balance
+        }))
+    };
+    let chain_span = || Position(0)..=Position::end_of(6);
+    let single = balances(Source::mentions(&view, &alice, chain_span(), false).unwrap());
+    let summed = balances(view.summed_mentions(&alice, chain_span()).unwrap());
+    assert!(summed.len() < single.len() / 4, "{} sums for {} requests", summed.len(), single.len());
+    let figures = |all: &[Balance]| (all.iter().copied().min(), all.iter().copied().max(), all.last().copied());
+    assert_eq!(figures(&summed), figures(&single));
+    let dated =
+        |may_sum| balances(view.dated_mentions(Some(&alice), (0, Position(0)), u32::MAX, 0..=6, may_sum).unwrap());
+    assert!(dated(true).len() < dated(false).len() / 4);
+    assert_eq!(figures(&dated(true)), figures(&dated(false)));
+}
+
+#[test]
+fn captures_find_their_holds_without_a_lookup_each() {
+    let mut chain = Chain::with(&Genesis { level: 2, ..genesis() }, Limits { flush_requests: 600, merge_segments: 2 });
+    chain.push(NOON, vec![request("open", open("bob")), request("in", credit("alice", 640))]);
+    let hold = |number| {
+        let (from, to, memo) = (account("alice"), account("bob"), format!("night {number}"));
+        let hold = Operation::Pending { from, to, amount: money(1), timeout_ms: DAY, memo, four_eyes: false };
+        let metadata = Metadata::new([("note", "x".repeat(500)), ("terms", "y".repeat(500))]).unwrap();
+        request(&format!("h{number}"), hold).with_metadata(metadata).unwrap()
+    };
+    let capture = |number| {
+        let pending = id(&format!("h{number}"));
+        request(&format!("c{number}"), Operation::Post { pending, amount: None, memo: String::new() })
+    };
+    chain.push(NOON, (0..640).map(hold).collect());
+    chain.push(NOON, (0..640).map(capture).collect());
+    let view = chain.view();
+    let (_, rows) = reader(&view, (None, None)).statement("bob", PostingFilter::Movements, FIRST, PAGE_ROWS_MAX);
+    assert_eq!((rows.len(), rows[77].memo.as_str(), rows[77].metadata.len()), (640, "night 77", 2));
+    assert_eq!(view.chunks.loads(), 20);
+    assert_eq!(view.chunks.position_of(&id("h639")), Some(Position::new(2, 639)), "the id's offset has changed");
+
+    let reader = reader(&view, (None, None));
+    let page = reader.page(reader.open("bob", PostingFilter::All, FIRST, PAGE_ROWS_MAX).1);
+    let is_short = matches!(page.rows, ReportRows::Postings { rows, .. } if rows.len() < 1_281);
+    assert!(is_short && page.next.is_some(), "large rows make a shorter page");
+}
+
+#[test]
+fn closed_period_keeps_its_statement() {
+    let mut chain = Chain::with(&Genesis { level: 2, ..genesis() }, SMALL);
+    let payment = request("in", credit("alice", 9));
+    chain.push(NOON, vec![payment.clone()]);
+    chain.push(NOON + 2 * DAY, vec![request("close", Operation::ClosePeriod { through: Day::of(NOON) })]);
+    let statement = |chain: &Chain| {
+        let (figures, rows) = reader(&chain.view(), days(NOON, NOON)).statement("alice", PostingFilter::All, FIRST, 9);
+        (figures.turnover.lines, Vec::from_iter(rows.into_iter().map(|row| (row.request.id, row.refunded))))
+    };
+    let closed = statement(&chain);
+    assert_eq!(closed, (1, vec![("in".to_owned(), None)]));
+    let refund =
+        Operation::Reverse { original: Box::new(Original::of(&payment)), amount: Some(money(4)), memo: String::new() };
+    chain.push(NOON + 2 * DAY, vec![request("back", refund), dated("late", credit("alice", 1), NOON)]);
+    assert_eq!(statement(&chain), closed);
+    chain.push(NOON + 2 * DAY, vec![request("reopen", Operation::ReopenPeriod { from: Day::of(NOON) })]);
+    let refunded = Some(("4".to_owned(), "back".to_owned()));
+    assert_eq!(statement(&chain), (2, vec![("in".to_owned(), refunded), ("late".to_owned(), None)]));
+}
+
+#[test]
+fn names_are_paged_across_segments() {
+    let (chain, random) = Random::chain(1, 24, SMALL);
+    let (view, mut names) = (chain.view(), Vec::<Account>::new());
+    while let [first, rest @ ..] = &view.names_after(names.last(), 2).unwrap()[..] {
+        names.extend([first].into_iter().chain(rest).cloned());
+    }
+    assert!(names.len() > 6 && names.is_sorted() && names.iter().all(|name| random.accounts().contains(name)));
+    assert_eq!(names, view.names_after(None, 99).unwrap());
+}
+
+#[test]
+fn page_beyond_the_head_is_refused() {
+    let (chain, part) = (Chain::begun(), ReportPart::Accounts { after: None });
+    for height in [1, u64::MAX] {
+        let request = Reader { source: &chain.view(), span: (None, None), height: Some(height) }.request(part.clone());
+        assert_eq!(code(&chain.last(&request)), (FailKind::NotExecuted, "lagging"));
+    }
+}
