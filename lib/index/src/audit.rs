@@ -8,7 +8,7 @@ use crate::view::Scan;
 use crate::{Error, Index, View, keys};
 
 impl Index {
-    /// Compares every file with its checksum. `pace` hears of each portion read, and returns false to give up; the
+    /// Compares every file with its checksum. `pace` receives the bytes read, and returns false to abort; the
     /// result is then `None`. Otherwise it is the number of corrupt snapshots, which are removed: older ones serve instead.
     ///
     /// # Errors
@@ -38,12 +38,11 @@ impl Index {
 
 impl View {
     /// Checks that the index finds every request id of its blocks, that none occurs twice, and that its finished holds are
-    /// those of the blocks. `go_on` is called now and
-    /// then, and returns false to give up, which this then returns too.
+    /// those of the blocks. `should_continue` is called periodically. Returns false if that aborted the audit.
     ///
     /// # Errors
     /// `Chain` if an id occurs twice; `Corrupt`, `Io`.
-    pub fn audit(&self, go_on: &mut dyn FnMut() -> bool) -> Result<bool, Error> {
+    pub fn audit(&self, should_continue: &mut dyn FnMut() -> bool) -> Result<bool, Error> {
         // Looking up each id would take a random read. Equal sums of salted hashes show that the sets are equal.
         let fingerprint = |hash: u64, position: u64| {
             keys::hash(self.salt, [hash.to_be_bytes(), position.to_be_bytes()].as_flattened())
@@ -57,7 +56,7 @@ impl View {
         let mut holds = sums.clone();
         let (mut replay, _) = Replay::new(&self.decoded_block(0)?, self.salt).map_err(broken(0))?;
         for height in 0..self.blocks {
-            if !go_on() {
+            if !should_continue() {
                 return Ok(false);
             }
             let part = part_of(height);
@@ -89,7 +88,7 @@ impl View {
         // In slices of the buckets, so that memory stays small however many ids there are.
         let step = 32;
         for first in (0..keys::BUCKETS).step_by(step) {
-            if !go_on() {
+            if !should_continue() {
                 return Ok(false);
             }
             let (start, end, mut ids) = (keys::bucket(first), keys::bucket(first + step), Vec::new());

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use raftbank_ledger::Violation;
 
-/// Why the index cannot answer or go on.
+/// The reason that a read or write of the index failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The operating system refused a read or a write.
@@ -24,7 +24,7 @@ pub enum Error {
     Chain {
         /// The block.
         height: u64,
-        /// What is wrong.
+        /// The violated rule.
         violation: Violation,
     },
     /// The indexer has not reached this block in time.

@@ -22,10 +22,10 @@ impl View {
         keys::hash(self.salt, id.as_str().as_bytes())
     }
 
-    /// What the segments held under these ids after block `as_of`.
+    /// Fetches the archived records of these ids as of block `as_of`.
     ///
     /// # Errors
-    /// `Behind` if no segment has that block, because the answer would lack ids; `Io`, `Corrupt`.
+    /// `Behind` if no segment has that block, because the result would lack ids; `Io`, `Corrupt`.
     pub fn fetch(&self, ids: Vec<RequestId>, as_of: u64) -> Result<Fetched, Error> {
         if as_of > self.archived().unwrap_or(0) {
             return Err(Error::Behind(as_of));
@@ -166,7 +166,7 @@ impl View {
         })
     }
 
-    /// Up to `limit` holds that expired in the blocks up to `last`, in order of expiry: after the place `after`, and no
+    /// Up to `limit` holds that expired in the blocks up to `last`, in order of expiry: after the cursor `after`, and no
     /// later than `until_ms`.
     pub(crate) fn expired(
         &self,
@@ -175,9 +175,9 @@ impl View {
         last: u64,
         limit: usize,
     ) -> Result<Vec<(RequestId, Pending)>, Error> {
-        // Without an id, the place is after that whole millisecond.
-        let place: &[u8] = if after_id.is_empty() { &[0xff] } else { after_id.as_bytes() };
-        let start = [&keys::with(&[keys::EXPIRED], *after_ms), place, &[0]].concat();
+        // Without an id, the cursor is after that whole millisecond.
+        let id: &[u8] = if after_id.is_empty() { &[0xff] } else { after_id.as_bytes() };
+        let start = [&keys::with(&[keys::EXPIRED], *after_ms), id, &[0]].concat();
         let end = [keys::with(&[keys::EXPIRED], until_ms), vec![0xff]].concat();
         let mut holds = Vec::new();
         if start > end {

@@ -12,7 +12,7 @@ use raftbank_query::Position;
 
 use crate::progress::{OnProgress, Progress, meter};
 use crate::rows::{OpenRows, Replayed, metadata};
-use crate::segment::{Row, Span};
+use crate::segment::{Row, SegmentInfo};
 use crate::snapshot::{Restored, Snapshot, broken, work_of};
 use crate::{Error, Index, Limits, View, blocks, digest, keys, merge, postings, value_dates};
 
@@ -23,7 +23,7 @@ pub struct Indexer {
     /// `None` before block 0.
     replay: Option<Replay>,
     rows: OpenRows,
-    /// What the memtable holds.
+    /// The size of the memtable.
     requests: u64,
     bytes: u64,
     /// See [`crate::snapshot`].
@@ -34,8 +34,8 @@ pub struct Indexer {
 }
 
 impl Indexer {
-    /// Opens or creates the index in `dir`, and restores the ledger at the end of its segments. `owner` tells one data
-    /// directory from another. Segments are dropped from the end until `is_committed` accepts the rest.
+    /// Opens or creates the index in `dir`, and restores the ledger at the end of its segments. `owner` identifies the data
+    /// directory. Segments are dropped from the end until `is_committed` accepts the rest.
     ///
     /// # Errors
     /// `Io`. After any other error the directory is to be deleted and rebuilt.
@@ -142,7 +142,7 @@ impl Indexer {
         let view = self.index.view();
         let first = view.archived().map_or(0, |last| last + 1);
         let Some(replay) = self.replay.as_mut().filter(|_| first < view.blocks) else { return Ok(()) };
-        let span = Span { first, last: view.height(), level: 0, requests: self.requests, salt: view.salt };
+        let span = SegmentInfo { first, last: view.height(), level: 0, requests: self.requests, salt: view.salt };
         let memtable = view.memtable();
         let rows = memtable.range(Bound::Unbounded, Bound::Unbounded).map(finish_row);
         let segment = Arc::new(view.tables.write(span, rows, &mut meter("writing an index segment", on_progress))?);
@@ -154,7 +154,7 @@ impl Indexer {
         drop(current);
         (self.rows, self.requests, self.bytes) = (OpenRows::new(view.salt), 0, 0);
         replay.evict();
-        // A snapshot costs in all rows, so it waits until replaying would cost as much.
+        // A snapshot writes the whole ledger, so it waits until replaying would cost as much.
         if self.work - self.snapshot_work >= replay.leaves() {
             let mut meter = meter("writing a snapshot", on_progress);
             Snapshot::write(&view.tables.dir, replay, self.work, self.limits.snapshot_spacing(), &mut meter)?;

@@ -41,13 +41,13 @@ pub use self::shared::{Index, Usage};
 pub use self::view::View;
 pub use self::worker::{Lag, Worker};
 
-/// When the index flushes, merges and takes snapshots.
+/// Thresholds for flushes, merges and snapshots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// The memtable is flushed at so many requests, at an eighth as many blocks, or at 128 times as many bytes. This
+    /// The memtable is flushed at this many requests, an eighth as many blocks, or 128 times as many bytes. This
     /// bounds both memory and the work of a start.
     pub flush_requests: u64,
-    /// So many segments of one level are merged into one.
+    /// The number of segments of one level that are merged into one.
     pub merge_segments: usize,
 }
 

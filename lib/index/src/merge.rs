@@ -5,11 +5,11 @@ use std::collections::BinaryHeap;
 use std::sync::Arc;
 
 use crate::progress::{self, OnProgress};
-use crate::segment::{Row, Segment, Span};
+use crate::segment::{Row, Segment, SegmentInfo};
 use crate::{Error, Index, Limits, View};
 
-/// Rows between two looks at whether the index is closing.
-const ROWS_PER_LOOK: usize = 4_096;
+/// Rows between two checks of whether the index is closing.
+const ROWS_PER_CHECK: usize = 4_096;
 
 /// The next segments to merge: a run of one level.
 pub fn due(view: &View, limits: Limits) -> Option<&[Arc<Segment>]> {
@@ -29,7 +29,7 @@ pub fn next(index: &Index, limits: Limits, on_progress: OnProgress<'_>) -> Resul
     // It would keep the memtable alive.
     drop(view);
     let (oldest, last) = (inputs[0].span, inputs[inputs.len() - 1].span.last);
-    let span = Span {
+    let span = SegmentInfo {
         last,
         level: oldest.level + 1,
         requests: inputs.iter().map(|input| input.span.requests).sum(),
@@ -37,7 +37,7 @@ pub fn next(index: &Index, limits: Limits, on_progress: OnProgress<'_>) -> Resul
     };
     let sources = inputs.iter().map(|input| input.range(&[0][..]..=&[0xff][..])).collect();
     let rows = union(sources)?.enumerate().map(|(count, row)| {
-        if count % ROWS_PER_LOOK == 0 && index.lock().is_closing { Err(Error::Behind(last)) } else { row }
+        if count % ROWS_PER_CHECK == 0 && index.lock().is_closing { Err(Error::Behind(last)) } else { row }
     });
     let merged = match tables.write(span, rows, &mut progress::meter("merging index segments", on_progress)) {
         Err(Error::Behind(_)) => return Ok(false),

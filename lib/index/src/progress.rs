@@ -8,28 +8,28 @@ pub const REPORT_BYTES: u64 = 1 << 20;
 pub enum Progress {
     /// A database or a snapshot is about to be opened, in calls that report nothing.
     Opening {
-        /// How much that reads.
+        /// The bytes that this reads.
         bytes: u64,
     },
     /// The state root is about to be computed, also in one call.
     Hashing {
-        /// How many accounts, values, holds and refunds it covers.
+        /// The number of accounts, values, holds and refund totals that it covers.
         leaves: u64,
     },
     /// Rows are being read.
     Reading {
-        /// What is counted, in the plural.
+        /// The name of the rows, in the plural.
         what: &'static str,
-        /// How many were read.
+        /// The number read so far.
         done: u64,
-        /// How many there are, if that is known.
+        /// Their total, if it is known.
         total: Option<u64>,
     },
     /// The index is being flushed or merged.
     Writing {
         /// The activity, as in `merging index segments`.
         what: &'static str,
-        /// How much it has written, and read back for checksums.
+        /// The bytes written, and read back for checksums.
         bytes: u64,
     },
 }

@@ -51,7 +51,7 @@ impl OpenRows {
     pub fn write(&mut self, memtable: &mut Memtable, replayed: Replayed<'_>) {
         let Replayed { block, replay, fetched, touched } = replayed;
         let (height, day) = (block.header.height, Day::of(block.header.time_ms));
-        // Needed only for accounts that this memtable has not met yet.
+        // Needed only for accounts that this memtable has not seen yet.
         let hasher = self.hasher.clone();
         let before = LazyCell::new(|| {
             let mut before = HashMap::with_capacity_and_hasher(touched.accounts.len(), hasher.clone());

@@ -27,7 +27,7 @@ pub struct Seal {
 
 impl Seal {
     /// Syncs and checksums every file, and then writes the seal. The caller syncs the parent directory. `meter`
-    /// hears of each portion read.
+    /// receives the bytes read.
     ///
     /// # Errors
     /// `Io`.
@@ -87,7 +87,7 @@ impl Seal {
         Err(Error::Corrupt(format!("{} fails its checksum", self.dir.join(name).display())))
     }
 
-    /// Reads one file and compares its checksum. `pace` hears of each portion, and returns false to give up.
+    /// Reads one file and compares its checksum. `pace` receives the bytes read, and returns false to abort.
     ///
     /// # Errors
     /// `Corrupt`, `Io`.

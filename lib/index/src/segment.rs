@@ -1,8 +1,8 @@
 //! A segment: the immutable index of a span of blocks, in the directory `FIRST-LAST`.
 //!
-//! `lsm-tree` checksums the blocks of its tables, but believes its version file, and opens a directory without one as an
+//! `lsm-tree` checksums the blocks of its tables, but trusts its version file, and opens a directory without one as an
 //! empty tree. Either could forget an id. So all files but the tables are checked against the seal before it opens them.
-//! Of a table, which is too large for that, the end is checked: it tells the table from any other, and locates its blocks.
+//! A table is too large for that, so only its end is checked, which identifies the table and locates its blocks.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read};
@@ -32,28 +32,28 @@ const OPEN_FILES_MAX: usize = 128;
 
 pub type Row = (Slice, Slice);
 
-/// What a seal says of a segment.
+/// A segment's blocks and properties, as its seal records them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Span {
+pub struct SegmentInfo {
     pub first: u64,
     pub last: u64,
-    /// How often its rows were merged.
+    /// The number of merges that its rows went through.
     pub level: u64,
     pub requests: u64,
     pub salt: u64,
 }
 
-/// What all segments of an index share.
+/// The resources that all segments of an index share.
 pub struct Tables {
     pub dir: PathBuf,
-    /// Tells this index from that of another data directory.
+    /// Distinguishes this index from that of another data directory.
     pub owner: u64,
     cache: Arc<Cache>,
     files: Arc<DescriptorTable>,
 }
 
 pub struct Segment {
-    pub span: Span,
+    pub span: SegmentInfo,
     pub seal: Seal,
     pub filter: Filter,
     tree: AnyTree,
@@ -81,10 +81,10 @@ impl Tables {
             .open()
     }
 
-    /// Writes sorted rows as a new segment, durably. Whatever a crash leaves has no seal. `meter` hears of each portion.
+    /// Writes sorted rows as a new segment, durably. A crash leaves it without a seal. `meter` receives the bytes written.
     pub fn write(
         &self,
-        span: Span,
+        span: SegmentInfo,
         rows: impl Iterator<Item = Result<Row, Error>>,
         meter: &mut dyn FnMut(u64),
     ) -> Result<Segment, Error> {
@@ -97,11 +97,11 @@ impl Tables {
     fn fill(
         &self,
         dir: &Path,
-        span: Span,
+        span: SegmentInfo,
         rows: impl Iterator<Item = Result<Row, Error>>,
         meter: &mut dyn FnMut(u64),
     ) -> Result<Segment, Error> {
-        let Span { first, last, level, requests, salt } = span;
+        let SegmentInfo { first, last, level, requests, salt } = span;
         // Whatever the library reports here, nothing that was stored before is corrupt.
         let failed = |error| {
             Error::io("writing", dir)(match error {
@@ -140,7 +140,7 @@ impl Tables {
         Ok(self.segment(span, seal, filter, tree))
     }
 
-    fn segment(&self, span: Span, seal: Seal, filter: Filter, tree: AnyTree) -> Segment {
+    fn segment(&self, span: SegmentInfo, seal: Seal, filter: Filter, tree: AnyTree) -> Segment {
         Segment { span, seal, filter, tree, files: Arc::clone(&self.files), is_merged: AtomicBool::new(false) }
     }
 
@@ -149,7 +149,7 @@ impl Tables {
         let seal = Seal::read(dir)?;
         let (span, ends) = match seal.fields[..] {
             [VERSION, owner, first, last, level, requests, salt, ends] if owner == self.owner => {
-                (Span { first, last, level, requests, salt }, ends)
+                (SegmentInfo { first, last, level, requests, salt }, ends)
             }
             _ => return Err(Error::Corrupt(format!("{} belongs to another version or node", dir.display()))),
         };
@@ -187,20 +187,20 @@ impl Segment {
         self.tree.get(key, SeqNo::MAX).map_err(|error| self.condemn(classify(&self.seal.dir, error)))
     }
 
-    /// If the error means that the segment is corrupt or on a bad sector, has the next start rebuild it.
+    /// If the error means that the segment is corrupt or on a bad sector, marks it for a rebuild at the next start.
     pub fn condemn(&self, error: Error) -> Error {
-        let is_lasting = match &error {
+        let is_permanent = match &error {
             Error::Io { source, .. } => source.raw_os_error() == Some(rustix::io::Errno::IO.raw_os_error()),
             _ => true,
         };
-        if is_lasting {
+        if is_permanent {
             // If this fails too, the same error is found again.
             let _ = fs::remove_file(self.seal.dir.join(seal::NAME));
         }
         error
     }
 
-    /// Has its files removed once the last reader is done with it.
+    /// Marks its files for removal once the last reader has dropped it.
     pub fn retire(&self) {
         self.is_merged.store(true, Ordering::Relaxed);
     }
@@ -235,7 +235,7 @@ fn table_ends(dir: &Path) -> Result<u64, Error> {
     Ok(crc.finalize().into())
 }
 
-/// An error in reading a segment. An I/O error that does not come from the system is the library's word for bad contents.
+/// An error in reading a segment. An I/O error that does not come from the system is how the library reports bad contents.
 fn classify(dir: &Path, error: lsm_tree::Error) -> Error {
     let corrupt = |why: &dyn std::fmt::Display| Error::Corrupt(format!("{} is corrupt: {why}", dir.display()));
     let lsm_tree::Error::Io(source) = error else { return corrupt(&error) };

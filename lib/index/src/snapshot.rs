@@ -1,6 +1,6 @@
 //! State snapshots, in the files `snapshot-HEIGHT-WORK`: the hash of the block, the ledger's snapshot, and a CRC-32.
 //!
-//! WORK measures what replaying the chain up to that block costs. It spaces the snapshots that are kept.
+//! WORK is the cost of replaying the chain up to that block. It spaces the snapshots that are kept.
 
 use std::fs::{self, File};
 use std::io::{BufWriter, ErrorKind, Read, Write};
@@ -22,7 +22,7 @@ pub struct Snapshot {
     pub path: PathBuf,
 }
 
-/// What replaying a block costs, in requests.
+/// The cost of replaying a block, in requests.
 pub fn work_of(block: &Block) -> u64 {
     4 + block.entries.len() as u64
 }
@@ -40,7 +40,7 @@ impl Snapshot {
         Ok(all)
     }
 
-    /// Writes a snapshot, and removes those that it makes unnecessary. `meter` hears of each portion.
+    /// Writes a snapshot, and removes those that it makes unnecessary. `meter` receives the bytes written.
     pub fn write(
         dir: &Path,
         replay: &Replay,
@@ -98,7 +98,7 @@ impl Snapshot {
         Ok(body.and_then(|(_, body)| Replay::from_snapshot(genesis, &header, body, view.salt).ok()))
     }
 
-    /// Reads the file and compares its checksum. `None`: `pace` gave up, or the file was removed meanwhile.
+    /// Reads the file and compares its checksum. `None`: `pace` aborted, or the file was removed meanwhile.
     pub fn is_intact(&self, pace: &mut dyn FnMut(u64) -> bool) -> Result<Option<bool>, Error> {
         let mut read = || {
             let mut file = File::open(&self.path)?;
@@ -128,7 +128,7 @@ pub fn broken(height: u64) -> impl FnOnce(Violation) -> Error {
 }
 
 impl View {
-    /// Loads the newest usable snapshot up to `height`, and replays the blocks after it. `progress` hears of each block.
+    /// Loads the newest usable snapshot up to `height`, and replays the blocks after it. `progress` is called for each.
     pub(crate) fn restore<E: From<Error>>(
         &self,
         height: u64,

@@ -31,7 +31,7 @@ type Part<'a> = Option<&'a Segment>;
 
 type Rows<'a> = Box<dyn Iterator<Item = Result<Row, Error>> + 'a>;
 
-/// Which rows a scan reads.
+/// The rows that a scan reads.
 pub(crate) struct Scan<'a> {
     pub keys: RangeInclusive<&'a [u8]>,
     /// Only segments with some of these blocks are read.
@@ -67,7 +67,7 @@ impl View {
         row.ok_or_else(|| self.corrupt(height, "is incomplete"))
     }
 
-    /// Reports a contradiction in the rows of a block, and has the next start rebuild them.
+    /// Reports a contradiction in the rows of a block, and marks them for a rebuild at the next start.
     pub(crate) fn corrupt(&self, height: u64, what: &str) -> Error {
         let error = Error::Corrupt(format!("the index of block {height} {what}"));
         match self.segment_at(height) {

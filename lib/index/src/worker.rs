@@ -23,12 +23,12 @@ pub(crate) enum Job {
 pub struct Lag {
     /// How long the block in progress has waited.
     pub delay: Duration,
-    /// How many blocks are queued behind it.
+    /// The number of blocks queued behind it.
     pub blocks: u64,
 }
 
 impl Index {
-    /// `None` while the indexer sleeps. It lets small blocks accumulate on purpose, which is no lag.
+    /// `None` while the indexer sleeps. It lets small blocks accumulate on purpose, which is not lag.
     pub fn lag(&self) -> Option<Lag> {
         let current = self.lock();
         let delay = current.due_since?.elapsed();
@@ -38,7 +38,7 @@ impl Index {
         })
     }
 
-    /// True if nothing is left to index or to merge.
+    /// Whether nothing is left to index or to merge.
     pub fn is_idle(&self, limits: Limits) -> bool {
         let current = self.lock();
         current.due_since.is_none() && current.queue.is_empty() && merge::due(&current.view, limits).is_none()
@@ -89,7 +89,7 @@ impl Worker {
         self.queue(Job::Block(Box::new(block), note), bytes)
     }
 
-    /// Has the queued blocks written to a segment soon.
+    /// Requests that the queued blocks be flushed to a segment.
     ///
     /// # Errors
     /// The error that stopped the index.

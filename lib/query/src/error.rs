@@ -1,9 +1,9 @@
-//! Why a query ends without an answer.
+//! Errors of queries.
 
 use raftbank_api::{ApiError, FailKind};
 use raftbank_ledger::NameError;
 
-/// Why a query ends without an answer.
+/// The reason that a query failed.
 #[derive(Debug)]
 pub enum Error {
     /// The request cannot be served. The node is healthy.
@@ -12,7 +12,7 @@ pub enum Error {
     Corrupt(String),
     /// The [`Source`](crate::Source) failed.
     Storage(Box<dyn std::error::Error + Send + Sync>),
-    /// The client has gone.
+    /// The client has disconnected.
     Disconnected,
 }
 

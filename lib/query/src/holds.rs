@@ -7,7 +7,7 @@ use raftbank_ledger::Pending;
 
 use crate::{Error, Source};
 
-/// Adds the archived holds to `recent`, the node's own answer to `NodeRequest::Expired`.
+/// Adds the archived holds to `recent`, the node's own response to `NodeRequest::Expired`.
 ///
 /// # Errors
 /// See [`Error`].

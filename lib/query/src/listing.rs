@@ -8,10 +8,10 @@ use raftbank_ledger::{AccountSnapshot, AccountState};
 use crate::sink::deliver;
 use crate::{Error, Sink};
 
-/// So many new accounts are scanned for each page before they are sorted in.
+/// Each page scans up to this many new accounts before they are merged into the name order.
 const UNSORTED_MAX: usize = 16_384;
 
-/// Sends rows in messages of bounded size, at least one so that the client learns the height. Returns the closing
+/// Sends rows in messages of bounded size, at least one so that the client learns the height. Returns the final
 /// reply.
 pub(crate) fn stream(
     height: u64,

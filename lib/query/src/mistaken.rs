@@ -17,15 +17,15 @@ pub fn check_height(height: u64, head: u64) -> Result<(), ApiError> {
     Err(ApiError::new(FailKind::Usage, "bad_range", message))
 }
 
-/// What to write instead, if a height beyond `head` reads as a date or a Unix time.
+/// Advice on the right syntax, if a height beyond `head` reads as a date or a Unix time.
 pub fn mistaken_height(height: u64, head: u64) -> Option<String> {
-    // Whoever follows the chain asks for the next block.
+    // A client that follows the chain requests the next block.
     if height <= head.saturating_add(1) {
         return None;
     }
-    // Short forms match so many numbers that one near the head is more likely the end of a page.
+    // Short forms match many numbers, so one near the head is more likely the end of a page.
     let short = || short_date(height).filter(|_| height / 2 > head);
-    let advice = |(what, text)| format!("if you mean {what}, write {text}");
+    let advice = |(meaning, text)| format!("if you mean {meaning}, write {text}");
     let date = |text| ("a date", text);
     let time = |text| ("a time", text);
     let found = day(height).map(|day| date(day.to_string()));
@@ -41,7 +41,7 @@ fn day(number: u64) -> Option<Day> {
     Day::of_number(u32::try_from(number).ok()?).filter(|day| day.parts().0 < 2200)
 }
 
-/// A slip such as `20261131`.
+/// A typo such as `20261131`.
 fn has_no_such_day(number: u64) -> bool {
     (29..=31).contains(&(number % 100)) && day(number / 100 * 100 + 1).is_some()
 }
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_of_any_size_can_be_examined() {
+    fn number_of_any_size_can_be_examined() {
         assert_eq!(mistaken_height(744_744_311, 50), None);
         let heights = std::iter::successors(Some(52_u64), |height| height.checked_add(height / 997 + 1));
         assert!(heights.filter_map(|height| mistaken_height(height, 50)).all(|advice| advice.starts_with("if you")));

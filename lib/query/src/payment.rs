@@ -19,7 +19,7 @@ pub struct Payment {
     pub verb: &'static str,
     /// The author; empty if none was recorded.
     pub by: String,
-    /// The hold that it posts; of a transaction, the first.
+    /// The hold that it captures; of a transaction, the first.
     pub pending: Option<RequestId>,
     /// The hold's author if it required four-eyes approval, otherwise empty.
     pub held_by: String,
@@ -44,7 +44,7 @@ impl Payment {
         })
     }
 
-    /// The id of the hold that it posts, or an empty string.
+    /// The id of the hold that it captures, or an empty string.
     pub fn holds(&self) -> &str {
         self.pending.as_ref().map_or("", RequestId::as_str)
     }
@@ -111,7 +111,7 @@ pub struct Search {
 }
 
 impl Search {
-    /// True if this part of a payment matches.
+    /// Whether this part of a payment matches.
     pub fn matches(&self, payment: &Payment, part: &Part) -> bool {
         let texts = [part.memo.as_str(), payment.id.as_str(), payment.holds()];
         (self.text.is_empty() || texts.iter().any(|text| text.to_lowercase().contains(&self.text)))

@@ -26,11 +26,11 @@ pub struct Posting {
     pub verb: &'static str,
     /// The request's outcome.
     pub outcome: Outcome,
-    /// The hold that it posts or voids, or that a step of a transaction creates.
+    /// The hold that it captures or voids, or that a step of a transaction places.
     pub pending: Option<RequestId>,
-    /// The amount that it moved, reserved or released, or asked for in vain.
+    /// The amount that it moved, reserved or released, or that a refused request asked for.
     pub amount: Option<Money>,
-    /// The amount reserved, if it creates a hold.
+    /// The amount reserved, if it places a hold.
     pub holds: Option<Money>,
     /// The payment that this refunds.
     pub reverses: Option<RequestId>,

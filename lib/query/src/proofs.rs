@@ -39,7 +39,7 @@ fn hashes(hashes: Vec<Hash>) -> NodeReply {
     NodeReply::Hashes { hashes: hashes.into_iter().map(|hash| hash.0).collect() }
 }
 
-/// The state after a block, rebuilt. Costs in all accounts.
+/// Rebuilds the state after a block. The cost grows with the number of accounts.
 ///
 /// # Errors
 /// See [`Error`].
@@ -50,9 +50,9 @@ pub fn state_at(source: &impl Source, height: u64, head: u64, sink: &impl Sink) 
     source.state_at(height, &mut |done, total| step(sink, done, total))
 }
 
-/// Each change of the voters, proven by a checkpoint that the previous voters signed.
+/// Streams each voter change, with a checkpoint that the previous voters signed.
 pub fn voters(source: &impl Source, sink: &impl Sink) -> Result<NodeReply, Error> {
-    // A checkpoint stands in a later block than the one that it proves.
+    // A checkpoint is recorded in a later block than the one that it proves.
     let mut signed = BTreeMap::new();
     for height in source.signed_blocks()? {
         for entry in decoded(source, height)?.entries.iter().filter(|entry| entry.outcome == Outcome::Committed) {

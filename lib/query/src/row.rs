@@ -17,7 +17,7 @@ pub struct Moved {
     pub time_ms: u64,
     /// The request with its outcome.
     pub entry: Entry,
-    /// The hold that it posts or voids, as it was created, and the hold's memo. Of a transaction, the first such hold.
+    /// The hold that it captures or voids, as it was placed, and the hold's memo. Of a transaction, the first such hold.
     pub hold: Option<(Pending, String)>,
     /// Every hold that its lines depend on. Empty if the node sent only [`Moved::hold`].
     pub related: Vec<RelatedHold>,

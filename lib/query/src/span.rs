@@ -7,7 +7,7 @@ use raftbank_ledger::{Day, Header};
 
 use crate::{Error, Source, check_height};
 
-/// A span as a client gives it.
+/// A span as the client requested it.
 #[derive(Clone, Copy)]
 pub struct Span {
     pub from: Option<When>,
@@ -32,7 +32,7 @@ impl Bounds {
         if self.days.is_some() { 0..self.head + 1 } else { self.start..self.end }
     }
 
-    /// For a request in one of its blocks: true unless its value date lies outside.
+    /// Whether a request in one of its blocks counts, which it does unless its value date lies outside.
     pub fn admits(&self, date: Option<Day>) -> bool {
         let (Some((first, last)), Some(date)) = (self.days, date) else { return true };
         first.is_none_or(|first| date >= first) && last.is_none_or(|last| date <= last)

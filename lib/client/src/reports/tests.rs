@@ -1,4 +1,4 @@
-//! Postings are what the blocks say, refusals included, and they must add up.
+//! Postings follow the blocks, refusals included, and add up to the balances.
 
 use std::collections::BTreeMap;
 
@@ -56,11 +56,11 @@ pub(super) fn blocks() -> Vec<Block> {
     vec![first, executed.block(header)]
 }
 
-/// The pending transfers that are open, with their memos.
-type Held = BTreeMap<RequestId, (Pending, String)>;
+/// The open holds, with their memos.
+type Holds = BTreeMap<RequestId, (Pending, String)>;
 
-/// What a node sends of a block for an account.
-fn moved(account: &Account, block: &Block, held: &mut Held) -> Vec<Moved> {
+/// A block's requests that name an account.
+fn moved(account: &Account, block: &Block, held: &mut Holds) -> Vec<Moved> {
     let mut found = Vec::new();
     for (index, entry) in (0..).zip(&block.entries) {
         let committed = entry.outcome == Outcome::Committed;
@@ -85,7 +85,7 @@ fn moved(account: &Account, block: &Block, held: &mut Held) -> Vec<Moved> {
 }
 
 fn postings(name: &str, opening: i128, blocks: &[Block]) -> Vec<Posting> {
-    let (mut found, mut held, account) = (Vec::new(), Held::new(), account(name));
+    let (mut found, mut held, account) = (Vec::new(), Holds::new(), account(name));
     for moved in blocks.iter().flat_map(|block| moved(&account, block, &mut held)) {
         post(&account, &moved, |posting| found.push(posting));
     }
@@ -94,7 +94,7 @@ fn postings(name: &str, opening: i128, blocks: &[Block]) -> Vec<Posting> {
 }
 
 #[test]
-fn every_request_that_names_the_account_is_there() {
+fn every_request_that_names_the_account_has_a_posting() {
     let blocks = blocks();
     let of_a = postings("a", 0, &blocks);
     let seen: Vec<(&str, i128, i128, Option<String>)> = of_a
@@ -124,7 +124,7 @@ fn every_request_that_names_the_account_is_there() {
 }
 
 #[test]
-fn a_balance_that_does_not_add_up_is_corruption() {
+fn balance_mismatch_is_corruption() {
     let error = differs(&account("a"), Asset::new("EUR", 2).expect("an asset"), 66, 65, 1);
     assert_eq!((error.kind, error.code.as_str()), (FailKind::Corruption, "balance_differs"));
     assert!(error.message.contains("0.66 EUR") && error.message.contains("0.65"), "{}", error.message);
@@ -138,7 +138,7 @@ fn leg(from: &str, to: &str, value: u64, memo: &str) -> Leg {
     Leg { from: account(from), to: account(to), amount: amount(value), memo: memo.to_owned() }
 }
 
-/// Executes a block on top of these, and what it leaves.
+/// Executes and commits a block.
 pub(super) fn push(state: &mut State, time_ms: u64, operations: Vec<(String, Operation)>) -> Block {
     let request = |(id, operation): (String, Operation)| {
         Request::new(RequestId::parse(&id).expect("an id"), operation).expect("a request")
@@ -151,7 +151,7 @@ pub(super) fn push(state: &mut State, time_ms: u64, operations: Vec<(String, Ope
 }
 
 #[test]
-fn each_movement_is_a_line_with_its_memo_and_its_other_side() {
+fn each_movement_has_its_memo_and_counterpart() {
     let (mut state, _) = State::new(&blocks()[0]).expect("a state");
     let hold = || RequestId::parse("p").expect("an id");
     let (from, to, held) = (account("a"), account("b"), amount(40));
@@ -194,7 +194,7 @@ fn each_movement_is_a_line_with_its_memo_and_its_other_side() {
     assert_eq!(PostingBody::new(&of_b[5], Asset::NONE).pending.as_deref(), Some("p"));
 }
 
-/// Any request between a few accounts; ids of pending transfers are those of earlier requests.
+/// Any request between a few accounts; ids of holds are those of earlier requests.
 fn operation() -> impl Strategy<Value = Operation> {
     let name = || prop::sample::select(vec!["a", "b", "world"]);
     let moved = || (name(), name(), 1_u64..60);
@@ -238,7 +238,7 @@ proptest! {
 }
 
 #[test]
-fn a_reversal_names_what_it_gives_back() {
+fn refund_names_its_payment() {
     let (mut state, _) = State::new(&blocks()[0]).expect("a state");
     let pay = Operation::Debit { account: account("a"), amount: amount(9), memo: "cup".to_owned() };
     let original = Original {
@@ -253,5 +253,5 @@ fn a_reversal_names_what_it_gives_back() {
     let found = postings("a", 100, &[block]);
     assert_eq!(found.iter().map(|posting| (posting.change, posting.balance)).collect::<Vec<_>>(), [(-9, 91), (4, 95)]);
     let back = PostingBody::new(&found[1], Asset::NONE);
-    assert_eq!((back.reverses.as_deref(), back.memo.as_str()), (Some("p"), "cup"), "it says nothing itself");
+    assert_eq!((back.reverses.as_deref(), back.memo.as_str()), (Some("p"), "cup"), "the memo is inherited");
 }

@@ -51,7 +51,7 @@ fn pages_equal_a_scan_however_many_accounts_are_sorted() {
 }
 
 #[test]
-fn a_world_that_a_post_first_uses_after_the_names_were_taken_is_listed() {
+fn world_first_used_by_a_capture_after_the_snapshot_is_listed() {
     let mut chain = Chain::with(&raftbank_ledger::Genesis { accounts: Vec::new(), ..genesis() }, Limits::default());
     let (from, to, memo) = (account("world"), account("bob"), String::new());
     let hold = Operation::Pending { from, to, amount: money(5), timeout_ms: 9, memo, four_eyes: false };

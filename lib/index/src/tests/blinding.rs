@@ -33,7 +33,7 @@ fn finalized() -> Chain {
 }
 
 #[test]
-fn a_start_at_any_point_of_the_backfill_restores_the_state() {
+fn restart_during_the_backfill_restores_the_state() {
     let mut chain = finalized();
     for step in 0..5 {
         if step != 2 {
@@ -48,7 +48,7 @@ fn a_start_at_any_point_of_the_backfill_restores_the_state() {
 }
 
 #[test]
-fn the_audit_finds_a_finished_hold_that_differs_from_the_blocks() {
+fn audit_finds_a_finished_hold_that_differs_from_the_blocks() {
     let mut chain = finalized();
     chain.push(2, vec![post(BACKFILL_PER_BLOCK), request("other", credit("alice", 1))]);
     let (view, name) = (chain.view(), format!("hold{}", BACKFILL_PER_BLOCK + 1));

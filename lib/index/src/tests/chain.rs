@@ -1,4 +1,4 @@
-//! A chain with its index, and a client that asks it.
+//! A chain with its index, and a client that queries it.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -18,15 +18,15 @@ pub const OWNER: u64 = 7;
 /// A flush every second block, so that even a short chain has merged segments, small ones and a memtable.
 pub const SMALL: Limits = Limits { flush_requests: 16, merge_segments: 2 };
 
-/// A client that takes so many replies before it goes.
+/// A client that disconnects after a number of replies.
 pub struct Taker {
     pub got: RefCell<Vec<NodeReply>>,
-    patience: usize,
+    replies_max: usize,
 }
 
 impl Taker {
-    pub fn new(patience: usize) -> Self {
-        Self { got: RefCell::default(), patience }
+    pub fn new(replies_max: usize) -> Self {
+        Self { got: RefCell::default(), replies_max }
     }
 }
 
@@ -44,7 +44,7 @@ impl Sink for Taker {
     }
 
     fn is_closed(&self) -> bool {
-        self.got.borrow().len() >= self.patience
+        self.got.borrow().len() >= self.replies_max
     }
 }
 

@@ -1,4 +1,4 @@
-//! What a start and a page of history cost does not grow with the chain.
+//! The cost of a start and of a page of history does not grow with the chain.
 
 use std::cell::Cell;
 use std::ops::RangeInclusive;
@@ -190,7 +190,7 @@ fn twenty_lines_of_a_busy_account_cost_the_same_at_any_age() {
 }
 
 #[test]
-fn a_start_replays_only_the_blocks_after_the_newest_usable_snapshot() {
+fn start_replays_only_the_blocks_after_the_newest_usable_snapshot() {
     let mut chain = Chain::begun();
     grow(&mut chain, 41, 2);
     let (dir, archived) = (directory(&files(chain.dir.path())), chain.view().archived().unwrap());

@@ -1,4 +1,4 @@
-//! What a crash leaves at each step of a flush, a snapshot and a merge.
+//! Crashes at each step of a flush, a snapshot and a merge.
 
 use std::path::Path;
 
@@ -9,7 +9,7 @@ use crate::snapshot::Snapshot;
 use crate::{Indexer, merge, seal};
 
 /// The states between two listings: new files appear, torn and then whole, with the seal and then the snapshot last.
-/// After that the old files go one by one.
+/// After that the old files are removed one by one.
 fn steps(before: &Files, after: &Files) -> Vec<Files> {
     let mut new: Vec<_> = after.iter().filter(|(name, _)| !before.contains_key(*name)).collect();
     new.sort_by_key(|(name, _)| (Snapshot::named((*name).clone()).is_some(), name.ends_with(seal::NAME)));
@@ -32,7 +32,7 @@ fn archived(dir: &Path) -> Option<u64> {
 }
 
 #[test]
-fn a_crash_at_any_step_loses_no_sealed_segment_and_no_answer() {
+fn crash_at_any_step_loses_no_sealed_segment() {
     let (chain, mut random) = Random::chain(2, 14, LIMITS);
     let dir = scratch();
     let mut indexer = open_index(dir.path(), LIMITS).unwrap();

@@ -1,4 +1,4 @@
-//! Damage to any file is detected or changes no answer, and a restart repairs it.
+//! Corruption of any file is detected or changes no response, and a restart repairs it.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,7 +17,7 @@ pub type Files = BTreeMap<PathBuf, Vec<u8>>;
 
 pub const LIMITS: Limits = Limits { flush_requests: 32, merge_segments: 2 };
 
-/// Starts like a node, and compares the answers. Wrong ones panic.
+/// Starts like a node, and compares the responses. Wrong ones panic.
 pub fn serve(dir: &Path, chain: &Chain, random: &mut Random) -> Result<Indexer, QueryError> {
     let mut indexer = open_index(dir, chain.limits)?;
     catch_up(&mut indexer, &chain.blocks)?;
@@ -31,7 +31,7 @@ pub fn serve(dir: &Path, chain: &Chain, random: &mut Random) -> Result<Indexer, 
     Ok(indexer)
 }
 
-/// Returns whether the damage was found only after the segment was opened.
+/// Returns whether the corruption was found only after the segment was opened.
 fn survive(files: &Files, chain: &Chain, random: &mut Random) -> bool {
     let dir = directory(files);
     let Err(error) = serve(dir.path(), chain, random) else { return false };
@@ -42,39 +42,39 @@ fn survive(files: &Files, chain: &Chain, random: &mut Random) -> bool {
 }
 
 #[test]
-fn no_damage_to_any_file_changes_an_answer() {
+fn corrupt_file_never_changes_a_response() {
     let (chain, mut random) = Random::chain(2, 14, LIMITS);
-    let sound = files(chain.dir.path());
-    assert!(sound.keys().any(|name| Snapshot::named(name.clone()).is_some()) && chain.view().segments.len() > 1);
+    let intact = files(chain.dir.path());
+    assert!(intact.keys().any(|name| Snapshot::named(name.clone()).is_some()) && chain.view().segments.len() > 1);
     let mut found_late = 0;
-    for (name, bytes) in &sound {
-        let mut damaged = vec![None, Some(bytes[..random.below(bytes.len().max(1) as u64) as usize].to_vec())];
+    for (name, bytes) in &intact {
+        let mut corrupted = vec![None, Some(bytes[..random.below(bytes.len().max(1) as u64) as usize].to_vec())];
         let flips = if name.to_string_lossy().contains("tables") { cases(6, 150) } else { cases(1, 10) };
         for _ in (0..flips).filter(|_| !bytes.is_empty()) {
             let mut flipped = bytes.clone();
             flipped[random.below(bytes.len() as u64) as usize] ^= 1 << random.below(8);
-            damaged.push(Some(flipped));
+            corrupted.push(Some(flipped));
         }
         // The same file of another segment.
-        let twin = sound.iter().find(|(other, _)| *other != name && other.iter().skip(1).eq(name.iter().skip(1)));
-        damaged.extend(twin.map(|(_, bytes)| Some(bytes.clone())));
-        for (case, bytes) in damaged.into_iter().enumerate() {
+        let twin = intact.iter().find(|(other, _)| *other != name && other.iter().skip(1).eq(name.iter().skip(1)));
+        corrupted.extend(twin.map(|(_, bytes)| Some(bytes.clone())));
+        for (case, bytes) in corrupted.into_iter().enumerate() {
             println!("{}, case {case}", name.display());
-            let mut files = sound.clone();
+            let mut files = intact.clone();
             files.remove(name);
             files.extend(bytes.map(|bytes| (name.clone(), bytes)));
             found_late += u32::from(survive(&files, &chain, &mut random));
         }
     }
-    assert!(found_late > 0, "no damage reached a read or the scrub");
+    assert!(found_late > 0, "no corruption reached a read or the scrub");
 }
 
 /// Another index of the same blocks differs only in its salt, so its tables pass their own checksums and often have the
 /// same length, but hold each id under another hash.
 #[test]
-fn files_of_another_index_are_not_believed() {
+fn files_of_another_index_are_rejected() {
     let (chain, mut random) = Random::chain(2, 9, LIMITS);
-    let sound = files(chain.dir.path());
+    let intact = files(chain.dir.path());
     let is_table = |name: &Path| name.to_string_lossy().contains("tables");
     let (mut same_length, mut tries) = (0, 0..500);
     while same_length == 0 {
@@ -82,17 +82,17 @@ fn files_of_another_index_are_not_believed() {
         catch_up(&mut open_index(other.path(), LIMITS).unwrap(), &chain.blocks).unwrap();
         let other = files(other.path());
         for (name, bytes) in &other {
-            let is_lookalike = is_table(name) && sound[name].len() == bytes.len();
+            let is_lookalike = is_table(name) && intact[name].len() == bytes.len();
             if is_first || is_lookalike {
                 same_length += u32::from(is_lookalike);
-                let mut files = sound.clone();
+                let mut files = intact.clone();
                 files.insert(name.clone(), bytes.clone());
                 assert!(!survive(&files, &chain, &mut random), "{} was opened", name.display());
             }
         }
         if is_first {
-            let first = sound.keys().next().unwrap().iter().next().unwrap();
-            let mut mixed = sound.clone();
+            let first = intact.keys().next().unwrap().iter().next().unwrap();
+            let mut mixed = intact.clone();
             mixed.extend(other.into_iter().filter(|(name, _)| !name.starts_with(first)));
             assert!(!survive(&mixed, &chain, &mut random));
         }
@@ -100,7 +100,7 @@ fn files_of_another_index_are_not_believed() {
 }
 
 #[test]
-fn a_snapshot_of_another_height_is_skipped() {
+fn snapshot_of_another_height_is_skipped() {
     let (mut chain, mut random) = Random::chain(4, 0, LIMITS);
     // A snapshot decodes at any height whose log tree has as many peaks.
     let mut by_peaks = BTreeMap::new();
@@ -120,7 +120,7 @@ fn a_snapshot_of_another_height_is_skipped() {
 }
 
 #[test]
-fn the_scrub_removes_a_corrupt_snapshot() {
+fn scrub_removes_a_corrupt_snapshot() {
     let (mut chain, _) = Random::chain(4, 30, LIMITS);
     let before = Snapshot::list(chain.dir.path()).unwrap();
     let mut bytes = fs::read(&before[0].path).unwrap();
@@ -132,7 +132,7 @@ fn the_scrub_removes_a_corrupt_snapshot() {
 }
 
 #[test]
-fn the_segments_of_another_node_are_discarded() {
+fn segments_of_another_node_are_discarded() {
     let (chain, _) = Random::chain(2, 9, LIMITS);
     let (dir, mut notes) = (directory(&files(chain.dir.path())), Vec::new());
     let indexer = Indexer::open(dir.path(), 8, LIMITS, &mut |_| Ok(true), &mut drop, &mut notes).unwrap();

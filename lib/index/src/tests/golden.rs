@@ -6,7 +6,7 @@ use sbbf_rs_safe::Filter;
 use crate::keys;
 
 #[test]
-fn the_id_hash_and_the_filter_bits_do_not_change() {
+fn id_hash_and_the_filter_bits_do_not_change() {
     let hashes = [1, 8, 16, 36, 64].map(|length| keys::hash(0x0123_4567_89ab_cdef, &vec![b'x'; length]));
     let mut filter = Filter::new(20, 1_000);
     (0..1_000).for_each(|number| _ = filter.insert_hash(keys::hash(7, format!("id-{number}").as_bytes())));

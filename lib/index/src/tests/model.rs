@@ -1,4 +1,4 @@
-//! What each query must answer, found by walking all blocks. It shares no code with the index.
+//! The expected response to each query, computed by walking all blocks. It shares no code with the index.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ impl Booked {
         self.changes.get(account).copied().unwrap_or(0)
     }
 
-    /// As many as a client makes of it.
+    /// The number of its postings for an account.
     fn lines(&self, account: &Account) -> u64 {
         let mut lines = 0;
         post(account, &self.moved, |_| lines += 1);

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
+use raftbank_api::route::IndexQuery;
 use raftbank_api::{
     FailKind, NodeReply, NodeRequest, PAGE_ROWS_MAX, PaymentRow, PaymentsPage, PostingFilter, PostingRow, ReportPart,
     ReportQuery, ReportReply, ReportRows, RowCursor, StatementFigures, StatementStart, Turnover, When,
@@ -28,8 +29,8 @@ struct Reader<'a, S> {
 }
 
 impl<S: Source> Reader<'_, S> {
-    fn request(&self, part: ReportPart) -> NodeRequest {
-        NodeRequest::Report(Box::new(ReportQuery { from: self.span.0, to: self.span.1, height: self.height, part }))
+    fn request(&self, part: ReportPart) -> IndexQuery {
+        IndexQuery::Report(Box::new(ReportQuery { from: self.span.0, to: self.span.1, height: self.height, part }))
     }
 
     fn page(&self, part: ReportPart) -> ReportReply {
@@ -446,7 +447,12 @@ fn names_are_paged_across_segments() {
 fn page_beyond_the_head_is_refused() {
     let (chain, part) = (Chain::begun(), ReportPart::Accounts { after: None });
     for height in [1, u64::MAX] {
-        let request = Reader { source: &chain.view(), span: (None, None), height: Some(height) }.request(part.clone());
+        let request = NodeRequest::Report(Box::new(ReportQuery {
+            from: None,
+            to: None,
+            height: Some(height),
+            part: part.clone(),
+        }));
         assert_eq!(code(&chain.last(&request)), (FailKind::NotExecuted, "lagging"));
     }
 }

@@ -61,7 +61,7 @@ fn every_block_is_proven_in_every_tree_and_every_tree_in_every_later_one() {
 }
 
 #[test]
-fn trees_that_are_not_there_are_refused_at_once() {
+fn proofs_in_nonexistent_trees_are_refused() {
     let chain = credits(5);
     let max = u64::MAX;
     for (height, size) in [(0, 0), (6, 6), (max, max), (max, 0), (7, 6), (max - 1, 5)] {
@@ -114,22 +114,23 @@ fn balances_of_every_block_are_proven() {
 }
 
 #[test]
-fn work_stops_when_the_client_has_gone() {
+fn work_stops_when_the_client_disconnects() {
     // Nothing is flushed, so there is no snapshot and the proof replays every block.
     let chain = credits_with(600, Limits::default());
     let (progress, _) = chain.ask(&at("alice", 599));
     let done = |done| NodeReply::Progress { done, total: 599 };
     assert_eq!(progress, [done(0), done(256), done(512)]);
-    for (request, patience) in [(at("alice", 599), 1), (NodeRequest::Blocks { from: When::Height(0), to: None }, 7)] {
-        let taker = Taker::new(patience);
+    for (request, replies_max) in [(at("alice", 599), 1), (NodeRequest::Blocks { from: When::Height(0), to: None }, 7)]
+    {
+        let taker = Taker::new(replies_max);
         assert!(matches!(chain.serve(&chain.view(), &request, &taker), Err(Error::Disconnected)), "{request:?}");
-        assert_eq!(taker.got.borrow().len(), patience);
+        assert_eq!(taker.got.borrow().len(), replies_max);
     }
 }
 
 #[test]
-fn the_past_that_is_replayed_is_the_past() {
-    // Books are compared with the header's state root: an altered block is found even if all else fits.
+fn stored_blocks_replay_to_their_state_roots() {
+    // Comparing with the header's state root detects an altered block even if everything else is consistent.
     let chain = credits(4);
     let mut books = Books::default();
     for height in 0..=4 {

@@ -107,7 +107,7 @@ impl Random {
         (!among.is_empty()).then(|| self.pick(among))
     }
 
-    /// Now and then the id of the next request, which may turn out to be a hold.
+    /// Sometimes the id of the next request, which may turn out to be a hold.
     fn hold(&mut self) -> RequestId {
         if self.level > 1 && self.one_in(3) {
             return self.step_hold();

@@ -90,7 +90,7 @@ impl<'a> Comparison<'a> {
         random.pick(&[None, None, None, Some((height, index)), Some((height, index)), Some((height, u32::MAX))])
     }
 
-    /// One random question of each kind.
+    /// One random query of each kind.
     pub fn queries(&self, random: &mut Random) -> Result<(), QueryError> {
         let account = random.pick(&random.accounts());
         for only in [Some(&account), None].into_iter().take(1 + usize::from(random.one_in(4))) {
@@ -157,7 +157,7 @@ impl<'a> Comparison<'a> {
     }
 }
 
-/// What a node answers from memory alone.
+/// A node's response from memory alone.
 fn expired(state: &State, (after_ms, after_id): &(u64, String), until_ms: u64) -> HeldReply {
     let (height, time_ms) = (state.tip().height, state.tip().time_ms);
     let holds = state.pendings().expired((*after_ms, RequestId::parse(after_id).ok()), until_ms.min(time_ms));
@@ -184,7 +184,7 @@ pub fn assert_same(restored: &State, expected: &State) {
     assert!(restored.pendings().open().eq(expected.pendings().open()));
 }
 
-/// Executes the next batch on both states, and notes what became of the requests that needed the archive.
+/// Executes the next batch on both states, and records the outcomes of the requests that needed the archive.
 fn step(chain: &mut Chain, evicting: &mut State, random: &mut Random, seen: &mut BTreeSet<String>) {
     let batch = random.batch();
     evicting.set_secret(super::chain::SECRET);
@@ -210,7 +210,7 @@ fn step(chain: &mut Chain, evicting: &mut State, random: &mut Random, seen: &mut
 }
 
 #[test]
-fn every_answer_equals_a_replay_of_the_chain() {
+fn every_response_equals_a_replay_of_the_chain() {
     let mut seen = BTreeSet::new();
     for seed in 0..cases(6, 40) {
         println!("seed {seed}");
@@ -261,7 +261,7 @@ fn every_answer_equals_a_replay_of_the_chain() {
 }
 
 #[test]
-fn a_lookup_beyond_the_segments_is_refused() {
+fn lookup_beyond_the_segments_is_refused() {
     let (chain, _) = Random::chain(0, 5, Limits::default());
     assert!(matches!(chain.view().fetch(vec![id("r0")], 5), Err(crate::Error::Behind(5))));
 }
@@ -293,7 +293,7 @@ fn pages_of_expired_holds_continue_from_the_archive_into_memory() {
 }
 
 #[test]
-fn the_audit_finds_an_id_that_was_paid_again_after_its_eviction() {
+fn audit_finds_an_id_that_was_paid_again_after_its_eviction() {
     let (mut chain, batch) = (Chain::begun(), [request("twice", credit("alice", 1))]);
     chain.push(2, batch.to_vec());
     chain.indexer().flush().unwrap();

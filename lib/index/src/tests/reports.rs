@@ -1,4 +1,4 @@
-//! Over a bank whose payments are of days before and after those on which they were entered, and whose holds outlive months.
+//! The streams of raw entries, on a ledger with backdated and future-dated payments and with holds that span months.
 
 use raftbank_api::REPLY_BYTES_MAX;
 use raftbank_api::{AccountsReply, FailKind, MovedReply, MovementRow, NodeReply, NodeRequest, When};
@@ -32,7 +32,7 @@ fn dated(id: &str, operation: Operation, day: u32) -> Request {
     request(id, operation).dated(Day::of_number(day)).expect("it moves money")
 }
 
-fn story() -> Chain {
+fn sample_chain() -> Chain {
     let leg =
         |from, to, amount| Leg { from: account(from), to: account(to), amount: money(amount), memo: String::new() };
     let rent = request("rent", transfer("alice", "bob", 10));
@@ -76,13 +76,13 @@ fn story() -> Chain {
     chain
 }
 
-fn question(account: Option<&str>, from: Option<When>, to: Option<When>, after: Option<(u64, u32)>) -> NodeRequest {
+fn query(account: Option<&str>, from: Option<When>, to: Option<When>, after: Option<(u64, u32)>) -> NodeRequest {
     NodeRequest::Movements { account: account.map(str::to_owned), from, to, after }
 }
 
-fn ask(chain: &Chain, question: &NodeRequest) -> (Vec<MovementRow>, MovedReply) {
-    let (replies, answer) = chain.ask(question);
-    let NodeReply::Moved(moved) = answer else { panic!("{question:?}: {answer:?}") };
+fn ask(chain: &Chain, query: &NodeRequest) -> (Vec<MovementRow>, MovedReply) {
+    let (replies, answer) = chain.ask(query);
+    let NodeReply::Moved(moved) = answer else { panic!("{query:?}: {answer:?}") };
     let rows = replies.into_iter().flat_map(|reply| match reply {
         NodeReply::Movements { rows } => rows,
         NodeReply::Progress { .. } => Vec::new(),
@@ -99,7 +99,7 @@ fn pending(row: &MovementRow) -> Option<(Pending, &str)> {
     row.hold.as_ref().map(|(pending, memo)| (Pending::decode(pending).expect("canonical"), memo.as_str()))
 }
 
-/// What these requests did to the account.
+/// The net change of the account's balance in these rows.
 fn sum(rows: &[MovementRow], name: &Account) -> Balance {
     let mut sum = 0;
     for row in rows {
@@ -130,8 +130,8 @@ fn day(number: u32) -> Option<When> {
 }
 
 #[test]
-fn what_came_before_within_and_after_any_span_is_the_balance() {
-    let chain = story();
+fn changes_before_within_and_after_any_span_add_up_to_the_balance() {
+    let chain = sample_chain();
     let times = TIMES.into_iter().flat_map(|time| [time - 1, time, time + 1]).map(When::Time);
     let days = [1127, 1128, 1129, 1130, 1201, 1202, 1204, 1205, 1206].map(|day| When::Day(20_260_000 + day));
     for ends in [(0..=5).map(When::Height).collect(), times.collect(), days.to_vec()] {
@@ -145,17 +145,17 @@ fn what_came_before_within_and_after_any_span_is_the_balance() {
                     _ => balance_at(&chain, name.as_str(), ends[number - 2]),
                 };
                 for to in ends.iter().skip(number.max(1) - 1).copied().map(Some).chain([None]) {
-                    let (rows, moved) = ask(&chain, &question(Some(name.as_str()), from, to, None));
-                    let told = format!("{name} from {from:?} to {to:?}: {moved:?}");
+                    let (rows, moved) = ask(&chain, &query(Some(name.as_str()), from, to, None));
+                    let context = format!("{name} from {from:?} to {to:?}: {moved:?}");
                     let closing = moved.before + sum(&rows, &name);
-                    assert_eq!(moved.before, opening, "{told}");
+                    assert_eq!(moved.before, opening, "{context}");
                     if let Some(to) = to {
-                        assert_eq!(closing, balance_at(&chain, name.as_str(), to), "{told}");
+                        assert_eq!(closing, balance_at(&chain, name.as_str(), to), "{context}");
                     }
                     let state = &chain.states[usize::try_from(moved.to).expect("small")];
                     let last = state.accounts().find(|(account, _)| **account == name).map(|(_, state)| state);
-                    assert_eq!(closing + moved.after, last.map_or(0, |state| state.balance), "{told}");
-                    assert_eq!(moved.state, last.map(|state| state.encode()), "{told}");
+                    assert_eq!(closing + moved.after, last.map_or(0, |state| state.balance), "{context}");
+                    assert_eq!(moved.state, last.map(|state| state.encode()), "{context}");
                 }
             }
         }
@@ -163,10 +163,10 @@ fn what_came_before_within_and_after_any_span_is_the_balance() {
 }
 
 #[test]
-fn a_payment_of_november_that_is_entered_in_december_belongs_to_november() {
-    let chain = story();
+fn backdated_payment_belongs_to_its_value_date() {
+    let chain = sample_chain();
     let alice = |from, to| {
-        let (rows, moved) = ask(&chain, &question(Some("alice"), from, to, None));
+        let (rows, moved) = ask(&chain, &query(Some("alice"), from, to, None));
         (ids(&rows), [moved.before, moved.after])
     };
     let november = ["in", "rent", "too-much", "hotel", "car"];
@@ -178,10 +178,10 @@ fn a_payment_of_november_that_is_entered_in_december_belongs_to_november() {
         (rows, around),
         (["check-out", "cancel", "too-late", "linked", "back"].map(str::to_owned).to_vec(), [83, 1])
     );
-    // A gift for a day that is still to come.
+    // A gift with a future value date.
     assert_eq!(alice(day(20_261_205), None), (vec!["gift".to_owned()], [71, 0]));
 
-    // By blocks it belongs to December, whatever it says.
+    // By blocks it belongs to December, whatever its value date.
     let midnight = NOON + DAY / 2;
     let (rows, around) = alice(Some(When::Time(NOON - 29 * DAY)), Some(When::Time(midnight)));
     assert_eq!((&rows[..], around), (&november.map(str::to_owned)[..], [0, 0]));
@@ -190,16 +190,16 @@ fn a_payment_of_november_that_is_entered_in_december_belongs_to_november() {
 }
 
 #[test]
-fn who_posts_or_voids_a_hold_of_an_earlier_span_is_told_what_it_was() {
-    let chain = story();
+fn capture_or_void_carries_its_hold_from_an_earlier_span() {
+    let chain = sample_chain();
     for name in ["alice", "bob"] {
-        let (rows, _) = ask(&chain, &question(Some(name), Some(When::Height(3)), None, None));
+        let (rows, _) = ask(&chain, &query(Some(name), Some(When::Height(3)), None, None));
         let holds: Vec<_> =
             ids(&rows).into_iter().zip(&rows).filter_map(|(id, row)| Some((id, pending(row)?))).collect();
-        let told: Vec<_> = holds.iter().map(|(id, (pending, memo))| (id.as_str(), pending.amount, *memo)).collect();
-        // The last one was refused: there was nothing left to post.
+        let found: Vec<_> = holds.iter().map(|(id, (pending, memo))| (id.as_str(), pending.amount, *memo)).collect();
+        // The last one was refused: there was nothing left to capture.
         let wanted = [("check-out", 20, "two nights"), ("cancel", 5, "one day"), ("too-late", 20, "two nights")];
-        assert_eq!(told, wanted.map(|(id, amount, memo)| (id, money(amount), memo)));
+        assert_eq!(found, wanted.map(|(id, amount, memo)| (id, money(amount), memo)));
         for (_, (pending, _)) in holds {
             assert_eq!((pending.from, pending.to), (account("alice"), account("bob")));
             assert_eq!(pending.expires_ms, TIMES[1] + 30 * DAY);
@@ -208,45 +208,45 @@ fn who_posts_or_voids_a_hold_of_an_earlier_span_is_told_what_it_was() {
 }
 
 #[test]
-fn of_all_accounts_only_what_has_moved_money_is_told() {
-    let chain = story();
-    let (rows, moved) = ask(&chain, &question(None, None, None, None));
+fn stream_without_an_account_has_only_payments() {
+    let chain = sample_chain();
+    let (rows, moved) = ask(&chain, &query(None, None, None, None));
     assert_eq!(ids(&rows), ["in", "rent", "invoice", "check-out", "gift", "linked", "salary", "back"]);
     assert_eq!(moved, MovedReply { from: 0, to: 5, before: 0, after: 0, state: None });
     assert_eq!(pending(&rows[3]).map(|(_, memo)| memo), Some("two nights"));
-    let (rows, _) = ask(&chain, &question(None, day(20_261_130), day(20_261_130), None));
+    let (rows, _) = ask(&chain, &query(None, day(20_261_130), day(20_261_130), None));
     assert_eq!(ids(&rows), ["rent", "invoice", "salary"]);
 }
 
 #[test]
-fn who_was_interrupted_goes_on_behind_the_last_row() {
-    let chain = story();
+fn stream_resumes_after_its_cursor() {
+    let chain = sample_chain();
     for (account, from) in [(None, None), (Some("alice"), None), (Some("alice"), day(20_261_130)), (Some("bob"), None)]
     {
-        let (rows, moved) = ask(&chain, &question(account, from, None, None));
+        let (rows, moved) = ask(&chain, &query(account, from, None, None));
         assert!(rows.len() > 5);
         for (number, row) in (1..).zip(&rows) {
-            let (rest, around) = ask(&chain, &question(account, from, None, Some((row.height, row.index))));
+            let (rest, around) = ask(&chain, &query(account, from, None, Some((row.height, row.index))));
             assert_eq!((&rest[..], &around), (&rows[number..], &moved));
         }
     }
 }
 
 #[test]
-fn an_account_that_is_not_there_has_nothing_and_a_bad_name_is_told() {
-    let chain = story();
+fn unknown_account_is_empty_and_invalid_name_is_refused() {
+    let chain = sample_chain();
     let nothing = MovedReply { from: 0, to: 5, before: 0, after: 0, state: None };
-    assert_eq!(ask(&chain, &question(Some("mallory"), None, None, None)), (Vec::new(), nothing));
+    assert_eq!(ask(&chain, &query(Some("mallory"), None, None, None)), (Vec::new(), nothing));
     assert_eq!(accounts_at(&chain, Some("mallory"), When::Height(5)), []);
     let at = NodeRequest::AccountsAt { account: Some("a b".to_owned()), at: When::Height(5) };
-    for question in [question(Some("a b"), None, None, None), at] {
-        assert_eq!(code(&chain.last(&question)), (FailKind::Usage, "bad_name"));
+    for query in [query(Some("a b"), None, None, None), at] {
+        assert_eq!(code(&chain.last(&query)), (FailKind::Usage, "bad_name"));
     }
 }
 
 #[test]
-fn a_span_that_cannot_be_is_refused_and_harms_nobody() {
-    let chain = story();
+fn invalid_span_is_refused() {
+    let chain = sample_chain();
     let (height, time) = (|height| Some(When::Height(height)), |time| Some(When::Time(time)));
     let spans = [
         (height(3), height(2)),
@@ -266,7 +266,7 @@ fn a_span_that_cannot_be_is_refused_and_harms_nobody() {
     ];
     for (from, to) in spans {
         for account in [None, Some("alice")] {
-            let reply = chain.last(&question(account, from, to, None));
+            let reply = chain.last(&query(account, from, to, None));
             assert_eq!(code(&reply), (FailKind::Usage, "bad_range"), "{from:?} to {to:?}");
         }
         let blocks = NodeRequest::Blocks { from: from.unwrap_or(When::Height(0)), to };
@@ -278,22 +278,22 @@ fn a_span_that_cannot_be_is_refused_and_harms_nobody() {
 }
 
 #[test]
-fn a_span_without_a_block_is_empty() {
-    let chain = story();
+fn span_without_a_block_is_empty() {
+    let chain = sample_chain();
     let quiet = (When::Time(TIMES[1] + 1), When::Time(TIMES[2] - 1));
-    let to_come = (When::Time(TIMES[4] + 1), When::Time(u64::MAX));
-    for ((from, to), wanted, balance) in [(quiet, (3, 2), 90), (to_come, (6, 5), 72)] {
-        let (rows, moved) = ask(&chain, &question(Some("alice"), Some(from), Some(to), None));
+    let future = (When::Time(TIMES[4] + 1), When::Time(u64::MAX));
+    for ((from, to), wanted, balance) in [(quiet, (3, 2), 90), (future, (6, 5), 72)] {
+        let (rows, moved) = ask(&chain, &query(Some("alice"), Some(from), Some(to), None));
         assert_eq!((rows, (moved.from, moved.to), moved.before, moved.after), (Vec::new(), wanted, balance, 0));
         assert_eq!(chain.last(&NodeRequest::Blocks { from, to: Some(to) }), NodeReply::End { count: 0 });
     }
-    let (rows, moved) = ask(&chain, &question(Some("alice"), day(20_261_201), day(20_261_201), None));
+    let (rows, moved) = ask(&chain, &query(Some("alice"), day(20_261_201), day(20_261_201), None));
     assert_eq!((rows, moved.before, moved.after), (Vec::new(), 83, -11));
 }
 
 #[test]
 fn blocks_are_found_by_their_times() {
-    let chain = story();
+    let chain = sample_chain();
     let heights = |from, to| {
         let (replies, _) = chain.ask(&NodeRequest::Blocks { from, to });
         let height = |reply| match reply {
@@ -307,12 +307,12 @@ fn blocks_are_found_by_their_times() {
     assert_eq!(heights(time(TIMES[1]), Some(time(TIMES[2]))), [2, 3]);
     assert_eq!(heights(time(TIMES[1] + 1), Some(time(TIMES[4] - 1))), [3, 4]);
     assert_eq!(heights(When::Height(2), Some(time(TIMES[3]))), [2, 3, 4]);
-    assert_eq!(heights(time(TIMES[3]), Some(When::Height(9))), [4, 5], "what is to come ends now");
+    assert_eq!(heights(time(TIMES[3]), Some(When::Height(9))), [4, 5], "a future end means the head");
 }
 
 #[test]
-fn accounts_are_told_as_they_were() {
-    let chain = story();
+fn past_accounts_match_their_states() {
+    let chain = sample_chain();
     for (height, state) in (0..).zip(&chain.states) {
         let then: Vec<_> = state.accounts().map(|(name, state)| (name.to_string(), state)).collect();
         assert_eq!(accounts_at(&chain, None, When::Height(height)), then);
@@ -338,22 +338,22 @@ fn accounts_are_told_as_they_were() {
     assert_eq!(at_the_end_of(20_261_202), named(&[("alice", 67), ("bob", 31), ("carol", 3)]));
     assert_eq!(at_the_end_of(20_261_231), named(&[("alice", 72), ("bob", 26), ("carol", 3)]));
 
-    let to_come = NodeRequest::AccountsAt { account: None, at: When::Height(6) };
-    assert_eq!(code(&chain.last(&to_come)), (FailKind::Refused, "unknown_block"));
+    let future = NodeRequest::AccountsAt { account: None, at: When::Height(6) };
+    assert_eq!(code(&chain.last(&future)), (FailKind::Refused, "unknown_block"));
 }
 
 #[test]
-fn who_has_gone_is_told_no_more() {
-    let chain = story();
+fn stream_stops_when_the_client_disconnects() {
+    let chain = sample_chain();
     let taker = Taker::new(0);
-    let answer = chain.serve(&chain.view(), &question(Some("alice"), None, None, None), &taker);
+    let answer = chain.serve(&chain.view(), &query(Some("alice"), None, None, None), &taker);
     assert!(matches!(answer, Err(Error::Disconnected)), "{answer:?}");
     assert_eq!(taker.got.borrow().len(), 0);
 }
 
-/// Each of them says what it posts, which is more than the block had to hold.
+/// Each row carries its hold, so the rows are larger than the block.
 #[test]
-fn a_block_full_of_posts_is_told_in_several_answers() {
+fn block_full_of_captures_is_split_into_several_replies() {
     let (alice, bob, memo) = ("a".repeat(64), "b".repeat(64), "m".repeat(256));
     let mut chain = Chain::begun();
     chain.push(2, vec![request("a", open(&alice)), request("b", open(&bob)), request("c", credit(&alice, 1 << 20))]);
@@ -366,14 +366,14 @@ fn a_block_full_of_posts_is_told_in_several_answers() {
     let part = cases(512, 4_096);
     (0..4).for_each(|number| chain.push(2, (number * part..(number + 1) * part).map(holds).collect()));
     chain.push(2, (0..4 * part).map(|number| request(&id("post", number), post(&id("hold", number), 1))).collect());
-    let question = question(Some(&alice), Some(When::Height(6)), None, None);
-    let (replies, _) = chain.ask(&question);
+    let query = query(Some(&alice), Some(When::Height(6)), None, None);
+    let (replies, _) = chain.ask(&query);
     let longest = replies.iter().map(|reply| raftbank_codec::encode(reply).len()).max();
     let taker = Taker::new(3);
-    assert!(matches!(chain.serve(&chain.view(), &question, &taker), Err(Error::Disconnected)));
-    assert_eq!(taker.got.borrow().len(), 3, "a client that goes midway is sent no more");
+    assert!(matches!(chain.serve(&chain.view(), &query, &taker), Err(Error::Disconnected)));
+    assert_eq!(taker.got.borrow().len(), 3, "a client that disconnects midway is sent no more");
     assert!(longest.is_some_and(|longest| longest < REPLY_BYTES_MAX as usize - 64), "{longest:?}");
-    let (rows, moved) = ask(&chain, &question);
+    let (rows, moved) = ask(&chain, &query);
     assert_eq!(
         (rows.len() as u64, sum(&rows, &account(&alice)), moved.before),
         (4 * part, -Balance::from(4 * part), 1 << 20)

@@ -1,11 +1,11 @@
-//! What segments hold on to, and what a failure to write one leaves.
+//! The open files of segments, and cleanup after a failed write.
 
 use std::{fs, io};
 
 use super::chain::{catch_up, open_index, scratch};
 use super::damage::LIMITS;
 use super::random::Random;
-use crate::segment::{Span, Tables};
+use crate::segment::{SegmentInfo, Tables};
 use crate::{Error, os_error};
 
 #[test]
@@ -22,16 +22,16 @@ fn merged_segments_leave_no_open_file() {
 }
 
 #[test]
-fn a_segment_that_cannot_be_finished_is_removed() {
+fn segment_that_cannot_be_finished_is_removed() {
     let dir = scratch();
-    let span = Span { first: 0, last: 0, level: 0, requests: 1, salt: 1 };
+    let span = SegmentInfo { first: 0, last: 0, level: 0, requests: 1, salt: 1 };
     let rows = [Err(Error::Behind(0))].into_iter();
     assert!(Tables::new(dir.path().to_owned(), 1).write(span, rows, &mut drop).is_err());
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
 }
 
 #[test]
-fn wrapped_errors_get_their_number_back() {
+fn os_error_is_recovered_from_a_wrapper() {
     let wrapped = tempfile::NamedTempFile::new_in(scratch().path().join("missing")).unwrap_err();
     assert_eq!((wrapped.raw_os_error(), os_error(wrapped).raw_os_error()), (None, Some(2)));
     let of_sled = io::Error::other(format!("{:?}", io::Error::from_raw_os_error(24)));

@@ -7,7 +7,7 @@ use super::replayed::Comparison;
 use crate::Worker;
 
 #[test]
-fn readers_get_right_answers_while_the_threads_flush_and_merge() {
+fn queries_are_correct_during_flushes_and_merges() {
     let ((chain, mut random), dir) = (Random::chain(3, 30, LIMITS), scratch());
     let indexer = open_index(dir.path(), LIMITS).unwrap();
     let index = indexer.index().clone();

@@ -1,0 +1,114 @@
+//! Lists and totals of accounts at a past height, time or value date.
+
+use raftbank_api::{AccountsReply, NodeReply, When};
+use raftbank_ledger::{Account, AccountSnapshot, AccountState, Prefix, Totals, accounts_named};
+
+use super::booked;
+use crate::blocks::decoded;
+use crate::sink::step;
+use crate::span::{Bounds, Span};
+use crate::{Error, Sink, Source, listing};
+
+/// Resolves a point in the chain. Also returns the height of the last block that counts.
+fn resolve(source: &impl Source, at: When) -> Result<(Bounds, u64), Error> {
+    let head = source.head();
+    if let When::Height(height) = at
+        && height > head
+    {
+        return Err(Error::unknown_block(height, head));
+    }
+    let bounds = Span { from: None, to: Some(at) }.bounds(source, head)?;
+    Ok((bounds, if bounds.days.is_some() { head } else { bounds.end - 1 }))
+}
+
+/// An account at a point in the chain. On a day it includes every payment dated up to then, whenever it was booked.
+fn state(source: &impl Source, account: &Account, bounds: Bounds) -> Result<Option<AccountState>, Error> {
+    let mut state = booked(source, account, bounds.end)?;
+    if let Some((_, Some(day))) = bounds.days {
+        let balance = state.map_or(0, |state| state.balance) + source.date_correction(account, day)?;
+        // A backdated payment can precede the account, and a `world` is never opened.
+        if state.is_none() && (balance != 0 || account.is_world()) {
+            state = booked(source, account, source.head() + 1)?;
+        }
+        // Overdrafts and closures have no value date.
+        state = state.map(|state| state.with_overdraft(0).with_balance(balance));
+    }
+    Ok(state)
+}
+
+fn row(source: &impl Source, account: &Account, bounds: Bounds) -> Result<Option<(String, Vec<u8>)>, Error> {
+    Ok(state(source, account, bounds)?.map(|state| (account.as_str().to_owned(), state.encode())))
+}
+
+pub fn account_at(source: &impl Source, account: &Account, at: When) -> Result<NodeReply, Error> {
+    let (bounds, height) = resolve(source, at)?;
+    Ok(NodeReply::Accounts(AccountsReply { height, accounts: row(source, account, bounds)?.into_iter().collect() }))
+}
+
+/// All accounts at a point in the chain, in name order: as a stream, or else in one reply. `known` supplies the names.
+///
+/// # Errors
+/// See [`Error`].
+pub fn accounts_at(
+    source: &impl Source,
+    known: &AccountSnapshot,
+    at: When,
+    is_stream: bool,
+    sink: &impl Sink,
+) -> Result<NodeReply, Error> {
+    let (bounds, height) = resolve(source, at)?;
+    let newer = newer_names(source, known, height)?;
+    let names = sorted(known, &newer, &Prefix::default());
+    let rows = (0..)
+        .zip(&names)
+        .map(|(done, account)| step(sink, done, names.len() as u64).and_then(|()| row(source, account, bounds)));
+    let rows = rows.filter_map(Result::transpose);
+    if is_stream {
+        return listing::stream(height, rows, sink);
+    }
+    Ok(NodeReply::Accounts(AccountsReply { height, accounts: rows.collect::<Result<_, _>>()? }))
+}
+
+/// The sums under a prefix at a point in the chain. `known` supplies the names.
+///
+/// # Errors
+/// See [`Error`].
+pub fn totals_at(
+    source: &impl Source,
+    known: &AccountSnapshot,
+    prefix: &Prefix,
+    at: When,
+    sink: &impl Sink,
+) -> Result<NodeReply, Error> {
+    let (bounds, height) = resolve(source, at)?;
+    let (newer, mut totals) = (newer_names(source, known, height)?, Totals::default());
+    let names = sorted(known, &newer, prefix);
+    for (done, account) in (0..).zip(&names) {
+        step(sink, done, names.len() as u64)?;
+        state(source, account, bounds)?.into_iter().for_each(|state| totals.add(state));
+    }
+    Ok(NodeReply::Totals { height, totals: totals.encode() })
+}
+
+/// The names that may be accounts at this height without being in the snapshot.
+fn newer_names(source: &impl Source, known: &AccountSnapshot, height: u64) -> Result<Vec<Account>, Error> {
+    let mut newer = Vec::new();
+    for height in known.height + 1..=height {
+        for entry in decoded(source, height)?.entries {
+            accounts_named(&entry.request.operation, None, |account| newer.push(account.clone()));
+        }
+        newer.sort_unstable();
+        newer.dedup();
+    }
+    // A capture does not name its accounts, and may be the first use of a `world`.
+    newer.extend(known.unused_worlds.iter().map(|(world, _)| world.clone()));
+    Ok(newer)
+}
+
+fn sorted<'a>(known: &'a AccountSnapshot, newer: &'a [Account], prefix: &Prefix) -> Vec<&'a Account> {
+    let all = known.rows().map(|(account, _)| account).chain(newer);
+    let mut names: Vec<&Account> = all.filter(|account| prefix.matches(account)).collect();
+    names.sort_unstable();
+    names.dedup();
+    names
+}
