@@ -13,7 +13,7 @@ use std::time::Duration;
 use raftbank_api::software::{LEVEL_MAX, Software};
 use raftbank_wire::admission::{self, AdmissionError, Answer, Applicant, Secret};
 use raftbank_wire::control::{self, Control, Seal};
-use raftbank_wire::frame::{FrameError, PEER_BYTES_MAX, Patience, next_tagged};
+use raftbank_wire::frame::{FrameError, PEER_BYTES_MAX, ReadTimeouts, next_tagged};
 use raftbank_wire::server::ACCEPT_ADVICE;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::tcp::OwnedReadHalf;
@@ -167,7 +167,7 @@ async fn forward(hub: &Hub, session: &Session, mut stream: TcpStream, applicant:
 
 async fn read(hub: &Hub, session: &Session, reader: OwnedReadHalf, seal: &Seal) -> String {
     let mut reader = BufReader::with_capacity(READ_BYTES, reader);
-    let timeouts = Patience { idle: Some(IDLE_TIMEOUT), frame: FRAME_TIMEOUT };
+    let timeouts = ReadTimeouts { idle: Some(IDLE_TIMEOUT), frame: FRAME_TIMEOUT };
     loop {
         let (tag, payload) = match next_tagged(&mut reader, PEER_BYTES_MAX, timeouts).await {
             Ok(frame) => frame,

@@ -19,7 +19,7 @@ use raftbank_node::message::{Body, CallId, Envelope};
 use raftbank_tests::members::founders;
 use raftbank_wire::admission::{Answer, Hello, Place, Roster};
 use raftbank_wire::faults::Faults;
-use raftbank_wire::frame::{Patience, read_frame, read_tagged};
+use raftbank_wire::frame::{ReadTimeouts, read_frame, read_tagged};
 
 /// serde reserves up to 1 MiB for a list on its word, and no more; a list of lists may lie twice.
 const SPARE_BYTES: usize = 9 << 18;
@@ -213,12 +213,12 @@ fn frames_on_a_socket_and_handshakes() {
         work(&tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap());
     };
     let limit = Duration::from_secs(3_600);
-    let patience = Patience { idle: Some(limit), frame: limit };
+    let timeouts = ReadTimeouts { idle: Some(limit), frame: limit };
     let plain = [&24_u32.to_be_bytes()[..], &[7; 24]].concat();
     run(&|runtime| {
-        assert_bounded("frame", &plain, |mut bytes| drop(runtime.block_on(read_frame(&mut bytes, 8 << 20, patience))));
+        assert_bounded("frame", &plain, |mut bytes| drop(runtime.block_on(read_frame(&mut bytes, 8 << 20, timeouts))));
         assert_bounded("tagged", &plain, |mut bytes| {
-            drop(runtime.block_on(read_tagged(&mut bytes, 8 << 20, patience)))
+            drop(runtime.block_on(read_tagged(&mut bytes, 8 << 20, timeouts)))
         });
     });
     // What a relay and a node say to each other before anything else.

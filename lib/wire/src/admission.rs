@@ -25,7 +25,7 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::time::timeout;
 
 use crate::faults::Faults;
-use crate::frame::{ADMISSION_BYTES_MAX, Frame, FrameError, Patience, read_frame};
+use crate::frame::{ADMISSION_BYTES_MAX, Frame, FrameError, ReadTimeouts, read_frame};
 use crate::seal::Seal;
 
 /// Never changes, because released programs refuse any other. New abilities are new control frames
@@ -176,7 +176,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Exchange<'_, S> {
     }
 
     async fn read(&mut self) -> Result<Vec<u8>, AdmissionError> {
-        let timeouts = Patience { idle: Some(self.limit), frame: self.limit };
+        let timeouts = ReadTimeouts { idle: Some(self.limit), frame: self.limit };
         Ok(read_frame(self.stream, ADMISSION_BYTES_MAX, timeouts).await?)
     }
 

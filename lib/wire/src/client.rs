@@ -17,7 +17,7 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::envelope::{self, CONNECTION_ID, KIND_CANCEL, KIND_REQUEST, KIND_STREAM};
-use crate::frame::{Frame, Patience, REPLY_BYTES_MAX, REQUEST_BYTES_MAX, Ticket, next_frame};
+use crate::frame::{Frame, REPLY_BYTES_MAX, REQUEST_BYTES_MAX, ReadTimeouts, Ticket, next_frame};
 use crate::hello::{ClientHello, ServerHello, greet};
 use crate::queue::Queue;
 use crate::quiet;
@@ -391,7 +391,7 @@ async fn run_connection<R: Reply>(stream: UnixStream, shared: Arc<Shared<R>>) {
 /// Delivers responses until the connection ends, and returns the reason.
 async fn read<R: Reply>(reader: &mut BufReader<impl AsyncRead + Unpin>, shared: &Shared<R>) -> String {
     loop {
-        let bytes = match next_frame(reader, REPLY_BYTES_MAX, Patience { idle: None, frame: STALL }).await {
+        let bytes = match next_frame(reader, REPLY_BYTES_MAX, ReadTimeouts { idle: None, frame: STALL }).await {
             Ok(bytes) => bytes,
             Err(error) => return error.to_string(),
         };

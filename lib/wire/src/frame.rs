@@ -64,7 +64,7 @@ pub enum FrameError {
 
 /// The timeouts of a reader.
 #[derive(Clone, Copy, Debug)]
-pub struct Patience {
+pub struct ReadTimeouts {
     /// For the first byte of a frame; `None` waits indefinitely.
     pub idle: Option<Duration>,
     /// For the rest of the frame.
@@ -77,12 +77,12 @@ pub struct Patience {
 ///
 /// # Errors
 /// See [`FrameError`].
-pub async fn read_frame<R>(reader: &mut R, max: u32, patience: Patience) -> Result<Vec<u8>, FrameError>
+pub async fn read_frame<R>(reader: &mut R, max: u32, timeouts: ReadTimeouts) -> Result<Vec<u8>, FrameError>
 where
     R: AsyncRead + Unpin,
 {
-    let first = first_byte(reader, patience.idle).await?;
-    within(patience.frame, async {
+    let first = first_byte(reader, timeouts.idle).await?;
+    within(timeouts.frame, async {
         let bytes = length(reader, first, 0, max).await?;
         body(reader, bytes).await
     })
@@ -95,12 +95,12 @@ where
 ///
 /// # Errors
 /// See [`FrameError`].
-pub async fn read_tagged<R>(reader: &mut R, max: u32, patience: Patience) -> Result<(u16, Vec<u8>), FrameError>
+pub async fn read_tagged<R>(reader: &mut R, max: u32, timeouts: ReadTimeouts) -> Result<(u16, Vec<u8>), FrameError>
 where
     R: AsyncRead + Unpin,
 {
-    let first = first_byte(reader, patience.idle).await?;
-    within(patience.frame, async {
+    let first = first_byte(reader, timeouts.idle).await?;
+    within(timeouts.frame, async {
         let bytes = length(reader, first, 2, max).await?;
         let mut tag = [0; TAG_BYTES];
         fill(reader, &mut tag).await?;
@@ -113,7 +113,7 @@ where
 ///
 /// # Errors
 /// See [`FrameError`].
-pub async fn next_frame<R>(reader: &mut BufReader<R>, max: u32, patience: Patience) -> Result<Vec<u8>, FrameError>
+pub async fn next_frame<R>(reader: &mut BufReader<R>, max: u32, timeouts: ReadTimeouts) -> Result<Vec<u8>, FrameError>
 where
     R: AsyncRead + Unpin,
 {
@@ -122,7 +122,7 @@ where
         reader.consume(bytes);
         return Ok(body);
     }
-    read_frame(reader, max, patience).await
+    read_frame(reader, max, timeouts).await
 }
 
 /// [`read_tagged`] with the fast path of [`next_frame`].
@@ -132,7 +132,7 @@ where
 pub async fn next_tagged<R>(
     reader: &mut BufReader<R>,
     max: u32,
-    patience: Patience,
+    timeouts: ReadTimeouts,
 ) -> Result<(u16, Vec<u8>), FrameError>
 where
     R: AsyncRead + Unpin,
@@ -142,7 +142,7 @@ where
         reader.consume(bytes);
         return Ok((tag, body));
     }
-    read_tagged(reader, max, patience).await
+    read_tagged(reader, max, timeouts).await
 }
 
 /// Returns the body of the first frame, if it is complete and within the limit.
@@ -310,9 +310,9 @@ mod tests {
 
     use tokio::io::{AsyncRead, AsyncWriteExt, ReadBuf};
 
-    use super::{FIRST_BYTES_MAX, Frame, FrameError, Patience, Ticket, read_frame, read_tagged};
+    use super::{FIRST_BYTES_MAX, Frame, FrameError, ReadTimeouts, Ticket, read_frame, read_tagged};
 
-    const PATIENT: Patience = Patience { idle: Some(Duration::from_secs(60)), frame: Duration::from_secs(60) };
+    const TIMEOUTS: ReadTimeouts = ReadTimeouts { idle: Some(Duration::from_secs(60)), frame: Duration::from_secs(60) };
 
     fn bytes(frame: &Frame) -> Vec<u8> {
         frame.slices().iter().flat_map(|slice| slice.to_vec()).collect()
@@ -346,10 +346,10 @@ mod tests {
                 far.write_all(&bytes(&frame)).await.unwrap();
             }
         });
-        assert_eq!(read_frame(&mut near, 100, PATIENT).await.unwrap(), b"");
-        assert_eq!(read_tagged(&mut near, 1 << 20, PATIENT).await.unwrap(), (7, large));
-        assert_eq!(read_frame(&mut near, 100, PATIENT).await.unwrap(), b"end");
-        assert!(matches!(read_frame(&mut near, 100, PATIENT).await, Err(FrameError::Closed)));
+        assert_eq!(read_frame(&mut near, 100, TIMEOUTS).await.unwrap(), b"");
+        assert_eq!(read_tagged(&mut near, 1 << 20, TIMEOUTS).await.unwrap(), (7, large));
+        assert_eq!(read_frame(&mut near, 100, TIMEOUTS).await.unwrap(), b"end");
+        assert!(matches!(read_frame(&mut near, 100, TIMEOUTS).await, Err(FrameError::Closed)));
         writer.await.unwrap();
     }
 
@@ -358,12 +358,12 @@ mod tests {
         for (sent, max) in [(u32::MAX, 8 << 20), (101, 100)] {
             let (mut near, mut far) = tokio::io::duplex(64);
             far.write_all(&sent.to_be_bytes()).await.unwrap();
-            let error = read_frame(&mut near, max, PATIENT).await.unwrap_err();
+            let error = read_frame(&mut near, max, TIMEOUTS).await.unwrap_err();
             assert!(matches!(error, FrameError::TooLong { bytes, .. } if bytes == sent), "{error}");
         }
         let (mut near, mut far) = tokio::io::duplex(64);
         far.write_all(&[0; 4]).await.unwrap();
-        assert!(matches!(read_tagged(&mut near, 9, PATIENT).await, Err(FrameError::TooShort { .. })));
+        assert!(matches!(read_tagged(&mut near, 9, TIMEOUTS).await, Err(FrameError::TooShort { .. })));
     }
 
     #[tokio::test]
@@ -371,15 +371,15 @@ mod tests {
         let whole = bytes(&Frame::tagged(1, b"abc".to_vec()));
         for cut in 1..whole.len() {
             let mut part = &whole[..cut];
-            assert!(matches!(read_tagged(&mut part, 100, PATIENT).await, Err(FrameError::Truncated)), "{cut}");
+            assert!(matches!(read_tagged(&mut part, 100, TIMEOUTS).await, Err(FrameError::Truncated)), "{cut}");
         }
     }
 
     #[tokio::test(start_paused = true)]
     async fn idle_and_slow_senders_time_out() {
-        let patience = Patience { idle: Some(Duration::from_secs(3)), frame: Duration::from_secs(2) };
+        let timeouts = ReadTimeouts { idle: Some(Duration::from_secs(3)), frame: Duration::from_secs(2) };
         let (mut near, mut far) = tokio::io::duplex(64);
-        assert!(matches!(read_frame(&mut near, 100, patience).await, Err(FrameError::Idle(_))));
+        assert!(matches!(read_frame(&mut near, 100, timeouts).await, Err(FrameError::Idle(_))));
         // One byte a second: each arrives in time, the frame does not.
         tokio::spawn(async move {
             for byte in [0, 0, 0, 50, 1, 2, 3, 4] {
@@ -387,7 +387,7 @@ mod tests {
                 tokio::time::sleep(Duration::from_secs(1)).await;
             }
         });
-        assert!(matches!(read_frame(&mut near, 100, patience).await, Err(FrameError::Slow(_))));
+        assert!(matches!(read_frame(&mut near, 100, timeouts).await, Err(FrameError::Slow(_))));
     }
 
     /// Yields its bytes, then EOF. Records the largest buffer that it was offered.
@@ -416,7 +416,7 @@ mod tests {
             let mut bytes = (8_u32 << 20).to_be_bytes().to_vec();
             bytes.resize(4 + arrived, 1);
             let mut reader = ShortReader { bytes, offered_max: 0 };
-            assert!(matches!(read_frame(&mut reader, 8 << 20, PATIENT).await, Err(FrameError::Truncated)));
+            assert!(matches!(read_frame(&mut reader, 8 << 20, TIMEOUTS).await, Err(FrameError::Truncated)));
             assert!(reader.offered_max <= memory_max, "{} for {arrived}", reader.offered_max);
         }
     }

@@ -13,7 +13,7 @@ use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::time::timeout;
 
-use crate::frame::{ADMISSION_BYTES_MAX, Frame, FrameError, HANDSHAKE_BYTES_MAX, Patience, read_frame};
+use crate::frame::{ADMISSION_BYTES_MAX, Frame, FrameError, HANDSHAKE_BYTES_MAX, ReadTimeouts, read_frame};
 use raftbank_api::Daemon;
 
 /// The version of the handshake, and of the relay's `members` file. It never changes, because released programs refuse
@@ -126,7 +126,7 @@ impl HelloError {
 /// # Errors
 /// See [`HelloError`].
 pub async fn read<T: Greeting>(reader: &mut (impl AsyncRead + Unpin), limit: Duration) -> Result<T, HelloError> {
-    let timeouts = Patience { idle: Some(limit), frame: limit };
+    let timeouts = ReadTimeouts { idle: Some(limit), frame: limit };
     parse(&read_frame(reader, HANDSHAKE_BYTES_MAX, timeouts).await?)
 }
 

@@ -17,7 +17,7 @@ use self::backoff::Backoff;
 use crate::admission::{AdmissionError, Answer, Hello, Roster, Secret, ask};
 use crate::control::{self, Control, Seal};
 use crate::faults::Faults;
-use crate::frame::{Frame, FrameError, PEER_BYTES_MAX, Patience, next_tagged};
+use crate::frame::{Frame, FrameError, PEER_BYTES_MAX, ReadTimeouts, next_tagged};
 use crate::queue::Queue;
 use raftbank_api::relay_problem::RelayProblem;
 use raftbank_api::software::Software;
@@ -410,7 +410,7 @@ async fn read<R>(
 where
     R: tokio::io::AsyncRead + Unpin,
 {
-    let timeouts = Patience { idle: Some(config.idle), frame: config.frame };
+    let timeouts = ReadTimeouts { idle: Some(config.idle), frame: config.frame };
     let mut ping_sent: Option<Instant> = None;
     let mut members = RelayMembers::default();
     loop {

@@ -355,9 +355,9 @@ mod tests {
     use std::time::Duration;
 
     use super::{Queue, Rejected};
-    use crate::frame::{Frame, Patience, Ticket, read_frame, read_tagged};
+    use crate::frame::{Frame, ReadTimeouts, Ticket, read_frame, read_tagged};
 
-    const PATIENT: Patience = Patience { idle: Some(Duration::from_secs(60)), frame: Duration::from_secs(60) };
+    const TIMEOUTS: ReadTimeouts = ReadTimeouts { idle: Some(Duration::from_secs(60)), frame: Duration::from_secs(60) };
     const STALL: Duration = Duration::from_secs(5);
 
     fn frame(bytes: usize) -> Frame {
@@ -413,7 +413,7 @@ mod tests {
         queue.close();
         for (number, size) in sizes.iter().enumerate() {
             let expected = (number as u16, vec![number as u8; *size]);
-            assert_eq!(read_tagged(&mut near, 5_000, PATIENT).await.unwrap(), expected);
+            assert_eq!(read_tagged(&mut near, 5_000, TIMEOUTS).await.unwrap(), expected);
         }
         writer.await.unwrap().unwrap();
     }
@@ -429,7 +429,7 @@ mod tests {
         queue.close();
         let (mut near, mut far) = tokio::io::duplex(300);
         queue.write_to(&mut far, STALL).await.unwrap();
-        assert_eq!(read_frame(&mut near, 100, PATIENT).await.unwrap(), b"two");
+        assert_eq!(read_frame(&mut near, 100, TIMEOUTS).await.unwrap(), b"two");
         assert!(!tickets[1].withdraw());
     }
 
@@ -463,7 +463,7 @@ mod tests {
             tokio::spawn(async move { queue.write_to(&mut far, STALL).await })
         };
         for _ in 0..200 {
-            read_frame(&mut near, 100, PATIENT).await.unwrap();
+            read_frame(&mut near, 100, TIMEOUTS).await.unwrap();
             assert!(queue.len() <= 2);
         }
         sender.await.unwrap();

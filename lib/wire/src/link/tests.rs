@@ -11,7 +11,7 @@ use crate::admission;
 use crate::frame::read_tagged;
 
 const LIMIT: Duration = Duration::from_secs(20);
-const PATIENT: Patience = Patience { idle: Some(LIMIT), frame: LIMIT };
+const TIMEOUTS: ReadTimeouts = ReadTimeouts { idle: Some(LIMIT), frame: LIMIT };
 
 fn secret() -> Secret {
     Secret::new([3; 32])
@@ -64,7 +64,7 @@ fn sealed(seal: &Seal, control: &Control) -> Frame {
 
 /// The next control frame that the link has sent.
 async fn next_control(relay: &mut TcpStream, seal: &Seal) -> Option<Control> {
-    let (tag, payload) = read_tagged(relay, 100, PATIENT).await.unwrap();
+    let (tag, payload) = read_tagged(relay, 100, TIMEOUTS).await.unwrap();
     assert_eq!(tag, control::TAG);
     Control::parse(&seal.open(&payload).unwrap())
 }
@@ -88,7 +88,7 @@ async fn link_delivers_frames_and_peer_events() {
     assert_eq!(next(&mut events).await, LinkEvent::Connected);
     assert_eq!(next(&mut events).await, LinkEvent::PeerUp(1));
     assert!(sender.send(1, b"hello".to_vec()));
-    assert_eq!(read_tagged(&mut relay, 100, PATIENT).await.unwrap(), (1, b"hello".to_vec()));
+    assert_eq!(read_tagged(&mut relay, 100, TIMEOUTS).await.unwrap(), (1, b"hello".to_vec()));
     for frame in
         [Frame::tagged(1, b"back".to_vec()), sealed(&seal, &Control::LinkDown(1)), sealed(&seal, &Control::LinkUp(1))]
     {
@@ -244,7 +244,7 @@ async fn link_ends_when_its_receiver_is_dropped() {
     let mut relay = accept(&listener, welcome(&[])).await;
     drop(events);
     // Closed, or reset if the handshake response was still unread.
-    let error = read_tagged(&mut relay, 100, PATIENT).await.unwrap_err();
+    let error = read_tagged(&mut relay, 100, TIMEOUTS).await.unwrap_err();
     assert!(matches!(error, FrameError::Closed | FrameError::Io(_)), "{error}");
     while sender.queue().is_some() {
         tokio::task::yield_now().await;

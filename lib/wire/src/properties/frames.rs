@@ -10,12 +10,12 @@ use proptest::prelude::*;
 use raftbank_codec::hostile::{assert_notices_damage, assert_one_spelling};
 use tokio::io::{AsyncRead, ReadBuf};
 
-use crate::frame::{Frame, FrameError, Patience, read_frame, read_tagged};
+use crate::frame::{Frame, FrameError, ReadTimeouts, read_frame, read_tagged};
 use crate::fuzzing::{respell_client_hello, respell_control, respell_server_hello};
 use crate::hello::{ClientHello, ServerHello, spell};
 use raftbank_api::Daemon;
 
-const PATIENT: Patience = Patience { idle: None, frame: Duration::from_secs(3_600) };
+const TIMEOUTS: ReadTimeouts = ReadTimeouts { idle: None, frame: Duration::from_secs(3_600) };
 
 /// A socket that yields its bytes in reads of these sizes, cyclically, and then EOF.
 struct Pieces<'a> {
@@ -51,17 +51,17 @@ proptest! {
         run(async {
             let mut whole = Pieces { left: &bytes, sizes: sizes.clone(), turn: 0 };
             for (tag, body) in &bodies {
-                let read = read_tagged(&mut whole, 302, PATIENT).await.unwrap();
+                let read = read_tagged(&mut whole, 302, TIMEOUTS).await.unwrap();
                 assert_eq!(read, (*tag, body.clone()));
             }
-            let end = read_tagged(&mut whole, 302, PATIENT).await.unwrap_err();
+            let end = read_tagged(&mut whole, 302, TIMEOUTS).await.unwrap_err();
             assert!(matches!(end, FrameError::Closed), "{end}");
             if !bytes.is_empty() {
                 // A truncated stream yields all complete frames, then the right kind of EOF.
                 let mut part = Pieces { left: &bytes[..cut.index(bytes.len())], sizes, turn: 0 };
                 let mut left = part.left.len();
                 loop {
-                    match read_tagged(&mut part, 302, PATIENT).await {
+                    match read_tagged(&mut part, 302, TIMEOUTS).await {
                         Ok((_, body)) => left -= 6 + body.len(),
                         Err(FrameError::Closed) => break assert_eq!(left, 0),
                         Err(FrameError::Truncated) => break assert_ne!(left, 0),
@@ -80,7 +80,7 @@ proptest! {
         run(async {
             let mut socket = Pieces { left: &bytes, sizes: sizes.clone(), turn: 0 };
             let mut again = Vec::new();
-            while let Ok(body) = read_frame(&mut socket, 64, PATIENT).await {
+            while let Ok(body) = read_frame(&mut socket, 64, TIMEOUTS).await {
                 assert!(body.len() <= 64);
                 again.extend(Frame::plain(body).into_bytes());
             }

@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use super::config::ServerConfig;
 use super::responder::{Connection, Incoming, Responder};
 use crate::envelope::{self, CONNECTION_ID, KIND_CANCEL, KIND_STREAM, LAST};
-use crate::frame::{Frame, FrameError, Patience, REQUEST_BYTES_MAX, next_frame};
+use crate::frame::{Frame, FrameError, REQUEST_BYTES_MAX, ReadTimeouts, next_frame};
 use crate::hello::{self, ClientHello, HelloError, ServerHello};
 use crate::old_clients::{Listed, OldProcesses};
 use crate::queue::Queue;
@@ -151,7 +151,7 @@ async fn read<Q: Question>(
     permits: &Arc<Semaphore>,
     requests: &mpsc::Sender<Incoming<Q>>,
 ) -> Option<(&'static str, String)> {
-    let timeouts = Patience { idle: None, frame: config.frame };
+    let timeouts = ReadTimeouts { idle: None, frame: config.frame };
     loop {
         let bytes = match next_frame(reader, REQUEST_BYTES_MAX, timeouts).await {
             Ok(bytes) => bytes,

@@ -18,11 +18,11 @@ use tokio::time::sleep;
 use super::*;
 use crate::client::{ClientError, Connection, NodeConnection};
 use crate::envelope::{self, CONNECTION_ID, parse_reply};
-use crate::frame::{Frame, Patience, REPLY_BYTES_MAX, read_frame};
+use crate::frame::{Frame, REPLY_BYTES_MAX, ReadTimeouts, read_frame};
 use crate::hello::{self, ClientHello, ServerHello, greet};
 
 const LIMIT: Duration = Duration::from_secs(20);
-const PATIENT: Patience = Patience { idle: Some(LIMIT), frame: LIMIT };
+const TIMEOUTS: ReadTimeouts = ReadTimeouts { idle: Some(LIMIT), frame: LIMIT };
 
 /// A server with a stub handler. `Balance` returns the name's length, `Get` and writes get no response, `Blocks`
 /// streams, `Watch` streams until it is cancelled, and `Status` drops the responder.
@@ -123,7 +123,7 @@ async fn unknown_request_is_unsupported_and_the_connection_stays_open() {
     ];
     for (id, (body, expected)) in (1..).zip(requests) {
         stream.write_all(&Frame::numbered(id, envelope::KIND_REQUEST, body).into_bytes()).await.unwrap();
-        let frame = read_frame(&mut stream, REPLY_BYTES_MAX, PATIENT).await.unwrap();
+        let frame = read_frame(&mut stream, REPLY_BYTES_MAX, TIMEOUTS).await.unwrap();
         assert_eq!(parse_reply(&frame), Some((id, true, &encode(&expected)[..])));
     }
 }
@@ -445,7 +445,7 @@ async fn coalesced_and_split_frames_are_both_served() {
     tokio::task::yield_now().await;
     stream.write_all(tail).await.unwrap();
     for expected in 1..=3 {
-        let bytes = read_frame(&mut stream, REPLY_BYTES_MAX, PATIENT).await.unwrap();
+        let bytes = read_frame(&mut stream, REPLY_BYTES_MAX, TIMEOUTS).await.unwrap();
         assert_eq!(parse_reply(&bytes).unwrap().0, expected);
     }
 }

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use libfuzzer_sys::fuzz_target;
-use raftbank_wire::frame::{Frame, FrameError, Patience, next_frame, next_tagged};
+use raftbank_wire::frame::{Frame, FrameError, ReadTimeouts, next_frame, next_tagged};
 use tokio::io::BufReader;
 use tokio::runtime::{Builder, Runtime};
 
@@ -13,7 +13,7 @@ static RUNTIME: LazyLock<Runtime> =
     LazyLock::new(|| Builder::new_current_thread().enable_time().build().expect("a runtime without I/O"));
 
 const MAX: u32 = 1 << 16;
-const PATIENCE: Patience = Patience { idle: None, frame: Duration::from_secs(3_600) };
+const TIMEOUTS: ReadTimeouts = ReadTimeouts { idle: None, frame: Duration::from_secs(3_600) };
 
 fuzz_target!(|bytes: &[u8]| {
     for tagged in [false, true] {
@@ -23,9 +23,9 @@ fuzz_target!(|bytes: &[u8]| {
         let end = RUNTIME.block_on(async {
             loop {
                 let frame = if tagged {
-                    next_tagged(&mut socket, MAX, PATIENCE).await.map(|(tag, body)| Frame::tagged(tag, body))
+                    next_tagged(&mut socket, MAX, TIMEOUTS).await.map(|(tag, body)| Frame::tagged(tag, body))
                 } else {
-                    next_frame(&mut socket, MAX, PATIENCE).await.map(Frame::plain)
+                    next_frame(&mut socket, MAX, TIMEOUTS).await.map(Frame::plain)
                 };
                 match frame {
                     Ok(frame) => read.extend(frame.into_bytes()),
