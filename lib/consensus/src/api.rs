@@ -315,7 +315,7 @@ pub struct Status {
     pub last_index: Index,
     /// The commit index.
     pub committed: Index,
-    /// What the commit index would be if the driver had validated every record ([`Input::Checked`]).
+    /// The index that would be committed if the driver had validated every record ([`Input::Checked`]).
     pub decided: Index,
     /// This node is the leader, its no-op is committed, and no transfer is in progress.
     pub can_propose: bool,

@@ -8,7 +8,7 @@ pub(crate) const HAS_METADATA: u8 = 0x80;
 /// The feature level that introduces metadata.
 pub(crate) const METADATA_LEVEL: u32 = 2;
 
-/// Who may send a verb on a node's Unix socket.
+/// The privilege that a verb requires on a node's Unix socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Privilege {
     /// Anyone who can open the socket.
@@ -47,7 +47,7 @@ macro_rules! verbs {
                 }
             }
 
-            /// Who may send it.
+            /// The privilege that it requires.
             pub fn privilege(self) -> Privilege {
                 match self {
                     $(Self::$verb => Privilege::$privilege,)*
