@@ -189,7 +189,7 @@ mod tests {
 
     #[test]
     fn a_missing_file_is_wrong_usage_and_an_altered_one_is_not() {
-        let dir = tempfile::tempdir().expect("a temporary folder");
+        let dir = tempfile::tempdir().expect("a temporary directory");
         let path = dir.path().join("keys.txt");
         assert_eq!(keys(&path).expect_err("missing").exit_code(), 2);
         assert_eq!(keys(dir.path()).expect_err("a folder").exit_code(), 2);
@@ -201,7 +201,7 @@ mod tests {
 
     #[test]
     fn an_error_does_not_repeat_a_long_line() {
-        let dir = tempfile::tempdir().expect("a temporary folder");
+        let dir = tempfile::tempdir().expect("a temporary directory");
         let path = dir.path().join("keys.txt");
         for start in ["", "change ", "a+b+"] {
             std::fs::write(&path, start.to_owned() + &"ä".repeat(1_500_000)).expect("written");
@@ -212,7 +212,7 @@ mod tests {
 
     #[test]
     fn no_more_is_read_than_may_be() {
-        let dir = tempfile::tempdir().expect("a temporary folder");
+        let dir = tempfile::tempdir().expect("a temporary directory");
         let path = dir.path().join("long");
         std::fs::write(&path, [b'a'; 100]).expect("written");
         assert_eq!(text(&path, 10).expect("a text").len(), 11);

@@ -1,7 +1,6 @@
-//! `bankctl shell`: the verbs at a prompt, with history and completion; a script or a program may write to it as well.
+//! `bankctl shell`: an interactive prompt with history and completion, which scripts and programs can also write to.
 //!
-//! A command is sent before the one before it is answered, where neither can change what the other is told. Answers are
-//! printed in the order of the commands.
+//! Commands are pipelined if neither can affect the other's result. Results are printed in command order.
 
 mod completion;
 mod input;
@@ -36,60 +35,60 @@ Commands are pipelined: you can enter the next before the previous one completes
 - queries (balance, query, accounts, get) run concurrently, but wait for all earlier payments
 - any other command waits for all earlier commands";
 
-/// Most commands that wait for an answer. Then no line is read until there is one.
-const ASKED_MAX: usize = 32;
+/// The most commands in flight. At the limit, no further line is read.
+const IN_FLIGHT_MAX: usize = 32;
 
 /// Runs until the input ends. A failed command does not end the shell.
 pub async fn run(context: &mut Context) -> Result<(), Failure> {
-    let mut teller = Teller { account: None, asked: VecDeque::new(), has_begun: false, input: Input::open()? };
+    let mut shell = Shell { account: None, in_flight: VecDeque::new(), just_started: false, input: Input::open()? };
     files::keep_stdin();
-    if teller.input.is_typed() {
+    if shell.input.is_interactive() {
         note("raftbank shell; type help for commands, exit to quit");
     }
-    // One object for each command, or a program could not tell where an answer ends.
+    // One object per command, so that a program can tell where a response ends.
     if context.out.is_json() {
         context.out.format = Format::Json;
     }
     let ended = loop {
-        match teller.next(context).await {
-            // Nobody hears any more what became of a payment.
+        match shell.next(context).await {
+            // Stop once standard output is closed: the outcomes of further payments would be lost.
             _ if reader_has_gone() => break Ok(()),
-            Some(Ok(text)) if teller.obey(context, &text).await => {}
-            Some(Err(failure)) if failure.kind == FailKind::Usage => teller.refuse("", context.out, failure),
+            Some(Ok(text)) if shell.execute(context, &text).await => {}
+            Some(Err(failure)) if failure.kind == FailKind::Usage => shell.reject("", context.out, failure),
             Some(Err(failure)) => break Err(failure),
             _ => break Ok(()),
         }
     };
-    teller.settle(context, |_| true).await;
+    shell.wait_for(context, |_| true).await;
     ended
 }
 
-struct Teller {
+struct Shell {
     account: Option<String>,
-    /// Commands that are not answered, in their order.
-    asked: VecDeque<Asked>,
-    /// The last of them was typed just now.
-    has_begun: bool,
+    /// The commands in flight, in order.
+    in_flight: VecDeque<InFlight>,
+    /// The last of them was entered just now.
+    just_started: bool,
     input: Input,
 }
 
-/// A command that is under way.
-struct Asked {
-    /// As it was typed.
+/// A command in flight.
+struct InFlight {
+    /// The line as entered.
     text: String,
-    action: Action,
-    /// Ends with what the command prints.
+    effect: Effect,
+    /// Resolves to the command's output.
     task: JoinHandle<Vec<Printed>>,
-    /// Something else was typed before its answer, which therefore names it.
-    is_named: bool,
+    /// Other commands were in flight too, so its output is labelled with its text.
+    is_labelled: bool,
 }
 
-/// What a command does that need not wait for all others.
+/// The effect of a command that can be pipelined.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Action {
-    /// Nothing is asked of the bank.
-    Remark,
-    Question,
+enum Effect {
+    /// Prints locally, without a request.
+    Local,
+    Query,
     /// `None` is `world`, which may have any balance.
     Payment {
         from: Option<String>,
@@ -97,8 +96,8 @@ enum Action {
     },
 }
 
-impl Action {
-    /// `None`: it has to wait.
+impl Effect {
+    /// Returns `None` if the command must wait for all earlier ones.
     fn of(verb: &Verb) -> Option<Self> {
         let payment = |from: &str, to: &str| {
             let [from, to] = [from, to].map(|name| (name != "world").then(|| name.to_owned()));
@@ -108,17 +107,17 @@ impl Action {
             Verb::Transfer(args) => args.parties().map(|(from, to)| payment(from, to)),
             Verb::Credit(args) => Some(payment("world", &args.account)),
             Verb::Debit(args) => Some(payment(&args.account, "world")),
-            Verb::Balance(args) => args.is_of_now().then_some(Self::Question),
-            Verb::Accounts(_) | Verb::Get(_) => Some(Self::Question),
+            Verb::Balance(args) => args.is_of_now().then_some(Self::Query),
+            Verb::Accounts(_) | Verb::Get(_) => Some(Self::Query),
             _ => None,
         }
     }
 
-    /// Whichever comes first, both are told the same.
-    fn is_free_of(&self, other: &Self) -> bool {
+    /// Returns true if both commands have the same results in either order.
+    fn commutes_with(&self, other: &Self) -> bool {
         let feeds = |to: &Option<String>, from: &Option<String>| to.is_some() && to == from;
         match (self, other) {
-            (Self::Remark, _) | (_, Self::Remark) | (Self::Question, Self::Question) => true,
+            (Self::Local, _) | (_, Self::Local) | (Self::Query, Self::Query) => true,
             (Self::Payment { from, to }, Self::Payment { from: others_from, to: others_to }) => {
                 !feeds(to, others_from) && !feeds(others_to, from)
             }
@@ -127,15 +126,15 @@ impl Action {
     }
 }
 
-impl Teller {
-    /// The next line; `None` at the end of the input. Answers are printed meanwhile.
+impl Shell {
+    /// Returns the next line, or `None` at the end of the input. Prints results while it waits.
     async fn next(&mut self, context: &Context) -> Option<Result<String, Failure>> {
-        while self.asked.len() >= ASKED_MAX {
-            self.hear(context).await;
+        while self.in_flight.len() >= IN_FLIGHT_MAX {
+            self.print_next(context).await;
         }
-        // Whoever types sees most answers before the next prompt.
-        let has_begun = std::mem::take(&mut self.has_begun);
-        if has_begun && self.input.is_typed() && timeout(SOON, self.hear_all(context)).await.is_err() {
+        // On a terminal, wait briefly so that most results appear before the next prompt.
+        let just_started = std::mem::take(&mut self.just_started);
+        if just_started && self.input.is_interactive() && timeout(SOON, self.print_all(context)).await.is_err() {
             let limit = context.node.timeout().as_secs();
             note(&format!("no response yet; the result will appear within {limit} s. You can keep typing"));
         }
@@ -143,34 +142,34 @@ impl Teller {
         loop {
             tokio::select! {
                 biased;
-                printed = answer(&mut self.asked) => self.show(printed, context).await,
+                printed = oldest_output(&mut self.in_flight) => self.show(printed, context).await,
                 text = self.input.next(&prompt) => return text,
             }
         }
     }
 
-    async fn hear_all(&mut self, context: &Context) {
-        while !self.asked.is_empty() {
-            let printed = answer(&mut self.asked).await;
+    async fn print_all(&mut self, context: &Context) {
+        while !self.in_flight.is_empty() {
+            let printed = oldest_output(&mut self.in_flight).await;
             self.show(printed, context).await;
         }
     }
 
-    /// Waits for the next answer, and prints it.
-    async fn hear(&mut self, context: &Context) {
-        let printed = context.answer(answer(&mut self.asked)).await;
+    /// Waits for the oldest command, and prints its result.
+    async fn print_next(&mut self, context: &Context) {
+        let printed = context.answer(oldest_output(&mut self.in_flight)).await;
         self.show(printed, context).await;
     }
 
-    /// Prints the next answer.
+    /// Prints the oldest command's output, and removes it.
     async fn show(&mut self, mut printed: Vec<Printed>, context: &Context) {
-        let Some(asked) = self.asked.pop_front() else { return };
-        if asked.is_named && !context.out.is_json() {
+        let Some(command) = self.in_flight.pop_front() else { return };
+        if command.is_labelled && !context.out.is_json() {
             let id = printed.iter().find_map(|printed| match printed {
                 Printed::Id(id) => Some(format!(" (id: {id})")),
                 _ => None,
             });
-            let name = format!("{}{}:", visible_lines(&bounded(asked.text.trim())), id.unwrap_or_default());
+            let name = format!("{}{}:", visible_lines(&bounded(command.text.trim())), id.unwrap_or_default());
             printed.insert(0, Printed::Note(name));
         }
         // A value may end without a line break.
@@ -184,43 +183,48 @@ impl Teller {
         self.input.show(printed).await;
     }
 
-    /// Waits until no command is under way of which this holds.
-    async fn settle(&mut self, context: &Context, holds: impl Fn(&Action) -> bool) {
-        while self.asked.iter().any(|asked| holds(&asked.action)) {
-            self.hear(context).await;
+    /// Waits until no command in flight matches the predicate.
+    async fn wait_for(&mut self, context: &Context, predicate: impl Fn(&Effect) -> bool) {
+        while self.in_flight.iter().any(|command| predicate(&command.effect)) {
+            self.print_next(context).await;
         }
     }
 
-    /// Begins a command. What it prints is shown in its turn.
-    fn begin(&mut self, text: &str, action: Action, work: impl Future<Output = ()> + Send + 'static) {
-        self.has_begun = true;
-        let is_named = !self.asked.is_empty();
-        self.asked.iter_mut().for_each(|asked| asked.is_named = true);
-        self.asked.push_back(Asked { text: text.to_owned(), action, task: tokio::spawn(held(work)), is_named });
+    /// Starts a command. Its output is buffered, and printed in order.
+    fn begin(&mut self, text: &str, effect: Effect, work: impl Future<Output = ()> + Send + 'static) {
+        self.just_started = true;
+        let is_labelled = !self.in_flight.is_empty();
+        self.in_flight.iter_mut().for_each(|command| command.is_labelled = true);
+        self.in_flight.push_back(InFlight {
+            text: text.to_owned(),
+            effect,
+            task: tokio::spawn(held(work)),
+            is_labelled,
+        });
     }
 
-    /// Says in its turn what is wrong with a line.
-    fn refuse(&mut self, text: &str, out: Out, failure: Failure) {
-        self.begin(text, Action::Remark, async move { out.failure(&failure) });
+    /// Reports an invalid line, in order with the other results.
+    fn reject(&mut self, text: &str, out: Out, failure: Failure) {
+        self.begin(text, Effect::Local, async move { out.failure(&failure) });
     }
 
-    /// Does what one line says; `false` to leave.
-    async fn obey(&mut self, context: &Context, text: &str) -> bool {
+    /// Executes one line. Returns false to exit.
+    async fn execute(&mut self, context: &Context, text: &str) -> bool {
         let out = context.out;
         let Args { options, verb } = match self.read(text) {
-            Ok(Said::Nothing) => return true,
-            Ok(Said::Leave) => return false,
-            Ok(Said::Help) => {
-                self.begin(text, Action::Remark, async { line(HELP) });
+            Ok(ParsedLine::Empty) => return true,
+            Ok(ParsedLine::Exit) => return false,
+            Ok(ParsedLine::Help) => {
+                self.begin(text, Effect::Local, async { line(HELP) });
                 return true;
             }
-            Ok(Said::Command(args)) => *args,
-            Err(Wrong::Usage(failure)) => {
-                self.refuse(text, out, failure);
+            Ok(ParsedLine::Command(args)) => *args,
+            Err(LineError::Usage(failure)) => {
+                self.reject(text, out, failure);
                 return true;
             }
-            Err(Wrong::Words(error)) => {
-                self.begin(text, Action::Remark, async move {
+            Err(LineError::Arguments(error)) => {
+                self.begin(text, Effect::Local, async move {
                     match out.is_json() && error.use_stderr() {
                         true => out.failure(&Failure::misused(&error)),
                         false => note(bounded(&error.to_string()).trim_end()),
@@ -230,15 +234,15 @@ impl Teller {
             }
         };
         let mut context = context.overridden_by(options);
-        let Some(action) = Action::of(&verb) else {
-            self.settle(&context, |_| true).await;
+        let Some(effect) = Effect::of(&verb) else {
+            self.wait_for(&context, |_| true).await;
             if let Err(failure) = cli::dispatch(&mut context, verb).await {
                 out.failure(&failure);
             }
             return true;
         };
-        self.settle(&context, |before| !action.is_free_of(before)).await;
-        self.begin(text, action, async move {
+        self.wait_for(&context, |before| !effect.commutes_with(before)).await;
+        self.begin(text, effect, async move {
             if let Err(failure) = cli::dispatch(&mut context, verb).await {
                 out.failure(&failure);
             }
@@ -246,23 +250,23 @@ impl Teller {
         true
     }
 
-    /// Reads a line.
-    fn read(&mut self, text: &str) -> Result<Said, Wrong> {
-        let usage = |message: String| Err(Wrong::Usage(Failure::usage("usage", message)));
+    /// Parses a line.
+    fn read(&mut self, text: &str) -> Result<ParsedLine, LineError> {
+        let usage = |message: String| Err(LineError::Usage(Failure::usage("usage", message)));
         let words = match split(text) {
             Ok(words) => words,
             Err(problem) => return usage(problem),
         };
         let mut words: Vec<&str> = words.iter().map(String::as_str).collect();
         match words[..] {
-            [] => return Ok(Said::Nothing),
-            ["exit" | "quit"] => return Ok(Said::Leave),
-            ["help"] => return Ok(Said::Help),
+            [] => return Ok(ParsedLine::Empty),
+            ["exit" | "quit"] => return Ok(ParsedLine::Exit),
+            ["help"] => return Ok(ParsedLine::Help),
             ["use", name] => {
-                self.account = Some(account(name).map_err(|error| Wrong::Usage(error.into()))?.to_string());
-                return Ok(Said::Nothing);
+                self.account = Some(account(name).map_err(|error| LineError::Usage(error.into()))?.to_string());
+                return Ok(ParsedLine::Empty);
             }
-            // An account and an amount, or the amount alone, before any flag.
+            // Insert the selected account if the amount is the only positional argument.
             ["query"]
             | ["credit" | "debit", _]
             | ["credit" | "debit", _, "--memo" | "--id" | "--date" | "--meta" | "--dry-run", ..] => {
@@ -279,40 +283,40 @@ impl Teller {
         if cli::command().find_subcommand(words[0]).is_none() {
             return usage(format!("Invalid command {:?}; help lists the commands", words[0]));
         }
-        let args = cli::parse(std::iter::once("bankctl").chain(words)).map_err(Wrong::Words)?;
+        let args = cli::parse(std::iter::once("bankctl").chain(words)).map_err(LineError::Arguments)?;
         match args.verb {
             Verb::Shell | Verb::Dev { .. } | Verb::Bench(_) | Verb::Demo(_) => {
                 usage("this command is not available in the shell".to_owned())
             }
-            _ => Ok(Said::Command(Box::new(args))),
+            _ => Ok(ParsedLine::Command(Box::new(args))),
         }
     }
 }
 
-/// What a line says.
-enum Said {
-    Nothing,
-    Leave,
+/// A parsed line.
+enum ParsedLine {
+    Empty,
+    Exit,
     Help,
     Command(Box<Args>),
 }
 
-/// Why a line says nothing that can be done.
-enum Wrong {
+/// The reason why a line cannot be executed.
+enum LineError {
     Usage(Failure),
-    /// The words after a verb are wrong, or ask for its help.
-    Words(clap::Error),
+    /// The arguments are invalid, or ask for help.
+    Arguments(clap::Error),
 }
 
-/// What the first of these commands prints, once it has ended; never, if there is none.
-async fn answer(asked: &mut VecDeque<Asked>) -> Vec<Printed> {
-    match asked.front_mut() {
-        Some(asked) => (&mut asked.task).await.unwrap_or_else(|error| resume_unwind(error.into_panic())),
+/// Waits for the output of the oldest command. Never resolves if there is none.
+async fn oldest_output(in_flight: &mut VecDeque<InFlight>) -> Vec<Printed> {
+    match in_flight.front_mut() {
+        Some(command) => (&mut command.task).await.unwrap_or_else(|error| resume_unwind(error.into_panic())),
         None => std::future::pending().await,
     }
 }
 
-/// Words between spaces; quotes keep spaces in a word. Or a JSON array of words, which may have anything in them.
+/// Splits a line at whitespace outside quotes, or parses it as a JSON array of arbitrary words.
 ///
 /// Deliberately not POSIX rules: existing scripts rely on `\` and `#` being ordinary characters, as in `--memo #17`.
 pub fn split(text: &str) -> Result<Vec<String>, String> {
@@ -349,32 +353,36 @@ pub fn split(text: &str) -> Result<Vec<String>, String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Action, split};
+    use super::{Effect, split};
     use crate::cli;
 
-    fn action(line: &str) -> Option<Action> {
+    fn effect(line: &str) -> Option<Effect> {
         let words = std::iter::once("bankctl").chain(line.split_whitespace());
-        Action::of(&cli::parse(words).expect(line).verb)
+        Effect::of(&cli::parse(words).expect(line).verb)
     }
 
     #[test]
-    fn only_what_changes_nothing_for_the_other_is_sent_before_an_answer() {
-        let free = |first, second| {
-            let (first, second) = (action(first).expect(first), action(second).expect(second));
-            assert_eq!(first.is_free_of(&second), second.is_free_of(&first));
-            second.is_free_of(&first)
+    fn only_independent_commands_are_pipelined() {
+        let commute = |first, second| {
+            let (first, second) = (effect(first).expect(first), effect(second).expect(second));
+            assert_eq!(first.commutes_with(&second), second.commutes_with(&first));
+            second.commutes_with(&first)
         };
-        assert!(free("transfer a b 1", "transfer a b 1") && free("transfer a b 1", "transfer c b 1"));
-        assert!(free("credit a 1", "credit a 1") && free("debit a 1", "credit b 1") && free("balance a", "accounts"));
-        assert!(!free("credit a 1", "debit a 1"), "the cash comes first");
-        assert!(!free("transfer a b 1", "transfer b c 1") && !free("transfer a b 1", "balance c"));
+        assert!(commute("transfer a b 1", "transfer a b 1") && commute("transfer a b 1", "transfer c b 1"));
+        assert!(
+            commute("credit a 1", "credit a 1")
+                && commute("debit a 1", "credit b 1")
+                && commute("balance a", "accounts")
+        );
+        assert!(!commute("credit a 1", "debit a 1"), "the deposit must come first");
+        assert!(!commute("transfer a b 1", "transfer b c 1") && !commute("transfer a b 1", "balance c"));
         for line in ["open a", "transfer --batch f", "balance a --at 1", "status", "partition heal", "put k v"] {
-            assert_eq!(action(line), None, "{line}");
+            assert_eq!(effect(line), None, "{line}");
         }
     }
 
     #[test]
-    fn words_and_quotes() {
+    fn splits_words_and_quotes() {
         assert_eq!(
             split("transfer a b 1 --memo 'two words'"),
             Ok(["transfer", "a", "b", "1", "--memo", "two words"].map(str::to_owned).to_vec())

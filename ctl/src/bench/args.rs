@@ -1,4 +1,4 @@
-//! The flags of `bankctl bench` and their limits.
+//! The flags of `bankctl bench`, and their limits.
 
 use clap::{Args, ValueEnum};
 
@@ -7,7 +7,7 @@ use crate::args::number;
 /// Lowest and highest `--rate`.
 const RATES: std::ops::RangeInclusive<f64> = 0.01..=1_000_000.0;
 
-/// What to measure.
+/// The options of `bench`.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = "\
 Examples:

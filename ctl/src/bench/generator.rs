@@ -14,7 +14,7 @@ const THREAD_IDS: u64 = 10_u64.pow(10);
 
 /// The variable parts of one transfer or read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Item {
+pub struct WorkItem {
     /// Unique within a run.
     pub sequence: u64,
     /// Payer, or the account that is read.
@@ -37,15 +37,15 @@ impl Generator {
         Self { sampler, rng, sequence: THREAD_IDS * index as u64 }
     }
 
-    pub fn transfer(&mut self) -> Item {
+    pub fn transfer(&mut self) -> WorkItem {
         let (from, to) = self.sampler.two(&mut self.rng);
         self.sequence += 1;
-        Item { sequence: self.sequence, from, to }
+        WorkItem { sequence: self.sequence, from, to }
     }
 
-    pub fn read(&mut self) -> Item {
+    pub fn read(&mut self) -> WorkItem {
         let from = self.sampler.one(&mut self.rng);
-        Item { sequence: 0, from, to: from }
+        WorkItem { sequence: 0, from, to: from }
     }
 }
 
@@ -71,14 +71,14 @@ impl Template {
         let names = &bytes[..bytes.len() - asset.code().len() - 11];
         let find = |digits: String| {
             // Search backwards: the run id comes first and may contain the same digits.
-            names.windows(digits.len()).rposition(|place| place == digits.as_bytes()).expect("what was just written")
+            names.windows(digits.len()).rposition(|field| field == digits.as_bytes()).expect("what was just written")
         };
         let (sequence, from, to) = (find(sequence.to_string()), find(from.to_string()), find(to.to_string()));
         Self { bytes, sequence, from, to }
     }
 
     /// The canonical encoding of this transfer.
-    pub fn transfer(&self, item: Item) -> Vec<u8> {
+    pub fn transfer(&self, item: WorkItem) -> Vec<u8> {
         let mut bytes = self.bytes.clone();
         digits(&mut bytes[self.sequence..self.sequence + SEQUENCE_DIGITS], item.sequence);
         digits(&mut bytes[self.from..self.from + ACCOUNT_DIGITS], item.from.into());
@@ -115,8 +115,8 @@ pub fn request(id: &str, operation: Operation) -> Request {
 }
 
 /// Writes a zero-padded decimal number.
-fn digits(place: &mut [u8], mut number: u64) {
-    for digit in place.iter_mut().rev() {
+fn digits(field: &mut [u8], mut number: u64) {
+    for digit in field.iter_mut().rev() {
         *digit = b'0' + (number % 10) as u8;
         number /= 10;
     }
@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_bytes_are_those_of_the_transfer() {
+    fn patched_template_equals_the_encoded_transfer() {
         // The second run's id and asset look like the digits that are searched for.
         for (run, asset) in
             [("00000000000000ff", Asset::NONE), ("7654321987654312", Asset::new("X9876543", 2).unwrap())]
@@ -136,7 +136,7 @@ mod tests {
             let template = Template::new(run, asset);
             for (sequence, from, to) in [(0, 0, 1), (999_999_999_999, 9_999_999, 0), (7_654_321, 7_654_321, 9_876_543)]
             {
-                let bytes = template.transfer(Item { sequence, from, to });
+                let bytes = template.transfer(WorkItem { sequence, from, to });
                 let operation = Operation::Transfer {
                     from: Account::parse(&format!("bench:{from:07}")).unwrap(),
                     to: Account::parse(&format!("bench:{to:07}")).unwrap(),

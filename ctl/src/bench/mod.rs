@@ -30,7 +30,7 @@ use self::generator::Template;
 use self::report::{Measurement, announcement, progress};
 use self::sampler::Sampler;
 use self::stats::Stats;
-use self::workers::{Plan, Signals};
+use self::workers::{LoadPlan, Signals};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::note;
@@ -45,7 +45,7 @@ pub async fn run(context: &mut Context, args: BenchArgs) -> Result<(), Failure> 
     };
     let asset = setup::asset(&context.node).await?;
     let run = format!("{:016x}", rand::random::<u64>());
-    let plan = Arc::new(Plan {
+    let plan = Arc::new(LoadPlan {
         mode: args.mode,
         sockets,
         clients: args.clients,
@@ -94,7 +94,7 @@ fn confirm(args: &BenchArgs) -> Result<(), Failure> {
 
 /// Runs the workers and merges their statistics once a second.
 async fn measure(
-    plan: &Arc<Plan>,
+    plan: &Arc<LoadPlan>,
     mut interrupted: std::pin::Pin<&mut impl Future<Output = std::io::Result<()>>>,
 ) -> Result<Measurement, Failure> {
     let threads = plan.threads();

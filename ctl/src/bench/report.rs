@@ -1,4 +1,4 @@
-//! What `bankctl bench` prints.
+//! The output of `bankctl bench`.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use super::args::{BenchArgs, Mode, value_name};
 use super::generator::name;
 use super::setup::CREDIT;
 use super::stats::{LATE, Stats};
-use super::workers::{Plan, WARM_UP};
+use super::workers::{LoadPlan, WARM_UP};
 
 /// The result of a run.
 #[derive(Clone, Debug)]
@@ -26,7 +26,7 @@ pub struct Measurement {
 }
 
 /// Describes what the run will write, for the user to confirm.
-pub fn announcement(args: &BenchArgs, plan: &Plan, run: &str, asset: Asset) -> String {
+pub fn announcement(args: &BenchArgs, plan: &LoadPlan, run: &str, asset: Asset) -> String {
     let (credit, unit) = (asset.tell(CREDIT.into()), asset.tell(1));
     let (first, last) = (name(0), name(args.accounts - 1));
     let seconds = args.seconds;
@@ -76,13 +76,13 @@ impl Measurement {
     fn cpu_per_request(&self) -> f64 {
         let stats = &self.stats;
         let late = stats.failed.get(LATE).copied().unwrap_or(0);
-        let asked = stats.done + stats.refusals() + stats.errors() - late;
-        self.cpu.as_secs_f64() * 1e6 / asked.max(1) as f64
+        let requests = stats.done + stats.refusals() + stats.errors() - late;
+        self.cpu.as_secs_f64() * 1e6 / requests.max(1) as f64
     }
 
-    pub fn json(&self, args: &BenchArgs, plan: &Plan, run: &str) -> Value {
+    pub fn json(&self, args: &BenchArgs, plan: &LoadPlan, run: &str) -> Value {
         let stats = &self.stats;
-        let micros = |share| if stats.micros(share) == 0 { Value::Null } else { json!(stats.micros(share)) };
+        let micros = |quantile| if stats.micros(quantile) == 0 { Value::Null } else { json!(stats.micros(quantile)) };
         let reads = args.mode == Mode::Read;
         json!({
             "mode": value_name(&args.mode),
@@ -116,7 +116,7 @@ impl Measurement {
     }
 
     /// The text report. Scripts parse these lines.
-    pub fn text(&self, args: &BenchArgs, plan: &Plan) -> String {
+    pub fn text(&self, args: &BenchArgs, plan: &LoadPlan) -> String {
         let stats = &self.stats;
         let unit = if args.mode == Mode::Read { "reads" } else { "transfers" };
         let what = if args.mode == Mode::Batch { "batch" } else { "request" };
@@ -130,8 +130,8 @@ impl Measurement {
             ("throughput", format!("{:.1} {unit} a second", self.throughput())),
         ];
         let latency = format!("latency of a {what}");
-        for (label, share) in [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999), ("max", 1.0)] {
-            rows.push((label, format_latency(stats.micros(share))));
+        for (label, quantile) in [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999), ("max", 1.0)] {
+            rows.push((label, format_latency(stats.micros(quantile))));
         }
         rows.push(("errors", counted(stats.errors(), &stats.failed)));
         rows.push(("refused", counted(stats.refusals(), &stats.refused)));
@@ -151,7 +151,7 @@ impl Measurement {
     }
 }
 
-fn load(args: &BenchArgs, plan: &Plan) -> String {
+fn load(args: &BenchArgs, plan: &LoadPlan) -> String {
     let BenchArgs { mode, clients, batch, accounts, skew, .. } = args;
     let batch = if *mode == Mode::Batch { format!(" of {batch}") } else { String::new() };
     let rate = args.rate.map(|rate| format!(", {rate} requests due a second")).unwrap_or_default();

@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn payer_and_payee_are_two_accounts_that_exist() {
+    fn payer_and_payee_are_distinct_and_in_range() {
         for skew in [Skew::Hot, Skew::Zipf, Skew::Uniform] {
             for accounts in [2, 3, 10, 10_000_000] {
                 for (from, to) in transfers(skew, accounts) {
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn uniform_touches_all_alike() {
+    fn uniform_samples_all_accounts_equally() {
         let mut pays = [0; 10];
         let mut paid = [0; 10];
         for (from, to) in transfers(Skew::Uniform, 10) {
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn half_of_all_touch_the_hot_account_which_pays_as_often_as_it_is_paid() {
+    fn hot_account_is_in_half_of_all_requests_and_stays_balanced() {
         let all = transfers(Skew::Hot, 1_000);
         let pays = all.iter().filter(|(from, _)| *from == HOT).count();
         let paid = all.iter().filter(|(_, to)| *to == HOT).count();
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn by_zipfs_law_the_kth_account_has_a_share_of_one_kth() {
+    fn zipf_share_is_inversely_proportional_to_rank() {
         let counts = reads(Skew::Zipf, 1_000);
         let sum: f64 = (1..=1_000).map(|rank| 1.0 / f64::from(rank)).sum();
         for (rank, count) in (1_u32..).zip(&counts).take(20) {

@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn threads_share_the_rate_and_nothing_is_due_after_the_end() {
+    fn workers_share_the_rate_and_stop_at_the_end() {
         let mut all = Vec::new();
         for index in 0..3 {
             let mut schedule = Schedule::new(1_000.0, index, 3, MS(100), MS(1_000));
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stall_is_in_the_latency_of_all_that_fell_due_in_it() {
+    fn stall_counts_in_the_latency_of_all_requests_due_during_it() {
         let schedule = Schedule::new(100.0, 0, 1, MS(10_000), MS(5_000));
         // A 500 ms stall in 10 s. A closed loop would see one slow request in a thousand, which misses even its p99.
         let stats = simulate(schedule, MS(1), MS(3_000), MS(3_500));
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_overdue_too_long_is_late_and_the_rest_is_sent() {
+    fn overdue_requests_are_dropped_and_the_rest_are_sent() {
         let schedule = Schedule::new(1_000.0, 0, 1, MS(10_000), MS(200));
         let stats = simulate(schedule, MS(0), MS(1_000), MS(3_000));
         // The requests due from 1001 to 2799 ms have timed out when the client resumes at 3000 ms.
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_day_of_stall_at_the_highest_rate_is_counted_at_once() {
+    fn long_stall_is_skipped_in_constant_time() {
         let day = Duration::from_secs(86_400);
         let mut schedule = Schedule::new(1_000_000.0, 0, 1, day, MS(1_000));
         assert_eq!(schedule.take(Duration::ZERO), Arrival { late: 0, due: Some(Duration::ZERO) });

@@ -8,7 +8,7 @@ use raftbank_client::NodeClient;
 use raftbank_ledger::{Asset, Operation, Request};
 
 use super::generator::{account, amount, request};
-use super::stats::Outcome;
+use super::stats::RequestOutcome;
 use crate::failure::Failure;
 use crate::output::progress_bar;
 
@@ -49,7 +49,7 @@ fn credit(number: u32, asset: Asset) -> Request {
     request(&id("credit", number, asset), operation)
 }
 
-/// The id names the asset: in a ledger with assets, 11ab487 used up the plain ids on requests that were refused.
+/// The id names the asset: in a ledger with assets, release 0.2.0 used up the plain ids on requests that were refused.
 fn id(verb: &str, number: u32, asset: Asset) -> String {
     if asset.is_none() { format!("bench-{verb}-{number:07}") } else { format!("bench-{verb}-{asset}-{number:07}") }
 }
@@ -75,18 +75,20 @@ async fn all(node: &NodeClient, numbers: Range<u32>, make: impl Fn(u32) -> Reque
         assert!(many.push(&make(number).encode()), "a chunk is far smaller than a batch may be");
     }
     match node.write_many(many).await {
-        Ok(results) => numbers.zip(results).try_for_each(|(number, result)| check(&make(number), Outcome::of(result))),
+        Ok(results) => {
+            numbers.zip(results).try_for_each(|(number, result)| check(&make(number), RequestOutcome::of(result)))
+        }
         Err(error) => check(&make(numbers.start), error.into()),
     }
 }
 
 /// An account that already exists counts as success.
-fn check(request: &Request, outcome: Outcome) -> Result<(), Failure> {
+fn check(request: &Request, outcome: RequestOutcome) -> Result<(), Failure> {
     let (kind, code) = match outcome {
-        Outcome::Done => return Ok(()),
-        Outcome::Refused(code) if code == "account_exists" => return Ok(()),
-        Outcome::Refused(code) => (FailKind::Refused, code),
-        Outcome::Failed(kind, code) => (kind, code),
+        RequestOutcome::Done => return Ok(()),
+        RequestOutcome::Refused(code) if code == "account_exists" => return Ok(()),
+        RequestOutcome::Refused(code) => (FailKind::Refused, code),
+        RequestOutcome::Failed(kind, code) => (kind, code),
     };
     let message = format!("account setup failed: {} {}: {code}", request.verb(), request.id);
     let hint = match kind {

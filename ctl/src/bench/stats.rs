@@ -33,7 +33,7 @@ pub struct Stats {
 
 /// The outcome of one transfer or read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum RequestOutcome {
     /// Committed or read.
     Done,
     /// Refused by the ledger, with this code.
@@ -42,7 +42,7 @@ pub enum Outcome {
     Failed(FailKind, String),
 }
 
-impl Outcome {
+impl RequestOutcome {
     pub fn of(result: WriteResult) -> Self {
         match result {
             Ok(Written { outcome: WriteOutcome::Committed, .. }) => Self::Done,
@@ -52,7 +52,7 @@ impl Outcome {
     }
 }
 
-impl From<ApiError> for Outcome {
+impl From<ApiError> for RequestOutcome {
     fn from(ApiError { kind, code, .. }: ApiError) -> Self {
         if kind == FailKind::Refused { Self::Refused(code) } else { Self::Failed(kind, code) }
     }
@@ -78,11 +78,11 @@ impl Stats {
         self.requests += 1;
     }
 
-    pub fn record(&mut self, outcome: Outcome) {
+    pub fn record(&mut self, outcome: RequestOutcome) {
         match outcome {
-            Outcome::Done => self.done += 1,
-            Outcome::Refused(code) => count(&mut self.refused, code, 1),
-            Outcome::Failed(kind, code) => {
+            RequestOutcome::Done => self.done += 1,
+            RequestOutcome::Refused(code) => count(&mut self.refused, code, 1),
+            RequestOutcome::Failed(kind, code) => {
                 count(&mut self.failed, code, 1);
                 self.escalate(kind);
             }
@@ -125,8 +125,8 @@ impl Stats {
     }
 
     /// The latency at this quantile (0 to 1), in microseconds; 0 if no request completed.
-    pub fn micros(&self, share: f64) -> u64 {
-        self.latency.value_at_quantile(share)
+    pub fn micros(&self, quantile: f64) -> u64 {
+        self.latency.value_at_quantile(quantile)
     }
 
     /// The exit status: the most severe error, otherwise any refusal.
@@ -161,28 +161,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn latencies_come_out_as_they_went_in_within_a_thousandth() {
+    fn quantiles_are_accurate_to_a_thousandth() {
         let mut stats = Stats::default();
         (1..=100_000).for_each(|micros| stats.completed(Duration::from_micros(micros)));
-        for (share, wanted) in [(0.5, 50_000), (0.9, 90_000), (0.99, 99_000), (0.999, 99_900), (1.0, 100_000)] {
-            let micros = stats.micros(share);
-            assert!(micros.abs_diff(wanted) * 1_000 <= wanted, "{share}: {micros}");
+        for (quantile, wanted) in [(0.5, 50_000), (0.9, 90_000), (0.99, 99_000), (0.999, 99_900), (1.0, 100_000)] {
+            let micros = stats.micros(quantile);
+            assert!(micros.abs_diff(wanted) * 1_000 <= wanted, "{quantile}: {micros}");
         }
         stats.completed(Duration::MAX);
         stats.incomplete();
         assert_eq!(stats.requests, 100_002);
-        assert!(stats.micros(1.0) >= LATENCY_MAX, "what is longer than the longest is the longest");
+        assert!(stats.micros(1.0) >= LATENCY_MAX, "the histogram saturates");
         assert_eq!(Stats::default().micros(0.99), 0);
     }
 
     #[test]
-    fn parts_add_up_and_the_worst_error_decides() {
+    fn stats_merge_and_the_worst_error_sets_the_exit_code() {
         let mut all = Stats::default();
         let mut part = Stats::default();
-        let failed = |kind, code: &str| Outcome::Failed(kind, code.to_owned());
+        let failed = |kind, code: &str| RequestOutcome::Failed(kind, code.to_owned());
         for (outcome, exit_code) in [
-            (Outcome::Done, 0),
-            (Outcome::Refused("insufficient_funds".to_owned()), 3),
+            (RequestOutcome::Done, 0),
+            (RequestOutcome::Refused("insufficient_funds".to_owned()), 3),
             (failed(FailKind::NotExecuted, "overloaded"), 4),
             (failed(FailKind::Unknown, "outcome_unknown"), 5),
             (failed(FailKind::NotExecuted, "overloaded"), 5),
@@ -204,9 +204,9 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_makes_up_codes_fills_no_memory() {
+    fn distinct_error_codes_are_bounded() {
         let mut stats = Stats::default();
-        (0..10_000).for_each(|number| stats.record(Outcome::Refused(format!("code-{number}"))));
+        (0..10_000).for_each(|number| stats.record(RequestOutcome::Refused(format!("code-{number}"))));
         assert_eq!((stats.refusals(), stats.refused.len()), (10_000, CODES_MAX + 1));
     }
 }

@@ -19,7 +19,7 @@ use super::generator::{Generator, Template, name};
 use super::pacer::Pacer;
 use super::sampler::Sampler;
 use super::schedule::Schedule;
-use super::stats::{Outcome, Stats};
+use super::stats::{RequestOutcome, Stats};
 use crate::failure::Failure;
 
 const THREADS_MAX: usize = 8;
@@ -31,7 +31,7 @@ pub const WARM_UP: Duration = Duration::from_secs(1);
 
 /// The load, shared by all workers.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct LoadPlan {
     pub mode: Mode,
     pub sockets: Vec<PathBuf>,
     /// Total over all workers.
@@ -50,14 +50,14 @@ pub struct Plan {
     pub template: Template,
 }
 
-impl Plan {
+impl LoadPlan {
     pub fn threads(&self) -> usize {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         cores.min(THREADS_MAX).min(self.clients as usize)
     }
 
     /// The client numbers assigned to worker `index`.
-    fn clients_of(&self, index: usize) -> impl Iterator<Item = usize> {
+    fn clients_of(&self, index: usize) -> impl Iterator<WorkItem = usize> {
         (index..self.clients as usize).step_by(self.threads())
     }
 
@@ -87,7 +87,7 @@ impl Plan {
 
 /// State shared by the clients of one thread.
 struct Worker {
-    plan: Arc<Plan>,
+    plan: Arc<LoadPlan>,
     index: usize,
     generator: Mutex<Generator>,
     stats: Arc<Mutex<Stats>>,
@@ -105,7 +105,7 @@ pub struct Signals {
 }
 
 /// Runs one worker through warm-up and measurement.
-pub fn run(plan: Arc<Plan>, index: usize, stats: Arc<Mutex<Stats>>, mut signals: Signals) -> Result<(), Failure> {
+pub fn run(plan: Arc<LoadPlan>, index: usize, stats: Arc<Mutex<Stats>>, mut signals: Signals) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| Failure::internal(format!("cannot start the async runtime: {error}")))?;
     runtime.block_on(async move {
@@ -197,11 +197,11 @@ async fn frame(worker: &Worker, connection: &NodeClient, many: Many) -> bool {
         Ok(results) => {
             let failed = |error: &ApiError| error.kind != FailKind::Refused;
             let complete = !results.iter().any(|result| result.as_ref().is_err_and(failed));
-            worker.count(|stats| results.into_iter().for_each(|result| stats.record(Outcome::of(result))));
+            worker.count(|stats| results.into_iter().for_each(|result| stats.record(RequestOutcome::of(result))));
             complete
         }
         Err(error) => {
-            let outcome = Outcome::from(error);
+            let outcome = RequestOutcome::from(error);
             worker.count(|stats| (0..transfers).for_each(|_| stats.record(outcome.clone())));
             false
         }
@@ -218,16 +218,16 @@ impl Worker {
         let outcome = match self.plan.mode {
             Mode::Read => {
                 let account = name(self.generator().read().from);
-                connection.balance(account, false).await.map_or_else(Outcome::from, |_| Outcome::Done)
+                connection.balance(account, false).await.map_or_else(RequestOutcome::from, |_| RequestOutcome::Done)
             }
             Mode::Single | Mode::Batch => {
                 let item = self.generator().transfer();
-                Outcome::of(connection.write_encoded(self.plan.template.transfer(item)).await)
+                RequestOutcome::of(connection.write_encoded(self.plan.template.transfer(item)).await)
             }
         };
         let latency = due.elapsed();
         self.count(|stats| {
-            if matches!(outcome, Outcome::Failed(..)) {
+            if matches!(outcome, RequestOutcome::Failed(..)) {
                 stats.incomplete()
             } else {
                 stats.completed(latency)
@@ -266,8 +266,8 @@ mod tests {
     use super::super::args::Skew;
     use super::*;
 
-    fn plan(mode: Mode, clients: u32, sockets: usize) -> Plan {
-        Plan {
+    fn plan(mode: Mode, clients: u32, sockets: usize) -> LoadPlan {
+        LoadPlan {
             mode,
             sockets: (0..sockets).map(|number| PathBuf::from(format!("n{number}"))).collect(),
             clients,
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn every_client_has_a_connection_and_every_socket_its_share_of_clients() {
+    fn clients_are_spread_evenly_over_connections_and_sockets() {
         for mode in [Mode::Single, Mode::Batch] {
             for (clients, sockets) in [(1, 1), (1, 3), (2, 3), (5, 2), (64, 3), (1_000, 1), (10_000, 3)] {
                 let plan = plan(mode, clients, sockets);

@@ -1,4 +1,4 @@
-//! What the demo's steps are built from: narration, checked requests, waits and injected faults.
+//! The building blocks of the demo's steps: narration, checked requests, waits and injected faults.
 
 use std::io::stdin;
 use std::time::{Duration, Instant};

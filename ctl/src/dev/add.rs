@@ -13,7 +13,7 @@ use super::supervisor::ALREADY_RUNNING;
 use super::{control, process};
 use crate::failure::Failure;
 use crate::local::command::binary;
-use crate::local::place::CONTROL_SOCKET;
+use crate::local::paths::CONTROL_SOCKET;
 use crate::output::note;
 use crate::verbs::member;
 

@@ -10,12 +10,12 @@ use raftbank_ledger::{Account, Asset, Engine, LEVEL_MAX};
 use super::events::Pair;
 use super::genesis::Accounts;
 use crate::args::{duration, number};
-use crate::local::place::DEV_DIR;
+use crate::local::paths::DEV_DIR;
 
 /// Limit on `--accounts`.
 const ACCOUNTS_MAX: usize = 1_000;
 
-/// What to do with a development cluster.
+/// The subcommands of `dev`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum DevAction {
     /// Start relays, nodes and the web UI, and keep them running until Ctrl-C
@@ -57,7 +57,7 @@ Examples:
         /// Use timers that tolerate message delays of several seconds.
         #[arg(long)]
         slow: bool,
-        /// Migrate a cluster of release 9810521 (format 3) first. Its data is kept in DIR/format3.
+        /// Migrate a cluster of format 3 first. Its data is kept in DIR/format3.
         #[arg(long)]
         migrate: bool,
     },
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pair_is_two_nodes() {
+    fn pair_needs_two_distinct_nodes() {
         assert_eq!(pair("n1,n2").unwrap(), ["n1", "n2"]);
         for text in ["", "n1", "n1,n1", "n1,n2,n3"] {
             assert!(pair(text).is_err(), "{text}");

@@ -16,7 +16,7 @@ use super::supervisor::Supervisor;
 use super::{add, control, migrate, process};
 use crate::failure::Failure;
 use crate::local::command::binary;
-use crate::local::place::CONTROL_SOCKET;
+use crate::local::paths::CONTROL_SOCKET;
 
 /// How long a slow process may delay readiness once there is a leader.
 const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(5);

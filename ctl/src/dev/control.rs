@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use super::supervisor::{ALREADY_RUNNING, Supervisor};
 use crate::failure::Failure;
-use crate::local::place::CONTROL_SOCKET;
+use crate::local::paths::CONTROL_SOCKET;
 
 /// How long the supervisor spends on one control connection.
 const CONTROL_TIMEOUT: Duration = Duration::from_secs(5);

@@ -13,7 +13,7 @@ use tokio::time::sleep;
 use super::{control, layout};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::local::place::CONTROL_SOCKET;
+use crate::local::key::CONTROL_SOCKET;
 use crate::output::{note, reader_has_gone};
 use crate::verbs::watch;
 
@@ -84,7 +84,7 @@ struct Leaders(u64);
 
 impl Leaders {
     /// Describes the event if it reveals the leader of a newer term.
-    fn news(&mut self, event: &WatchEvent) -> Option<String> {
+    fn new_leader(&mut self, event: &WatchEvent) -> Option<String> {
         match event {
             WatchEvent::Role { leader: Some(leader), term, .. } if *term > self.0 => {
                 self.0 = *term;
@@ -99,12 +99,12 @@ impl Leaders {
 pub async fn report_leaders(dir: PathBuf) {
     let (mut events, mut leaders) = (subscribe(dir, false), Leaders::default());
     while let Some(event) = events.recv().await {
-        let mut news = leaders.news(&event);
+        let mut new_leader = leaders.new_leader(&event);
         while let Ok(event) = events.try_recv() {
-            news = leaders.news(&event).or(news);
+            new_leader = leaders.new_leader(&event).or(new_leader);
         }
-        if let Some(news) = news {
-            note(&news);
+        if let Some(new_leader) = new_leader {
+            note(&new_leader);
             sleep(REPORT_INTERVAL).await;
         }
     }
@@ -123,9 +123,9 @@ pub async fn messages(context: &Context, dir: &Path, filter: MessageFilter) -> R
     while !reader_has_gone()
         && let Some(event) = events.recv().await
     {
-        if let Some(news) = leaders.news(&event) {
+        if let Some(new_leader) = leaders.new_leader(&event) {
             let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_millis() as u64);
-            context.out.result(watch::told(event).0, || format!("{}  {news}", when::clock(now_ms)));
+            context.out.result(watch::told(event).0, || format!("{}  {new_leader}", when::clock(now_ms)));
         } else if filter.includes(&event, &mut last) {
             let (object, text) = watch::told(event);
             context.out.result(object, || text);
@@ -147,8 +147,8 @@ impl MessageFilter {
             return false;
         }
         // Every heartbeat gets a reply, usually an identical one, so repeats are hidden too.
-        let place = [from, to, kind].map(String::clone);
-        self.all || kind != HEARTBEAT && last.insert(place, says.clone()).as_ref() != Some(says)
+        let key = [from, to, kind].map(String::clone);
+        self.all || kind != HEARTBEAT && last.insert(key, says.clone()).as_ref() != Some(says)
     }
 }
 
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn heartbeats_repetitions_and_other_nodes_are_left_out() {
+    fn filter_hides_heartbeats_repeats_and_other_nodes() {
         let events = [
             message("n1", "n2", "vote", "asks"),
             message("n2", "n1", "vote-granted", "votes"),

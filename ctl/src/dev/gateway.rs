@@ -11,7 +11,7 @@ use tokio::time::sleep;
 use super::layout::{self, Layout};
 use super::process;
 use crate::failure::Failure;
-use crate::local::command::own;
+use crate::local::command::find_own;
 use crate::local::files::table;
 use crate::output::note;
 
@@ -35,17 +35,17 @@ impl Gateway {
     /// Writes the configuration and creates the token if necessary. Returns `None` if the gateway is not installed; the
     /// cluster works without it.
     pub async fn prepare(layout: &Layout) -> Result<Option<Self>, Failure> {
-        let Some(program) = own("raftbank-httpd") else {
+        let Some(program) = find_own("raftbank-httpd") else {
             note("the web UI and HTTP API are disabled: cannot find raftbank-httpd next to bankctl or in PATH");
             return Ok(None);
         };
         let config = layout.config(HTTP);
-        let before = table(&config).ok().and_then(|table| {
+        let previous_port = table(&config).ok().and_then(|table| {
             let listen = table.get("http")?.get("listen")?.as_str()?;
             listen.parse().ok().map(|address: SocketAddr| address.port())
         });
         // Reuse the previous port, so that open browser tabs keep working.
-        let address = SocketAddr::from(([127, 0, 0, 1], layout::free_port(before.unwrap_or(0))?));
+        let address = SocketAddr::from(([127, 0, 0, 1], layout::free_port(previous_port.unwrap_or(0))?));
         let (tokens, secret) = (layout.dir.join("http-tokens.toml"), layout.dir.join("http.token"));
         let sockets = |names: &[String]| names.iter().map(|name| layout.socket(name)).collect::<Vec<_>>();
         let settings = json!({

@@ -49,12 +49,12 @@ impl Layout {
         if !genesis.exists() {
             return Ok(());
         }
-        let wrong = |what: String| Failure::usage("bad_genesis", what);
+        let invalid = |what: String| Failure::usage("bad_genesis", what);
         let other = |what: &str, flag: &str| {
             let message = format!("{} contains a cluster {what}", self.dir.display());
             Err(Failure::usage("other_cluster", message).hint(format!("omit {flag}, or use another --dir")))
         };
-        let table = local::files::table(&genesis).map_err(|unseen| wrong(unseen.to_string()))?;
+        let table = local::files::table(&genesis).map_err(|error| invalid(error.to_string()))?;
         let found = table.get("engine").and_then(toml::Value::as_str).unwrap_or("raft");
         if engine.is_some_and(|engine| engine.to_string() != found) {
             return other(&format!("that uses {found}"), "--engine");
@@ -101,15 +101,15 @@ impl Layout {
         );
         // Omitted at level 1, so that binaries which predate the key can read the file.
         let level = if level > LEVEL_MIN { format!("level = {level}\n") } else { String::new() };
-        let counted: String = assets.iter().map(|asset| format!("{asset} = {}\n", asset.decimals())).collect();
-        let counted = if assets.is_empty() { counted } else { format!("\n[assets]\n{counted}") };
+        let asset_table: String = assets.iter().map(|asset| format!("{asset} = {}\n", asset.decimals())).collect();
+        let asset_table = if assets.is_empty() { asset_table } else { format!("\n[assets]\n{asset_table}") };
         let account = |(name, (balance, asset)): (&Account, &(String, Option<String>))| {
             let asset = asset.as_deref().or(assets.first().map(Asset::code));
             let asset = asset.map(|code| format!("asset = \"{code}\"\n")).unwrap_or_default();
             format!("\n[[accounts]]\nname = \"{name}\"\nbalance = \"{balance}\"\n{asset}")
         };
         let accounts: String = accounts.iter().map(account).collect();
-        let text = format!("{parameters}{level}\n[members]\n{}\n{counted}{accounts}", members.join("\n"));
+        let text = format!("{parameters}{level}\n[members]\n{}\n{asset_table}{accounts}", members.join("\n"));
         // Once written, the file is never replaced, so one that the nodes refuse would block this directory.
         let parsed = toml::from_str::<Genesis>(&text).map_err(|error| error.message().to_owned());
         parsed.and_then(|genesis| genesis.block().map_err(|error| error.to_string())).map_err(|why| {

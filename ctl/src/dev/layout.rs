@@ -222,17 +222,17 @@ fn relays_of(dir: &Path) -> Option<usize> {
 }
 
 fn members(genesis: &Path) -> Result<Vec<String>, Failure> {
-    let wrong = |what: String| Failure::usage("bad_genesis", what);
+    let invalid = |what: String| Failure::usage("bad_genesis", what);
     let members = match super::migrate::old_members(genesis) {
         Some(members) => members,
-        None => local::files::genesis(genesis).map_err(|unseen| wrong(unseen.to_string()))?.members,
+        None => local::files::genesis(genesis).map_err(|error| invalid(error.to_string()))?.members,
     };
     if members.is_empty() {
-        return Err(wrong(format!("{} lists no members", genesis.display())));
+        return Err(invalid(format!("{} lists no members", genesis.display())));
     }
     // The names become file names, so they must be validated.
     match members.iter().find_map(|name| NodeName::parse(name).err()) {
-        Some(error) => Err(wrong(format!("{}: {error}", genesis.display()))),
+        Some(error) => Err(invalid(format!("{}: {error}", genesis.display()))),
         None => Ok(members),
     }
 }
@@ -246,7 +246,7 @@ mod tests {
     use crate::dev::genesis::Accounts;
 
     #[test]
-    fn a_directory_is_resumed_with_its_own_members() {
+    fn existing_directory_is_resumed_with_its_members() {
         let dir = tempfile::tempdir().unwrap();
         let first = Layout::prepare(dir.path(), Some(5), None).unwrap();
         assert_eq!(first.nodes, ["n1", "n2", "n3", "n4", "n5"]);
@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_too_long_for_a_socket_is_refused_with_a_sentence() {
+    fn socket_path_that_is_too_long_is_a_usage_error() {
         let dir = tempfile::tempdir().unwrap();
         let failure = Layout::prepare(&dir.path().join("x".repeat(100)), None, None).unwrap_err();
         assert_eq!((failure.exit_code(), failure.code.as_str()), (2, "path_too_long"));

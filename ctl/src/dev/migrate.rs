@@ -1,4 +1,4 @@
-//! `dev up --migrate`: converts a development cluster of release 9810521 (format 3).
+//! `dev up --migrate`: converts a development cluster of format 3.
 //!
 //! The old data directories move to `format3/`. The first node gets the migrated chain, and the others join it. The old
 //! genesis file stays as the list of members, so an interrupted run resumes from what it finds.
@@ -26,7 +26,7 @@ pub fn old_members(genesis: &Path) -> Option<Vec<String>> {
     table(genesis).ok()?.remove("members")?.try_into().ok()
 }
 
-/// Whether the cluster was created by release 9810521, be it migrated or not.
+/// Whether the cluster was created with format 3, migrated or not.
 pub fn is_old_cluster(layout: &Layout) -> bool {
     old_members(&layout.dir.join("genesis.toml")).is_some()
 }
@@ -40,26 +40,26 @@ pub fn is_due(layout: &Layout, requested: bool) -> Result<bool, Failure> {
     let is_current = |node: &String| [REPORT, JOIN].iter().any(|file| layout.data_dir(node).join(file).exists());
     let is_due = is_old_cluster(layout) && !layout.nodes.iter().any(is_current);
     if is_due && !requested {
-        let message = format!("{dir} contains a cluster of release 9810521 (format 3), which must be migrated");
+        let message = format!("{dir} contains a cluster of format 3, which must be migrated");
         return Err(Failure::usage("migration_required", message).hint(format!("bankctl dev up --dir {dir} --migrate")));
     }
     Ok(is_due)
 }
 
-/// Migrates the most recent log to the first node. On failure, the old directories are back in their places.
+/// Migrates the most recent log to the first node. On failure, the old directories are moved back.
 pub async fn run(daemon: &Path, layout: &Layout) -> Result<(), Failure> {
     let archive = layout.dir.join(ARCHIVE);
     fs::create_dir_all(&archive).map_err(|error| Failure::internal(format!("{}: {error}", archive.display())))?;
-    let places: Vec<_> = layout.nodes.iter().map(|node| (layout.data_dir(node), archive.join(node))).collect();
+    let moves: Vec<_> = layout.nodes.iter().map(|node| (layout.data_dir(node), archive.join(node))).collect();
     let migrated = async {
-        places.iter().try_for_each(|(live, archived)| move_if_present(live, archived))?;
-        let source = most_recent(daemon, places.iter().map(|(_, archived)| archived), layout.nodes.len()).await?;
+        moves.iter().try_for_each(|(live, archived)| move_if_present(live, archived))?;
+        let source = most_recent(daemon, moves.iter().map(|(_, archived)| archived), layout.nodes.len()).await?;
         migrate(daemon, &source, &["--config".as_ref(), &layout.config(&layout.nodes[0])]).await
     };
     let report = match migrated.await {
         Ok(report) => report,
         Err(failure) => {
-            let mut vacated = places.iter().filter(|(live, _)| !live.exists());
+            let mut vacated = moves.iter().filter(|(live, _)| !live.exists());
             vacated.try_for_each(|(live, archived)| move_if_present(archived, live))?;
             let _ = fs::remove_dir(&archive); // fails if it holds anything else
             return Err(failure);
@@ -75,7 +75,7 @@ pub async fn run(daemon: &Path, layout: &Layout) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Among a majority of the members, the most recent log has every acknowledged request.
+/// Among a quorum of the members, the most recent log has every acknowledged request.
 async fn most_recent(daemon: &Path, dirs: impl Iterator<Item = &PathBuf>, members: usize) -> Result<PathBuf, Failure> {
     let (mut logs, mut voters) = (Vec::new(), 0);
     for dir in dirs.filter(|dir| dir.exists()) {

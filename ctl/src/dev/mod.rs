@@ -25,7 +25,7 @@ pub use self::layout::RELAY;
 use self::events::MessageFilter;
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::local::place::DEV_DIR;
+use crate::local::paths::DEV_DIR;
 use crate::output::{line, note};
 
 pub async fn run(context: &Context, action: DevAction) -> Result<(), Failure> {

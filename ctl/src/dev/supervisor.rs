@@ -16,7 +16,7 @@ use super::gateway::{Gateway, HTTP};
 use super::layout::Layout;
 use super::process::{spawn, terminate};
 use crate::failure::Failure;
-use crate::local::place::Place;
+use crate::local::paths::NodePaths;
 use crate::output::note;
 
 /// Part of the control protocol: `dev add` of every released version looks for these words in the response.
@@ -178,7 +178,7 @@ impl Supervisor {
                 return;
             }
             if !*desired.borrow() {
-                let start = Place::of_socket(&self.shared.layout.socket(&name), Path::new("/")).start_command();
+                let start = NodePaths::of_socket(&self.shared.layout.socket(&name), Path::new("/")).start_command();
                 note(&format!("{name} was killed and stays down; to start it: {start}"));
                 continue;
             }

@@ -1,4 +1,4 @@
-//! Why no node answers at a socket, found by looking at what is on this machine, and what to do next.
+//! Diagnoses why no node responds on a socket, by inspecting this machine, and suggests the next steps.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -8,89 +8,89 @@ use rustix::fs::{Access, FlockOperation, access, flock};
 use rustix::io::Errno;
 use tokio::net::UnixStream;
 
-use super::files::{self, NodeFile, Unseen};
-use super::people::{self, Caller};
-use super::place::{Place, instances};
-use super::unit::{self, Seen, Unit};
+use super::files::{self, FileError, NodeFile};
+use super::paths::{NodePaths, instances};
+use super::unit::{self, Unit, UnitStatus};
+use super::users::{self, Caller};
 use super::{command, in_time};
 
-/// What to do about a file system that does not answer.
-pub const LOOK_AT_DISK: &str = "check the disk or network file system: dmesg | tail";
+/// The remedy for a file system that does not respond.
+pub const CHECK_DISK: &str = "check the disk or network file system: dmesg | tail";
 /// The exception to the advice for a corruption flag.
 pub const AFTER_FULL_DISK: &str = "if release 0.3.0 set the flag while the disk was full, the data may be intact \
                                    (compatibility.md, Flagged as corrupt after a full disk)";
-/// The code where other nodes of this machine are meant.
+/// The code for a machine whose nodes run as `raftbankd@` instances.
 pub const OTHER_NODES: &str = "other_nodes";
-/// So many of them are named.
-const INSTANCES_TOLD: usize = 7;
+/// The most instances that a message lists.
+const INSTANCES_LISTED_MAX: usize = 7;
 
-/// Why nobody answers.
+/// The reason why no node responds.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Why {
+pub struct Absence {
     /// For scripts, in snake case.
     pub code: &'static str,
-    /// What is the case.
+    /// The diagnosis.
     pub message: String,
-    /// What to do, in this order.
+    /// The steps to take, in order.
     pub next: Vec<String>,
 }
 
-impl Why {
+impl Absence {
     fn new(code: &'static str, message: impl Into<String>, next: impl IntoIterator<Item = impl Into<String>>) -> Self {
         Self { code, message: message.into(), next: next.into_iter().map(Into::into).collect() }
     }
 }
 
-/// Looks for the reason, in the order in which an installation is made, and no longer than `limit`. `root` is `/`, but for
-/// tests.
-pub async fn look(socket: &Path, root: &Path, limit: Duration) -> Why {
-    look_at(socket, None, root, limit).await
+/// Checks the steps of an installation in order, for at most `limit`. `root` is `/` except in tests.
+pub async fn diagnose(socket: &Path, root: &Path, limit: Duration) -> Absence {
+    diagnose_at(socket, None, root, limit).await
 }
 
-/// [`look`] for a node whose `place` may be known, as from `--config`. Otherwise it is inferred from the socket.
-pub async fn look_at(socket: &Path, place: Option<Place>, root: &Path, limit: Duration) -> Why {
-    // Never waits: a process that does not take connections has a queue for them, and a full one is told at once.
+/// Like [`diagnose`], for a node whose `paths` may be known, as from `--config`. Otherwise they are inferred from the
+/// socket.
+pub async fn diagnose_at(socket: &Path, paths: Option<NodePaths>, root: &Path, limit: Duration) -> Absence {
+    // Never blocks: a process that does not accept connections has a backlog, and a full one fails at once.
     if UnixStream::connect(socket).await.map_or_else(|error| error.kind() == ErrorKind::WouldBlock, |_| true) {
         let next = "check its log, and use ps to see whether the process is stopped (state T) or blocked on disk I/O (state \
          D)";
-        return Why::new("silent", "the node is running but does not respond", [next]);
+        return Absence::new("silent", "the node is running but does not respond", [next]);
     }
-    let (owned, below) = (socket.to_owned(), root.to_owned());
-    // It leaves time for systemd.
-    let prepared = match in_time(limit / 2, move || at_files(&owned, place, &below)).await {
-        Ok(Ok(prepared)) => prepared,
+    let (owned, owned_root) = (socket.to_owned(), root.to_owned());
+    // Half the limit leaves time for systemd.
+    let installation = match in_time(limit / 2, move || check_files(&owned, paths, &owned_root)).await {
+        Ok(Ok(installation)) => installation,
         Ok(Err(why)) => return why,
-        Err(silent) => return Why::new("silent", silent, [LOOK_AT_DISK]),
+        Err(silent) => return Absence::new("silent", silent, [CHECK_DISK]),
     };
-    let unit = match &prepared.place.unit {
+    let unit = match &installation.paths.unit {
         Some(unit) if root == Path::new("/") => unit::show(unit, limit / 2).await,
-        _ => Seen::NoSystemd,
+        _ => UnitStatus::NoSystemd,
     };
-    not_running(&prepared, &unit)
+    not_running(&installation, &unit)
 }
 
 /// An installation whose files are in order.
-struct Prepared {
-    place: Place,
+struct Installation {
+    paths: NodePaths,
     config: PathBuf,
     /// A process has its data directory open.
     is_locked: bool,
 }
 
-/// What the files say.
-fn at_files(socket: &Path, place: Option<Place>, root: &Path) -> Result<Prepared, Why> {
+/// Checks the socket's permissions, the configuration, the genesis file and the data directory.
+fn check_files(socket: &Path, paths: Option<NodePaths>, root: &Path) -> Result<Installation, Absence> {
     if let Some(why) = permission(socket, &Caller::now()) {
         return Err(why);
     }
-    let place = place.unwrap_or_else(|| Place::of_socket(socket, root));
-    let Some(config) = place.config.clone() else { return Err(elsewhere(socket)) };
-    let file = place.file().map_err(|unseen| unconfigured(&config, &unseen))?;
-    if let Some(why) = other_nodes(&place, &file, root) {
+    let paths = paths.unwrap_or_else(|| NodePaths::of_socket(socket, root));
+    let Some(config) = paths.config.clone() else { return Err(unpackaged_socket(socket)) };
+    let file = paths.file().map_err(|file_error| unconfigured(&config, &file_error))?;
+    if let Some(why) = other_nodes(&paths, &file, root) {
         return Err(why);
     }
-    genesis(&config, &file, &place.check_command())?;
-    folder(&place, &file)?;
-    Ok(Prepared { place, config, is_locked: file.data_dir.as_deref().is_some_and(is_locked) })
+    genesis(&config, &file, &paths.check_command())?;
+    check_data_dir(&paths, &file)?;
+    Ok(Installation { paths, config, is_locked: file.data_dir.as_deref().is_some_and(is_locked) })
 }
 
 /// A node locks its data directory before it loads it, and listens only afterwards. One that starts at this very moment
@@ -100,47 +100,47 @@ fn is_locked(dir: &Path) -> bool {
     dir.is_dir() && std::fs::File::open(dir).is_ok_and(probe)
 }
 
-/// Several nodes of a host share the configuration of the one that it would otherwise have, which then is none of them.
-fn other_nodes(place: &Place, file: &NodeFile, root: &Path) -> Option<Why> {
-    let plain = place.unit.is_some() && place.instance.is_none();
+/// Instances share the configuration file of the plain unit, which is then not a node itself.
+fn other_nodes(paths: &NodePaths, file: &NodeFile, root: &Path) -> Option<Absence> {
+    let plain = paths.unit.is_some() && paths.instance.is_none();
     if !plain || file.data_dir.as_ref().is_some_and(|dir| dir.join("meta").exists()) {
         return None;
     }
     let instances = instances(root);
     let next: Vec<String> =
-        instances.iter().take(INSTANCES_TOLD).map(|socket| format!("--socket {}", socket.display())).collect();
+        instances.iter().take(INSTANCES_LISTED_MAX).map(|socket| format!("--socket {}", socket.display())).collect();
     let message = format!(
         "{} is not set up, but this machine has {} instance(s) of raftbankd@.service; select one",
-        place.unit.as_deref().unwrap_or("raftbankd.service"),
+        paths.unit.as_deref().unwrap_or("raftbankd.service"),
         instances.len()
     );
-    (!next.is_empty()).then_some(Why { code: OTHER_NODES, message, next })
+    (!next.is_empty()).then_some(Absence { code: OTHER_NODES, message, next })
 }
 
-/// The socket may be there, but not for this user.
-fn permission(socket: &Path, caller: &Caller) -> Option<Why> {
+/// Detects a socket that this user may not access.
+fn permission(socket: &Path, caller: &Caller) -> Option<Absence> {
     if access(socket, Access::WRITE_OK) != Err(Errno::ACCESS) {
         return None;
     }
-    // Of the socket if it can be seen, else of the folder that hides it.
+    // The group of the socket if it is visible, otherwise of the directory that hides it.
     let seen = socket.ancestors().find_map(|path| std::fs::metadata(path).ok())?;
-    let group = people::group(std::os::unix::fs::MetadataExt::gid(&seen));
+    let group = users::group(std::os::unix::fs::MetadataExt::gid(&seen));
     let name = &caller.name;
     let message = format!("permission denied: {name} cannot access {}", socket.display());
-    if people::is_listed(&group, name) {
+    if users::is_listed(&group, name) {
         let again = format!("log out and back in: {name} was added to the group {group} after this session started");
-        return Some(Why::new("permission_denied", message, [again]));
+        return Some(Absence::new("permission_denied", message, [again]));
     }
     if group == "root" {
         let next = ["the socket is private; run the command as root or as the node's user"];
-        return Some(Why::new("permission_denied", message, next));
+        return Some(Absence::new("permission_denied", message, next));
     }
     let next = [format!("as root: usermod -a -G {group} {name}"), "then log out and back in".to_owned()];
-    Some(Why::new("permission_denied", format!("{message} (not in the group {group})"), next))
+    Some(Absence::new("permission_denied", format!("{message} (not in the group {group})"), next))
 }
 
-/// A socket that no package made.
-fn elsewhere(socket: &Path) -> Why {
+/// Diagnoses a socket outside the packaged paths.
+fn unpackaged_socket(socket: &Path) -> Absence {
     let there = socket.exists();
     let message = match there {
         true => format!("nothing is listening on {}: the daemon that created it has exited", socket.display()),
@@ -150,14 +150,14 @@ fn elsewhere(socket: &Path) -> Why {
         "select the node with --socket PATH; an installed node listens on /run/raftbank/raftbankd.sock",
         "to start a development cluster: bankctl dev up",
     ];
-    Why::new(if there { "not_started" } else { "no_socket" }, message, next)
+    Absence::new(if there { "not_started" } else { "no_socket" }, message, next)
 }
 
-fn unconfigured(config: &Path, unseen: &Unseen) -> Why {
+fn unconfigured(config: &Path, file_error: &FileError) -> Absence {
     let path = config.display();
-    match unseen {
-        Unseen::Missing(_) => {
-            let installed = command::own("raftbankd").is_some();
+    match file_error {
+        FileError::Missing(_) => {
+            let installed = command::find_own("raftbankd").is_some();
             let first = match installed {
                 true => format!(
                     "to set up a node: create {path} and a genesis.toml next to it (installation.md, Set up a \
@@ -172,26 +172,30 @@ fn unconfigured(config: &Path, unseen: &Unseen) -> Why {
                 "to start a development cluster without root: bankctl dev up".to_owned(),
                 "to use a node on another socket: --socket PATH".to_owned(),
             ];
-            Why::new("not_configured", format!("no node is configured on this machine: {path} does not exist"), next)
+            Absence::new(
+                "not_configured",
+                format!("no node is configured on this machine: {path} does not exist"),
+                next,
+            )
         }
-        Unseen::Denied(_) => Why::new(
+        FileError::Denied(_) => Absence::new(
             "config_unreadable",
-            unseen.to_string(),
+            file_error.to_string(),
             [format!("as root: chgrp raftbank {path} && chmod 0640 {path}")],
         ),
-        Unseen::Wrong { .. } => {
+        FileError::Invalid { .. } => {
             let next = [format!("fix the file, then validate it: raftbankd --config {path} --check-config")];
-            Why::new("bad_config", unseen.to_string(), next)
+            Absence::new("bad_config", file_error.to_string(), next)
         }
     }
 }
 
-/// The configuration and the genesis file were edited, and agree.
-fn genesis(config: &Path, file: &NodeFile, check: &str) -> Result<(), Why> {
+/// Checks that the configuration and the genesis file were edited, and agree.
+fn genesis(config: &Path, file: &NodeFile, check: &str) -> Result<(), Absence> {
     if file.has_format3() {
         let next =
             ["migrate one member with raftbankd --migrate, and let the others join it (migration.md)".to_owned()];
-        return Err(Why::new("migration_required", "the data directory has format 3 (release 9810521)", next));
+        return Err(Absence::new("migration_required", "the data directory has format 3", next));
     }
     if file.ignores_genesis_file() {
         return Ok(());
@@ -199,15 +203,15 @@ fn genesis(config: &Path, file: &NodeFile, check: &str) -> Result<(), Why> {
     let path = &file.genesis;
     let genesis = match files::genesis(path) {
         Ok(genesis) => genesis,
-        Err(Unseen::Denied(_)) => return Ok(()),
-        Err(unseen) => {
+        Err(FileError::Denied(_)) => return Ok(()),
+        Err(file_error) => {
             let next = [
                 "copy the genesis file from another member, or write one for a new cluster (installation.md, Set \
                  up a three-node cluster)"
                     .into(),
                 format!("then: {check}"),
             ];
-            return Err(Why::new("no_genesis", format!("cannot load the genesis file: {unseen}"), next));
+            return Err(Absence::new("no_genesis", format!("cannot load the genesis file: {file_error}"), next));
         }
     };
     if genesis.sample_salt {
@@ -217,7 +221,7 @@ fn genesis(config: &Path, file: &NodeFile, check: &str) -> Result<(), Why> {
             format!("then: {check}"),
         ];
         let message = format!("the node is not set up: {} still contains the sample salt", path.display());
-        return Err(Why::new("not_configured", message, next));
+        return Err(Absence::new("not_configured", message, next));
     }
     let id = file.id.as_deref().unwrap_or("");
     if !genesis.members.iter().any(|member| member == id) {
@@ -227,100 +231,100 @@ fn genesis(config: &Path, file: &NodeFile, check: &str) -> Result<(), Why> {
             format!("set node.id in {}, then: {check}", config.display()),
             "or add the node to a running cluster: bankctl member add (membership.md, Add a member)".to_owned(),
         ];
-        return Err(Why::new("not_a_member", message, next));
+        return Err(Absence::new("not_a_member", message, next));
     }
     Ok(())
 }
 
-/// The data folder was made, and is whole, as far as can be seen.
-fn folder(place: &Place, file: &NodeFile) -> Result<(), Why> {
+/// Checks that the data directory is initialized and not flagged as corrupt.
+fn check_data_dir(paths: &NodePaths, file: &NodeFile) -> Result<(), Absence> {
     let Some(dir) = &file.data_dir else { return Ok(()) };
     let absent = |what: &str| {
         let message = format!("the node is configured, but its data directory {} {what}", dir.display());
-        Err(Why::new("not_initialised", message, place.no_folder(dir)))
+        Err(Absence::new("not_initialised", message, paths.missing_data_steps(dir)))
     };
     match std::fs::read_dir(dir) {
         Err(error) if error.kind() == ErrorKind::NotFound => absent("does not exist"),
-        // What may not be seen is not held against it.
+        // An unreadable directory is no evidence of a problem.
         Err(_) => Ok(()),
         Ok(_) if dir.join("corrupt").exists() => {
             let message =
                 format!("the node detected corruption in its data directory {} and will not start", dir.display());
             let next = [
                 format!("see the reason: cat {}/corrupt", dir.display()),
-                format!("move the directory aside and keep it as evidence; then {}", place.anew()),
+                format!("move the directory aside and keep it as evidence; then {}", paths.rejoin_advice()),
                 AFTER_FULL_DISK.to_owned(),
             ];
-            Err(Why::new("corrupt", message, next))
+            Err(Absence::new("corrupt", message, next))
         }
-        // As a new disk is, or the folder below one that is not mounted.
+        // A new disk looks like this, and so does an unmounted mount point.
         Ok(_) if !dir.join("meta").exists() => absent("contains no node data"),
         Ok(_) => Ok(()),
     }
 }
 
-/// All is prepared, and nobody listens.
-fn not_running(prepared: &Prepared, unit: &Seen) -> Why {
-    let Prepared { place, config, is_locked } = prepared;
-    let is_of_unit = matches!(unit, Seen::Unit(unit) if !matches!(unit.active.as_str(), "inactive" | "failed"));
+/// Diagnoses a complete installation that is not listening.
+fn not_running(installation: &Installation, unit: &UnitStatus) -> Absence {
+    let Installation { paths, config, is_locked } = installation;
+    let is_of_unit = matches!(unit, UnitStatus::Unit(unit) if !matches!(unit.active.as_str(), "inactive" | "failed"));
     if *is_locked && !is_of_unit {
         let message = "the node has opened its data directory but is not listening yet: it is loading the ledger or \
                        rebuilding its index";
-        return Why::new("starting", message, ["wait for it; its log shows the progress"]);
+        return Absence::new("starting", message, ["wait for it; its log shows the progress"]);
     }
-    let by_hand = format!("start it: {}", place.start_command());
-    let Seen::Unit(unit) = unit else {
-        return Why::new("not_started", "the node is set up but not running", [by_hand]);
+    let manual_start = format!("start it: {}", paths.start_command());
+    let UnitStatus::Unit(unit) = unit else {
+        return Absence::new("not_started", "the node is set up but not running", [manual_start]);
     };
     let Unit { name, .. } = unit;
     let state = format!("{} ({})", unit.active, unit.sub);
     match (unit.load.as_str(), unit.active.as_str()) {
         ("not-found", _) => {
-            Why::new("not_started", format!("the node is set up, but {name} is not installed"), [by_hand])
+            Absence::new("not_started", format!("the node is set up, but {name} is not installed"), [manual_start])
         }
-        _ if unit.has_failed() => failed(unit, prepared),
+        _ if unit.has_failed() => failed(unit, installation),
         (_, "inactive") => {
             let start = format!("as root: systemctl enable --now {name}");
-            Why::new("not_started", format!("the node is set up, but {name} has not been started"), [start])
+            Absence::new("not_started", format!("the node is set up, but {name} has not been started"), [start])
         }
         (_, "activating") => {
             let wait = format!("wait for it to load the ledger: journalctl -u {name} -f");
-            if unit.is_tried_again() {
+            if unit.is_restarting() {
                 let ended = format!("if it does not come up soon, see why it exited: journalctl -u {name} -n 50");
                 let message = format!("the node exited and is restarting: {name} is {state}");
-                return Why::new("starting", message, [wait, ended]);
+                return Absence::new("starting", message, [wait, ended]);
             }
-            Why::new("starting", format!("the node is starting: {name} is {state}"), [wait])
+            Absence::new("starting", format!("the node is starting: {name} is {state}"), [wait])
         }
         _ => {
-            let message = format!("{name} is {state}, but nothing responds on {}", place.socket.display());
+            let message = format!("{name} is {state}, but nothing responds on {}", paths.socket.display());
             let next = [format!("check that node.socket in {} matches --socket", config.display())];
-            Why::new("silent", message, next)
+            Absence::new("silent", message, next)
         }
     }
 }
 
-fn failed(unit: &Unit, prepared: &Prepared) -> Why {
+fn failed(unit: &Unit, installation: &Installation) -> Absence {
     let name = &unit.name;
-    if let Some((how, remedy)) = unit.ended(&prepared.place.anew()) {
-        return Why::new("failed", format!("{name} failed with {how}"), [remedy]);
+    if let Some((how, remedy)) = unit.ended(&installation.paths.rejoin_advice()) {
+        return Absence::new("failed", format!("{name} failed with {how}"), [remedy]);
     }
-    let next = [format!("check the log: journalctl -u {name} -n 50"), prepared.place.check_command()];
-    Why::new("failed", format!("{name} failed"), next)
+    let next = [format!("check the log: journalctl -u {name} -n 50"), installation.paths.check_command()];
+    Absence::new("failed", format!("{name} failed"), next)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Place, Prepared, Seen, Unit, not_running};
+    use super::{Installation, NodePaths, Unit, UnitStatus, not_running};
 
     #[test]
-    fn a_disk_that_fails_is_told_while_the_unit_waits() {
-        let place = Place::of_socket("/run/raftbank/raftbankd.sock".as_ref(), "/".as_ref());
-        let prepared = Prepared { config: "/c".into(), place, is_locked: false };
+    fn disk_failure_is_reported_while_the_unit_waits_to_restart() {
+        let paths = NodePaths::of_socket("/run/raftbank/raftbankd.sock".as_ref(), "/".as_ref());
+        let installation = Installation { config: "/c".into(), paths, is_locked: false };
         let why = |active: &str, sub: &str, exit_code| {
             let (name, load) = ("raftbankd.service".to_owned(), "loaded".to_owned());
             let unit = Unit { name, load, active: active.into(), sub: sub.into(), exit_code, ..Unit::default() };
-            not_running(&prepared, &Seen::Unit(unit))
+            not_running(&installation, &UnitStatus::Unit(unit))
         };
         let disk = why("deactivating", "stop-post", Some(7));
         assert!(
@@ -330,13 +334,15 @@ mod tests {
         let starting = |restarts| {
             let (name, load) = ("raftbankd.service".to_owned(), "loaded".to_owned());
             let (active, sub) = ("activating".to_owned(), "start".to_owned());
-            let why =
-                not_running(&prepared, &Seen::Unit(Unit { name, load, active, sub, restarts, ..Unit::default() }));
+            let why = not_running(
+                &installation,
+                &UnitStatus::Unit(Unit { name, load, active, sub, restarts, ..Unit::default() }),
+            );
             (why.code, why.next.len(), why.message.contains("restarting"))
         };
         assert_eq!((starting(0), starting(2)), (("starting", 1, false), ("starting", 2, true)));
-        let damage = why("failed", "failed", Some(6));
-        assert!(damage.next[0].contains("--init --join FILE"), "{damage:?}");
+        let corruption = why("failed", "failed", Some(6));
+        assert!(corruption.next[0].contains("--init --join FILE"), "{corruption:?}");
         assert_eq!(why("deactivating", "stop-sigterm", None).code, "silent");
     }
 }

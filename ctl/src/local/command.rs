@@ -1,4 +1,4 @@
-//! Other programs, with a deadline and a bound on what they print.
+//! Runs other programs with a timeout and bounded output.
 
 use std::ffi::OsStr;
 use std::io;
@@ -12,27 +12,26 @@ use tokio::time::timeout;
 
 use crate::failure::Failure;
 
-/// What a program has printed, and how it ended.
+/// The output and exit status of a program.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Ran {
-    /// Its exit code; none: a signal ended it.
+pub struct ProcessOutput {
+    /// `None` if a signal ended it.
     pub code: Option<i32>,
-    /// Its standard output.
+    /// Standard output.
     pub stdout: String,
-    /// Its standard error.
+    /// Standard error.
     pub stderr: String,
 }
 
-/// Runs a program without input and with nothing of this project in its environment but what is given, so that what is
-/// looked at is what the files say. More than `bytes_max` of each output is dropped. An error is a sentence: the program
-/// could not be run, or did not end in time.
+/// Runs a program without input. Inherited `RAFTBANK*` variables are removed, so that only the files and `environment`
+/// count. Output beyond `bytes_max` is dropped. Fails with a message if the program cannot be run or times out.
 pub async fn run(
     program: &Path,
     arguments: impl IntoIterator<Item = impl AsRef<OsStr>>,
     environment: &[(String, String)],
     limit: Duration,
     bytes_max: usize,
-) -> Result<Ran, String> {
+) -> Result<ProcessOutput, String> {
     let name = program.file_name().unwrap_or(program.as_os_str()).display();
     let failed = |error: io::Error| format!("cannot run {name}: {error}");
     let mut command = Command::new(program);
@@ -49,16 +48,16 @@ pub async fn run(
     let all = async {
         let (stdout, stderr) = tokio::join!(drain(stdout, bytes_max), drain(stderr, bytes_max));
         let status = child.wait().await?;
-        Ok(Ran { code: status.code(), stdout: stdout?, stderr: stderr? })
+        Ok(ProcessOutput { code: status.code(), stdout: stdout?, stderr: stderr? })
     };
     match timeout(limit, all).await {
         Ok(ran) => ran.map_err(failed),
-        // Dropping the child ends it.
+        // Dropping the child kills it.
         Err(_) => Err(format!("{name} timed out after {limit:?}")),
     }
 }
 
-/// Reads to the end and keeps the beginning, so that a program that prints too much still ends.
+/// Keeps the first `bytes_max` bytes but reads to the end, so that the program does not block on its pipe.
 async fn drain(pipe: Option<impl AsyncRead + Unpin>, bytes_max: usize) -> io::Result<String> {
     let Some(mut pipe) = pipe else { return Ok(String::new()) };
     let (mut kept, mut part) = (Vec::new(), [0; 8 << 10]);
@@ -72,21 +71,21 @@ async fn drain(pipe: Option<impl AsyncRead + Unpin>, bytes_max: usize) -> io::Re
     }
 }
 
-/// A program of this project, or the failure that it is not there.
+/// Like [`find_own`], but a missing program is a failure.
 pub fn binary(name: &str) -> Result<PathBuf, Failure> {
-    own(name).ok_or_else(|| {
+    find_own(name).ok_or_else(|| {
         Failure::internal(format!("cannot find {name} next to bankctl or in PATH"))
             .hint("cargo build --release builds all programs")
     })
 }
 
-/// A program of this project: beside this one, or in the path.
-pub fn own(name: &str) -> Option<PathBuf> {
+/// Finds one of this project's programs, next to `bankctl` or in `PATH`.
+pub fn find_own(name: &str) -> Option<PathBuf> {
     let beside = std::env::current_exe().ok().and_then(|exe| Some(exe.parent()?.join(name)));
     beside.filter(|path| path.is_file()).or_else(|| in_path(name))
 }
 
-/// A program in the path.
+/// Finds a program in `PATH`.
 pub fn in_path(name: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH")?;
     std::env::split_paths(&path).map(|dir| dir.join(name)).find(|path| path.is_file())
@@ -102,7 +101,7 @@ mod tests {
     const LONG: Duration = Duration::from_secs(60);
 
     #[tokio::test]
-    async fn what_is_printed_is_bounded_and_the_end_is_told() {
+    async fn output_is_bounded_and_exit_code_is_returned() {
         let shell = Path::new("/bin/sh");
         let ran =
             run(shell, ["-c", "yes | head -c 1000000; echo wrong >&2; exit 3"], &[], LONG, 10).await.expect("run");
@@ -110,7 +109,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn nothing_is_waited_for_without_end() {
+    async fn hung_or_missing_program_is_an_error() {
         let late = run(Path::new("/bin/sleep"), ["600"], &[], Duration::from_millis(50), 10).await;
         assert_eq!(late, Err("sleep timed out after 50ms".to_owned()));
         let missing = run(Path::new("/nowhere/at/all"), [""; 0], &[], LONG, 10).await;

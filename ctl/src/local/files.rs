@@ -1,5 +1,4 @@
-//! Configuration and genesis files as far as a bystander needs them. Whether they are right is the daemons' to say
-//! (`--check-config`); this only finds what they name.
+//! Reads the paths and names in configuration and genesis files. Validation is left to the daemons (`--check-config`).
 
 use std::fs::OpenOptions;
 use std::io::{ErrorKind, Read};
@@ -10,34 +9,34 @@ use rustix::fs::OFlags;
 use thiserror::Error;
 use toml::{Table, Value};
 
-/// A longer file is no configuration, in bytes.
+/// The largest file that is read.
 const FILE_BYTES_MAX: u64 = 1 << 20;
-/// The salt of the sample that is installed.
+/// The salt in the packaged sample.
 const SAMPLE_SALT: &str = "replace me";
-/// Where the packages have what a configuration need not name.
+/// The packaged defaults.
 const GENESIS: &str = "/etc/raftbank/genesis.toml";
 const KEY: &str = "/etc/raftbank/node.key";
 
-/// Why a file says nothing.
+/// The reason why a file cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-pub enum Unseen {
-    /// It is not there.
+pub enum FileError {
+    /// It does not exist.
     #[error("{} does not exist", .0.display())]
     Missing(PathBuf),
-    /// It is there, but not for this user.
+    /// This user may not read it.
     #[error("cannot read {}: permission denied", .0.display())]
     Denied(PathBuf),
-    /// It cannot be read, or is not what it should be.
+    /// It is unreadable or invalid.
     #[error("{}: {what}", path.display())]
-    Wrong {
+    Invalid {
         /// The file.
         path: PathBuf,
-        /// What is wrong.
+        /// The problem.
         what: String,
     },
 }
 
-/// What a node's configuration names.
+/// The relevant keys of a node's configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeFile {
     /// `node.id`.
@@ -62,14 +61,14 @@ impl NodeFile {
         self.data_dir.as_ref().is_some_and(|dir| ["join", "block0"].iter().any(|name| dir.join(name).exists()))
     }
 
-    /// The data directory was written by release 9810521.
+    /// Whether the data directory has format 3.
     pub fn has_format3(&self) -> bool {
         let meta = self.data_dir.as_ref().and_then(|dir| std::fs::read(dir.join("meta")).ok());
         meta.is_some_and(|meta| meta.starts_with(b"RAFTBANK\0\0\0\x03"))
     }
 }
 
-/// What a genesis file says of the cluster; not what is in the bank.
+/// The membership in a genesis file, without its accounts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GenesisFile {
     /// The members.
@@ -79,36 +78,36 @@ pub struct GenesisFile {
 }
 
 /// Reads a text file of a bounded length.
-pub fn text(path: &Path) -> Result<String, Unseen> {
-    let wrong = |what: String| Unseen::Wrong { path: path.to_owned(), what };
-    // A pipe without a writer would hold up the opening for ever.
+pub fn text(path: &Path) -> Result<String, FileError> {
+    let invalid = |what: String| FileError::Invalid { path: path.to_owned(), what };
+    // Opening a pipe without a writer would block forever.
     let opened = OpenOptions::new().read(true).custom_flags(OFlags::NONBLOCK.bits().cast_signed()).open(path);
     let file = opened.map_err(|error| match error.kind() {
-        ErrorKind::NotFound => Unseen::Missing(path.to_owned()),
-        ErrorKind::PermissionDenied => Unseen::Denied(path.to_owned()),
-        _ => wrong(error.to_string()),
+        ErrorKind::NotFound => FileError::Missing(path.to_owned()),
+        ErrorKind::PermissionDenied => FileError::Denied(path.to_owned()),
+        _ => invalid(error.to_string()),
     })?;
     if file.metadata().is_ok_and(|meta| !meta.is_file()) {
-        return Err(wrong("not a regular file".to_owned()));
+        return Err(invalid("not a regular file".to_owned()));
     }
     let mut text = String::new();
-    file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text).map_err(|error| wrong(error.to_string()))?;
+    file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text).map_err(|error| invalid(error.to_string()))?;
     if text.len() as u64 > FILE_BYTES_MAX {
-        return Err(wrong(format!("larger than {FILE_BYTES_MAX} bytes")));
+        return Err(invalid(format!("larger than {FILE_BYTES_MAX} bytes")));
     }
     Ok(text)
 }
 
 /// Reads a TOML file.
-pub fn table(path: &Path) -> Result<Table, Unseen> {
+pub fn table(path: &Path) -> Result<Table, FileError> {
     text(path)?.parse().map_err(|error: toml::de::Error| {
-        // Not the whole error: it quotes the line, which may be a salt.
-        Unseen::Wrong { path: path.to_owned(), what: raftbank_codec::excerpt(error.message(), 600).into_owned() }
+        // Only the message: the whole error quotes the line, which may be the salt.
+        FileError::Invalid { path: path.to_owned(), what: raftbank_codec::excerpt(error.message(), 600).into_owned() }
     })
 }
 
-/// Reads a node's configuration. Variables such as `RAFTBANKD_NODE__ID` take the place of what it says.
-pub fn node(path: &Path, environment: &[(String, String)]) -> Result<NodeFile, Unseen> {
+/// Reads a node's configuration, overridden by variables such as `RAFTBANKD_NODE__ID`.
+pub fn node(path: &Path, environment: &[(String, String)]) -> Result<NodeFile, FileError> {
     let mut table = table(path)?;
     // `address` is the former name of `addresses`.
     if let Some(Value::Table(relay)) = table.get_mut("relay")
@@ -138,15 +137,15 @@ pub fn node(path: &Path, environment: &[(String, String)]) -> Result<NodeFile, U
     })
 }
 
-/// The socket that a relay's configuration names.
-pub fn socket_of_relay(path: &Path) -> Result<Option<PathBuf>, Unseen> {
+/// Returns the socket in a relay's configuration.
+pub fn socket_of_relay(path: &Path) -> Result<Option<PathBuf>, FileError> {
     let socket = string(&table(path)?, "relay", "socket").map(PathBuf::from);
-    // A relay that cannot use the path of release 9810521 falls back to the default.
+    // A relay that cannot use the socket path of format 3's sample configuration falls back to the default.
     Ok(socket.filter(|socket| socket != Path::new("/run/raftbank/relayd.sock") || socket.exists()))
 }
 
 /// Reads a genesis file.
-pub fn genesis(path: &Path) -> Result<GenesisFile, Unseen> {
+pub fn genesis(path: &Path) -> Result<GenesisFile, FileError> {
     let table = table(path)?;
     let salt = table.get("salt").and_then(Value::as_str);
     let members = table.get("members").and_then(Value::as_table);
@@ -156,7 +155,7 @@ pub fn genesis(path: &Path) -> Result<GenesisFile, Unseen> {
     })
 }
 
-/// Reads the variables of an environment file of systemd: `NAME=value` lines. One that cannot be read has none.
+/// Reads the `NAME=value` lines of a systemd environment file. An unreadable file counts as empty.
 pub fn environment(path: &Path) -> Vec<(String, String)> {
     let Ok(text) = text(path) else { return Vec::new() };
     let lines = text.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';']));

@@ -1,25 +1,25 @@
-//! What can be seen of an installation on this machine without asking any daemon: files, units, users.
+//! Inspects the installation on this machine without asking a daemon: files, units and users.
 //!
-//! Nothing here changes anything, waits without a deadline, or reads without a bound.
+//! Everything here is read-only, has a timeout, and reads a bounded amount.
 
 pub mod absent;
 pub mod command;
 pub mod files;
-pub mod people;
-pub mod place;
+pub mod paths;
 pub mod ranges;
 pub mod sockets;
 pub mod unit;
+pub mod users;
 
 use std::time::Duration;
 
-/// Looks at files on another thread, for a disk may hang.
+/// Runs a file check on another thread with a timeout, because a disk may hang.
 pub async fn in_time<T: Send + 'static>(
     limit: Duration,
-    look: impl FnOnce() -> T + Send + 'static,
+    check: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, String> {
-    match tokio::time::timeout(limit, tokio::task::spawn_blocking(look)).await {
-        Ok(Ok(seen)) => Ok(seen),
+    match tokio::time::timeout(limit, tokio::task::spawn_blocking(check)).await {
+        Ok(Ok(result)) => Ok(result),
         Ok(Err(error)) => Err(format!("the file check was aborted: {error}")),
         Err(_) => Err(format!("the file system did not respond within {limit:?}")),
     }

@@ -1,4 +1,4 @@
-//! Whether the sealed log ranges of a data directory are all there, judged by their seals without reading them.
+//! Checks that all sealed log ranges of a data directory are present, using only their seals and file sizes.
 //!
 //! `ranges/FIRST/seal` has `INCARNATION FIRST LAST` in its second line, and then `LENGTH CRC32 PATH` for each file. Each
 //! range begins with the last record of the one before, and `sled/first` says where the active one begins.
@@ -9,9 +9,9 @@ use std::path::Path;
 
 use super::files;
 
-/// Why the ranges are not known to be complete.
+/// The reason why the ranges are not known to be complete.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Fault {
+pub enum RangeError {
     /// The next start would exit with code 6.
     Incomplete(String),
     /// This user cannot tell.
@@ -19,7 +19,7 @@ pub enum Fault {
 }
 
 /// Returns the number of sealed ranges. The node may be running: ranges are only ever added.
-pub fn count(dir: &Path) -> Result<u64, Fault> {
+pub fn count(dir: &Path) -> Result<u64, RangeError> {
     let active = active_first(dir);
     let ranges = dir.join("ranges");
     let entries = match fs::read_dir(&ranges) {
@@ -43,34 +43,37 @@ fn active_first(dir: &Path) -> Option<u64> {
     if dir.join("sled.previous").exists() { read("sled.previous") } else { first }
 }
 
-fn last_record(range: &Path, first: u64) -> Result<u64, Fault> {
+fn last_record(range: &Path, first: u64) -> Result<u64, RangeError> {
     let path = range.join("seal");
     length(range)?;
     length(&path)?;
-    let seal = files::text(&path).map_err(|unseen| Fault::Unreadable(unseen.to_string()))?;
+    let seal = files::text(&path).map_err(|file_error| RangeError::Unreadable(file_error.to_string()))?;
     let mut lines = seal.lines().skip(1).map(|line| line.splitn(3, ' ').collect::<Vec<_>>());
     let last = match lines.next().as_deref() {
         Some([_, from, last]) if from.parse() == Ok(first) => last.parse().ok().filter(|last| *last > first),
         _ => None,
     };
-    let last = last.ok_or_else(|| Fault::Incomplete(format!("{} is corrupt or of another range", path.display())))?;
+    let last =
+        last.ok_or_else(|| RangeError::Incomplete(format!("{} is corrupt or of another range", path.display())))?;
     for line in lines {
         let [expected, _, name] = line[..] else { continue };
         let (path, found) = (range.join(name), length(&range.join(name))?);
         if expected.parse() != Ok(found) {
-            return Err(Fault::Incomplete(format!("{} has {found} bytes instead of {expected}", path.display())));
+            return Err(RangeError::Incomplete(format!("{} has {found} bytes instead of {expected}", path.display())));
         }
     }
     Ok(last)
 }
 
-fn length(path: &Path) -> Result<u64, Fault> {
+fn length(path: &Path) -> Result<u64, RangeError> {
     fs::metadata(path).map(|meta| meta.len()).map_err(|error| match error.kind() {
-        ErrorKind::NotFound | ErrorKind::NotADirectory => Fault::Incomplete(format!("{} is missing", path.display())),
+        ErrorKind::NotFound | ErrorKind::NotADirectory => {
+            RangeError::Incomplete(format!("{} is missing", path.display()))
+        }
         _ => unreadable(path, &error),
     })
 }
 
-fn unreadable(path: &Path, error: &std::io::Error) -> Fault {
-    Fault::Unreadable(format!("cannot read {}: {error}", path.display()))
+fn unreadable(path: &Path, error: &std::io::Error) -> RangeError {
+    RangeError::Unreadable(format!("cannot read {}: {error}", path.display()))
 }

@@ -1,4 +1,5 @@
-//! Which daemons are meant where no socket is given: those of this machine, else those of `bankctl dev up` in this folder.
+//! Finds the default sockets: those of the installed daemons, or else those of `bankctl dev up` in the current
+//! directory.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -6,14 +7,14 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use super::files;
-use super::place::{DEV_DIR, instances};
+use super::paths::{DEV_DIR, instances};
 
-/// The nodes' sockets, to be asked in this order: that of `raftbankd.service`, else those of the instances, else those in
-/// `./raftbank-dev`. The first, if there is none at all. `root` is `/` and `here` the working folder, but for tests.
+/// Returns the node sockets to try: that of `raftbankd.service`, or else those of the instances, or else those in
+/// `./raftbank-dev`. Returns the first if none exists. `root` is `/` and `here` the working directory, except in tests.
 pub fn nodes(root: &Path, here: &Path) -> Vec<PathBuf> {
-    let usual = root.join("run/raftbank/raftbankd.sock");
-    if is_there(&usual) {
-        return vec![usual];
+    let packaged = root.join("run/raftbank/raftbankd.sock");
+    if is_there(&packaged) {
+        return vec![packaged];
     }
     let of_dev = of_dev(&here.join(DEV_DIR));
     for sockets in [&instances(root), &of_dev] {
@@ -22,23 +23,23 @@ pub fn nodes(root: &Path, here: &Path) -> Vec<PathBuf> {
             return sockets;
         }
     }
-    // Where nothing is installed, a bank that was stopped in this folder is meant.
+    // Without an installation, default to a stopped development cluster.
     let is_installed = root.join("etc/raftbank/raftbankd.toml").exists();
-    vec![of_dev.into_iter().next().filter(|_| !is_installed).unwrap_or(usual)]
+    vec![of_dev.into_iter().next().filter(|_| !is_installed).unwrap_or(packaged)]
 }
 
-/// The sockets of the relays that belong to a node: in the same folder, as `bankctl dev up` has them. That of
-/// `raftbank-relayd.service`, if there is none.
+/// Returns the relay sockets beside a node's, as `bankctl dev up` lays them out, or else that of
+/// `raftbank-relayd.service`.
 pub fn relays(node: &Path, root: &Path) -> Vec<PathBuf> {
-    let folder = node.parent().unwrap_or(Path::new(""));
+    let node_dir = node.parent().unwrap_or(Path::new(""));
     let names = ["relay.sock", "relay2.sock", "relay3.sock"];
-    // Who may use the packaged relay may not look into the nodes' folder: a socket that is hidden does not count.
+    // A user of the packaged relay may not be able to read the nodes' directory, so a hidden socket does not count.
     let beside: Vec<PathBuf> =
-        names.map(|name| folder.join(name)).into_iter().filter(|socket| socket.exists()).collect();
+        names.map(|name| node_dir.join(name)).into_iter().filter(|socket| socket.exists()).collect();
     if beside.is_empty() { vec![root.join("run/raftbank-relay/relayd.sock")] } else { beside }
 }
 
-/// The nodes that a `cluster.json` names.
+/// Returns the node sockets in `cluster.json`.
 fn of_dev(dir: &Path) -> Vec<PathBuf> {
     let cluster: Value = files::text(&dir.join("cluster.json"))
         .ok()
@@ -48,7 +49,7 @@ fn of_dev(dir: &Path) -> Vec<PathBuf> {
     nodes.filter_map(|node| node["socket"].as_str()).map(PathBuf::from).collect()
 }
 
-/// What may not be seen is there: whoever asks it is told so.
+/// A hidden socket counts as present, so that connecting reports the permission error.
 fn is_there(socket: &Path) -> bool {
     !std::fs::symlink_metadata(socket).is_err_and(|error| error.kind() == ErrorKind::NotFound)
 }
@@ -62,19 +63,19 @@ mod tests {
     use super::{DEV_DIR, nodes, relays};
 
     #[test]
-    fn the_node_of_this_machine_is_meant_before_those_of_a_trial() {
-        let dir = tempfile::tempdir().expect("a temporary folder");
+    fn installed_node_takes_precedence_over_a_development_cluster() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
         let (root, here) = (dir.path().join("root"), dir.path().join("here"));
         let (run, dev) = (root.join("run/raftbank"), here.join(DEV_DIR));
         let make = |path: &Path| {
-            fs::create_dir_all(path.parent().expect("a folder")).expect("made");
+            fs::create_dir_all(path.parent().expect("a directory")).expect("created");
             fs::write(path, "").expect("written");
         };
-        let usual = run.join("raftbankd.sock");
-        assert_eq!(nodes(&root, &here), from_ref(&usual), "nothing is there");
-        assert_eq!(relays(&usual, &root), [root.join("run/raftbank-relay/relayd.sock")]);
+        let packaged = run.join("raftbankd.sock");
+        assert_eq!(nodes(&root, &here), from_ref(&packaged), "nothing is there");
+        assert_eq!(relays(&packaged, &root), [root.join("run/raftbank-relay/relayd.sock")]);
 
-        // The second node of a trial is down.
+        // The second node of a development cluster is down.
         let socket = |name: &str| dev.join(format!("{name}.sock"));
         let entry = |name: &str| format!("{{\"id\":\"{name}\",\"pid\":1,\"socket\":{:?}}}", socket(name));
         for name in ["n1", "n3", "relay", "relay2"] {
@@ -89,7 +90,7 @@ mod tests {
         make(&instance);
         assert_eq!(nodes(&root, &here), from_ref(&instance));
 
-        make(&usual);
-        assert_eq!(nodes(&root, &here), [usual]);
+        make(&packaged);
+        assert_eq!(nodes(&root, &here), [packaged]);
     }
 }

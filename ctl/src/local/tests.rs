@@ -1,17 +1,17 @@
-//! Folders as installations leave them, one step after the other.
+//! Diagnoses of an installation at each step of its setup.
 #![allow(clippy::unwrap_used)]
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::absent::{OTHER_NODES, Why, look};
+use super::absent::{Absence, OTHER_NODES, diagnose};
 use super::files;
-use super::place::Place;
+use super::paths::NodePaths;
 
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// A system below a temporary folder.
+/// A machine's file tree under a temporary directory.
 struct System(tempfile::TempDir);
 
 impl System {
@@ -41,8 +41,8 @@ impl System {
         self.write("etc/raftbank/genesis.toml", &text);
     }
 
-    async fn why(&self) -> Why {
-        let why = look(&self.path("run/raftbank/raftbankd.sock"), self.0.path(), LIMIT).await;
+    async fn why(&self) -> Absence {
+        let why = diagnose(&self.path("run/raftbank/raftbankd.sock"), self.0.path(), LIMIT).await;
         assert!(!why.message.is_empty() && !why.next.is_empty() && why.next.iter().all(|next| !next.is_empty()));
         why
     }
@@ -53,7 +53,7 @@ impl System {
 }
 
 #[tokio::test]
-async fn each_step_of_an_installation_is_told_from_the_next() {
+async fn each_installation_step_has_its_own_diagnosis() {
     let system = System::new();
     assert_eq!(system.code().await, "not_configured");
     system.write("etc/raftbank/raftbankd.toml", "[node\n");
@@ -72,21 +72,21 @@ async fn each_step_of_an_installation_is_told_from_the_next() {
     assert_eq!(system.code().await, "not_started");
     fs::create_dir_all(system.path("run/raftbank")).unwrap();
     let listener = std::os::unix::net::UnixListener::bind(system.path("run/raftbank/raftbankd.sock")).unwrap();
-    assert_eq!(system.code().await, "silent", "it runs, for somebody listens");
+    assert_eq!(system.code().await, "silent", "a listener means that it is running");
     drop(listener);
     system.write("data/corrupt", "block 7.\n");
     assert_eq!(system.code().await, "corrupt");
 }
 
 #[tokio::test]
-async fn a_socket_of_nobody_is_not_taken_for_the_installed_node() {
+async fn unknown_socket_is_not_taken_for_the_installed_node() {
     let system = System::new();
     system.config("n1");
-    let why = look(&system.path("elsewhere/n1.sock"), system.0.path(), LIMIT).await;
+    let why = diagnose(&system.path("elsewhere/n1.sock"), system.0.path(), LIMIT).await;
     assert_eq!(why.code, "no_socket");
     let socket = system.path("n1.sock");
     let listener = std::os::unix::net::UnixListener::bind(&socket).unwrap();
-    let why = || look(&socket, system.0.path(), LIMIT);
+    let why = || diagnose(&socket, system.0.path(), LIMIT);
     assert_eq!(why().await.code, "silent", "a process that takes no connections has not ended");
     drop(listener);
     let why = why().await;
@@ -94,51 +94,51 @@ async fn a_socket_of_nobody_is_not_taken_for_the_installed_node() {
 }
 
 #[test]
-fn a_node_of_a_trial_is_started_by_its_trial() {
+fn development_node_is_started_with_dev_start() {
     let system = System::new();
     for name in ["n2.sock", "n2.toml"] {
         system.write(name, "");
     }
-    let start = || Place::of_socket(&system.path("n2.sock"), system.0.path()).start_command();
+    let start = || NodePaths::of_socket(&system.path("n2.sock"), system.0.path()).start_command();
     assert_eq!(start(), format!("raftbankd --config {}", system.path("n2.toml").display()));
     system.write("dev.sock", "");
     assert_eq!(start(), format!("bankctl dev start n2 --dir {}", system.0.path().display()));
 }
 
 #[test]
-fn sockets_tell_configurations_and_units() {
+fn configuration_and_unit_are_inferred_from_the_socket() {
     let root = Path::new("/");
-    let place = |socket: &str| Place::of_socket(Path::new(socket), root);
-    let node = place("/run/raftbank/raftbankd.sock");
+    let paths = |socket: &str| NodePaths::of_socket(Path::new(socket), root);
+    let node = paths("/run/raftbank/raftbankd.sock");
     assert_eq!(node.config.as_deref(), Some(Path::new("/etc/raftbank/raftbankd.toml")));
     assert_eq!(node.unit.as_deref(), Some("raftbankd.service"));
-    let named = place("/run/raftbank/blue/raftbankd.sock");
+    let named = paths("/run/raftbank/blue/raftbankd.sock");
     assert_eq!(named.config.as_deref(), Some(Path::new("/etc/raftbank/raftbankd.toml")));
     assert_eq!(named.init_command(), "systemctl start raftbankd-init@blue");
     assert_eq!(named.unit.as_deref(), Some("raftbankd@blue.service"));
-    assert_eq!(place("/run/raftbank/blue/other.sock").unit, None);
-    assert_eq!(Place::of_config(Path::new("/etc/raftbank/raftbankd.toml"), root), node);
-    assert_eq!(Place::of_config(Path::new("/tmp/n1.toml"), root).unit, None);
+    assert_eq!(paths("/run/raftbank/blue/other.sock").unit, None);
+    assert_eq!(NodePaths::of_config(Path::new("/etc/raftbank/raftbankd.toml"), root), node);
+    assert_eq!(NodePaths::of_config(Path::new("/tmp/n1.toml"), root).unit, None);
 }
 
 #[test]
-fn what_a_unit_sets_takes_the_place_of_what_the_file_says() {
+fn unit_environment_overrides_the_file() {
     let system = System::new();
     system.config("n1");
     system.write("etc/raftbank/n2.env", "# more\nRAFTBANKD_RELAY__ADDRESSES=\"relay:1,relay:2\"\n");
-    let place = Place::of_socket(&system.path("run/raftbank/n2/raftbankd.sock"), system.0.path());
-    let file = place.file().unwrap();
+    let paths = NodePaths::of_socket(&system.path("run/raftbank/n2/raftbankd.sock"), system.0.path());
+    let file = paths.file().unwrap();
     assert_eq!(file.id.as_deref(), Some("n2"));
     assert_eq!(file.relays, ["relay:1", "relay:2"]);
     assert_eq!(file.data_dir, Some(system.path("var/lib/raftbank-n2/n2")));
 }
 
 #[test]
-fn the_shipped_samples_are_understood() {
+fn shipped_samples_are_readable() {
     let etc = Path::new(env!("CARGO_MANIFEST_DIR")).join("../etc");
     let node = files::node(&etc.join("raftbankd.toml"), &[]).unwrap();
     assert_eq!(node.id.as_deref(), Some("n1"));
-    assert!(node.relays.is_empty(), "whoever founds a bank names them, and others find them in the join file");
+    assert!(node.relays.is_empty(), "initial members set them, and later ones get them from the join file");
     let genesis = files::genesis(&etc.join("genesis.toml")).unwrap();
     assert!(genesis.sample_salt && genesis.members.len() == 3);
     let socket = files::socket_of_relay(&etc.join("relayd.toml")).unwrap().unwrap();
@@ -146,7 +146,7 @@ fn the_shipped_samples_are_understood() {
 }
 
 #[test]
-fn a_long_file_is_refused_and_a_salt_is_not_quoted() {
+fn oversized_file_is_rejected_and_errors_do_not_quote_the_salt() {
     let system = System::new();
     system.write("long", &"#".repeat((1 << 20) + 1));
     assert!(files::table(&system.path("long")).is_err());
@@ -155,7 +155,7 @@ fn a_long_file_is_refused_and_a_salt_is_not_quoted() {
 }
 
 #[tokio::test]
-async fn the_old_genesis_file_is_not_blamed_before_or_after_a_migration() {
+async fn old_genesis_file_is_not_blamed_before_or_after_a_migration() {
     let system = System::new();
     system.config("n1");
     system.write("etc/raftbank/genesis.toml", "salt = \"s\"\nmembers = [\"n1\"]\n");
@@ -168,11 +168,11 @@ async fn the_old_genesis_file_is_not_blamed_before_or_after_a_migration() {
 }
 
 #[tokio::test]
-async fn a_lost_disk_is_not_begun_anew() {
+async fn lost_disk_advice_puts_rejoining_before_init() {
     let system = System::new();
     system.config("n2");
     system.genesis("Zm9v");
-    // Not there, and then there but empty.
+    // First missing, then empty.
     for _ in 0..2 {
         let why = system.why().await;
         assert!(why.code == "not_initialised" && why.next[0].contains("mounted"), "{why:?}");
@@ -185,7 +185,7 @@ async fn a_lost_disk_is_not_begun_anew() {
 }
 
 #[tokio::test]
-async fn a_member_that_was_added_needs_no_genesis_file() {
+async fn joined_member_needs_no_genesis_file() {
     let system = System::new();
     system.config("n9");
     assert_eq!(system.code().await, "no_genesis");
@@ -197,7 +197,7 @@ async fn a_member_that_was_added_needs_no_genesis_file() {
 }
 
 #[tokio::test]
-async fn where_instances_run_none_is_made_beside_them() {
+async fn machine_with_instances_is_not_advised_to_init() {
     for path in [
         "run/raftbank/n2/raftbankd.sock",
         "var/lib/raftbank-n2/n2",
@@ -214,7 +214,7 @@ async fn where_instances_run_none_is_made_beside_them() {
         assert_eq!(why.code, OTHER_NODES, "{why:?}");
         assert!(why.next.len() == 1 && why.next[0].ends_with("run/raftbank/n2/raftbankd.sock"), "{why:?}");
         assert!(why.next[0].starts_with("--socket ") && !why.next.concat().contains("--init"), "{why:?}");
-        // One that was made is meant.
+        // An initialized plain node takes precedence.
         fs::create_dir(system.path("data")).unwrap();
         system.write("data/meta", "");
         assert_eq!(system.code().await, "not_started");
@@ -222,7 +222,7 @@ async fn where_instances_run_none_is_made_beside_them() {
 }
 
 #[tokio::test]
-async fn a_pipe_in_the_place_of_a_file_holds_nothing_up() {
+async fn pipe_in_place_of_a_file_does_not_block() {
     let system = System::new();
     let pipe = system.path("etc/raftbank/raftbankd.toml");
     let made = std::process::Command::new("mkfifo").arg(&pipe).status();

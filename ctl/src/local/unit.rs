@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::command::{self, Ran};
+use super::command::{self, ProcessOutput};
 
-/// What is asked of a unit.
+/// The properties that are queried.
 const PROPERTIES: &str = "LoadState,ActiveState,SubState,UnitFileState,ExecMainCode,ExecMainStatus,NRestarts,\
     ProtectSystem,ReadWritePaths,BindPaths,StateDirectory,RuntimeDirectory,LogsDirectory,CacheDirectory";
 /// `CLD_EXITED` of `waitid(2)`: the process ended by itself, and its status is an exit code.
 const EXITED: &str = "1";
-/// Most bytes of an answer.
-const ANSWER_BYTES_MAX: usize = 64 << 10;
+/// The limit on the output of `systemctl`.
+const OUTPUT_BYTES_MAX: usize = 64 << 10;
 
-/// A unit.
+/// The state of a unit.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Unit {
     /// Its name.
@@ -23,21 +23,21 @@ pub struct Unit {
     pub load: String,
     /// `active`, `activating`, `inactive`, `failed`, …
     pub active: String,
-    /// Finer than that, such as `auto-restart`.
+    /// The sub-state, such as `auto-restart`.
     pub sub: String,
     /// `enabled`, `disabled`, …
     pub enabled: String,
-    /// The exit code of its last process, if that has ended by itself.
+    /// The exit code of its last process, unless a signal ended it.
     pub exit_code: Option<u8>,
-    /// How often it was restarted.
+    /// The number of restarts.
     pub restarts: u64,
-    /// The folders that it may write, if it may not write everything.
+    /// The directories that it may write to; `None` if unrestricted.
     pub writable: Option<Vec<PathBuf>>,
 }
 
 impl Unit {
-    /// It has ended with a failure, and is down for good or until it is tried again. While `ExecStopPost=` of a unit runs,
-    /// as after exit code 7 for some seconds, it is neither `failed` nor `activating` yet.
+    /// Whether it has failed, permanently or until its next restart. While `ExecStopPost=` runs, as it does for some
+    /// seconds after exit code 7, the unit is neither `failed` nor `activating` yet.
     pub fn has_failed(&self) -> bool {
         match self.active.as_str() {
             "failed" => true,
@@ -47,24 +47,24 @@ impl Unit {
         }
     }
 
-    /// It has ended and is being started again by systemd. How it ended, systemd has forgotten by then: this try may end
-    /// the same way, or be a long start after a crash.
-    pub fn is_tried_again(&self) -> bool {
+    /// Whether systemd is restarting it. The previous exit code is gone by then, so this may be a crash loop or a long
+    /// start after one crash.
+    pub fn is_restarting(&self) -> bool {
         self.active == "activating" && self.restarts > 0
     }
 
-    /// With which exit code it ended and what that means, and what to do about it. For `anew` see [`meaning`].
-    pub fn ended(&self, anew: &str) -> Option<(String, String)> {
+    /// Returns the exit code with its meaning, and the remedy. For `rejoin_advice` see [`meaning`].
+    pub fn ended(&self, rejoin_advice: &str) -> Option<(String, String)> {
         let code = self.exit_code?;
-        let (meaning, remedy) = meaning(code, anew)?;
+        let (meaning, remedy) = meaning(code, rejoin_advice)?;
         Some((format!("exit code {code}: {meaning}"), remedy.replace("UNIT", &self.name)))
     }
 
-    /// It may write to this folder, or to one above it.
+    /// Whether it may write to this directory.
     pub fn may_write(&self, dir: &Path) -> bool {
         let Some(writable) = &self.writable else { return true };
         let real = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
-        // Before `--init` the place where it will be.
+        // Before `--init` the directory does not exist, so resolve its nearest ancestor.
         let there = dir.ancestors().find(|path| path.exists()).unwrap_or(dir);
         let (there, rest) = (real(there), dir.strip_prefix(there).unwrap_or(Path::new("")));
         let found = there.join(rest);
@@ -72,29 +72,31 @@ impl Unit {
     }
 }
 
-/// How a unit's state can be had, or why not.
+/// The result of querying a unit.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Seen {
-    /// The unit.
+pub enum UnitStatus {
+    /// Its state.
     Unit(Unit),
     /// systemd does not run here.
     NoSystemd,
-    /// It does not answer, and why.
-    Silent(String),
+    /// systemd did not respond, for this reason.
+    Unresponsive(String),
 }
 
-/// Asks for a unit's state.
-pub async fn show(name: &str, limit: Duration) -> Seen {
+/// Queries a unit's state.
+pub async fn show(name: &str, limit: Duration) -> UnitStatus {
     // As sd_booted(3).
     if !Path::new("/run/systemd/system").is_dir() {
-        return Seen::NoSystemd;
+        return UnitStatus::NoSystemd;
     }
-    let Some(systemctl) = command::in_path("systemctl") else { return Seen::NoSystemd };
+    let Some(systemctl) = command::in_path("systemctl") else { return UnitStatus::NoSystemd };
     let arguments = ["show", "--no-pager", "--property", PROPERTIES, "--", name];
-    match command::run(&systemctl, arguments, &[], limit, ANSWER_BYTES_MAX).await {
-        Ok(Ran { code: Some(0), stdout, .. }) => Seen::Unit(parse(name, &stdout)),
-        Ok(Ran { stderr, .. }) => Seen::Silent(stderr.lines().next().unwrap_or("systemctl failed").to_owned()),
-        Err(error) => Seen::Silent(error),
+    match command::run(&systemctl, arguments, &[], limit, OUTPUT_BYTES_MAX).await {
+        Ok(ProcessOutput { code: Some(0), stdout, .. }) => UnitStatus::Unit(parse(name, &stdout)),
+        Ok(ProcessOutput { stderr, .. }) => {
+            UnitStatus::Unresponsive(stderr.lines().next().unwrap_or("systemctl failed").to_owned())
+        }
+        Err(error) => UnitStatus::Unresponsive(error),
     }
 }
 
@@ -114,20 +116,20 @@ fn parse(name: &str, text: &str) -> Unit {
     }
 }
 
-/// The folders that a unit may write. None: all, or it is not known.
+/// Returns the directories that a unit may write to; `None` if unrestricted or unknown.
 fn writable(take: &mut impl FnMut(&str) -> String) -> Option<Vec<PathBuf>> {
     if take("ProtectSystem") != "strict" {
         return None;
     }
-    let mut folders = Vec::new();
+    let mut dirs = Vec::new();
     for word in take("ReadWritePaths").split_whitespace() {
-        folders.push(PathBuf::from(word.trim_start_matches(['-', '+'])));
+        dirs.push(PathBuf::from(word.trim_start_matches(['-', '+'])));
     }
     // SOURCE:DESTINATION:OPTIONS
     for word in take("BindPaths").split_whitespace() {
         let mut fields = word.trim_start_matches(['-', '+']).split(':');
         let source = fields.next();
-        folders.extend(fields.next().or(source).map(PathBuf::from));
+        dirs.extend(fields.next().or(source).map(PathBuf::from));
     }
     for (property, above) in [
         ("StateDirectory", "/var/lib"),
@@ -137,14 +139,14 @@ fn writable(take: &mut impl FnMut(&str) -> String) -> Option<Vec<PathBuf>> {
     ] {
         let value = take(property);
         let names = value.split_whitespace().filter_map(|word| word.split(':').next());
-        folders.extend(names.map(|name| Path::new(above).join(name)));
+        dirs.extend(names.map(|name| Path::new(above).join(name)));
     }
-    Some(folders)
+    Some(dirs)
 }
 
-/// What a daemon's exit code means, and what to do about it. None: nothing is known of it. `anew`: how its folder is made
-/// anew.
-fn meaning(exit_code: u8, anew: &str) -> Option<(&'static str, String)> {
+/// Returns the meaning and the remedy of a daemon's exit code, if it is known. `rejoin_advice` says how to replace the
+/// data directory.
+fn meaning(exit_code: u8, rejoin_advice: &str) -> Option<(&'static str, String)> {
     let (meaning, remedy) = match exit_code {
         1 => ("internal error, or the data directory is in use", "check the log: journalctl -u UNIT -n 50".to_owned()),
         2 => (
@@ -153,7 +155,7 @@ fn meaning(exit_code: u8, anew: &str) -> Option<(&'static str, String)> {
         ),
         6 => (
             "corruption detected; keep the data directory as evidence",
-            format!("check the log: journalctl -u UNIT -n 20; move the data directory aside, then {anew}"),
+            format!("check the log: journalctl -u UNIT -n 20; move the data directory aside, then {rejoin_advice}"),
         ),
         7 => (
             "a disk write or sync failed, or the disk is full or read-only",
@@ -173,18 +175,18 @@ mod tests {
     use super::{Unit, meaning, parse};
 
     #[test]
-    fn a_unit_is_read() {
+    fn parses_systemctl_output() {
         let text = "LoadState=loaded\nActiveState=failed\nSubState=failed\nUnitFileState=enabled\nExecMainCode=1\n\
                     ExecMainStatus=6\nNRestarts=3\n";
         let unit = parse("raftbankd.service", text);
         assert_eq!((unit.active.as_str(), unit.exit_code, unit.restarts), ("failed", Some(6), 3));
-        // A signal's number is no exit code.
+        // A signal number is not an exit code.
         assert_eq!(parse("u", "ExecMainCode=2\nExecMainStatus=9\n").exit_code, None);
         assert_eq!(parse("u", "").load, "");
     }
 
     #[test]
-    fn a_unit_that_waits_after_a_failure_has_failed() {
+    fn unit_waiting_to_restart_counts_as_failed() {
         let failed = |active: &str, sub: &str, exit_code| {
             Unit { active: active.into(), sub: sub.into(), exit_code, ..Unit::default() }.has_failed()
         };
@@ -194,23 +196,23 @@ mod tests {
             assert!(failed("deactivating", sub, Some(7)));
             assert!(!failed("deactivating", sub, Some(0)));
         }
-        // Its process is still there.
+        // Its process is still running.
         assert!(!failed("deactivating", "stop-sigterm", None));
         assert!(!failed("active", "running", Some(7)) && !failed("activating", "start", Some(7)));
         let again =
-            |active: &str, restarts| Unit { active: active.into(), restarts, ..Unit::default() }.is_tried_again();
+            |active: &str, restarts| Unit { active: active.into(), restarts, ..Unit::default() }.is_restarting();
         assert!(again("activating", 1) && !again("activating", 0) && !again("active", 1));
     }
 
     #[test]
-    fn an_exit_code_is_told_with_what_helps() {
+    fn exit_codes_have_remedies() {
         assert!(meaning(6, "ANEW").expect("known").1.ends_with("ANEW"));
         assert!(meaning(7, "").expect("known").1.contains("automatically"));
         assert_eq!(meaning(99, ""), None);
     }
 
     #[test]
-    fn the_folders_of_a_strict_unit_are_known() {
+    fn finds_the_writable_directories_of_a_strict_unit() {
         let text = "ProtectSystem=strict\nReadWritePaths=-/srv/bank /data\nBindPaths=/a:/b:rbind\n\
                     StateDirectory=raftbank:link\nRuntimeDirectory=raftbank\nLogsDirectory=\n";
         let unit = parse("u", text);

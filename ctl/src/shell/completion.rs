@@ -8,7 +8,7 @@ use rustyline::validate::Validator;
 
 use crate::cli;
 
-const OWN: [&str; 7] = ["use", "query", "credit", "debit", "help", "exit", "quit"];
+const SHELL_COMMANDS: [&str; 7] = ["use", "query", "credit", "debit", "help", "exit", "quit"];
 
 /// Completes the first word.
 pub struct Completion {
@@ -21,7 +21,7 @@ impl Completion {
             .get_subcommands()
             .map(|verb| verb.get_name().to_owned())
             .filter(|verb| !["shell", "dev", "demo", "help"].contains(&verb.as_str()))
-            .chain(OWN.map(str::to_owned))
+            .chain(SHELL_COMMANDS.map(str::to_owned))
             .collect();
         verbs.sort();
         verbs.dedup();

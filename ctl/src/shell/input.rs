@@ -1,5 +1,4 @@
-//! Where the lines of the shell come from: a person at a terminal, or whoever writes to standard input. And how answers get
-//! to a person who is typing meanwhile.
+//! The shell's input, from a terminal or a pipe, and the printing of results while the user is typing.
 
 use std::io::{BufRead, IsTerminal, Read, stderr, stdin, stdout};
 use std::sync::{Arc, Mutex, PoisonError, mpsc as std_mpsc};
@@ -22,25 +21,25 @@ const LINE_BYTES_MAX: u64 = 1 << 20;
 
 type Lines = mpsc::Sender<Result<String, Failure>>;
 
-/// The lines, read by a thread of its own, each when it is asked for.
+/// Reads lines on a separate thread, one per request.
 pub struct Input {
     prompts: std_mpsc::Sender<String>,
     lines: mpsc::Receiver<Result<String, Failure>>,
-    is_typed: bool,
-    /// A line was asked for, and has not come.
-    is_open: bool,
+    is_interactive: bool,
+    /// A line has been requested, but has not arrived yet.
+    is_reading: bool,
     /// Writes above the line that is being typed.
     printer: Option<Arc<Mutex<dyn ExternalPrinter + Send>>>,
 }
 
 impl Input {
     pub fn open() -> Result<Self, Failure> {
-        let (prompts, asked) = std_mpsc::channel();
+        let (prompts, requests) = std_mpsc::channel();
         let (sender, lines) = mpsc::channel(1);
-        let is_typed = stdin().is_terminal();
+        let is_interactive = stdin().is_terminal();
         let mut printer = None;
-        if is_typed {
-            // Pasted lines are commands like those that are typed.
+        if is_interactive {
+            // Treat pasted lines as separate commands.
             let config = Config::builder().bracketed_paste(false).build();
             let mut editor: Editor<Completion, DefaultHistory> = Editor::with_config(config)
                 .map_err(|error| Failure::internal(format!("cannot initialize the terminal: {error}")))?;
@@ -48,33 +47,33 @@ impl Input {
             if let Ok(above) = editor.create_external_printer() {
                 printer = Some(Arc::new(Mutex::new(above)) as _);
             }
-            thread::spawn(move || type_lines(&mut editor, &asked, &sender));
+            thread::spawn(move || type_lines(&mut editor, &requests, &sender));
         } else {
-            thread::spawn(move || read_lines(&asked, &sender));
+            thread::spawn(move || read_lines(&requests, &sender));
         }
-        Ok(Self { prompts, lines, is_typed, is_open: false, printer })
+        Ok(Self { prompts, lines, is_interactive, is_reading: false, printer })
     }
 
-    /// A person types.
-    pub fn is_typed(&self) -> bool {
-        self.is_typed
+    /// Returns true if the input is a terminal.
+    pub fn is_interactive(&self) -> bool {
+        self.is_interactive
     }
 
-    /// The next line; `None` at the end. If this is given up, the line is still asked for, with the same prompt.
+    /// Returns the next line, or `None` at the end. Cancel-safe: the request stays open, with the same prompt.
     pub async fn next(&mut self, prompt: &str) -> Option<Result<String, Failure>> {
-        if !self.is_open {
-            let _ = self.prompts.send(prompt.to_owned()); // at the end of the input nobody reads any more
-            self.is_open = true;
+        if !self.is_reading {
+            let _ = self.prompts.send(prompt.to_owned()); // the reader exits at the end of the input
+            self.is_reading = true;
         }
         let line = self.lines.recv().await;
-        self.is_open = false;
+        self.is_reading = false;
         line
     }
 
-    /// Prints what a command has printed, above the line that is being typed.
+    /// Prints a command's output, above the line that is being typed.
     pub async fn show(&self, printed: Vec<Printed>) {
         let mut above = String::new();
-        let printer = self.printer.as_ref().filter(|_| self.is_open);
+        let printer = self.printer.as_ref().filter(|_| self.is_reading);
         for printed in printed {
             match printed {
                 Printed::Data(data) if printer.is_some() && stdout().is_terminal() => {
@@ -100,7 +99,7 @@ fn type_lines(editor: &mut Editor<Completion, DefaultHistory>, prompts: &std_mps
         let line = loop {
             match editor.readline(&prompt) {
                 Ok(text) => {
-                    let _ = editor.add_history_entry(&text); // a full history is no reason to stop
+                    let _ = editor.add_history_entry(&text); // history is best effort
                     break Ok(text);
                 }
                 Err(ReadlineError::Interrupted) => {}
@@ -121,7 +120,7 @@ fn read_lines(prompts: &std_mpsc::Receiver<String>, lines: &Lines) {
         let line = match input.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut text) {
             Ok(0) => return,
             Ok(_) if text.len() as u64 == LINE_BYTES_MAX && !text.ends_with(b"\n") => {
-                let _ = input.skip_until(b'\n'); // the next line shows what is wrong
+                let _ = input.skip_until(b'\n'); // an error recurs on the next read
                 Err(Failure::usage("usage", format!("the line exceeds {LINE_BYTES_MAX} bytes")))
             }
             Ok(_) => match String::from_utf8(text) {

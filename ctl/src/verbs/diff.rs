@@ -1,4 +1,4 @@
-//! `diff`: where two nodes differ. The chains are compared block by block.
+//! `diff`: compares the chains of two nodes block by block, and reports where they diverge.
 
 mod side;
 mod suspect;
@@ -12,7 +12,7 @@ use raftbank_api::FailKind;
 use raftbank_ledger::{Block, Books, Hash};
 use serde_json::{Value, json};
 
-use self::side::{Item, Remarks, Side};
+use self::side::{Diagnostics, Side, SideBlock};
 use crate::context::Context;
 use crate::failure::Failure;
 
@@ -29,22 +29,22 @@ pub struct DiffArgs {
     b: String,
 }
 
-/// What one side adds up to.
+/// The running totals of one side.
 #[derive(Default)]
-struct Sum {
+struct Totals {
     books: Books,
     blocks: u64,
     uncommitted: u64,
-    /// The first thing that is wrong with the chain itself.
+    /// The first inconsistency within the chain itself.
     broken: Option<String>,
 }
 
-impl Sum {
-    /// Enters the next block, which is compared with its own header if the chain was good so far.
-    fn enter(&mut self, block: &Block, committed: bool) {
-        let due = self.blocks + self.uncommitted;
-        if block.header.height != due && self.broken.is_none() {
-            self.broken = Some(format!("found block {} where block {due} was expected", block.header.height));
+impl Totals {
+    /// Adds the next block, and checks its height.
+    fn add(&mut self, block: &Block, committed: bool) {
+        let expected = self.blocks + self.uncommitted;
+        if block.header.height != expected && self.broken.is_none() {
+            self.broken = Some(format!("found block {} where block {expected} was expected", block.header.height));
         }
         if committed {
             self.books.apply(block);
@@ -55,44 +55,44 @@ impl Sum {
     }
 }
 
-/// What differs is corruption.
+/// Any difference is reported as corruption.
 pub async fn run(context: &Context, args: DiffArgs) -> Result<(), Failure> {
     let names = [args.a.as_str(), &args.b];
     let mut sides = [Side::open(names[0], context.timeout).await?, Side::open(names[1], context.timeout).await?];
-    let mut sums = [Sum::default(), Sum::default()];
-    let mut differ = None;
+    let mut side_totals = [Totals::default(), Totals::default()];
+    let mut difference = None;
     loop {
         let (left, right) = (sides[0].next().await?, sides[1].next().await?);
         if left.is_none() && right.is_none() {
             break;
         }
-        if let (Some(left), Some(right), None) = (&left, &right, &differ)
+        if let (Some(left), Some(right), None) = (&left, &right, &difference)
             && left.block != right.block
         {
-            differ = Some(compare(&sums[0].books, left, right));
+            difference = Some(compare(&side_totals[0].books, left, right));
         }
-        for (sum, item) in sums.iter_mut().zip([left, right]) {
-            if let Some(Item { block, committed }) = item {
-                sum.enter(&block, committed);
+        for (totals, item) in side_totals.iter_mut().zip([left, right]) {
+            if let Some(SideBlock { block, committed }) = item {
+                totals.add(&block, committed);
             }
         }
     }
-    let report = Report { names, differ, sums, remarks: sides.map(|side| side.remarks) };
+    let report = DiffReport { names, difference, side_totals, diagnostics: sides.map(|side| side.diagnostics) };
     context.out.result(report.json(), || report.text());
     if report.same() { Ok(()) } else { Err(Failure::printed(FailKind::Corruption)) }
 }
 
 /// The first block in which two chains differ.
-struct Differ {
+struct FirstDifference {
     height: u64,
     hashes: [Hash; 2],
     committed: [bool; 2],
     fields: Vec<&'static str>,
-    /// For each side, what its result tells of the state that it was computed on.
+    /// For each side, a diagnosis of the state on which it executed the block.
     suspects: [Option<String>; 2],
 }
 
-fn compare(before: &Books, left: &Item, right: &Item) -> Differ {
+fn compare(before: &Books, left: &SideBlock, right: &SideBlock) -> FirstDifference {
     let (a, b) = (&left.block.header, &right.block.header);
     let fields = [
         ("height", a.height != b.height),
@@ -109,7 +109,7 @@ fn compare(before: &Books, left: &Item, right: &Item) -> Differ {
         ("difficulty", a.difficulty != b.difficulty),
         ("nonce", a.nonce != b.nonce),
     ];
-    Differ {
+    FirstDifference {
         height: a.height,
         hashes: [left.block.hash(), right.block.hash()],
         committed: [left.committed, right.committed],
@@ -118,35 +118,35 @@ fn compare(before: &Books, left: &Item, right: &Item) -> Differ {
     }
 }
 
-struct Report<'a> {
+struct DiffReport<'a> {
     names: [&'a str; 2],
-    differ: Option<Differ>,
-    sums: [Sum; 2],
-    remarks: [Remarks; 2],
+    difference: Option<FirstDifference>,
+    side_totals: [Totals; 2],
+    diagnostics: [Diagnostics; 2],
 }
 
-impl Report<'_> {
+impl DiffReport<'_> {
     fn same(&self) -> bool {
-        self.differ.is_none()
-            && self.sums.iter().all(|sum| sum.broken.is_none())
-            && self.remarks.iter().all(|remarks| remarks.damage.is_empty())
+        self.difference.is_none()
+            && self.side_totals.iter().all(|totals| totals.broken.is_none())
+            && self.diagnostics.iter().all(|diagnostics| diagnostics.damage.is_empty())
     }
 
     fn json(&self) -> Value {
         let side = |at: usize| {
-            let (sum, remarks) = (&self.sums[at], &self.remarks[at]);
+            let (totals, diagnostics) = (&self.side_totals[at], &self.diagnostics[at]);
             json!({
-                "name": self.names[at], "blocks": sum.blocks, "uncommitted": sum.uncommitted,
-                "stopped": remarks.stopped, "damage": remarks.damage, "broken": sum.broken,
-                "height": sum.blocks.checked_sub(1),
-                // Release 9810521 stored balances as rows that could contradict its blocks. Its scripts read this list.
+                "name": self.names[at], "blocks": totals.blocks, "uncommitted": totals.uncommitted,
+                "stopped": diagnostics.stopped, "damage": diagnostics.damage, "broken": totals.broken,
+                "height": totals.blocks.checked_sub(1),
+                // Format 3 stored balances as rows that could contradict its blocks. Its scripts read this list.
                 "differs_from_own_chain": [],
             })
         };
-        let block = self.differ.as_ref().map(|differ| {
+        let block = self.difference.as_ref().map(|difference| {
             json!({
-                "height": differ.height, "hashes": differ.hashes.map(|hash| hash.to_string()),
-                "committed": differ.committed, "fields": differ.fields, "suspects": differ.suspects,
+                "height": difference.height, "hashes": difference.hashes.map(|hash| hash.to_string()),
+                "committed": difference.committed, "fields": difference.fields, "suspects": difference.suspects,
             })
         });
         json!({ "same": self.same(), "first_different_block": block, "sides": [side(0), side(1)] })
@@ -154,9 +154,9 @@ impl Report<'_> {
 
     fn text(&self) -> String {
         let mut lines = Vec::new();
-        match &self.differ {
+        match &self.difference {
             None => {
-                let [a, b] = [0, 1].map(|at| self.sums[at].blocks + self.sums[at].uncommitted);
+                let [a, b] = [0, 1].map(|at| self.side_totals[at].blocks + self.side_totals[at].uncommitted);
                 lines.push(match a.cmp(&b) {
                     Ordering::Equal => format!("chains        the same {a} blocks"),
                     Ordering::Less => {
@@ -167,28 +167,32 @@ impl Report<'_> {
                     }
                 });
             }
-            Some(differ) => {
+            Some(difference) => {
                 lines.push(format!(
                     "chains        differ from block {} on: {}",
-                    differ.height,
-                    differ.fields.join(", ")
+                    difference.height,
+                    difference.fields.join(", ")
                 ));
                 for at in 0..2 {
-                    let state = if differ.committed[at] { "committed" } else { "not known to be committed" };
-                    lines.push(format!("  {}: {}, {state}", self.names[at], differ.hashes[at]));
-                    if let Some(suspect) = &differ.suspects[at] {
+                    let state = if difference.committed[at] { "committed" } else { "not known to be committed" };
+                    lines.push(format!("  {}: {}, {state}", self.names[at], difference.hashes[at]));
+                    if let Some(suspect) = &difference.suspects[at] {
                         lines.push(format!("    {suspect}"));
                     }
                 }
             }
         }
-        for (at, remarks) in self.remarks.iter().enumerate() {
-            let stopped = remarks.stopped.iter().map(|reason| format!("  it stopped: {reason}"));
-            let damage = self.sums[at].broken.iter().chain(&remarks.damage).map(|damage| format!("  damage: {damage}"));
-            let told: Vec<String> = stopped.chain(damage).collect();
-            if !told.is_empty() {
+        for (at, diagnostics) in self.diagnostics.iter().enumerate() {
+            let stopped = diagnostics.stopped.iter().map(|reason| format!("  it stopped: {reason}"));
+            let damage = self.side_totals[at]
+                .broken
+                .iter()
+                .chain(&diagnostics.damage)
+                .map(|damage| format!("  damage: {damage}"));
+            let problems: Vec<String> = stopped.chain(damage).collect();
+            if !problems.is_empty() {
                 lines.push(self.names[at].to_owned());
-                lines.extend(told);
+                lines.extend(problems);
             }
         }
         lines.join("\n")

@@ -1,5 +1,5 @@
-//! Faults that the relay makes on purpose: `partition` and `link`; and what is said of them where a question finds no
-//! leader or no majority, for they may be why.
+//! `partition` and `link`: fault injection on the relay. Also names the active faults when a command fails for lack of
+//! a leader or a quorum.
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ pub struct LinkArgs {
     action: Option<LinkAction>,
 }
 
-/// What to do about the partition.
+/// The subcommands of `partition`.
 #[derive(Clone, Debug, Subcommand)]
 enum PartitionAction {
     /// Show the current partition
@@ -57,7 +57,7 @@ enum PartitionAction {
     Heal,
 }
 
-/// What to do about links.
+/// The subcommands of `link`.
 #[derive(Clone, Debug, Subcommand)]
 enum LinkAction {
     /// Show cut links, delay and message loss
@@ -113,9 +113,9 @@ pub async fn partition(context: &mut Context, args: PartitionArgs) -> Result<(),
         Some(PartitionAction::Set { groups, for_ }) => PartitionCommand::Set { groups, for_ms: for_.map(millis) },
         Some(PartitionAction::Heal) => PartitionCommand::Heal,
     };
-    let is_order = command != PartitionCommand::Show;
+    let is_change = command != PartitionCommand::Show;
     let PartitionReply { groups, heals_in_ms, not_at } = context.relay.partition(command).await?;
-    tell_reach(&context.relay, &not_at, is_order).await;
+    warn_if_partial(&context.relay, &not_at, is_change).await;
     let heals_in_s = heals_in_ms.map(seconds);
     let object = json!({ "groups": groups, "heals_in_s": heals_in_s, "not_at": not_at });
     context.out.result(object, || {
@@ -143,20 +143,20 @@ pub async fn link(context: &mut Context, args: LinkArgs) -> Result<(), Failure> 
         }
         Some(LinkAction::Clear) => LinkCommand::Clear,
     };
-    let is_order = command != LinkCommand::Show;
+    let is_change = command != LinkCommand::Show;
     let link = context.relay.link(command).await?;
-    tell_reach(&context.relay, &link.not_at, is_order).await;
+    warn_if_partial(&context.relay, &link.not_at, is_change).await;
     context.out.result(link_json(&link), || link_text(&link));
     Ok(())
 }
 
-/// A fault holds on all ways, or it is said where not.
-async fn tell_reach(relay: &RelayClient, not_at: &[String], is_order: bool) {
+/// Warns about relays that a change has not reached.
+async fn warn_if_partial(relay: &RelayClient, not_at: &[String], is_change: bool) {
     for relay in not_at {
         note(&format!("the relay at {relay} has not applied this change yet, so traffic through it is unaffected"));
     }
     // Without its nodes, a relay does not even know whether there are other relays.
-    if is_order && let Ok(status) = relay.within(PATIENCE).status().await {
+    if is_change && let Ok(status) = relay.within(RELAY_TIMEOUT).status().await {
         let connected = status.members.iter().filter(|member| member.connected).count();
         if 2 * connected <= status.members.len() {
             note(&format!(
@@ -175,7 +175,7 @@ fn link_json(link: &LinkReply) -> Value {
     })
 }
 
-/// A whole number as such: `0`, not `0.0`.
+/// Renders a whole number without a fraction: `0`, not `0.0`.
 fn whole(number: f64) -> Value {
     if number.fract() == 0.0 && (0.0..=100.0).contains(&number) { json!(number as u64) } else { json!(number) }
 }
@@ -199,9 +199,9 @@ fn seconds(ms: u64) -> u64 {
     ms.div_ceil(1_000)
 }
 
-/// Reads `MIN..MAX`.
+/// Parses `MIN..MAX`.
 pub fn delay(range: &str) -> Result<(u32, u32), Failure> {
-    let wrong = || {
+    let invalid = || {
         Failure::usage(
             "bad_delay",
             format!("invalid delay {range:?}: expected MIN..MAX, such as 10ms..200ms or 1s..5s"),
@@ -215,9 +215,9 @@ pub fn delay(range: &str) -> Result<(u32, u32), Failure> {
         let millis = match text.parse::<u32>() {
             Ok(millis) => u128::from(millis),
             // Rounded up, because 0 would end the delay.
-            Err(_) => humantime::parse_duration(text).map_err(|_| wrong())?.as_nanos().div_ceil(1_000_000),
+            Err(_) => humantime::parse_duration(text).map_err(|_| invalid())?.as_nanos().div_ceil(1_000_000),
         };
-        u32::try_from(millis).map_err(|_| wrong())
+        u32::try_from(millis).map_err(|_| invalid())
     };
     let (min, max) = match range.split_once("..") {
         // `1..5s` means seconds for both.
@@ -241,16 +241,16 @@ pub fn loss(text: &str) -> Result<f64, Failure> {
     }
 }
 
-/// The relay is asked after a command has failed, so it has little time.
-const PATIENCE: Duration = Duration::from_millis(250);
-/// How a command fails for which the nodes had to hear each other.
-const CODES: [&str; 6] =
+/// Short, because the relay is queried after a command has already failed.
+const RELAY_TIMEOUT: Duration = Duration::from_millis(250);
+/// The error codes that a network fault can cause.
+const NETWORK_ERROR_CODES: [&str; 6] =
     ["no_leader", "timeout", "outcome_unknown", "no_checkpoint", "keys_incomplete", "member_unreachable"];
 
-/// A fault that is in force.
+/// An active injected fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Fault {
-    /// What was ordered, in a sentence.
+pub struct InjectedFault {
+    /// Its description.
     pub what: String,
     /// The command that ends it.
     pub end: &'static str,
@@ -258,45 +258,45 @@ pub struct Fault {
 
 /// Adds the faults that may have caused this failure, and how to end them.
 pub async fn explain(relay: &RelayClient, mut failure: Failure) -> Failure {
-    let may_be = [FailKind::Refused, FailKind::NotExecuted, FailKind::Unknown].contains(&failure.kind);
-    if !may_be || !CODES.contains(&failure.code.as_str()) {
+    let is_candidate = [FailKind::Refused, FailKind::NotExecuted, FailKind::Unknown].contains(&failure.kind);
+    if !is_candidate || !NETWORK_ERROR_CODES.contains(&failure.code.as_str()) {
         return failure;
     }
-    let faults = ordered(relay).await;
-    for Fault { what, .. } in &faults {
+    let faults = active(relay).await;
+    for InjectedFault { what, .. } in &faults {
         failure.message += &format!("; {what}");
     }
     failure.next.splice(0..0, faults.iter().map(|fault| fault.end.to_owned()));
     failure
 }
 
-/// What is ordered at this relay; nothing if it does not answer at once.
-pub async fn ordered(relay: &RelayClient) -> Vec<Fault> {
-    let relay = relay.within(PATIENCE);
+/// Returns the faults that are active on this relay, or none if it does not respond at once.
+pub async fn active(relay: &RelayClient) -> Vec<InjectedFault> {
+    let relay = relay.within(RELAY_TIMEOUT);
     match tokio::join!(relay.partition(PartitionCommand::Show), relay.link(LinkCommand::Show)) {
         (Ok(partition), Ok(link)) => [of_partition(&partition), of_link(&link)].into_iter().flatten().collect(),
         _ => Vec::new(),
     }
 }
 
-fn of_partition(PartitionReply { groups, heals_in_ms, .. }: &PartitionReply) -> Option<Fault> {
+fn of_partition(PartitionReply { groups, heals_in_ms, .. }: &PartitionReply) -> Option<InjectedFault> {
     let groups: Vec<String> = groups.iter().map(|group| group.join(",")).collect();
     let heals = heals_in_ms.map_or_else(String::new, |ms| format!(", heals in {} s", ms.div_ceil(1_000)));
     let what = format!("an injected partition is active: {}{heals}", groups.join(" / "));
-    (groups.len() > 1).then_some(Fault { what, end: "bankctl partition heal" })
+    (groups.len() > 1).then_some(InjectedFault { what, end: "bankctl partition heal" })
 }
 
-fn of_link(link: &LinkReply) -> Option<Fault> {
+fn of_link(link: &LinkReply) -> Option<InjectedFault> {
     let LinkReply { cuts, delay_ms: (min, max), loss_percent, .. } = link;
-    let mut ordered: Vec<String> = cuts.iter().map(|cut| format!("cuts {} -> {}", cut.from, cut.to)).collect();
+    let mut effects: Vec<String> = cuts.iter().map(|cut| format!("cuts {} -> {}", cut.from, cut.to)).collect();
     if *max > 0 {
-        ordered.push(format!("delays each message by {min}..{max} ms"));
+        effects.push(format!("delays each message by {min}..{max} ms"));
     }
     if *loss_percent > 0.0 {
-        ordered.push(format!("drops {loss_percent} % of messages"));
+        effects.push(format!("drops {loss_percent} % of messages"));
     }
-    let what = format!("injected link faults are active: the relay {}", ordered.join(", "));
-    (!ordered.is_empty()).then_some(Fault { what, end: "bankctl link clear" })
+    let what = format!("injected link faults are active: the relay {}", effects.join(", "));
+    (!effects.is_empty()).then_some(InjectedFault { what, end: "bankctl link clear" })
 }
 
 #[cfg(test)]
@@ -304,7 +304,7 @@ mod tests {
     use super::{delay, loss};
 
     #[test]
-    fn delays() {
+    fn parses_delay_ranges() {
         for (text, wanted) in [
             ("1s..5s", (1_000, 5_000)),
             ("1..5s", (1_000, 5_000)),
@@ -323,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn losses() {
+    fn parses_loss_percentages() {
         assert_eq!(loss("10").ok(), Some(10.0));
         assert_eq!(loss("0.5%").ok(), Some(0.5));
         for text in ["", "-1", "101", "NaN", "inf", "ten"] {

@@ -1,6 +1,6 @@
-//! `member`: who is in the bank, and how that changes.
+//! `member`: lists and changes the cluster's members.
 //!
-//! Each of these can be repeated after an interruption. It looks at what is there, and goes on from that.
+//! Every change can be repeated after an interruption: it reads the current state, and continues from there.
 
 use std::time::Duration;
 
@@ -18,12 +18,12 @@ use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::{note, table};
 
-/// Between two looks at what the bank does by itself.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
-/// A node that has left signs its leave within this time.
-const LAST_WORDS: Duration = Duration::from_secs(1);
-/// Between two lines that say how far a new member is.
-const TELL_EVERY: Duration = Duration::from_secs(5);
+/// The interval for polling the node's status.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// The time that a removed node gets to sign its own removal.
+const SIGNING_GRACE: Duration = Duration::from_secs(1);
+/// The interval between progress lines for a new member.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 const NOT_SIGNED: &str = "the change is committed, but a quorum of the previous members has not signed it yet";
 
@@ -40,18 +40,18 @@ Examples:
   (umask 077; bankctl member replace n2 n4 KEY > n4.join)")]
 pub struct MemberArgs {
     #[command(subcommand)]
-    action: Option<Action>,
+    action: Option<MemberAction>,
 }
 
-/// What to do about the members.
+/// The subcommands of `member`.
 #[derive(Clone, Debug, Subcommand)]
-enum Action {
+enum MemberAction {
     /// List members with their numbers, roles and keys
     List,
     /// Add a member, or re-add one that lost its disk, and print its join file
     Add {
         #[command(flatten)]
-        new: New,
+        new: NamedKey,
         /// Add it as a learner, which replicates the ledger and serves reads but does not vote.
         #[arg(long)]
         learner: bool,
@@ -70,14 +70,14 @@ enum Action {
         /// The member to remove.
         old: String,
         #[command(flatten)]
-        new: New,
+        new: NamedKey,
         #[command(flatten)]
         force: Force,
     },
     /// Rotate a member's key
     Rekey {
         #[command(flatten)]
-        new: New,
+        new: NamedKey,
         #[command(flatten)]
         force: Force,
     },
@@ -85,14 +85,14 @@ enum Action {
 
 /// A member and its key.
 #[derive(Clone, Debug, Args)]
-struct New {
+struct NamedKey {
     /// The member's name.
     name: String,
     /// The member's public key (64 hexadecimal digits).
     key: String,
 }
 
-/// Whatever the leader thinks of it.
+/// Overrides the leader's safety checks.
 #[derive(Clone, Copy, Debug, Args)]
 struct Force {
     /// Proceed even if the cluster may lose quorum or a running member would be locked out.
@@ -100,13 +100,13 @@ struct Force {
     force: bool,
 }
 
-impl New {
+impl NamedKey {
     fn read(&self) -> Result<(NodeName, MemberKey), Failure> {
         Ok((name(&self.name)?, key(&self.key)?))
     }
 }
 
-/// Reads a key: the line that `raftbankd --key` prints, or just its digits.
+/// Parses a key: the line that `raftbankd --key` prints, or just its digits.
 pub fn key(text: &str) -> Result<MemberKey, Failure> {
     let digits = text.rsplit('=').next().unwrap_or_default().trim().trim_matches('"');
     digits.parse().map_err(|error: MemberKeyError| Failure::usage("bad_key", error.to_string()))
@@ -117,14 +117,14 @@ fn name(text: &str) -> Result<NodeName, Failure> {
 }
 
 pub async fn run(context: &mut Context, args: MemberArgs) -> Result<(), Failure> {
-    match args.action.unwrap_or(Action::List) {
-        Action::List => list(context).await,
-        Action::Add { new, learner, force } => {
+    match args.action.unwrap_or(MemberAction::List) {
+        MemberAction::List => list(context).await,
+        MemberAction::Add { new, learner, force } => {
             let (name, key) = new.read()?;
             add(&context.node, &name, key, !learner, force.force).await?;
             invite(context, &name).await
         }
-        Action::Remove { name: text, force } => {
+        MemberAction::Remove { name: text, force } => {
             let name = name(&text)?;
             let was_member = remove(&context.node, &name, force.force).await?;
             let text = match was_member {
@@ -134,11 +134,11 @@ pub async fn run(context: &mut Context, args: MemberArgs) -> Result<(), Failure>
             done(context, &text);
             Ok(())
         }
-        Action::Replace { old, new, force } => {
+        MemberAction::Replace { old, new, force } => {
             let (name, key) = new.read()?;
             replace(context, &self::name(&old)?, &name, key, force.force).await
         }
-        Action::Rekey { new, force } => {
+        MemberAction::Rekey { new, force } => {
             let (name, key) = new.read()?;
             rekey(context, &name, key, force.force).await
         }
@@ -151,7 +151,7 @@ async fn rekey(context: &Context, name: &NodeName, key: MemberKey, force: bool) 
         change(node, MemberChange::Rekey { name: name.clone(), key }, force).await?;
     }
     // `keys --since` needs the signature. The key has changed either way, so this cannot fail the command.
-    if matches!(signed(node, Instant::now() + node.timeout()).await, Ok(false)) {
+    if matches!(wait_until_signed(node, Instant::now() + node.timeout()).await, Ok(false)) {
         note(&format!("{NOT_SIGNED}; backups fail until it has. Run bankctl doctor for the repair"));
     }
     let advice = "anyone who verifies receipts or backups must update their keys file: bankctl keys --since OLD > NEW";
@@ -181,14 +181,14 @@ fn member<'a>(status: &'a StatusReply, name: &NodeName) -> Option<&'a MemberStat
     status.members.iter().find(|member| member.id == name.as_str())
 }
 
-/// Lets a member in, unless it was let in before and has not come yet.
+/// Adds a member, unless it was already added and has not joined yet.
 pub async fn add(node: &NodeClient, name: &NodeName, key: MemberKey, votes: bool, force: bool) -> Result<(), Failure> {
     let status = node.status().await?;
-    let has_come = |member: &&MemberDiagnosis| member.id == name.as_str() && member.incarnation.is_some();
-    let has_come = node.diagnose().await?.members.iter().any(|member| has_come(&member));
+    let has_joined = |member: &&MemberDiagnosis| member.id == name.as_str() && member.incarnation.is_some();
+    let has_joined = node.diagnose().await?.members.iter().any(|member| has_joined(&member));
     let is_awaited = |member: &MemberStatus| {
         let part = if votes { MemberPart::Joining } else { MemberPart::Learner };
-        member.key == key.0 && member.part == part && !has_come
+        member.key == key.0 && member.part == part && !has_joined
     };
     if member(&status, name).is_some_and(is_awaited) {
         note(&format!("{name} was already added but has not joined yet; printing its join file again"));
@@ -197,7 +197,7 @@ pub async fn add(node: &NodeClient, name: &NodeName, key: MemberKey, votes: bool
     change(node, MemberChange::Add { name: name.clone(), key, votes }, force).await
 }
 
-/// The member with this name has a vote.
+/// Whether the member with this name is a voter.
 pub fn votes(status: &StatusReply, name: &NodeName) -> bool {
     member(status, name).is_some_and(|member| member.part == MemberPart::Voter)
 }
@@ -213,7 +213,7 @@ async fn invite(context: &Context, name: &NodeName) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Puts a new member in the place of an old one. An old one that runs stays until the new one votes.
+/// Replaces a member. If the old one is running, it stays until the new one is a voter.
 async fn replace(
     context: &Context,
     old: &NodeName,
@@ -222,18 +222,18 @@ async fn replace(
     force: bool,
 ) -> Result<(), Failure> {
     let status = context.node.status().await?;
-    let is_its = |member: &&MemberStatus| member.key == key.0;
+    let has_key = |member: &&MemberStatus| member.key == key.0;
     if old == name {
-        // Adding a name again replaces its member. A removal would hit the new one.
-        if member(&status, name).filter(is_its).is_some_and(|member| member.reachable) {
+        // Adding a name again replaces its member, so a removal would remove the new one.
+        if member(&status, name).filter(has_key).is_some_and(|member| member.reachable) {
             note(&format!("{name} is already running with this key"));
             return Ok(());
         }
         add(&context.node, name, key, true, force).await?;
         return invite(context, name).await;
     }
-    let runs = member(&status, old).map(|old| old.reachable);
-    match runs {
+    let is_running = member(&status, old).map(|old| old.reachable);
+    match is_running {
         Some(false) => {
             check_successor(&status, old, name, key, force)?;
             remove(&context.node, old, force).await?;
@@ -242,21 +242,21 @@ async fn replace(
         Some(true) => {}
         None => note(&format!("{old} is not a member, so there is nothing to remove")),
     }
-    let has_come = |member: &MemberStatus| member.part == MemberPart::Voter || member.reachable;
-    if !member(&status, name).filter(is_its).is_some_and(has_come) {
+    let has_joined = |member: &MemberStatus| member.part == MemberPart::Voter || member.reachable;
+    if !member(&status, name).filter(has_key).is_some_and(has_joined) {
         // One that has joined and is just starting must not be added again: that would lock it out.
-        if !member(&status, name).filter(is_its).is_some_and(|member| member.part == MemberPart::Joining) {
+        if !member(&status, name).filter(has_key).is_some_and(|member| member.part == MemberPart::Joining) {
             add(&context.node, name, key, true, force).await?;
         }
         invite(context, name).await?;
     }
-    if runs != Some(true) {
+    if is_running != Some(true) {
         return Ok(());
     }
-    let (deadline, mut told) = (Instant::now() + context.node.timeout(), Instant::now());
+    let (deadline, mut reported) = (Instant::now() + context.node.timeout(), Instant::now());
     loop {
         let status = context.node.status().await?;
-        let new = member(&status, name).filter(is_its);
+        let new = member(&status, name).filter(has_key);
         if new.is_some_and(|new| new.part == MemberPart::Voter) {
             break;
         }
@@ -269,18 +269,18 @@ async fn replace(
             let hint = "rerun this command later, or wait longer with --timeout 10m";
             return Err(Failure::new(FailKind::NotExecuted, "not_caught_up", what).hint(hint));
         }
-        if told.elapsed() >= TELL_EVERY {
-            told = Instant::now();
+        if reported.elapsed() >= PROGRESS_INTERVAL {
+            reported = Instant::now();
             note(&format!("{name} is at block {height} of {}", status.height));
         }
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
     remove(&context.node, old, force).await?;
     note(&format!("{name} is now a voter and {old} was removed; stop {old} on its machine"));
     Ok(())
 }
 
-/// Anticipates the refusals of the new member, since the removal of the old one that comes first cannot be undone.
+/// Checks that the new member will be accepted, because the preceding removal of the old one cannot be undone.
 fn check_successor(
     status: &StatusReply,
     old: &NodeName,
@@ -303,44 +303,45 @@ fn check_successor(
     Ok(())
 }
 
-/// Lets a member go, and waits until the voters before have signed that: it may be needed for it. False: it was none.
+/// Removes a member, and waits until the previous voters have signed the change, which may need its signature. Returns
+/// false if it was not a member.
 async fn remove(node: &NodeClient, name: &NodeName, force: bool) -> Result<bool, Failure> {
     let is_member = member(&node.status().await?, name).is_some();
     if is_member {
         change(node, MemberChange::Remove { name: name.clone() }, force).await?;
     }
-    if signed(node, Instant::now() + node.timeout()).await? {
+    if wait_until_signed(node, Instant::now() + node.timeout()).await? {
         return Ok(is_member);
     }
     let hint = "keep all of them running and rerun this command later";
     Err(Failure::new(FailKind::Unknown, "change_not_signed", NOT_SIGNED.to_owned()).hint(hint))
 }
 
-/// Waits until the last change of the voters is signed. False: it is not in time.
-async fn signed(node: &NodeClient, deadline: Instant) -> Result<bool, Failure> {
+/// Waits until the last change of the voters is signed. Returns false on timeout.
+async fn wait_until_signed(node: &NodeClient, deadline: Instant) -> Result<bool, Failure> {
     loop {
         let status = node.status().await?;
         if !status.change_under_way {
             return Ok(true);
         }
         if status.members.iter().all(|member| member.id != status.node) {
-            // It has left itself. It signs that, and hears no more.
-            sleep(LAST_WORDS).await;
+            // This node was removed. It signs the change, but receives no further blocks.
+            sleep(SIGNING_GRACE).await;
             return Ok(true);
         }
         if Instant::now() >= deadline {
             return Ok(false);
         }
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
-/// Makes one change, once that before is signed by the old voters: it takes a moment.
+/// Submits one change, once the previous one is signed.
 async fn change(node: &NodeClient, change: MemberChange, force: bool) -> Result<(), Failure> {
     let deadline = Instant::now() + node.timeout();
     loop {
-        // Whoever asks too early is refused, and that stands in the chain.
-        signed(node, deadline).await?;
+        // A change that is submitted too early is refused, and the refusal is recorded in the chain.
+        wait_until_signed(node, deadline).await?;
         let request = request(random_id(), None, Operation::Member(change.clone()))?;
         let written = node.change_members(&request, force).await.map_err(|error| {
             // Forcing a key on a running member that lacks it is never the remedy.

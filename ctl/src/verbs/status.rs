@@ -25,7 +25,7 @@ pub async fn run(context: &mut Context) -> Result<(), Failure> {
         Err(error) if error.code == "unreachable" => {
             let socket = context.node.socket().await;
             let left = context.timeout.saturating_sub(begun.elapsed()).max(LOOK_LEAST);
-            let why = absent::look(&socket, Path::new("/"), left).await;
+            let why = absent::diagnose(&socket, Path::new("/"), left).await;
             let message = format!("no response from a node at {}: {}", socket.display(), why.message);
             return Err(Failure { next: why.next, ..Failure::new(error.kind, why.code, message) });
         }

@@ -1,5 +1,5 @@
-//! `verify`: every block is executed again from genesis on and compared: of a running node, in a stopped one's folder, or
-//! in an export, which needs no server.
+//! `verify`: re-executes every block from genesis and compares the results, on a running node, in a stopped node's data
+//! directory, or offline from an export.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -12,7 +12,7 @@ use raftbank_proofs::{Checkpoint, Head, Keys};
 use serde_json::json;
 
 use super::raftbankd;
-use super::verify_export::{self, Report};
+use super::verify_export::{self, VerifyReport};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::files::{self, not_valid, unproven};
@@ -44,11 +44,10 @@ pub struct VerifyArgs {
     keys: Option<PathBuf>,
 }
 
-/// A head that the chain must contain.
-struct Against {
-    /// As it was read.
+/// A checkpoint that the chain must contain.
+struct RequiredCheckpoint {
     checkpoint: Checkpoint,
-    /// Names of the keys that signed it; `None` if nobody looked.
+    /// The names of the keys that signed it; `None` if the signatures were not verified.
     signers: Option<Vec<String>>,
 }
 
@@ -89,8 +88,8 @@ pub async fn run(context: &mut Context, args: VerifyArgs) -> Result<(), Failure>
     print(context.out, &report, against.as_ref(), hint)
 }
 
-/// Reads a checkpoint, and looks at its signatures if there are keys.
-fn against(path: &Path, keys: Option<&Keys>) -> Result<Against, Failure> {
+/// Reads a checkpoint, and verifies its signatures if there are keys.
+fn against(path: &Path, keys: Option<&Keys>) -> Result<RequiredCheckpoint, Failure> {
     let checkpoint = files::checkpoint(path)?;
     let signers = match keys {
         Some(keys) => {
@@ -102,22 +101,22 @@ fn against(path: &Path, keys: Option<&Keys>) -> Result<Against, Failure> {
             None
         }
     };
-    Ok(Against { checkpoint, signers })
+    Ok(RequiredCheckpoint { checkpoint, signers })
 }
 
-/// Of a running node.
-async fn node(context: &mut Context, against: Option<&Head>) -> Result<Report, Failure> {
+/// Has a running node verify its chain.
+async fn node(context: &mut Context, against: Option<&Head>) -> Result<VerifyReport, Failure> {
     if let Some(head) = against {
-        same_bank(context, head).await?;
+        check_same_cluster(context, head).await?;
     }
     let against = against.map(|head| (head.size, head.root));
     let VerifiedReply { ok, height, head, blocks, transactions, uncommitted, problem } =
         context.node.verify(against, progress("blocks")).await?;
     let problem = problem.or_else(|| (!ok).then(|| "the node reported a failure without a reason".to_owned()));
-    Ok(Report { height, head: Hash(head), blocks, transactions, uncommitted, problem, ..Report::default() })
+    Ok(VerifyReport { height, head: Hash(head), blocks, transactions, uncommitted, problem, ..VerifyReport::default() })
 }
 
-async fn same_bank(context: &mut Context, head: &Head) -> Result<(), Failure> {
+async fn check_same_cluster(context: &mut Context, head: &Head) -> Result<(), Failure> {
     let of_node = Hash(context.node.status().await?.cluster_id);
     if of_node == head.cluster_id {
         return Ok(());
@@ -127,9 +126,9 @@ async fn same_bank(context: &mut Context, head: &Head) -> Result<(), Failure> {
     Err(super::consistency::ask_about_identity(&context.node, head, None, None, failure).await)
 }
 
-/// Prints what was found; what is wrong is a failure.
-fn print(out: Out, report: &Report, against: Option<&Against>, hint: &str) -> Result<(), Failure> {
-    let Report { height, head, blocks, transactions, uncommitted, .. } = report;
+/// Prints the report. A problem becomes a failure.
+fn print(out: Out, report: &VerifyReport, against: Option<&RequiredCheckpoint>, hint: &str) -> Result<(), Failure> {
+    let VerifyReport { height, head, blocks, transactions, uncommitted, .. } = report;
     let mut object = json!({
         "ok": report.problem.is_none(), "height": height, "head": head.to_string(), "blocks": blocks,
         "transactions": transactions, "uncommitted": uncommitted,
@@ -140,7 +139,7 @@ fn print(out: Out, report: &Report, against: Option<&Against>, hint: &str) -> Re
     if let Some(root) = &report.log_root {
         object["log_root"] = json!(root.to_string());
     }
-    if let Some(Against { checkpoint, signers }) = against {
+    if let Some(RequiredCheckpoint { checkpoint, signers }) = against {
         object["checkpoint"] = json!({
             "size": checkpoint.head.size, "root": checkpoint.head.root.to_string(), "signers": signers,
         });
@@ -164,8 +163,8 @@ fn print(out: Out, report: &Report, against: Option<&Against>, hint: &str) -> Re
         if *uncommitted > 0 {
             lines.push(format!("not known to be committed yet: {uncommitted} of the newest records"));
         }
-        if let Some(Against { checkpoint, signers }) = against {
-            let signed = signers.as_ref().map_or("not looked at".to_owned(), |names| names.join(", "));
+        if let Some(RequiredCheckpoint { checkpoint, signers }) = against {
+            let signed = signers.as_ref().map_or("not verified".to_owned(), |names| names.join(", "));
             lines.push(format!("contains the checkpoint of {} blocks; signatures: {signed}", checkpoint.head.size));
         }
         lines.join("\n")

@@ -1,5 +1,4 @@
-//! `verify --export`: a whole chain from a file, executed again from block 0 on, and compared with a checkpoint. Nobody is
-//! asked.
+//! `verify --export`: re-executes a whole chain from a file, offline, and compares it with a checkpoint.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -12,32 +11,32 @@ use crate::failure::Failure;
 use crate::files;
 use crate::output::progress_bar;
 
-/// Bytes that are read at a time.
+/// The size of the read buffer.
 const READ_BYTES: usize = 1 << 16;
 
-/// What a verification has found.
+/// The result of a verification.
 #[derive(Default)]
-pub struct Report {
+pub struct VerifyReport {
     /// Height of the last block that was verified.
     pub height: u64,
     /// Its hash.
     pub head: Hash,
-    /// The hash of block 0, if it was looked at here.
+    /// The hash of block 0; `None` if a node did the verification.
     pub cluster_id: Option<Hash>,
-    /// The root of the log tree, if it was computed here.
+    /// The root of the log tree; `None` if a node did the verification.
     pub log_root: Option<Hash>,
-    /// Blocks that were executed again, block 0 included.
+    /// The number of re-executed blocks, including block 0.
     pub blocks: u64,
-    /// Requests in them.
+    /// The number of requests in them.
     pub transactions: u64,
     /// Entries that are not known to be committed; not verified.
     pub uncommitted: u64,
-    /// What is wrong.
+    /// The first problem found, if any.
     pub problem: Option<String>,
 }
 
-/// Verifies an export. What is wrong with it stands in the report.
-pub fn run(path: &Path, against: Option<&Head>, keys: Option<&Keys>) -> Result<Report, Failure> {
+/// Verifies an export. Corruption is a problem in the report, not an error.
+pub fn run(path: &Path, against: Option<&Head>, keys: Option<&Keys>) -> Result<VerifyReport, Failure> {
     let bar = progress_bar("bytes");
     if !files::is_stdin(path) {
         bar.set_length(File::open(path).and_then(|file| file.metadata()).map_or(0, |metadata| metadata.len()));
@@ -46,23 +45,23 @@ pub fn run(path: &Path, against: Option<&Head>, keys: Option<&Keys>) -> Result<R
     let report = verify(reader, against, keys);
     bar.finish_and_clear();
     report.map_err(|error| match error {
-        Unjudged::Io(error) => files::unreadable(path, &error),
-        Unjudged::Newer(why) => files::newer(format!("{}: {why}", path.display())),
-        Unjudged::Format3 => {
+        Unverifiable::Io(error) => files::unreadable(path, &error),
+        Unverifiable::Newer(why) => files::newer(format!("{}: {why}", path.display())),
+        Unverifiable::Format3 => {
             Failure::usage(ProofError::Format3.code(), format!("{}: {}", path.display(), ProofError::Format3))
         }
     })
 }
 
-/// Why an export can be called neither valid nor corrupt.
-enum Unjudged {
+/// The reason why an export could not be verified.
+enum Unverifiable {
     Io(std::io::Error),
     Newer(String),
     Format3,
 }
 
-/// Executes all of it.
-fn verify(reader: impl BufRead, against: Option<&Head>, keys: Option<&Keys>) -> Result<Report, Unjudged> {
+/// Re-executes every block.
+fn verify(reader: impl BufRead, against: Option<&Head>, keys: Option<&Keys>) -> Result<VerifyReport, Unverifiable> {
     let mut verifier: Option<Verifier> = None;
     let mut problem = None;
     for block in Export::new(reader) {
@@ -70,15 +69,15 @@ fn verify(reader: impl BufRead, against: Option<&Head>, keys: Option<&Keys>) -> 
             Ok(block) => match execute(&mut verifier, &block) {
                 Ok(state) => compare(state, against, keys),
                 Err((why, violation)) if violation.is_newer() => {
-                    return Err(Unjudged::Newer(format!("{why}: {violation}")));
+                    return Err(Unverifiable::Newer(format!("{why}: {violation}")));
                 }
                 Err((why, violation)) => Err(format!("{why}: {violation}")),
             },
-            Err(ExportError::Io(error)) => return Err(Unjudged::Io(error)),
+            Err(ExportError::Io(error)) => return Err(Unverifiable::Io(error)),
             Err(ExportError::Line { line, error }) if error.is_newer() => {
-                return Err(Unjudged::Newer(format!("line {line}: {error}")));
+                return Err(Unverifiable::Newer(format!("line {line}: {error}")));
             }
-            Err(ExportError::Line { error: ProofError::Format3, .. }) => return Err(Unjudged::Format3),
+            Err(ExportError::Line { error: ProofError::Format3, .. }) => return Err(Unverifiable::Format3),
             Err(error @ ExportError::Line { .. }) => Err(error.to_string()),
         };
         if let Err(why) = checked {
@@ -88,15 +87,15 @@ fn verify(reader: impl BufRead, against: Option<&Head>, keys: Option<&Keys>) -> 
     }
     let Some(verifier) = verifier else {
         let problem = problem.unwrap_or_else(|| "the export is empty: block 0 is missing".to_owned());
-        return Ok(Report { problem: Some(problem), ..Report::default() });
+        return Ok(VerifyReport { problem: Some(problem), ..VerifyReport::default() });
     };
     let (state, blocks) = (verifier.state(), verifier.blocks());
     let short = against.filter(|head| head.size > blocks).map(|head| {
         let size = head.size;
-        let cut = format!("the chain was truncated: it has {blocks} blocks, but the checkpoint covers {size}");
-        of_one_bank(state, head).err().unwrap_or(cut)
+        let truncated = format!("the chain was truncated: it has {blocks} blocks, but the checkpoint covers {size}");
+        check_same_cluster(state, head).err().unwrap_or(truncated)
     });
-    Ok(Report {
+    Ok(VerifyReport {
         height: state.tip().height,
         head: state.tip().hash,
         cluster_id: Some(state.cluster_id()),
@@ -108,7 +107,7 @@ fn verify(reader: impl BufRead, against: Option<&Head>, keys: Option<&Keys>) -> 
     })
 }
 
-/// Executes one more block. An error names it.
+/// Executes the next block. An error names the block.
 fn execute<'a>(verifier: &'a mut Option<Verifier>, block: &Block) -> Result<&'a State, (String, Violation)> {
     match verifier {
         Some(verifier) => {
@@ -126,11 +125,11 @@ fn execute<'a>(verifier: &'a mut Option<Verifier>, block: &Block) -> Result<&'a 
     }
 }
 
-/// Compares the chain with the checkpoint, if that ends here.
+/// Compares the chain with the checkpoint, once it has reached the checkpoint's size.
 fn compare(state: &State, against: Option<&Head>, keys: Option<&Keys>) -> Result<(), String> {
     let height = state.tip().height;
     let Some(head) = against.filter(|head| head.size == state.log().size()) else { return Ok(()) };
-    of_one_bank(state, head)?;
+    check_same_cluster(state, head)?;
     if head.root != state.log().root() {
         return Err(format!("the chain does not match the checkpoint: block {height} or an earlier one was rewritten"));
     }
@@ -148,10 +147,10 @@ fn compare(state: &State, against: Option<&Head>, keys: Option<&Keys>) -> Result
     Ok(())
 }
 
-fn of_one_bank(state: &State, head: &Head) -> Result<(), String> {
-    let bank = state.members().identity(state.cluster_id());
-    if head.cluster_id == bank {
+fn check_same_cluster(state: &State, head: &Head) -> Result<(), String> {
+    let identity = state.members().identity(state.cluster_id());
+    if head.cluster_id == identity {
         return Ok(());
     }
-    Err(format!("the checkpoint belongs to {}, but the export to {}", origin(&head.cluster_id), origin(&bank)))
+    Err(format!("the checkpoint belongs to {}, but the export to {}", origin(&head.cluster_id), origin(&identity)))
 }

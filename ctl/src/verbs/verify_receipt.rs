@@ -40,7 +40,7 @@ pub struct VerifyReceiptArgs {
     request: Option<PathBuf>,
 }
 
-/// Longest file with a request: a transaction of 192 KiB, each byte of which may take six in JSON.
+/// The largest request file: a transaction of 192 KiB, each byte of which may take six in JSON.
 const REQUEST_BYTES_MAX: usize = 2 << 20;
 
 pub fn run(context: &Context, args: VerifyReceiptArgs) -> Result<(), Failure> {
@@ -55,7 +55,7 @@ pub fn run(context: &Context, args: VerifyReceiptArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Without keys nothing can be said.
+/// Requires `--keys`.
 pub fn keys_needed(keys: Option<&Path>) -> Result<&Path, Failure> {
     keys.ok_or_else(|| {
         Failure::usage("keys_needed", "verification needs the cluster's public keys: pass --keys FILE")
@@ -80,31 +80,31 @@ fn request(path: &Path) -> Result<Supplied, Failure> {
     request.map_err(|error| unproven(path, &error))
 }
 
-/// What a file has proven.
+/// The statement that a valid proof makes.
 #[derive(Debug)]
 pub struct Proven {
-    /// For people: what, in a sentence.
+    /// A summary for text output.
     pub sentence: String,
-    /// For people: every proven field, the state first.
+    /// Every proven field for text output, the state first.
     pub facts: Vec<Fact>,
-    /// For programs: what.
+    /// The fields for JSON output.
     pub fields: Value,
-    /// The signed head that it rests on.
+    /// The checkpoint that the proof rests on.
     pub head: Head,
-    /// Who signed that.
+    /// The checkpoint's signers.
     pub signers: Vec<String>,
-    /// How many nodes the bank has.
+    /// The number of nodes in the keys file.
     pub nodes: usize,
 }
 
 impl Proven {
-    /// What was proven, on a head that these keys have signed.
+    /// Creates a statement that rests on a checkpoint with these signers.
     pub fn new(sentence: String, fields: Value, head: &Head, signers: &[&str], keys: &Keys) -> Self {
         let signers = signers.iter().map(|name| (*name).to_owned()).collect();
         Self { sentence, facts: Vec::new(), fields, head: head.clone(), signers, nodes: keys.nodes().len() }
     }
 
-    /// Prints it.
+    /// Prints the statement.
     pub fn print(&self, out: Out) {
         let Head { cluster_id, size, root } = &self.head;
         let names: Vec<&str> = self.signers.iter().map(|name| signer(name)).collect();
@@ -124,7 +124,7 @@ impl Proven {
                 raftbank_proofs::origin(cluster_id)
             );
             let Some((_, state)) = self.facts.first() else { return result };
-            // A refusal stands even before the result, whose "proven" says only that the proof is valid.
+            // A refusal is printed first, because "proven" only says that the proof is valid.
             let refusal = state.starts_with("refused").then(|| out.red(state));
             let facts = self.facts.iter().map(|(label, text)| format!("{label:<10} {text}"));
             Vec::from_iter(refusal.into_iter().chain([result, String::new()]).chain(facts)).join("\n")
@@ -132,7 +132,7 @@ impl Proven {
     }
 }
 
-/// Checks a file of any of the three kinds.
+/// Verifies a receipt, a balance proof or a checkpoint.
 pub fn check(path: &Path, text: &str, request: Option<&Supplied>, keys: &Keys) -> Result<Proven, Failure> {
     let first = text.lines().next().unwrap_or_default();
     let fail = |error| match error {
@@ -140,7 +140,7 @@ pub fn check(path: &Path, text: &str, request: Option<&Supplied>, keys: &Keys) -
             .hint("if an email client wrapped or quoted its lines, ask for the file as an attachment"),
         _ => unproven(path, &error),
     };
-    let apart = |proven| match request {
+    let without_request = |proven| match request {
         None => Ok(proven),
         Some(_) => Err(Failure::usage("bad_argument", "--request applies only to receipts, and this file is not one")),
     };
@@ -152,12 +152,12 @@ pub fn check(path: &Path, text: &str, request: Option<&Supplied>, keys: &Keys) -
     }
     if first.starts_with("raftbank balance") && format3::is_balance(text) {
         let (proof, signers) = format3::check_balance(text, Some(keys)).map_err(fail)?;
-        return apart(balance(&proof, &signers, keys));
+        return without_request(balance(&proof, &signers, keys));
     }
     if first.starts_with("raftbank balance") {
         let proof = BalanceProof::parse(text).map_err(fail)?;
         let signers = proof.check(Some(keys)).map_err(fail)?.signers;
-        return apart(balance(&proof, &signers, keys));
+        return without_request(balance(&proof, &signers, keys));
     }
     if first.starts_with("raftbank/") {
         let checkpoint = Checkpoint::parse(text).map_err(fail)?;
@@ -165,7 +165,7 @@ pub fn check(path: &Path, text: &str, request: Option<&Supplied>, keys: &Keys) -
         let height = checkpoint.head.size - 1;
         let sentence = format!("the chain had {} blocks, up to height {height}", checkpoint.head.size);
         let fields = json!({ "kind": "checkpoint", "height": height });
-        return apart(Proven::new(sentence, fields, &checkpoint.head, &signers, keys));
+        return without_request(Proven::new(sentence, fields, &checkpoint.head, &signers, keys));
     }
     let failure = files::not_valid("malformed", "the file is not a receipt, balance proof or checkpoint");
     let hint = if first.starts_with("old ") {

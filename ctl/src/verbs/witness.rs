@@ -1,5 +1,5 @@
-//! `witness`: remembers the newest head it has cosigned of a bank, asks for the proof that a newer one extends it, and
-//! cosigns that. The rules are those of C2SP tlog-witness; what is asked and answered travels over the node's socket.
+//! `witness`: cosigns a cluster's latest checkpoint, after verifying that it extends the last one that it cosigned. It
+//! follows the rules of C2SP tlog-witness, but uses the node's socket as its transport.
 
 mod state;
 
@@ -11,7 +11,7 @@ use raftbank_api::FailKind;
 use raftbank_proofs::{Checkpoint, Keys};
 use serde_json::json;
 
-use self::state::State;
+use self::state::WitnessState;
 use super::consistency;
 use super::keys::follow;
 use super::verify_receipt::keys_needed;
@@ -59,30 +59,30 @@ pub async fn run(context: &mut Context, args: WitnessArgs) -> Result<(), Failure
         return Err(Failure::usage("bad_argument", "--state must be a file, not standard input"));
     }
     if args.print_key {
-        let (_lock, state) = State::open(&args.state, args.name.as_deref())?;
+        let (_lock, state) = WitnessState::open(&args.state, args.name.as_deref())?;
         line(&state.key.verifier().to_string());
         return Ok(());
     }
-    // Before a state file is made.
+    // Checked before a state file is created.
     files::check_distinct(args.out.as_deref(), "--state", Some(&args.state))?;
     files::check_distinct(args.out.as_deref(), "--keys", args.keys.as_deref())?;
     let mut keys = files::keys(keys_needed(args.keys.as_deref())?)?.without_witnesses();
-    let (_lock, mut state) = State::open(&args.state, args.name.as_deref())?;
+    let (_lock, mut state) = WitnessState::open(&args.state, args.name.as_deref())?;
     let Some(every) = args.every else {
-        let cosigned = look(context, &mut state, &mut keys).await?;
-        return tell(context, args.out.as_deref(), &cosigned);
+        let cosigned = cosign_latest(context, &mut state, &mut keys).await?;
+        return publish(context, args.out.as_deref(), &cosigned);
     };
     let interrupted = tokio::signal::ctrl_c();
     tokio::pin!(interrupted);
     loop {
-        // A look that is given up has signed nothing: from the signature to its printing nobody waits for anything.
-        let looked = tokio::select! {
-            looked = look(context, &mut state, &mut keys) => looked,
+        // Cancel-safe: there is no await between signing a checkpoint and printing it.
+        let result = tokio::select! {
+            result = cosign_latest(context, &mut state, &mut keys) => result,
             _ = &mut interrupted => return Ok(()),
         };
-        match looked {
-            Ok(cosigned) => tell(context, args.out.as_deref(), &cosigned)?,
-            // A bank that is down for a while is no lie.
+        match result {
+            Ok(cosigned) => publish(context, args.out.as_deref(), &cosigned)?,
+            // An unavailable cluster is not misbehaving.
             Err(failure) if failure.kind == FailKind::NotExecuted => {
                 note(&format!("not cosigned: {}", failure.message));
             }
@@ -95,8 +95,12 @@ pub async fn run(context: &mut Context, args: WitnessArgs) -> Result<(), Failure
     }
 }
 
-/// One look at the bank: its newest head, cosigned, if it extends the one that is remembered.
-async fn look(context: &mut Context, state: &mut State, keys: &mut Keys) -> Result<Checkpoint, Failure> {
+/// Fetches the latest checkpoint, and cosigns it if it extends the stored one.
+async fn cosign_latest(
+    context: &mut Context,
+    state: &mut WitnessState,
+    keys: &mut Keys,
+) -> Result<Checkpoint, Failure> {
     if let Some(old) = state.newest.as_ref().filter(|old| old.head.cluster_id != keys.cluster_id()) {
         let (cosigned, given) = (raftbank_proofs::origin(&old.head.cluster_id), keys.origin());
         let message = format!("this witness has cosigned for {cosigned}, but the keys file belongs to {given}");
@@ -104,13 +108,13 @@ async fn look(context: &mut Context, state: &mut State, keys: &mut Keys) -> Resu
         return Err(consistency::ask_about_identity(&context.node, &old.head, None, Some(keys), failure).await);
     }
     let node = &context.node;
-    let asked = match &state.newest {
+    let latest = match &state.newest {
         Some(old) => consistency::newest_after(node, &old.head).await,
         None => node.newest_checkpoint(0).await.map_err(Failure::from),
     };
-    let mut new = asked.map_err(|failure| with_evidence(failure, state, None))?;
+    let mut new = latest.map_err(|failure| with_evidence(failure, state, None))?;
     if new.check(keys).is_err() {
-        // Other members may vote now.
+        // The voters may have changed.
         *keys = match (follow(node, keys.clone()).await, &state.newest) {
             (Err(failure), Some(old)) if failure.code == "other_bank" => {
                 let failure = consistency::ask_about_identity(node, &old.head, Some(new.clone()), None, failure).await;
@@ -131,13 +135,13 @@ async fn look(context: &mut Context, state: &mut State, keys: &mut Keys) -> Resu
     }
     let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_secs());
     new.sign(&state.key, now);
-    // Remembered before anybody sees the signature.
+    // Stored before the signature is published.
     state.remember(new.clone())?;
     Ok(new)
 }
 
-/// What the bank said before and what it says now, word for word, if it contradicts itself.
-fn with_evidence(failure: Failure, state: &State, new: Option<&Checkpoint>) -> Failure {
+/// Prints both checkpoints verbatim if the cluster contradicts itself.
+fn with_evidence(failure: Failure, state: &WitnessState, new: Option<&Checkpoint>) -> Failure {
     if failure.kind == FailKind::Corruption {
         if let Some(old) = &state.newest {
             note(&format!("last checkpoint cosigned by this witness:\n\n{old}"));
@@ -149,7 +153,7 @@ fn with_evidence(failure: Failure, state: &State, new: Option<&Checkpoint>) -> F
     failure
 }
 
-fn tell(context: &Context, path: Option<&Path>, cosigned: &Checkpoint) -> Result<(), Failure> {
+fn publish(context: &Context, path: Option<&Path>, cosigned: &Checkpoint) -> Result<(), Failure> {
     let (head, text) = (&cosigned.head, cosigned.to_string());
     let object = json!({ "size": head.size, "height": head.size - 1, "root": head.root.to_string(), "note": text });
     match path {

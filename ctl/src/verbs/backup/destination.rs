@@ -1,4 +1,5 @@
-//! Slips in the choice of a backup directory. Each would report a healthy backup where nobody looks for one.
+//! Catches mistakes in the choice of a backup directory. Each would report a healthy backup in a place where it is
+//! useless.
 
 use std::collections::BinaryHeap;
 use std::path::{Component, Path, PathBuf};
@@ -8,8 +9,8 @@ use raftbank_backup::Backup;
 use crate::failure::Failure;
 use crate::output::note;
 
-/// What people try as a subcommand. Words that are also likely names of a directory, such as `copy`, `new`, `test` or
-/// `full`, are left out: scripts may use them.
+/// Likely guesses at a subcommand. Words that are also likely directory names, such as `copy`, `new`, `test` or `full`,
+/// are left out: scripts may use them.
 const VERBS: &str = "add cancel check clean cleanup clear compact compare continue create del delete describe diff \
                      disable enable export fix get help import info init inspect list ls make name prune purge recover \
                      remove repair restore resume rm rotate run save schedule show start stat stats status stop sync \
@@ -81,7 +82,7 @@ mod tests {
     use super::looks_like_a_verb;
 
     #[test]
-    fn verbs_and_their_typos_are_told_from_directory_names() {
+    fn verbs_and_their_typos_are_distinguished_from_directory_names() {
         let verbs = "verfiy verif veriyf vrify varify verfy Verify verification list lsit ls status stauts satus restore \
                      resotre check chekc prune show info create validate";
         for word in verbs.split(' ') {

@@ -17,7 +17,7 @@ use serde_json::json;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::files;
-use crate::local::people;
+use crate::local::users;
 
 /// `backup`.
 #[derive(Clone, Debug, Args)]
@@ -55,7 +55,7 @@ Example:
     Verify {
         /// The backup directory.
         dir: PathBuf,
-        /// A keys file that you trust. Without it, damage is detected but a complete forgery is not.
+        /// A keys file that you trust. Without it, corruption is detected but a complete forgery is not.
         #[arg(long, value_name = "FILE")]
         keys: Option<PathBuf>,
         /// Report the outcome to the node, for `doctor` and the alerts. raftbank-backup-verify.timer does this daily.
@@ -104,15 +104,15 @@ fn print_name(context: &Context, dir: &Path) -> Result<(), Failure> {
 /// Up to 0.3.0, root kept what it wrote into another user's backup directory.
 fn with_ownership_repair(mut failure: Failure, dir: &Path) -> Failure {
     let user = rustix::process::geteuid().as_raw();
-    let is_foreign = |path: &Path| path.symlink_metadata().is_ok_and(|about| about.uid() != user);
+    let is_foreign = |path: &Path| path.symlink_metadata().is_ok_and(|metadata| metadata.uid() != user);
     let is_increment = |name: &str| name == "partial" || name.len() == 6 && name.parse::<u32>().is_ok();
     let mut increments = dir.read_dir().into_iter().flatten().flatten();
     if failure.code == "unwritable"
-        && dir.metadata().is_ok_and(|about| about.uid() == user)
+        && dir.metadata().is_ok_and(|metadata| metadata.uid() == user)
         && let Some(found) =
             increments.find(|it| it.file_name().to_str().is_some_and(is_increment) && is_foreign(&it.path()))
     {
-        let (found, user, dir) = (found.path(), people::user(user), dir.join(""));
+        let (found, user, dir) = (found.path(), users::user(user), dir.join(""));
         let (found, dir) = (found.display(), dir.display());
         failure.message += &format!("; {found} belongs to another user. As root, run `chown -R {user} {dir}`");
     }

@@ -17,7 +17,7 @@ use crate::output::{note, progress, progress_bar};
 use crate::verbs::doctor::{bytes, scrub::now_ms};
 
 const USE_LOCAL: &str = "check bankctl status; --local copies what this node has, which may lack recent payments";
-/// The pause between two looks for the signature of a membership change.
+/// The polling interval for the signature of a membership change.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 pub async fn run(context: &Context, dir: &Path, local: bool) -> Result<(), Failure> {
@@ -32,7 +32,7 @@ pub async fn run(context: &Context, dir: &Path, local: bool) -> Result<(), Failu
     }
     copy(node, &mut writer, first, height).await?;
     let increment = match previous {
-        // A quorum's checkpoint is news if the last increment had to do without one.
+        // Without new blocks, add an increment only if it brings the checkpoint that a local one lacked.
         Some(previous) if first > height && (local || !previous.manifest.local) => previous,
         _ => {
             // The verifier meets a checkpoint while it reads the increment's own blocks.
@@ -61,7 +61,7 @@ async fn target(node: &NodeClient, local: bool) -> Result<(u64, Option<Checkpoin
         let height = node.status().await?.height;
         return Ok((height, checkpoint.filter(|checkpoint| checkpoint.head.size <= height + 1)));
     }
-    // Tells a node that is down from one that lacks a quorum.
+    // Distinguishes a node that is down from one that lacks a quorum.
     node.status().await?;
     let without_quorum = |error: ApiError| match error.kind {
         FailKind::NotExecuted | FailKind::Unknown => {
@@ -160,7 +160,7 @@ async fn signed(
     Ok((keys, Some(checkpoint)))
 }
 
-/// Every set of voters that the cluster has had under its present identity, so that all its receipts can be verified.
+/// Returns every set of voters under the cluster's current identity, so that all its receipts can be verified.
 async fn all_keys(node: &NodeClient, writer: &Writer) -> Result<Keys, Failure> {
     let mut keys = writer.first_keys()?;
     for proof in node.voters(progress("blocks")).await? {

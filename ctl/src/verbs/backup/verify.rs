@@ -23,7 +23,7 @@ pub async fn run(context: &Context, dir: &Path, keys: Option<&Path>, record: boo
         Ok((backup, verified))
     });
     if record {
-        match tell_node(&context.node, &checked).await {
+        match record_outcome(&context.node, &checked).await {
             Ok(true) => {}
             Ok(false) => {
                 let message = format!("{} is intact, but it is not a backup of this node's cluster", dir.display());
@@ -80,7 +80,7 @@ pub async fn run(context: &Context, dir: &Path, keys: Option<&Path>, record: boo
 }
 
 /// Records the outcome. Returns false for a backup of another cluster, which says nothing about this one's.
-async fn tell_node(node: &NodeClient, checked: &Result<(Backup, Verified), Error>) -> Result<bool, ApiError> {
+async fn record_outcome(node: &NodeClient, checked: &Result<(Backup, Verified), Error>) -> Result<bool, ApiError> {
     match checked {
         Ok((backup, _)) if backup.last().manifest.cluster.0 != node.status().await?.cluster_id => return Ok(false),
         // Before the first backup, an empty directory is no loss.

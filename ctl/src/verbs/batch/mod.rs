@@ -17,7 +17,7 @@ use raftbank_ledger::{Metadata, Money, Operation, Request};
 
 use self::forecast::Forecast;
 use self::tally::Tally;
-use super::faults::{self, Fault};
+use super::faults::{self, InjectedFault};
 use super::submit;
 use crate::context::Context;
 use crate::failure::Failure;
@@ -152,7 +152,7 @@ async fn send(context: &Context, priced: &mut Priced, metadata: &Metadata) -> Re
     if !context.out.is_json() {
         note(&tally.summary());
         if tally.is_incomplete() {
-            for Fault { what, end } in faults::ordered(&context.relay).await {
+            for InjectedFault { what, end } in faults::active(&context.relay).await {
                 note(&format!("{what}\n  next: {end}"));
             }
         }

@@ -1,8 +1,8 @@
-//! `debug bundle`: one file with what a bug report needs, and without what is nobody else's business.
+//! `debug bundle`: an archive with what a bug report needs, and nothing confidential.
 //!
-//! Keys, the salt, balances, memos and values of environment variables are never read for it. Where a message names an
-//! account, an id or an amount, whoever wrote it has marked that as [`Private`], and it is left out here. A part that
-//! cannot be had leaves its reason in `MANIFEST.txt`.
+//! It never includes keys, the salt, balances, memos or the values of environment variables. Accounts, ids and amounts
+//! in messages are marked as [`Private`] at their source, and removed here. `MANIFEST.txt` gives the reason for each
+//! missing part.
 //!
 //! [`Private`]: raftbank_ledger::Private
 
@@ -21,12 +21,12 @@ use raftbank_ledger::without_private;
 use serde_json::json;
 
 use self::parts::{PART_BYTES_MAX, Part};
-use super::doctor::{ConfigArgs, View};
+use super::doctor::{ConfigArgs, HostView};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::note;
 
-/// What to do for a bug report.
+/// The subcommands of `debug`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum DebugAction {
     /// Collect versions, doctor findings, status, redacted configuration and logs into an archive
@@ -56,22 +56,22 @@ pub async fn run(context: &mut Context, action: DebugAction) -> Result<(), Failu
 
 async fn bundle(context: &mut Context, args: BundleArgs) -> Result<(), Failure> {
     let path = args.out.unwrap_or_else(default_name);
-    // Before the work: whoever may not write here learns it at once. Never an existing file, never through a link.
+    // Created first, to fail early. `create_new` neither overwrites a file nor follows a link.
     let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path).map_err(|error| {
         let failure = Failure::usage("unwritable", format!("cannot create {}: {error}", path.display()));
         failure.hint("choose another path with --out FILE")
     })?;
-    let view = View::gather(context, &args.config, context.timeout / 4).await;
+    let view = HostView::gather(context, &args.config, context.timeout / 4).await;
     let mut parts = parts::gather(view, context.timeout / 2).await;
     for Part { text, .. } in &mut parts {
         match text {
-            Ok(text) => *text = cut(without_private(text)),
+            Ok(text) => *text = truncate_part(without_private(text)),
             Err(why) => *why = without_private(why),
         }
     }
     parts.insert(0, Part::new("MANIFEST.txt", Ok(manifest(&parts))));
     if let Err(error) = pack(file, &path, &parts) {
-        // Half a bundle helps nobody.
+        // Leave no partial bundle.
         let _ = std::fs::remove_file(&path);
         return Err(Failure::internal(format!("cannot write {}: {error}", path.display())));
     }
@@ -85,7 +85,7 @@ async fn bundle(context: &mut Context, args: BundleArgs) -> Result<(), Failure> 
         })
         .collect();
     let object = json!({ "file": path, "parts": rows });
-    context.out.result(object, || format!("{}\n{}", path.display(), told(&parts)));
+    context.out.result(object, || format!("{}\n{}", path.display(), summary(&parts)));
     note(
         "review the bundle before sharing it: it names the cluster, hosts, members, users and directories, but \
          contains no private keys, salt, accounts or memos",
@@ -98,7 +98,7 @@ fn default_name() -> PathBuf {
     PathBuf::from(format!("raftbank-debug-{}.tar.gz", time.replace([':', '-'], "")))
 }
 
-fn cut(mut text: String) -> String {
+fn truncate_part(mut text: String) -> String {
     if text.len() > PART_BYTES_MAX {
         let end = (0..=PART_BYTES_MAX).rev().find(|end| text.is_char_boundary(*end)).unwrap_or(0);
         text.truncate(end);
@@ -107,7 +107,7 @@ fn cut(mut text: String) -> String {
     text
 }
 
-fn told(parts: &[Part]) -> String {
+fn summary(parts: &[Part]) -> String {
     let width = parts.iter().map(|part| part.name.len()).max().unwrap_or(0);
     let line = |Part { name, text }: &Part| match text {
         Ok(text) => format!("  {name:<width$}  {} bytes", text.len()),
@@ -124,14 +124,14 @@ fn manifest(parts: &[Part]) -> String {
          The cluster's name is included.\n\n{}\n",
         env!("CARGO_PKG_VERSION"),
         humantime::format_rfc3339_seconds(SystemTime::now()),
-        told(parts)
+        summary(parts)
     )
 }
 
-/// Writes the archive; all files lie in one folder, and are their owner's alone.
+/// Writes the archive. All files are in one directory, and private to their owner.
 fn pack(file: File, path: &Path, parts: &[Part]) -> io::Result<()> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let folder = name.strip_suffix(".tar.gz").filter(|name| !name.is_empty()).unwrap_or("raftbank-debug");
+    let top_dir = name.strip_suffix(".tar.gz").filter(|name| !name.is_empty()).unwrap_or("raftbank-debug");
     let mtime = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |time| time.as_secs());
     let mut archive = tar::Builder::new(GzEncoder::new(file, Compression::default()));
     for Part { name, text } in parts {
@@ -140,7 +140,7 @@ fn pack(file: File, path: &Path, parts: &[Part]) -> io::Result<()> {
         header.set_size(text.len() as u64);
         header.set_mode(0o600);
         header.set_mtime(mtime);
-        archive.append_data(&mut header, format!("{folder}/{name}"), text.as_bytes())?;
+        archive.append_data(&mut header, format!("{top_dir}/{name}"), text.as_bytes())?;
     }
     let mut file = archive.into_inner()?.finish()?;
     file.flush()?;

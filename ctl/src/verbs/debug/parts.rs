@@ -1,4 +1,4 @@
-//! What goes into a bundle, part by part. Each has its own deadline and says why it cannot be had.
+//! Collects the parts of a bundle. Each has its own timeout, and records why it is missing.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -14,24 +14,24 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use toml::Table;
 
-use crate::local::command::{self, Ran};
-use crate::local::{files, in_time, people};
+use crate::local::command::{self, ProcessOutput};
+use crate::local::{files, in_time, users};
 use crate::output::versioned;
-use crate::verbs::doctor::{self, View};
+use crate::verbs::doctor::{self, HostView};
 
-/// A longer part is cut, in bytes.
+/// A longer part is truncated.
 pub const PART_BYTES_MAX: usize = 4 << 20;
-/// How long a checkpoint is waited for.
+/// How long to wait for a checkpoint.
 const CHECKPOINT_WAIT: Duration = Duration::from_millis(500);
-/// The newest lines of each unit's journal.
+/// The number of lines from each unit's journal.
 const JOURNAL_LINES: &str = "2000";
-/// What is asked of each entry.
+/// The fields of each journal entry.
 const FIELDS: &str = "MESSAGE,PRIORITY,SYSLOG_IDENTIFIER,_PID,_TRANSPORT";
-/// What is asked of each unit.
+/// The properties of each unit.
 const PROPERTIES: &str = "Id,LoadState,ActiveState,SubState,UnitFileState,Result,ExecMainCode,ExecMainStatus,\
     ExecMainStartTimestamp,ExecMainExitTimestamp,NRestarts,StatusText,MemoryCurrent,MemoryPeak,TasksCurrent,LimitNOFILE,\
     FragmentPath,DropInPaths";
-/// Most entries of the data folder that are listed, and how deep they may lie.
+/// Limits on the number and the depth of the listed entries of the data directory.
 const ENTRIES_MAX: usize = 2_000;
 const DEPTH_MAX: usize = 4;
 
@@ -40,7 +40,7 @@ const DEPTH_MAX: usize = 4;
 pub struct Part {
     /// Its path in the bundle.
     pub name: String,
-    /// Its text, or why it cannot be had.
+    /// Its text, or the reason why it is missing.
     pub text: Result<String, String>,
 }
 
@@ -50,24 +50,24 @@ impl Part {
     }
 }
 
-/// Gathers everything.
-pub async fn gather(view: View, limit: Duration) -> Vec<Part> {
+/// Collects all parts.
+pub async fn gather(view: HostView, limit: Duration) -> Vec<Part> {
     let view = Arc::new(view);
-    let seen = Arc::clone(&view);
+    let for_files = Arc::clone(&view);
     let units =
-        [view.place.unit.clone().unwrap_or_else(|| "raftbankd.service".into()), "raftbank-relayd.service".into()];
+        [view.paths.unit.clone().unwrap_or_else(|| "raftbankd.service".into()), "raftbank-relayd.service".into()];
     let [node, relay] = &units;
-    let (findings, asked, versions, files, node, relay) = tokio::join!(
+    let (findings, from_daemons, versions, files, node, relay) = tokio::join!(
         doctor::examine(Arc::clone(&view)),
-        asked(&view, limit),
+        from_daemons(&view, limit),
         versions(limit),
-        in_time(limit, move || of_files(&seen)),
+        in_time(limit, move || of_files(&for_files)),
         of_unit(node, limit),
         of_unit(relay, limit),
     );
     let mut parts = vec![versions, Part::new("doctor.json", pretty(&versioned(doctor::as_json(&findings))))];
-    parts.extend(asked);
-    parts.extend(files.unwrap_or_else(|silent| vec![Part::new("config", Err(silent))]));
+    parts.extend(from_daemons);
+    parts.extend(files.unwrap_or_else(|timed_out| vec![Part::new("config", Err(timed_out))]));
     parts.extend(node);
     parts.extend(relay);
     parts
@@ -77,15 +77,16 @@ fn pretty(value: &Value) -> Result<String, String> {
     serde_json::to_string_pretty(value).map(|text| text + "\n").map_err(|error| error.to_string())
 }
 
-/// What the daemons say of themselves.
-async fn asked(view: &View, limit: Duration) -> Vec<Part> {
-    let node = NodeClient::new(&view.place.socket, limit);
-    // The head of the log tree that a majority has signed: hashes and signatures. There may be none yet.
+/// Queries the node and the relay.
+async fn from_daemons(view: &HostView, limit: Duration) -> Vec<Part> {
+    let node = NodeClient::new(&view.paths.socket, limit);
+    // The latest checkpoint holds only hashes and signatures. There may be none yet.
     let signed = node.within(limit.min(CHECKPOINT_WAIT));
     let (status, checkpoint) = tokio::join!(node.status(), signed.checkpoint(0));
     let storage = view.storage.as_ref().and_then(|storage| storage.as_ref().ok());
-    let status =
-        status.map_err(told).and_then(|status| pretty(&versioned(crate::verbs::status::as_json(&status, storage))));
+    let status = status
+        .map_err(message_of)
+        .and_then(|status| pretty(&versioned(crate::verbs::status::as_json(&status, storage))));
     let diagnosis = view.diagnosis.as_ref().map_err(Clone::clone).and_then(|diagnosis| {
         shown(diagnosis, |object| object["cluster_id"] = json!(hex::encode(diagnosis.cluster_id)))
     });
@@ -97,12 +98,12 @@ async fn asked(view: &View, limit: Duration) -> Vec<Part> {
     vec![
         Part::new("node/status.json", status),
         Part::new("node/diagnosis.json", diagnosis),
-        Part::new("node/checkpoint.txt", checkpoint.map_err(told)),
+        Part::new("node/checkpoint.txt", checkpoint.map_err(message_of)),
         Part::new("relay/diagnosis.json", relay),
     ]
 }
 
-fn told(error: ApiError) -> String {
+fn message_of(error: ApiError) -> String {
     error.message
 }
 
@@ -115,10 +116,10 @@ fn shown(value: &impl Serialize, change: impl FnOnce(&mut Value)) -> Result<Stri
 async fn versions(limit: Duration) -> Part {
     let mut text = format!("bankctl {}\n", env!("CARGO_PKG_VERSION"));
     for program in ["raftbankd", "raftbank-relayd"] {
-        let line = match command::own(program) {
+        let line = match command::find_own(program) {
             None => format!("{program}: not found next to bankctl or in PATH"),
             Some(path) => match command::run(&path, ["--version"], &[], limit / 2, 1_024).await {
-                Ok(Ran { stdout, .. }) => format!("{} ({})", stdout.trim(), path.display()),
+                Ok(ProcessOutput { stdout, .. }) => format!("{} ({})", stdout.trim(), path.display()),
                 Err(error) => error,
             },
         };
@@ -127,8 +128,8 @@ async fn versions(limit: Duration) -> Part {
     Part::new("versions.txt", Ok(text))
 }
 
-fn of_files(view: &View) -> Vec<Part> {
-    let config = view.place.config.as_deref().ok_or_else(|| "the configuration file's path is unknown".to_owned());
+fn of_files(view: &HostView) -> Vec<Part> {
+    let config = view.paths.config.as_deref().ok_or_else(|| "the configuration file's path is unknown".to_owned());
     let genesis = view.node.as_ref().map_err(ToString::to_string);
     let genesis = genesis.map(|node| node.genesis.as_path());
     let read = |path: &Path| files::table(path).map_err(|error| error.to_string());
@@ -146,7 +147,7 @@ fn of_files(view: &View) -> Vec<Part> {
     ]
 }
 
-/// A configuration without comments, and with the values of public keys only.
+/// Renders a configuration without comments, and redacts every value that is not known to be public.
 fn configuration(table: &Table) -> String {
     let mut text = String::new();
     for (section, keys) in table {
@@ -159,7 +160,7 @@ fn configuration(table: &Table) -> String {
     text
 }
 
-/// A key that is not known here may be a secret.
+/// An unknown key may hold a secret.
 fn is_public(section: &str, key: &str) -> bool {
     match section {
         "node" => ["id", "data_dir", "genesis", "socket"].contains(&key),
@@ -168,7 +169,7 @@ fn is_public(section: &str, key: &str) -> bool {
     }
 }
 
-/// What is no secret of a genesis file.
+/// Renders the public parts of a genesis file.
 fn public_genesis(table: &Table) -> String {
     let count = |key: &str| table.get(key).and_then(toml::Value::as_array).map_or(0, Vec::len);
     let mut text = String::new();
@@ -181,10 +182,10 @@ fn public_genesis(table: &Table) -> String {
     text
 }
 
-/// Names of variables that take the place of values of the configuration.
-fn environment(view: &View) -> String {
+/// Lists the names of the variables that override the configuration.
+fn environment(view: &HostView) -> String {
     let mut text = "Set by the unit (names only):\n".to_owned();
-    for (name, _) in &view.place.environment {
+    for (name, _) in &view.paths.environment {
         let _ = writeln!(text, "  {name}");
     }
     text.push_str("Set for bankctl (names only):\n");
@@ -197,7 +198,7 @@ fn environment(view: &View) -> String {
     text
 }
 
-/// Names, sizes, modes and owners of what is in a folder; no contents.
+/// Lists the names, sizes, modes and owners in a directory, but no contents.
 fn listing(dir: &Path) -> Result<String, String> {
     // Breadth first, so that the many files of sealed ranges and index segments do not crowd out the rest.
     let (mut rows, mut queue) = (BTreeMap::new(), VecDeque::from([(PathBuf::from("."), DEPTH_MAX)]));
@@ -205,7 +206,7 @@ fn listing(dir: &Path) -> Result<String, String> {
         let entries = match fs::read_dir(dir.join(&shown)) {
             Ok(entries) => entries,
             Err(error) if depth == DEPTH_MAX => return Err(format!("{}: {error}", dir.display())),
-            // What may not be seen is told by its mode.
+            // The mode in the listing explains an unreadable subdirectory.
             Err(_) => continue,
         };
         let mut entries = Vec::from_iter(entries.map_while(Result::ok).take(ENTRIES_MAX - rows.len()));
@@ -222,7 +223,7 @@ fn listing(dir: &Path) -> Result<String, String> {
     }
     let mut text = String::new();
     for (path, meta) in &rows {
-        let (mode, owner, group) = (meta.mode() & 0o7777, people::user(meta.uid()), people::group(meta.gid()));
+        let (mode, owner, group) = (meta.mode() & 0o7777, users::user(meta.uid()), users::group(meta.gid()));
         let kind = if meta.is_dir() { "d" } else { "-" };
         let _ = writeln!(text, "{kind} {mode:04o} {owner}:{group} {:>12} {}", meta.len(), path.display());
     }
@@ -232,7 +233,7 @@ fn listing(dir: &Path) -> Result<String, String> {
     Ok(text)
 }
 
-/// Free space of the data folder's file system, and its mount.
+/// Describes the free space and the mounts of the data directory's file system.
 fn mount(dir: &Path) -> Result<String, String> {
     let there = dir.ancestors().find(|path| path.exists()).ok_or("no part of the path exists")?;
     let system = rustix::fs::statvfs(there).map_err(|error| error.to_string())?;
@@ -246,7 +247,7 @@ fn mount(dir: &Path) -> Result<String, String> {
     );
     let there = there.canonicalize().map_err(|error| error.to_string())?;
     let table = files::text(Path::new("/proc/self/mountinfo")).map_err(|error| error.to_string())?;
-    // Only the mounts on the way to it: others are nobody's business.
+    // Only the mounts above it; the others are irrelevant and may be confidential.
     for line in table.lines() {
         if line.split(' ').nth(4).is_some_and(|point| there.starts_with(point)) {
             let _ = writeln!(text, "{line}");
@@ -255,7 +256,7 @@ fn mount(dir: &Path) -> Result<String, String> {
     Ok(text)
 }
 
-/// A unit's state and the end of its journal.
+/// Returns a unit's state and the end of its journal.
 async fn of_unit(unit: &str, limit: Duration) -> [Part; 2] {
     let name = |kind: &str| format!("{kind}/{unit}.txt");
     let (state, journal) = tokio::join!(
@@ -265,14 +266,14 @@ async fn of_unit(unit: &str, limit: Duration) -> [Part; 2] {
     [Part::new(name("units"), state), Part::new(name("journal"), journal.map(|text| entries(&text)))]
 }
 
-/// The newest lines of the levels that may be told: a node that logs at `debug` writes thousands of others between two.
+/// Selects info and above, so that debug lines cannot crowd out the others.
 fn journal_arguments(unit: &str) -> [&str; 13] {
     let (levels, lines, fields) = ("info", JOURNAL_LINES, FIELDS);
     ["-u", unit, "-p", levels, "-n", lines, "-r", "-q", "--no-pager", "-o", "json", "--output-fields", fields]
 }
 
-/// What `journalctl -r -o json` prints, one entry a line and the newest first, as lines in the order of time. It was asked
-/// for the newest first so that what is cut is old.
+/// Converts the output of `journalctl -r -o json` to lines in chronological order. It is read newest first, so that
+/// truncation drops the oldest.
 fn entries(text: &str) -> String {
     let kept: Vec<String> = text.lines().filter_map(entry).collect();
     let left_out = text.lines().count() - kept.len();
@@ -280,14 +281,14 @@ fn entries(text: &str) -> String {
     kept + &format!("({left_out} lines omitted: raw output from a library or a panic, not log records)\n")
 }
 
-/// An entry as a line, if the daemon or systemd has logged it.
+/// Formats an entry, unless it is raw output rather than a log record.
 fn entry(line: &str) -> Option<String> {
     let entry: Value = serde_json::from_str(line).ok()?;
     let text = |key: &str| entry.get(key).and_then(Value::as_str);
-    // What is no text, or too long, comes as something else.
+    // journalctl encodes a binary or oversized message as another JSON type.
     let (message, priority) = (text("MESSAGE")?, text("PRIORITY").unwrap_or("6"));
-    // The daemons give each line a priority, and mark what is private in it. A line without one has that of info. Of a
-    // panic only the place may be told.
+    // The daemons set a priority on each line and mark its private parts. Raw output has the priority info, and only a
+    // panic's location is kept from it.
     let is_plain = text("_TRANSPORT") == Some("stdout") && priority == "6";
     if is_plain && !(message.starts_with("thread '") && message.contains(" panicked at ")) {
         return None;
@@ -304,8 +305,8 @@ async fn systemd<const N: usize>(program: &str, arguments: [&str; N], limit: Dur
     }
     let path = command::in_path(program).ok_or_else(|| format!("{program} not found"))?;
     match command::run(&path, arguments, &[], limit, PART_BYTES_MAX).await? {
-        Ran { code: Some(0), stdout, .. } => Ok(stdout),
-        Ran { stderr, .. } => Err(format!("{program}: {}", stderr.trim())),
+        ProcessOutput { code: Some(0), stdout, .. } => Ok(stdout),
+        ProcessOutput { stderr, .. } => Err(format!("{program}: {}", stderr.trim())),
     }
 }
 
@@ -314,13 +315,13 @@ mod tests {
     use super::{configuration, entries, journal_arguments, listing, public_genesis};
 
     #[test]
-    fn lines_of_debug_do_not_take_the_place_of_others() {
+    fn journal_query_excludes_debug_lines() {
         let arguments = journal_arguments("raftbankd.service");
         assert!(arguments.windows(2).any(|pair| pair == ["-p", "info"]), "{arguments:?}");
     }
 
     #[test]
-    fn a_journal_keeps_what_was_logged() {
+    fn journal_keeps_log_records_and_drops_raw_output() {
         let entry = |who: &str, transport: &str, priority: u8, message: &str| {
             let entry = serde_json::json!({
                 "__REALTIME_TIMESTAMP": "1767225600000000", "_PID": "7", "SYSLOG_IDENTIFIER": who,
@@ -332,7 +333,7 @@ mod tests {
             entry("raftbankd", "journal", 6, "block committed height=7"),
             entry("raftbankd", "journal", 4, "slow: 1200 ms\nand more"),
             entry("raftbankd", "stdout", 6, "  left: mallory"),
-            entry("raftbankd", "stdout", 3, "raftbankd: data folder missing"),
+            entry("raftbankd", "stdout", 3, "raftbankd: data directory missing"),
             entry("raftbankd", "stdout", 6, "thread 'store' panicked at daemon/src/x.rs:1:2:"),
             entry("systemd", "journal", 5, "raftbankd.service: Main process exited, code=exited, status=6"),
             entry("raftbankd", "journal", 6, "cut mallory")[..60].to_owned(),
@@ -340,18 +341,18 @@ mod tests {
         ];
         let kept = entries(&lines.join("\n"));
         assert!(!kept.contains("mallory"), "{kept}");
-        let told: Vec<&str> = kept.lines().collect();
-        assert_eq!(told.len(), 6, "{kept}");
-        assert_eq!(told[4], "2026-01-01T00:00:00.000Z raftbankd[7] <6>: block committed height=7");
+        let kept_lines: Vec<&str> = kept.lines().collect();
+        assert_eq!(kept_lines.len(), 6, "{kept}");
+        assert_eq!(kept_lines[4], "2026-01-01T00:00:00.000Z raftbankd[7] <6>: block committed height=7");
         for (line, part) in
-            told.iter().zip(["status=6", "panicked", "folder missing", "1200 ms\\nand", "comm", "(3 lines"])
+            kept_lines.iter().zip(["status=6", "panicked", "directory missing", "1200 ms\\nand", "comm", "(3 lines"])
         {
             assert!(line.contains(part), "{part}: {kept}");
         }
     }
 
     #[test]
-    fn configurations_lose_comments_and_what_may_be_secret() {
+    fn configuration_loses_comments_and_secrets() {
         let text = "# c0mment\n[node]\nid = \"n1\"\n[relay]\naddresses = [\"r:1\"]\nsecret = \"s3cret\"\n[vault]\ntoken = \"t0ken\"\n";
         let shown = configuration(&text.parse().expect("toml"));
         for public in
@@ -363,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn a_genesis_file_keeps_its_secrets() {
+    fn genesis_summary_omits_secrets() {
         let text = "name = \"b4nk\"\nsalt = \"s4lt\"\n[members]\nn1 = \"c0ffee\"\n[[accounts]]\nname = \"alice\"\nbalance = 77\n\
                     [[transfers]]\nfrom = \"alice\"\nto = \"bob\"\namount = 13\nmemo = \"m3mo\"\n";
         let shown = public_genesis(&text.parse().expect("toml"));
@@ -377,9 +378,9 @@ mod tests {
     }
 
     #[test]
-    fn a_listing_has_no_contents() {
-        let dir = tempfile::tempdir().expect("a temporary folder");
-        std::fs::create_dir(dir.path().join("sled")).expect("made");
+    fn listing_has_no_file_contents() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        std::fs::create_dir(dir.path().join("sled")).expect("created");
         std::fs::write(dir.path().join("sled/db"), "s3cret").expect("written");
         let text = listing(dir.path()).expect("listed");
         assert!(text.contains("./sled/db") && text.contains(" 6 ") && !text.contains("s3cret"), "{text}");
@@ -387,10 +388,10 @@ mod tests {
     }
 
     #[test]
-    fn many_sealed_ranges_do_not_crowd_the_active_one_out_of_the_listing() {
+    fn sealed_ranges_do_not_crowd_out_the_active_one() {
         let dir = tempfile::tempdir().expect("a directory");
         for name in (0..super::ENTRIES_MAX).map(|first| format!("ranges/{first}")).chain(["sled/blobs".to_owned()]) {
-            std::fs::create_dir_all(dir.path().join(name)).expect("made");
+            std::fs::create_dir_all(dir.path().join(name)).expect("created");
         }
         let text = listing(dir.path()).expect("a listing");
         assert!(text.contains("./sled/blobs") && text.ends_with("entries)\n"), "{text}");

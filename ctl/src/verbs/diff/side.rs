@@ -1,4 +1,4 @@
-//! One side of a comparison: a running node, or the data folder of a stopped one.
+//! One side of a comparison: a running node, or the data directory of a stopped one.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -16,45 +16,45 @@ use crate::failure::Failure;
 use crate::local::command::binary;
 
 /// A block of a side.
-pub struct Item {
+pub struct SideBlock {
     pub block: Block,
     pub committed: bool,
 }
 
-/// What a stopped node's folder tells beside its blocks.
+/// The diagnostics of a stopped node's data directory.
 #[derive(Default)]
-pub struct Remarks {
-    /// Why the node stopped, if it left a mark.
+pub struct Diagnostics {
+    /// The reason in its corruption flag, if any.
     pub stopped: Option<String>,
-    /// What cannot be read.
+    /// The records that cannot be read.
     pub damage: Vec<String>,
 }
 
-/// Blocks from 0 on. The remarks are complete once all blocks were read.
+/// A stream of blocks from height 0. The diagnostics are complete once it has ended.
 pub struct Side {
-    blocks: Blocks,
-    pub remarks: Remarks,
+    blocks: BlockSource,
+    pub diagnostics: Diagnostics,
 }
 
-enum Blocks {
+enum BlockSource {
     Node(raftbank_client::Blocks),
-    Folder { name: String, child: Box<Child>, lines: BufReader<ChildStdout> },
+    Dump { name: String, child: Box<Child>, lines: BufReader<ChildStdout> },
     Ended,
 }
 
 impl Side {
-    /// A folder is one that is a folder; everything else is taken for a socket.
+    /// Treats a directory as a data directory, and anything else as a socket.
     pub async fn open(name: &str, timeout: Duration) -> Result<Self, Failure> {
-        if Path::new(name).is_dir() { Self::folder(name) } else { Self::node(name, timeout).await }
+        if Path::new(name).is_dir() { Self::data_dir(name) } else { Self::node(name, timeout).await }
     }
 
     async fn node(name: &str, timeout: Duration) -> Result<Self, Failure> {
         let node = NodeClient::new(name, timeout);
         let blocks = node.blocks(0, None).await?;
-        Ok(Self { blocks: Blocks::Node(blocks), remarks: Remarks::default() })
+        Ok(Self { blocks: BlockSource::Node(blocks), diagnostics: Diagnostics::default() })
     }
 
-    fn folder(name: &str) -> Result<Self, Failure> {
+    fn data_dir(name: &str) -> Result<Self, Failure> {
         let program = binary("raftbankd")?;
         let mut command = Command::new(&program);
         command.arg("--dump").arg(name).stdout(Stdio::piped()).kill_on_drop(true);
@@ -62,28 +62,28 @@ impl Side {
             .spawn()
             .map_err(|error| Failure::internal(format!("cannot start {}: {error}", program.display())))?;
         let lines = BufReader::new(child.stdout.take().expect("its output is a pipe"));
-        let blocks = Blocks::Folder { name: name.to_owned(), child: Box::new(child), lines };
-        Ok(Self { blocks, remarks: Remarks::default() })
+        let blocks = BlockSource::Dump { name: name.to_owned(), child: Box::new(child), lines };
+        Ok(Self { blocks, diagnostics: Diagnostics::default() })
     }
 
-    /// The next block; `None` after the last one.
-    pub async fn next(&mut self) -> Result<Option<Item>, Failure> {
+    /// Returns the next block, or `None` after the last one.
+    pub async fn next(&mut self) -> Result<Option<SideBlock>, Failure> {
         match &mut self.blocks {
-            Blocks::Ended => return Ok(None),
-            Blocks::Node(blocks) => {
+            BlockSource::Ended => return Ok(None),
+            BlockSource::Node(blocks) => {
                 if let Some(block) = blocks.next().await? {
-                    return Ok(Some(Item { block, committed: true }));
+                    return Ok(Some(SideBlock { block, committed: true }));
                 }
             }
-            Blocks::Folder { name, child, lines } => {
+            BlockSource::Dump { name, child, lines } => {
                 let mut line = String::new();
-                while lines.read_line(&mut line).await.map_err(|error| bad(&error.to_string()))? > 0 {
-                    if let Some(item) = dumped(line.trim_end(), &mut self.remarks)? {
+                while lines.read_line(&mut line).await.map_err(|error| unreadable(&error.to_string()))? > 0 {
+                    if let Some(item) = parse_dump_line(line.trim_end(), &mut self.diagnostics)? {
                         return Ok(Some(item));
                     }
                     line.clear();
                 }
-                let status = child.wait().await.map_err(|error| bad(&error.to_string()))?;
+                let status = child.wait().await.map_err(|error| unreadable(&error.to_string()))?;
                 if !status.success() {
                     let message = format!("cannot read {name}; see the error from raftbankd above");
                     let kind = if status.code() == Some(6) { FailKind::Corruption } else { FailKind::Usage };
@@ -91,26 +91,26 @@ impl Side {
                 }
             }
         }
-        self.blocks = Blocks::Ended;
+        self.blocks = BlockSource::Ended;
         Ok(None)
     }
 }
 
-fn bad(why: &str) -> Failure {
+fn unreadable(why: &str) -> Failure {
     Failure::new(FailKind::Corruption, "unreadable", format!("cannot read one of the two chains: {why}"))
 }
 
-/// Takes a line of `raftbankd --dump`: a block, or the remarks at the end.
-fn dumped(line: &str, remarks: &mut Remarks) -> Result<Option<Item>, Failure> {
-    let wrong =
-        || bad("unexpected output from raftbankd --dump; check that bankctl and raftbankd are the same version");
-    let mut value: Value = serde_json::from_str(line).map_err(|_| wrong())?;
+/// Parses a line of `raftbankd --dump`: a block, or the diagnostics at the end.
+fn parse_dump_line(line: &str, diagnostics: &mut Diagnostics) -> Result<Option<SideBlock>, Failure> {
+    let unexpected =
+        || unreadable("unexpected output from raftbankd --dump; check that bankctl and raftbankd are the same version");
+    let mut value: Value = serde_json::from_str(line).map_err(|_| unexpected())?;
     if let Some(damage) = value["damage"].as_array() {
-        remarks.stopped = value["stopped"].as_str().map(str::to_owned);
-        remarks.damage = damage.iter().filter_map(Value::as_str).map(str::to_owned).collect();
+        diagnostics.stopped = value["stopped"].as_str().map(str::to_owned);
+        diagnostics.damage = damage.iter().filter_map(Value::as_str).map(str::to_owned).collect();
         return Ok(None);
     }
-    let committed = value.as_object_mut().ok_or_else(wrong)?.remove("uncommitted").is_none();
-    let block = parse_block(&value.to_string()).map_err(|error| bad(&error.to_string()))?;
-    Ok(Some(Item { block, committed }))
+    let committed = value.as_object_mut().ok_or_else(unexpected)?.remove("uncommitted").is_none();
+    let block = parse_block(&value.to_string()).map_err(|error| unreadable(&error.to_string()))?;
+    Ok(Some(SideBlock { block, committed }))
 }

@@ -1,14 +1,14 @@
-//! What a block's result tells of the state it was computed on.
+//! Infers from a block's state root whether it was executed on a corrupt state.
 
 use std::collections::BTreeSet;
 
 use raftbank_ledger::{Account, Block, Books, Hash, Operation, Outcome, account_key, postings};
 
-/// Most accounts of a block that are tried.
+/// The most accounts per block that are tried.
 const TRIED_MAX: usize = 1_000;
 
-/// `None` if the block's state root is what its requests do to the state before it, with the outcomes it gives them. Else
-/// the account whose balance must have been another one before it, if one flipped bit explains the root.
+/// Returns `None` if the block's state root follows from the previous state and the block's outcomes. Otherwise it
+/// names the account whose balance was wrong, if one flipped bit explains the root.
 pub(super) fn of(before: &Books, block: &Block) -> Option<String> {
     let mut after = before.clone();
     after.apply(block);
@@ -41,7 +41,7 @@ pub(super) fn of(before: &Books, block: &Block) -> Option<String> {
     )
 }
 
-/// Accounts whose balances the block sets.
+/// Returns the accounts whose balances the block changes.
 fn touched(after: &Books, block: &Block) -> BTreeSet<Account> {
     let mut accounts = BTreeSet::new();
     for entry in block.entries.iter().filter(|entry| entry.outcome == Outcome::Committed) {

@@ -1,4 +1,4 @@
-//! What differs is named, and nothing else.
+//! The diagnosis of a differing block.
 #![allow(clippy::unwrap_used)]
 
 use raftbank_ledger::{
@@ -46,7 +46,7 @@ fn next(state: &State, amount: u64) -> Block {
 }
 
 #[test]
-fn the_account_that_was_damaged_in_memory_is_named() {
+fn names_the_account_that_was_corrupted_in_memory() {
     let first = genesis();
     let (mut state, _) = State::new(&first).unwrap();
     let mut before = Books::default();
@@ -54,13 +54,13 @@ fn the_account_that_was_damaged_in_memory_is_named() {
     let good = next(&state, 5);
     state.corrupt_balance_for_tests(&account("alice"), 100 ^ (1 << 20));
     let bad = next(&state, 5);
-    let item = |block: &Block| Item { block: block.clone(), committed: true };
-    let differ = compare(&before, &item(&good), &item(&bad));
-    assert_eq!((differ.height, &differ.fields[..]), (1, &["state root"][..]));
-    assert_eq!(differ.suspects[0], None);
-    let told = differ.suspects[1].as_ref().unwrap();
-    assert!(told.contains("account alice with 1048676") && told.contains("give 100"), "{told}");
+    let item = |block: &Block| SideBlock { block: block.clone(), committed: true };
+    let difference = compare(&before, &item(&good), &item(&bad));
+    assert_eq!((difference.height, &difference.fields[..]), (1, &["state root"][..]));
+    assert_eq!(difference.suspects[0], None);
+    let suspect = difference.suspects[1].as_ref().unwrap();
+    assert!(suspect.contains("account alice with 1048676") && suspect.contains("give 100"), "{suspect}");
     state.corrupt_balance_for_tests(&account("alice"), 12_345);
-    let told = compare(&before, &item(&good), &item(&next(&state, 5))).suspects[1].clone().unwrap();
-    assert!(told.contains("no single flipped bit"), "{told}");
+    let suspect = compare(&before, &item(&good), &item(&next(&state, 5))).suspects[1].clone().unwrap();
+    assert!(suspect.contains("no single flipped bit"), "{suspect}");
 }

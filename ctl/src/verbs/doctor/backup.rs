@@ -4,7 +4,7 @@ use raftbank_api::{BackupVerification, Finding, StorageReply};
 use raftbank_client::NodeClient;
 
 use super::scrub::age;
-use super::view::View;
+use super::view::HostView;
 
 const CHECK: &str = "data.backup";
 /// A day, and time for a daily backup to finish. The alert uses the same figure.
@@ -14,7 +14,7 @@ const VERIFICATION_CHECK: &str = "data.backup_verified";
 const VERIFICATION_AGE_MAX_MS: u64 = 72 * 3_600_000;
 
 /// One node's backups serve the whole cluster, so having none here is only a note.
-pub fn check(view: &View, now_ms: u64) -> Option<Finding> {
+pub fn check(view: &HostView, now_ms: u64) -> Option<Finding> {
     let storage = view.storage.as_ref()?.as_ref().ok()?;
     let message = describe(storage, now_ms);
     Some(match storage.last_backup {
@@ -31,11 +31,11 @@ pub fn check(view: &View, now_ms: u64) -> Option<Finding> {
     })
 }
 
-/// Says nothing on a node that neither takes nor verifies backups any more.
-pub async fn check_verification(view: &View, now_ms: u64) -> Option<Finding> {
+/// Returns `None` on a node that no longer takes or verifies backups.
+pub async fn check_verification(view: &HostView, now_ms: u64) -> Option<Finding> {
     let last_backup = view.storage.as_ref()?.as_ref().ok()?.last_backup;
     let takes_backups = last_backup.is_some_and(|last| now_ms.saturating_sub(last.finished_ms) <= AGE_MAX_MS);
-    let last = NodeClient::new(&view.place.socket, view.limit).backup_verification().await.ok()??;
+    let last = NodeClient::new(&view.paths.socket, view.limit).backup_verification().await.ok()??;
     verification(last, takes_backups, now_ms)
 }
 
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_failed_or_overdue_verification_is_reported_where_backups_are_taken() {
+    fn failed_or_overdue_verification_is_reported_where_backups_are_taken() {
         for (passed, hours, takes_backups, expected) in [
             (None, 26, true, Some(Note)),
             (None, 27, true, Some(Warning)),

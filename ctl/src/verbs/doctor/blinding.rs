@@ -19,7 +19,7 @@ pub enum Blinded {
 }
 
 impl Blinded {
-    /// As of the node's last block.
+    /// Queries the state as of the node's last block.
     pub async fn ask(node: &NodeClient) -> Result<Self, ApiError> {
         Ok(Self::after(&node.block(node.status().await?.height).await?))
     }

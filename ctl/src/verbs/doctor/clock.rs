@@ -1,27 +1,26 @@
-//! The clock: whether it is kept right, and how far it is from the other members'.
+//! Checks that the clock is synchronised, and its offset from the other members' clocks.
 
 use std::path::Path;
 
 use raftbank_api::Finding;
 
-use super::view::View;
-use crate::local::command::{self, Ran};
+use super::view::HostView;
+use crate::local::command::{self, ProcessOutput};
 
-/// Clocks that are further apart do not both tell the time, in milliseconds.
+/// At this offset, one of the clocks is certainly wrong.
 const OFFSET_MS_PROBLEM: u64 = 10_000;
-/// A clock that is kept right is nearer, in milliseconds. Some of it is the way of a message.
+/// Synchronised clocks are closer than this, even allowing for network delay.
 const OFFSET_MS_WARNING: u64 = 1_000;
 
-/// Looks at this machine's clock and the members'.
-pub async fn check(view: &View) -> Vec<Finding> {
+pub async fn check(view: &HostView) -> Vec<Finding> {
     let mut findings = vec![synchronised(view).await];
-    let told = view.told("clock.");
-    // What the node says of the clocks says more than any offset.
-    findings.extend(if told.is_empty() { offsets(view).into_iter().collect() } else { told });
+    let reported = view.node_findings("clock.");
+    // The node's own findings take precedence over the raw offset.
+    findings.extend(if reported.is_empty() { offsets(view).into_iter().collect() } else { reported });
     findings
 }
 
-async fn synchronised(view: &View) -> Finding {
+async fn synchronised(view: &HostView) -> Finding {
     let check = "clock.synchronised";
     let unknown = |why: &str| Finding::note(check, format!("cannot tell whether the clock is synchronised: {why}"));
     if !Path::new("/run/systemd/system").is_dir() {
@@ -30,18 +29,18 @@ async fn synchronised(view: &View) -> Finding {
     let Some(program) = command::in_path("timedatectl") else { return unknown("timedatectl not found") };
     let arguments = ["show", "--property=NTPSynchronized", "--value"];
     match command::run(&program, arguments, &[], view.limit, 1_024).await {
-        Ok(Ran { stdout, .. }) if stdout.trim() == "yes" => Finding::ok(check, "the clock is synchronised"),
-        Ok(Ran { stdout, .. }) if stdout.trim() == "no" => Finding::warning(
+        Ok(ProcessOutput { stdout, .. }) if stdout.trim() == "yes" => Finding::ok(check, "the clock is synchronised"),
+        Ok(ProcessOutput { stdout, .. }) if stdout.trim() == "no" => Finding::warning(
             check,
             "this machine's clock is not synchronised",
             "run timedatectl set-ntp true, or install chrony; blocks are timestamped (runbook.md, Clocks)",
         ),
-        Ok(Ran { stderr, .. }) => unknown(stderr.lines().next().unwrap_or("timedatectl printed nothing")),
+        Ok(ProcessOutput { stderr, .. }) => unknown(stderr.lines().next().unwrap_or("timedatectl printed nothing")),
         Err(error) => unknown(&error),
     }
 }
 
-fn offsets(view: &View) -> Option<Finding> {
+fn offsets(view: &HostView) -> Option<Finding> {
     let check = "clock.offset";
     let diagnosis = view.diagnosed()?;
     let others = diagnosis.members.iter().filter(|member| !member.own && member.reachable);

@@ -1,34 +1,34 @@
-//! The cluster as the node sees it: what it tells itself, of which bank it is, and who runs what.
+//! Checks the cluster from the node's side: its own findings, its cluster id, and the members' versions.
 
 use std::collections::BTreeMap;
 
 use raftbank_api::{Diagnosis, Dropped, Finding, Level, MemberDiagnosis};
 
-use super::view::View;
+use super::view::HostView;
 
-/// A frame that was dropped earlier than that is only worth knowing.
+/// A frame that was dropped longer ago is only a note.
 const RECENT_MS: u64 = 3_600_000;
 
-/// Judges the node's answer. `configured` is the cluster id that the configured genesis file gives.
-pub fn check(view: &View, configured: Option<&str>) -> Vec<Finding> {
+/// Checks the node's diagnosis. `configured` is the cluster id of the configured genesis file.
+pub fn check(view: &HostView, configured: Option<&str>) -> Vec<Finding> {
     let Some(diagnosis) = view.diagnosed() else { return vec![absent(view)] };
     let mut findings = vec![running(diagnosis)];
     findings.extend(same_genesis(diagnosis, configured));
-    findings.extend(view.told("cluster."));
+    findings.extend(view.node_findings("cluster."));
     findings.extend(versions(diagnosis));
     findings.extend(diagnosis.members.iter().flat_map(dropped));
     findings
 }
 
-/// Nobody answers at the node's socket.
-fn absent(view: &View) -> Finding {
+/// The finding for a node that does not respond.
+fn absent(view: &HostView) -> Finding {
     let check = "cluster.node";
     let Some(why) = &view.why else { return Finding::note(check, "the node was not queried") };
     if view.is_relay_only() {
         return Finding::note(check, "this machine runs a relay but no node");
     }
-    let asked = view.diagnosis.as_ref().err().filter(|_| why.code == "silent");
-    let message = asked.map_or_else(|| why.message.clone(), |asked| format!("{}: {asked}", why.message));
+    let error = view.diagnosis.as_ref().err().filter(|_| why.code == "silent");
+    let message = error.map_or_else(|| why.message.clone(), |error| format!("{}: {error}", why.message));
     let level = if why.code == "permission_denied" { Level::Note } else { Level::Problem };
     Finding { level, ..Finding::problem(check, message, why.next.join("; ")) }
 }
@@ -60,20 +60,21 @@ fn versions(diagnosis: &Diagnosis) -> Option<Finding> {
             by_version.entry(software).or_default().push(&member.id);
         }
     }
-    let told: Vec<String> = by_version.iter().map(|(version, ids)| format!("{}: {version}", ids.join(", "))).collect();
+    let groups: Vec<String> =
+        by_version.iter().map(|(version, ids)| format!("{}: {version}", ids.join(", "))).collect();
     match by_version.len() {
         0 => None,
-        1 => Some(Finding::ok(check, told.join("; "))),
+        1 => Some(Finding::ok(check, groups.join("; "))),
         _ => Some(Finding::warning(
             check,
-            format!("members run different versions: {}", told.join("; ")),
+            format!("members run different versions: {}", groups.join("; ")),
             "expected during a rolling upgrade; otherwise upgrade the remaining members one at a time (see \
              bankctl upgrade)",
         )),
     }
 }
 
-/// Frames that were lost because they, or what they said, could not be right.
+/// Reports frames that were dropped because they were corrupt or invalid.
 fn dropped(member: &MemberDiagnosis) -> Vec<Finding> {
     let finding = |dropped: &Dropped| {
         let Dropped { times, refused } = dropped;
@@ -86,7 +87,7 @@ fn dropped(member: &MemberDiagnosis) -> Vec<Finding> {
                 "first compare bankctl block HEIGHT on every node; then stop the node that disagrees and check \
                  its data for corruption with raftbankd --verify"
             }
-            _ => return None, // told as long as it lasts
+            _ => return None, // the node reports these while they last
         };
         let message = format!(
             "dropped {times} frames from {}, most recently {} s ago: {}",
@@ -94,8 +95,8 @@ fn dropped(member: &MemberDiagnosis) -> Vec<Finding> {
             refused.ago_ms / 1_000,
             refused.message
         );
-        let lately = refused.ago_ms < RECENT_MS;
-        let level = if lately { Level::Warning } else { Level::Note };
+        let is_recent = refused.ago_ms < RECENT_MS;
+        let level = if is_recent { Level::Warning } else { Level::Note };
         Some(Finding { level, ..Finding::warning("cluster.frames", message, remedy) })
     };
     member.dropped.iter().filter_map(finding).collect()

@@ -1,19 +1,19 @@
-//! The configuration files: the daemons themselves say whether they are valid; whether they agree is looked at here.
+//! Checks the configuration files. The daemons validate them; this checks that they agree with each other.
 
 use std::path::Path;
 
 use raftbank_api::Finding;
 
-use super::view::View;
-use crate::local::command::{self, Ran};
-use crate::local::files::{GenesisFile, Unseen};
+use super::view::HostView;
+use crate::local::command::{self, ProcessOutput};
+use crate::local::files::{FileError, GenesisFile};
 
-/// Most bytes of what a daemon prints about its configuration.
+/// The limit on a daemon's output.
 const REPORT_BYTES_MAX: usize = 16 << 10;
 
-/// Looks at both configurations and at the genesis file, whose cluster id stands behind the findings.
-pub async fn check(view: &View) -> (Vec<Finding>, Option<String>) {
-    // At the same time, so that both have all of it.
+/// Checks both configurations and the genesis file. Also returns the genesis file's cluster id.
+pub async fn check(view: &HostView) -> (Vec<Finding>, Option<String>) {
+    // Concurrently, so that each gets the whole timeout.
     let ((node, cluster_id), relay) = tokio::join!(node(view), relay(view));
     let mut findings = Vec::from_iter(node);
     if let (Ok(file), Some(Ok(genesis))) = (&view.node, &view.genesis)
@@ -26,32 +26,32 @@ pub async fn check(view: &View) -> (Vec<Finding>, Option<String>) {
     (findings, cluster_id)
 }
 
-/// With the cluster id that the genesis file gives.
-async fn node(view: &View) -> (Option<Finding>, Option<String>) {
+/// Also returns the genesis file's cluster id.
+async fn node(view: &HostView) -> (Option<Finding>, Option<String>) {
     let check = "config.node";
     if view.is_relay_only() {
         return (None, None);
     }
-    let Some(path) = &view.place.config else {
-        let message = format!("cannot tell which configuration file belongs to {}", view.place.socket.display());
+    let Some(path) = &view.paths.config else {
+        let message = format!("cannot tell which configuration file belongs to {}", view.paths.socket.display());
         return (
             Some(Finding { remedy: Some("specify it with --config FILE".into()), ..Finding::note(check, message) }),
             None,
         );
     };
-    let command = view.place.check_command();
+    let command = view.paths.check_command();
     match &view.node {
         Ok(_) => {}
-        Err(unseen @ Unseen::Wrong { .. }) => {
-            return (Some(Finding::problem(check, unseen.to_string(), command)), None);
+        Err(file_error @ FileError::Invalid { .. }) => {
+            return (Some(Finding::problem(check, file_error.to_string(), command)), None);
         }
-        Err(unseen) => return (Some(Finding::note(check, unseen.to_string())), None),
+        Err(file_error) => return (Some(Finding::note(check, file_error.to_string())), None),
     }
-    match validated(check, "raftbankd", path, &view.place.environment, view, &command).await {
+    match validated(check, "raftbankd", path, &view.paths.environment, view, &command).await {
         Ok(report) => {
-            let (node, bank) = (value(&report, "node"), value(&report, "bank"));
-            let (node, bank) = (node.unwrap_or_default(), bank.unwrap_or_default());
-            let finding = Finding::ok(check, format!("{} is valid: {node} in cluster {bank:?}", path.display()));
+            let (node, name) = (value(&report, "node"), value(&report, "bank"));
+            let (node, name) = (node.unwrap_or_default(), name.unwrap_or_default());
+            let finding = Finding::ok(check, format!("{} is valid: {node} in cluster {name:?}", path.display()));
             (Some(finding), value(&report, "cluster id").map(str::to_owned))
         }
         // The genesis file alone may be hidden from this user.
@@ -63,9 +63,9 @@ async fn node(view: &View) -> (Option<Finding>, Option<String>) {
     }
 }
 
-/// None where no relay is, and none was asked for.
-async fn relay(view: &View) -> Option<Finding> {
-    if !view.relay_asked && view.relay_diagnosis.is_err() {
+/// Returns `None` if there is no local relay and none was specified.
+async fn relay(view: &HostView) -> Option<Finding> {
+    if !view.is_relay_specified && view.relay_diagnosis.is_err() {
         return None;
     }
     let (check, path) = ("config.relay", &view.relay_config);
@@ -75,30 +75,30 @@ async fn relay(view: &View) -> Option<Finding> {
             Ok(_) => Finding::ok(check, format!("{} is valid", path.display())),
             Err(finding) => finding,
         },
-        Err(unseen @ Unseen::Wrong { .. }) => Finding::problem(check, unseen.to_string(), command),
-        Err(unseen) => Finding::note(check, unseen.to_string()),
+        Err(file_error @ FileError::Invalid { .. }) => Finding::problem(check, file_error.to_string(), command),
+        Err(file_error) => Finding::note(check, file_error.to_string()),
     })
 }
 
-/// What a daemon prints about a configuration that is valid; else what is wrong with it.
+/// Runs `--check-config`. Returns its report, or a finding if the configuration is invalid.
 async fn validated(
     check: &'static str,
     program: &str,
     config: &Path,
     environment: &[(String, String)],
-    view: &View,
+    view: &HostView,
     command: &str,
 ) -> Result<String, Finding> {
     let arguments = [Path::new("--config"), config, Path::new("--check-config")];
-    let ran = match command::own(program) {
+    let ran = match command::find_own(program) {
         Some(path) => command::run(&path, arguments, environment, view.limit, REPORT_BYTES_MAX).await,
         None => Err(format!("{program} not found")),
     };
     match ran {
-        Ok(Ran { code: Some(0), stdout, .. }) => Ok(stdout),
-        Ok(Ran { stderr, .. }) => {
-            let said = stderr.lines().find(|line| !line.trim().is_empty()).unwrap_or("the configuration is invalid");
-            Err(Finding::problem(check, said, format!("fix it, then: {command}")))
+        Ok(ProcessOutput { code: Some(0), stdout, .. }) => Ok(stdout),
+        Ok(ProcessOutput { stderr, .. }) => {
+            let reason = stderr.lines().find(|line| !line.trim().is_empty()).unwrap_or("the configuration is invalid");
+            Err(Finding::problem(check, reason, format!("fix it, then: {command}")))
         }
         Err(error) => Err(Finding::note(check, format!("{} was not validated: {error}", config.display()))),
     }
@@ -133,7 +133,7 @@ fn member(genesis: &GenesisFile, id: &str) -> Finding {
     )
 }
 
-/// A line of a report such as `cluster id    0123…`.
+/// Returns the value of a report line such as `cluster id    0123…`.
 fn value<'a>(report: &'a str, name: &str) -> Option<&'a str> {
     report.lines().find_map(|line| Some(line.strip_prefix(name)?.strip_prefix(' ')?.trim()))
 }
@@ -143,7 +143,7 @@ mod tests {
     use super::value;
 
     #[test]
-    fn a_report_is_read() {
+    fn parses_report_lines() {
         let report = "bank          test\ncluster id    0a1b\nnode          n1 (member 1 of 3)\n";
         assert_eq!(value(report, "cluster id"), Some("0a1b"));
         assert_eq!(value(report, "node"), Some("n1 (member 1 of 3)"));

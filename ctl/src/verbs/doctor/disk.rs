@@ -1,4 +1,4 @@
-//! The disk under the data folder: what kind it is, how it is mounted, what is left of it, how long a sync takes.
+//! Checks the disk under the data directory: file system type, mount options, free space and sync latency.
 
 use std::fs::{self, File};
 use std::os::unix::fs::{FileExt, MetadataExt};
@@ -11,14 +11,14 @@ use rustix::io::Errno;
 
 use raftbank_api::Finding;
 
-use super::view::View;
+use super::view::HostView;
 use crate::local::files;
 
-/// With less free space a node is about to stop.
+/// With less free space, a node is about to stop.
 const FREE_BYTES_PROBLEM: u64 = 64 << 20;
-/// With less free space it is time to act.
+/// With less free space, an operator should act.
 const FREE_BYTES_WARNING: u64 = 1 << 30;
-/// The same in percent of the file system.
+/// The same threshold as a share of the file system.
 const FREE_PERCENT_WARNING: u64 = 10;
 /// What a start needs beyond the copy of the active log range.
 const START_SPARE_BYTES: u64 = 32 << 20;
@@ -26,29 +26,28 @@ const START_SPARE_BYTES: u64 = 32 << 20;
 const START_INODES: u64 = 32;
 /// The first data format with log ranges and an index.
 const RANGES_FORMAT: u32 = 9;
-/// So many syncs are measured, as long as there is time.
+/// The number of syncs that are measured, if time allows.
 const SYNCS: usize = 16;
-/// A disk that takes longer makes each block wait.
+/// A slower median delays every block.
 const SLOW_SYNC: Duration = Duration::from_millis(50);
-/// Longer than the shortest election timeout of a default configuration, several times over.
+/// Several times the default minimum election timeout.
 const VERY_SLOW_SYNC: Duration = Duration::from_secs(1);
 
-/// Looks at the disk.
-pub fn check(view: &View) -> Vec<Finding> {
+pub fn check(view: &HostView) -> Vec<Finding> {
     let mut findings = Vec::new();
     let Some(dir) = view.data_dir() else { return findings };
-    // Before `--init` the place where it will be.
-    let Some(there) = dir.ancestors().find(|path| path.exists()) else { return findings };
-    findings.push(kind(there));
-    findings.extend(mount(there));
-    findings.extend(space(view, there));
+    // Before `--init` the directory does not exist, so use its nearest ancestor.
+    let Some(existing) = dir.ancestors().find(|path| path.exists()) else { return findings };
+    findings.push(kind(existing));
+    findings.extend(mount(existing));
+    findings.extend(space(view, existing));
     if dir.is_dir() {
         findings.push(syncs(view, dir));
     }
     findings
 }
 
-/// Magic numbers of `statfs(2)`.
+/// Maps a magic number of `statfs(2)` to a name, and to whether its syncs are known to be durable.
 fn name(magic: u64) -> Option<(&'static str, bool)> {
     Some(match magic {
         0xef53 => ("ext4", true),
@@ -92,7 +91,7 @@ fn kind(dir: &Path) -> Finding {
     }
 }
 
-/// A line of `/proc/self/mountinfo` that matters: where, and its options.
+/// Finds the mount point and the options of `path` in `/proc/self/mountinfo`.
 fn mount_of(table: &str, device: &str, path: &Path) -> Option<(PathBuf, String)> {
     let mut best: Option<(PathBuf, String)> = None;
     for line in table.lines() {
@@ -115,7 +114,7 @@ fn mount(dir: &Path) -> Option<Finding> {
     let device = fs::metadata(&path).ok()?.dev();
     let device = format!("{}:{}", rustix::fs::major(device), rustix::fs::minor(device));
     let table = files::text(Path::new("/proc/self/mountinfo")).ok()?;
-    // Some file systems show another device number than their mount: then nothing is said.
+    // Some file systems report another device number than their mount, and get no finding.
     let (point, options) = mount_of(&table, &device, &path)?;
     Some(judge(check, &point, &options))
 }
@@ -137,7 +136,7 @@ fn judge(check: &'static str, point: &Path, options: &str) -> Finding {
     Finding::ok(check, format!("{}, writable, with barriers", point.display()))
 }
 
-fn space(view: &View, dir: &Path) -> Option<Finding> {
+fn space(view: &HostView, dir: &Path) -> Option<Finding> {
     let system = rustix::fs::statvfs(dir).ok();
     if let Some(system) = &system
         && let Some(finding) = inodes(dir, system.f_files, system.f_favail)
@@ -145,19 +144,19 @@ fn space(view: &View, dir: &Path) -> Option<Finding> {
     {
         return Some(finding);
     }
-    let seen = system.map(|system| FolderFigures {
+    let measured = system.map(|system| FolderFigures {
         used_bytes: 0,
         free_bytes: system.f_bavail.saturating_mul(system.f_frsize),
         total_bytes: system.f_blocks.saturating_mul(system.f_frsize),
     });
-    let told = view.diagnosed().and_then(|diagnosis| diagnosis.folder);
-    let FolderFigures { free_bytes: free, total_bytes: total, .. } = told.or(seen)?;
-    let (general, start) = (room(free, total), view.data_dir().and_then(|dir| room_to_start(dir, free)));
+    let reported = view.diagnosed().and_then(|diagnosis| diagnosis.folder);
+    let FolderFigures { free_bytes: free, total_bytes: total, .. } = reported.or(measured)?;
+    let (general, start) = (free_space(free, total), view.data_dir().and_then(|dir| room_to_start(dir, free)));
     Some(start.filter(|start| start.level >= general.level).unwrap_or(general))
 }
 
-/// A start works on a copy of the active log range, and a conversion also builds the index. A node without the room for
-/// that keeps running, but does not come back. `None` if there is room, or this user cannot tell.
+/// A start works on a copy of the active log range, and a conversion also builds the index. A node without room for
+/// that keeps running, but cannot restart. Returns `None` if there is room, or this user cannot tell.
 fn room_to_start(dir: &Path, free: u64) -> Option<Finding> {
     let check = "disk.space";
     // After an interrupted start, `sled` is an unfinished copy.
@@ -179,7 +178,7 @@ fn room_to_start(dir: &Path, free: u64) -> Option<Finding> {
     })
 }
 
-/// A disk without inodes is as good as full, whatever space it has. `total` is 0 where they are made as they are needed.
+/// A disk without inodes is full, whatever space it has. `total` is 0 if inodes are allocated dynamically.
 fn inodes(dir: &Path, total: u64, free: u64) -> Option<Finding> {
     (total > 0 && free == 0).then(|| {
         let remedy = format!("delete files (look for large numbers of small ones): df -i {}", dir.display());
@@ -191,13 +190,13 @@ fn inodes(dir: &Path, total: u64, free: u64) -> Option<Finding> {
     })
 }
 
-/// A start that has failed for lack of inodes frees those that it took.
+/// A start that has failed for lack of inodes frees those that it took, so a few may be left.
 fn inodes_to_start(dir: &Path, total: u64, free: u64) -> Option<Finding> {
     let message = format!("only {free} inodes are free, but a start needs up to {START_INODES}");
     inodes(dir, total, 0).filter(|_| free < START_INODES).map(|finding| Finding { message, ..finding })
 }
 
-fn room(free: u64, total: u64) -> Finding {
+fn free_space(free: u64, total: u64) -> Finding {
     let check = "disk.space";
     let percent = free.saturating_mul(100).checked_div(total).unwrap_or(0);
     let message = format!("{} free of {} ({percent} %)", bytes(free), bytes(total));
@@ -211,11 +210,11 @@ fn room(free: u64, total: u64) -> Finding {
     }
 }
 
-/// Measures syncs of a file without a name in the data folder; or tells what the node has measured.
-fn syncs(view: &View, dir: &Path) -> Finding {
+/// Measures syncs of an anonymous file in the data directory, or falls back to the node's figures.
+fn syncs(view: &HostView, dir: &Path) -> Finding {
     let check = "disk.sync";
     let by_node = view.diagnosed().map(|diagnosis| diagnosis.syncs).filter(|syncs| syncs.count > 0);
-    let (whose, p50, max) = match (measure(dir, view.limit / 2), by_node) {
+    let (source, p50, max) = match (measure(dir, view.limit / 2), by_node) {
         (Ok(times), _) => {
             let p50 = times.get(times.len() / 2).copied().unwrap_or_default();
             (format!("{} syncs measured", times.len()), p50, times.last().copied().unwrap_or_default())
@@ -227,7 +226,7 @@ fn syncs(view: &View, dir: &Path) -> Finding {
         ),
         (Err(why), None) => return unmeasured(why),
     };
-    let message = format!("{whose}: median {p50:.1?}, tail {max:.1?}");
+    let message = format!("{source}: median {p50:.1?}, tail {max:.1?}");
     let remedy = "use a dedicated disk or an SSD, or reduce competing I/O; every block waits for a quorum to sync";
     if p50 > SLOW_SYNC || max > VERY_SLOW_SYNC {
         Finding::warning(check, message, remedy)
@@ -236,13 +235,13 @@ fn syncs(view: &View, dir: &Path) -> Finding {
     }
 }
 
-/// Why nothing was measured. An error of the disk itself is more than that.
+/// Explains a failed measurement. A disk error is a problem rather than a note.
 fn unmeasured(why: Errno) -> Finding {
     let check = "disk.sync";
     let note = |why: &str| Finding::note(check, format!("not measured: {why}"));
     match why {
         Errno::ACCESS | Errno::PERM => note("this user cannot write to the data directory"),
-        // Which a kernel that knows of no such files takes for a folder that is to be written.
+        // A kernel without `O_TMPFILE` takes the call for opening a directory for writing.
         Errno::OPNOTSUPP | Errno::ISDIR | Errno::INVAL => note("the file system does not support O_TMPFILE"),
         Errno::NOENT => note("the data directory no longer exists"),
         Errno::NOSPC | Errno::DQUOT => Finding::problem(
@@ -258,7 +257,7 @@ fn unmeasured(why: Errno) -> Finding {
     }
 }
 
-/// Times of syncs in ascending order; an error if it cannot be measured. Leaves nothing behind, whatever happens.
+/// Returns sync durations in ascending order. The file is anonymous, so nothing is ever left behind.
 fn measure(dir: &Path, limit: Duration) -> Result<Vec<Duration>, Errno> {
     let number_of = |error: std::io::Error| Errno::from_io_error(&error).unwrap_or(Errno::IO);
     let unnamed = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
@@ -278,7 +277,7 @@ fn measure(dir: &Path, limit: Duration) -> Result<Vec<Duration>, Errno> {
     Ok(times)
 }
 
-/// Bytes for people.
+/// Formats a size in binary units.
 pub fn bytes(bytes: u64) -> String {
     match bytes {
         0..0x10_0000 => format!("{} KiB", bytes >> 10),
@@ -295,7 +294,7 @@ mod tests {
     use raftbank_api::Level;
     use rustix::io::Errno;
 
-    use super::{inodes, judge, kind, measure, mount_of, room, room_to_start, unmeasured};
+    use super::{free_space, inodes, judge, kind, measure, mount_of, room_to_start, unmeasured};
 
     #[test]
     fn free_space_must_cover_the_next_start() {
@@ -306,8 +305,11 @@ mod tests {
             std::fs::write(dir.path().join("meta"), meta).expect("written");
         };
         let log = |name: &str, mib: u64| {
-            std::fs::create_dir(dir.path().join(name)).expect("made");
-            std::fs::File::create(dir.path().join(name).join("db")).expect("made").set_len(mib << 20).expect("sized");
+            std::fs::create_dir(dir.path().join(name)).expect("created");
+            std::fs::File::create(dir.path().join(name).join("db"))
+                .expect("created")
+                .set_len(mib << 20)
+                .expect("sized");
         };
         assert_eq!(level(0), None, "before --init");
         log("sled", 100);
@@ -320,8 +322,8 @@ mod tests {
     }
 
     #[test]
-    fn room_is_judged_by_bytes_and_percent() {
-        let level = |free, total| room(free, total).level;
+    fn free_space_is_judged_by_bytes_and_percent() {
+        let level = |free, total| free_space(free, total).level;
         assert_eq!(level((64 << 20) - 1, 1 << 40), Level::Problem);
         assert_eq!(level(0, 0), Level::Problem);
         assert_eq!(level(64 << 20, 100 << 20), Level::Warning);
@@ -330,18 +332,18 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_without_inodes_is_a_problem_of_its_own() {
+    fn inode_exhaustion_is_a_separate_problem() {
         let found = inodes(Path::new("/d"), 1_000, 0).expect("a problem");
         assert!(found.level == Level::Problem && found.message.contains("inodes"), "{found:?}");
         assert!(found.remedy.is_some_and(|remedy| remedy.contains("df -i /d")));
-        // btrfs has no figure.
+        // btrfs reports no inode total.
         assert_eq!((inodes(Path::new("/d"), 1_000, 1), inodes(Path::new("/d"), 0, 0)), (None, None));
         let to_start = |total, free| super::inodes_to_start(Path::new("/d"), total, free).is_some();
         assert_eq!([to_start(1_000, 31), to_start(1_000, 32), to_start(0, 0)], [true, false, false]);
     }
 
     #[test]
-    fn the_mount_is_the_deepest_of_the_device() {
+    fn picks_the_deepest_mount_of_the_device() {
         let table = "an odd line\n1 0 8:1 / / rw - ext4 /dev/sda1 rw\n\
                      2 1 8:2 / /var rw,noatime shared:1 - ext4 /dev/sda2 rw,nobarrier\n\
                      3 2 8:2 / /var/lib\\040x ro - xfs /dev/sda2 rw\n";
@@ -355,11 +357,11 @@ mod tests {
     }
 
     #[test]
-    fn memory_is_warned_of_and_measuring_leaves_nothing() {
+    fn tmpfs_is_a_warning_and_measuring_leaves_no_file() {
         if Path::new("/dev/shm").is_dir() {
             assert_eq!(kind(Path::new("/dev/shm")).level, Level::Warning);
         }
-        let dir = tempfile::tempdir().expect("a temporary folder");
+        let dir = tempfile::tempdir().expect("a temporary directory");
         if let Ok(times) = measure(dir.path(), Duration::from_secs(9)) {
             assert!(!times.is_empty() && times.is_sorted());
         }

@@ -1,15 +1,15 @@
-//! `doctor`: looks at an installation from the outside and from the inside, and says what is wrong and what helps.
+//! `doctor`: checks an installation's files and daemons, and reports each problem with its remedy.
 //!
-//! Each subject is a file of its own. All of them run at the same time, none longer than the timeout; what this user may
-//! not see is a note, not a failure. Nothing is changed.
+//! Each subject has its own file. All checks run concurrently, within the timeout, and change nothing. Whatever this
+//! user may not read is a note, not a failure.
 
 pub mod backup;
 pub mod blinding;
 mod clock;
 mod cluster;
 mod config;
+mod data_dir;
 mod disk;
-mod folder;
 mod relay;
 pub mod scrub;
 #[cfg(test)]
@@ -25,14 +25,14 @@ use raftbank_client::bodies::FindingBody;
 use serde_json::{Value, json};
 
 pub use self::disk::bytes;
-pub use self::view::{ConfigArgs, View};
+pub use self::view::{ConfigArgs, HostView};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::local::absent::LOOK_AT_DISK;
+use crate::local::absent::CHECK_DISK;
 use crate::local::in_time;
 use crate::output::Out;
 
-/// Of the timeout, so much is for the daemons' answers and so much for each look, so that both fit into it.
+/// The share of the timeout for the daemons' responses, and again for each check, so that both fit.
 const PART_OF_TIMEOUT: f64 = 0.45;
 
 /// `doctor`.
@@ -49,21 +49,21 @@ pub struct DoctorArgs {
     config: ConfigArgs,
 }
 
-/// A problem that is found is a failure.
+/// Fails if any check finds a problem.
 pub async fn run(context: &mut Context, args: DoctorArgs) -> Result<(), Failure> {
     let limit = context.timeout.mul_f64(PART_OF_TIMEOUT);
-    let view = View::gather(context, &args.config, limit).await;
+    let view = HostView::gather(context, &args.config, limit).await;
     let findings = examine(Arc::new(view)).await;
     context.out.result(as_json(&findings), || as_text(&findings, context.out));
     if has_problem(&findings) { Err(Failure::printed(FailKind::Internal)) } else { Ok(()) }
 }
 
-/// All checks, in the order in which they are told.
-pub async fn examine(view: Arc<View>) -> Vec<Finding> {
-    let ((config, cluster_id), folder, disk, clock, relay, units, verification) = tokio::join!(
+/// Runs all checks, and returns their findings in display order.
+pub async fn examine(view: Arc<HostView>) -> Vec<Finding> {
+    let ((config, cluster_id), data_dir, disk, clock, relay, units, verification) = tokio::join!(
         config::check(&view),
-        at_files(&view, "data.folder", folder::check),
-        at_files(&view, "disk.type", disk::check),
+        check_files(&view, "data.folder", data_dir::check),
+        check_files(&view, "disk.type", disk::check),
         clock::check(&view),
         relay::check(&view),
         units::check(&view),
@@ -73,17 +73,21 @@ pub async fn examine(view: Arc<View>) -> Vec<Finding> {
     let scrub = Vec::from_iter(scrub::check(&view, scrub::now_ms()));
     let backup = Vec::from_iter(backup::check(&view, scrub::now_ms()).into_iter().chain(verification));
     let proofs = Vec::from_iter(view.blinded.map(blinding::Blinded::finding));
-    [config, scrub, backup, folder, disk, clock, relay, cluster, proofs, units].concat()
+    [config, scrub, backup, data_dir, disk, clock, relay, cluster, proofs, units].concat()
 }
 
-/// What there is to say of files; that their disk hangs, if it does.
-async fn at_files(view: &Arc<View>, check: &'static str, look: fn(&View) -> Vec<Finding>) -> Vec<Finding> {
-    let seen = Arc::clone(view);
-    let findings = in_time(view.limit, move || look(&seen)).await;
-    findings.unwrap_or_else(|silent| vec![Finding::problem(check, silent, LOOK_AT_DISK)])
+/// Runs a file check with a timeout, and reports a hung disk as a finding.
+async fn check_files(
+    view: &Arc<HostView>,
+    check: &'static str,
+    run_check: fn(&HostView) -> Vec<Finding>,
+) -> Vec<Finding> {
+    let shared = Arc::clone(view);
+    let findings = in_time(view.limit, move || run_check(&shared)).await;
+    findings.unwrap_or_else(|timed_out| vec![Finding::problem(check, timed_out, CHECK_DISK)])
 }
 
-/// The object of `-o json`.
+/// The output of `-o json`.
 pub fn as_json(findings: &[Finding]) -> Value {
     let rows: Vec<FindingBody> = findings.iter().map(FindingBody::from).collect();
     json!({ "ok": !has_problem(findings), "findings": rows })
@@ -93,9 +97,9 @@ fn has_problem(findings: &[Finding]) -> bool {
     findings.iter().any(|finding| finding.level == Level::Problem)
 }
 
-/// A level, padded to the same width and coloured.
+/// Formats a level, padded to a fixed width and coloured.
 pub fn level(level: Level, out: Out) -> String {
-    // Padded before it is coloured: the colour has no width.
+    // Pad first, because escape codes have no width.
     let text = format!("{:<7}", level.as_str());
     match level {
         Level::Ok => out.green(&text),
@@ -109,11 +113,11 @@ fn as_text(findings: &[Finding], out: Out) -> String {
     let width = findings.iter().map(|finding| finding.check.len()).max().unwrap_or(0);
     let (mut lines, mut group) = (Vec::new(), "");
     for finding in findings {
-        let its = finding.check.split('.').next().unwrap_or_default();
-        if its != group && !group.is_empty() {
+        let prefix = finding.check.split('.').next().unwrap_or_default();
+        if prefix != group && !group.is_empty() {
             lines.push(String::new());
         }
-        group = its;
+        group = prefix;
         lines.push(format!("{}  {:<width$}  {}", level(finding.level, out), finding.check, finding.message));
         if let Some(remedy) = &finding.remedy {
             lines.push(format!("{:7}  {:<width$}  -> {remedy}", "", ""));

@@ -1,4 +1,4 @@
-//! The relays: whether they can be reached from here, and what node and relay say of each other.
+//! Checks that the relays are reachable, and what the node and the local relay report about each other.
 
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -6,15 +6,14 @@ use tokio::time::timeout;
 use raftbank_api::Finding;
 use raftbank_api::relay_problem::RelayProblem;
 
-use super::view::View;
+use super::view::HostView;
 
-/// Looks at the ways to the relays.
-pub async fn check(view: &View) -> Vec<Finding> {
+pub async fn check(view: &HostView) -> Vec<Finding> {
     let mut findings = Vec::new();
     for address in view.node.iter().flat_map(|node| &node.relays) {
         findings.push(reachable(address, view).await);
     }
-    findings.extend(view.told("relay."));
+    findings.extend(view.node_findings("relay."));
     findings.extend(refused(view));
     findings.extend(faults(view));
     findings
@@ -30,7 +29,7 @@ fn remedy(why: &str) -> String {
     }
 }
 
-async fn reachable(address: &str, view: &View) -> Finding {
+async fn reachable(address: &str, view: &HostView) -> Finding {
     let check = "relay.reachable";
     let remedy = "check systemctl status raftbank-relayd on the relay's machine, then relay.addresses, relay.listen and any \
      firewalls";
@@ -41,14 +40,14 @@ async fn reachable(address: &str, view: &View) -> Finding {
     }
 }
 
-/// Nodes that the relay of this machine does not let in.
-fn refused(view: &View) -> Vec<Finding> {
+/// Reports the nodes that the local relay rejects.
+fn refused(view: &HostView) -> Vec<Finding> {
     let Ok(diagnosis) = &view.relay_diagnosis else { return Vec::new() };
     let node = |node: &raftbank_api::RefusedNode| {
         let check = if node.refused.code == "other_cluster" { "cluster.genesis" } else { "relay.refused" };
         let ago = node.refused.ago_ms / 1_000;
         let message = format!("the relay rejected {} {ago} s ago: {}", node.node, node.refused.message);
-        // A removed node keeps knocking until it is stopped, and the relay remembers that.
+        // A removed node keeps reconnecting until it is stopped, and the relay remembers that.
         let members = &diagnosis.status.members;
         let is_removed = node.refused.code == "not_a_member"
             && RelayProblem::of(&node.refused.message).is_none()
@@ -63,8 +62,8 @@ fn refused(view: &View) -> Vec<Finding> {
     absent.map(node).collect()
 }
 
-/// Faults that were set on purpose, and forgotten.
-fn faults(view: &View) -> Option<Finding> {
+/// Reports injected faults that may have been forgotten.
+fn faults(view: &HostView) -> Option<Finding> {
     let check = "relay.faults";
     let status = &view.relay_diagnosis.as_ref().ok()?.status;
     let connected = status.members.iter().filter(|member| member.connected).count();

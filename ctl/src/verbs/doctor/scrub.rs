@@ -5,14 +5,14 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use raftbank_api::{Finding, StorageReply, UNSUPPORTED};
 
 use super::disk::bytes;
-use super::view::View;
+use super::view::HostView;
 
 const CHECK: &str = "data.scrub";
 /// Added to two intervals, so that a short interval does not make every running scrub overdue.
 const GRACE_MS: u64 = 3_600_000;
 
-/// Judges the last scrub of a responding node. A 0.2.0 node has none: it reads everything at each start.
-pub fn check(view: &View, now_ms: u64) -> Option<Finding> {
+/// Checks the last scrub of a responding node. A 0.2.0 node has none: it reads everything at each start.
+pub fn check(view: &HostView, now_ms: u64) -> Option<Finding> {
     let uptime_ms = view.diagnosed()?.uptime_ms;
     let storage = match view.storage.as_ref()? {
         Ok(storage) => storage,

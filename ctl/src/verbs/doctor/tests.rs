@@ -1,4 +1,4 @@
-//! Findings about folders and answers that are made up here.
+//! Findings for synthetic directories and responses.
 #![allow(clippy::unwrap_used)]
 
 use std::fs;
@@ -12,31 +12,31 @@ use raftbank_api::{
     Scrub, StorageReply, UNSUPPORTED,
 };
 
-use super::{View, as_json, as_text, backup, clock, cluster, examine, folder, scrub};
+use super::{HostView, as_json, as_text, backup, clock, cluster, data_dir, examine, scrub};
 use crate::args::Format;
-use crate::local::absent::Why;
+use crate::local::absent::Absence;
 use crate::local::files::{GenesisFile, NodeFile};
-use crate::local::people::Caller;
-use crate::local::place::Place;
+use crate::local::paths::NodePaths;
+use crate::local::users::Caller;
 use crate::output::Out;
 
-fn view(dir: &Path) -> View {
+fn view(dir: &Path) -> HostView {
     let node = NodeFile { data_dir: Some(dir.join("data")), key: dir.join("key"), ..NodeFile::default() };
-    View {
+    HostView {
         limit: Duration::from_secs(60),
         caller: Caller::now(),
-        place: Place { socket: dir.join("n1.sock"), ..Place::default() },
+        paths: NodePaths { socket: dir.join("n1.sock"), ..NodePaths::default() },
         node: Ok(node),
         genesis: None,
-        diagnosis: Err("nobody".to_owned()),
+        diagnosis: Err("no response".to_owned()),
         storage: None,
         blinded: None,
         why: None,
         relay_config: dir.join("relayd.toml"),
         relay_socket: dir.join("relay.sock"),
-        relay_asked: false,
+        is_relay_specified: false,
         relay: Ok(()),
-        relay_diagnosis: Err("nobody".to_owned()),
+        relay_diagnosis: Err("no response".to_owned()),
     }
 }
 
@@ -49,23 +49,23 @@ fn chmod(path: &Path, mode: u32) {
 }
 
 #[test]
-fn a_folder_is_judged_by_what_is_in_it_and_who_may_see_it() {
+fn data_directory_is_judged_by_its_contents_and_modes() {
     let dir = tempfile::tempdir().unwrap();
     let view = view(dir.path());
-    assert_eq!(levels(&folder::check(&view)), [("data.folder", Level::Problem)]);
+    assert_eq!(levels(&data_dir::check(&view)), [("data.folder", Level::Problem)]);
     let data = dir.path().join("data");
     fs::create_dir(&data).unwrap();
-    assert_eq!(levels(&folder::check(&view)), [("data.folder", Level::Problem)]);
+    assert_eq!(levels(&data_dir::check(&view)), [("data.folder", Level::Problem)]);
     fs::write(data.join("meta"), "").unwrap();
     let key = dir.path().join("key");
     fs::write(&key, "").unwrap();
     chmod(&data, 0o750);
     chmod(&key, 0o600);
-    assert!(folder::check(&view).iter().all(|finding| finding.level == Level::Ok), "{:?}", folder::check(&view));
+    assert!(data_dir::check(&view).iter().all(|finding| finding.level == Level::Ok), "{:?}", data_dir::check(&view));
     chmod(&data, 0o757);
     chmod(&key, 0o640);
     fs::write(data.join("corrupt"), "block 7\nis wrong.\n").unwrap();
-    let findings = folder::check(&view);
+    let findings = data_dir::check(&view);
     let bad: Vec<_> = findings.iter().filter(|finding| finding.level == Level::Problem).collect();
     assert_eq!(
         bad.iter().map(|finding| finding.check.as_str()).collect::<Vec<_>>(),
@@ -74,16 +74,16 @@ fn a_folder_is_judged_by_what_is_in_it_and_who_may_see_it() {
     assert!(bad.iter().all(|finding| finding.remedy.is_some()));
     assert!(bad[1].message.ends_with("‹block 7 is wrong.›"), "{}", bad[1].message);
     chmod(&data, 0o755);
-    assert!(levels(&folder::check(&view)).contains(&("data.mode", Level::Warning)));
+    assert!(levels(&data_dir::check(&view)).contains(&("data.mode", Level::Warning)));
 }
 
 #[tokio::test]
-async fn beside_a_relay_the_samples_of_a_node_are_no_problem() {
+async fn sample_node_files_are_ignored_on_a_relay_only_machine() {
     let dir = tempfile::tempdir().unwrap();
     let sample = GenesisFile { sample_salt: true, ..GenesisFile::default() };
     let problems = |is_relay_there: bool| {
-        let why = Why { code: "not_configured", message: String::new(), next: Vec::new() };
-        let mut view = View { genesis: Some(Ok(sample.clone())), why: Some(why), ..view(dir.path()) };
+        let why = Absence { code: "not_configured", message: String::new(), next: Vec::new() };
+        let mut view = HostView { genesis: Some(Ok(sample.clone())), why: Some(why), ..view(dir.path()) };
         if is_relay_there {
             let status = RelayStatusReply {
                 software: String::new(),
@@ -106,7 +106,7 @@ async fn beside_a_relay_the_samples_of_a_node_are_no_problem() {
     assert_eq!(problems(true).await, []);
 }
 
-fn three(dir: &Path, change: impl FnOnce(&mut Diagnosis)) -> View {
+fn three_nodes(dir: &Path, change: impl FnOnce(&mut Diagnosis)) -> HostView {
     let member = |id: &str| MemberDiagnosis {
         id: id.to_owned(),
         own: id == "n1",
@@ -119,45 +119,45 @@ fn three(dir: &Path, change: impl FnOnce(&mut Diagnosis)) -> View {
     let mut of =
         Diagnosis { node: "n1".to_owned(), members: ["n1", "n2", "n3"].map(member).to_vec(), ..Diagnosis::default() };
     change(&mut of);
-    View { diagnosis: Ok(of), ..view(dir) }
+    HostView { diagnosis: Ok(of), ..view(dir) }
 }
 
-fn worst(view: &View) -> Vec<(String, Level)> {
+fn worst(view: &HostView) -> Vec<(String, Level)> {
     let findings = cluster::check(view, None).into_iter().filter(|finding| finding.level > Level::Note);
     findings.map(|finding| (finding.check, finding.level)).collect()
 }
 
 #[test]
-fn each_trouble_of_a_cluster_is_seen() {
+fn reports_each_cluster_problem() {
     let dir = tempfile::tempdir().unwrap();
-    let found = |change: fn(&mut Diagnosis)| worst(&three(dir.path(), change));
+    let found = |change: fn(&mut Diagnosis)| worst(&three_nodes(dir.path(), change));
     assert_eq!(found(|_| {}), []);
-    // What the node tells is passed on, each by the look at its subject.
-    let told = |of: &mut Diagnosis| {
+    // Each check passes on the node's findings for its subject.
+    let with_findings = |of: &mut Diagnosis| {
         of.findings = vec![Finding::problem("cluster.behind", "m", "r"), Finding::problem("relay.link", "m", "r")];
     };
-    assert_eq!(found(told), [("cluster.behind".to_owned(), Level::Problem)]);
-    assert_eq!(three(dir.path(), told).told("relay.").len(), 1);
+    assert_eq!(found(with_findings), [("cluster.behind".to_owned(), Level::Problem)]);
+    assert_eq!(three_nodes(dir.path(), with_findings).node_findings("relay.").len(), 1);
     assert_eq!(
         found(|of| of.members[2].software = Some("raftbankd/2".to_owned())),
         [("cluster.versions".to_owned(), Level::Warning)]
     );
     assert_eq!(found(|of| of.members[2].software = None), []);
-    let other = cluster::check(&three(dir.path(), |_| {}), Some("ff"));
+    let other = cluster::check(&three_nodes(dir.path(), |_| {}), Some("ff"));
     assert!(levels(&other).contains(&("cluster.genesis", Level::Problem)));
 }
 
 #[tokio::test]
-async fn clocks_are_judged_by_their_distance() {
+async fn clock_offset_sets_the_level() {
     let dir = tempfile::tempdir().unwrap();
     for (offset_ms, level) in [(-900, Level::Ok), (-1_500, Level::Warning), (20_000, Level::Problem)] {
-        let view = three(dir.path(), |of| of.members[1].clock_offset_ms = Some(offset_ms));
+        let view = three_nodes(dir.path(), |of| of.members[1].clock_offset_ms = Some(offset_ms));
         assert!(levels(&clock::check(&view).await).contains(&("clock.offset", level)), "{offset_ms}");
     }
 }
 
 #[test]
-fn findings_are_told_alike_to_people_and_scripts() {
+fn text_and_json_show_the_same_findings() {
     let findings = [Finding::ok("a.b", "fine"), Finding::problem("c.longer", "bad", "do this")];
     let object = as_json(&findings);
     assert_eq!(object["ok"], false);
@@ -172,12 +172,12 @@ fn findings_are_told_alike_to_people_and_scripts() {
 }
 
 #[test]
-fn a_scrub_is_overdue_after_two_intervals_and_an_hour() {
+fn scrub_is_overdue_after_two_intervals_and_an_hour() {
     const HOUR_MS: u64 = 3_600_000;
     const NOW_MS: u64 = 1_000 * HOUR_MS;
     let check = |storage: Result<StorageReply, ApiError>, uptime_ms| {
         let diagnosis = Ok(Diagnosis { uptime_ms, ..Diagnosis::default() });
-        scrub::check(&View { diagnosis, storage: Some(storage), ..view(Path::new("/nowhere")) }, NOW_MS)
+        scrub::check(&HostView { diagnosis, storage: Some(storage), ..view(Path::new("/nowhere")) }, NOW_MS)
     };
     let aged = |age_ms: Option<u64>| StorageReply {
         last_scrub: age_ms.map(|age_ms| Scrub { finished_ms: NOW_MS - age_ms, bytes: 5 << 20, corrupt_snapshots: 0 }),
@@ -205,12 +205,12 @@ fn a_scrub_is_overdue_after_two_intervals_and_an_hour() {
 }
 
 #[test]
-fn a_backup_is_overdue_after_26_hours() {
+fn backup_is_overdue_after_26_hours() {
     const NOW_MS: u64 = 100 * 3_600_000;
     let check = |age_ms: Option<u64>| {
         let last_backup = age_ms.map(|age_ms| LastBackup { finished_ms: NOW_MS - age_ms, height: 7 });
         let storage = Some(Ok(StorageReply { last_backup, ..StorageReply::default() }));
-        backup::check(&View { storage, ..view(Path::new("/nowhere")) }, NOW_MS).unwrap()
+        backup::check(&HostView { storage, ..view(Path::new("/nowhere")) }, NOW_MS).unwrap()
     };
     let levels = [None, Some(26 * 3_600_000), Some(26 * 3_600_000 + 1)].map(|age_ms| check(age_ms).level);
     assert_eq!(levels, [Level::Note, Level::Ok, Level::Warning]);

@@ -1,34 +1,33 @@
-//! The systemd units: whether they run, will run after the next boot, and how they last ended.
+//! Checks the systemd units: whether they are running and enabled, and how they last exited.
 
 use std::path::Path;
 
 use raftbank_api::Finding;
 
-use super::view::View;
+use super::view::HostView;
 use crate::local::files::NodeFile;
-use crate::local::unit::{self, Seen, Unit};
+use crate::local::unit::{self, Unit, UnitStatus};
 
 /// The relay's unit.
 const RELAY: &str = "raftbank-relayd.service";
 
-/// Looks at the units of node and relay.
-pub async fn check(view: &View) -> Vec<Finding> {
-    let Some(unit) = &view.place.unit else { return Vec::new() };
+pub async fn check(view: &HostView) -> Vec<Finding> {
+    let Some(unit) = &view.paths.unit else { return Vec::new() };
     let limit = view.limit / 2;
     let (node, relay) = tokio::join!(unit::show(unit, limit), unit::show(RELAY, limit));
-    let mut findings: Vec<Finding> = judge("unit.node", &node, &view.place.anew()).into_iter().collect();
-    if let (Seen::Unit(unit), Ok(file)) = (&node, &view.node) {
-        findings.extend(writable(unit, file, &view.place.socket));
+    let mut findings: Vec<Finding> = judge("unit.node", &node, &view.paths.rejoin_advice()).into_iter().collect();
+    if let (UnitStatus::Unit(unit), Ok(file)) = (&node, &view.node) {
+        findings.extend(writable(unit, file, &view.paths.socket));
     }
-    // A machine without the relay is as good as one with it.
-    let relay_here = matches!(&relay, Seen::Unit(unit) if unit.active != "inactive" || unit.enabled == "enabled");
+    // A machine need not run a relay.
+    let relay_here = matches!(&relay, UnitStatus::Unit(unit) if unit.active != "inactive" || unit.enabled == "enabled");
     if relay_here {
         findings.extend(judge("unit.relay", &relay, ""));
     }
     findings
 }
 
-/// Paths outside what a strict unit may write are a read-only file system for it, and look like a failed disk.
+/// A strict unit sees all other paths as read-only, which looks like a failed disk.
 fn writable(unit: &Unit, file: &NodeFile, socket: &Path) -> Vec<Finding> {
     let socket = file.socket.as_deref().unwrap_or(socket).parent();
     let paths =
@@ -46,21 +45,23 @@ fn writable(unit: &Unit, file: &NodeFile, socket: &Path) -> Vec<Finding> {
     paths.into_iter().filter_map(outside).collect()
 }
 
-fn judge(check: &'static str, seen: &Seen, anew: &str) -> Option<Finding> {
-    let unit = match seen {
-        Seen::NoSystemd => return Some(Finding::note(check, "systemd is not running; unit checks skipped")),
-        Seen::Silent(why) => return Some(Finding::note(check, format!("systemd is not responding: {why}"))),
-        Seen::Unit(unit) => unit,
+fn judge(check: &'static str, status: &UnitStatus, rejoin_advice: &str) -> Option<Finding> {
+    let unit = match status {
+        UnitStatus::NoSystemd => return Some(Finding::note(check, "systemd is not running; unit checks skipped")),
+        UnitStatus::Unresponsive(why) => {
+            return Some(Finding::note(check, format!("systemd is not responding: {why}")));
+        }
+        UnitStatus::Unit(unit) => unit,
     };
     let Unit { name, active, sub, enabled, .. } = unit;
     let state = format!("{name} is {active} ({sub}), {enabled}");
     Some(match (unit.load.as_str(), active.as_str()) {
         ("not-found", _) => Finding::note(check, format!("{name} is not installed")),
-        _ if unit.has_failed() => match unit.ended(anew) {
+        _ if unit.has_failed() => match unit.ended(rejoin_advice) {
             Some((how, remedy)) => Finding::problem(check, format!("{state}; it failed with {how}"), remedy),
             None => Finding::problem(check, state, format!("journalctl -u {name} -n 50")),
         },
-        _ if unit.is_tried_again() => {
+        _ if unit.is_restarting() => {
             let message = format!("{state}; it exited and is restarting (restart {})", unit.restarts);
             Finding::problem(check, message, format!("see why it exited: journalctl -u {name} -n 50"))
         }
@@ -83,7 +84,7 @@ mod tests {
 
     use super::{judge, writable};
     use crate::local::files::NodeFile;
-    use crate::local::unit::{Seen, Unit};
+    use crate::local::unit::{Unit, UnitStatus};
 
     #[test]
     fn each_state_has_its_level() {
@@ -97,7 +98,7 @@ mod tests {
                 exit_code,
                 ..Unit::default()
             };
-            judge("unit.node", &Seen::Unit(unit), "ANEW").expect("a finding")
+            judge("unit.node", &UnitStatus::Unit(unit), "ANEW").expect("a finding")
         };
         assert_eq!(level("active", "running", "enabled", None).level, Level::Ok);
         assert_eq!(level("active", "running", "disabled", None).level, Level::Warning);
@@ -110,18 +111,18 @@ mod tests {
         }
         assert_eq!(level("activating", "auto-restart", "enabled", Some(7)).level, Level::Problem);
         assert_eq!(level("deactivating", "stop-post", "enabled", Some(7)).level, Level::Problem);
-        // Between two ends with 7 there is a moment in which it starts, and systemd knows of no end.
+        // Between two exits with code 7 the unit is briefly starting, and systemd reports no exit code.
         let starting = |restarts| {
             let (name, load, sub) = ("u.service".into(), "loaded".into(), "start".into());
             let unit = Unit { name, load, active: "activating".into(), sub, restarts, ..Unit::default() };
-            judge("unit.node", &Seen::Unit(unit), "").expect("a finding").level
+            judge("unit.node", &UnitStatus::Unit(unit), "").expect("a finding").level
         };
         assert_eq!((starting(0), starting(3)), (Level::Note, Level::Problem));
-        assert_eq!(judge("unit.node", &Seen::NoSystemd, "").expect("a note").level, Level::Note);
+        assert_eq!(judge("unit.node", &UnitStatus::NoSystemd, "").expect("a note").level, Level::Note);
     }
 
     #[test]
-    fn paths_that_a_unit_may_not_write_are_found() {
+    fn reports_paths_that_the_unit_may_not_write() {
         let unit = Unit {
             name: "raftbankd.service".into(),
             writable: Some(vec!["/var/lib/raftbank".into()]),
@@ -134,8 +135,8 @@ mod tests {
             ..NodeFile::default()
         };
         let found = writable(&unit, &file, "/x".as_ref());
-        let told: Vec<&str> = found.iter().filter_map(|finding| finding.message.split(':').next()).collect();
-        assert_eq!(told, ["log.dir", "node.socket"], "{found:?}");
+        let keys: Vec<&str> = found.iter().filter_map(|finding| finding.message.split(':').next()).collect();
+        assert_eq!(keys, ["log.dir", "node.socket"], "{found:?}");
         assert!(found[0].remedy.as_deref().is_some_and(|remedy| remedy.contains("ReadWritePaths=/srv/log")));
         assert_eq!(writable(&Unit { writable: None, ..unit }, &file, "/x".as_ref()), []);
     }

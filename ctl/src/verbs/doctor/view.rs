@@ -1,4 +1,4 @@
-//! What the checks look at: the files that are named, and what the daemons answer. Gathered once.
+//! The input of all checks: the configuration files and the daemons' responses, gathered once.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -9,16 +9,16 @@ use raftbank_client::{ApiError, NodeClient, RelayClient};
 
 use super::blinding::Blinded;
 use crate::context::Context;
-use crate::local::absent::{self, Why};
-use crate::local::files::{self, GenesisFile, NodeFile, Unseen};
+use crate::local::absent::{self, Absence};
+use crate::local::files::{self, FileError, GenesisFile, NodeFile};
 use crate::local::in_time;
-use crate::local::people::Caller;
-use crate::local::place::Place;
+use crate::local::paths::NodePaths;
+use crate::local::users::Caller;
 
-/// Where the packages have the relay's configuration.
+/// The packaged configuration of the relay.
 const RELAY_CONFIG: &str = "/etc/raftbank/relayd.toml";
 
-/// Which installation is looked at.
+/// Selects the installation to check.
 #[derive(Clone, Debug, Args)]
 pub struct ConfigArgs {
     /// The node's configuration file. Default: inferred from the socket.
@@ -29,41 +29,39 @@ pub struct ConfigArgs {
     relay_config: Option<PathBuf>,
 }
 
-/// Everything that is known before the checks begin.
+/// Everything that is gathered before the checks run.
 #[derive(Clone, Debug)]
-pub struct View {
-    /// For each look.
+pub struct HostView {
+    /// The timeout of each check.
     pub limit: Duration,
-    /// Who looks.
     pub caller: Caller,
-    /// Where the node has its things.
-    pub place: Place,
-    /// What its configuration names.
-    pub node: Result<NodeFile, Unseen>,
-    /// What the genesis file says.
-    pub genesis: Option<Result<GenesisFile, Unseen>>,
-    /// What the node says of itself.
+    pub paths: NodePaths,
+    /// The node's configuration.
+    pub node: Result<NodeFile, FileError>,
+    /// The genesis file.
+    pub genesis: Option<Result<GenesisFile, FileError>>,
+    /// The node's own diagnosis.
     pub diagnosis: Result<Diagnosis, String>,
-    /// What it says of its data directory, once it was asked.
+    /// The node's storage figures, once queried.
     pub storage: Option<Result<StorageReply, ApiError>>,
-    /// How far its state is blinded, if it answers.
+    /// How far its state is blinded, if it responds.
     pub blinded: Option<Blinded>,
-    /// Why it does not answer.
-    pub why: Option<Why>,
+    /// The reason why it does not respond.
+    pub why: Option<Absence>,
     /// The relay's configuration.
     pub relay_config: PathBuf,
     /// The relay's socket.
     pub relay_socket: PathBuf,
-    /// The user asked for the relay of this machine to be looked at.
-    pub relay_asked: bool,
-    /// The relay's configuration can be read.
-    pub relay: Result<(), Unseen>,
-    /// What the relay of this machine says of itself.
+    /// The user specified a relay configuration.
+    pub is_relay_specified: bool,
+    /// Whether the relay's configuration is readable.
+    pub relay: Result<(), FileError>,
+    /// The local relay's own diagnosis.
     pub relay_diagnosis: Result<RelayDiagnosis, String>,
 }
 
-impl View {
-    /// Reads the files and asks the daemons: all of it within `total`. Each later look may take `total`, too.
+impl HostView {
+    /// Reads the files and queries the daemons, within `total`. Each later check may also take `total`.
     pub async fn gather(context: &mut Context, args: &ConfigArgs, total: Duration) -> Self {
         let socket = context.node.choose().await;
         context.say_who().await;
@@ -71,106 +69,106 @@ impl View {
         let relay_socket = context.relay.socket().await;
         let (named, at, relay_at) = (args.clone(), socket.clone(), relay_socket.clone());
         let read = in_time(total / 4, move || Self::read(&named, &at, &relay_at)).await;
-        let mut view = read.unwrap_or_else(|silent| Self::unread(args, socket, relay_socket, &silent));
-        let node = NodeClient::new(&view.place.socket, total / 2);
+        let mut view = read.unwrap_or_else(|timed_out| Self::unread(args, socket, relay_socket, &timed_out));
+        let node = NodeClient::new(&view.paths.socket, total / 2);
         let relay = RelayClient::new(&view.relay_socket, total / 2);
         let (diagnosis, storage, relay_diagnosis) = tokio::join!(node.diagnose(), node.storage(), relay.diagnose());
         view.storage = Some(storage);
-        let told = |error: ApiError| error.message;
-        (view.diagnosis, view.relay_diagnosis) = (diagnosis.map_err(told), relay_diagnosis.map_err(told));
+        let message = |error: ApiError| error.message;
+        (view.diagnosis, view.relay_diagnosis) = (diagnosis.map_err(message), relay_diagnosis.map_err(message));
         if view.diagnosis.is_ok() {
             view.blinded = tokio::time::timeout(total / 4, Blinded::ask(&node)).await.ok().and_then(Result::ok);
         } else {
             let left = total.saturating_sub(begun.elapsed());
-            let place = args.config.as_ref().map(|_| view.place.clone());
-            view.why = Some(absent::look_at(&view.place.socket, place, Path::new("/"), left).await);
+            let paths = args.config.as_ref().map(|_| view.paths.clone());
+            view.why = Some(absent::diagnose_at(&view.paths.socket, paths, Path::new("/"), left).await);
         }
         view.limit = total;
         view.without_samples()
     }
 
-    /// What the files say. Nobody is asked yet.
+    /// Reads the files, without querying a daemon.
     fn read(args: &ConfigArgs, socket: &Path, relay_socket: &Path) -> Self {
         let root = Path::new("/");
-        let place = match &args.config {
-            Some(config) => Place::of_config(config, root),
-            None => Place::of_socket(socket, root),
+        let paths = match &args.config {
+            Some(config) => NodePaths::of_config(config, root),
+            None => NodePaths::of_socket(socket, root),
         };
-        let node = place.file();
+        let node = paths.file();
         let genesis = node.as_ref().ok().map(|node| files::genesis(&node.genesis));
         let relay_config = args.relay_config.clone().unwrap_or_else(|| config_of_relay(relay_socket));
         let relay = files::socket_of_relay(&relay_config);
         let named = relay.as_ref().ok().cloned().flatten().filter(|_| args.relay_config.is_some());
         let relay_socket = named.unwrap_or_else(|| relay_socket.to_owned());
         let relay = relay.map(|_| ());
-        Self { caller: Caller::now(), node, genesis, relay, ..Self::new(args, place, relay_config, relay_socket, "") }
+        Self { caller: Caller::now(), node, genesis, relay, ..Self::new(args, paths, relay_config, relay_socket, "") }
     }
 
-    /// The disk hangs: what is known without it.
-    fn unread(args: &ConfigArgs, socket: PathBuf, relay_socket: PathBuf, silent: &str) -> Self {
+    /// The fallback for a hung disk.
+    fn unread(args: &ConfigArgs, socket: PathBuf, relay_socket: PathBuf, timed_out: &str) -> Self {
         let relay_config = args.relay_config.clone().unwrap_or_else(|| RELAY_CONFIG.into());
-        let place = Place { socket, config: args.config.clone(), ..Place::default() };
-        Self::new(args, place, relay_config, relay_socket, silent)
+        let paths = NodePaths { socket, config: args.config.clone(), ..NodePaths::default() };
+        Self::new(args, paths, relay_config, relay_socket, timed_out)
     }
 
-    /// Nothing was read, for this reason, and nobody was asked.
-    fn new(args: &ConfigArgs, place: Place, relay_config: PathBuf, relay_socket: PathBuf, why: &str) -> Self {
-        let unseen = |path: &Path| Unseen::Wrong { path: path.to_owned(), what: why.to_owned() };
+    /// Creates an empty view, with `why` as the error for each file.
+    fn new(args: &ConfigArgs, paths: NodePaths, relay_config: PathBuf, relay_socket: PathBuf, why: &str) -> Self {
+        let file_error = |path: &Path| FileError::Invalid { path: path.to_owned(), what: why.to_owned() };
         Self {
             limit: Duration::ZERO,
             caller: Caller::unnamed(),
-            node: Err(unseen(place.config.as_deref().unwrap_or(&place.socket))),
+            node: Err(file_error(paths.config.as_deref().unwrap_or(&paths.socket))),
             genesis: None,
             diagnosis: Err(String::new()),
             storage: None,
             blinded: None,
             why: None,
-            relay: Err(unseen(&relay_config)),
-            relay_asked: args.relay_config.is_some(),
+            relay: Err(file_error(&relay_config)),
+            is_relay_specified: args.relay_config.is_some(),
             relay_diagnosis: Err(String::new()),
-            place,
+            paths,
             relay_config,
             relay_socket,
         }
     }
 
-    /// The relay runs on this machine, and no node was set up.
+    /// Whether this machine runs a relay, but has no node set up.
     pub fn is_relay_only(&self) -> bool {
         self.relay_diagnosis.is_ok() && self.why.as_ref().is_some_and(|why| why.code == "not_configured")
     }
 
-    /// The package leaves the samples of a node beside a relay: nothing that they name is meant to be there.
+    /// Ignores the node's sample files on a relay-only machine, where the package installs them too.
     pub fn without_samples(self) -> Self {
         if !self.is_relay_only() {
             return self;
         }
-        let node = Err(Unseen::Missing(self.place.config.clone().unwrap_or_default()));
+        let node = Err(FileError::Missing(self.paths.config.clone().unwrap_or_default()));
         Self { node, genesis: None, ..self }
     }
 
-    /// The data folder, if the configuration names one.
+    /// Returns the data directory, if the configuration names one.
     pub fn data_dir(&self) -> Option<&Path> {
         self.node.as_ref().ok()?.data_dir.as_deref()
     }
 
-    /// What the node says of itself, if it does.
+    /// Returns the node's diagnosis, if it responded.
     pub fn diagnosed(&self) -> Option<&Diagnosis> {
         self.diagnosis.as_ref().ok()
     }
 
-    /// What the node says itself about a group of checks, such as `relay.`.
-    pub fn told(&self, group: &str) -> Vec<Finding> {
+    /// Returns the node's own findings in a group of checks, such as `relay.`.
+    pub fn node_findings(&self, group: &str) -> Vec<Finding> {
         let findings = self.diagnosed().map_or(&[][..], |diagnosis| &diagnosis.findings);
         findings.iter().filter(|finding| finding.check.starts_with(group)).cloned().collect()
     }
 
-    /// The node is run by a unit of the packages.
+    /// Whether a packaged unit runs the node.
     pub fn is_packaged(&self) -> bool {
-        self.place.unit.is_some()
+        self.paths.unit.is_some()
     }
 }
 
-/// The configuration that belongs to a relay's socket.
+/// Infers the configuration from a relay's socket.
 fn config_of_relay(socket: &Path) -> PathBuf {
     // `bankctl dev up` has it beside the socket.
     let beside = socket.with_extension("toml");

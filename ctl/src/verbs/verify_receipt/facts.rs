@@ -1,5 +1,5 @@
-//! What a receipt or balance proof proves, in words for a customer. `verifier/verify.py` and the web UI print the same
-//! rows.
+//! The facts that a receipt or balance proof proves, worded for a customer. `verifier/verify.py` and the web UI print
+//! the same rows.
 
 use raftbank_client::text::visible;
 use raftbank_client::when;
@@ -126,7 +126,7 @@ fn of_original(Original { id, date, metadata, operation }: &Original) -> Vec<Fac
 
 struct Rows {
     facts: Vec<Fact>,
-    /// Stands before each action.
+    /// Precedes each action.
     prefix: &'static str,
     /// When the actions were executed, if the receipt proves that.
     executed_ms: Option<u64>,
@@ -296,7 +296,7 @@ fn utc(time_ms: u64) -> String {
     when::utc(time_ms).replace('T', " ").replace('Z', " UTC")
 }
 
-/// A user's text, which can neither close its quotes, nor start a line, nor control a terminal.
+/// Quotes a user's text, so that it can neither close the quotes, nor start a line, nor control a terminal.
 fn quoted(text: &str) -> String {
     let mut out = String::new();
     for c in text.chars() {

@@ -1,4 +1,4 @@
-//! No altered bit goes unseen, and none is taken for wrong usage.
+//! Every altered bit is detected, and none is reported as a usage error.
 
 use std::path::{Path, PathBuf};
 
@@ -23,7 +23,7 @@ fn long() -> (String, Supplied) {
 }
 
 #[test]
-fn every_altered_bit_is_exit_code_6_but_for_a_higher_version() {
+fn every_flipped_bit_exits_with_6_unless_it_raises_the_version() {
     let (long, request) = long();
     let files = [(long, Some(&request)), (read("checkpoint-9.txt"), None)];
     for (text, request) in files {
@@ -31,7 +31,7 @@ fn every_altered_bit_is_exit_code_6_but_for_a_higher_version() {
         for bit in 0..text.len() * 8 {
             let mut bytes = text.clone().into_bytes();
             bytes[bit / 8] ^= 1 << (bit % 8);
-            // What is not UTF-8 is refused when the file is read.
+            // Invalid UTF-8 is rejected when the file is read.
             let Ok(altered) = String::from_utf8(bytes) else { continue };
             let failure = check(Path::new("f"), &altered, request, &keys()).expect_err("altered");
             // The digit in the first line, and the base64 digits of the last byte of the header's version.
@@ -47,7 +47,7 @@ fn every_altered_bit_is_exit_code_6_but_for_a_higher_version() {
 }
 
 #[test]
-fn a_long_request_has_to_be_given() {
+fn hash_only_receipt_needs_its_request() {
     let (text, request) = long();
     let failure = check(Path::new("f"), &text, None, &keys()).expect_err("without its request");
     assert_eq!((failure.exit_code(), failure.code.as_str()), (2, "request_needed"));

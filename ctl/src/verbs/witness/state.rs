@@ -1,5 +1,5 @@
-//! What a witness keeps: its private key, and the newest head it has cosigned. Its own signature covers that head, so a
-//! state file with another one in it is found out.
+//! A witness's state file: its private key, and the latest checkpoint that it has cosigned. Its own signature covers
+//! that checkpoint, so a substituted one is detected.
 
 use std::fs::{self, File, OpenOptions};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
@@ -15,23 +15,22 @@ use crate::files;
 use crate::output::note;
 
 const FIRST_LINE: &str = "raftbank witness v1\n";
-/// Longest state file, in bytes.
+/// The largest state file.
 const BYTES_MAX: usize = 64 << 10;
-/// Only its owner may read it.
 const MODE: u32 = 0o600;
 
-/// What a witness keeps.
+/// The contents of the state file.
 #[derive(Debug)]
-pub(super) struct State {
+pub(super) struct WitnessState {
     path: PathBuf,
     pub key: SignerKey,
-    /// The newest head it has cosigned, with all signatures it had: evidence, should the bank say otherwise one day.
+    /// The latest cosigned checkpoint, with all its signatures as evidence against a later fork.
     pub newest: Option<Checkpoint>,
 }
 
-impl State {
-    /// Reads the state file, or makes one with a new key. Only one witness at a time may use it: two could sign two heads
-    /// that do not agree. The lock ends with the file that is returned.
+impl WitnessState {
+    /// Reads the state file, or creates one with a new key. The returned file holds a lock, because two witnesses with
+    /// one state could sign conflicting checkpoints.
     pub fn open(path: &Path, name: Option<&str>) -> Result<(File, Self), Failure> {
         let lock = lock(path)?;
         let metadata = match fs::metadata(path) {
@@ -78,7 +77,7 @@ impl State {
         SysRng
             .try_fill_bytes(&mut seed)
             .map_err(|error| Failure::internal(format!("cannot read the system's random number generator: {error}")))?;
-        // Two witnesses of one name cannot stand in one keys file.
+        // Witnesses in one keys file need distinct names.
         let name = name.map_or_else(|| format!("witness-{:08x}", rand::random::<u32>()), str::to_owned);
         let key = SignerKey::new(&name, KeyKind::Witness, &seed)
             .map_err(|error| Failure::usage("bad_name", error.to_string()))?;
@@ -88,7 +87,7 @@ impl State {
         Ok(state)
     }
 
-    /// Remembers a head; durable when this returns.
+    /// Stores a checkpoint durably.
     pub fn remember(&mut self, cosigned: Checkpoint) -> Result<(), Failure> {
         self.newest = Some(cosigned);
         self.save()
@@ -100,7 +99,7 @@ impl State {
     }
 }
 
-/// A witness that has forgotten what it saw must not go on under its old key.
+/// A witness that has lost its last checkpoint must not continue under the same key.
 fn altered(path: &Path) -> Failure {
     let message = format!("{} is not a witness state file, or has been modified", path.display());
     files::not_valid("bad_state", message).hint(
@@ -128,7 +127,7 @@ fn lock(state: &Path) -> Result<File, Failure> {
     Ok(file)
 }
 
-/// Replaces a file as a whole; durable when this returns.
+/// Replaces a file atomically and durably.
 pub(super) fn replace(path: &Path, content: &[u8], mode: u32) -> Result<(), Failure> {
     files::replace(path, content, Some(mode)).map_err(|error| unwritable(path, &error))
 }
@@ -142,28 +141,28 @@ mod tests {
     use raftbank_ledger::Hash;
     use raftbank_proofs::{Checkpoint, Head};
 
-    use super::State;
+    use super::WitnessState;
 
     fn mode(path: &Path) -> u32 {
         fs::metadata(path).expect("the file").permissions().mode() & 0o777
     }
 
-    fn open(path: &Path) -> Result<State, crate::failure::Failure> {
-        State::open(path, None).map(|(_, state)| state)
+    fn open(path: &Path) -> Result<WitnessState, crate::failure::Failure> {
+        WitnessState::open(path, None).map(|(_, state)| state)
     }
 
     #[test]
-    fn the_state_is_kept_and_an_altered_one_is_refused() {
-        let dir = tempfile::tempdir().expect("a folder");
+    fn state_persists_and_tampering_is_detected() {
+        let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("state");
-        let (_, mut made) = State::open(&path, Some("witness.example/w1")).expect("a new one");
+        let (_, mut created) = WitnessState::open(&path, Some("witness.example/w1")).expect("a new one");
         assert_eq!(mode(&path), 0o600);
         assert_eq!(open(&path).expect("the same").newest, None);
         let mut checkpoint = Checkpoint::new(Head { cluster_id: Hash([1; 32]), size: 3, root: Hash([2; 32]) });
-        checkpoint.sign(&made.key, 7);
-        made.remember(checkpoint).expect("written");
+        checkpoint.sign(&created.key, 7);
+        created.remember(checkpoint).expect("written");
         let again = open(&path).expect("the same");
-        assert_eq!((again.key.secret(), &again.newest), (made.key.secret(), &made.newest));
+        assert_eq!((again.key.secret(), &again.newest), (created.key.secret(), &created.newest));
         let text = fs::read(&path).expect("the file");
         for bit in 0..text.len() * 8 {
             let mut bad = text.clone();
@@ -171,15 +170,16 @@ mod tests {
             fs::write(&path, &bad).expect("written");
             assert_eq!(open(&path).expect_err("altered").exit_code(), 6, "bit {bit}");
         }
-        // What it has not signed itself it does not remember.
-        made.remember(Checkpoint::new(Head { cluster_id: Hash([1; 32]), size: 3, root: Hash([2; 32]) }))
+        // A checkpoint without the witness's own signature is rejected.
+        created
+            .remember(Checkpoint::new(Head { cluster_id: Hash([1; 32]), size: 3, root: Hash([2; 32]) }))
             .expect("written");
         assert_eq!(open(&path).expect_err("not signed").code, "bad_state");
     }
 
     #[test]
-    fn only_the_owner_may_read_it() {
-        let dir = tempfile::tempdir().expect("a folder");
+    fn state_file_is_private() {
+        let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("state");
         open(&path).expect("a new one");
         fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).expect("widened");
@@ -188,20 +188,20 @@ mod tests {
     }
 
     #[test]
-    fn a_witness_keeps_its_name() {
-        let dir = tempfile::tempdir().expect("a folder");
+    fn witness_keeps_its_name() {
+        let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("state");
-        State::open(&path, Some("w1")).expect("a new one");
-        State::open(&path, Some("w1")).expect("the same");
-        assert_eq!(State::open(&path, Some("w2")).expect_err("another name").exit_code(), 2);
-        assert_eq!(State::open(&dir.path().join("new"), Some("w 1")).expect_err("no name").exit_code(), 2);
+        WitnessState::open(&path, Some("w1")).expect("a new one");
+        WitnessState::open(&path, Some("w1")).expect("the same");
+        assert_eq!(WitnessState::open(&path, Some("w2")).expect_err("another name").exit_code(), 2);
+        assert_eq!(WitnessState::open(&dir.path().join("new"), Some("w 1")).expect_err("no name").exit_code(), 2);
     }
 
     #[test]
-    fn two_witnesses_do_not_share_a_state() {
-        let dir = tempfile::tempdir().expect("a folder");
+    fn state_file_is_locked_against_a_second_witness() {
+        let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("state");
-        let first = State::open(&path, None).expect("free");
+        let first = WitnessState::open(&path, None).expect("free");
         assert_eq!(open(&path).expect_err("taken").code, "in_use");
         drop(first);
         open(&path).expect("free again");

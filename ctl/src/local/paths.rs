@@ -1,55 +1,55 @@
-//! Where a node of this machine has its things, as the packages and `bankctl dev up` lay them out.
+//! The paths and the unit of a local node, as the packages and `bankctl dev up` lay them out.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use super::files::{self, NodeFile, Unseen};
+use super::files::{self, FileError, NodeFile};
 
-/// Where `dev up` keeps a cluster if it is not told.
+/// The default directory of `dev up`.
 pub const DEV_DIR: &str = "raftbank-dev";
-/// The socket in its folder that `dev start` talks to.
+/// The control socket in that directory.
 pub const CONTROL_SOCKET: &str = "dev.sock";
 
-/// Where one node of this machine has its things, as the packages lay them out.
+/// The socket, configuration and unit of a local node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Place {
+pub struct NodePaths {
     /// Its Unix socket.
     pub socket: PathBuf,
-    /// Its configuration; none: it cannot be told from the socket.
+    /// Its configuration file; `None` if it cannot be inferred from the socket.
     pub config: Option<PathBuf>,
-    /// Its systemd unit; none: it is not run by one, as far as can be told.
+    /// Its systemd unit, if it is known to have one.
     pub unit: Option<String>,
     /// NAME of `raftbankd@NAME.service`.
     pub instance: Option<String>,
-    /// What its unit puts in the place of values of the configuration.
+    /// The configuration overrides that its unit sets.
     pub environment: Vec<(String, String)>,
 }
 
-impl Place {
-    /// The node that listens at `socket`, in a system below `root` (`/`, but for tests).
+impl NodePaths {
+    /// Infers the paths from a socket. `root` is `/` except in tests.
     ///
-    /// `/run/raftbank/raftbankd.sock` belongs to `raftbankd.service`, `/run/raftbank/NAME/raftbankd.sock` to
-    /// `raftbankd@NAME.service`; `n1.sock` in a folder of `bankctl dev up` has `n1.toml` beside it.
+    /// `/run/raftbank/raftbankd.sock` belongs to `raftbankd.service`, and `/run/raftbank/NAME/raftbankd.sock` to
+    /// `raftbankd@NAME.service`. In a directory of `bankctl dev up`, `n1.sock` has `n1.toml` beside it.
     pub fn of_socket(socket: &Path, root: &Path) -> Self {
         let run = root.join("run/raftbank");
         let etc = root.join("etc/raftbank");
-        let place = Self { socket: socket.to_owned(), ..Self::default() };
+        let paths = Self { socket: socket.to_owned(), ..Self::default() };
         if socket == run.join("raftbankd.sock") {
             let config = Some(etc.join("raftbankd.toml"));
-            return Self { config, unit: Some("raftbankd.service".to_owned()), ..place };
+            return Self { config, unit: Some("raftbankd.service".to_owned()), ..paths };
         }
         if socket.file_name().is_some_and(|name| name == "raftbankd.sock")
-            && let Some(folder) = socket.parent()
-            && folder.parent() == Some(&run)
-            && let Some(name) = folder.file_name().and_then(|name| name.to_str())
+            && let Some(dir) = socket.parent()
+            && dir.parent() == Some(&run)
+            && let Some(name) = dir.file_name().and_then(|name| name.to_str())
         {
-            return place.instance(name, root);
+            return paths.instance(name, root);
         }
         let beside = socket.with_extension("toml");
-        Self { config: beside.is_file().then_some(beside), ..place }
+        Self { config: beside.is_file().then_some(beside), ..paths }
     }
 
-    /// The node with this configuration.
+    /// Infers the paths from a configuration file.
     pub fn of_config(config: &Path, root: &Path) -> Self {
         let named = files::node(config, &[]).ok().and_then(|file| file.socket);
         let socket = named.unwrap_or_else(|| root.join("run/raftbank/raftbankd.sock"));
@@ -60,7 +60,7 @@ impl Place {
         Self { socket, config: Some(config.to_owned()), ..Self::default() }
     }
 
-    /// One of several nodes of a host: they share a configuration, and their units set what differs.
+    /// One of several nodes on a host. They share a configuration, and their units override what differs.
     fn instance(self, name: &str, root: &Path) -> Self {
         let etc = root.join("etc/raftbank");
         let config = etc.join("raftbankd.toml");
@@ -76,39 +76,39 @@ impl Place {
         Self { config: Some(config), unit, instance, environment, ..self }
     }
 
-    /// What the configuration and the unit say together.
-    pub fn file(&self) -> Result<NodeFile, Unseen> {
+    /// Reads the configuration with the unit's overrides.
+    pub fn file(&self) -> Result<NodeFile, FileError> {
         let path = self.config.clone().unwrap_or_else(|| self.socket.with_extension("toml"));
         files::node(&path, &self.environment)
     }
 
-    /// The command that says what is wrong with the configuration.
+    /// The command that validates the configuration.
     pub fn check_command(&self) -> String {
         let config = self.config.as_deref().unwrap_or(Path::new("FILE")).display();
         let id = self.instance.as_ref().map_or(String::new(), |name| format!("RAFTBANKD_NODE__ID={name} "));
         format!("{id}raftbankd --config {config} --check-config")
     }
 
-    /// The command that starts the node where no unit does.
+    /// The command that starts the node without a unit.
     pub fn start_command(&self) -> String {
         let config = self.config.as_deref().unwrap_or(Path::new("FILE"));
         match (config.parent(), config.file_stem()) {
             (Some(dir), Some(name)) if dir.join(CONTROL_SOCKET).exists() => {
-                // Found without a flag by whoever is in the same folder.
-                let is_usual = std::env::current_dir().is_ok_and(|here| here.join(dir) == here.join(DEV_DIR));
-                let dir = if is_usual { String::new() } else { format!(" --dir {}", dir.display()) };
+                // The default directory needs no flag.
+                let is_default = std::env::current_dir().is_ok_and(|here| here.join(dir) == here.join(DEV_DIR));
+                let dir = if is_default { String::new() } else { format!(" --dir {}", dir.display()) };
                 format!("bankctl dev start {}{dir}", name.display())
             }
             _ => format!("raftbankd --config {}", config.display()),
         }
     }
 
-    /// The command that makes the data folder of a node of a new bank.
+    /// The command that creates the data directory of an initial member.
     pub fn init_command(&self) -> String {
-        self.folder_command("init", "--init")
+        self.data_dir_command("init", "--init")
     }
 
-    fn folder_command(&self, unit: &str, options: &str) -> String {
+    fn data_dir_command(&self, unit: &str, options: &str) -> String {
         let config = self.config.as_deref().unwrap_or(Path::new("FILE")).display();
         match (&self.instance, &self.unit) {
             (Some(name), _) => format!("systemctl start raftbankd-{unit}@{name}"),
@@ -117,28 +117,28 @@ impl Place {
         }
     }
 
-    /// How a node comes back that has lost its data folder, to be put after "then".
-    pub fn anew(&self) -> String {
-        let join = self.folder_command("join", "--init --join FILE");
+    /// The steps to re-add a node that has lost its data directory, worded to follow "then".
+    pub fn rejoin_advice(&self) -> String {
+        let join = self.data_dir_command("join", "--init --join FILE");
         format!("run bankctl member add on another member, and on this one: {join} (runbook.md, Lost or corrupt disk)")
     }
 
-    /// What to do about a data folder that is missing or empty, in this order. A new disk and one that is not mounted look
-    /// like a node that was never started; made anew with `--init`, it would have forgotten its votes.
-    pub fn no_folder(&self, dir: &Path) -> [String; 3] {
-        let who = if self.unit.is_some() { ", as root" } else { "" };
+    /// The steps for a missing or empty data directory, in order. A new or unmounted disk looks like a node that has
+    /// never run, but running `--init` on it would make the node forget its votes.
+    pub fn missing_data_steps(&self, dir: &Path) -> [String; 3] {
+        let as_root = if self.unit.is_some() { ", as root" } else { "" };
         [
             format!("if this node has run before, first check that its disk is mounted: findmnt -T {}", dir.display()),
-            format!("if its data is lost{who}: {}", self.anew()),
-            format!("only if the node has never run, initialize it{who}: {}", self.init_command()),
+            format!("if its data is lost{as_root}: {}", self.rejoin_advice()),
+            format!("only if the node has never run, initialize it{as_root}: {}", self.init_command()),
         ]
     }
 }
 
-/// These are no instances: their folders belong to relay and gateway.
-const TAKEN: [&str; 2] = ["relay", "httpd"];
+/// Not instances: these directories belong to the relay and the gateway.
+const RESERVED: [&str; 2] = ["relay", "httpd"];
 
-/// The sockets of the instances (`raftbankd@NAME`) that run, have run or will run on this machine.
+/// Returns the sockets of the `raftbankd@NAME` instances that are running, have data, or are enabled.
 pub fn instances(root: &Path) -> Vec<PathBuf> {
     let (run, state, units) = (root.join("run/raftbank"), root.join("var/lib"), root.join("etc/systemd/system"));
     let names = |dir: &Path| {
@@ -147,7 +147,7 @@ pub fn instances(root: &Path) -> Vec<PathBuf> {
     };
     let mut found: BTreeSet<String> =
         names(&run).into_iter().filter(|name| run.join(name).join("raftbankd.sock").exists()).collect();
-    // Not every folder of such a name is one; what may not be seen is taken for one.
+    // Only a directory with node data counts, or one that this user cannot read.
     let has_data = |name: &String| match std::fs::metadata(state.join(format!("raftbank-{name}/{name}"))) {
         Ok(meta) => meta.is_dir(),
         Err(error) => error.kind() == std::io::ErrorKind::PermissionDenied,
@@ -159,9 +159,9 @@ pub fn instances(root: &Path) -> Vec<PathBuf> {
         let named = |unit: &String| Some(unit.strip_prefix("raftbankd@")?.strip_suffix(".service")?.to_owned());
         found.extend(enabled.iter().filter_map(named));
     }
-    let is_one = |name: &&String| !name.is_empty() && !TAKEN.contains(&name.as_str());
-    found.iter().filter(is_one).map(|name| run.join(name).join("raftbankd.sock")).collect()
+    let is_instance = |name: &&String| !name.is_empty() && !RESERVED.contains(&name.as_str());
+    found.iter().filter(is_instance).map(|name| run.join(name).join("raftbankd.sock")).collect()
 }
 
-/// Most entries of a folder that are looked at.
+/// The most entries that are read from one directory.
 const ENTRIES_MAX: usize = 4_096;

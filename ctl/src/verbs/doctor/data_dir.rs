@@ -1,4 +1,4 @@
-//! The data folder and the sockets: there, whole, and for nobody's eyes but whose they should be for.
+//! Checks that the data directory, the key and the sockets exist, are intact, and have safe owners and modes.
 
 use std::fs::{self, Metadata};
 use std::io::{ErrorKind, Read};
@@ -8,12 +8,12 @@ use std::path::Path;
 use raftbank_api::Finding;
 use raftbank_ledger::Private;
 
-use super::view::View;
+use super::view::HostView;
 use crate::local::absent::{AFTER_FULL_DISK, OTHER_NODES};
-use crate::local::people;
-use crate::local::ranges::{self, Fault};
+use crate::local::ranges::{self, RangeError};
+use crate::local::users;
 
-/// Most bytes of the reason in the mark of damage.
+/// The most bytes that are read from the corruption flag.
 const REASON_BYTES_MAX: u64 = 1_000;
 /// The user of the packaged unit.
 const USER: &str = "raftbank";
@@ -35,20 +35,19 @@ const FILES: [&str; 14] = [
     "backup-verified",
 ];
 
-/// Looks at folder and socket.
-pub fn check(view: &View) -> Vec<Finding> {
+pub fn check(view: &HostView) -> Vec<Finding> {
     let mut findings = Vec::new();
     if let Some(dir) = view.data_dir() {
-        folder(view, dir, &mut findings);
+        directory(view, dir, &mut findings);
     }
-    findings.extend(view.told("data."));
+    findings.extend(view.node_findings("data."));
     findings.extend(view.node.as_ref().ok().and_then(|node| key(&node.key)));
-    socket(&view.place.socket, "socket.node", &mut findings);
+    socket(&view.paths.socket, "socket.node", &mut findings);
     socket(&view.relay_socket, "socket.relay", &mut findings);
     findings
 }
 
-fn folder(view: &View, dir: &Path, findings: &mut Vec<Finding>) {
+fn directory(view: &HostView, dir: &Path, findings: &mut Vec<Finding>) {
     let check = "data.folder";
     let meta = match fs::metadata(dir) {
         Ok(meta) if meta.is_dir() => meta,
@@ -78,34 +77,34 @@ fn folder(view: &View, dir: &Path, findings: &mut Vec<Finding>) {
     findings.push(Finding::ok(check, dir.display().to_string()));
     findings.push(mode(dir, &meta));
     findings.extend(owner(view, dir, &meta));
-    findings.extend(mark(view, dir));
+    findings.extend(corruption_flag(view, dir));
     findings.push(log(view, dir));
 }
 
-fn log(view: &View, dir: &Path) -> Finding {
+fn log(view: &HostView, dir: &Path) -> Finding {
     let check = "data.log";
     match ranges::count(dir) {
         Ok(count) => Finding::ok(check, format!("sealed log ranges: {count}, without a gap")),
-        Err(Fault::Unreadable(why)) => Finding::note(check, why),
-        Err(Fault::Incomplete(what)) => {
+        Err(RangeError::Unreadable(why)) => Finding::note(check, why),
+        Err(RangeError::Incomplete(what)) => {
             let remedy = format!(
                 "if it was moved, put it back before the node starts. Otherwise confirm with raftbankd --verify {} on \
                  the stopped node, move the directory aside, then {}",
                 dir.display(),
-                view.place.anew()
+                view.paths.rejoin_advice()
             );
             Finding::problem(check, format!("the log is incomplete: {what}"), remedy)
         }
     }
 }
 
-/// No node's data is there. The advice is not to begin anew: a disk that is not mounted looks like this.
-fn absent(view: &View, dir: &Path, message: String) -> Finding {
+/// The finding for missing data. It does not start with `--init`, because an unmounted disk looks the same.
+fn absent(view: &HostView, dir: &Path, message: String) -> Finding {
     let check = "data.folder";
     if view.why.as_ref().is_some_and(|why| why.code == OTHER_NODES) {
         return Finding::note(check, format!("{message}; this machine's nodes run as raftbankd@ instances"));
     }
-    Finding::problem(check, message, view.place.no_folder(dir).join("; "))
+    Finding::problem(check, message, view.paths.missing_data_steps(dir).join("; "))
 }
 
 fn mode(dir: &Path, meta: &Metadata) -> Finding {
@@ -125,14 +124,14 @@ fn mode(dir: &Path, meta: &Metadata) -> Finding {
     Finding::ok(check, format!("mode {mode:04o}"))
 }
 
-/// Everything in it belongs to one user: a start as root leaves files that the service cannot open.
-fn owner(view: &View, dir: &Path, meta: &Metadata) -> Option<Finding> {
+/// Checks that one user owns all files: a start as root leaves files that the service cannot open.
+fn owner(view: &HostView, dir: &Path, meta: &Metadata) -> Option<Finding> {
     let check = "data.owner";
-    let owner = people::user(meta.uid());
-    let expected = if view.is_packaged() && view.place.instance.is_none() { USER } else { owner.as_str() };
+    let owner = users::user(meta.uid());
+    let expected = if view.is_packaged() && view.paths.instance.is_none() { USER } else { owner.as_str() };
     let foreign = FILES.iter().find_map(|name| {
         let uid = fs::symlink_metadata(dir.join(name)).ok()?.uid();
-        (uid != meta.uid()).then(|| (dir.join(name), people::user(uid)))
+        (uid != meta.uid()).then(|| (dir.join(name), users::user(uid)))
     });
     let remedy = format!("chown -R {expected} {}", dir.display());
     if let Some((path, other)) = foreign {
@@ -161,7 +160,7 @@ fn key(path: &Path) -> Option<Finding> {
     Some(Finding::ok(check, "the private key is accessible only to its owner"))
 }
 
-fn mark(view: &View, dir: &Path) -> Option<Finding> {
+fn corruption_flag(view: &HostView, dir: &Path) -> Option<Finding> {
     let check = "data.marker";
     let path = dir.join("corrupt");
     let mut reason = Vec::new();
@@ -177,7 +176,7 @@ fn mark(view: &View, dir: &Path) -> Option<Finding> {
         "first compare the nodes: bankctl verify on each of the others, raftbankd --verify {} here; if this node \
          is the corrupt one, move its directory aside as evidence, then {}; {AFTER_FULL_DISK}",
         dir.display(),
-        view.place.anew()
+        view.paths.rejoin_advice()
     );
     Some(Finding::problem(check, format!("an earlier run detected corruption: {}", Private(reason)), remedy))
 }
@@ -185,13 +184,13 @@ fn mark(view: &View, dir: &Path) -> Option<Finding> {
 fn socket(path: &Path, check: &'static str, findings: &mut Vec<Finding>) {
     let Ok(meta) = fs::metadata(path) else { return };
     let mode = meta.mode() & 0o7777;
-    let packaged = ["/run/raftbank", "/run/raftbank-relay"].into_iter().find(|folder| path.starts_with(folder));
-    let owner = packaged.map(|folder| folder.trim_start_matches("/run/"));
+    let packaged = ["/run/raftbank", "/run/raftbank-relay"].into_iter().find(|run_dir| path.starts_with(run_dir));
+    let owner = packaged.map(|run_dir| run_dir.trim_start_matches("/run/"));
     if !meta.file_type().is_socket() {
         let message = format!("{} is not a socket", path.display());
         return findings.push(Finding::problem(check, message, "move it aside and restart the daemon"));
     }
-    let group = people::group(meta.gid());
+    let group = users::group(meta.gid());
     if mode & 0o007 != 0 {
         let message = format!("{} is accessible to all users: mode {mode:04o}", path.display());
         findings.push(Finding::problem(check, message, format!("chmod 0660 {}", path.display())));
