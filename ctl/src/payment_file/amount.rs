@@ -3,14 +3,14 @@
 use raftbank_client::money;
 use raftbank_ledger::{Asset, Money};
 
-use super::options::Mark;
+use super::options::DecimalMark;
 use super::{currency, quoted};
 use crate::failure::Failure;
 
 /// Group separators that are never a decimal mark: spaces and apostrophes.
 const SPACERS: [char; 6] = [' ', '\u{a0}', '\u{202f}', '\u{2009}', '\'', '\u{2019}'];
 
-impl Mark {
+impl DecimalMark {
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Point => "point",
@@ -32,10 +32,10 @@ pub fn split_unit(text: &str) -> (&str, &str) {
 }
 
 /// The number with a decimal point and without grouping, if it is well-formed with this decimal mark.
-pub fn plain(number: &str, mark: Mark) -> Option<String> {
+pub fn plain(number: &str, mark: DecimalMark) -> Option<String> {
     let (decimal, group) = match mark {
-        Mark::Point => ('.', ','),
-        Mark::Comma => (',', '.'),
+        DecimalMark::Point => ('.', ','),
+        DecimalMark::Comma => (',', '.'),
     };
     let (whole, fraction) = number.split_once(decimal).map_or((number, None), |(whole, rest)| (whole, Some(rest)));
     let mut plain = match whole.chars().find(|c| *c == group || SPACERS.contains(c)) {
@@ -67,15 +67,15 @@ pub fn is_digits(text: &str) -> bool {
 
 /// The cell is an amount with one decimal mark or the other.
 pub fn is_number(text: &str) -> bool {
-    [Mark::Point, Mark::Comma].into_iter().any(|mark| plain(split_unit(text).0, mark).is_some())
+    [DecimalMark::Point, DecimalMark::Comma].into_iter().any(|mark| plain(split_unit(text).0, mark).is_some())
 }
 
-/// The decimal mark that this cell proves, if it can be read with only one.
-pub fn proves(text: &str) -> Option<Mark> {
+/// Returns the decimal mark that this cell implies, if it can be read with only one.
+pub fn proves(text: &str) -> Option<DecimalMark> {
     let (number, _) = split_unit(text);
-    match (plain(number, Mark::Point), plain(number, Mark::Comma)) {
-        (Some(_), None) => Some(Mark::Point),
-        (None, Some(_)) => Some(Mark::Comma),
+    match (plain(number, DecimalMark::Point), plain(number, DecimalMark::Comma)) {
+        (Some(_), None) => Some(DecimalMark::Point),
+        (None, Some(_)) => Some(DecimalMark::Comma),
         _ => None,
     }
 }
@@ -97,8 +97,8 @@ fn is_negative(text: &str) -> bool {
     unsigned != text && !is_inside && !is_dash_for_cents && is_number(unsigned.trim())
 }
 
-/// Why a cell has no reading.
-pub fn malformed(text: &str, mark: Option<Mark>) -> Failure {
+/// Returns the error for a cell that is not an amount.
+pub fn malformed(text: &str, mark: Option<DecimalMark>) -> Failure {
     let message = match (mark, money::check(text)) {
         _ if is_negative(text) => format!(
             "the amount must be positive, but {} is negative; swap the accounts to move money the other way",
@@ -121,7 +121,7 @@ pub fn malformed(text: &str, mark: Option<Mark>) -> Failure {
 #[derive(Clone, Debug)]
 pub struct Ambiguous {
     pub text: String,
-    /// It is the ledger's own spelling in the ledger's own dialect: a point, in a comma-separated file.
+    /// It is in the ledger's own notation: a point, in a comma-separated file.
     is_plain: bool,
     /// Its mark is the usual group separator of the dialect: a comma beside commas, a point beside semicolons.
     pub is_usual_grouping: bool,
@@ -130,8 +130,9 @@ pub struct Ambiguous {
 impl Ambiguous {
     pub fn of(cell: &str, delimiter: char) -> Option<Self> {
         let (number, _) = split_unit(cell);
-        let is_ambiguous =
-            number.contains(['.', ',']) && plain(number, Mark::Point).is_some() && plain(number, Mark::Comma).is_some();
+        let is_ambiguous = number.contains(['.', ','])
+            && plain(number, DecimalMark::Point).is_some()
+            && plain(number, DecimalMark::Comma).is_some();
         is_ambiguous.then(|| Self {
             text: number.to_owned(),
             is_plain: delimiter == ',' && number.contains('.'),
@@ -139,24 +140,25 @@ impl Ambiguous {
         })
     }
 
-    /// It is how the ledger writes an amount of this asset, and is read so.
+    /// Whether it is in the ledger's notation for this asset, which settles its reading.
     pub fn is_plain_in(&self, asset: Asset) -> bool {
         self.is_plain && asset.decimals() >= 3
     }
 
     /// The decimal mark and the amount, if the asset has too few decimals for the other reading.
-    pub fn only_reading(&self, asset: Asset) -> Option<(Mark, Money)> {
+    pub fn only_reading(&self, asset: Asset) -> Option<(DecimalMark, Money)> {
         // A program that writes 1.234 for euros or yen has failed to round; it does not mean a thousand times as much.
         if self.is_plain {
             return None;
         }
         let read = |mark| Some((mark, money::read(&plain(&self.text, mark)?, asset).ok()?));
-        read(Mark::Point).xor(read(Mark::Comma))
+        read(DecimalMark::Point).xor(read(DecimalMark::Comma))
     }
 
     pub fn refusal(&self, asset: Asset) -> Failure {
         let number = &self.text;
-        let [point, comma] = [Mark::Point, Mark::Comma].map(|mark| plain(number, mark).unwrap_or_default());
+        let [point, comma] =
+            [DecimalMark::Point, DecimalMark::Comma].map(|mark| plain(number, mark).unwrap_or_default());
         if self.is_plain
             && let Err(error) = money::read(&point, asset)
         {

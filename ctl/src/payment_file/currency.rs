@@ -24,7 +24,7 @@ const SYMBOLS: [(&str, &[&str]); 5] = [
 /// Codes that are also words, names or initials.
 const WORDS: [&str; 16] =
     ["ALL", "AMD", "BAM", "BOB", "COP", "CUP", "DOP", "GEL", "MAD", "MOP", "PEN", "PHP", "RON", "SOS", "TOP", "TRY"];
-/// What people write after an amount in the place of a code, in lower case.
+/// Names that people write after an amount instead of a code, in lower case.
 const NAMES: &str = "\
 euro|euros|dollar|dollars|us dollars|fr|sfr|francs|franken|kr|kroner|kronor|sek|nok|dkk|zł|zl|pln|kč|czk|huf|lei|лв|\
 руб|грн|tl|rs|inr|rupees|pesos|reais|yen|yuan|円|元|원";

@@ -4,11 +4,11 @@ use raftbank_client::when;
 use raftbank_ledger::Day;
 
 use super::amount::is_digits;
-use super::options::Order;
+use super::options::DateOrder;
 use super::quoted;
 use crate::failure::Failure;
 
-pub const ORDERS: [Order; 3] = [Order::Dmy, Order::Mdy, Order::Ymd];
+pub const ORDERS: [DateOrder; 3] = [DateOrder::Dmy, DateOrder::Mdy, DateOrder::Ymd];
 
 const MONTHS: [&str; 12] = [
     "january",
@@ -25,16 +25,17 @@ const MONTHS: [&str; 12] = [
     "december",
 ];
 
-impl Order {
+impl DateOrder {
     fn name(self) -> String {
         format!("{self:?}").to_lowercase()
     }
 }
 
-/// The day that a cell means in a file that may have any of these orders.
-pub fn read(text: &str, orders: &[Order]) -> Result<Day, Failure> {
-    let mut days: Vec<(Order, Day)> = orders.iter().filter_map(|order| Some((*order, day(text, *order)?))).collect();
-    // If every reading is impossible, the first says why.
+/// Parses a date in a file that may have any of these orders.
+pub fn read(text: &str, orders: &[DateOrder]) -> Result<Day, Failure> {
+    let mut days: Vec<(DateOrder, Day)> =
+        orders.iter().filter_map(|order| Some((*order, day(text, *order)?))).collect();
+    // If every reading is impossible, the first one provides the error.
     match days.iter().any(|(_, day)| is_possible(*day)) {
         true => days.retain(|(_, day)| is_possible(*day)),
         false => days.truncate(1),
@@ -54,7 +55,7 @@ pub fn read(text: &str, orders: &[Order]) -> Result<Day, Failure> {
 }
 
 /// The cell is a day in this order, and one that the ledger accepts.
-pub fn fits(text: &str, order: Order) -> bool {
+pub fn fits(text: &str, order: DateOrder) -> bool {
     day(text, order).is_some_and(is_possible)
 }
 
@@ -63,7 +64,7 @@ fn is_possible(day: Day) -> bool {
 }
 
 /// The day in this order. A leading four-digit year or a month's name means the same in every order.
-fn day(text: &str, order: Order) -> Option<Day> {
+fn day(text: &str, order: DateOrder) -> Option<Day> {
     let text = without_time(text)?;
     if text.len() == 8 && is_digits(text) {
         return Day::of_number(text.parse().ok()?).filter(|day| day.parts().0 < 2100);
@@ -74,11 +75,11 @@ fn day(text: &str, order: Order) -> Option<Day> {
         _ if parts.next().is_some() => return None,
         _ if a.len() == 4 && is_digits(a) => (a, b, c),
         _ if !is_digits(a) => (c, a, b),
-        Order::Ymd if c.len() < 4 && is_digits(b) => (a, b, c),
+        DateOrder::Ymd if c.len() < 4 && is_digits(b) => (a, b, c),
         _ if !is_digits(b) => (c, b, a),
-        Order::Dmy => (c, b, a),
-        Order::Mdy => (c, a, b),
-        Order::Ymd => return None,
+        DateOrder::Dmy => (c, b, a),
+        DateOrder::Mdy => (c, a, b),
+        DateOrder::Ymd => return None,
     };
     let number =
         |text: &str, digits_max| text.parse::<u32>().ok().filter(|_| is_digits(text) && text.len() <= digits_max);
@@ -96,7 +97,7 @@ fn month_named(text: &str) -> Option<u32> {
     (1..).zip(MONTHS).find(|(_, name)| text.len() >= 3 && name.starts_with(&text)).map(|(number, _)| number)
 }
 
-/// Drops a time of day. With an offset from UTC, the local day and the ledger's may differ: that is not read.
+/// Drops a time of day. Returns `None` for an offset from UTC, because the local day may differ from the ledger's.
 fn without_time(text: &str) -> Option<&str> {
     let Some((before, _)) = text.split_once(':') else { return Some(text) };
     let (date, time) = text.split_at(before.rfind([' ', 'T'])?);
@@ -105,7 +106,7 @@ fn without_time(text: &str) -> Option<&str> {
     time[1..].trim_end().split([':', '.']).all(is_digits).then_some(date)
 }
 
-fn malformed(text: &str, orders: &[Order]) -> Failure {
+fn malformed(text: &str, orders: &[DateOrder]) -> Failure {
     let why = match orders {
         _ if without_time(text).is_none() => "has a time zone or a malformed time".to_owned(),
         _ if text.len() == 5 && is_digits(text) => "is a spreadsheet's serial number, not a date".to_owned(),

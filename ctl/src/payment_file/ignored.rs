@@ -3,7 +3,7 @@
 
 use raftbank_ledger::{Asset, Assets};
 
-use super::doubts::Doubts;
+use super::ambiguities::Ambiguities;
 use super::layout::Layout;
 use super::records::Record;
 use super::{at_line, currency, quoted};
@@ -44,20 +44,21 @@ const OTHER_AMOUNTS: [&str; 8] = ["orig", "fee", "invoice", "order", "foreign", 
 /// Headings under which any value names a currency, in whatever spelling.
 const CURRENCY_TITLES: [&str; 11] =
     ["cur", "curr", "währung", "waehrung", "valuta", "waluta", "devise", "monnaie", "moneda", "divisa", "moeda"];
-/// Distinct values that are kept of a column.
+/// The most distinct values that are kept per column.
 const VALUES_MAX: usize = 4;
 
-/// What the ignored columns hold, over the whole file.
+/// A summary of the ignored columns over the whole file.
 #[derive(Debug)]
-pub struct Ignored(Vec<Contents>);
+pub struct Ignored(Vec<IgnoredColumn>);
 
 #[derive(Debug, Default)]
-struct Contents {
+struct IgnoredColumn {
     at: usize,
     heading: String,
     has_currency_title: bool,
     filled: usize,
-    /// Cells that are well-known currencies, those that are no ordinary words too, and those that could be any asset.
+    /// Counts of the cells that are well-known currencies, of those that are not also ordinary words, and of those that
+    /// could be any asset.
     currencies: usize,
     unmistakable: usize,
     codes: usize,
@@ -67,23 +68,23 @@ struct Contents {
 
 /// A cell that may state the currency of its row.
 #[derive(Clone, Debug)]
-pub struct Code {
+pub struct CurrencyCell {
     text: String,
     column: String,
     /// Most of its column are well-known currencies.
     is_currency: bool,
     has_currency_title: bool,
-    /// The column may mean something else than the currency of the payment.
-    is_doubtful: bool,
+    /// The column may mean something other than the currency of the payment.
+    is_ambiguous: bool,
 }
 
 impl Ignored {
     pub fn new(layout: &Layout) -> Self {
-        let contents = |(at, heading): &(usize, String)| Contents {
+        let contents = |(at, heading): &(usize, String)| IgnoredColumn {
             at: *at,
             heading: heading.clone(),
             has_currency_title: CURRENCY_TITLES.contains(&heading.to_lowercase().trim_end_matches('.')),
-            ..Contents::default()
+            ..IgnoredColumn::default()
         };
         Self(layout.ignored.iter().map(contents).collect())
     }
@@ -114,22 +115,22 @@ impl Ignored {
     }
 
     /// Refuses a file whose rows go in both directions, or against their columns.
-    pub fn check_marks(&self, doubts: &mut Doubts) -> Result<(), Failure> {
-        self.0.iter().try_for_each(|column| column.check_marks(doubts))
+    pub fn check_marks(&self, ambiguities: &mut Ambiguities) -> Result<(), Failure> {
+        self.0.iter().try_for_each(|column| column.check_marks(ambiguities))
     }
 
-    pub fn codes(&self, record: &Record) -> Vec<Code> {
+    pub fn codes(&self, record: &Record) -> Vec<CurrencyCell> {
         let columns = self.0.iter().take_while(|column| column.at < record.cells.len());
         let columns = columns
             .filter(|column| column.has_currency_title || (column.codes > 0 && 2 * column.codes >= column.filled));
-        let code = |column: &Contents| {
+        let code = |column: &IgnoredColumn| {
             let (text, heading) = (record.cells[column.at].value(), column.heading.to_lowercase());
-            Code {
+            CurrencyCell {
                 text: text.to_owned(),
                 column: column.name(),
                 is_currency: currency::is_currency(text) && 2 * column.currencies >= column.filled,
                 has_currency_title: column.has_currency_title,
-                is_doubtful: (currency::is_also_a_word(text) && column.unmistakable == 0)
+                is_ambiguous: (currency::is_also_a_word(text) && column.unmistakable == 0)
                     || OTHER_AMOUNTS.iter().any(|word| heading.contains(word)),
             }
         };
@@ -137,12 +138,12 @@ impl Ignored {
     }
 }
 
-impl Contents {
+impl IgnoredColumn {
     fn name(&self) -> String {
         if self.heading.is_empty() { (self.at + 1).to_string() } else { quoted(&self.heading) }
     }
 
-    fn check_marks(&self, doubts: &mut Doubts) -> Result<(), Failure> {
+    fn check_marks(&self, ambiguities: &mut Ambiguities) -> Result<(), Failure> {
         let heading: String = self.heading.to_lowercase().chars().filter(|c| c.is_alphabetic()).collect();
         let is_titled = MARKS.iter().any(|(debit, credit)| {
             let orders = [format!("{debit}{credit}"), format!("{credit}{debit}")];
@@ -167,7 +168,7 @@ impl Contents {
             && MARKS.iter().any(|(debit, credit)| value == debit || value == credit)
             && (is_titled || value.len() > 1)
         {
-            doubts.note(MARKS_HINT, *line, || {
+            ambiguities.note(MARKS_HINT, *line, || {
                 let (column, value) = (self.name(), quoted(value));
                 format!(
                     "the row is read as a payment, but the mark {value} in the ignored column {column} may reverse it"
@@ -178,9 +179,15 @@ impl Contents {
     }
 }
 
-impl Code {
+impl CurrencyCell {
     /// Compares it with the asset that the row is paid in.
-    pub fn check(&self, line: u64, asset: Asset, assets: &Assets, doubts: &mut Doubts) -> Result<(), Failure> {
+    pub fn check(
+        &self,
+        line: u64,
+        asset: Asset,
+        assets: &Assets,
+        ambiguities: &mut Ambiguities,
+    ) -> Result<(), Failure> {
         let Self { text, column, .. } = self;
         let is_code = self.is_currency || assets.get(text).is_some();
         // `Euro` agrees with EUR. Of `Dollar` or `840` we cannot tell.
@@ -191,10 +198,10 @@ impl Code {
         }
         let message =
             || format!("the row would be paid in {asset}, but the ignored column {column} has {}", quoted(text));
-        if is_code && !self.is_doubtful {
+        if is_code && !self.is_ambiguous {
             return Err(Failure::usage("asset_mismatch", message()).hint(CURRENCY_HINT));
         }
-        doubts.note(CURRENCY_HINT, line, message);
+        ambiguities.note(CURRENCY_HINT, line, message);
         Ok(())
     }
 }

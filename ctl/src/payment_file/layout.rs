@@ -1,4 +1,4 @@
-//! Where the table starts, what separates its cells, and what its columns are.
+//! Finds the start of the table, its delimiter and its columns.
 //!
 //! Account names contain no delimiter, so a header or a payment is recognisable under one delimiter only. The first line
 //! that is either settles it.
@@ -15,9 +15,9 @@ use crate::failure::Failure;
 
 const DELIMITERS: [char; 4] = [',', ';', '\t', '|'];
 const REQUIRED: [Column; 3] = [Column::From, Column::To, Column::Amount];
-/// Most lines with text above the table.
+/// The most lines of text above the table.
 const TITLES_MAX: usize = 50;
-/// Most names in one warning.
+/// The most names in one warning.
 const NAMES_SHOWN: usize = 20;
 
 /// Headings of the accounts in providers' payout files. They count only with `--from`, so that a file that was
@@ -50,7 +50,7 @@ pub struct Layout {
     pub is_named: bool,
     /// The account of `--from`.
     pub payer: Option<Account>,
-    /// The positions and headings of the columns that the header has, but that mean nothing to the reader.
+    /// The positions and headings of the header's unrecognised columns.
     pub ignored: Vec<(usize, String)>,
     /// Lines before the first row, the header included.
     pub preamble_lines: u64,
@@ -229,7 +229,7 @@ impl Layout {
         Ok(Start { line: first.map_or(lines.number + 1, |(line, _)| *line), titles: Vec::new(), is_header: false })
     }
 
-    /// A comment, or a single cell that is no payment with another delimiter either.
+    /// Whether a line is a comment, or a single cell that is not a payment under any other delimiter.
     fn is_title(&self, line: &str) -> bool {
         let words = line.split(|c: char| c.is_whitespace() || c == '"' || DELIMITERS.contains(&c));
         let words: Vec<String> = words.filter(|word| !word.is_empty()).map(str::to_owned).collect();
@@ -289,7 +289,7 @@ fn is_comment(line: &str) -> bool {
     line.trim_start().starts_with('#')
 }
 
-/// What these headings name. Those of a payout file stand in for a `from` or `to` that it lacks.
+/// Maps headings to columns. Those of a payout file stand in for a missing `from` or `to`.
 fn columns(titles: &[&str], is_payout: bool) -> Vec<Column> {
     let mut columns: Vec<Column> =
         titles.iter().map(|title| Column::from_str(title, true).unwrap_or(Column::Skip)).collect();

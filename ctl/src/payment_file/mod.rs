@@ -4,15 +4,15 @@
 //! `01/12/2026`), so the file is copied once and then read in passes, none of which keeps the rows in memory:
 //!
 //! 1. [`text`] makes a private UTF-8 copy, and [`layout`] finds the delimiter and the columns.
-//! 2. [`survey`] collects what the whole file says about its amounts, dates and ids.
+//! 2. [`survey`] collects the conventions of the whole file for amounts, dates and ids.
 //! 3. [`row`] checks every row. No node is needed up to here.
 //! 4. [`pricing`] checks the rows against the assets of their accounts.
-//! 5. [`doubts`] shows the rows that are left with a second reading, and asks if a person is there.
+//! 5. [`ambiguities`] lists the rows that still have a second reading, and asks for confirmation on a terminal.
 
+mod ambiguities;
 mod amount;
 mod currency;
 mod date;
-mod doubts;
 mod ignored;
 mod layout;
 mod options;
@@ -34,7 +34,7 @@ use std::io::Read;
 
 use raftbank_ledger::RequestId;
 
-use self::doubts::Doubts;
+use self::ambiguities::Ambiguities;
 use self::layout::Layout;
 pub use self::options::{Allow, Column, FileArgs};
 pub use self::preview::{print_row, print_totals};
@@ -48,7 +48,7 @@ use crate::failure::Failure;
 /// The digits that a spreadsheet keeps of a number.
 const SPREADSHEET_DIGITS: usize = 15;
 
-/// What a command expects of its file.
+/// The file format that a command expects.
 #[derive(Debug)]
 pub struct Schema {
     /// The columns of a file without a header.
@@ -67,7 +67,7 @@ impl Schema {
 }
 
 /// Everything that decides how a record becomes a row.
-struct Reading {
+struct RowFormat {
     schema: &'static Schema,
     args: FileArgs,
     id_prefix: Option<String>,
@@ -77,15 +77,15 @@ struct Reading {
 /// A file whose rows are all well-formed.
 pub struct PaymentFile {
     text: Text,
-    reading: Reading,
+    format: RowFormat,
     conventions: Conventions,
     /// Lines whose id an earlier line has, in order. Empty unless that is allowed.
     pub repeats: Vec<u64>,
     /// The number of rows whose id consists of digits.
     pub numeric_ids: usize,
-    /// Those that are known without a node.
-    doubts: Doubts,
-    /// What was skipped or assumed.
+    /// The ambiguous rows that are known without a node.
+    ambiguities: Ambiguities,
+    /// Notes on skipped lines and assumptions.
     pub warnings: Vec<String>,
 }
 
@@ -100,11 +100,11 @@ impl PaymentFile {
         let mut warnings = Vec::new();
         let mut text = Text::load(input, schema.bytes_max, args.encoding, &mut warnings)?;
         let layout = Layout::find(&mut text, schema, args, &mut warnings)?;
-        let reading = Reading { schema, args: args.clone(), id_prefix: id_prefix.map(str::to_owned), layout };
-        let conventions = survey::run(&mut text, &reading, &mut warnings)?;
-        let mut doubts = Doubts::default();
-        conventions.ignored.check_marks(&mut doubts)?;
-        let mut file = Self { text, reading, conventions, repeats: Vec::new(), numeric_ids: 0, doubts, warnings };
+        let format = RowFormat { schema, args: args.clone(), id_prefix: id_prefix.map(str::to_owned), layout };
+        let conventions = survey::run(&mut text, &format, &mut warnings)?;
+        let mut ambiguities = Ambiguities::default();
+        conventions.ignored.check_marks(&mut ambiguities)?;
+        let mut file = Self { text, format, conventions, repeats: Vec::new(), numeric_ids: 0, ambiguities, warnings };
         file.check_rows()?;
         Ok(file)
     }
@@ -121,9 +121,9 @@ impl PaymentFile {
 
     /// The rows, from the first.
     pub fn rows(&mut self) -> Result<impl Iterator<Item = Result<Row, Failure>> + Send, Failure> {
-        let Self { text, reading, conventions, .. } = self;
-        let (reading, conventions) = (&*reading, &*conventions);
-        Ok(reading.records(text)?.map(move |record| Row::read(&record?, reading, conventions)))
+        let Self { text, format, conventions, .. } = self;
+        let (format, conventions) = (&*format, &*conventions);
+        Ok(format.records(text)?.map(move |record| Row::read(&record?, format, conventions)))
     }
 
     /// Reads every row once, and looks for ids that occur twice.
@@ -159,7 +159,7 @@ impl PaymentFile {
         self.warnings.extend(padded.into_iter().chain(long));
         ids.sort_unstable();
         let pairs = || ids.windows(2).filter(|pair| pair[0].0 == pair[1].0).map(|pair| (pair[1].1, pair[0].1));
-        if let Some((line, first)) = pairs().min().filter(|_| !self.reading.args.allows(Allow::RepeatedIds)) {
+        if let Some((line, first)) = pairs().min().filter(|_| !self.format.args.allows(Allow::RepeatedIds)) {
             let row = self.rows()?.flatten().find(|row| row.line == line);
             // Cents repeat, and ids do not.
             if let Some(split) =
@@ -184,7 +184,7 @@ impl PaymentFile {
     }
 }
 
-impl Reading {
+impl RowFormat {
     /// The records below the header.
     fn records<'a>(&self, text: &'a mut Text) -> Result<Records<text::Reader<'a>>, Failure> {
         Ok(Records::new(text.lines_after(self.layout.preamble_lines)?, self.layout.syntax))
@@ -196,7 +196,7 @@ pub fn at_line(line: u64, failure: Failure) -> Failure {
     Failure { message: format!("line {line}: {} (nothing was executed)", failure.message), ..failure }
 }
 
-/// A cell as a message quotes it.
+/// Quotes a cell for a message.
 fn quoted(text: &str) -> String {
     format!("{:?}", raftbank_codec::excerpt(text, 60))
 }

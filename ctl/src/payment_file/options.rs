@@ -1,4 +1,4 @@
-//! The flags that `transfer --batch` and `linked` share. Each settles one kind of doubt about a file.
+//! The flags that `transfer --batch` and `linked` share. Each resolves one kind of ambiguity in a file.
 
 use clap::{Args, ValueEnum};
 use encoding_rs::Encoding;
@@ -24,10 +24,10 @@ pub struct FileArgs {
     pub delimiter: Option<char>,
     /// The decimal mark, for ambiguous amounts such as 1,250 or 1.250.
     #[arg(long, value_name = "MARK", value_enum)]
-    pub decimal_mark: Option<Mark>,
+    pub decimal_mark: Option<DecimalMark>,
     /// The order of day, month and year, for ambiguous dates such as 01/02/2026.
     #[arg(long, value_name = "ORDER", value_enum)]
-    pub date_order: Option<Order>,
+    pub date_order: Option<DateOrder>,
     /// The character encoding, such as windows-1250. UTF-8, UTF-16 and Windows-1252 are detected.
     #[arg(long, value_name = "NAME", value_parser = encoding)]
     pub encoding: Option<&'static Encoding>,
@@ -55,7 +55,7 @@ impl FileArgs {
     }
 }
 
-/// What a column holds.
+/// The meaning of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Column {
     From,
@@ -79,7 +79,7 @@ impl Column {
 
 /// The decimal mark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Mark {
+pub enum DecimalMark {
     #[value(alias = ".")]
     Point,
     #[value(alias = ",")]
@@ -88,7 +88,7 @@ pub enum Mark {
 
 /// The order of the numbers in a date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Order {
+pub enum DateOrder {
     Dmy,
     Mdy,
     Ymd,

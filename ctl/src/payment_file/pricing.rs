@@ -6,8 +6,8 @@ use raftbank_api::ApiError;
 use raftbank_client::{NodeClient, money};
 use raftbank_ledger::{Account, Asset, Assets, Balance, Money};
 
-use super::doubts::Doubts;
-use super::options::Mark;
+use super::ambiguities::Ambiguities;
+use super::options::DecimalMark;
 use super::{PaymentFile, Row, at_line};
 use crate::failure::Failure;
 use crate::output::progress;
@@ -18,8 +18,8 @@ const ROWS_EACH: usize = 2_000;
 const GROUPED_HINT: &str =
     "round the amounts; if the mark separates thousands, name the other one: --decimal-mark MARK";
 
-/// What pricing asks of a node.
-pub trait Ledger: Sync {
+/// The asset lookups that pricing needs from a node.
+pub trait AssetLookup: Sync {
     /// All assets, and those of these accounts; `None` for an account that the node does not know.
     fn assets(
         &self,
@@ -30,7 +30,7 @@ pub trait Ledger: Sync {
     fn asset_of(&self, from: &Account, to: &Account) -> impl Future<Output = Result<Asset, ApiError>> + Send;
 }
 
-impl Ledger for NodeClient {
+impl AssetLookup for NodeClient {
     async fn assets(&self, accounts: &[&Account]) -> Result<(Assets, Vec<Option<Asset>>), ApiError> {
         Self::assets(self, accounts).await
     }
@@ -40,7 +40,7 @@ impl Ledger for NodeClient {
     }
 }
 
-/// What the ledger says about the accounts of a row.
+/// The assets of a row's accounts.
 #[derive(Clone, Copy)]
 pub(super) struct Parties<'a> {
     pub assets: &'a Assets,
@@ -52,26 +52,26 @@ pub(super) struct Parties<'a> {
     pub has_other_payee: bool,
 }
 
-/// A file that is ready to be executed, once its doubts are confirmed.
+/// A file that is ready to be executed, once its ambiguous rows are confirmed.
 pub struct Priced {
     pub file: PaymentFile,
     amounts: Vec<Money>,
-    /// What is counted in the totals: all rows but those that repeat an id.
+    /// The number of rows in the totals: all but those that repeat an id.
     pub transfers: usize,
     pub totals: BTreeMap<Asset, Balance>,
-    pub doubts: Doubts,
+    pub ambiguities: Ambiguities,
 }
 
 impl Priced {
-    pub async fn new(mut file: PaymentFile, ledger: &impl Ledger) -> Result<Self, Failure> {
-        let mut doubts = std::mem::take(&mut file.doubts);
+    pub async fn new(mut file: PaymentFile, ledger: &impl AssetLookup) -> Result<Self, Failure> {
+        let mut ambiguities = std::mem::take(&mut file.ambiguities);
         if file.conventions.mark.is_none() && file.conventions.has_ambiguous_amount {
-            file.conventions.mark = possible_mark(&mut file, ledger, &mut doubts).await?;
+            file.conventions.mark = possible_mark(&mut file, ledger, &mut ambiguities).await?;
         }
         let (count, repeats) = (file.row_count(), std::mem::take(&mut file.repeats));
         let (mut amounts, mut totals) = (Vec::with_capacity(count), BTreeMap::new());
         each_row(&mut file, ledger, |row, parties| {
-            let amount = row.price(parties, &mut doubts)?;
+            let amount = row.price(parties, &mut ambiguities)?;
             if repeats.binary_search(&row.line).is_err() {
                 *totals.entry(amount.asset).or_default() += Balance::from(amount);
             }
@@ -81,7 +81,7 @@ impl Priced {
         .await?;
         let transfers = count - repeats.len();
         file.repeats = repeats;
-        Ok(Self { file, amounts, transfers, totals, doubts })
+        Ok(Self { file, amounts, transfers, totals, ambiguities })
     }
 
     /// The rows with their amounts, from the first.
@@ -89,7 +89,7 @@ impl Priced {
         Ok(self.file.rows()?.zip(&self.amounts).map(|(row, amount)| Ok((row?, *amount))))
     }
 
-    /// The totals for people: `12.50 EUR and 3.00 USD`.
+    /// Formats the totals, as in `12.50 EUR and 3.00 USD`.
     pub fn totals_text(&self) -> String {
         self.totals.iter().map(|(asset, sum)| asset.tell(*sum)).collect::<Vec<_>>().join(" and ")
     }
@@ -98,9 +98,9 @@ impl Priced {
 /// The decimal mark that is left when the readings with too many decimals are dropped: `1,250` yen are not 1.25.
 async fn possible_mark(
     file: &mut PaymentFile,
-    ledger: &impl Ledger,
-    doubts: &mut Doubts,
-) -> Result<Option<Mark>, Failure> {
+    ledger: &impl AssetLookup,
+    ambiguities: &mut Ambiguities,
+) -> Result<Option<DecimalMark>, Failure> {
     let (mut marks, mut has_decimal_point) = (Vec::new(), false);
     each_row(file, ledger, |row, Parties { asset, .. }| {
         let Some(amount) = &row.ambiguous else { return Ok(()) };
@@ -111,7 +111,7 @@ async fn possible_mark(
         }
         // Three decimals may be a result that nobody rounded.
         if asset.decimals() > 0 || !amount.is_usual_grouping {
-            doubts.note(GROUPED_HINT, row.line, || {
+            ambiguities.note(GROUPED_HINT, row.line, || {
                 let (text, decimals) = (&amount.text, asset.decimals());
                 format!("{text} is read as {whole}, because {asset} has {decimals} decimals, but may be unrounded")
             });
@@ -120,7 +120,7 @@ async fn possible_mark(
     })
     .await?;
     Ok(match marks[..] {
-        [Mark::Comma] if has_decimal_point => None,
+        [DecimalMark::Comma] if has_decimal_point => None,
         [mark] => Some(mark),
         _ => None,
     })
@@ -128,7 +128,7 @@ async fn possible_mark(
 
 async fn each_row(
     file: &mut PaymentFile,
-    ledger: &impl Ledger,
+    ledger: &impl AssetLookup,
     mut visit: impl FnMut(&Row, Parties<'_>) -> Result<(), Failure> + Send,
 ) -> Result<(), Failure> {
     let (count, mut done, mut show) = (file.row_count() as u64, 0, progress("rows checked"));
@@ -145,12 +145,12 @@ async fn each_row(
         for row in &chunk {
             let (payer, payee) = (found.next().flatten(), found.next().flatten());
             let has_other_payee = row.other_payee.is_some() && found.next().flatten().is_some();
-            let wrong = |failure| at_line(row.line, failure);
+            let at_row = |failure| at_line(row.line, failure);
             let asset = match money::only(&assets).or(payer).or(payee) {
                 Some(asset) => asset,
-                None => ledger.asset_of(&row.from, &row.to).await.map_err(|error| wrong(error.into()))?,
+                None => ledger.asset_of(&row.from, &row.to).await.map_err(|error| at_row(error.into()))?,
             };
-            visit(row, Parties { assets: &assets, asset, payee, has_other_payee }).map_err(wrong)?;
+            visit(row, Parties { assets: &assets, asset, payee, has_other_payee }).map_err(at_row)?;
         }
         done += chunk.len() as u64;
         show(done, count);

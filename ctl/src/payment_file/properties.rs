@@ -134,7 +134,7 @@ impl Dialect {
         self.date.chars().map(part).collect()
     }
 
-    /// What the author would answer to each doubt.
+    /// The flags that resolve each ambiguity.
     fn flags(&self) -> [&'static str; 4] {
         ["--decimal-mark", self.marks.0, "--date-order", if self.date == "M/D/Y" { "mdy" } else { "dmy" }]
     }
@@ -165,18 +165,18 @@ proptest! {
         prop_assert_eq!(read(&file, &dialect.flags()), Ok(table.clone()));
         match read(&file, &[]) {
             Ok(transfers) => prop_assert_eq!(transfers, table),
-            Err(doubt) => {
-                let hint = doubt.next.concat();
+            Err(failure) => {
+                let hint = failure.next.concat();
                 let is_amount = hint.contains("--decimal-mark") && table.iter().all(|row| row.cents.is_multiple_of(100));
                 let is_date = hint.contains("--date-order")
                     && table.iter().filter_map(|row| row.date).all(|day| day.parts().2 <= 12);
-                prop_assert!(is_amount || is_date, "{:?}", doubt);
+                prop_assert!(is_amount || is_date, "{:?}", failure);
             }
         }
     }
 
     #[test]
-    fn an_unquoted_comma_in_one_amount_never_pays(table in table(), dialect in dialect(), has_header in any::<bool>()) {
+    fn unquoted_comma_in_one_amount_never_pays(table in table(), dialect in dialect(), has_header in any::<bool>()) {
         let amounts: Vec<String> = table.iter().map(|row| dialect.amount(row.cents)).collect();
         let Some(split) = amounts.iter().find(|amount| amount.contains(',')) else { return Ok(()) };
         let header = if has_header { "from,to,amount,memo\n" } else { "" };
@@ -185,7 +185,7 @@ proptest! {
     }
 
     #[test]
-    fn a_split_amount_is_never_paid_in_silence(
+    fn split_amount_is_never_paid_without_a_warning(
         table in table(),
         dialect in dialect(),
         next in select(vec!["id", "id,memo", "memo", "memo,id", "remarks", "id,memo,date", ",,"]),
@@ -196,18 +196,18 @@ proptest! {
         let row = |amount: &String| format!("a,b,{amount}{}\n", if amount.contains(',') { unit } else { "" });
         let file = format!("from,to,amount,{next}\n{}", amounts.iter().map(row).collect::<String>());
         if let Ok(priced) = priced(&SCHEMA, Asset::new("EUR", 2).expect("an asset"), file.as_bytes(), &[]) {
-            prop_assert!(priced.doubts.text().contains("split at its comma"), "{}", file);
+            prop_assert!(priced.ambiguities.text().contains("split at its comma"), "{}", file);
         }
     }
 
     #[test]
-    fn a_damaged_file_is_read_or_refused_as_wrong_usage(
+    fn corrupt_file_is_read_or_rejected_as_a_usage_error(
         table in table(),
         dialect in dialect(),
-        damage in vec((any::<prop::sample::Index>(), select(&b"ab,;12\n\r\"0 .:\xff\0"[..])), 1..4),
+        corruption in vec((any::<prop::sample::Index>(), select(&b"ab,;12\n\r\"0 .:\xff\0"[..])), 1..4),
     ) {
         let mut file = dialect.write(&table);
-        for (at, byte) in damage {
+        for (at, byte) in corruption {
             *at.get_mut(&mut file) = byte;
         }
         if let Err(failure) = read(&file, &[]) {

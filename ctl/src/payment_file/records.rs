@@ -1,4 +1,4 @@
-//! From lines to cells (RFC 4180, plus spaces around cells).
+//! Splits lines into cells (RFC 4180, plus spaces around cells).
 //!
 //! The `csv` crate never fails on broken quoting: an unclosed quote swallows the rest of the file. It also does not tell
 //! whether a cell was quoted, which decides whether `1,250` can be one amount.
@@ -30,7 +30,7 @@ impl Syntax {
 
 #[derive(Debug)]
 pub struct Cell {
-    /// What is between the quotes, or else between the delimiters.
+    /// The text between the quotes, or else between the delimiters.
     pub text: String,
     pub is_quoted: bool,
     /// It has spaces around it, outside of any quotes.
@@ -45,7 +45,7 @@ impl Cell {
 
 #[derive(Debug)]
 pub struct Record {
-    /// Where it starts.
+    /// Its first line.
     pub line: u64,
     pub cells: Vec<Cell>,
     /// As in the file: more than one line if a quoted cell has line breaks.

@@ -1,18 +1,18 @@
-//! One record as a payment.
+//! Parses one record as a payment.
 
 use raftbank_client::{account, money, request_id};
 use raftbank_ledger::{Account, Day, MEMO_BYTES_MAX, Money, RequestId};
 
+use super::ambiguities::Ambiguities;
 use super::amount::{self, Ambiguous};
-use super::doubts::Doubts;
-use super::ignored::Code;
+use super::ignored::CurrencyCell;
 use super::layout::{COLUMNS_HINT, Layout, PAYER_HINT};
-use super::options::{Allow, Column, Mark};
+use super::options::{Allow, Column, DecimalMark};
 use super::pricing::Parties;
 use super::records::{Cell, Record};
 use super::split::Split;
 use super::survey::Conventions;
-use super::{Reading, at_line, currency, date, quoted, shift};
+use super::{RowFormat, at_line, currency, date, quoted, shift};
 use crate::failure::Failure;
 
 const ROUNDED_HINT: &str = "export the file again from its source, with the column formatted as text";
@@ -37,10 +37,10 @@ pub struct Row {
     has_payer: bool,
     /// The codes or symbols in the asset column and beside the number; empty if there are none.
     stated: [String; 2],
-    /// Doubts that only the ledger's assets and accounts can settle.
+    /// Ambiguities that only the ledger's assets and accounts can resolve.
     pub(super) split: Option<Box<Split>>,
     pub(super) ambiguous: Option<Ambiguous>,
-    ignored: Vec<Code>,
+    ignored: Vec<CurrencyCell>,
     /// The other reading, if an earlier cell may have moved the amount.
     shifted: Option<String>,
     /// With `--from` and no header, `100,200,5` may also be a payment of 5 from the account 100 to this one.
@@ -50,33 +50,33 @@ pub struct Row {
 }
 
 impl Row {
-    pub(super) fn read(record: &Record, reading: &Reading, conventions: &Conventions) -> Result<Self, Failure> {
-        let split = match reading.args.allows(Allow::NumberAfterAmount) {
+    pub(super) fn read(record: &Record, format: &RowFormat, conventions: &Conventions) -> Result<Self, Failure> {
+        let split = match format.args.allows(Allow::NumberAfterAmount) {
             true => None,
-            false => Split::find(record, reading, &conventions.next_column, conventions.mark),
+            false => Split::find(record, format, &conventions.next_column, conventions.mark),
         };
         let refusal = |decimals| split.as_ref().and_then(|split| split.refusal(decimals));
         // A split amount shifts all cells after it, whose errors would mislead.
-        let row = refusal(0).map_or_else(|| Self::from_cells(record, reading, conventions), Err);
+        let row = refusal(0).map_or_else(|| Self::from_cells(record, format, conventions), Err);
         let row = row.map_err(|failure| match &*failure.code {
             "bad_name" => failure,
             _ => refusal(2).unwrap_or(failure),
         });
-        let row = row.map_err(|failure| at_line(record.line, explained(failure, record, &reading.layout)))?;
+        let row = row.map_err(|failure| at_line(record.line, explained(failure, record, &format.layout)))?;
         Ok(Self { split: split.map(Box::new), ..row })
     }
 
-    fn from_cells(record: &Record, reading: &Reading, conventions: &Conventions) -> Result<Self, Failure> {
-        let layout = &reading.layout;
+    fn from_cells(record: &Record, format: &RowFormat, conventions: &Conventions) -> Result<Self, Failure> {
+        let layout = &format.layout;
         let value = |column| layout.value(record, column);
         layout.check_width(record)?;
         let (from, to) = (payer(value(Column::From), layout)?, name(value(Column::To))?);
         let (number, ambiguous) = number(value(Column::Amount), layout, conventions.mark)?;
         let has_payer = layout.position(Column::From).is_some();
         let unnamed = record.cells.get(2 + usize::from(has_payer)).filter(|_| !layout.is_named).map_or("", Cell::value);
-        let id = match (value(Column::Id), &reading.id_prefix) {
-            _ if !reading.schema.has_ids() => None,
-            _ if currency::is_currency(unnamed) => return Err(currency_doubt(unnamed, Column::Id, has_payer)),
+        let id = match (value(Column::Id), &format.id_prefix) {
+            _ if !format.schema.has_ids() => None,
+            _ if currency::is_currency(unnamed) => return Err(misplaced_currency(unnamed, Column::Id, has_payer)),
             ("", Some(prefix)) => Some(request_id(&format!("{prefix}:{}", record.line))?),
             ("", None) => return Err(Failure::usage("no_id", "the row has no id; give ids or --id-prefix PREFIX")),
             (id, _) => Some(request_id(id).map_err(|error| rounded("id", id, error.into()))?),
@@ -100,7 +100,7 @@ impl Row {
             split: None,
             ambiguous,
             ignored: conventions.ignored.codes(record),
-            shifted: shift::doubt(record, layout).filter(|_| !reading.args.allows(Allow::NumberAfterAmount)),
+            shifted: shift::other_reading(record, layout).filter(|_| !format.args.allows(Allow::NumberAfterAmount)),
             other_payee: may_have_payer.then(|| Account::parse(value(Column::Amount)).ok()).flatten(),
             unnamed: unnamed.to_owned(),
         })
@@ -112,7 +112,7 @@ impl Row {
     }
 
     /// The amount in the asset of the payer.
-    pub(super) fn price(&self, parties: Parties<'_>, doubts: &mut Doubts) -> Result<Money, Failure> {
+    pub(super) fn price(&self, parties: Parties<'_>, ambiguities: &mut Ambiguities) -> Result<Money, Failure> {
         let Parties { assets, asset, .. } = parties;
         let decimals = usize::from(asset.decimals());
         self.check_payer_column(parties)?;
@@ -126,7 +126,7 @@ impl Row {
             });
         }
         self.check_currency(parties)?;
-        self.ignored.iter().try_for_each(|code| code.check(self.line, asset, assets, doubts))?;
+        self.ignored.iter().try_for_each(|code| code.check(self.line, asset, assets, ambiguities))?;
         // A spreadsheet pads to the decimals of the column's format.
         let number = match self.number.split_once('.') {
             Some((_, fraction)) if fraction.len() > decimals => self.number.trim_end_matches('0').trim_end_matches('.'),
@@ -134,13 +134,14 @@ impl Row {
         };
         let amount = money::read(number, asset)?;
         if let Some(split) = &self.split {
-            split.weigh(self.line, amount, assets, doubts)?;
+            split.note_ambiguity(self.line, amount, assets, ambiguities)?;
         }
         if let Some(readings) = &self.shifted {
-            doubts.note(shift::HINT, self.line, || readings.clone());
+            ambiguities.note(shift::HINT, self.line, || readings.clone());
         }
         if let Some(id) = self.id.as_ref().map(RequestId::as_str).filter(|id| is_rounded(id)) {
-            doubts.note(ROUNDED_HINT, self.line, || format!("the id {id} may be a number that a spreadsheet rounded"));
+            ambiguities
+                .note(ROUNDED_HINT, self.line, || format!("the id {id} may be a number that a spreadsheet rounded"));
         }
         Ok(amount)
     }
@@ -164,18 +165,21 @@ impl Row {
         let text = &self.unnamed;
         if !text.is_empty() && (currency::is_currency(text) || assets.get(text).is_some()) {
             match self.id {
-                Some(_) => return Err(currency_doubt(text, Column::Id, self.has_payer)),
+                Some(_) => return Err(misplaced_currency(text, Column::Id, self.has_payer)),
                 None if !currency::denotes(text, asset) => {
-                    return Err(currency_doubt(text, Column::Memo, self.has_payer));
+                    return Err(misplaced_currency(text, Column::Memo, self.has_payer));
                 }
                 None => {}
             }
         }
         for stated in self.stated.iter().filter(|stated| !stated.is_empty()) {
             let accounts = [(&self.from, asset), (&self.to, payee.unwrap_or(asset))];
-            if let Some((name, held)) = accounts.into_iter().find(|(_, held)| !currency::denotes(stated, *held)) {
-                let held = if held.is_none() { "whole units without an asset" } else { held.code() };
-                let message = format!("the row is in {}, but the account {name} is in {held}", quoted(stated));
+            if let Some((name, account_asset)) =
+                accounts.into_iter().find(|(_, account_asset)| !currency::denotes(stated, *account_asset))
+            {
+                let account_asset =
+                    if account_asset.is_none() { "whole units without an asset" } else { account_asset.code() };
+                let message = format!("the row is in {}, but the account {name} is in {account_asset}", quoted(stated));
                 return Err(Failure::usage("asset_mismatch", message));
             }
         }
@@ -205,7 +209,7 @@ fn is_rounded(text: &str) -> bool {
     text.contains(['.', ',', '+']) && amount::has_exponent(text)
 }
 
-/// Whoever only removed the offending character would get a rounded name accepted.
+/// Explains a rounded number. A user who only removed the offending character would get the rounded name accepted.
 fn rounded(what: &str, text: &str, failure: Failure) -> Failure {
     if !is_rounded(text) {
         return failure;
@@ -215,15 +219,16 @@ fn rounded(what: &str, text: &str, failure: Failure) -> Failure {
 }
 
 /// The number, and its other reading if its mark could also be a group separator.
-fn number(text: &str, layout: &Layout, mark: Option<Mark>) -> Result<(String, Option<Ambiguous>), Failure> {
+fn number(text: &str, layout: &Layout, mark: Option<DecimalMark>) -> Result<(String, Option<Ambiguous>), Failure> {
     let (number, _) = amount::split_unit(text);
-    let plain = amount::plain(number, mark.unwrap_or(Mark::Point)).ok_or_else(|| amount::malformed(text, mark))?;
+    let plain =
+        amount::plain(number, mark.unwrap_or(DecimalMark::Point)).ok_or_else(|| amount::malformed(text, mark))?;
     money::check(&plain)?;
     Ok((plain, Ambiguous::of(text, layout.syntax.delimiter).filter(|_| mark.is_none())))
 }
 
-/// Spaces around an unquoted memo are padding, except where 11ab487 kept them: in a comma-separated row without other
-/// padding. The memo is part of the request, so a file that is run again after an upgrade must give the same one.
+/// Spaces around an unquoted memo are padding, except where release 0.2.0 kept them: in a comma-separated row without
+/// other padding. The memo is part of the request, so a file that is run again after an upgrade must give the same one.
 fn memo(record: &Record, layout: &Layout) -> Result<String, Failure> {
     let Some(cell) = layout.cell(record, Column::Memo) else { return Ok(String::new()) };
     let is_plain_row = layout.syntax.delimiter == ',' && record.cells.iter().filter(|cell| cell.is_padded).count() <= 1;
@@ -235,7 +240,7 @@ fn memo(record: &Record, layout: &Layout) -> Result<String, Failure> {
     Ok(memo.to_owned())
 }
 
-fn currency_doubt(text: &str, column: Column, has_payer: bool) -> Failure {
+fn misplaced_currency(text: &str, column: Column, has_payer: bool) -> Failure {
     let (column, first) = (column.name(), if has_payer { "from,to,amount" } else { "to,amount" });
     let hint = format!(
         "name the columns in a header or with a flag: --columns {first},currency,{column} for a currency, \
@@ -249,7 +254,7 @@ fn totals_row(failure: Failure) -> Failure {
     Failure { message: "it looks like a totals row, not a payment".to_owned(), ..failure }.hint("remove the row")
 }
 
-/// Says so if a bad row is not meant as a payment at all, or lacks its payer.
+/// Rewords the error if the row is not meant as a payment at all, or lacks its payer.
 fn explained(failure: Failure, record: &Record, layout: &Layout) -> Failure {
     let values = || record.cells.iter().map(Cell::value);
     let first = values().find(|value| !value.is_empty()).unwrap_or_default().to_lowercase();

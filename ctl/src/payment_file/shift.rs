@@ -3,14 +3,14 @@
 
 use super::amount::{is_number, plain};
 use super::layout::Layout;
-use super::options::{Column, Mark};
+use super::options::{Column, DecimalMark};
 use super::quoted;
 use super::records::Record;
 
 pub const HINT: &str = "put cells with a comma in quotes; if the row is right: --allow number-after-amount";
 
 /// The other reading of a row whose real amount may be in the next cell.
-pub fn doubt(record: &Record, layout: &Layout) -> Option<String> {
+pub fn other_reading(record: &Record, layout: &Layout) -> Option<String> {
     let at = layout.position(Column::Amount).filter(|_| layout.syntax.delimiter == ',')?;
     let [before, amount, next] = record.cells.get(at.checked_sub(1)?..at + 2)? else { return None };
     let is_free_text = |column: &Column| matches!(column, Column::Memo | Column::Skip);
@@ -24,7 +24,7 @@ pub fn doubt(record: &Record, layout: &Layout) -> Option<String> {
     let is_one_number = is_free_text(&layout.columns[at - 1])
         && !before.is_quoted
         && !amount.is_quoted
-        && [Mark::Point, Mark::Comma].into_iter().any(|mark| plain(&joined, mark).is_some());
+        && [DecimalMark::Point, DecimalMark::Comma].into_iter().any(|mark| plain(&joined, mark).is_some());
     // An ignored column may well hold a second amount, such as a fee.
     let is_misplaced = matches!(column, Column::Id | Column::Memo) && next.value().contains('.');
     (is_one_number || is_misplaced).then(|| {

@@ -1,18 +1,18 @@
 //! Amounts that an unquoted comma has split: `alice,bob,1,250.00` is not a payment of 1 with the id `250.00`.
 //!
-//! One rule holds under any header: a whole amount followed by a cell that could continue it is doubtful. If anything
-//! else in the file speaks for a split, the file is refused. Otherwise it is read as it stands, after a question or a
+//! One rule holds under any header: a whole amount followed by a cell that could continue it is ambiguous. If anything
+//! else in the file indicates a split, the file is refused. Otherwise it is read as written, after a confirmation or a
 //! warning.
 
 use raftbank_client::money;
 use raftbank_ledger::{Account, Assets, Money, RequestId};
 
+use super::ambiguities::Ambiguities;
 use super::amount::{is_digits, plain, split_unit};
-use super::doubts::Doubts;
 use super::layout::Layout;
-use super::options::{Column, Mark};
+use super::options::{Column, DecimalMark};
 use super::records::{Cell, Record};
-use super::{Reading, currency, quoted};
+use super::{RowFormat, currency, quoted};
 use crate::failure::Failure;
 
 const HINT: &str = "put the amount in quotes; if these are two cells: --allow number-after-amount";
@@ -20,9 +20,9 @@ const HAS_UNIT: &str = "it has a currency sign or unit";
 const HAS_GROUP: &str = "it has a further group of digits";
 const OTHER_IDS: &str = "the other ids have another shape";
 
-/// So many ascending numbers are a counter even with gaps: by chance, one file in 40,320 has them.
+/// This many ascending numbers count as a counter even with gaps. By chance, one file in 40,320 has them.
 const ASCENDING_MIN: usize = 8;
-/// What follows the digits of an amount in `250.-`, `250/-` and `50-`.
+/// The characters that follow the digits of an amount in `250.-`, `250/-` and `50-`.
 const MARKS: [char; 8] = ['.', '-', '\u{2013}', '\u{2014}', '\u{2212}', '/', '=', ':'];
 
 /// An amount and the next cell, which also read as one number.
@@ -34,48 +34,56 @@ pub struct Split {
     /// The next cell, and its column.
     cell: String,
     column: Column,
-    /// What follows the digits, which may be one of the ledger's own assets.
+    /// The text after the digits, which may be one of the ledger's own assets.
     suffix: String,
     /// In an asset with fewer decimals, the cell cannot continue the amount.
     decimals_min: usize,
     /// The amount is like `1.250`, in a file with decimal points.
     has_decimal_point: bool,
-    sign: Option<Sign>,
+    evidence: Option<Evidence>,
 }
 
-/// What speaks for a split.
+/// Evidence of a split.
 #[derive(Clone, Copy, Debug)]
-struct Sign {
+struct Evidence {
     reason: &'static str,
     /// It counts for assets with at least this many decimals.
     decimals_min: usize,
 }
 
 impl Split {
-    pub(super) fn find(record: &Record, reading: &Reading, others: &NextColumn, mark: Option<Mark>) -> Option<Self> {
-        let layout = &reading.layout;
+    pub(super) fn find(
+        record: &Record,
+        format: &RowFormat,
+        others: &NextColumn,
+        mark: Option<DecimalMark>,
+    ) -> Option<Self> {
+        let layout = &format.layout;
         let pair = Pair::of(record, layout)?;
         let Pair { tail, at, .. } = &pair;
         let column = layout.columns.get(*at).copied().unwrap_or(Column::Skip);
-        let is_group = pair.value(Mark::Point).is_some();
+        let is_group = pair.value(DecimalMark::Point).is_some();
         let (written, significant) = (tail.number.len(), tail.number.trim_end_matches('0').len());
         // `12,50` and `1,250` look like amounts whatever the asset; `1,2345` only if it has four decimals.
         let looks_min = if is_group || written <= 2 { 0 } else { written };
         let fits_min = if is_group { 0 } else { looks_min.max(significant) };
         let further = pair.with_further_groups(record, layout);
 
-        // The signs that 0.3.0 knew count even if the asset cannot hold the joined amount: it refused these files.
+        // The evidence that 0.3.0 knew counts even if the asset cannot hold the joined amount: it refused these files.
         let by_looks = match tail.suffix {
-            "" if is_digits(tail.number) => others.lacks_numbers(record, reading, *at),
+            "" if is_digits(tail.number) => others.lacks_numbers(record, format, *at),
             "" => Some("its second part has decimals"),
             suffix => currency::is_currency(suffix).then_some(HAS_UNIT),
         };
-        let by_value = pair.own_sign(mark).or_else(|| others.contradicts(&pair, record, layout));
+        let by_value = pair.own_evidence(mark).or_else(|| others.contradicts(&pair, record, layout));
         let by_groups = further.as_ref().filter(|_| written == 3 || !others.has_short_ids()).map(|_| HAS_GROUP);
-        let signs = [(by_groups, 0), (by_value, fits_min), (by_looks, looks_min)];
-        let signs = signs.into_iter().filter_map(|(reason, decimals_min)| Some(Sign { reason: reason?, decimals_min }));
+        let all_evidence = [(by_groups, 0), (by_value, fits_min), (by_looks, looks_min)];
+        let all_evidence = all_evidence
+            .into_iter()
+            .filter_map(|(reason, decimals_min)| Some(Evidence { reason: reason?, decimals_min }));
 
-        let mut readings: Vec<String> = [Mark::Point, Mark::Comma].iter().filter_map(|m| pair.value(*m)).collect();
+        let mut readings: Vec<String> =
+            [DecimalMark::Point, DecimalMark::Comma].iter().filter_map(|m| pair.value(*m)).collect();
         readings.dedup();
         Some(Self {
             joined: further.unwrap_or_else(|| pair.text()),
@@ -85,14 +93,14 @@ impl Split {
             suffix: tail.suffix.to_owned(),
             // `12,5000` may be padded with zeros, but among ids it is just a round number.
             decimals_min: if column == Column::Id && significant > 0 { fits_min } else { fits_min.min(significant) },
-            has_decimal_point: mark == Some(Mark::Point) && pair.head.contains('.'),
-            sign: signs.min_by_key(|sign| sign.decimals_min),
+            has_decimal_point: mark == Some(DecimalMark::Point) && pair.head.contains('.'),
+            evidence: all_evidence.min_by_key(|evidence| evidence.decimals_min),
         })
     }
 
-    /// The refusal, if something speaks for the split in an asset with this many decimals.
+    /// Returns the refusal, if there is evidence of a split for an asset with this many decimals.
     pub fn refusal(&self, decimals: usize) -> Option<Failure> {
-        self.sign.filter(|sign| sign.decimals_min <= decimals).map(|sign| self.refused(sign.reason))
+        self.evidence.filter(|evidence| evidence.decimals_min <= decimals).map(|evidence| self.refused(evidence.reason))
     }
 
     /// The cell could continue an amount of a usual currency.
@@ -110,8 +118,14 @@ impl Split {
         Failure::usage("bad_amount", message).hint(HINT)
     }
 
-    /// Notes the doubt about a row that pays `amount` as it stands.
-    pub fn weigh(&self, line: u64, amount: Money, assets: &Assets, doubts: &mut Doubts) -> Result<(), Failure> {
+    /// Records the ambiguity of a row that pays `amount` as written.
+    pub fn note_ambiguity(
+        &self,
+        line: u64,
+        amount: Money,
+        assets: &Assets,
+        ambiguities: &mut Ambiguities,
+    ) -> Result<(), Failure> {
         let decimals = usize::from(amount.asset.decimals());
         if decimals < self.decimals_min || (self.has_decimal_point && decimals >= 3) {
             return Ok(());
@@ -119,7 +133,7 @@ impl Split {
         if assets.get(&self.suffix).is_some() {
             return Err(self.refused(HAS_UNIT));
         }
-        doubts.note(HINT, line, || {
+        ambiguities.note(HINT, line, || {
             let readings = self.readings.iter().filter_map(|number| money::read(number, amount.asset).ok());
             let readings: Vec<String> = readings.map(|joined| joined.to_string()).collect();
             let (joined, cell) = (quoted(&self.joined), quoted(&self.cell));
@@ -181,7 +195,7 @@ impl<'a> Pair<'a> {
         let (amount, tail) = (record.cells.get(at - 1)?, Tail::of(record.cells.get(at)?)?);
         let (written, delimiter) = (amount.value(), layout.syntax.delimiter);
         let pair = Self { written, head: split_unit(written).0, delimiter, tail, at };
-        let is_number = || pair.value(Mark::Point).or_else(|| pair.value(Mark::Comma)).is_some();
+        let is_number = || pair.value(DecimalMark::Point).or_else(|| pair.value(DecimalMark::Comma)).is_some();
         (!amount.is_quoted && written.ends_with(pair.head) && is_number() && pair.can_shift(record, layout, 1))
             .then_some(pair)
     }
@@ -194,7 +208,7 @@ impl<'a> Pair<'a> {
         format!("{}{}{}", self.head, self.delimiter, self.tail.number)
     }
 
-    fn value(&self, mark: Mark) -> Option<String> {
+    fn value(&self, mark: DecimalMark) -> Option<String> {
         plain(&self.number(), mark)
     }
 
@@ -214,7 +228,7 @@ impl<'a> Pair<'a> {
             text.extend([self.delimiter].into_iter().chain(tail.text.chars()));
             number.extend([self.delimiter].into_iter().chain(tail.number.chars()));
             let is_part = tail.suffix.is_empty() || tail.has_unit;
-            if is_part && plain(&number, Mark::Point).is_some() && self.can_shift(record, layout, count) {
+            if is_part && plain(&number, DecimalMark::Point).is_some() && self.can_shift(record, layout, count) {
                 longest = Some(text.clone());
             }
             if !tail.suffix.is_empty() {
@@ -224,10 +238,10 @@ impl<'a> Pair<'a> {
         longest
     }
 
-    /// What the two cells themselves say for a split.
-    fn own_sign(&self, mark: Option<Mark>) -> Option<&'static str> {
+    /// Returns the evidence of a split in the two cells themselves.
+    fn own_evidence(&self, mark: Option<DecimalMark>) -> Option<&'static str> {
         // Unless the file has decimal commas, `1.250` may be complete.
-        let is_grouped = !is_digits(self.head) && (!self.head.contains('.') || mark == Some(Mark::Comma));
+        let is_grouped = !is_digits(self.head) && (!self.head.contains('.') || mark == Some(DecimalMark::Comma));
         if self.tail.has_unit || self.written != self.head {
             Some(HAS_UNIT)
         } else if is_grouped || !is_digits(self.tail.number) {
@@ -238,7 +252,7 @@ impl<'a> Pair<'a> {
     }
 }
 
-/// What the cells after the amounts look like, over the whole file.
+/// Statistics on the cells after the amounts, over the whole file.
 #[derive(Debug, Default)]
 pub struct NextColumn {
     rows: usize,
@@ -303,7 +317,7 @@ impl NextColumn {
         }
     }
 
-    /// Short numbers are beyond doubt at home in this column.
+    /// Whether short numbers clearly belong in this column.
     pub fn has_short_ids(&self) -> bool {
         self.has_short_proof || (self.is_counter() && self.first == 1)
     }
@@ -315,13 +329,13 @@ impl NextColumn {
         self.text_width == 0 && !self.is_unordered && !is_sorted_list && self.numbers >= numbers_min
     }
 
-    /// Why a bare number is out of place at `at`. Only a header's `id` or a counter makes room for one.
-    fn lacks_numbers(&self, record: &Record, reading: &Reading, at: usize) -> Option<&'static str> {
-        let layout = &reading.layout;
+    /// Returns why a bare number is out of place at `at`. Only an `id` column or a counter may hold one.
+    fn lacks_numbers(&self, record: &Record, format: &RowFormat, at: usize) -> Option<&'static str> {
+        let layout = &format.layout;
         let (number, next) = (value(record, at), value(record, at + 1));
         let is_id = layout.columns.get(at) == Some(&Column::Id);
         // Without a prefix the only row needs an id, and a counter starts at 1.
-        let starts_counter = is_id && self.rows == 1 && number == "1" && reading.id_prefix.is_none();
+        let starts_counter = is_id && self.rows == 1 && number == "1" && format.id_prefix.is_none();
         if layout.is_named && record.cells.len() > layout.columns.len() {
             Some("the row has more cells than there are columns")
         } else if starts_counter || (self.is_counter() && (is_id || self.first == 1)) {
@@ -330,7 +344,7 @@ impl NextColumn {
             Some("nothing shows that such a number belongs in the next column")
         } else if self.has_proof {
             None
-        } else if self.has_blank && reading.id_prefix.is_some() {
+        } else if self.has_blank && format.id_prefix.is_some() {
             Some("other rows have no id")
         } else {
             let is_shifted = RequestId::parse(next).is_ok() && next.contains(|c: char| c.is_ascii_digit());
@@ -338,7 +352,7 @@ impl NextColumn {
         }
     }
 
-    /// What the other ids and the rest of the row say against a number that is in the place of an id.
+    /// Returns the evidence, from the other ids and the rest of the row, that a number in the id column is not an id.
     fn contradicts(&self, pair: &Pair<'_>, record: &Record, layout: &Layout) -> Option<&'static str> {
         if layout.columns.get(pair.at) != Some(&Column::Id) || !is_digits(pair.tail.text) {
             return None;

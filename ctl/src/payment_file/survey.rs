@@ -1,13 +1,13 @@
-//! The first pass over the rows: what the file as a whole says about how to read each of them.
+//! The first pass over the rows: infers the conventions of the whole file, which determine how each row is read.
 
 use super::amount::{self, Ambiguous};
 use super::date::{self, ORDERS};
 use super::ignored::Ignored;
-use super::options::{Allow, Column, Mark, Order};
+use super::options::{Allow, Column, DateOrder, DecimalMark};
 use super::records::Record;
 use super::split::NextColumn;
 use super::text::Text;
-use super::{Reading, at_line, quoted};
+use super::{RowFormat, at_line, quoted};
 use crate::failure::Failure;
 
 #[derive(Debug)]
@@ -15,11 +15,11 @@ pub struct Conventions {
     pub rows: usize,
     pub lines: u64,
     /// `None`: no amount shows it.
-    pub mark: Option<Mark>,
+    pub mark: Option<DecimalMark>,
     /// Some amount depends on the mark.
     pub has_ambiguous_amount: bool,
     /// The orders that fit every date.
-    pub orders: Vec<Order>,
+    pub orders: Vec<DateOrder>,
     pub next_column: NextColumn,
     pub ignored: Ignored,
     /// The lines that settled the mark and the order, for the error if another line contradicts them.
@@ -27,8 +27,8 @@ pub struct Conventions {
     order_line: u64,
 }
 
-pub(super) fn run(text: &mut Text, reading: &Reading, warnings: &mut Vec<String>) -> Result<Conventions, Failure> {
-    let Reading { schema, args, layout, .. } = reading;
+pub(super) fn run(text: &mut Text, format: &RowFormat, warnings: &mut Vec<String>) -> Result<Conventions, Failure> {
+    let RowFormat { schema, args, layout, .. } = format;
     let mut found = Conventions {
         rows: 0,
         lines: 0,
@@ -40,14 +40,14 @@ pub(super) fn run(text: &mut Text, reading: &Reading, warnings: &mut Vec<String>
         mark_line: 0,
         order_line: 0,
     };
-    let mut records = reading.records(text)?;
+    let mut records = format.records(text)?;
     for record in &mut records {
         let record = record?;
         if found.rows == schema.rows_max {
             let message = format!("at most {} {} (nothing was executed)", schema.rows_max, schema.too_many);
             return Err(Failure::usage("too_many_rows", message));
         }
-        found.note(&record, reading).map_err(|failure| at_line(record.line, failure))?;
+        found.note(&record, format).map_err(|failure| at_line(record.line, failure))?;
     }
     found.lines = records.lines.number;
     warnings.extend(found.ignored.untitled().map(|number| format!("column {number} has no heading and is ignored")));
@@ -58,7 +58,7 @@ pub(super) fn run(text: &mut Text, reading: &Reading, warnings: &mut Vec<String>
 }
 
 impl Conventions {
-    fn note(&mut self, record: &Record, Reading { args, layout, .. }: &Reading) -> Result<(), Failure> {
+    fn note(&mut self, record: &Record, RowFormat { args, layout, .. }: &RowFormat) -> Result<(), Failure> {
         self.rows += 1;
         self.next_column.note(record, layout);
         self.ignored.note(record);
@@ -97,8 +97,8 @@ impl Conventions {
     }
 
     fn note_date(&mut self, text: &str, line: u64) -> Result<(), Failure> {
-        let fits = |order: &Order| date::fits(text, *order);
-        // What is no date at all gets its error with its row.
+        let fits = |order: &DateOrder| date::fits(text, *order);
+        // An invalid date is reported later, with its row.
         if self.orders.iter().all(fits) || !ORDERS.iter().any(fits) {
             return Ok(());
         }

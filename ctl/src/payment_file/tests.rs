@@ -1,6 +1,6 @@
 //! Files as people and spreadsheets write them, and what each must pay.
 
-mod doubts;
+mod ambiguities;
 mod payouts;
 
 use std::io::{self, Read};
@@ -8,7 +8,7 @@ use std::io::{self, Read};
 use raftbank_api::ApiError;
 use raftbank_ledger::{Account, Asset, Assets};
 
-use super::pricing::Ledger;
+use super::pricing::AssetLookup;
 use super::{FileArgs, PaymentFile, Priced, Schema};
 use crate::failure::Failure;
 use crate::verbs::{batch, linked};
@@ -20,7 +20,7 @@ fn asset(code: &str, decimals: u8) -> Asset {
 /// A ledger that also has the asset PTS. Its accounts are in one asset: `200`, and all that start with a small letter.
 struct OneAsset(Asset);
 
-impl Ledger for OneAsset {
+impl AssetLookup for OneAsset {
     async fn assets(&self, accounts: &[&Account]) -> Result<(Assets, Vec<Option<Asset>>), ApiError> {
         let encoded = [&[3], self.0.code().as_bytes(), &[self.0.decimals()], b"\x03PTS\0"].concat();
         let exists = |name: &str| name == "200" || name.starts_with(|c: char| c.is_ascii_lowercase());
@@ -77,9 +77,9 @@ fn refused(file: impl AsRef<[u8]>, words: &[&str]) {
     assert!(words.iter().all(|word| message.contains(word)), "{shown:?}: {message}");
 }
 
-/// The file is refused at this line with a message that names the flag, and the flag settles it.
+/// Asserts that the file is refused at this line with a message that names the flag, and is read with the flag.
 #[track_caller]
-fn doubt(file: &str, line: u64, flag: &str, settled: &str) {
+fn needs_flag(file: &str, line: u64, flag: &str, settled: &str) {
     refused(file, &[&format!("line {line}: "), flag, "nothing was executed"]);
     assert_eq!(read(file, flag).as_deref(), Ok(settled), "{file:?}");
 }
@@ -89,7 +89,7 @@ fn warnings(file: &[u8]) -> String {
 }
 
 #[test]
-fn files_that_the_first_release_read_correctly_give_the_same_requests() {
+fn files_accepted_by_earlier_releases_give_the_same_requests() {
     pays(&[
         ("a,b,1,x\na,b,2\n", "x a b 1.00; p:2 a b 2.00"),
         ("from,to,amount\r\na,b,1\r\na,b,1\r\n", "p:2 a b 1.00; p:3 a b 1.00"),
@@ -132,7 +132,7 @@ fn spreadsheet_layouts_are_read() {
 }
 
 #[test]
-fn what_is_skipped_or_assumed_is_named() {
+fn warnings_name_skipped_lines_and_assumptions() {
     assert_eq!(warnings(b"from,to,amount,\na,b,1,\n"), "");
     assert_eq!(warnings(b"from,Dept,to,amount,fee\na,x,b,1.00,2\n"), "ignored columns: \"Dept\", \"fee\"");
     assert_eq!(warnings(b"from,to,amount,\na,b,1,x\n"), "column 4 has no heading and is ignored");
@@ -144,7 +144,7 @@ fn what_is_skipped_or_assumed_is_named() {
 }
 
 #[test]
-fn a_mistyped_payment_is_never_skipped_as_a_title() {
+fn mistyped_payment_is_never_skipped_as_a_title() {
     for first in ["a,b,1x", "a,b", "a b 5", "a;b;5", "a;b;2024", "\"a,b,5\"", "a b,c,5", "a,b,-5"] {
         refused(format!("{first}\na,b,1\n"), &["line "]);
     }
@@ -174,16 +174,16 @@ fn encodings_are_detected_or_named() {
 }
 
 #[test]
-fn an_amount_that_may_be_split_at_a_comma_is_refused() {
+fn amount_that_may_be_split_at_a_comma_is_refused() {
     let flag = "--allow number-after-amount";
-    doubt("a,b,1,250.00\na,c,12,50\n", 1, flag, "250.00 a b 1.00; 50 a c 12.00");
-    doubt("a,b,3.50\na,b,12,5\n", 2, flag, "p:1 a b 3.50; 5 a b 12.00");
-    doubt("a,b,12.50,17\na,b,1,250\n", 2, flag, "17 a b 12.50; 250 a b 1.00");
-    doubt("from,amount,to,memo\na,12,50,b\n", 2, flag, "p:2 a 50 12.00 [b]");
-    doubt("a,b,12,25\na,b,3,75\n", 1, flag, "25 a b 12.00; 75 a b 3.00");
-    doubt("from,to,amount,memo\na,b,12,50\n", 2, flag, "p:2 a b 12.00 [50]");
-    doubt("from,to,amount,id\na,b,1,250.00\n", 2, flag, "250.00 a b 1.00");
-    doubt("from,to,amount,id,memo\na,b,2,i-1\na,b,1,250,i-2\n", 3, flag, "i-1 a b 2.00; 250 a b 1.00 [i-2]");
+    needs_flag("a,b,1,250.00\na,c,12,50\n", 1, flag, "250.00 a b 1.00; 50 a c 12.00");
+    needs_flag("a,b,3.50\na,b,12,5\n", 2, flag, "p:1 a b 3.50; 5 a b 12.00");
+    needs_flag("a,b,12.50,17\na,b,1,250\n", 2, flag, "17 a b 12.50; 250 a b 1.00");
+    needs_flag("from,amount,to,memo\na,12,50,b\n", 2, flag, "p:2 a 50 12.00 [b]");
+    needs_flag("a,b,12,25\na,b,3,75\n", 1, flag, "25 a b 12.00; 75 a b 3.00");
+    needs_flag("from,to,amount,memo\na,b,12,50\n", 2, flag, "p:2 a b 12.00 [50]");
+    needs_flag("from,to,amount,id\na,b,1,250.00\n", 2, flag, "250.00 a b 1.00");
+    needs_flag("from,to,amount,id,memo\na,b,2,i-1\na,b,1,250,i-2\n", 3, flag, "i-1 a b 2.00; 250 a b 1.00 [i-2]");
     for rows in ["a,b,1,250\na,b,900\na,b,2,500", "a,b,1,000"] {
         refused(format!("from,to,amount,id\n{rows}\n"), &["line 2", "split at its comma"]);
     }
@@ -204,9 +204,9 @@ fn an_amount_that_may_be_split_at_a_comma_is_refused() {
 
 #[test]
 fn broken_quoting_is_refused_where_the_quote_opens() {
-    doubt("a,b,1,x,\"rent\na,c,2,y\n", 1, "--no-quotes", "x a b 1.00 [\"rent]; y a c 2.00");
-    doubt("a,b,1\na,b,1,x,\"big\" sale\n", 2, "--no-quotes", "p:1 a b 1.00; x a b 1.00 [\"big\" sale]");
-    doubt("a,b,1,x,\"rent\na,c,2,y,5\"\n", 1, "--allow rows-in-quotes", "x a b 1.00 [rent\na,c,2,y,5]");
+    needs_flag("a,b,1,x,\"rent\na,c,2,y\n", 1, "--no-quotes", "x a b 1.00 [\"rent]; y a c 2.00");
+    needs_flag("a,b,1\na,b,1,x,\"big\" sale\n", 2, "--no-quotes", "p:1 a b 1.00; x a b 1.00 [\"big\" sale]");
+    needs_flag("a,b,1,x,\"rent\na,c,2,y,5\"\n", 1, "--allow rows-in-quotes", "x a b 1.00 [rent\na,c,2,y,5]");
     refused("a,b,1,x,\"rent\na,c,2\na,c,2,y,\"cups\"\n", &["line 1", "on line 3"]);
     refused(format!("a,b,1,x,\"rent\n{}", "a,c,2\n".repeat(20_000)), &["line 1", "not closed within"]);
 }
@@ -224,9 +224,9 @@ fn grouped_digits_and_decimal_commas_need_the_whole_file_to_agree() {
         ("a;b;12,34,567\n", "p:1 a b 1234567.00"),
         ("a,b,100.000\na,b,0.500\n", "p:1 a b 100.00; p:2 a b 0.50"),
     ]);
-    doubt("a;b;7\na;b;1.250\n", 2, "--decimal-mark comma", "p:1 a b 7.00; p:2 a b 1250.00");
-    doubt("a,b,1.250\n", 1, "--decimal-mark point", "p:1 a b 1.25");
-    doubt("a,b,\"1,250\"\n", 1, "--decimal-mark point", "p:1 a b 1250.00");
+    needs_flag("a;b;7\na;b;1.250\n", 2, "--decimal-mark comma", "p:1 a b 7.00; p:2 a b 1250.00");
+    needs_flag("a,b,1.250\n", 1, "--decimal-mark point", "p:1 a b 1.25");
+    needs_flag("a,b,\"1,250\"\n", 1, "--decimal-mark point", "p:1 a b 1250.00");
     refused("a;b;1,50\na;b;1.50\n", &["line 2", "line 1 a decimal comma"]);
     refused("a;b;1,23457E+11\n", &["exponent"]);
     for amount in ["1,2,3", "12 50", "1.23.456", "1234,567.00", "(5)", "5-", "5k", "0,00", "1,2345", "#DIV/0!", "€5€"]
@@ -237,7 +237,7 @@ fn grouped_digits_and_decimal_commas_need_the_whole_file_to_agree() {
 }
 
 #[test]
-fn dates_are_read_where_the_file_leaves_no_doubt() {
+fn dates_are_read_if_the_file_is_unambiguous() {
     let file = |dates: &[&str]| dates.iter().map(|date| format!("a;b;1;;;{date}\n")).collect::<String>();
     let spellings = "2024/11/30|20241130|30.11.2024|11/30/2024|11/30/24|30 Nov 2024|November 30, 2024|30-Nov-24|\
                      2024-11-30 00:00:00|2024-11-30T23:59:59Z|11/30/2024 1:05 PM";
@@ -249,13 +249,13 @@ fn dates_are_read_where_the_file_leaves_no_doubt() {
         (&file(&["1/2/2024", "2/13/2024"]), "p:1 a b 1.00 @2024-01-02; p:2 a b 1.00 @2024-02-13"),
         (&file(&["03.03.2024"]), "p:1 a b 1.00 @2024-03-03"),
     ]);
-    doubt(
+    needs_flag(
         &file(&["2024-11-30", "01/02/2024"]),
         2,
         "--date-order mdy",
         "p:1 a b 1.00 @2024-11-30; p:2 a b 1.00 @2024-01-02",
     );
-    doubt(&file(&["23.11.24"]), 1, "--date-order dmy", "p:1 a b 1.00 @2024-11-23");
+    needs_flag(&file(&["23.11.24"]), 1, "--date-order dmy", "p:1 a b 1.00 @2024-11-23");
     refused(file(&["13/2/2024", "2/13/2024"]), &["line 2", "another order than line 1"]);
     refused(file(&["45626"]), &["serial number"]);
     refused(file(&["2024-11-30T23:00:00-05:00"]), &["time zone"]);
@@ -264,7 +264,7 @@ fn dates_are_read_where_the_file_leaves_no_doubt() {
 }
 
 #[test]
-fn a_date_that_the_ledger_would_refuse_is_no_reading() {
+fn date_that_the_ledger_would_refuse_is_not_a_reading() {
     let year = raftbank_client::when::today().parts().0;
     refused("from;to;amount;date\na;b;5;68.11.30\n", &["a year ahead"]);
     // A day that, as a year, is too far ahead.
@@ -279,7 +279,7 @@ fn a_date_that_the_ledger_would_refuse_is_no_reading() {
 }
 
 #[test]
-fn an_error_names_its_cause() {
+fn errors_name_their_cause() {
     for id in ["1.23457E+11", "1,23457E+11", "1E+15"] {
         refused(format!("from;to;amount;id\na;b;1.00;{id}\n"), &["line 2", "the id", "spreadsheet has rounded"]);
     }
@@ -298,9 +298,9 @@ fn an_error_names_its_cause() {
 }
 
 #[test]
-fn a_currency_is_checked_and_never_taken_for_an_id() {
-    doubt("a,b,100.50,EUR,r-1\n", 1, "--columns from,to,amount,currency,id", "r-1 a b 100.50");
-    doubt("a,b,100.50,usd\n", 1, "--columns from,to,amount,id", "usd a b 100.50");
+fn currency_is_checked_and_never_taken_for_an_id() {
+    needs_flag("a,b,100.50,EUR,r-1\n", 1, "--columns from,to,amount,currency,id", "r-1 a b 100.50");
+    needs_flag("a,b,100.50,usd\n", 1, "--columns from,to,amount,id", "usd a b 100.50");
     for file in
         ["from,to,amount,currency\na,b,1,USD\n", "from,to,asset,amount\na,b,£,1\n", "\na,b,$1\n", "\na,b,1 USD\n"]
     {
@@ -312,7 +312,7 @@ fn a_currency_is_checked_and_never_taken_for_an_id() {
 }
 
 #[test]
-fn a_currency_column_is_checked_under_its_usual_names() {
+fn currency_column_is_checked_under_its_usual_names() {
     for name in ["Currency Code", "currency_code", "CCY", "Asset Code"] {
         assert_eq!(read(format!("from,to,amount,{name}\na,b,1.50,EUR\n"), "").as_deref(), Ok("p:2 a b 1.50"));
         refused(format!("from,to,amount,{name}\na,b,1.50,USD\n"), &["line 2", "USD"]);
@@ -320,13 +320,13 @@ fn a_currency_column_is_checked_under_its_usual_names() {
 }
 
 #[test]
-fn one_id_twice_is_refused() {
-    doubt("a,b,1,x\na,b,1,y\na,b,1,x\n", 3, "--allow repeated-ids", "x a b 1.00; y a b 1.00; x a b 1.00");
+fn repeated_id_is_refused() {
+    needs_flag("a,b,1,x\na,b,1,y\na,b,1,x\n", 3, "--allow repeated-ids", "x a b 1.00; y a b 1.00; x a b 1.00");
     refused("a,b,1,p:2\na,b,1\n", &["line 2", "p:2 is already used on line 1"]);
 }
 
 #[test]
-fn one_bad_row_spoils_the_file_and_is_named() {
+fn one_bad_row_rejects_the_file_and_is_named() {
     refused("a,b,1,x\na,b\n", &["line 2: 2 fields; a row is from,to,amount[,id[,memo[,date]]]"]);
     refused("a,b,1\na;b;1\n", &["line 2", "--delimiter"]);
     refused("a,b,0,x\n", &["positive"]);

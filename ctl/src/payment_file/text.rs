@@ -1,4 +1,4 @@
-//! From bytes to lines of UTF-8, with a bound on the file and on each line.
+//! Decodes a file into lines of UTF-8, with limits on the file and on each line.
 
 use std::io::{self, BufRead, BufReader, BufWriter, ErrorKind, Read, Seek, Write};
 
@@ -8,11 +8,11 @@ use tempfile::SpooledTempFile;
 use super::at_line;
 use crate::failure::Failure;
 
-/// Longest line, and longest row. The cells that are used take less than 1 KiB.
+/// The longest line or row. The cells that are used take less than 1 KiB.
 pub const LINE_BYTES_MAX: usize = 64 << 10;
-/// Most lines. Each costs time in every pass, and has an id under `--id-prefix` that must be looked up.
+/// The most lines. Each costs time in every pass, and has an id under `--id-prefix` that must be looked up.
 const LINES_MAX: u64 = 4_000_000;
-/// Most lines without a letter or digit: as many as a spreadsheet has rows.
+/// The most lines without a letter or digit: as many as a spreadsheet has rows.
 const EMPTY_LINES_MAX: u64 = 1 << 20;
 /// A larger copy moves to an unnamed temporary file.
 const MEMORY_BYTES_MAX: usize = 32 << 20;
@@ -31,7 +31,7 @@ impl Text {
         encoding: Option<&'static Encoding>,
         warnings: &mut Vec<String>,
     ) -> Result<Self, Failure> {
-        // One byte more than is allowed tells that there is too much.
+        // One extra byte detects a file that is too large.
         let mut input = input.take(bytes_max + 1);
         let mut head = Vec::new();
         input.by_ref().take(4).read_to_end(&mut head).map_err(|error| unreadable(&error))?;
@@ -44,9 +44,9 @@ impl Text {
         if input.limit() == 0 {
             return Err(Failure::usage("file_too_large", format!("the file exceeds {bytes_max} bytes; split it")));
         }
-        let (mut text, seen) = copied?;
-        let Some(line) = seen.not_utf8 else { return Ok(text) };
-        let doubt = match (seen.utf8, seen.not_western) {
+        let (mut text, clues) = copied?;
+        let Some(line) = clues.not_utf8 else { return Ok(text) };
+        let failure = match (clues.utf8, clues.not_western) {
             (Some(other), _) => at_line(line, bad_text(format!("it is not UTF-8, but line {other} is"))),
             (None, Some(line)) => at_line(line, bad_text("it is neither UTF-8 nor Windows-1252".to_owned())),
             (None, None) => {
@@ -54,7 +54,7 @@ impl Text {
                 return Ok(copy(decoded(text.reader()?, WINDOWS_1252))?.0);
             }
         };
-        Err(doubt)
+        Err(failure)
     }
 
     /// The lines that follow the first `count`.
@@ -70,7 +70,7 @@ impl Text {
     }
 }
 
-/// The encoding that the first four bytes give away.
+/// Detects the encoding from the first four bytes.
 fn declared(head: &[u8]) -> Result<Option<&'static Encoding>, Failure> {
     let refuse = |what: &str| {
         let message = format!("the file is {what} (nothing was executed)");
@@ -87,15 +87,15 @@ fn declared(head: &[u8]) -> Result<Option<&'static Encoding>, Failure> {
 
 /// The first line of each kind. ASCII lines fit every encoding.
 #[derive(Default)]
-struct Seen {
+struct EncodingClues {
     utf8: Option<u64>,
     not_utf8: Option<u64>,
     not_western: Option<u64>,
 }
 
-fn copy(input: impl BufRead) -> Result<(Text, Seen), Failure> {
+fn copy(input: impl BufRead) -> Result<(Text, EncodingClues), Failure> {
     let mut out = BufWriter::new(SpooledTempFile::new(MEMORY_BYTES_MAX));
-    let (mut lines, mut seen) = (Lines::new(input), Seen::default());
+    let (mut lines, mut clues) = (Lines::new(input), EncodingClues::default());
     let mut empty_lines = 0;
     while let Some(line) = lines.bytes()? {
         empty_lines += u64::from(!line.iter().any(u8::is_ascii_alphanumeric));
@@ -106,25 +106,25 @@ fn copy(input: impl BufRead) -> Result<(Text, Seen), Failure> {
             return Err(too_many(LINES_MAX, "lines are allowed per file; split it"));
         }
         if std::str::from_utf8(&line).is_err() {
-            seen.not_utf8.get_or_insert(lines.number);
+            clues.not_utf8.get_or_insert(lines.number);
             // Any bytes decode as Windows-1252. But five of them are unassigned, and Western languages have no words
             // made of accented letters only, as Cyrillic or Chinese text would appear to be.
             let unassigned = line.iter().any(|byte| [0x81, 0x8d, 0x8f, 0x90, 0x9d].contains(byte));
             if unassigned || line.split(|byte| byte.is_ascii() || *byte == 0xa0).any(|run| run.len() >= 4) {
-                seen.not_western.get_or_insert(lines.number);
+                clues.not_western.get_or_insert(lines.number);
             }
         } else if !line.is_ascii() {
-            seen.utf8.get_or_insert(lines.number);
+            clues.utf8.get_or_insert(lines.number);
         }
         out.write_all(&line).map_err(|error| no_copy(&error))?;
     }
-    Ok((Text(out.into_inner().map_err(|error| no_copy(error.error()))?), seen))
+    Ok((Text(out.into_inner().map_err(|error| no_copy(error.error()))?), clues))
 }
 
 /// Lines that end in LF, CR LF or CR. A lone CR counts too: two rows on one line would get the same `PREFIX:LINE`.
 pub struct Lines<R> {
     input: R,
-    /// Of the line that was read last, from 1.
+    /// The number of the last line read, from 1.
     pub number: u64,
 }
 

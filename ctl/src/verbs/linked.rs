@@ -62,7 +62,7 @@ pub async fn run(context: &mut Context, args: LinkedArgs) -> Result<(), Failure>
     let mut priced = Priced::new(file, &context.node).await?;
     let mut rows: Vec<(Row, Money)> = priced.rows()?.collect::<Result<_, _>>()?;
     let date = value_date(&rows, args.date.date)?;
-    priced.doubts.confirm(&args.file, args.reading.dry_run)?;
+    priced.ambiguities.confirm(&args.file, args.reading.dry_run)?;
     for (row, _) in &mut rows {
         row.date = date;
         if row.memo.is_empty() {

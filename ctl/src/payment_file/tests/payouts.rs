@@ -3,7 +3,7 @@
 use super::{read, refused};
 
 #[test]
-fn a_file_without_a_payer_column_is_paid_from_the_named_account() {
+fn file_without_a_payer_column_is_paid_from_the_named_account() {
     for (file, expected) in [
         ("b,12.50\nc,3\n", "p:1 a b 12.50; p:2 a c 3.00"),
         ("b;12,50;x;rent;2024-01-02\n", "x a b 12.50 [rent] @2024-01-02"),
@@ -21,7 +21,7 @@ fn a_file_without_a_payer_column_is_paid_from_the_named_account() {
 }
 
 #[test]
-fn a_payer_in_the_file_must_be_the_named_account() {
+fn payer_in_the_file_must_be_the_named_account() {
     for file in
         ["a,b,5\n", "from,to,amount\na,b,5\n", "from,to,amount\n,b,5\n", "Payer,Payee,Amount\na,b,5\n", "a,200,5\n"]
     {
@@ -35,7 +35,7 @@ fn a_payer_in_the_file_must_be_the_named_account() {
 }
 
 #[test]
-fn doubt_about_a_payout_file_pays_nothing() {
+fn ambiguous_payout_file_pays_nothing() {
     for (file, cause) in [
         ("c,200,5.00\n", "200 can be the amount, or an account"),
         ("b,12,50\n", "split at its comma"),

@@ -49,7 +49,7 @@ pub async fn run(
     // Nobody there is said once, not for each row.
     context.node.connect().await?;
     let mut priced = Priced::new(file, &context.node).await?;
-    priced.doubts.confirm(path, args.dry_run)?;
+    priced.ambiguities.confirm(path, args.dry_run)?;
     if !args.allows(Allow::RepaddedIds) {
         padding::check(&context.node, &mut priced).await?;
     }

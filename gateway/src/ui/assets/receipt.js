@@ -17,7 +17,7 @@ class Newer extends Error {
 
 /** Nothing was checked: the request has no author field, not even a misspelled one, as in format 3. */
 class Older extends Newer {
-  message = "written by release 9810521 (format 3), or altered: check it with bankctl verify-receipt or verify.py";
+  message = "written in format 3, or altered: check it with bankctl verify-receipt or verify.py";
 }
 
 /** The position of a name in an append-only list. An unknown one may be new, unless it is one letter off a known one. */

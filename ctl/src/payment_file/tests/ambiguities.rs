@@ -1,23 +1,23 @@
-//! Files with a second reading: which are refused, which are questioned, and which are simply paid.
+//! Ambiguous files: which are refused, which need a confirmation, and which are paid.
 
 use raftbank_ledger::Asset;
 
-use super::{asset, doubt, priced, read, read_as, refused, warnings};
+use super::{asset, needs_flag, priced, read, read_as, refused, warnings};
 use crate::verbs::{batch, linked};
 
 const ALLOW: &str = "--allow number-after-amount";
 
-fn doubts_in(asset: Asset, file: &str, flags: &[&str]) -> String {
-    priced(&batch::SCHEMA, asset, file.as_bytes(), flags).expect(file).doubts.text()
+fn ambiguities_in(asset: Asset, file: &str, flags: &[&str]) -> String {
+    priced(&batch::SCHEMA, asset, file.as_bytes(), flags).expect(file).ambiguities.text()
 }
 
-fn doubts(file: &str) -> String {
-    doubts_in(asset("EUR", 2), file, &[])
+fn ambiguities(file: &str) -> String {
+    ambiguities_in(asset("EUR", 2), file, &[])
 }
 
 #[test]
-fn a_split_is_refused_if_anything_else_speaks_for_it() {
-    for (rows, sign) in [
+fn split_is_refused_if_there_is_other_evidence() {
+    for (rows, evidence) in [
         ("a,b,980.00,inv-1,rent\na,c,1,250,inv-2", "another shape"),
         ("a,b,12,50\na,b,1,250\na,b,3,x", "another shape"),
         ("a,b,980.00,100234\na,c,1,250", "another shape"),
@@ -36,14 +36,14 @@ fn a_split_is_refused_if_anything_else_speaks_for_it() {
         ("a,b,0,50", "0 alone"),
         ("a,b,3,75\na,c,7,75", "would repeat line 2"),
     ] {
-        refused(format!("from,to,amount,id,memo\n{rows}\n"), &["split at its comma", sign, ALLOW]);
+        refused(format!("from,to,amount,id,memo\n{rows}\n"), &["split at its comma", evidence, ALLOW]);
     }
-    doubt("from,to,amount,id,memo\na,b,9.50,i-1\na,c,1,250,i-2\n", 3, ALLOW, "i-1 a b 9.50; 250 a c 1.00 [i-2]");
+    needs_flag("from,to,amount,id,memo\na,b,9.50,i-1\na,c,1,250,i-2\n", 3, ALLOW, "i-1 a b 9.50; 250 a c 1.00 [i-2]");
     refused("from,to,amount,id\na,b,3.50,7\na,b,3,8\na,b,4,8\n", &["already used on line 3"]);
 }
 
 #[test]
-fn a_mark_or_unit_after_the_digits_is_refused_under_any_header() {
+fn mark_or_unit_after_the_digits_is_refused_under_any_header() {
     let tails = "250.-|250.--|250.–|250/-|50-|250€|50 EUR|50eur|250.- CHF|250.-CHF|50 Fr.|50 kr|50zł|50 Euro|250 US$|\
                  250円|250.00 Taler|50 PTS";
     for tail in tails.split('|') {
@@ -55,15 +55,18 @@ fn a_mark_or_unit_after_the_digits_is_refused_under_any_header() {
     }
     refused("from,to,amount,id\na,b,1,250.-\n", &["split at its comma"]);
     refused("from,to,amount,id\na,b,12,50 kr\n", &["split at its comma"]);
-    doubt("from,to,amount,memo\na,b,1,250.-\n", 2, ALLOW, "p:2 a b 1.00 [250.-]");
+    needs_flag("from,to,amount,memo\na,b,1,250.-\n", 2, ALLOW, "p:2 a b 1.00 [250.-]");
     assert!(read("a,b,1,250.-\n", "--columns from,to,amount,skip").is_err_and(|why| why.contains("split")));
 }
 
 #[test]
-fn otherwise_both_readings_are_shown() {
-    let said = doubts("from,to,amount,id\na,b,12,50\na,c,1,250\n");
-    assert!(said.contains("line 2: \"12,50\" is read as 12.00 EUR with the id \"50\", but may be 12.50 EUR"), "{said}");
-    assert!(said.contains("line 3: \"1,250\" is read as 1.00 EUR") && said.contains("1250.00 EUR"), "{said}");
+fn split_without_evidence_shows_both_readings() {
+    let warning = ambiguities("from,to,amount,id\na,b,12,50\na,c,1,250\n");
+    assert!(
+        warning.contains("line 2: \"12,50\" is read as 12.00 EUR with the id \"50\", but may be 12.50 EUR"),
+        "{warning}"
+    );
+    assert!(warning.contains("line 3: \"1,250\" is read as 1.00 EUR") && warning.contains("1250.00 EUR"), "{warning}");
     for file in [
         "a,b,9,98\na,c,19,99\n",
         "a,b,12,1\na,b,7,2\n",
@@ -77,17 +80,17 @@ fn otherwise_both_readings_are_shown() {
         "from,to,amount,memo\na,b,12,50 per item\n",
         "from,to,amount,memo\na,b,12,5000\n",
     ] {
-        assert!(doubts(file).contains("split at its comma"), "{file}");
-        assert_eq!(doubts_in(asset("EUR", 2), file, &["--allow=number-after-amount"]), "", "{file}");
+        assert!(ambiguities(file).contains("split at its comma"), "{file}");
+        assert_eq!(ambiguities_in(asset("EUR", 2), file, &["--allow=number-after-amount"]), "", "{file}");
     }
     let legs = priced(&linked::SCHEMA, asset("EUR", 2), b"from,to,amount,id\na,b,12,50\na,c,1,250\n", &[]);
-    assert!(legs.expect("as released").doubts.text().contains("may be 1250.00 EUR"));
-    let many = doubts(&(1..=500).map(|id| format!("a,b,{id},{id}\n")).collect::<String>());
+    assert!(legs.expect("as released").ambiguities.text().contains("may be 1250.00 EUR"));
+    let many = ambiguities(&(1..=500).map(|id| format!("a,b,{id},{id}\n")).collect::<String>());
     assert!(many.contains("500 rows in all") && many.lines().count() == 12, "{many}");
 }
 
 #[test]
-fn a_cell_that_cannot_continue_the_amount_raises_no_doubt() {
+fn cell_that_cannot_continue_the_amount_is_unambiguous() {
     for file in [
         "from,to,amount,id\na,b,12.00,50\na,b,\"12\",51\na,b,12,\"52\"\n",
         "from;to;amount;id\na;b;12;50\n",
@@ -96,24 +99,24 @@ fn a_cell_that_cannot_continue_the_amount_raises_no_doubt() {
         "from,to,amount,memo\na,b,12,12 Main Street\na,b,12,30 Nov 2024\n",
         "from,to,amount,date\na,b,12,30.11.2024\na,b,12,20241130\n",
     ] {
-        assert_eq!(doubts(file), "", "{file}");
+        assert_eq!(ambiguities(file), "", "{file}");
     }
-    assert_eq!(doubts_in(asset("JPY", 0), "from,to,amount,id\na,b,12,50\na,b,12,inv-1\n", &[]), "");
-    assert_eq!(doubts_in(asset("KWD", 3), "from,to,amount,id\na,b,1.250,1\na,b,0.500,2\n", &[]), "");
+    assert_eq!(ambiguities_in(asset("JPY", 0), "from,to,amount,id\na,b,12,50\na,b,12,inv-1\n", &[]), "");
+    assert_eq!(ambiguities_in(asset("KWD", 3), "from,to,amount,id\na,b,1.250,1\na,b,0.500,2\n", &[]), "");
     let yen = |file: &str| read_as(&batch::SCHEMA, asset("JPY", 0), file.as_bytes(), "");
     assert!(yen("a,b,12,50\n").is_err(), "as 0.3.0 refused it");
     assert!(yen("from,to,amount,id\na,b,1,250\na,b,12,inv-1\n").is_err());
 }
 
 #[test]
-fn a_comma_in_an_earlier_cell_may_have_moved_the_amount() {
+fn comma_in_an_earlier_cell_may_have_moved_the_amount() {
     for (file, other) in [
         ("from,to,Gross,amount,memo\na,b,900.00,700.00,wage\na,c,1,250.00,990.00\n", "990.00"),
         ("from,to,Gross,amount,Note\na,c,1,250.00,990.00\n", "990.00"),
         ("from,to,memo,amount,id\na,b,Invoices 17,18,40.00\n", "40.00"),
     ] {
-        assert!(doubts(file).contains(&format!("but may be \"{other}\", moved by a comma")), "{file}");
-        assert_eq!(doubts_in(asset("EUR", 2), file, &["--allow=number-after-amount"]), "", "{file}");
+        assert!(ambiguities(file).contains(&format!("but may be \"{other}\", moved by a comma")), "{file}");
+        assert_eq!(ambiguities_in(asset("EUR", 2), file, &["--allow=number-after-amount"]), "", "{file}");
     }
     for file in [
         "from,to,Gross,amount,Fee\na,b,900.00,700.00,5.00\n",
@@ -121,20 +124,20 @@ fn a_comma_in_an_earlier_cell_may_have_moved_the_amount() {
         "from,to,memo,amount,id\na,b,\"Invoice 17\",18.00,4.1\n",
         "from;to;memo;amount;id\na;b;Invoice 17;18;4.1\n",
     ] {
-        assert_eq!(doubts(file), "", "{file}");
+        assert_eq!(ambiguities(file), "", "{file}");
     }
 }
 
 #[test]
-fn a_reading_with_too_many_decimals_is_dropped() {
+fn reading_with_too_many_decimals_is_dropped() {
     let yen = |file: &str| read_as(&batch::SCHEMA, asset("JPY", 0), file.as_bytes(), "").map(|rows| rows.join("; "));
     for file in ["a,b,\"1,250\"\n", "a;b;1.250\n"] {
         assert_eq!(yen(file).as_deref(), Ok("p:1 a b 1250"), "{file}");
-        assert_eq!(doubts_in(asset("JPY", 0), file, &[]), "");
+        assert_eq!(ambiguities_in(asset("JPY", 0), file, &[]), "");
     }
     for file in ["a;b;1,250\n", "a;b;¥1,250\n", "a\tb\t1.250\n"] {
         assert_eq!(yen(file).as_deref(), Ok("p:1 a b 1250"), "{file}");
-        assert!(doubts_in(asset("JPY", 0), file, &[]).contains("may be unrounded"), "{file}");
+        assert!(ambiguities_in(asset("JPY", 0), file, &[]).contains("may be unrounded"), "{file}");
     }
     assert!(yen("a,b,333.333\n").is_err_and(|why| why.contains("round it")));
     assert_eq!(yen("a;b;3,000\na;b;1,250\n").as_deref(), Ok("p:1 a b 3000; p:2 a b 1250"));
@@ -142,13 +145,13 @@ fn a_reading_with_too_many_decimals_is_dropped() {
         assert!(yen(file).is_err_and(|why| why.contains("--decimal-mark")), "{file}");
     }
     assert_eq!(read("a;b;1.234\n", "").as_deref(), Ok("p:1 a b 1234.00"));
-    assert!(doubts("a,b,\"1,234\"\n").contains("1,234 is read as 1234.00 EUR"));
+    assert!(ambiguities("a,b,\"1,234\"\n").contains("1,234 is read as 1234.00 EUR"));
     refused("a,b,1.234\n", &["too many decimals", "--decimal-mark comma"]);
     assert!(read_as(&batch::SCHEMA, asset("KWD", 3), b"a;b;1,234\n", "").is_err());
 }
 
 #[test]
-fn an_ignored_column_must_not_contradict_the_payment() {
+fn ignored_column_must_not_contradict_the_payment() {
     let skip = "--columns from,to,amount,skip";
     for (column, cause) in [
         ("Währung\na;b;100;USD", "\"Währung\" has \"USD\""),
@@ -176,7 +179,7 @@ fn an_ignored_column_must_not_contradict_the_payment() {
         "Valuta\na;b;1;kr",
         "Cur\na;b;1;840",
     ] {
-        assert!(doubts(&format!("from;to;amount;{column}\n")).contains("ignored column"), "{column}");
+        assert!(ambiguities(&format!("from;to;amount;{column}\n")).contains("ignored column"), "{column}");
     }
     for column in [
         "Währung\na;b;100;EUR\na;b;1;€",
@@ -185,7 +188,7 @@ fn an_ignored_column_must_not_contradict_the_payment() {
         "Grade\na;b;1;C\na;b;1;D\na;b;1;A",
         "Dept\na;b;1;HR\na;b;1;IT\na;b;1;ALL",
     ] {
-        assert_eq!(doubts(&format!("from;to;amount;{column}\n")), "", "{column}");
+        assert_eq!(ambiguities(&format!("from;to;amount;{column}\n")), "", "{column}");
     }
 }
 
@@ -195,6 +198,6 @@ fn ids_that_a_spreadsheet_changes_are_named() {
     assert_eq!(warnings(b"from,to,amount,id\na,b,120.50,0\na,b,1.50,0a\n"), "");
     assert!(warnings(b"a,b,120.50,1234567890123456\n").contains("to 15 digits"));
     assert_eq!(warnings(b"a,b,120.50,123456789012345\n"), "");
-    assert!(doubts("a,b,1.50,1.23457E11\n").contains("spreadsheet rounded"));
-    assert_eq!(doubts("a,b,1.50,12e45\n"), "");
+    assert!(ambiguities("a,b,1.50,1.23457E11\n").contains("spreadsheet rounded"));
+    assert_eq!(ambiguities("a,b,1.50,12e45\n"), "");
 }

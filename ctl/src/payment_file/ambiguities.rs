@@ -1,5 +1,5 @@
-//! Rows that are probably meant as they stand, but have a second reading. A person is asked; a script gets a warning,
-//! because it may have relied on the first reading since an earlier release.
+//! Rows that are probably meant as written, but have a second reading. On a terminal the user must confirm them. A
+//! script only gets a warning, because it may have relied on the first reading since an earlier release.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, IsTerminal, Read, Write};
@@ -13,32 +13,32 @@ use crate::failure::Failure;
 use crate::files;
 use crate::output::note;
 
-/// Rows that are shown of each kind.
+/// The most rows that are shown per group.
 const ROWS_SHOWN: usize = 10;
 const ANSWER_BYTES_MAX: u64 = 4096;
 
 #[derive(Debug, Default)]
-pub struct Doubts(Vec<Kind>);
+pub struct Ambiguities(Vec<Group>);
 
-/// The doubts that one remedy settles.
+/// The ambiguous rows that share a remedy.
 #[derive(Debug)]
-struct Kind {
+struct Group {
     hint: &'static str,
     shown: Vec<String>,
     count: usize,
 }
 
-impl Doubts {
+impl Ambiguities {
     /// `readings` says how the line is read, and what else it may mean.
     pub(super) fn note(&mut self, hint: &'static str, line: u64, readings: impl FnOnce() -> String) {
-        let at = self.0.iter().position(|kind| kind.hint == hint).unwrap_or_else(|| {
-            self.0.push(Kind { hint, shown: Vec::new(), count: 0 });
+        let at = self.0.iter().position(|group| group.hint == hint).unwrap_or_else(|| {
+            self.0.push(Group { hint, shown: Vec::new(), count: 0 });
             self.0.len() - 1
         });
-        let kind = &mut self.0[at];
-        kind.count += 1;
-        if kind.shown.len() < ROWS_SHOWN {
-            kind.shown.push(format!("line {line}: {}", readings()));
+        let group = &mut self.0[at];
+        group.count += 1;
+        if group.shown.len() < ROWS_SHOWN {
+            group.shown.push(format!("line {line}: {}", readings()));
         }
     }
 
@@ -55,13 +55,13 @@ impl Doubts {
         if asked.is_ok() && ["y", "yes"].contains(&answer.trim().to_ascii_lowercase().as_str()) {
             return Ok(());
         }
-        let next = self.0.iter().map(|kind| kind.hint.to_owned()).collect();
+        let next = self.0.iter().map(|group| group.hint.to_owned()).collect();
         Err(Failure { next, ..Failure::new(FailKind::NotExecuted, "not_confirmed", "cancelled; nothing was executed") })
     }
 
     pub(super) fn text(&self) -> String {
         let mut lines = Vec::new();
-        for Kind { hint, shown, count } in &self.0 {
+        for Group { hint, shown, count } in &self.0 {
             lines.extend(shown.iter().map(|row| format!("warning: {row}")));
             lines.extend((*count > shown.len()).then(|| format!("warning: {count} rows in all are like these")));
             lines.push(format!("  next: {hint}"));
@@ -70,7 +70,7 @@ impl Doubts {
     }
 }
 
-/// The keyboard of a person who sees standard error, if there is one.
+/// Returns the terminal to read the confirmation from, if a user can see standard error.
 fn terminal(path: &Path) -> Option<File> {
     let (stdin, stderr) = (io::stdin(), io::stderr());
     let terminal = if !stderr.is_terminal() {
