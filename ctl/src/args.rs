@@ -1,4 +1,4 @@
-//! Arguments that several commands have in common, and how their words are read. Nothing here knows a command.
+//! Arguments that several commands share, and their parsers.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use raftbank_api::When;
 use raftbank_client::{Span, when};
 use raftbank_ledger::Day;
 
-/// How results are printed.
+/// The output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Format {
     /// Human-readable text.
@@ -20,7 +20,7 @@ pub enum Format {
     Csv,
 }
 
-/// The id of a write.
+/// The `--id` flag of a write.
 #[derive(Clone, Debug, Default, Args)]
 pub struct IdArg {
     /// Request id (idempotency key). A retry with the same id and content executes only once and returns the original
@@ -29,7 +29,7 @@ pub struct IdArg {
     pub id: Option<String>,
 }
 
-/// The metadata of a write.
+/// The `--meta` flag of a write.
 #[derive(Clone, Debug, Default, Args)]
 pub struct MetaArg {
     /// Attach a pair of text, such as order=17. Repeat the flag for up to 16 pairs.
@@ -37,7 +37,7 @@ pub struct MetaArg {
     pub meta: Vec<(String, String)>,
 }
 
-/// Whether a write is only tried.
+/// The `--dry-run` flag of a write.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct DryRunArg {
     /// Show the outcome and the resulting balances, but record nothing. The id stays free.
@@ -45,7 +45,7 @@ pub struct DryRunArg {
     pub dry_run: bool,
 }
 
-/// The flags of a write, whatever its operation.
+/// The flags that all writes share.
 #[derive(Clone, Debug, Default, Args)]
 pub struct WriteArgs {
     #[command(flatten)]
@@ -71,7 +71,7 @@ pub struct MemoArg {
     pub memo: String,
 }
 
-/// The asset that a write's amount is meant to be in.
+/// The expected asset of a write's amount.
 #[derive(Clone, Debug, Default, Args)]
 pub struct AssetArg {
     /// Fail unless the amount is in this asset, such as EUR.
@@ -87,7 +87,7 @@ pub struct DateArg {
     pub date: Option<Day>,
 }
 
-/// A span of time.
+/// The `--from` and `--to` flags of a report.
 #[derive(Clone, Copy, Debug, Args)]
 #[allow(clippy::doc_markdown)]
 pub struct SpanArg {
@@ -106,7 +106,7 @@ impl From<SpanArg> for Span {
     }
 }
 
-/// Reads a duration that is longer than zero and not longer than a day.
+/// Parses a positive duration of at most one day.
 pub fn duration(text: &str) -> Result<Duration, String> {
     let duration = humantime::parse_duration(text)
         .map_err(|_| format!("expected a duration such as 5s, 500ms or 2m, not {text:?}"))?;
@@ -119,14 +119,14 @@ pub fn duration(text: &str) -> Result<Duration, String> {
     Ok(duration)
 }
 
-/// Reads a pair of metadata. The value may contain `=`.
+/// Parses a `KEY=VALUE` pair. The value may contain `=`.
 pub fn pair(text: &str) -> Result<(String, String), String> {
     let pair = text.split_once('=').filter(|(key, _)| !key.is_empty());
     pair.map(|(key, value)| (key.to_owned(), value.to_owned()))
         .ok_or_else(|| "expected KEY=VALUE, such as order=17".to_owned())
 }
 
-/// Reads the height of a block.
+/// Parses a block height.
 pub fn height(text: &str) -> Result<u64, String> {
     let plain = text.bytes().all(|byte| byte.is_ascii_digit());
     text.parse().ok().filter(|_| plain).ok_or_else(|| {
@@ -134,7 +134,7 @@ pub fn height(text: &str) -> Result<u64, String> {
     })
 }
 
-/// Reads a whole number within these bounds.
+/// Parses an integer in `MIN..=MAX`.
 pub fn number<T: TryFrom<u64>, const MIN: u64, const MAX: u64>(text: &str) -> Result<T, String> {
     let number = text.parse().ok().filter(|number| (MIN..=MAX).contains(number));
     number.and_then(|number| T::try_from(number).ok()).ok_or_else(|| match MAX {

@@ -1,5 +1,4 @@
-//! The command line: the list of all commands, in the groups in which `--help` shows them. Each has its arguments and
-//! examples in a file of its own.
+//! The list of all commands, grouped as in `--help`. Each command's arguments and examples are in its own file.
 
 use std::collections::BTreeSet;
 
@@ -44,7 +43,7 @@ pub struct Args {
     pub verb: Verb,
 }
 
-/// Where a group of commands begins in `--help`: its title, and its first command. It ends where the next begins.
+/// The command groups of `--help`: each one's title and first command. A group ends where the next begins.
 pub const GROUPS: [(&str, &str); 7] = [
     ("Accounts and transfers", "open"),
     ("Holds", "pending"),
@@ -55,7 +54,7 @@ pub const GROUPS: [(&str, &str); 7] = [
     ("Development", "dev"),
 ];
 
-/// What to do. The first line of each is what `--help` says of it: at most 58 characters, to fit 80 columns.
+/// The commands. The first doc line is the summary in `--help`: at most 58 characters, to fit 80 columns.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Verb {
     /// Open an account
@@ -199,7 +198,7 @@ pub enum Verb {
     Bench(bench::BenchArgs),
 }
 
-/// The command line with its groups.
+/// Returns the clap command, with its subcommands grouped in `--help`.
 pub fn command() -> Command {
     let command = Args::command();
     let (header, literal) = (*command.get_styles().get_header(), *command.get_styles().get_literal());
@@ -217,7 +216,7 @@ pub fn command() -> Command {
     command.help_template(StyledStr::from(template))
 }
 
-/// Reads a command line, whose first word is the program.
+/// Parses a command line, including the program name.
 pub fn parse(words: impl IntoIterator<Item = impl Into<std::ffi::OsString> + Clone>) -> Result<Args, clap::Error> {
     let words: Vec<std::ffi::OsString> = words.into_iter().map(Into::into).collect();
     let mut matches = command().try_get_matches_from(&words)?;
@@ -238,7 +237,7 @@ fn authors(words: &[std::ffi::OsString]) -> BTreeSet<String> {
     levels.filter_map(|level| level.get_one::<String>("by").cloned()).collect()
 }
 
-/// Runs one command. A failure names faults that were ordered and may be the reason.
+/// Runs one command. A failure mentions any injected faults that may have caused it.
 pub async fn dispatch(context: &mut Context, verb: Verb) -> Result<(), Failure> {
     match run(context, verb).await {
         Err(failure) => Err(faults::explain(&context.relay, failure).await),
@@ -268,8 +267,8 @@ async fn run(context: &mut Context, verb: Verb) -> Result<(), Failure> {
         Verb::Attest(args) => totals::attest(context, args).await,
         Verb::Put(args) => writes::put(context, args).await,
         Verb::Get(args) => get::run(context, args).await,
-        // It stands above all others, which it runs.
-        Verb::Shell => unreachable!("the shell is no command of its own"),
+        // The shell runs the other commands, so `run` in lib.rs starts it.
+        Verb::Shell => unreachable!("the shell is not dispatched"),
         Verb::Pending(args) => pending::run(context, args).await,
         Verb::Post(args) => writes::post(context, args).await,
         Verb::Void(args) => writes::void(context, args).await,

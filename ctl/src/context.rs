@@ -1,4 +1,4 @@
-//! What every command needs: the way to the node and to the relay, and where results go.
+//! The state that all commands share: the node and relay clients, and the output.
 
 use std::path::{Path, PathBuf};
 use std::pin::pin;
@@ -13,12 +13,12 @@ use crate::args::{Format, duration};
 use crate::local::sockets;
 use crate::output::{Out, note, waiting};
 
-/// How long a command waits if nobody says so, and the bank's timers are quick.
+/// The default timeout. It is extended for a cluster with slow timers.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// After this time people see that an answer is still waited for.
-pub const SOON: Duration = Duration::from_secs(1);
+/// How long a command waits before it shows a spinner.
+pub const SPINNER_DELAY: Duration = Duration::from_secs(1);
 
-/// The flags of all commands.
+/// The global flags.
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Global options")]
 pub struct Options {
@@ -51,27 +51,27 @@ pub struct Options {
     pub timeout: Option<Duration>,
 }
 
-/// What every command needs.
+/// The state that all commands share.
 #[derive(Clone, Debug)]
 pub struct Context {
-    /// The way to the node.
+    /// The client of the node.
     pub node: NodeClient,
-    /// The way to the relay.
+    /// The client of the relay.
     pub relay: RelayClient,
-    /// Where results go.
+    /// The destination and format of results.
     pub out: Out,
-    /// How long a command waits. For an answer of the bank that is `node.timeout()`.
+    /// The command's timeout. Requests to the node use `node.timeout()`, which may be longer.
     pub timeout: Duration,
-    /// In whose name the user asks.
+    /// The user on whose behalf requests are sent.
     pub by: Option<String>,
-    /// The nodes that the user has named.
+    /// The node sockets that the user specified.
     pub sockets: Vec<PathBuf>,
-    /// The node that is asked if all are well.
+    /// The preferred node's socket.
     first: PathBuf,
 }
 
 impl Context {
-    /// As the flags say. Nothing is connected yet.
+    /// Builds the context from the flags, without connecting.
     pub fn new(options: Options) -> Self {
         let Options { sockets, relay_sockets, output, excel, by, timeout } = options;
         if excel {
@@ -116,7 +116,7 @@ impl Context {
         context
     }
 
-    /// Says who answered for itself alone, if it was not the first that was meant.
+    /// Prints a note if a local read was served by another node than the preferred one.
     pub async fn say_who(&self) {
         let socket = self.node.socket().await;
         if socket != self.first {
@@ -143,24 +143,24 @@ impl Context {
         Ok(context)
     }
 
-    /// Waits for an answer of the bank. Soon people see on a terminal that it is still waited for, and for how long.
+    /// Awaits a response from the node. If it is slow, a terminal shows a spinner with the time left.
     pub async fn answer<T>(&self, answer: impl Future<Output = T>) -> T {
-        let (begun, mut answer) = (Instant::now(), pin!(answer));
-        if let Ok(answer) = timeout(SOON, &mut answer).await {
+        let (started, mut answer) = (Instant::now(), pin!(answer));
+        if let Ok(answer) = timeout(SPINNER_DELAY, &mut answer).await {
             return answer;
         }
-        let sign = waiting();
+        let spinner = waiting();
         loop {
-            let left = self.node.timeout().saturating_sub(begun.elapsed()).as_secs() + 1;
-            sign.set_message(format!("no response yet; waiting up to {left} s more"));
-            if let Ok(answer) = timeout(SOON, &mut answer).await {
+            let left = self.node.timeout().saturating_sub(started.elapsed()).as_secs() + 1;
+            spinner.set_message(format!("no response yet; waiting up to {left} s more"));
+            if let Ok(answer) = timeout(SPINNER_DELAY, &mut answer).await {
                 return answer;
             }
         }
     }
 }
 
-/// The sockets that a variable of the environment names, with a colon between them.
+/// Returns the colon-separated socket paths in an environment variable.
 fn from_environment(name: &str) -> Vec<PathBuf> {
     let value = std::env::var_os(name).unwrap_or_default();
     std::env::split_paths(&value).filter(|path| !path.as_os_str().is_empty()).collect()

@@ -1,4 +1,4 @@
-//! Results as rows for a spreadsheet: what is a list in JSON becomes a row each, anything else one row.
+//! CSV output: a JSON result with a list becomes one row per item, any other result a single row.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::output::bytes;
 
-/// What people look for first; other columns follow in alphabetical order.
+/// The leading columns; the others follow in alphabetical order.
 const FIRST: [&str; 24] = [
     "line",
     "date",
@@ -53,7 +53,7 @@ pub fn for_excel() {
     FOR_EXCEL.store(true, Ordering::Relaxed);
 }
 
-/// Whom the CSV is for.
+/// Whether the CSV is for a spreadsheet or a program.
 pub fn audience() -> Audience {
     if FOR_EXCEL.load(Ordering::Relaxed) { Audience::Spreadsheet } else { Audience::Program }
 }
@@ -111,7 +111,7 @@ mod tests {
     use super::rows;
 
     #[test]
-    fn a_list_is_a_row_each() {
+    fn list_becomes_one_row_per_item() {
         let found = rows(&json!({ "schema": 1, "sum": "0", "accounts": [{ "account": "a", "balance": "-5" }, {}] }));
         assert_eq!((found.len(), found[0]["balance"].as_str(), found[1].len()), (2, "-5", 0));
         let found = rows(&json!({ "schema": 1, "id": "r", "duplicate": false, "by": null, "waited_ms": 7 }));

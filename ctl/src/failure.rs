@@ -1,4 +1,4 @@
-//! How a command fails: a kind that decides the exit code, a stable code, a sentence, and what to do next.
+//! Command failures: a kind that determines the exit code, a stable code, a message and hints.
 
 use clap::error::ErrorKind;
 use raftbank_api::{ApiError, FailKind, OLD_CLIENTS, UPGRADE_REQUIRED};
@@ -11,9 +11,9 @@ pub struct Failure {
     pub kind: FailKind,
     /// Stable code for scripts.
     pub code: String,
-    /// What is wrong.
+    /// The error message.
     pub message: String,
-    /// What to do next, for people, in this order.
+    /// Suggested next steps, in order.
     pub next: Vec<String>,
     /// The id of the write.
     pub id: Option<String>,
@@ -21,12 +21,12 @@ pub struct Failure {
     pub recorded: Option<(u64, u32, bool)>,
     /// The leg or step and the account that a refusal is about.
     pub culprit: Culprit,
-    /// The refusal is what a write would get. Nothing was recorded.
+    /// The refusal is that of a dry run, so nothing was recorded.
     pub is_dry_run: bool,
 }
 
 impl Failure {
-    /// A failure without next steps, id or place.
+    /// A failure without hints, request id or position.
     pub fn new(kind: FailKind, code: &str, message: impl Into<String>) -> Self {
         Self {
             kind,
@@ -40,28 +40,28 @@ impl Failure {
         }
     }
 
-    /// Wrong usage.
+    /// A usage error.
     pub fn usage(code: &str, message: impl Into<String>) -> Self {
         Self::new(FailKind::Usage, code, message)
     }
 
-    /// What clap refuses, in a sentence.
-    pub fn misused(error: &clap::Error) -> Self {
+    /// Converts a clap error to a one-line usage error.
+    pub fn from_clap(error: &clap::Error) -> Self {
         if error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
             return Self::usage("usage", "no command given").hint("--help lists the commands");
         }
         let text = error.to_string();
-        // The first paragraph: what is missing stands in its further lines.
+        // Take the whole first paragraph: clap lists missing arguments on its continuation lines.
         let lines: Vec<&str> = text.lines().map(str::trim).take_while(|line| !line.is_empty()).collect();
         Self::usage("usage", lines.join(" ").trim_start_matches("error: "))
     }
 
-    /// A defect, or something that the system refused.
+    /// A bug or an operating system error.
     pub fn internal(message: impl Into<String>) -> Self {
         Self::new(FailKind::Internal, "internal", message)
     }
 
-    /// Everything was printed already: only the exit code is left to say.
+    /// A failure that was already printed and only carries the exit code.
     pub fn printed(kind: FailKind) -> Self {
         Self::new(kind, "", "")
     }
@@ -71,7 +71,7 @@ impl Failure {
         self.code.is_empty()
     }
 
-    /// Says what to do next.
+    /// Sets the suggested next step.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.next = vec![hint.into()];
@@ -90,7 +90,7 @@ impl Failure {
     }
 }
 
-/// What a daemon or the way to it says, and what may help.
+/// Adds a hint to an error from a daemon or from the connection.
 impl From<ApiError> for Failure {
     fn from(ApiError { kind, code, message }: ApiError) -> Self {
         let hint = match code.as_str() {
@@ -134,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_request_that_one_node_does_not_know_may_be_in_the_chain() {
+    fn unknown_request_hint_warns_that_the_node_may_be_behind() {
         let error = ApiError::new(FailKind::Refused, "unknown_request", "no request with this id");
         let next = Failure::from(error).next.concat();
         assert!(next.contains("may be behind") && next.contains("same --id"), "{next}");

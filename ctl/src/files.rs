@@ -1,8 +1,8 @@
-//! Files with keys, checkpoints and proofs: reading them, and what it means if they are not as they should be.
+//! Reads and writes keys files, checkpoints and proofs, and maps their errors to exit codes.
 //!
-//! A file that cannot be read is wrong usage. One that can be read and is no proof, or proves nothing, is exit code 6:
-//! whoever altered a letter of it must not be taken for someone who mistyped a name. The exception is a file that a
-//! later version may have written, which is exit code 2.
+//! An unreadable file is a usage error. A readable file that is malformed or fails verification exits with 6, so that
+//! tampering is never mistaken for a mistyped path. The exception is a file that a later version may have written,
+//! which exits with 2.
 
 use std::fs::{File, Permissions};
 use std::io::{self, Read, Write};
@@ -17,12 +17,12 @@ use raftbank_proofs::{CHECKPOINT_BYTES_MAX, Checkpoint, KEYS_BYTES_MAX, Keys, Pr
 
 use crate::failure::Failure;
 
-/// Standard input in the place of a file.
+/// Whether the path is `-`, which stands for standard input.
 pub fn is_stdin(path: &Path) -> bool {
     path.as_os_str() == "-"
 }
 
-/// Only one file can be standard input.
+/// Fails if more than one path is standard input.
 pub fn one_stdin<'a>(paths: impl IntoIterator<Item = &'a Path>) -> Result<(), Failure> {
     if paths.into_iter().filter(|path| is_stdin(path)).count() > 1 {
         return Err(Failure::usage("bad_argument", "only one file can be read from standard input (-)"));
@@ -30,11 +30,11 @@ pub fn one_stdin<'a>(paths: impl IntoIterator<Item = &'a Path>) -> Result<(), Fa
     Ok(())
 }
 
-/// In the shell, standard input has the commands.
+/// Set in the shell, which reads its commands from standard input.
 static STDIN_HAS_COMMANDS: AtomicBool = AtomicBool::new(false);
 
-/// From now on no command may read standard input.
-pub fn keep_stdin() {
+/// Forbids commands to read standard input from now on.
+pub fn reserve_stdin() {
     STDIN_HAS_COMMANDS.store(true, Ordering::Relaxed);
 }
 
@@ -53,12 +53,12 @@ pub fn open(path: &Path) -> Result<Box<dyn Read>, Failure> {
     Ok(Box::new(file))
 }
 
-/// The failure of a file that cannot be read.
+/// Returns the failure for an unreadable file.
 pub fn unreadable(path: &Path, error: &io::Error) -> Failure {
     Failure::usage("unreadable", format!("cannot read {}: {error}", path.display()))
 }
 
-/// Reads a text. Of one that is longer than it may be, only so much that whoever reads it sees that.
+/// Reads a text file, up to one byte more than `bytes_max` so that the caller can detect an oversized one.
 pub fn text(path: &Path, bytes_max: usize) -> Result<String, Failure> {
     let mut bytes = Vec::new();
     let limit = u64::try_from(bytes_max).unwrap_or(u64::MAX).saturating_add(1);
@@ -89,7 +89,7 @@ pub fn keys(path: &Path) -> Result<Keys, Failure> {
     keys_in(path, &raw(path, KEYS_BYTES_MAX)?)
 }
 
-/// The keys in these bytes, which come from there.
+/// Parses a keys file that was read from `path`.
 pub fn keys_in(path: &Path, bytes: &[u8]) -> Result<Keys, Failure> {
     normalize(bytes, KEYS_BYTES_MAX).and_then(|text| Keys::parse(&text)).map_err(|error| match error.is_newer() {
         true => unproven(path, &error),
@@ -97,7 +97,7 @@ pub fn keys_in(path: &Path, bytes: &[u8]) -> Result<Keys, Failure> {
     })
 }
 
-/// Reads a checkpoint, whose signatures are not looked at here.
+/// Reads a checkpoint without verifying its signatures.
 pub fn checkpoint(path: &Path) -> Result<Checkpoint, Failure> {
     let text = canonical(path, CHECKPOINT_BYTES_MAX)?;
     Checkpoint::parse(&text).map_err(|error| unproven(path, &error).hint("create one with bankctl checkpoint"))
@@ -118,7 +118,7 @@ pub fn check_distinct(out: Option<&Path>, flag: &str, input: Option<&Path>) -> R
     }
 }
 
-/// Writes a file anew. An older one is replaced atomically where possible, so that a full disk leaves it intact.
+/// Creates or overwrites a file, atomically where possible, so that a full disk leaves the old one intact.
 pub fn write(path: &Path, text: &str) -> Result<(), Failure> {
     let in_place = || File::create(path)?.write_all(text.as_bytes());
     let atomically = || {
@@ -128,7 +128,8 @@ pub fn write(path: &Path, text: &str) -> Result<(), Failure> {
         file.write_all(text.as_bytes())?;
         file.commit()
     };
-    // A link, a device such as /dev/stdout, a mounted file, or one in a directory of others can only be written in place.
+    // Links, devices such as /dev/stdout, mounted files and files in read-only directories can only be written in
+    // place.
     let is_plain_file = path.symlink_metadata().is_ok_and(|found| found.is_file());
     let written = match is_plain_file.then(atomically) {
         Some(Err(error)) if error.kind() == io::ErrorKind::StorageFull => Err(error),
@@ -151,7 +152,7 @@ pub fn replace(path: &Path, content: &[u8], mode: Option<u32>) -> io::Result<()>
     file.commit()
 }
 
-/// A file that is not what it should be, or proves nothing.
+/// Returns the failure for a file that is malformed or fails verification.
 pub fn unproven(path: &Path, error: &ProofError) -> Failure {
     let name = if is_stdin(path) { "standard input".into() } else { path.display().to_string() };
     let message = format!("{name}: {error}");
@@ -188,11 +189,11 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_file_is_wrong_usage_and_an_altered_one_is_not() {
+    fn missing_file_exits_with_2_and_malformed_file_with_6() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let path = dir.path().join("keys.txt");
         assert_eq!(keys(&path).expect_err("missing").exit_code(), 2);
-        assert_eq!(keys(dir.path()).expect_err("a folder").exit_code(), 2);
+        assert_eq!(keys(dir.path()).expect_err("a directory").exit_code(), 2);
         for bytes in [&b"what"[..], b"", b"\xff\n", &[b'#'; 100_000]] {
             std::fs::write(&path, bytes).expect("written");
             assert_eq!(keys(&path).expect_err("no keys").exit_code(), 6);
@@ -200,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_does_not_repeat_a_long_line() {
+    fn error_does_not_repeat_a_long_line() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let path = dir.path().join("keys.txt");
         for start in ["", "change ", "a+b+"] {
@@ -211,18 +212,18 @@ mod tests {
     }
 
     #[test]
-    fn no_more_is_read_than_may_be() {
+    fn text_reads_one_byte_past_the_limit() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let path = dir.path().join("long");
         std::fs::write(&path, [b'a'; 100]).expect("written");
         assert_eq!(text(&path, 10).expect("a text").len(), 11);
-        // The end is cut in the middle of a character.
+        // The limit falls in the middle of a character.
         std::fs::write(&path, "é".repeat(50)).expect("written");
         assert_eq!(text(&path, 10).expect_err("too long").exit_code(), 6);
     }
 
     #[test]
-    fn standard_input_is_read_once() {
+    fn only_one_file_may_be_standard_input() {
         assert!(one_stdin([Path::new("-"), Path::new("a")]).is_ok());
         assert_eq!(one_stdin([Path::new("-"), Path::new("-")]).expect_err("twice").exit_code(), 2);
     }

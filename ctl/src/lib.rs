@@ -1,5 +1,5 @@
-//! The command line of a raftbank. `bankctl` is a program; other crates only take its [`command`] from here, for manual
-//! pages, completions and tests.
+//! `bankctl`, the raftbank command-line client. Other crates use only [`command`], for manual pages, completions and
+//! tests.
 
 mod args;
 mod bench;
@@ -33,7 +33,7 @@ use crate::context::Context;
 use crate::failure::Failure;
 use crate::output::Out;
 
-/// Parses the command line, does what it says, and returns the exit code.
+/// Parses the command line, runs the command and returns the exit code.
 pub fn run() -> u8 {
     let words: Vec<OsString> = std::env::args_os().collect();
     let args = match cli::parse(&words) {
@@ -41,16 +41,16 @@ pub fn run() -> u8 {
         Err(error) => return usage(&error, &words),
     };
     let out = Out::new(args.options.output);
-    // Those behind a verb take the place of those before it, which must not happen to anyone in silence.
-    let is_one = |word: &&OsString| *word == "--socket" || word.as_encoded_bytes().starts_with(b"--socket=");
-    if words.iter().filter(is_one).count() > args.options.sockets.len() {
+    // clap would silently replace the sockets before the command name by those after it.
+    let is_socket_flag = |word: &&OsString| *word == "--socket" || word.as_encoded_bytes().starts_with(b"--socket=");
+    if words.iter().filter(is_socket_flag).count() > args.options.sockets.len() {
         out.failure(&Failure::usage("usage", "put every --socket on the same side of the command name"));
         return 2;
     }
     if std::env::var_os("TZ").is_some()
-        && let Err(why) = raftbank_client::when::local_zone()
+        && let Err(reason) = raftbank_client::when::local_zone()
     {
-        output::note(&format!("warning: {why}. Times are shown in UTC."));
+        output::note(&format!("warning: {reason}. Times are shown in UTC."));
     }
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
@@ -66,7 +66,7 @@ pub fn run() -> u8 {
             verb => cli::dispatch(&mut context, verb).await,
         }
     });
-    // Does not wait for a look at a disk that hangs.
+    // Do not wait for a blocking task that is stuck on a hung disk.
     runtime.shutdown_background();
     match done {
         Ok(()) => 0,
@@ -77,7 +77,7 @@ pub fn run() -> u8 {
     }
 }
 
-/// What clap refuses is wrong usage, in JSON too if that was asked for.
+/// Prints a clap error, as JSON if that was requested, and returns the exit code.
 fn usage(error: &clap::Error, words: &[OsString]) -> u8 {
     if matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion) {
         output::written(error.print());
@@ -87,7 +87,7 @@ fn usage(error: &clap::Error, words: &[OsString]) -> u8 {
     let json = words.windows(2).any(|pair| ["-o", "--output"].contains(&&*pair[0]) && pair[1].starts_with("json"))
         || words.iter().any(|word| ["-ojson", "-o=json", "--output=json"].iter().any(|start| word.starts_with(start)));
     if json {
-        Out::new(Format::Json).failure(&Failure::misused(error));
+        Out::new(Format::Json).failure(&Failure::from_clap(error));
     } else {
         // clap's own printing would pass on any control characters in the argument that it quotes.
         output::note(output::bounded(&error.to_string()).trim_end());
@@ -95,8 +95,8 @@ fn usage(error: &clap::Error, words: &[OsString]) -> u8 {
     2
 }
 
-/// The transfers of a batch file that is read with these flags, for fuzzing: id, from, to, amount, memo and date of each.
-/// `None` if the file is refused.
+/// For fuzzing: parses a batch file with `flags`, and returns each transfer's id, payer, payee, amount, memo and date,
+/// or `None` if the file is rejected.
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub fn transfers(file: &[u8], flags: &[&str]) -> Option<Vec<[String; 6]>> {

@@ -1,4 +1,4 @@
-//! `bankctl`: the command line of a raftbank.
+//! `bankctl`, the raftbank command-line client.
 
 use std::process::ExitCode;
 

@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use self::input::Input;
 use crate::args::Format;
 use crate::cli::{self, Args, Verb};
-use crate::context::{Context, SOON};
+use crate::context::{Context, SPINNER_DELAY};
 use crate::failure::Failure;
 use crate::files;
 use crate::output::{Out, Printed, bounded, held, line, note, reader_has_gone, visible_lines};
@@ -41,7 +41,7 @@ const IN_FLIGHT_MAX: usize = 32;
 /// Runs until the input ends. A failed command does not end the shell.
 pub async fn run(context: &mut Context) -> Result<(), Failure> {
     let mut shell = Shell { account: None, in_flight: VecDeque::new(), just_started: false, input: Input::open()? };
-    files::keep_stdin();
+    files::reserve_stdin();
     if shell.input.is_interactive() {
         note("raftbank shell; type help for commands, exit to quit");
     }
@@ -134,7 +134,8 @@ impl Shell {
         }
         // On a terminal, wait briefly so that most results appear before the next prompt.
         let just_started = std::mem::take(&mut self.just_started);
-        if just_started && self.input.is_interactive() && timeout(SOON, self.print_all(context)).await.is_err() {
+        if just_started && self.input.is_interactive() && timeout(SPINNER_DELAY, self.print_all(context)).await.is_err()
+        {
             let limit = context.node.timeout().as_secs();
             note(&format!("no response yet; the result will appear within {limit} s. You can keep typing"));
         }
@@ -226,7 +227,7 @@ impl Shell {
             Err(LineError::Arguments(error)) => {
                 self.begin(text, Effect::Local, async move {
                     match out.is_json() && error.use_stderr() {
-                        true => out.failure(&Failure::misused(&error)),
+                        true => out.failure(&Failure::from_clap(&error)),
                         false => note(bounded(&error.to_string()).trim_end()),
                     }
                 });

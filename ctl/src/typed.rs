@@ -1,4 +1,4 @@
-//! Amounts and points in time that a person may have meant differently from how they are read.
+//! Checks for ambiguous amounts and points in time on the command line.
 
 use std::io::{IsTerminal, stderr, stdin, stdout};
 
@@ -11,26 +11,26 @@ use crate::output::note;
 
 /// Refuses an amount such as `3.000` on a terminal. A script may mean it as it stands, so there it is a warning.
 pub fn check_amount(text: &str, asset: Asset) -> Result<(), Failure> {
-    let Some(why) = money::doubt(text, asset) else { return Ok(()) };
+    let Some(warning) = money::doubt(text, asset) else { return Ok(()) };
     if stdin().is_terminal() && (stderr().is_terminal() || stdout().is_terminal()) {
-        return Err(Failure::usage("bad_amount", format!("{why} (nothing was executed)")));
+        return Err(Failure::usage("bad_amount", format!("{warning} (nothing was executed)")));
     }
-    note(&format!("warning: {why}. Its point is read as a decimal point"));
+    note(&format!("warning: {warning}. Its point is read as a decimal point"));
     Ok(())
 }
 
 /// Reads a point in time for a report. A script may pad its heights with zeros, so `0928` is only warned about.
 pub fn moment(text: &str) -> Result<When, String> {
-    if let Some(why) = clock_without_colon(text) {
-        note(&format!("warning: {why}"));
+    if let Some(warning) = clock_without_colon(text) {
+        note(&format!("warning: {warning}"));
     }
     when::when(text)
 }
 
 /// Reads the point to restore to, where a misreading would drop or keep the wrong payments.
 pub fn restore_point(text: &str) -> Result<When, String> {
-    if let Some(why) = clock_without_colon(text) {
-        return Err(format!("{why}, and for a height leave out the leading zero"));
+    if let Some(warning) = clock_without_colon(text) {
+        return Err(format!("{warning}, and for a height leave out the leading zero"));
     }
     let point = when::when(text)?;
     // Shortly after midnight, `23:50` means yesterday. A script that gives a date has always been allowed a future one.
@@ -43,7 +43,8 @@ pub fn restore_point(text: &str) -> Result<When, String> {
     }
 }
 
-/// What is doubtful about `0928` or `092805`. Two leading zeros before four more digits are taken for padding.
+/// Returns a warning for a height that looks like a time of day, such as `0928` or `092805`. Six digits with two
+/// leading zeros count as a padded height.
 fn clock_without_colon(text: &str) -> Option<String> {
     let is_padded = match text.len() {
         4 => text.starts_with('0'),
@@ -63,7 +64,7 @@ mod tests {
     use super::restore_point;
 
     #[test]
-    fn a_restore_point_is_never_guessed() {
+    fn ambiguous_restore_point_is_rejected() {
         for (text, advice) in [("0928", "write 09:28,"), ("0005", "write 00:05,"), ("092805", "write 09:28:05,")] {
             assert!(restore_point(text).expect_err(text).contains(advice), "{text}");
         }

@@ -57,7 +57,7 @@ impl LoadPlan {
     }
 
     /// The client numbers assigned to worker `index`.
-    fn clients_of(&self, index: usize) -> impl Iterator<WorkItem = usize> {
+    fn clients_of(&self, index: usize) -> impl Iterator<Item = usize> {
         (index..self.clients as usize).step_by(self.threads())
     }
 

@@ -1,4 +1,4 @@
-//! What is accepted, what contradicts itself, and that every verb has an example.
+//! Tests of argument parsing and of the help text.
 
 use clap::Command;
 use clap::error::ErrorKind;
@@ -14,7 +14,7 @@ fn parse(line: &str) -> Result<(), String> {
 }
 
 #[test]
-fn the_command_line_is_consistent() {
+fn command_definition_is_valid() {
     command().debug_assert();
 }
 
@@ -28,10 +28,10 @@ fn every_verb_has_an_example() {
 }
 
 #[test]
-fn the_help_has_every_command_in_its_group_and_fits_a_terminal() {
+fn help_groups_every_command_and_fits_80_columns() {
     let help = command().term_width(80).render_help().to_string();
     let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/bankctl.md"));
-    let page = page.expect("the page of the commands");
+    let page = page.expect("the command reference");
     let (mut groups, mut section) = (GROUPS.iter().peekable(), "");
     for verb in command().get_subcommands() {
         let name = verb.get_name();
@@ -41,25 +41,25 @@ fn the_help_has_every_command_in_its_group_and_fits_a_terminal() {
             section = rest.split("\n## ").next().unwrap_or_default();
         }
         assert_eq!(help.matches(&format!("\n  {name} ")).count(), 1, "{name}: {help}");
-        assert!(section.contains(&format!("`{name}")), "the page has {name} elsewhere");
+        assert!(section.contains(&format!("`{name}")), "the reference lists {name} in another section");
     }
-    assert_eq!(groups.next(), None, "a group that begins with no command");
+    assert_eq!(groups.next(), None, "a group starts with an unknown command");
     assert!(help.lines().all(|line| line.chars().count() <= 80), "{help}");
 }
 
 #[test]
-fn a_balance_is_of_one_kind() {
+fn balance_rejects_conflicting_flags() {
     for line in ["balance a --at 3", "balance a --proof", "balance a --at 3 --proof --checkpoint c"] {
         parse(line).expect(line);
     }
     for line in ["balance a --local --at 3", "balance a --local --proof", "balance a --at -1", "balance a --at x"] {
         parse(line).expect_err(line);
     }
-    parse("balance a --checkpoint c").expect_err("a checkpoint belongs to a proof");
+    parse("balance a --checkpoint c").expect_err("--checkpoint requires --proof");
 }
 
 #[test]
-fn files_and_heights_are_where_they_belong() {
+fn file_and_height_arguments_are_validated() {
     for line in [
         "keys --out k",
         "checkpoint --min-height 4",
@@ -101,7 +101,7 @@ fn files_and_heights_are_where_they_belong() {
 }
 
 #[test]
-fn a_measurement_has_bounds() {
+fn bench_arguments_are_bounded() {
     for line in [
         "bench",
         "bench --mode batch --clients 10000 --batch 100000 --accounts 10000000 --seconds 86400 --skew hot --yes",
@@ -129,9 +129,9 @@ fn a_measurement_has_bounds() {
     }
 }
 
-/// What `bankctl` says of a word that means nothing, in the place of each argument of this verb and those below it.
-fn answers_to_nonsense(path: &[String], verb: &Command) -> Vec<String> {
-    let mut answers = Vec::new();
+/// Returns the errors for an invalid value in each argument of `verb` and of its subcommands.
+fn invalid_value_errors(path: &[String], verb: &Command) -> Vec<String> {
+    let mut errors = Vec::new();
     for argument in verb.get_arguments().filter(|argument| argument.get_action().takes_values()) {
         let mut words: Vec<String> = [&["bankctl".to_owned()], path].concat();
         match (argument.get_long(), argument.get_index()) {
@@ -142,31 +142,32 @@ fn answers_to_nonsense(path: &[String], verb: &Command) -> Vec<String> {
         if let Err(error) = command().try_get_matches_from(&words)
             && matches!(error.kind(), ErrorKind::ValueValidation | ErrorKind::InvalidValue)
         {
-            answers.push(error.to_string());
+            errors.push(error.to_string());
         }
     }
-    for below in verb.get_subcommands().filter(|verb| verb.get_name() != "help") {
-        answers.extend(answers_to_nonsense(&[path, &[below.get_name().to_owned()]].concat(), below));
+    for subcommand in verb.get_subcommands().filter(|verb| verb.get_name() != "help") {
+        errors.extend(invalid_value_errors(&[path, &[subcommand.get_name().to_owned()]].concat(), subcommand));
     }
-    answers
+    errors
 }
 
 #[test]
-fn a_refused_value_is_told_what_is_expected() {
+fn invalid_value_error_says_what_is_expected() {
     let mut all = command();
     all.build();
-    let answers = answers_to_nonsense(&[], &all);
+    let errors = invalid_value_errors(&[], &all);
     // Heights, durations, numbers and choices.
-    assert!(answers.len() > 25, "{}", answers.len());
-    for answer in answers {
-        let told = ["expected", "such as", "use a date", "possible values"].iter().any(|word| answer.contains(word));
-        assert!(told, "{answer}");
-        assert!(!["invalid digit", "invalid float", "parse"].iter().any(|word| answer.contains(word)), "{answer}");
+    assert!(errors.len() > 25, "{}", errors.len());
+    for message in errors {
+        let is_explained =
+            ["expected", "such as", "use a date", "possible values"].iter().any(|word| message.contains(word));
+        assert!(is_explained, "{message}");
+        assert!(!["invalid digit", "invalid float", "parse"].iter().any(|word| message.contains(word)), "{message}");
     }
 }
 
 #[test]
-fn wherever_a_height_is_taken_a_date_a_time_and_a_span_are_too() {
+fn points_in_time_accept_heights_dates_times_and_durations() {
     for when in ["7", "2026-12-01", "2026-11-30T18:00", "-7d"] {
         for line in
             ["history a --from", "statement a --to", "balance a --at", "accounts --at", "blocks --from", "find --to"]
@@ -175,18 +176,18 @@ fn wherever_a_height_is_taken_a_date_a_time_and_a_span_are_too() {
         }
         parse(&format!("export --format hledger --from {when}")).expect(when);
     }
-    let answer = parse("block +1").expect_err("a block has a height");
-    assert!(answer.contains("expected a block height such as 120"), "{answer}");
+    let message = parse("block +1").expect_err("a block has a height");
+    assert!(message.contains("expected a block height such as 120"), "{message}");
 }
 
 #[test]
-fn whatever_moves_money_takes_a_memo() {
+fn every_payment_command_accepts_memo_and_date() {
     for line in ["credit a 1", "debit a 1", "transfer a b 1", "post p", "post p --amount 1", "reverse r", "refund r 1"]
     {
         parse(&format!("{line} --memo rent --date 2026-11-30")).expect(line);
         parse(line).expect(line);
     }
-    parse("transfer a b 1 --pending 1h --four-eyes --memo rent").expect("a pending one");
+    parse("transfer a b 1 --pending 1h --four-eyes --memo rent").expect("a hold");
     parse("transfer --batch f --memo rent").expect_err("the rows have memos");
     parse("transfer --batch f").expect("no memo is given");
 }

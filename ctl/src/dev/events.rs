@@ -13,7 +13,7 @@ use tokio::time::sleep;
 use super::{control, layout};
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::local::key::CONTROL_SOCKET;
+use crate::local::paths::CONTROL_SOCKET;
 use crate::output::{note, reader_has_gone};
 use crate::verbs::watch;
 
@@ -125,9 +125,9 @@ pub async fn messages(context: &Context, dir: &Path, filter: MessageFilter) -> R
     {
         if let Some(new_leader) = leaders.new_leader(&event) {
             let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_millis() as u64);
-            context.out.result(watch::told(event).0, || format!("{}  {new_leader}", when::clock(now_ms)));
+            context.out.result(watch::render(event).0, || format!("{}  {new_leader}", when::clock(now_ms)));
         } else if filter.includes(&event, &mut last) {
-            let (object, text) = watch::told(event);
+            let (object, text) = watch::render(event);
             context.out.result(object, || text);
         }
     }

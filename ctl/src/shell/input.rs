@@ -12,7 +12,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::completion::Completion;
-use crate::context::SOON;
+use crate::context::SPINNER_DELAY;
 use crate::failure::Failure;
 use crate::output::{Printed, bytes, note};
 
@@ -89,7 +89,7 @@ impl Input {
             let printer = Arc::clone(printer);
             let print = spawn_blocking(move || printer.lock().unwrap_or_else(PoisonError::into_inner).print(above));
             // If the line was finished at this very moment, it may be printed only with the next prompt.
-            let _ = timeout(SOON, print).await;
+            let _ = timeout(SPINNER_DELAY, print).await;
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `accounts`: all balances, of now or of an earlier day; the trial balance.
+//! `accounts`: lists current or past balances (the trial balance).
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, BufWriter, Seek, Write};
@@ -22,7 +22,7 @@ use crate::report::{ReportOutput, Table};
 const COLUMNS: [&str; 5] = ["account", "balance", "asset", "overdraft", "closed"];
 /// A list beyond this size moves to a temporary file.
 const SPOOL_BYTES_MAX: usize = 1 << 20;
-/// Rows between two looks at the output buffer.
+/// The number of rows between checks of the output buffer.
 const BATCH_ROWS: u64 = 4_096;
 
 /// `accounts`.
@@ -130,7 +130,7 @@ async fn write(
     Ok(())
 }
 
-/// What not every account has, in words: an overdraft, or that it is closed.
+/// Describes an account's overdraft limit or closed state; empty if it has neither.
 pub fn terms(state: &AccountState) -> String {
     match state.overdraft() {
         _ if state.is_closed() => "closed".to_owned(),

@@ -1,4 +1,4 @@
-//! `asset`: what the bank counts.
+//! `asset`: lists and adds assets.
 
 use clap::{Args, Subcommand};
 use raftbank_client::bodies::AssetsBody;
@@ -24,7 +24,7 @@ pub struct AssetArgs {
     action: Option<AssetAction>,
 }
 
-/// What to do.
+/// The subcommands of `asset`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum AssetAction {
     /// List all assets

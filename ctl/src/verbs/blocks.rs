@@ -1,4 +1,4 @@
-//! Verbs about the chain: block, blocks, export.
+//! `block` and `blocks`: show the chain.
 
 use std::fmt::Display;
 
@@ -15,7 +15,7 @@ use crate::describe;
 use crate::failure::Failure;
 use crate::output::{export_line, line, reader_has_gone, shown, table};
 
-/// Most requests of a block that `blocks` shows.
+/// The maximum number of requests per block that `blocks` shows.
 const REQUESTS_SHOWN: usize = 5;
 /// Width of a terminal.
 const COLUMNS: usize = 80;
@@ -75,7 +75,7 @@ pub async fn blocks(context: &mut Context, args: BlocksArgs) -> Result<(), Failu
     each(context, args.span, show).await
 }
 
-/// Hands on block by block, as long as somebody reads what is printed.
+/// Calls `show` for each block in `span`, and stops early if standard output is closed.
 pub async fn each(context: &mut Context, span: SpanArg, mut show: impl FnMut(&Block)) -> Result<(), Failure> {
     let from = when::in_blocks(span.from.unwrap_or(When::Height(0)), true)?;
     let to = span.to.map(|to| when::in_blocks(to, false)).transpose()?;
@@ -88,12 +88,12 @@ pub async fn each(context: &mut Context, span: SpanArg, mut show: impl FnMut(&Bl
     Ok(())
 }
 
-/// A row of `blocks`, whose widths are fixed: the first is printed before the last is known.
+/// Formats a row of `blocks`. The widths are fixed because rows are streamed.
 fn row([height, time, hash, term, proposer, requests]: [&dyn Display; 6]) -> String {
     format!("{height:>8}  {time:<25}  {hash:<16}  {term:>6}  {proposer:<8}  {requests:>8}")
 }
 
-/// A line for each request of a block, or for the first of many.
+/// Returns one line per request, or only the first few for a large block.
 fn requests_text(block: &Block) -> Vec<String> {
     let (all, indent) = (&block.entries, " ".repeat(10));
     let request = |Entry { request, outcome }: &Entry| {
@@ -112,7 +112,7 @@ fn requests_text(block: &Block) -> Vec<String> {
     lines
 }
 
-/// A line that is too long for a terminal ends with an ellipsis.
+/// Truncates a line to the terminal width, with an ellipsis.
 fn shortened(line: String) -> String {
     match line.char_indices().nth(COLUMNS) {
         Some(_) => line.chars().take(COLUMNS - 1).chain(['…']).collect(),
@@ -134,7 +134,7 @@ fn block_text(block: &Block) -> String {
         String::new(),
     ];
     let rows = block.entries.iter().flat_map(|Entry { request, outcome }| {
-        // What belongs to the same request stands below its first line.
+        // Only a request's first line has its id, verb and outcome.
         let mut first = Some([request.id.as_str(), request.verb(), outcome.code()]);
         describe::request(request).into_iter().map(move |what| {
             let [id, verb, outcome] = first.take().unwrap_or_default().map(str::to_owned);
@@ -185,9 +185,9 @@ mod tests {
     }
 
     #[test]
-    fn of_many_requests_the_first_are_shown() {
+    fn large_block_shows_only_its_first_requests() {
         let lines = |count| requests_text(&block(&vec![("r", "", Outcome::Committed); count]));
-        assert_eq!(lines(6).len(), 6, "no line says that there is one more");
+        assert_eq!(lines(6).len(), 6, "a single extra request is shown, not counted");
         assert_eq!(lines(1_000).len(), 6);
         assert_eq!(lines(1_000)[5], "          and 995 more: bankctl block 0");
     }

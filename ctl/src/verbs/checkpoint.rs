@@ -1,4 +1,4 @@
-//! `checkpoint`: the newest head of the log tree that a majority has signed.
+//! `checkpoint`: prints the latest checkpoint signed by a quorum.
 
 use std::path::Path;
 
@@ -36,8 +36,7 @@ pub async fn run(context: &mut Context, args: CheckpointArgs) -> Result<(), Fail
     Ok(())
 }
 
-/// What a proof about a block shall lead to, if not to the node's newest checkpoint: one from a file, such as one that a
-/// witness has cosigned.
+/// Reads the `--checkpoint` file, such as one cosigned by a witness, and checks that it covers `height`.
 pub fn from_file(path: Option<&Path>, height: u64) -> Result<Option<Checkpoint>, Failure> {
     let Some(path) = path else { return Ok(None) };
     let checkpoint = files::checkpoint(path)?;

@@ -1,4 +1,4 @@
-//! `consistency`: the proof that the chain of a newer checkpoint begins with all of an older one's.
+//! `consistency`: proves that a newer checkpoint extends an older one.
 
 use std::path::{Path, PathBuf};
 
@@ -70,19 +70,19 @@ pub async fn run(context: &mut Context, args: ConsistencyArgs) -> Result<(), Fai
     Ok(())
 }
 
-/// The node's newest checkpoint, which must not be of fewer blocks than one that is known.
+/// Returns the node's latest checkpoint, which must cover at least as many blocks as `known`.
 pub async fn newest_after(node: &NodeClient, known: &Head) -> Result<Checkpoint, Failure> {
-    let waited = match node.newest_checkpoint(known.size).await {
+    let timed_out = match node.newest_checkpoint(known.size).await {
         Ok(checkpoint) => return Ok(checkpoint),
         Err(error) => Failure::from(error),
     };
-    if waited.kind != FailKind::NotExecuted || waited.code == "unreachable" {
-        return Err(waited);
+    if timed_out.kind != FailKind::NotExecuted || timed_out.code == "unreachable" {
+        return Err(timed_out);
     }
-    // This node may be behind, or wait for signatures. What a majority has cannot be behind what a majority signed.
-    let Ok(height) = node.newest_height().await else { return Err(waited) };
+    // This node may be behind or waiting for signatures. But a quorum's height can never be below a signed checkpoint.
+    let Ok(height) = node.newest_height().await else { return Err(timed_out) };
     if height >= known.size.saturating_sub(1) {
-        return Err(waited);
+        return Err(timed_out);
     }
     let newer = node.newest_checkpoint(0).await.ok();
     let failure = rolled_back(known, height, newer.as_ref());
@@ -93,17 +93,17 @@ pub async fn newest_after(node: &NodeClient, known: &Head) -> Result<Checkpoint,
 }
 
 fn rolled_back(known: &Head, height: u64, newest: Option<&Checkpoint>) -> Failure {
-    let now = newest.map_or_else(String::new, |newest| format!("\nnow:   {}", told(&newest.head)));
+    let now = newest.map_or_else(String::new, |newest| format!("\nnow:   {}", format_head(&newest.head)));
     let message = format!(
         "the ledger was rolled back to {} blocks: its chain was truncated, or its disks were restored from older \
          copies\nknown: {}{now}",
         height.saturating_add(1),
-        told(known)
+        format_head(known)
     );
     not_valid("rolled_back", message).hint("keep both checkpoints as evidence")
 }
 
-/// Asks for the proof, and checks it.
+/// Requests and verifies the proof that `new` extends `old`.
 pub async fn extends(node: &NodeClient, old: &Head, new: Checkpoint) -> Result<ConsistencyProof, Failure> {
     let proof = node.consistency_proof(old, new).await?;
     match proof.check(old, None) {
@@ -111,8 +111,8 @@ pub async fn extends(node: &NodeClient, old: &Head, new: Checkpoint) -> Result<C
         Err(error) => {
             let message = format!(
                 "the chain does not extend the older checkpoint: history was rewritten ({error})\nolder: {}\nnewer: {}",
-                told(old),
-                told(&proof.new.head)
+                format_head(old),
+                format_head(&proof.new.head)
             );
             let failure = not_valid("rewritten", message).hint("keep both checkpoints as evidence");
             Err(explain_identity(old, &proof, None, failure))
@@ -176,8 +176,8 @@ fn new_identity(old: &Head, new: &Head, extends: bool, failure: Failure) -> Fail
     };
     let message = format!(
         "the newer checkpoint has another identity, as after a restore or --refound. {found}\nolder: {}\nnewer: {}",
-        told(old),
-        told(new)
+        format_head(old),
+        format_head(new)
     );
     let next = [
         "keep both checkpoints, and ask the operator for an explanation and the new keys file",
@@ -186,7 +186,6 @@ fn new_identity(old: &Head, new: &Head, extends: bool, failure: Failure) -> Fail
     Failure { message, next: next.map(str::to_owned).into(), ..failure }
 }
 
-/// A head in a line.
-fn told(head: &Head) -> String {
+fn format_head(head: &Head) -> String {
     format!("{} blocks, root {}, origin {}", head.size, head.root, raftbank_proofs::origin(&head.cluster_id))
 }

@@ -1,4 +1,4 @@
-//! `freeze`, `unfreeze` and `period`: what stops payments from an account, or into the past.
+//! `freeze`, `unfreeze` and `period`: block payments from an account or into a closed period.
 
 use clap::{Args, Subcommand};
 use raftbank_client::bodies::PeriodBody;

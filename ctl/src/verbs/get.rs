@@ -148,7 +148,7 @@ fn row_json((key, bytes): &(Vec<u8>, u64)) -> Value {
     object
 }
 
-/// A key as people can read it: in quotes if anything in it cannot be seen.
+/// Formats a key for display, quoted and escaped if it has invisible characters.
 pub fn shown(key: &[u8]) -> String {
     match std::str::from_utf8(key) {
         Ok(key) if key.trim() == key && !key.contains(raftbank_client::text::is_invisible) => key.to_owned(),
@@ -161,7 +161,7 @@ mod tests {
     use super::shown;
 
     #[test]
-    fn a_key_does_nothing_to_a_terminal() {
+    fn control_characters_in_keys_are_escaped() {
         assert_eq!(shown("größe/1 a".as_bytes()), "größe/1 a");
         assert_eq!(shown(b"\x1b[2J"), r#""\u{1b}[2J""#);
         assert_eq!(shown("a\u{202e}b".as_bytes()), r#""a\u{202e}b""#);

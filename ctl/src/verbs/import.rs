@@ -1,4 +1,4 @@
-//! `import`: makes a node's data folder from an export.
+//! `import`: creates a node's data directory from an export.
 
 use std::path::{Path, PathBuf};
 

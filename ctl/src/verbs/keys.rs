@@ -1,4 +1,4 @@
-//! `keys`: the public keys of all members that vote, for whoever wants to check what the bank says.
+//! `keys`: prints the voters' public keys, which are needed to verify proofs.
 
 use std::path::{Path, PathBuf};
 
@@ -35,7 +35,7 @@ pub struct KeysArgs {
 pub async fn run(context: &mut Context, args: KeysArgs) -> Result<(), Failure> {
     let keys = match &args.since {
         None => keys_of(&context.node.status().await?)?,
-        Some(path) => follow(&context.node, known(path, args.out.as_deref())?).await?,
+        Some(path) => follow(&context.node, trusted_keys(path, args.out.as_deref())?).await?,
     };
     let body = KeysBody::from(&keys);
     if body.keys.len() > KEYS_BYTES_MAX {
@@ -55,8 +55,8 @@ pub async fn run(context: &mut Context, args: KeysArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Keys that are known already: of a keys file, or of the genesis file, which `out` must not overwrite.
-fn known(path: &Path, out: Option<&Path>) -> Result<Keys, Failure> {
+/// Reads trusted keys from a keys file, or from the genesis file, which `out` must not overwrite.
+fn trusted_keys(path: &Path, out: Option<&Path>) -> Result<Keys, Failure> {
     let bytes = files::raw(path, KEYS_BYTES_MAX)?;
     if bytes.is_empty() {
         let message = format!("{} is empty", path.display());
@@ -72,20 +72,20 @@ fn known(path: &Path, out: Option<&Path>) -> Result<Keys, Failure> {
     }
 }
 
-/// Adds all changes of the voters that the bank has seen since.
+/// Extends `keys` with all later changes of the voters.
 pub async fn follow(node: &NodeClient, mut keys: Keys) -> Result<Keys, Failure> {
-    let now = keys_of(&node.status().await?)?;
-    if keys.cluster_id() != now.cluster_id() {
+    let current = keys_of(&node.status().await?)?;
+    if keys.cluster_id() != current.cluster_id() {
         let message = format!(
             "the keys belong to {}, but the node to {}: it is a different cluster, or a new one after a \
              restore or --refound",
             keys.origin(),
-            now.origin()
+            current.origin()
         );
         return Err(not_valid("other_bank", message)
             .hint("get the current keys file from the cluster's operator over a trusted channel"));
     }
-    if is_same(&keys, &now) {
+    if same_voters(&keys, &current) {
         return Ok(keys);
     }
     let bar = progress_bar("blocks");
@@ -99,7 +99,7 @@ pub async fn follow(node: &NodeClient, mut keys: Keys) -> Result<Keys, Failure> 
     for proof in proofs? {
         changes.push(VotersProof::parse(&proof).map_err(|error| not_valid("malformed", error.to_string()))?);
     }
-    // What was changed before these keys is none of their business.
+    // Skip the changes that precede these keys.
     let old = keys.clone();
     let mut changes = changes.into_iter().skip_while(|change| old.clone().follow(change.clone()).is_err()).peekable();
     if changes.peek().is_none() {
@@ -112,7 +112,7 @@ pub async fn follow(node: &NodeClient, mut keys: Keys) -> Result<Keys, Failure> 
     Ok(keys)
 }
 
-/// The same members vote, with the same keys.
-fn is_same(one: &Keys, other: &Keys) -> bool {
+/// Whether both have the same voters with the same keys.
+fn same_voters(one: &Keys, other: &Keys) -> bool {
     one.nodes().len() == other.nodes().len() && one.nodes().iter().all(|key| other.nodes().contains(key))
 }

@@ -1,4 +1,4 @@
-//! `lead`: another leader, while all nodes run.
+//! `lead`: transfers leadership to another member.
 
 use clap::Args;
 use serde_json::json;

@@ -1,5 +1,4 @@
-//! One file or folder for each command, or for a few that belong together: its arguments with their help, and what it
-//! does.
+//! One module per command or group of related commands, with its arguments, help text and implementation.
 
 pub mod accounts;
 pub mod asset;

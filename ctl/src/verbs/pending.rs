@@ -1,4 +1,4 @@
-//! `pending`: the transfers that hold money, as the node has them.
+//! `pending`: lists holds.
 
 use clap::Args;
 use raftbank_client::bodies::{HoldBody, HoldsBody};
@@ -15,7 +15,7 @@ use crate::failure::Failure;
 use crate::output::{note, table, to_object};
 use crate::report::ReportOutput;
 
-/// Most rows for people; programs get all.
+/// The row limit of the table; the other formats list all holds.
 const SHOWN_MAX: usize = 1_000;
 const COLUMNS: [&str; 8] = ["id", "from", "to", "amount", "asset", "expires", "status", "not_by"];
 

@@ -1,4 +1,4 @@
-//! `queue`: the requests that wait or are in flight at the node.
+//! `queue`: lists a node's queued and in-flight requests.
 
 use raftbank_api::{NodeRequest, QueuePlace, QueueReply, QueueRow};
 use raftbank_ledger::Request;
@@ -33,8 +33,8 @@ pub async fn run(context: &mut Context) -> Result<(), Failure> {
     Ok(())
 }
 
-/// What is asked, if it is a write that can be read.
-fn written(request: &NodeRequest) -> Option<Request> {
+/// Decodes the request if it is a well-formed write.
+fn decode_write(request: &NodeRequest) -> Option<Request> {
     match request {
         NodeRequest::Write { request, .. } | NodeRequest::ChangeMembers { request, .. } => {
             Request::decode(request).ok()
@@ -44,10 +44,10 @@ fn written(request: &NodeRequest) -> Option<Request> {
 }
 
 fn row_json(QueueRow { request, asked_at, place, waited_ms }: &QueueRow) -> Value {
-    let mut object = match written(request) {
+    let mut object = match decode_write(request) {
         Some(request) => request_json(&request),
         None => {
-            let (verb, what) = read(request);
+            let (verb, what) = describe_read(request);
             let mut object = json!({ "verb": verb });
             if let Some((name, value)) = what {
                 object[name] = json!(value);
@@ -64,21 +64,21 @@ fn row_json(QueueRow { request, asked_at, place, waited_ms }: &QueueRow) -> Valu
     object
 }
 
-/// A line for each transfer of a linked request, else one.
+/// Returns one table row per request, or per leg of a linked transfer.
 fn cells(QueueRow { request, asked_at, place, waited_ms }: &QueueRow) -> Vec<[String; 6]> {
-    let (id, verb, whats) = match written(request) {
+    let (id, verb, descriptions) = match decode_write(request) {
         Some(request) => (request.id.to_string(), request.verb().to_owned(), describe::request(&request)),
         None => {
-            let (verb, what) = read(request);
+            let (verb, what) = describe_read(request);
             (String::new(), verb.to_owned(), vec![what.map(|(_, value)| value).unwrap_or_default()])
         }
     };
     let now = match place {
         QueuePlace::Waiting => "waits for a leader".to_owned(),
-        QueuePlace::Forwarded { to } => format!("sent to {to}, no answer yet"),
-        QueuePlace::Queued if id.is_empty() => "waits for a majority".to_owned(),
+        QueuePlace::Forwarded { to } => format!("sent to {to}, no response yet"),
+        QueuePlace::Queued if id.is_empty() => "waits for a quorum".to_owned(),
         QueuePlace::Queued => "waits for the next block".to_owned(),
-        QueuePlace::InBlock => "in a block that waits for a majority".to_owned(),
+        QueuePlace::InBlock => "in a block that waits for a quorum".to_owned(),
     };
     let waited = format!("{}.{} s", waited_ms / 1_000, waited_ms % 1_000 / 100);
     let mut first = Some([id, verb, waited, asked_at.clone(), now]);
@@ -86,11 +86,11 @@ fn cells(QueueRow { request, asked_at, place, waited_ms }: &QueueRow) -> Vec<[St
         let [id, verb, waited, asked_at, now] = first.take().unwrap_or_default();
         [id, verb, what, waited, asked_at, now]
     };
-    whats.into_iter().map(line).collect()
+    descriptions.into_iter().map(line).collect()
 }
 
-/// The verb of a read, and what it is about, with the name of that.
-fn read(request: &NodeRequest) -> (&'static str, Option<(&'static str, String)>) {
+/// Returns a read's verb, and the name and value of its subject.
+fn describe_read(request: &NodeRequest) -> (&'static str, Option<(&'static str, String)>) {
     match request {
         NodeRequest::Balance { account, .. } => ("balance", Some(("account", account.clone()))),
         NodeRequest::Accounts { .. } => ("accounts", None),

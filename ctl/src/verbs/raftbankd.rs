@@ -1,4 +1,4 @@
-//! What needs the store is done by `raftbankd`, which knows it.
+//! Runs `raftbankd` for the commands that work on a data directory.
 
 use std::ffi::OsStr;
 use std::process::{Command, ExitStatus, Stdio};
@@ -9,23 +9,23 @@ use crate::failure::Failure;
 use crate::local::command;
 use crate::output::{Out, bytes};
 
-/// Runs it with these arguments. It prints its results itself; `code` is for a failure of which it only says a sentence.
+/// Runs `raftbankd`, which prints its own results. `code` is the error code for a failure that it reports only as text.
 pub fn run(out: Out, arguments: &[&OsStr], code: &str) -> Result<(), Failure> {
     let program = command::binary("raftbankd")?;
-    let trouble = |error: std::io::Error| Failure::internal(format!("cannot start {}: {error}", program.display()));
+    let spawn_error = |error: std::io::Error| Failure::internal(format!("cannot start {}: {error}", program.display()));
     let mut command = Command::new(&program);
     command.args(arguments).stdin(Stdio::inherit()).env("BANKCTL_PID", std::process::id().to_string());
     if !out.is_json() {
-        return ended(command.args(["--output", "table"]).status().map_err(trouble)?);
+        return exit_result(command.args(["--output", "table"]).status().map_err(spawn_error)?);
     }
-    let output = command.args(["--output", "json"]).output().map_err(trouble)?;
-    let done = ended(output.status);
+    let output = command.args(["--output", "json"]).output().map_err(spawn_error)?;
+    let done = exit_result(output.status);
     if let Err(failure) = &done
         && failure.is_printed()
         && output.stdout.is_empty()
     {
         let text = String::from_utf8_lossy(&output.stderr);
-        // Lines of progress may come first.
+        // Progress lines may come first.
         let reason = text.split_once("raftbankd: ").map_or(&*text, |(_, reason)| reason);
         return Err(Failure::new(failure.kind, code, reason.trim()));
     }
@@ -33,8 +33,8 @@ pub fn run(out: Out, arguments: &[&OsStr], code: &str) -> Result<(), Failure> {
     done
 }
 
-/// As docs/reference/exit-codes.md says: what a failed disk is to a daemon is an internal error here.
-fn ended(status: ExitStatus) -> Result<(), Failure> {
+/// Maps the exit code as in docs/reference/exit-codes.md: the daemon's disk failure becomes an internal error.
+fn exit_result(status: ExitStatus) -> Result<(), Failure> {
     Err(Failure::printed(match status.code() {
         Some(0) => return Ok(()),
         Some(2) => FailKind::Usage,

@@ -1,4 +1,4 @@
-//! `receipt`: that a request is in the chain, with which outcome, as a file that anyone can check.
+//! `receipt`: prints a proof of a request and its outcome that anyone can verify.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! `status`: this node, and the others as it sees them.
+//! `status`: shows a node and its view of its peers.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -13,27 +13,27 @@ use crate::failure::Failure;
 use crate::local::absent;
 use crate::output::{Out, table};
 
-/// A look at this machine has at least so long, even if the timeout has passed while the node was asked.
-const LOOK_LEAST: Duration = Duration::from_millis(100);
+/// The minimum time for diagnosing an unreachable node, even if the request used up the timeout.
+const DIAGNOSIS_TIMEOUT_MIN: Duration = Duration::from_millis(100);
 /// The sizes come from the node's disk, and `status` must still work when that hangs.
 const STORAGE_WAIT: Duration = Duration::from_secs(2);
 
-/// Where nobody answers, what can be seen on this machine says why.
+/// If the node is unreachable, diagnoses the cause from the local installation.
 pub async fn run(context: &mut Context) -> Result<(), Failure> {
-    let begun = Instant::now();
+    let started = Instant::now();
     let status = match context.node.status().await {
         Err(error) if error.code == "unreachable" => {
             let socket = context.node.socket().await;
-            let left = context.timeout.saturating_sub(begun.elapsed()).max(LOOK_LEAST);
-            let why = absent::diagnose(&socket, Path::new("/"), left).await;
-            let message = format!("no response from a node at {}: {}", socket.display(), why.message);
-            return Err(Failure { next: why.next, ..Failure::new(error.kind, why.code, message) });
+            let left = context.timeout.saturating_sub(started.elapsed()).max(DIAGNOSIS_TIMEOUT_MIN);
+            let absence = absent::diagnose(&socket, Path::new("/"), left).await;
+            let message = format!("no response from a node at {}: {}", socket.display(), absence.message);
+            return Err(Failure { next: absence.next, ..Failure::new(error.kind, absence.code, message) });
         }
         status => status?,
     };
     context.say_who().await;
     // A client of this node alone: one with several sockets could fail over and report another node's disk.
-    let left = context.timeout.saturating_sub(begun.elapsed()).min(STORAGE_WAIT);
+    let left = context.timeout.saturating_sub(started.elapsed()).min(STORAGE_WAIT);
     let storage = context.node.sibling(context.node.socket().await, left).storage().await.ok();
     context.out.result(as_json(&status, storage.as_ref()), || as_text(&status, storage.as_ref(), context.out));
     Ok(())
@@ -47,7 +47,7 @@ pub fn as_json(status: &StatusReply, storage: Option<&StorageReply>) -> Value {
     object
 }
 
-/// What keeps this node from its full duty, in one word. Release 9810521 had this in place of `findings`.
+/// Returns the `condition` field, a one-word predecessor of `findings` that existing scripts read.
 fn condition(status: &StatusReply) -> Option<&'static str> {
     let is_joining = status.members.iter().any(|member| member.id == status.node && member.part == MemberPart::Joining);
     // The finding is also raised for another member's clock.

@@ -65,7 +65,7 @@ pub async fn attest(context: &mut Context, args: AttestArgs) -> Result<(), Failu
     send(context, args.write, DateArg::default(), raftbank_client::attest(prefix(&args.prefix)?)).await
 }
 
-/// The result of an attestation, for people.
+/// Formats the result of an attestation as text.
 pub fn attested(Attestation { prefix, as_of, totals }: &Attestation) -> Vec<String> {
     vec![format!("totals as of height {as_of}:"), text(prefix, totals)]
 }

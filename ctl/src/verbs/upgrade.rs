@@ -124,17 +124,17 @@ fn status_text(status: &UpgradeReply) -> String {
 
 fn next_step(status: &UpgradeReply) -> String {
     let target = newest(status);
-    let names = |is_meant: &dyn Fn(&&MemberVersion) -> bool| {
-        status.members.iter().filter(is_meant).map(|member| member.id.as_str()).collect::<Vec<_>>().join(", ")
+    let names = |is_selected: &dyn Fn(&&MemberVersion) -> bool| {
+        status.members.iter().filter(is_selected).map(|member| member.id.as_str()).collect::<Vec<_>>().join(", ")
     };
     let old = names(&|member| member.supported.is_some_and(|level| level < target));
-    let silent = names(&|member| !member.reachable);
+    let unreachable = names(&|member| !member.reachable);
     if !old.is_empty() {
         format!("next: upgrade {old}")
     } else if target == status.level {
         "nothing to finalize".to_owned()
-    } else if !silent.is_empty() {
-        format!("next: start or remove {silent}; every member must be reachable to finalize level {target}")
+    } else if !unreachable.is_empty() {
+        format!("next: start or remove {unreachable}; every member must be reachable to finalize level {target}")
     } else if status.members.iter().any(|member| !member.old_clients.is_empty()) {
         "next: upgrade the old clients, then: bankctl upgrade finalize".to_owned()
     } else {

@@ -1,4 +1,4 @@
-//! `watch`: what happens, until the node ends or Ctrl-C.
+//! `watch`: streams events until the node stops or the user presses Ctrl-C.
 
 use raftbank_api::{Interest, WatchEvent};
 use raftbank_client::{account_state, when};
@@ -21,14 +21,14 @@ pub async fn run(context: &mut Context) -> Result<(), Failure> {
             note("the node closed the event stream");
             return Ok(());
         };
-        let (object, text) = told(event);
+        let (object, text) = render(event);
         context.out.result(object, || text);
     }
     Ok(())
 }
 
-/// An event as JSON and as text.
-pub fn told(event: WatchEvent) -> (Value, String) {
+/// Renders an event as JSON and as text.
+pub fn render(event: WatchEvent) -> (Value, String) {
     match event {
         WatchEvent::Role { role, leader, term } => {
             let role = role.as_str();
@@ -45,7 +45,7 @@ pub fn told(event: WatchEvent) -> (Value, String) {
             (json!({ "event": "relay", "address": address, "connected": connected }), text)
         }
         WatchEvent::Balance { account, state, height } => {
-            // What cannot be read is shown as it came.
+            // An undecodable state is shown in hex.
             let balance = account_state(&state).map(|state| (state.asset.show(state.balance), state.asset));
             let (balance, asset) = balance.unwrap_or((hex::encode(state), Asset::NONE));
             let text = format!("balance  {account}  {balance} {asset}").trim_end().to_owned();

@@ -1,11 +1,11 @@
-//! With `-o json` every error is one object on standard output, whichever command fails and for whatever reason.
+//! With `-o json`, every error of every command is one object on standard output.
 
 use std::io::Write;
 use std::process::{Command, Output, Stdio};
 
 use serde_json::Value;
 
-/// Runs in an empty folder, where nobody answers.
+/// Runs `bankctl` in an empty directory, with no node or relay.
 fn bankctl(arguments: &[&str], input: &str) -> Output {
     let dir = tempfile::tempdir().unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_bankctl"));
@@ -16,11 +16,11 @@ fn bankctl(arguments: &[&str], input: &str) -> Output {
         .env("BANKCTL_RELAY_SOCKET", "r.sock");
     let piped = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = piped.spawn().unwrap();
-    let _ = child.stdin.take().unwrap().write_all(input.as_bytes()); // not everyone reads it
+    let _ = child.stdin.take().unwrap().write_all(input.as_bytes()); // some commands do not read it
     child.wait_with_output().unwrap()
 }
 
-/// The code of each error; there must be nothing else on standard output.
+/// Returns each error's code, and checks that standard output has nothing else.
 fn codes(output: &Output) -> Vec<String> {
     let text = String::from_utf8_lossy(&output.stdout);
     let code = |line: &str| {
@@ -35,7 +35,7 @@ fn codes(output: &Output) -> Vec<String> {
 }
 
 #[test]
-fn wrong_usage_of_every_command() {
+fn usage_errors_are_json() {
     for verb in bankctl::command().get_subcommands().map(|verb| verb.get_name().to_owned()) {
         let words = [verb.as_str(), "--timeout", "soon"];
         for json in [&["-o", "json"][..], &["--output=jsonl"], &["-ojson"]] {
@@ -51,7 +51,7 @@ fn wrong_usage_of_every_command() {
 }
 
 #[test]
-fn every_command_that_finds_nobody_or_no_file() {
+fn unreachable_node_and_missing_file_errors_are_json() {
     let lines = "open a;balance a;balance a --at 1;balance a --proof;accounts;transfer a b 1;transfer --batch -;post p;void p;\
         pending;linked -;credit a 1;debit a 1;put k v;get k;status;watch;partition;partition heal;link;block 1;blocks;verify;\
         verify --data-dir d;verify --export e;export;import f --config c;diff x y;witness --state s --keys k;keys;checkpoint;\
@@ -62,20 +62,20 @@ fn every_command_that_finds_nobody_or_no_file() {
     for line in lines.split(';').map(str::trim) {
         let words: Vec<&str> = ["-o", "json"].into_iter().chain(line.split(' ')).collect();
         let output = bankctl(&words, "a,b,1,x\nb,a,1,y\n");
-        // 1: another program of the package is needed, and may not be there yet.
+        // Exit code 1: the command needs another binary of the package, which may not be built yet.
         assert!(matches!(output.status.code(), Some(1 | 2 | 4)), "{line}: {output:?}");
         assert_eq!(codes(&output).len(), 1, "{line}");
     }
     let verbs = bankctl::command();
-    let alone = ["shell", "doctor", "debug", "demo"]; // these go on, or report what they find
+    let exempt = ["shell", "doctor", "debug", "demo"]; // these keep running, or report findings instead
     let tried = |verb: &str| lines.split(';').any(|line| line.trim().split(' ').next() == Some(verb));
     let missing: Vec<&str> = verbs.get_subcommands().map(clap::Command::get_name).collect();
-    let missing: Vec<&str> = missing.into_iter().filter(|verb| !tried(verb) && !alone.contains(verb)).collect();
+    let missing: Vec<&str> = missing.into_iter().filter(|verb| !tried(verb) && !exempt.contains(verb)).collect();
     assert_eq!(missing, [""; 0]);
 }
 
 #[test]
-fn every_line_of_a_shell() {
+fn shell_errors_are_json() {
     let output =
         bankctl(&["-o", "jsonl", "shell"], "no-such-verb\nquery\ntransfer a\nput k 'open\ndemo\nuse a b\nopen a b c\n");
     assert_eq!(output.status.code(), Some(0));

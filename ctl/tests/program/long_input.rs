@@ -1,10 +1,10 @@
-//! Overlong input gets a short error, and costs only itself.
+//! Overlong input gets a short error and does not affect later commands.
 
 use std::fs::File;
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-/// Output goes to files, so that a program that hangs can be ended.
+/// Redirects the output to files, so that a hung process can be killed.
 fn bankctl(words: &[&str], input: &str) -> Output {
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name);
@@ -23,7 +23,7 @@ fn bankctl(words: &[&str], input: &str) -> Output {
 }
 
 #[test]
-fn the_shell_goes_on_after_an_overlong_line() {
+fn shell_continues_after_an_overlong_line() {
     let output = bankctl(&["shell"], &format!("\u{feff}use a\n{}\nhelp\n", "x".repeat(1_100_000)));
     assert_eq!(output.status.code(), Some(0));
     let errors = String::from_utf8(output.stderr).unwrap();

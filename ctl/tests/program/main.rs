@@ -1,4 +1,4 @@
-//! `bankctl` as a program: what it prints, and how it ends.
+//! End-to-end tests of `bankctl`'s output and exit codes.
 #![allow(clippy::unwrap_used)]
 
 mod json_errors;

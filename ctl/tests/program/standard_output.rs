@@ -1,4 +1,4 @@
-//! What a command did decides its exit code, not who reads its output; but data that cannot be written is a failure.
+//! A closed pipe does not change the exit code, but any other write error on standard output is a failure.
 
 use std::fs::File;
 use std::process::{Command, Output, Stdio};
@@ -10,17 +10,17 @@ fn bankctl(words: &[&str], stdout: Stdio) -> Output {
 }
 
 #[test]
-fn a_full_disk_is_a_failure_with_its_reason() {
+fn full_disk_fails_with_its_cause() {
     for words in [&["-o", "json", "balance", "alice"][..], &["--help"], &["--version"]] {
         let full = File::options().write(true).open("/dev/full").unwrap();
         let output = bankctl(words, full.into());
-        let told = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.code() == Some(1) && told.contains("No space left on device"), "{words:?}: {output:?}");
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.code() == Some(1) && stderr.contains("No space left on device"), "{words:?}: {output:?}");
     }
 }
 
 #[test]
-fn a_reader_that_has_gone_changes_no_exit_code() {
+fn closed_pipe_does_not_change_the_exit_code() {
     for (words, code) in [(&["-o", "json", "transfer", "a", "b", "1"][..], 4), (&["-o", "json", "block", "x"], 2)] {
         let (reader, writer) = std::io::pipe().unwrap();
         drop(reader);

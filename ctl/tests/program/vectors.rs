@@ -1,4 +1,4 @@
-//! The program against the published vectors: it judges each file as the manifest says, and finds every altered bit.
+//! Runs `bankctl` on the published test vectors and compares its verdicts with the manifest.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -9,7 +9,7 @@ fn vectors() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/vectors")
 }
 
-/// Runs `bankctl` among the vectors, where no server is.
+/// Runs `bankctl` in the vectors' directory, with no node.
 fn bankctl(arguments: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_bankctl"))
         .args(["--socket", "nobody.sock"])
@@ -20,7 +20,7 @@ fn bankctl(arguments: &[&str]) -> Output {
         .unwrap()
 }
 
-/// The same question to `bankctl` that the manifest asks `verify.py`.
+/// Translates the manifest's arguments for `verify.py` to those of `bankctl`.
 fn translated<'a>(arguments: &[&'a str]) -> Vec<&'a str> {
     let (verb, rest) = arguments.split_first().unwrap();
     let begin: &[&str] = match *verb {
@@ -32,7 +32,7 @@ fn translated<'a>(arguments: &[&'a str]) -> Vec<&'a str> {
 }
 
 #[test]
-fn every_vector_is_judged_as_the_manifest_says() {
+fn every_vector_matches_the_manifest() {
     let text = std::fs::read_to_string(vectors().join("manifest.json")).unwrap();
     let manifest: Vec<Value> = serde_json::from_str(&text).unwrap();
     assert!(manifest.len() > 80, "{}", manifest.len());
@@ -51,7 +51,7 @@ fn every_vector_is_judged_as_the_manifest_says() {
 }
 
 #[test]
-fn what_was_proven_is_said_in_words() {
+fn output_describes_what_was_proven() {
     let output = bankctl(&["verify-receipt", "receipt-r3.txt", "--keys", "keys.txt"]);
     let text = String::from_utf8(output.stdout).unwrap();
     for word in ["request r3", "open carol", "refused (account_exists)", "block 2", "n1, n2"] {
@@ -68,7 +68,7 @@ fn what_was_proven_is_said_in_words() {
 }
 
 #[test]
-fn without_keys_it_says_where_they_come_from() {
+fn missing_keys_error_points_to_bankctl_keys() {
     for arguments in
         [&["verify-receipt", "receipt-r3.txt"][..], &["verify-consistency", "checkpoint-4.txt", "consistency-4-9.txt"]]
     {
@@ -79,15 +79,15 @@ fn without_keys_it_says_where_they_come_from() {
 }
 
 #[test]
-fn a_chain_is_not_taken_for_that_of_another_bank() {
+fn export_fails_with_another_clusters_keys() {
     let verify = |keys: &str| {
         let checked = ["verify", "--export", "chain.jsonl", "--checkpoint", "checkpoint-9-all.txt", "--keys", keys];
         bankctl(&checked).status.code()
     };
     assert_eq!((verify("keys.txt"), verify("keys-other.txt")), (Some(0), Some(6)));
     let output = bankctl(&["verify", "--export", "chain.jsonl", "--keys", "keys.txt"]);
-    assert_eq!(output.status.code(), Some(2), "without a checkpoint they say nothing: {output:?}");
-    // Keys of members that the bank does not have.
+    assert_eq!(output.status.code(), Some(2), "keys are useless without a checkpoint: {output:?}");
+    // A keys file that lacks one of the members.
     let dir = tempfile::tempdir().unwrap();
     let text = std::fs::read_to_string(vectors().join("keys.txt")).unwrap();
     let fewer: String = text.lines().filter(|line| !line.contains("/n3+")).map(|line| format!("{line}\n")).collect();
