@@ -1,5 +1,5 @@
-//! Printing: data to standard output, everything else to standard error. What cannot be written ends the program, unless
-//! the reader has gone away: that says nothing about what the command did.
+//! Output: data goes to standard output, everything else to standard error. A write error ends the program, except for
+//! a closed pipe, which says nothing about the command's outcome.
 
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -16,51 +16,51 @@ use crate::args::Format;
 use crate::csv;
 use crate::failure::Failure;
 
-/// The version of every JSON object.
+/// The `schema` field of every JSON object.
 pub const SCHEMA: u32 = 1;
 
-/// Whoever read standard output has had enough, as `head` does.
+/// Set once the reader of standard output has closed the pipe, as `head` does.
 static READER_HAS_GONE: AtomicBool = AtomicBool::new(false);
 
 tokio::task_local! {
-    /// What a command prints that runs beside others.
-    static HELD: RefCell<Vec<Printed>>;
+    /// The buffered output of a command that runs concurrently with others.
+    static CAPTURED: RefCell<Vec<Printed>>;
 }
 
-/// Something printed.
+/// A piece of buffered output.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Printed {
-    /// On standard output.
+    /// Bytes for standard output.
     Data(Vec<u8>),
-    /// A line on standard error.
+    /// A line for standard error.
     Note(String),
-    /// The id of a write, which was told before.
+    /// A generated request id, which was already printed.
     Id(String),
 }
 
-/// Does something, and returns what it prints instead of printing it.
-pub async fn held(work: impl Future<Output = ()>) -> Vec<Printed> {
+/// Runs `work`, and returns its output instead of printing it.
+pub async fn capture(work: impl Future<Output = ()>) -> Vec<Printed> {
     let work = async {
         work.await;
-        HELD.with(RefCell::take)
+        CAPTURED.with(RefCell::take)
     };
-    HELD.scope(RefCell::default(), work).await
+    CAPTURED.scope(RefCell::default(), work).await
 }
 
-/// Whether this task's output is being collected by [`held`].
+/// Whether this task's output is being collected by [`capture`].
 pub fn is_held() -> bool {
-    HELD.try_with(|_| ()).is_ok()
+    CAPTURED.try_with(|_| ()).is_ok()
 }
 
-/// Keeps it, if what is printed here is held.
-fn hold(printed: impl FnOnce() -> Printed) -> bool {
-    HELD.try_with(|held| held.borrow_mut().push(printed())).is_ok()
+/// Buffers the output and returns true if this task's output is being captured.
+fn try_capture(printed: impl FnOnce() -> Printed) -> bool {
+    CAPTURED.try_with(|buffer| buffer.borrow_mut().push(printed())).is_ok()
 }
 
-/// Where results go.
+/// Prints results in the selected format.
 #[derive(Clone, Copy, Debug)]
 pub struct Out {
-    /// How results are printed.
+    /// The output format.
     pub format: Format,
     /// The node could not catch up with the quorum, which JSON results must say.
     pub stale: bool,
@@ -68,7 +68,7 @@ pub struct Out {
 }
 
 impl Out {
-    /// Colours only on a terminal, and never if `NO_COLOR` is set.
+    /// Uses colours only on a terminal, and never if `NO_COLOR` is set.
     pub fn new(format: Format) -> Self {
         let wanted = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
         Self { format, stale: false, colour: wanted && io::stdout().is_terminal() && format == Format::Table }
@@ -79,12 +79,12 @@ impl Out {
         matches!(self.format, Format::Json | Format::Jsonl)
     }
 
-    /// Prints a result: the object, or the text for people.
+    /// Prints a result: `object` as JSON or CSV, or `text` as a table.
     pub fn result(&self, object: impl Serialize, text: impl FnOnce() -> String) {
         self.rows(&[], object, text);
     }
 
-    /// The same of a list. In a spreadsheet it has these columns, whatever is in it.
+    /// Like [`Out::result`] for a list, with fixed CSV columns.
     pub fn rows(&self, columns: &[&str], object: impl Serialize, text: impl FnOnce() -> String) {
         match self.format {
             Format::Table => line(&text()),
@@ -101,17 +101,17 @@ impl Out {
         json_line(object);
     }
 
-    /// Prints what is to be kept as a file: the object that holds it, or the file as it is.
+    /// Prints a document such as a proof: `object` as JSON, otherwise `text` verbatim.
     pub fn file(&self, object: impl Serialize, text: &str) {
         if self.is_json() { self.json(to_object(object)) } else { bytes(text.as_bytes()) }
     }
 
-    /// Prints a line that is for people only: not among the data where programs read that.
+    /// Prints a human-readable line: on standard output for a table, otherwise on standard error.
     pub fn tell(&self, text: &str) {
         if self.format == Format::Table { line(text) } else { note(text) }
     }
 
-    /// Prints a failure: the object on standard output, or the sentence and what to do next on standard error.
+    /// Prints a failure: as JSON on standard output, or as a message with hints on standard error.
     pub fn failure(&self, failure: &Failure) {
         if failure.is_printed() {
             return;
@@ -193,7 +193,7 @@ pub fn failure_json(failure: &Failure) -> Value {
     object
 }
 
-/// An object on a line of standard output.
+/// Prints an object as one line of JSON.
 pub fn json_line(object: Value) {
     line(&visible_json(&versioned(object).to_string()));
 }
@@ -203,33 +203,33 @@ pub fn export_line(object: Value) {
     if io::stdout().is_terminal() { json_line(object) } else { line(&versioned(object).to_string()) }
 }
 
-/// An object with the version that each has.
+/// Adds the `schema` field.
 pub fn versioned(mut object: Value) -> Value {
     object["schema"] = json!(SCHEMA);
     object
 }
 
-/// An object whose fields can be changed.
+/// Serializes to a JSON value, so that fields can be added.
 pub fn to_object(object: impl Serialize) -> Value {
-    serde_json::to_value(object).expect("it has names for fields")
+    serde_json::to_value(object).expect("all map keys are strings")
 }
 
-/// A line on standard output.
+/// Prints a line on standard output.
 pub fn line(text: &str) {
     bytes(text.as_bytes());
     bytes(b"\n");
 }
 
-/// Bytes on standard output, at once.
+/// Writes to standard output and flushes it.
 pub fn bytes(bytes: &[u8]) {
-    if hold(|| Printed::Data(bytes.to_vec())) {
+    if try_capture(|| Printed::Data(bytes.to_vec())) {
         return;
     }
     let mut out = io::stdout().lock();
     written(out.write_all(bytes).and_then(|()| out.flush()));
 }
 
-/// What became of a write to standard output. Data that is lost must not look like success.
+/// Handles the result of a write to standard output. Lost data must not look like success.
 pub fn written(result: io::Result<()>) {
     match result {
         Ok(()) => {}
@@ -242,7 +242,7 @@ pub fn written(result: io::Result<()>) {
     }
 }
 
-/// A stream may end early: nobody reads it any more.
+/// Whether standard output is a closed pipe, so that a stream can end early.
 pub fn reader_has_gone() -> bool {
     READER_HAS_GONE.load(Ordering::Relaxed)
 }
@@ -259,24 +259,24 @@ pub fn note(text: &str) {
 }
 
 fn styled_note(text: &str) {
-    if !hold(|| Printed::Note(text.to_owned())) {
-        let _ = writeln!(io::stderr(), "{text}"); // nobody may be there to read it
+    if !try_capture(|| Printed::Note(text.to_owned())) {
+        let _ = writeln!(io::stderr(), "{text}"); // standard error may be closed
     }
 }
 
-/// The id that a write was given: on standard error before it is sent, even if all else is held.
+/// Prints a generated request id on standard error before the request is sent, even if output is captured.
 pub fn new_id(id: &str) {
-    hold(|| Printed::Id(id.to_owned()));
-    let _ = writeln!(io::stderr(), "id: {id}"); // nobody may be there to read it
+    try_capture(|| Printed::Id(id.to_owned()));
+    let _ = writeln!(io::stderr(), "id: {id}"); // standard error may be closed
 }
 
-/// Rows under a header, columns aligned. A `>` before the name of a column says that it holds numbers.
+/// Formats an aligned table. A column whose name starts with `>` is right-aligned.
 pub fn table<const N: usize>(header: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> String {
     let names = header.map(|name| name.trim_start_matches('>').to_owned());
     lines(header, std::iter::once(names).chain(rows)).join("\n")
 }
 
-/// Rows alone, aligned in the same way.
+/// Like [`table`], without the header line.
 pub fn lines<const N: usize>(header: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> Vec<String> {
     let rows: Vec<[String; N]> = rows.into_iter().collect();
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
@@ -291,12 +291,12 @@ pub fn lines<const N: usize>(header: [&str; N], rows: impl IntoIterator<Item = [
     rows.iter().map(show).collect()
 }
 
-/// How many of so many rows are shown: the line that says "and 1 more" could as well be that row.
-pub fn shown(rows: usize, most: usize) -> usize {
-    if rows <= most + 1 { rows } else { most }
+/// Returns how many rows to show, given a soft limit: one extra row is shown rather than "and 1 more".
+pub fn shown(rows: usize, limit: usize) -> usize {
+    if rows <= limit + 1 { rows } else { limit }
 }
 
-/// Shows on a terminal how many are done, and of how many; gone when it is dropped.
+/// Returns a callback that updates a progress bar with the done and total counts.
 pub fn progress(unit: &str) -> impl FnMut(u64, u64) {
     let bar = progress_bar(unit);
     move |done, total| {
@@ -305,13 +305,13 @@ pub fn progress(unit: &str) -> impl FnMut(u64, u64) {
     }
 }
 
-/// A line on a terminal that says what is waited for, nothing elsewhere; gone when it is dropped.
+/// Returns a status line that is shown only on a terminal and cleared on drop.
 pub fn waiting() -> ProgressBar {
     let line = ProgressStyle::with_template("{msg}").unwrap_or_else(|_| ProgressStyle::default_bar());
     progress_bar("").with_style(line)
 }
 
-/// A progress bar on a terminal, nothing elsewhere; gone when it is dropped.
+/// Returns a progress bar that is shown only on a terminal and cleared on drop.
 pub fn progress_bar(unit: &str) -> ProgressBar {
     if !io::stderr().is_terminal() || is_held() {
         return ProgressBar::hidden();

@@ -19,7 +19,7 @@ use crate::cli::{self, Args, Verb};
 use crate::context::{Context, SPINNER_DELAY};
 use crate::failure::Failure;
 use crate::files;
-use crate::output::{Out, Printed, bounded, held, line, note, reader_has_gone, visible_lines};
+use crate::output::{Out, Printed, bounded, capture, line, note, reader_has_gone, visible_lines};
 
 const HELP: &str = "\
 use ACCOUNT       select the account for query, credit N and debit N
@@ -199,7 +199,7 @@ impl Shell {
         self.in_flight.push_back(InFlight {
             text: text.to_owned(),
             effect,
-            task: tokio::spawn(held(work)),
+            task: tokio::spawn(capture(work)),
             is_labelled,
         });
     }

@@ -91,20 +91,20 @@ pub async fn run(context: &mut Context, args: LinkedArgs) -> Result<(), Failure>
     })
 }
 
-/// The whole request shows only its first refusal, so each row is also tried alone.
+/// A linked request reports only its first refusal, so each row is also dry-run alone.
 async fn warn_of_refusals(context: &Context, rows: &[(Row, Money)], whole: &Request) -> Result<(), Failure> {
-    let tried = context.node.dry_run(whole).await;
-    if !tried.as_ref().is_ok_and(|run| run.written.outcome == WriteOutcome::Committed) {
+    let dry_run = context.node.dry_run(whole).await;
+    if !dry_run.as_ref().is_ok_and(|run| run.written.outcome == WriteOutcome::Committed) {
         let mut alone = Vec::new();
         for (row, amount) in rows {
             let Row { from, to, memo, date, .. } = row.clone();
             let transfer = Operation::Transfer { from, to, amount: *amount, memo };
             alone.push((row.clone(), request(submit::random_id(), date, transfer)?));
         }
-        let prospects = Forecast::new(&context.node).await.of(&alone).await?;
-        rows.iter().zip(prospects).for_each(|((row, _), prospect)| prospect.warn(row.line));
+        let predictions = Forecast::new(&context.node).await.of(&alone).await?;
+        rows.iter().zip(predictions).for_each(|((row, _), prediction)| prediction.warn(row.line));
     }
-    let (code, cause) = match tried {
+    let (code, cause) = match dry_run {
         Ok(run) => match run.written.outcome {
             WriteOutcome::Refused { code, message } => (code, run.culprit.describe(&message)),
             WriteOutcome::Committed => return Ok(()),

@@ -1,4 +1,4 @@
-//! `transaction`: steps from a JSON file, all or none.
+//! `transaction`: executes the steps of a JSON file atomically.
 
 use std::path::{Path, PathBuf};
 
@@ -95,7 +95,7 @@ mod tests {
     const FILE: &str = "{\n  \"steps\": [{\"op\": \"void\", \"hold\": \"h\"}],\n  \"metadata\": {\"to\": \"Zoë\"}\n}\n";
 
     #[test]
-    fn editors_do_not_change_the_meaning() {
+    fn encodings_and_line_endings_are_accepted() {
         let utf16 = format!("\u{feff}{FILE}").encode_utf16().flat_map(u16::to_le_bytes).collect();
         let western = FILE.chars().map(|c| u8::try_from(c).expect("Latin-1")).collect();
         let texts = [
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_names_its_cause() {
+    fn errors_name_their_cause() {
         for (text, cause) in [
             (String::new(), "expected a JSON object"),
             ("[]".to_owned(), "expected a JSON object"),

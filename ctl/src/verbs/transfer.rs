@@ -1,4 +1,4 @@
-//! `transfer`: one transfer, one that waits, or a file of them.
+//! `transfer`: a single transfer, a hold or a batch.
 
 use std::path::PathBuf;
 
@@ -67,7 +67,7 @@ pub struct TransferArgs {
 }
 
 impl TransferArgs {
-    /// Who pays whom, if it is one transfer.
+    /// The payer and payee of a single transfer.
     pub fn parties(&self) -> Option<(&str, &str)> {
         Some((self.from.as_deref()?, self.to.as_deref()?))
     }
@@ -102,7 +102,7 @@ pub async fn run(context: &mut Context, args: TransferArgs) -> Result<(), Failur
     submit::send(context, WriteArgs::new(args.id, args.meta, dry_run), args.date, operation).await
 }
 
-/// Reads how long a pending transfer holds its money.
+/// Parses a hold's timeout, in milliseconds.
 fn timeout(text: &str) -> Result<u64, String> {
     let duration = humantime::parse_duration(text)
         .map_err(|_| format!("expected a duration such as 30m, 12h or 7d, not {text:?}"))?;
@@ -118,7 +118,7 @@ mod tests {
     use super::timeout;
 
     #[test]
-    fn a_timeout_is_a_millisecond_to_a_year() {
+    fn hold_timeout_is_1_ms_to_366_days() {
         assert_eq!(timeout("1ms"), Ok(1));
         assert_eq!(timeout("7d"), Ok(604_800_000));
         assert_eq!(timeout("366d"), Ok(31_622_400_000));

@@ -1,4 +1,4 @@
-//! The writes that say everything on the command line: open, overdraft, close, credit, debit, put, post and void.
+//! The simple writes: `open`, `overdraft`, `close`, `credit`, `debit`, `put`, `post` and `void`.
 
 use std::io::Read;
 use std::path::Path;
@@ -123,7 +123,7 @@ pub async fn debit(context: &mut Context, args: CashArgs) -> Result<(), Failure>
     send(context, args.write, args.date, Operation::Debit { account, amount, memo }).await
 }
 
-/// Reads account and amount. Whoever gives a negative amount means the opposite verb.
+/// Parses the account and amount. For a negative amount, the hint suggests the opposite command.
 async fn cash(context: &Context, args: &CashArgs, opposite: &str) -> Result<(Account, Money), Failure> {
     let account = account(&args.account)?;
     if let Some(meant) = args.amount.strip_prefix('-').filter(|meant| money::check(meant).is_ok()) {
@@ -156,7 +156,7 @@ pub async fn put(context: &mut Context, args: PutArgs) -> Result<(), Failure> {
     let mut value = args.value.into_bytes();
     if value == b"-" {
         value.clear();
-        // One byte more than is allowed tells that there is too much.
+        // Read one byte past the limit, to detect an oversized value.
         let input = files::open(Path::new("-"))?;
         let read = input.take(VALUE_BYTES_MAX as u64 + 1).read_to_end(&mut value);
         read.map_err(|error| Failure::internal(format!("cannot read standard input: {error}")))?;

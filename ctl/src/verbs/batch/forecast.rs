@@ -1,6 +1,6 @@
-//! What the ledger would refuse of a file, whatever the balances are.
+//! Predicts which rows of a payment file the ledger would refuse, regardless of balances.
 //!
-//! The node tries each row on its own, so the forecast has the ledger's own rules. Earlier rows may change balances, so
+//! The node dry-runs each row on its own, so the ledger's own rules apply. Earlier rows may change balances, so
 //! refusals that depend on them are left out.
 
 use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED, WriteOutcome, Written};
@@ -14,20 +14,20 @@ use crate::payment_file::Row;
 
 pub struct Forecast {
     node: NodeClient,
-    /// The height that the node must have reached; `None` once it has failed to try a row.
+    /// The height that the node must have reached; `None` once a dry run has failed.
     height_min: Option<u64>,
 }
 
-/// What would become of a row.
+/// The predicted outcome of a row.
 #[derive(Default)]
-pub struct Prospect {
+pub struct Prediction {
     /// The ledger already has the row under its id.
     pub is_recorded: bool,
     /// The code and the cause.
     pub refusal: Option<(String, String)>,
 }
 
-impl Prospect {
+impl Prediction {
     pub fn warn(&self, line: u64) {
         if let Some((code, cause)) = &self.refusal {
             note(&format!("warning: line {line}: {cause}, so the ledger will refuse this row ({code})"));
@@ -44,12 +44,12 @@ impl Forecast {
         Self { node: node.clone(), height_min: Some(height) }
     }
 
-    /// The prospects of these rows, in their order.
-    pub async fn of(&mut self, rows: &[(Row, Request)]) -> Result<Vec<Prospect>, Failure> {
+    /// Predicts the outcomes of `rows`, in order.
+    pub async fn of(&mut self, rows: &[(Row, Request)]) -> Result<Vec<Prediction>, Failure> {
         let accounts: Vec<&Account> = rows.iter().flat_map(|(row, _)| [&row.from, &row.to]).collect();
         let (_, assets) = self.node.assets(&accounts).await?;
-        let mut tried = self.try_all(rows).await.into_iter();
-        let prospect = |((row, _), assets): (&(Row, Request), &[_])| {
+        let mut dry_runs = self.try_all(rows).await.into_iter();
+        let prediction = |((row, _), assets): (&(Row, Request), &[_])| {
             // These need no dry run, and name their accounts.
             let evident = match assets {
                 _ if row.from == row.to => Some((Refusal::SameAccount, format!("{} pays itself", row.from))),
@@ -61,20 +61,20 @@ impl Forecast {
                 _ => None,
             };
             let evident = evident.map(|(refusal, cause)| (refusal.code().to_owned(), cause));
-            match tried.next() {
-                None => Prospect { is_recorded: false, refusal: evident },
-                Some(Prospect { is_recorded: false, refusal: Some(refusal) }) => {
+            match dry_runs.next() {
+                None => Prediction { is_recorded: false, refusal: evident },
+                Some(Prediction { is_recorded: false, refusal: Some(refusal) }) => {
                     let refusal = evident.filter(|evident| evident.0 == refusal.0).unwrap_or(refusal);
-                    Prospect { is_recorded: false, refusal: Some(refusal) }
+                    Prediction { is_recorded: false, refusal: Some(refusal) }
                 }
-                Some(prospect) => prospect,
+                Some(prediction) => prediction,
             }
         };
-        Ok(rows.iter().zip(assets.chunks(2)).map(prospect).collect())
+        Ok(rows.iter().zip(assets.chunks(2)).map(prediction).collect())
     }
 
-    /// Nothing if the node cannot try requests: the preview is about the file, and works without that.
-    async fn try_all(&mut self, rows: &[(Row, Request)]) -> Vec<Prospect> {
+    /// Returns nothing if the node cannot dry-run requests, since the preview is still useful without that.
+    async fn try_all(&mut self, rows: &[(Row, Request)]) -> Vec<Prediction> {
         let (Some(height_min), Some((first, _))) = (self.height_min, rows.first()) else { return Vec::new() };
         let requests: Vec<Vec<u8>> = rows.iter().map(|(_, request)| request.encode()).collect();
         let node = self.node.clone();
@@ -87,13 +87,13 @@ impl Forecast {
     }
 }
 
-async fn try_one(node: NodeClient, request: Vec<u8>, height_min: u64) -> Result<Prospect, ApiError> {
+async fn try_one(node: NodeClient, request: Vec<u8>, height_min: u64) -> Result<Prediction, ApiError> {
     let Written { outcome, duplicate, .. } =
         match node.ask(NodeRequest::DryRun { request, by: String::new(), height_min }).await {
             Ok(NodeReply::DryRun { written, .. }) => written,
             Ok(_) => return Err(ApiError::new(FailKind::Internal, "internal", "unexpected reply to a dry run")),
             Err(error) if matches!(error.kind, FailKind::Refused | FailKind::Usage) && error.code != UNSUPPORTED => {
-                return Ok(Prospect { is_recorded: false, refusal: Some((error.code, error.message)) });
+                return Ok(Prediction { is_recorded: false, refusal: Some((error.code, error.message)) });
             }
             Err(error) => return Err(error),
         };
@@ -107,5 +107,5 @@ async fn try_one(node: NodeClient, request: Vec<u8>, height_min: u64) -> Result<
             on_balances.iter().all(|refusal| refusal.code() != code).then_some((code, message))
         }
     };
-    Ok(Prospect { is_recorded: duplicate, refusal })
+    Ok(Prediction { is_recorded: duplicate, refusal })
 }

@@ -1,5 +1,5 @@
-//! `transfer --batch`: a payment file, many rows in a frame and many frames in flight, one result a row in the order of
-//! the file.
+//! `transfer --batch`: sends a payment file in pipelined frames of many rows, and prints one result per row, in file
+//! order.
 
 pub mod forecast;
 mod lookups;
@@ -31,12 +31,11 @@ pub const SCHEMA: Schema = Schema {
     rows_max: 1_000_000,
     too_many: "rows are allowed per file; split it",
 };
-/// Most rows in one frame: its answer comes as soon as all of them are in a block.
-const ROWS_EACH: usize = 1_000;
-/// Frames in flight.
-const WINDOW: usize = 16;
+/// The maximum rows per frame. A frame's response arrives once all its rows are in blocks.
+const FRAME_ROWS_MAX: usize = 1_000;
+const FRAMES_IN_FLIGHT_MAX: usize = 16;
 
-/// Reads, checks, sends, prints. If any outcome is unknown that is the exit code, else the worst of the others.
+/// Validates and sends the file. The exit code is 5 if any outcome is unknown, otherwise that of the worst outcome.
 pub async fn run(
     context: &mut Context,
     path: &Path,
@@ -46,7 +45,7 @@ pub async fn run(
 ) -> Result<(), Failure> {
     let file = PaymentFile::read(files::open(path)?, &SCHEMA, args, prefix)?;
     file.warnings.iter().for_each(|warning| note(&format!("warning: {warning}")));
-    // Nobody there is said once, not for each row.
+    // Report an unreachable node once, not for each row.
     context.node.connect().await?;
     let mut priced = Priced::new(file, &context.node).await?;
     priced.ambiguities.confirm(path, args.dry_run)?;
@@ -84,7 +83,7 @@ async fn preview(context: &Context, priced: &mut Priced, recorded: &[u64], metad
     let mut rows = priced.rows()?;
     loop {
         let (mut chunk, mut amounts) = (Vec::new(), Vec::new());
-        for row in rows.by_ref().take(ROWS_EACH) {
+        for row in rows.by_ref().take(FRAME_ROWS_MAX) {
             let (row, amount) = row?;
             chunk.push((row.clone(), transfer(row, amount, metadata)?));
             amounts.push(amount);
@@ -92,19 +91,19 @@ async fn preview(context: &Context, priced: &mut Priced, recorded: &[u64], metad
         if chunk.is_empty() {
             break;
         }
-        let prospects = forecast.of(&chunk).await?;
+        let predictions = forecast.of(&chunk).await?;
         bar.suspend(|| {
-            for (((row, request), amount), mut prospect) in chunk.iter().zip(amounts).zip(prospects) {
+            for (((row, request), amount), mut prediction) in chunk.iter().zip(amounts).zip(predictions) {
                 if let Some(first) = firsts.get_mut(&request.id)
                     && *first.get_or_insert(request.digest()) != request.digest()
-                    && !prospect.is_recorded
+                    && !prediction.is_recorded
                 {
                     let cause = "an earlier row has this id with other content";
-                    prospect.refusal = Some(("id_reused".to_owned(), cause.to_owned()));
+                    prediction.refusal = Some(("id_reused".to_owned(), cause.to_owned()));
                 }
-                let is_recorded = prospect.is_recorded || recorded.binary_search(&row.line).is_ok();
+                let is_recorded = prediction.is_recorded || recorded.binary_search(&row.line).is_ok();
                 payment_file::print_row(context.out, row, amount, is_recorded);
-                prospect.warn(row.line);
+                prediction.warn(row.line);
             }
         });
         bar.inc(chunk.len() as u64);
@@ -118,26 +117,30 @@ async fn send(context: &Context, priced: &mut Priced, metadata: &Metadata) -> Re
     let bar = progress_bar("transfers");
     bar.set_length(u64::try_from(priced.file.row_count()).unwrap_or(0));
     let mut tally = Tally::default();
-    let mut flying = VecDeque::new();
+    let mut in_flight = VecDeque::new();
     // If the copy of the file fails now, the frames in flight are still reported.
-    let mut unread = None;
+    let mut read_failure = None;
     let ready = |row: Result<(Row, Money), Failure>| {
         row.and_then(|(row, amount)| Ok((row.line, transfer(row, amount, metadata)?)))
     };
-    let mut rows =
-        priced.rows()?.map(ready).map_while(|row| row.map_err(|why| unread = Some(why)).ok()).fuse().peekable();
+    let mut rows = priced
+        .rows()?
+        .map(ready)
+        .map_while(|row| row.map_err(|failure| read_failure = Some(failure)).ok())
+        .fuse()
+        .peekable();
     loop {
-        while flying.len() < WINDOW
+        while in_flight.len() < FRAMES_IN_FLIGHT_MAX
             && let Some((sent, requests)) = pack(&mut rows)
         {
             let node = context.node.clone();
             let task = tokio::spawn(async move { node.write_many(requests).await });
-            flying.push_back((sent, task));
+            in_flight.push_back((sent, task));
         }
-        let Some((sent, task)) = flying.pop_front() else { break };
-        let answer = task.await.map_err(|error| Failure::internal(error.to_string()))?;
-        // What is said of the frame is said of each row.
-        let results = answer.unwrap_or_else(|error| vec![Err(error); sent.len()]);
+        let Some((sent, task)) = in_flight.pop_front() else { break };
+        let response = task.await.map_err(|error| Failure::internal(error.to_string()))?;
+        // An error for the frame applies to each of its rows.
+        let results = response.unwrap_or_else(|error| vec![Err(error); sent.len()]);
         let count = sent.len();
         bar.suspend(|| {
             for ((number, id), result) in sent.iter().zip(results) {
@@ -157,25 +160,25 @@ async fn send(context: &Context, priced: &mut Priced, metadata: &Metadata) -> Re
             }
         }
     }
-    match unread {
+    match read_failure {
         Some(failure) => Err(Failure::internal(format!("the remaining rows were not sent: {}", failure.message))),
         None => tally.result(),
     }
 }
 
-/// The request of a row.
+/// Builds a row's request.
 fn transfer(Row { id, from, to, memo, date, .. }: Row, amount: Money, metadata: &Metadata) -> Result<Request, Failure> {
     let id = id.expect("the schema has ids");
     Ok(Request { metadata: metadata.clone(), ..request(id, date, Operation::Transfer { from, to, amount, memo })? })
 }
 
 /// Lines and ids of the rows in one frame.
-type Sent = Vec<(u64, String)>;
+type SentRows = Vec<(u64, String)>;
 
-/// The next rows that go into one frame.
-fn pack(rows: &mut Peekable<impl Iterator<Item = (u64, Request)>>) -> Option<(Sent, Many)> {
+/// Packs the next rows into one frame.
+fn pack(rows: &mut Peekable<impl Iterator<Item = (u64, Request)>>) -> Option<(SentRows, Many)> {
     let (mut sent, mut many) = (Vec::new(), Many::default());
-    while sent.len() < ROWS_EACH
+    while sent.len() < FRAME_ROWS_MAX
         && let Some((line, request)) = rows.peek()
         && many.push(&request.encode())
     {

@@ -14,10 +14,11 @@ use crate::payment_file::{Priced, at_line};
 
 /// The widest padding that is looked for.
 const DIGITS_MAX: usize = 20;
-/// So many ids, spread over the file, are tried in every width. All are then tried in the widths that the ledger has.
+/// The number of ids, spread over the file, that are looked up in every width. The others are looked up only in the
+/// widths that this sample found.
 const SAMPLE_MAX: usize = 100;
 /// Rows that are looked up together.
-const ROWS_EACH: usize = 1_000;
+const CHUNK_ROWS: usize = 1_000;
 
 pub async fn check(node: &NodeClient, priced: &mut Priced) -> Result<(), Failure> {
     let count = priced.file.numeric_ids;
@@ -28,13 +29,13 @@ pub async fn check(node: &NodeClient, priced: &mut Priced) -> Result<(), Failure
     let _ = node.catch_up().await;
     let sample: Vec<_> = numbered(priced)?.step_by(count.div_ceil(SAMPLE_MAX)).collect::<Result<_, _>>()?;
     let found = twins(node, &sample, &(0..=DIGITS_MAX).collect()).await?;
-    let widths: BTreeSet<usize> = found.iter().map(|place| place.key.1).collect();
+    let widths: BTreeSet<usize> = found.iter().map(|located| located.key.1).collect();
     if widths.is_empty() {
         return Ok(());
     }
     let (mut rows, mut done, mut show) = (numbered(priced)?, 0, progress("ids looked up"));
     loop {
-        let chunk: Vec<_> = rows.by_ref().take(ROWS_EACH).collect::<Result<_, _>>()?;
+        let chunk: Vec<_> = rows.by_ref().take(CHUNK_ROWS).collect::<Result<_, _>>()?;
         if chunk.is_empty() {
             return Ok(());
         }
@@ -55,8 +56,8 @@ async fn check_rows(node: &NodeClient, rows: &[(u64, Request)], widths: &BTreeSe
     .await?;
     // A row that is recorded under its own id too will not be executed again.
     let keys = paid.iter().copied().collect();
-    for place in lookups::places(node, keys, |(at, _): (usize, usize)| rows[at].1.id.to_string()).await? {
-        paid.remove(&place.key);
+    for located in lookups::locate(node, keys, |(at, _): (usize, usize)| rows[at].1.id.to_string()).await? {
+        paid.remove(&located.key);
     }
     let Some((at, width)) = paid.first() else { return Ok(()) };
     let (line, request) = &rows[*at];
@@ -71,7 +72,7 @@ async fn twins(
     node: &NodeClient,
     rows: &[(u64, Request)],
     widths: &BTreeSet<usize>,
-) -> Result<Vec<lookups::Place<(usize, usize)>>, Failure> {
+) -> Result<Vec<lookups::Located<(usize, usize)>>, Failure> {
     let mut keys = Vec::new();
     for (at, (_, request)) in rows.iter().enumerate() {
         let (own, unpadded) = (request.id.as_str().len(), padded(request, 0).len());
@@ -79,7 +80,7 @@ async fn twins(
             |width: &&usize| if **width == 0 { unpadded != own } else { **width > unpadded && **width != own };
         keys.extend(widths.iter().filter(is_other).map(|width| (at, *width)));
     }
-    lookups::places(node, keys, |(at, width)| padded(&rows[at].1, width)).await
+    lookups::locate(node, keys, |(at, width)| padded(&rows[at].1, width)).await
 }
 
 fn padded(request: &Request, width: usize) -> String {

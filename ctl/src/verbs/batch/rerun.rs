@@ -14,10 +14,10 @@ use crate::payment_file::{Priced, at_line};
 
 /// How far past the last line ids are looked up, to notice rows that were removed.
 const LINES_PAST_END: u64 = 1_000;
-/// Ids whose blocks are read together.
-const IDS_EACH: u64 = 16_384;
-/// How often the check starts if it keeps failing over to another node.
-const TRIES_MAX: usize = 3;
+/// The number of ids whose blocks are read together.
+const CHUNK_IDS: u64 = 16_384;
+/// The maximum attempts of the check, which restarts after a failover.
+const ATTEMPTS_MAX: usize = 3;
 
 /// A row whose id is `PREFIX:number`.
 struct Claim {
@@ -26,10 +26,10 @@ struct Claim {
     digest: [u8; 16],
 }
 
-/// What the file says.
+/// The file's rows that have an id with the prefix.
 struct Claims<'a> {
     prefix: &'a str,
-    /// In order of their numbers.
+    /// Sorted by number.
     all: Vec<Claim>,
     has_own_ids: bool,
     last_number: u64,
@@ -43,7 +43,7 @@ pub async fn recorded_lines(
     metadata: &Metadata,
 ) -> Result<Vec<u64>, Failure> {
     let claims = Claims::of(priced, prefix, metadata)?;
-    for _ in 0..TRIES_MAX {
+    for _ in 0..ATTEMPTS_MAX {
         // A lookup is answered from one node's state: only a node that has caught up can say that an id is unused.
         let socket = node.socket().await;
         node.catch_up().await?;
@@ -77,12 +77,12 @@ impl<'a> Claims<'a> {
 
     async fn compare(&self, node: &NodeClient) -> Result<Vec<u64>, Failure> {
         let (mut lines, mut show) = (Vec::new(), progress("ids looked up"));
-        for first in (1..=self.last_number).step_by(IDS_EACH as usize) {
-            let last = self.last_number.min(first + IDS_EACH - 1);
+        for first in (1..=self.last_number).step_by(CHUNK_IDS as usize) {
+            let last = self.last_number.min(first + CHUNK_IDS - 1);
             let id = |number| format!("{}:{number}", self.prefix);
-            let places = lookups::places(node, (first..=last).collect(), id).await?;
+            let located = lookups::locate(node, (first..=last).collect(), id).await?;
             let mut conflicts = Vec::new();
-            lookups::entries(node, places, |number, entry| match self.judge(number, entry) {
+            lookups::entries(node, located, |number, entry| match self.match_entry(number, entry) {
                 Ok(line) => lines.extend(line),
                 Err(failure) => conflicts.push((number, failure)),
             })
@@ -96,8 +96,8 @@ impl<'a> Claims<'a> {
         Ok(lines)
     }
 
-    /// The line that repeats a recorded request.
-    fn judge(&self, number: u64, entry: &Entry) -> Result<Option<u64>, Failure> {
+    /// Returns the line that repeats a recorded request, or fails if the file contradicts it.
+    fn match_entry(&self, number: u64, entry: &Entry) -> Result<Option<u64>, Failure> {
         let claim = self.all.get(self.all.partition_point(|claim| claim.number < number));
         let was_paid = entry.outcome == Outcome::Committed;
         let (line, now) = match claim.filter(|claim| claim.number == number) {

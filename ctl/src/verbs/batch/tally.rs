@@ -37,7 +37,7 @@ impl Tally {
                     FailKind::Usage | FailKind::Corruption | FailKind::Internal => self.failed += 1,
                 }
                 let mut object = match context.out.format {
-                    // As wide as the row of one that was done.
+                    // The same columns as a committed row.
                     Format::Csv => {
                         let (height, index, duplicate) = match failure.recorded {
                             Some((height, index, duplicate)) => (json!(height), json!(index), json!(duplicate)),
