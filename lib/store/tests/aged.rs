@@ -1,7 +1,6 @@
 //! Fixtures and assertions for data directories with sealed ranges and a flushed index.
 
 use crate::common::{self, ModelLog};
-use crate::syscalls;
 use raftbank_consensus::{HardState, Index, NodeId, Record, Write};
 use raftbank_ledger::{Block, RequestId};
 use raftbank_store::{Limits, Opened, Reader, SledReader, SledStore, Store, StoreError};
@@ -88,7 +87,6 @@ pub fn run(
 /// A cleanly stopped directory with the records up to `last`.
 pub fn directory(limits: Limits, chain: &ModelLog, last: Index) -> TempDir {
     let dir = temporary();
-    let _no_syncs = syscalls::watch(dir.path(), |_, _| Ok(()));
     SledStore::create(dir.path(), &common::meta(), &common::genesis()).unwrap();
     run(dir.path(), limits, chain, last, drop).unwrap();
     dir
@@ -148,7 +146,6 @@ pub fn assert_contains(chain: &ModelLog, acknowledged: Index, reader: &SledReade
 /// Opens the directory, and checks both [`assert_contains`] and the files of the log.
 pub fn assert_recovers(dir: &Path, chain: &ModelLog, acknowledged: Index, case: &str) -> Opened {
     println!("{case}");
-    let _no_syncs = syscalls::watch(dir, |_, _| Ok(()));
     let (_store, reader, opened) = open(dir).unwrap_or_else(|error| panic!("{case}: {error}"));
     assert_contains(chain, acknowledged, &reader, &opened);
     assert!(stored(&reader).unwrap() == chain.records(0)[..=opened.durable.last_index as usize], "{case}");

@@ -99,7 +99,9 @@ impl ModelLog {
 
     /// A value of `length` bytes under `key`.
     pub fn put(&mut self, key: &str, length: usize) -> Request {
-        let value = (0..length).map(|at| (at * 7 + self.next_id as usize) as u8).collect();
+        let period: Vec<u8> = (0..256).map(|at| (at * 7 + self.next_id) as u8).collect();
+        let mut value = period.repeat(length.div_ceil(period.len()));
+        value.truncate(length);
         self.request(Operation::Put { key: key.as_bytes().to_vec(), value })
     }
 
@@ -233,7 +235,7 @@ pub fn copy_tree(from: &Path, to: &Path) {
         if entry.file_type().unwrap().is_dir() {
             copy_tree(&entry.path(), &target);
         } else {
-            std::fs::copy(entry.path(), target).unwrap();
+            crate::sparse::copy(&entry.path(), &target);
         }
     }
 }

@@ -9,6 +9,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 use std::{
     fs,
+    os::unix::fs::FileExt,
     path::{Path, PathBuf},
 };
 
@@ -112,11 +113,10 @@ fn flipped_bits_are_detected_or_harmless() {
         common::copy_tree(&intact, &dir);
         // Mostly sled's file, which holds almost everything.
         let (name, used) = &files[if round % 10 < 7 { 2 } else { [0, 1, 3, 4][round as usize % 4] }];
-        let mut bytes = fs::read(dir.join(name)).unwrap();
-        let at = rng.random_range(0..*used) as usize;
-        let bit = rng.random_range(0..8);
-        bytes[at] ^= 1 << bit;
-        fs::write(dir.join(name), bytes).unwrap();
+        let (at, bit) = (rng.random_range(0..*used), rng.random_range(0..8));
+        let (file, mut byte) = (fs::File::options().read(true).write(true).open(dir.join(name)).unwrap(), [0]);
+        file.read_exact_at(&mut byte, at).unwrap();
+        file.write_all_at(&[byte[0] ^ (1 << bit)], at).unwrap();
         match open(&dir) {
             Ok((_store, reader, opened)) => {
                 assert_intact(&chain, &reader, &opened);

@@ -1,5 +1,6 @@
 //! Models what a kill or a power cut would leave of a real directory.
 
+use crate::sparse;
 use std::{
     collections::HashMap,
     ffi::OsString,
@@ -61,11 +62,14 @@ impl Inode {
     }
 
     fn bytes(&self) -> Arc<Contents> {
-        let mut bytes = vec![0; self.file.metadata().unwrap().len() as usize];
-        self.file.read_exact_at(&mut bytes, 0).unwrap();
-        let pages = (0..).step_by(PAGE_BYTES).zip(bytes.chunks(PAGE_BYTES));
-        let pages = pages.filter(|(_, page)| **page != [0; PAGE_BYTES]).map(|(offset, page)| (offset, page.to_vec()));
-        Arc::new(Contents { length: bytes.len() as u64, pages: pages.collect() })
+        let mut pages = Vec::new();
+        for (start, bytes) in sparse::extents(&self.file) {
+            let all = (start..).step_by(PAGE_BYTES).zip(bytes.chunks(PAGE_BYTES));
+            pages.extend(
+                all.filter(|(_, page)| **page != [0; PAGE_BYTES]).map(|(offset, page)| (offset, page.to_vec())),
+            );
+        }
+        Arc::new(Contents { length: self.file.metadata().unwrap().len(), pages })
     }
 }
 

@@ -61,7 +61,7 @@ unsafe fn write_or_fail(file: i32, bytes: *const u8, count: usize, offset: i64) 
         *FAILED_AT.lock().unwrap() = Some(Instant::now());
         Err(rustix::io::Errno::IO)
     } else {
-        rustix::io::pwrite(file, bytes, offset as u64)
+        crate::sparse::write_at(file, bytes, offset as u64)
     };
     match result {
         Ok(written) => written as isize,

@@ -18,6 +18,7 @@ mod ranges;
 mod read_errors;
 mod rebuilds;
 mod restarts;
+mod sparse;
 mod start_cost;
 mod steps;
 mod syscalls;

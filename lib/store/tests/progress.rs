@@ -30,7 +30,7 @@ fn rebuild_reports_progress_within_large_records_and_merges() {
     let limits = Limits { range_bytes: 1 << 20, index };
     let dir = aged::directory(limits, &chain, last);
     fs::remove_dir_all(dir.path().join("index")).unwrap();
-    let (mut reports, _no_syncs) = (Vec::new(), syscalls::watch(dir.path(), |_, _| Ok(())));
+    let mut reports = Vec::new();
     SledStore::open_watched(dir.path(), &common::expected(), limits, |progress| reports.push(progress)).unwrap();
     let count = |is_wanted: fn(&Progress) -> bool| reports.iter().filter(|progress| is_wanted(progress)).count();
     assert_eq!(

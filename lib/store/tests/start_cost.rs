@@ -2,7 +2,6 @@
 
 use crate::aged;
 use crate::common::{self, ModelLog};
-use crate::syscalls;
 use raftbank_store::{Limits, Progress, SledStore, Store};
 
 const VALUE_BYTES: u64 = 8_000;
@@ -21,7 +20,6 @@ fn cost(chain: &ModelLog, last: u64) -> (Option<u64>, u64) {
     let dir = aged::directory(LIMITS, chain, last);
     // The index may have been stopped just before a flush.
     SledStore::open_watched(dir.path(), &common::expected(), LIMITS, |_| ()).unwrap().0.close().unwrap();
-    let _watch = syscalls::watch(dir.path(), |_, _| Ok(()));
     let (before, mut replayed) = (bytes_read(), 0);
     let count = |progress| {
         if let Progress::Reading { done: 0, total, .. } = progress {

@@ -1,7 +1,7 @@
 //! Lets a test see, and fail, the file operations of every thread under one directory.
 //!
 //! This test binary defines the libc functions that the standard library calls, and forwards them to the real ones. Syncs
-//! under a watched directory are reported but not performed: [`crate::disk`] models them.
+//! are reported but never performed: no test can observe a real one, and [`crate::disk`] models their effect.
 #![allow(unsafe_code)]
 
 use rustix::io::Errno;
@@ -70,6 +70,7 @@ fn of_name(name: *const c_char) -> Option<PathBuf> {
 
 /// Runs `real` unless a hook fails the operation.
 fn intercept(op: Op, path: impl FnOnce() -> Option<PathBuf>, real: impl FnOnce() -> isize) -> isize {
+    let real = || if op == Op::Sync { 0 } else { real() };
     if IS_IN_HOOK.get() || WATCHED.read().unwrap().is_empty() {
         return real();
     }
@@ -82,7 +83,7 @@ fn intercept(op: Op, path: impl FnOnce() -> Option<PathBuf>, real: impl FnOnce()
     IS_IN_HOOK.set(true);
     let verdict = hook(op, &path);
     IS_IN_HOOK.set(false);
-    let result = verdict.map(|()| if op == Op::Sync { 0 } else { real() });
+    let result = verdict.map(|()| real());
     // SAFETY: this thread's own errno, which unlocking may overwrite.
     let errno = result.map_or_else(Errno::raw_os_error, |_| unsafe { *__errno_location() });
     drop(hook);
@@ -94,6 +95,12 @@ fn intercept(op: Op, path: impl FnOnce() -> Option<PathBuf>, real: impl FnOnce()
 /// For `pwrite64`, which [`crate::late_failures`] defines.
 pub fn intercept_write(file: i32, real: impl FnOnce() -> isize) -> isize {
     intercept(Op::Write, || of_file(file), real)
+}
+
+/// sled starts writeback with this. It guarantees no durability, so it is not reported as a sync.
+#[unsafe(no_mangle)]
+pub extern "C" fn sync_file_range(_file: i32, _offset: i64, _count: i64, _flags: u32) -> i32 {
+    0
 }
 
 macro_rules! interpose {
