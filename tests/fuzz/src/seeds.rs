@@ -1,5 +1,4 @@
-//! Writes inputs to begin with into the folder of corpora that is named on the command line. The other targets find all
-//! that they need by themselves.
+//! Writes seed corpora into the directory named on the command line. The other targets need no seeds.
 
 // The instrumented crates call into libFuzzer, so this program must link it too.
 extern crate libfuzzer_sys;
@@ -12,11 +11,11 @@ use raftbank_ledger::{Block, Genesis, Hash, Members};
 use raftbank_proofs::{Export, Join, KeyKind, SignerKey};
 
 fn main() -> io::Result<()> {
-    let corpora = std::env::args().nth(1).expect("usage: seeds FOLDER");
+    let corpora = std::env::args().nth(1).expect("usage: seeds DIRECTORY");
     let add = |target: &str, seeds: BTreeSet<Vec<u8>>| {
-        let folder = Path::new(&corpora).join(target);
-        std::fs::create_dir_all(&folder)?;
-        (0..).zip(seeds).try_for_each(|(number, seed)| std::fs::write(folder.join(format!("seed-{number}")), seed))
+        let dir = Path::new(&corpora).join(target);
+        std::fs::create_dir_all(&dir)?;
+        (0..).zip(seeds).try_for_each(|(number, seed)| std::fs::write(dir.join(format!("seed-{number}")), seed))
     };
     let mut proofs = files("tests/vectors")?;
     let blocks: Vec<Block> = proofs.iter().flat_map(|file| Export::new(&file[..]).map_while(Result::ok)).collect();
@@ -41,13 +40,13 @@ fn main() -> io::Result<()> {
     add("config", files("etc")?)?;
     add("stored", raftbank_store::fuzzing::seeds().into())?;
     add("wire", raftbank_wire::fuzzing::handshakes().into())?;
-    // Time passes until there is a leader.
+    // Advance time until there is a leader.
     add("node_step", (0..16).map(|setup| vec![setup, 0, 0, 63]).collect())
 }
 
-/// All files in a folder of the repository.
-fn files(folder: &str) -> io::Result<BTreeSet<Vec<u8>>> {
-    std::fs::read_dir(repository(folder))?.map(|file| std::fs::read(file?.path())).collect()
+/// The contents of all files in a directory of the repository.
+fn files(dir: &str) -> io::Result<BTreeSet<Vec<u8>>> {
+    std::fs::read_dir(repository(dir))?.map(|file| std::fs::read(file?.path())).collect()
 }
 
 fn repository(path: &str) -> PathBuf {
@@ -66,7 +65,7 @@ fn manifest() -> String {
     )
 }
 
-/// The join file of a first member, if this is block 0.
+/// The join file of an initial member, if this is block 0.
 fn join(genesis: Block) -> Option<Join> {
     let members = Members::founders(&Genesis::from_block(&genesis).ok()?.members);
     let (number, node) = members.iter().next().map(|(number, member)| (number, member.name.clone()))?;

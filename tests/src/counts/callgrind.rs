@@ -1,5 +1,5 @@
-//! Instructions, counted by valgrind's callgrind. It pretends a processor without SHA instructions, so hashing counts for
-//! more than it takes on most machines, and for the same on all.
+//! Instruction counts from callgrind. It emulates a CPU without SHA instructions, so hashing weighs more than on most
+//! machines, but the same on all.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -15,10 +15,7 @@ pub fn available() -> bool {
     tried.is_ok_and(|status| status.success())
 }
 
-/// Instructions per transfer of a load of the ledger alone. `program` is this program, which runs it with `--only`.
-///
-/// # Errors
-/// It fails, or callgrind says nothing.
+/// Instructions per transfer of a ledger workload. `program` is this executable, which runs it with `--only`.
 pub fn instructions(program: &Path, execution: Execution) -> Result<f64> {
     let name = execution.to_possible_value().context("a load's name")?;
     let output = Command::new("valgrind")
@@ -29,16 +26,16 @@ pub fn instructions(program: &Path, execution: Execution) -> Result<f64> {
         .stdin(Stdio::null())
         .output()
         .context("valgrind")?;
-    let told = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "valgrind: {told}");
-    let collected = collected(&told).with_context(|| format!("callgrind counted nothing: {told}"))?;
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "valgrind: {stderr}");
+    let collected = collected(&stderr).with_context(|| format!("callgrind counted nothing: {stderr}"))?;
     ensure!(collected > 0, "callgrind never saw the load run");
     Ok(collected as f64 / execution.transfers() as f64)
 }
 
-/// The number behind `Collected :`.
-fn collected(told: &str) -> Option<u64> {
-    let line = told.lines().find_map(|line| line.split_once("Collected :"))?.1;
+/// The number after `Collected :`.
+fn collected(stderr: &str) -> Option<u64> {
+    let line = stderr.lines().find_map(|line| line.split_once("Collected :"))?.1;
     line.split_whitespace().next()?.parse().ok()
 }
 
@@ -47,9 +44,9 @@ mod tests {
     use super::collected;
 
     #[test]
-    fn the_number_is_found_in_what_callgrind_says() {
-        let told = "==7== Events    : Ir\n==7== Collected : 123456\n==7== \n";
-        assert_eq!(collected(told), Some(123_456));
+    fn parses_the_instruction_count() {
+        let stderr = "==7== Events    : Ir\n==7== Collected : 123456\n==7== \n";
+        assert_eq!(collected(stderr), Some(123_456));
         assert_eq!(collected("==7== Events    : Ir\n"), None);
     }
 }

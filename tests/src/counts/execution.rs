@@ -1,4 +1,4 @@
-//! The ledger alone: what a leader and a follower execute for one block, to be counted in instructions by callgrind.
+//! Ledger-only workloads for callgrind: a leader's and a follower's execution of each block.
 
 use std::collections::BTreeMap;
 
@@ -6,10 +6,10 @@ use anyhow::{Context, Result};
 use clap::ValueEnum;
 use raftbank_ledger::{Block, Engine, Genesis, NodeName, Request, State, pow};
 
-use super::loads::{ACCOUNTS, Choice, made};
+use super::loads::{ACCOUNTS, Transfers, opening_requests};
 use crate::members::founders;
 
-/// A load of the ledger alone.
+/// A ledger-only workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Execution {
     /// Blocks of one transfer.
@@ -17,48 +17,45 @@ pub enum Execution {
     One,
     /// Blocks of 64.
     #[value(name = "execute-64")]
-    Crowd,
+    Small,
     /// A block of 8,000.
     #[value(name = "execute-8000")]
     Batch,
 }
 
 impl Execution {
-    /// All of them.
-    pub const ALL: [Self; 3] = [Self::One, Self::Crowd, Self::Batch];
+    /// Every workload.
+    pub const ALL: [Self; 3] = [Self::One, Self::Small, Self::Batch];
 
-    /// Transfers in a block, and blocks.
+    /// The transfers per block, and the number of blocks.
     fn size(self) -> (usize, usize) {
         match self {
             Self::One => (1, 200),
-            Self::Crowd => (64, 10),
+            Self::Small => (64, 10),
             Self::Batch => (8_000, 1),
         }
     }
 
-    /// Transfers of the whole load.
+    /// The total number of transfers.
     pub fn transfers(self) -> usize {
         let (width, blocks) = self.size();
         width * blocks
     }
 
-    /// Runs it.
-    ///
-    /// # Errors
-    /// The ledger's; none is expected.
+    /// Runs the workload.
     pub fn run(self) -> Result<()> {
         let (width, blocks) = self.size();
-        let (mut leader, mut follower) = (bank()?, bank()?);
-        let mut choice = Choice::new(2);
+        let (mut leader, mut follower) = (funded_state()?, funded_state()?);
+        let mut generator = Transfers::new(2);
         for _ in 0..blocks {
-            let requests: Vec<Request> = (0..width).map(|_| choice.transfer()).collect::<Result<_>>()?;
+            let requests: Vec<Request> = (0..width).map(|_| generator.transfer()).collect::<Result<_>>()?;
             measured_execution(&mut leader, &mut follower, requests)?;
         }
         Ok(())
     }
 }
 
-/// One block, made by a leader and checked by a follower. Callgrind counts only while this runs, and finds it by its name.
+/// A leader builds a block and a follower checks it. Callgrind counts only inside this function, and finds it by name.
 #[inline(never)]
 fn measured_execution(leader: &mut State, follower: &mut State, requests: Vec<Request>) -> Result<()> {
     let executed = leader.execute(requests, 2);
@@ -75,8 +72,8 @@ fn measured_execution(leader: &mut State, follower: &mut State, requests: Vec<Re
     Ok(())
 }
 
-/// A bank with all accounts.
-fn bank() -> Result<State> {
+/// A ledger with all accounts.
+fn funded_state() -> Result<State> {
     let genesis = Genesis {
         name: "counts".to_owned(),
         salt: "execution".to_owned(),
@@ -90,8 +87,8 @@ fn bank() -> Result<State> {
         transfers: Vec::new(),
     };
     let (mut state, _) = State::new(&genesis.block()?)?;
-    let made: Vec<[Request; 2]> = (0..ACCOUNTS).map(made).collect::<Result<_>>()?;
-    for part in made.concat().chunks(10_000) {
+    let opening_requests: Vec<[Request; 2]> = (0..ACCOUNTS).map(opening_requests).collect::<Result<_>>()?;
+    for part in opening_requests.concat().chunks(10_000) {
         let executed = state.execute(part.to_vec(), 1);
         let header = executed.seal(&state, 1, NodeName::parse("n1")?);
         state.commit(executed, &header)?;

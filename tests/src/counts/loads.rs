@@ -1,4 +1,4 @@
-//! The loads: what is asked, and what it came to.
+//! The cluster workloads, and their measurement.
 
 use std::collections::BTreeMap;
 
@@ -13,18 +13,18 @@ use crate::kernel::Dice;
 
 /// Accounts of every load.
 pub(super) const ACCOUNTS: u64 = 10_000;
-/// So many of them stand in the genesis file, where each takes two of a block's 16,384 requests.
+/// The accounts in the genesis file, where each takes two of a block's 16,384 requests.
 const GENESIS_ACCOUNTS: u64 = 8_000;
-/// What each begins with.
+/// The initial balance of each account.
 const BALANCE: u64 = 1_000_000_000;
-/// Most that is transferred at a time.
+/// The largest amount of a transfer.
 const AMOUNT_MAX: u64 = 10;
 /// Deadline of each request, in simulated milliseconds.
 const TIMEOUT_MS: u32 = 60_000;
-/// After a load, until followers have applied all of it.
+/// The time for followers to apply everything after a workload.
 const REST_US: u64 = 200_000;
 
-/// Blocks of always the same number of transfers.
+/// A workload with a fixed number of transfers per block.
 #[derive(Clone, Copy, Debug)]
 pub struct Load {
     /// Its name in the record.
@@ -33,12 +33,12 @@ pub struct Load {
     pub width: usize,
     /// Blocks.
     pub blocks: usize,
-    /// All transfers of a block are one batch; else each is a request of its own.
+    /// Whether a block's transfers are sent as one batch, or as separate requests.
     pub together: bool,
 }
 
 impl Load {
-    /// All of them.
+    /// Every workload.
     pub const ALL: [Self; 3] = [
         Self { name: "one at a time", width: 1, blocks: 1_000, together: false },
         Self { name: "blocks of 64", width: 64, blocks: 100, together: false },
@@ -46,29 +46,26 @@ impl Load {
     ];
 }
 
-/// Runs a load on a new bank. The counts are per transfer; also returns the transfers in a block.
-///
-/// # Errors
-/// Whatever is in the way.
+/// Runs a workload on a new cluster. Returns the counts per transfer, and the mean transfers per block.
 pub fn measure(load: Load, meter: Meter) -> Result<(Counts, f64)> {
     let dir = tempfile::Builder::new().prefix("rb").tempdir()?;
     let mut world = World::new(dir.path(), &genesis()?, meter)?;
-    let mut choice = Choice::new(1);
+    let mut generator = Transfers::new(1);
     let leader = world.leader()?;
     open_others(&mut world)?;
     let (spent, height, bytes) = (world.spent(), world.height()?, written()?);
 
     let answered = world.answered;
-    // A block of one, so that the first whole one waits behind it, as each later one does behind the one before.
+    // Start with a block of one, so that the first full block queues behind it as all later ones do.
     let transfers = 1 + load.width * load.blocks;
-    world.ask(asked(&[choice.transfer()?], load.together)?)?;
+    world.ask(messages(&[generator.transfer()?], load.together)?)?;
     for block in 0..load.blocks {
         if load.width == 1 {
-            // One client, which waits for its answer.
+            // A single closed-loop client.
             world.until_answered(answered + 1 + block)?;
         }
-        let requests: Vec<Request> = (0..load.width).map(|_| choice.transfer()).collect::<Result<_>>()?;
-        world.ask(asked(&requests, load.together)?)?;
+        let requests: Vec<Request> = (0..load.width).map(|_| generator.transfer()).collect::<Result<_>>()?;
+        world.ask(messages(&requests, load.together)?)?;
         world.until_answered(answered + 1 + block * load.width)?;
     }
     world.until_answered(answered + transfers)?;
@@ -97,8 +94,8 @@ pub fn measure(load: Load, meter: Meter) -> Result<(Counts, f64)> {
     Ok((counts, transfers as f64 / blocks as f64))
 }
 
-/// What is sent to the leader for these requests, all at once: as one batch, or each by itself.
-fn asked(requests: &[Request], together: bool) -> Result<Vec<NodeRequest>> {
+/// The messages that carry these requests: one batch, or one each.
+fn messages(requests: &[Request], together: bool) -> Result<Vec<NodeRequest>> {
     if !together {
         let write = |request: &Request| NodeRequest::Write {
             request: request.encode(),
@@ -120,7 +117,7 @@ fn genesis() -> Result<Genesis> {
         name: "counts".to_owned(),
         salt: "counts".to_owned(),
         members: crate::members::founders(3),
-        // How often a nonce is tried is chance, and says nothing of the code.
+        // The number of nonces tried is random, and says nothing about the code.
         difficulty: 0,
         engine: Engine::Raft,
         level: 1,
@@ -135,8 +132,8 @@ pub(super) fn account(number: u64) -> Result<Account> {
     Ok(Account::parse(&format!("a{number}"))?)
 }
 
-/// The requests that make an account with money in it.
-pub(super) fn made(number: u64) -> Result<[Request; 2]> {
+/// The requests that open and fund an account.
+pub(super) fn opening_requests(number: u64) -> Result<[Request; 2]> {
     let account = account(number)?;
     let open = Operation::Open { account: account.clone(), asset: Asset::NONE, overdraft: 0 };
     let pay = Operation::Credit { account, amount: Amount::new(BALANCE)?.into(), memo: String::new() };
@@ -146,21 +143,22 @@ pub(super) fn made(number: u64) -> Result<[Request; 2]> {
     ])
 }
 
-/// The accounts that are not in the genesis file.
+/// Opens the accounts that are not in the genesis file.
 fn open_others(world: &mut World) -> Result<()> {
-    let made: Vec<[Request; 2]> = (GENESIS_ACCOUNTS..ACCOUNTS).map(made).collect::<Result<_>>()?;
-    world.ask(asked(&made.concat(), true)?)?;
-    world.until_answered(2 * made.len())?;
+    let opening_requests: Vec<[Request; 2]> =
+        (GENESIS_ACCOUNTS..ACCOUNTS).map(opening_requests).collect::<Result<_>>()?;
+    world.ask(messages(&opening_requests.concat(), true)?)?;
+    world.until_answered(2 * opening_requests.len())?;
     world.rest(REST_US)
 }
 
-/// Chooses accounts, always the same.
-pub(super) struct Choice {
+/// Generates a deterministic sequence of transfers.
+pub(super) struct Transfers {
     dice: Dice,
     count: u64,
 }
 
-impl Choice {
+impl Transfers {
     pub(super) fn new(seed: u64) -> Self {
         Self { dice: Dice::new(seed), count: 0 }
     }
@@ -171,7 +169,7 @@ impl Choice {
         let to = (from + 1 + self.dice.below(ACCOUNTS - 1)) % ACCOUNTS;
         let amount = Amount::new(1 + self.dice.below(AMOUNT_MAX))?.into();
         let operation = Operation::Transfer { from: account(from)?, to: account(to)?, amount, memo: String::new() };
-        // Always of the same length.
+        // Ids have a constant length.
         Ok(Request::new(RequestId::parse(&format!("t-{:07}", self.count))?, operation)?)
     }
 }

@@ -1,8 +1,8 @@
-//! What a transfer costs in counts that do not depend on the machine: hashes, allocations, syncs, bytes, frames,
-//! instructions. They are recorded in `tests/counts.json`, and growth beyond a tolerance fails.
+//! The cost of a transfer in machine-independent counts: hashes, allocations, syncs, bytes, frames and instructions.
+//! They are recorded in `tests/counts.json`, and growth beyond a tolerance fails.
 //!
-//! Three nodes of the code that ships (node, driver, consensus, ledger, and the store on sled in a temporary folder) run
-//! in one thread on the simulator's network, with fixed loads and seeds. What each does is counted apart.
+//! Three nodes of the shipped code, with sled in a temporary directory, run on one thread and the simulator's network,
+//! with fixed workloads and seeds. Each node is counted separately.
 
 mod callgrind;
 mod execution;

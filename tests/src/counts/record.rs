@@ -1,4 +1,4 @@
-//! The recorded counts, and what becomes of them when they are compared with those of now.
+//! The recorded counts, and their comparison with a new measurement.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -7,29 +7,29 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use serde::{Deserialize, Serialize};
 
-/// A count that its record exceeds by more than this part, and more than its tolerance, should be recorded anew: else it
-/// may grow again unseen.
+/// A count that falls by more than this fraction, and more than its tolerance, should be recorded again, or it could
+/// grow back unnoticed.
 const FELL: f64 = 0.02;
 
-/// Counts per transfer, by name: load, who, what.
+/// Counts per transfer, named `WORKLOAD/ROLE/COUNTER`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Counts {
-    /// How it is made anew.
+    /// How to regenerate the file.
     #[serde(default)]
     pub note: String,
     /// By name.
     pub counts: BTreeMap<String, f64>,
 }
 
-/// What is to be said of one count.
+/// The result of comparing one count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// Within its tolerance.
     Same,
     /// Above it: fails.
     Grew,
-    /// Far below: to be recorded anew.
+    /// Far below its record, which should be updated.
     Fell,
     /// Recorded, and not counted now: fails.
     Missing,
@@ -39,16 +39,16 @@ pub enum Verdict {
     Skipped,
 }
 
-/// One count in both.
+/// One count, as recorded and as measured.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Row {
-    /// Load, who, what.
+    /// Its name.
     pub name: String,
     /// As recorded.
     pub recorded: Option<f64>,
     /// As counted.
     pub now: Option<f64>,
-    /// What becomes of it.
+    /// The result of the comparison.
     pub verdict: Verdict,
 }
 
@@ -62,57 +62,51 @@ impl Verdict {
         match self {
             Self::Same => "ok",
             Self::Grew => "GREW",
-            Self::Fell => "fell: record anew",
+            Self::Fell => "fell: record again",
             Self::Missing => "MISSING",
-            Self::New => "NEW: record anew",
+            Self::New => "NEW: record again",
             Self::Skipped => "skipped",
         }
     }
 }
 
 impl Counts {
-    /// Notes a count, with six digits that count.
+    /// Sets a count, rounded to six significant digits.
     pub fn set(&mut self, name: String, value: f64) {
         let rounded = format!("{value:.5e}").parse().unwrap_or(value);
         self.counts.insert(name, rounded);
     }
 
-    /// Adds those of another load.
+    /// Adds the counts of another workload.
     pub fn extend(&mut self, other: Self) {
         self.counts.extend(other.counts);
     }
 
-    /// Reads a recorded file.
-    ///
-    /// # Errors
-    /// It cannot be read, or something in it is no count.
+    /// Reads a recorded file, and rejects negative counts.
     pub fn read(file: &Path) -> Result<Self> {
-        let told = || format!("the recorded counts in {}", file.display());
-        let bytes = std::fs::read(file).with_context(told)?;
-        let counts: Self = serde_json::from_slice(&bytes).with_context(told)?;
-        ensure!(counts.counts.values().all(|value| *value >= 0.0), "{}: a count below zero", told());
+        let context = || format!("the recorded counts in {}", file.display());
+        let bytes = std::fs::read(file).with_context(context)?;
+        let counts: Self = serde_json::from_slice(&bytes).with_context(context)?;
+        ensure!(counts.counts.values().all(|value| *value >= 0.0), "{}: a count below zero", context());
         Ok(counts)
     }
 
-    /// Records them.
-    ///
-    /// # Errors
-    /// It cannot be written.
+    /// Writes the recorded file.
     pub fn write(&self, file: &Path) -> Result<()> {
         let text = serde_json::to_string_pretty(self)? + "\n";
         std::fs::write(file, text).with_context(|| format!("recording in {}", file.display()))
     }
 }
 
-/// By what part a count may be above its record. What is not named here was the same, to the last digit, in six runs beside
-/// other work; what it may grow is room for a change of no importance.
+/// The fraction by which a count may exceed its record. Counters that are not named here were identical in six runs on
+/// a busy machine; their tolerance only admits insignificant changes.
 pub fn tolerance(name: &str) -> f64 {
     let single = name.starts_with("one at a time/");
     match name.rsplit('/').next() {
-        // Another compiler or C library may arrange the same work in other instructions.
+        // Another compiler or C library may emit other instructions for the same work.
         Some("instructions") => 0.02,
-        // sled's own threads write and allocate when they come to it. Runs beside other work differed by up to 17 % (with large
-        // blocks, where an allocation is one for 40 transfers), 63 % and 118 % (36 % with larger blocks).
+        // sled's background threads write and allocate at their own pace. On a busy machine these three differed by up
+        // to 17% (with large blocks, at one allocation per 40 transfers), 63% and 118% (36% with larger blocks).
         Some("store allocations") => 0.5,
         Some("store allocated bytes") => {
             if single {
@@ -132,7 +126,7 @@ pub fn tolerance(name: &str) -> f64 {
     }
 }
 
-/// Compares. `skipped` says which counts could not be taken here.
+/// Compares two sets of counts. `skipped` names those that this machine cannot measure.
 pub fn compare(recorded: &Counts, now: &Counts, skipped: impl Fn(&str) -> bool) -> Vec<Row> {
     let names: BTreeSet<&String> = recorded.counts.keys().chain(now.counts.keys()).collect();
     let row = |name: &String| {
@@ -158,14 +152,14 @@ fn judge(before: f64, after: f64, tolerance: f64) -> Verdict {
     }
 }
 
-/// A number with six digits that count, as far as they lie behind the point.
+/// Formats a number with six significant digits.
 fn digits(value: f64) -> String {
     let before = if value < 1.0 { 0 } else { value.log10() as usize + 1 };
     let leading = if value > 0.0 && value < 0.1 { (-value.log10()) as usize } else { 0 };
     format!("{value:.*}", 6_usize.saturating_sub(before) + leading)
 }
 
-/// As people read it.
+/// Formats the comparison.
 pub fn table(rows: &[Row]) -> String {
     let number = |value: Option<f64>| value.map_or_else(|| "–".to_owned(), digits);
     let mut text = format!("{:<44} {:>14} {:>14} {:>9}  verdict\n", "per transfer", "recorded", "now", "change");
@@ -207,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_a_wide_tolerance_falls_far_before_it_is_told() {
+    fn wide_tolerance_also_applies_to_decreases() {
         let name = "one at a time/node/bytes written";
         assert_eq!(verdicts(&[(name, 100.0)], &[(name, 60.0)]), [Verdict::Same]);
         assert_eq!(verdicts(&[(name, 100.0)], &[(name, 30.0)]), [Verdict::Fell]);
@@ -215,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_nothing_and_is_something_fails() {
+    fn growth_from_zero_fails() {
         assert_eq!(verdicts(&[("a", 0.0)], &[("a", 0.1)]), [Verdict::Grew]);
         assert_eq!(verdicts(&[("a", 0.0)], &[("a", 0.0)]), [Verdict::Same]);
     }
@@ -230,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_recorded_is_read_back_and_rubbish_is_refused() {
+    fn record_round_trips_and_invalid_counts_are_refused() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("counts.json");
         let mut written = Counts { note: "a note".to_owned(), ..Counts::default() };

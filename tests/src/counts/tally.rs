@@ -1,11 +1,11 @@
-//! The counters at one moment, and what was added to them between two.
+//! Counter readings, and their differences.
 
 use std::fs;
 use std::ops::{Add, Sub};
 
 use anyhow::{Context, Result};
 
-/// What is counted of each node, in the order of [`Tally`].
+/// The counters of each node, in the order of [`Tally`].
 pub const KINDS: [&str; 12] = [
     "sha256 calls",
     "sha256 bytes",
@@ -24,25 +24,25 @@ pub const KINDS: [&str; 12] = [
 /// Reads the counters of this process.
 #[derive(Clone, Copy, Debug)]
 pub struct Meter {
-    /// Allocations of this thread so far, and their bytes, as the program's allocator has counted them.
+    /// This thread's allocations and bytes so far, from the program's allocator.
     pub allocated: fn() -> (u64, u64),
 }
 
-/// Whose work is counted.
+/// The component that allocations are attributed to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Part {
-    /// Node, driver, consensus and ledger: the same in each run.
+    /// Node, driver, consensus and ledger, which are deterministic.
     Node,
-    /// The store: sled allocates as its own threads come and go.
+    /// The store, whose allocations depend on sled's threads.
     Store,
 }
 
-/// The counters, or what was added to them.
+/// A reading of the counters, or the difference of two.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally(pub [u64; KINDS.len()]);
 
 impl Meter {
-    /// The counters now, with all allocations counted as those of a part. Frames are counted by the world.
+    /// Reads the counters, and attributes all allocations to `part`. The caller counts frames.
     pub fn now(&self, part: Part) -> Tally {
         let hashed = raftbank_ledger::counts::now();
         let stored = raftbank_store::counts::now();
@@ -66,7 +66,7 @@ impl Meter {
 }
 
 impl Tally {
-    /// One frame of so many bytes, which is one message.
+    /// One frame of this size.
     pub fn frame(bytes: usize) -> Self {
         let mut tally = Self::default();
         tally.0[10] = 1;
@@ -91,11 +91,8 @@ impl Sub for Tally {
     }
 }
 
-/// Bytes that this process has handed to write calls: `wchar` of proc(5). Its neighbour `write_bytes` counts what becomes
-/// dirty in the page cache, in units that differ between kernels and file systems, and from run to run.
-///
-/// # Errors
-/// The kernel does not tell.
+/// Bytes that this process has passed to write calls: `wchar` of proc(5). `write_bytes` would count dirtied pages
+/// instead, which varies between kernels, file systems and runs.
 pub fn written() -> Result<u64> {
     let text = fs::read_to_string("/proc/self/io").context("/proc/self/io")?;
     let line = text.lines().find_map(|line| line.strip_prefix("wchar:"));

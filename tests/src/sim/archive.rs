@@ -1,5 +1,5 @@
-//! The archive of each machine: it takes applied blocks at random moments, and answers lookups late, out of order or not
-//! at all. A process starts from its snapshot.
+//! Each machine's archive, which stands in for the index. It takes applied blocks at random moments, and its lookups
+//! are late, reordered or fail. A process restarts from its snapshot.
 
 use raftbank_consensus::NodeId;
 use raftbank_ledger::Fetched;
@@ -12,7 +12,7 @@ use super::world::World;
 use crate::kernel::{Dice, Simulation};
 use crate::rules::{Violation, violated};
 
-/// Seeds that found a bug in a bank without an archive. They run without one, which keeps their schedule.
+/// Regression seeds from before archives existed. They run without one, which keeps their schedule.
 pub(super) const SEEDS_WITHOUT_ARCHIVE: [u64; 12] =
     [6, 14, 530, 687, 758, 4_909, 5_799, 7_936, 21_744, 12_080, 27_980, 37_071];
 
@@ -22,13 +22,13 @@ const SETUP: u64 = 0x6172_6368_0000_0000;
 /// How the archives of one seed behave.
 #[derive(Clone, Copy, Debug)]
 pub struct Archiving {
-    /// Between two flushes of a machine, on average.
+    /// The mean interval between a machine's flushes.
     every_us: u64,
-    /// Lookups that are answered within the same turn, of 1000.
+    /// Lookups that complete within the same turn, per mille.
     inline_per_mille: u64,
-    /// Lookups that take longer than an election timeout while faults last, of 1000.
+    /// Lookups that outlast an election timeout during the fault phase, per mille.
     slow_per_mille: u64,
-    /// Lookups that fail while faults last, of 1000.
+    /// Lookups that fail during the fault phase, per mille.
     failing_per_mille: u64,
 }
 
@@ -76,7 +76,7 @@ impl World {
         Ok(())
     }
 
-    /// Reads the archive as it is now. By the time the answer arrives, more may have been evicted.
+    /// Reads the archive as it is now. By the time the result arrives, more may have been evicted.
     pub(super) fn look_up(&mut self, node: NodeId, Lookup { job, ids, is_urgent }: Lookup) -> Result<(), Violation> {
         let machine = &self.machines[node.place()];
         let (Some(archiving), Some(archive)) = (self.archiving, &machine.archive) else {
@@ -102,9 +102,9 @@ impl World {
         Ok(())
     }
 
-    /// A missing id would read as a new one, so the process ends with 7.
+    /// A missing id would look unused, so the process exits with 7.
     pub(super) fn lookup_failed(&mut self, node: NodeId) {
-        self.kernel.line(format_args!("{node:?} ends with 7: a lookup failed"));
+        self.kernel.line(format_args!("{node:?} exits with 7: a lookup failed"));
         self.counts.failed_lookups += 1;
         self.process_gone(node);
         let delay_us = self.kernel.dice.range(1_000, 500_000);

@@ -1,7 +1,7 @@
-//! Simulated clients. Each gives one command after the other, as a person with the command line would: a write is asked
-//! again under the same id, through any node, until its outcome is known. Within a command the shipping rule for asking
-//! again ([`raftbank_client::retry`]) decides. Now and then a client asks for an old request once more, or uses an old id
-//! for something else.
+//! Simulated clients. Each runs one command at a time, as a user of `bankctl` would, and repeats a write with the same
+//! id, through any node, until its outcome is known. Within a command, the shipped retry policy
+//! ([`raftbank_client::retry`]) applies. Now and then a client repeats an old request, or reuses an old id for another
+//! request.
 
 use raftbank_api::{
     ApiError, FailKind, NodeReply, NodeRequest, UNSUPPORTED, UPGRADE_REQUIRED, ValueReply, WatchEvent, WriteOutcome,
@@ -22,24 +22,24 @@ use crate::history::{Attempt, Fate, Sight, View};
 use crate::kernel::Simulation;
 use crate::rules::{Violation, violated};
 
-/// Between two tries to reach a node that was reached before, as in the command line.
+/// The interval between reconnection attempts, as in `bankctl`.
 const RETRY_EVERY_US: u64 = 50_000;
 
-/// What a command is about.
+/// The purpose of a command.
 #[derive(Clone, Debug)]
 enum Task {
-    /// A write; its outcome is to be found out.
+    /// A write whose outcome is not known yet.
     Write(Request),
-    /// An old request once more: the same outcome must come back.
+    /// A repeat of an old request, which must return the same outcome.
     Repeat(Request, Fate),
-    /// An old id for something else: it must be refused.
+    /// An old id with other content, which must be refused.
     Reuse(Request),
     /// A read.
     Read { request: NodeRequest, linearizable: bool },
 }
 
 impl Task {
-    /// What is to be written.
+    /// The request to write, if any.
     fn request(&self) -> Option<&Request> {
         match self {
             Self::Write(request) | Self::Repeat(request, _) | Self::Reuse(request) => Some(request),
@@ -48,7 +48,7 @@ impl Task {
     }
 }
 
-/// A command under way.
+/// A command in flight.
 #[derive(Clone, Debug)]
 struct Command {
     number: u64,
@@ -57,20 +57,21 @@ struct Command {
     sent_us: u64,
     deadline_us: u64,
     retry: Retry,
-    /// How many more nodes are asked in the place of one that cannot do it.
+    /// The remaining failovers to another node.
     others: u64,
-    /// The copy that is not answered yet.
+    /// The copy of the request that awaits a response.
     copy: Option<u64>,
 }
 
-/// A write whose outcome is not known yet, over several commands.
+/// A write whose outcome is still unknown, possibly over several commands.
 #[derive(Clone, Debug)]
-struct Open {
+struct Unresolved {
     request: Request,
     sent_us: u64,
     tries: u32,
-    /// Some command ended as unknown. A later "not executed" says nothing about it, and a later outcome may be a repeat.
-    exposed: bool,
+    /// Whether a command ended with an unknown outcome. A later "not executed" then proves nothing, and a later outcome
+    /// may be a duplicate.
+    may_be_in_flight: bool,
 }
 
 /// One client.
@@ -79,28 +80,28 @@ pub struct Client {
     pauses_us: u64,
     home: NodeId,
     command: Option<Command>,
-    open: Option<Open>,
+    open: Option<Unresolved>,
     next_id: u64,
     next_number: u64,
-    /// Acknowledged requests, the last few.
+    /// Its last few acknowledged requests.
     old: Vec<(Request, Fate)>,
     /// Copy, node, epoch and token of the request that a node is working on.
     pub token: Option<(u64, NodeId, u64, u64)>,
     /// Its node could not tell whether its own earlier attempt had recorded the current request.
     pub is_in_doubt: bool,
-    /// Writes acknowledged, and reads answered.
+    /// The number of acknowledged writes and of served reads.
     pub served: (u64, u64),
 }
 
 impl Client {
-    /// Nothing is known to be open.
+    /// Whether it has no write with an unknown outcome.
     pub fn is_settled(&self) -> bool {
         self.open.is_none()
     }
 }
 
 impl World {
-    /// Adds clients that each do something about every `pauses_us`.
+    /// Adds clients that each act about every `pauses_us`.
     pub fn add_clients(&mut self, count: usize, pauses_us: u64) {
         for _ in 0..count {
             let at = self.clients.len();
@@ -141,7 +142,7 @@ impl World {
         let client = &mut self.clients[at];
         client.next_number += 1;
         client.is_in_doubt = false;
-        // One client in two knows a second node.
+        // Every other client knows a second node.
         let others = at % 2;
         client.command = Some(Command {
             number: client.next_number,
@@ -172,7 +173,7 @@ impl World {
             let number = self.kernel.dice.below(client.old.len() as u64) as usize;
             let (request, fate) = client.old[number].clone();
             if self.kernel.dice.chance(500) {
-                // Whoever asks: it is the same request.
+                // With any author, it is the same request.
                 return Task::Repeat(request.by(requests::author(&mut self.kernel.dice)), fate);
             }
             let (prefix, old) = request.id.as_str().split_at(format!("c{at}-").len());
@@ -198,8 +199,12 @@ impl World {
         } else {
             requests::write(dice, &prefix, number, old)
         };
-        self.clients[at].open =
-            Some(Open { request: request.clone(), sent_us: self.kernel.now_us, tries: 0, exposed: false });
+        self.clients[at].open = Some(Unresolved {
+            request: request.clone(),
+            sent_us: self.kernel.now_us,
+            tries: 0,
+            may_be_in_flight: false,
+        });
         Task::Write(request)
     }
 
@@ -211,17 +216,19 @@ impl World {
         self.archiving.is_some() && self.kernel.dice.chance(if is_finalized { 500 } else { 20 })
     }
 
-    /// A node below level 2 has turned the command down. The client gives up, since the level may never rise.
+    /// A node below level 2 has refused the command. The client gives up, since the level may never rise.
     fn too_early(&mut self, at: usize, command: &Command) {
         self.counts.too_early += 1;
         let Task::Write(_) = command.task else { return };
-        let Some(Open { request, sent_us: sent, tries, exposed }) = self.clients[at].open.take() else { return };
-        let fate = if exposed || command.retry.is_unknown() { Fate::Unknown } else { Fate::NotExecuted };
+        let Some(Unresolved { request, sent_us: sent, tries, may_be_in_flight }) = self.clients[at].open.take() else {
+            return;
+        };
+        let fate = if may_be_in_flight || command.retry.is_unknown() { Fate::Unknown } else { Fate::NotExecuted };
         let (id, known) = (request.id.to_string(), self.kernel.now_us);
         self.history.attempts.push(Attempt { id, sent, known, tries: tries + 1, fate });
     }
 
-    /// Connects and sends, or tries again a little later. A first connection that is refused ends the command.
+    /// Connects and sends, or schedules a retry. If the first connection is refused, the command ends.
     pub(super) fn client_reconnects(&mut self, at: usize, number: u64) -> Result<(), Violation> {
         let Some(command) = self.clients[at].command.as_ref().filter(|command| command.number == number) else {
             return Ok(());
@@ -239,7 +246,7 @@ impl World {
             {
                 let old = self.clients[at].old.first().map(|(old, _)| old);
                 let old = old.filter(|old| old.id != request.id && many::may_have(old));
-                // All of a batch has one author.
+                // A batch has a single author.
                 self.asked.extend(old.map(|old| old.clone().by(request.by.clone()).encode()));
                 many::pack(request, old, timeout_ms)
             }
@@ -251,7 +258,7 @@ impl World {
         if !self.machine(node).runs() {
             let is_first = command.sent_us == self.kernel.now_us;
             if is_first && self.machine(node).process.is_none() {
-                return self.client_heard_nothing_ever(at); // nobody listens
+                return self.client_connection_refused(at); // connection refused
             }
             self.later(RETRY_EVERY_US, Event::Reconnect { client: at, command: number });
             return Ok(());
@@ -266,7 +273,7 @@ impl World {
         Ok(())
     }
 
-    /// A node answers under a token.
+    /// Handles a node's reply to a token.
     pub(super) fn replied(
         &mut self,
         node: NodeId,
@@ -280,10 +287,10 @@ impl World {
         if process.watcher == Some(token) {
             if let NodeReply::Event(WatchEvent::Balance { account, state, height }) = reply {
                 let Ok(state) = AccountState::decode(&state) else {
-                    violated!("{node:?} tells {state:?} of {account}")
+                    violated!("{node:?} reports {state:?} for {account}")
                 };
                 let sight = Sight::Account(account, Some(state));
-                self.sees(node, now_us, false, Some(height), sight);
+                self.record_view(node, now_us, false, Some(height), sight);
             }
             return Ok(());
         }
@@ -331,21 +338,21 @@ impl World {
         if !self.waits_for(at, copy) {
             return Ok(());
         }
-        self.kernel.line(format_args!("client {at} hears from {node:?}: {reply:?}"));
+        self.kernel.line(format_args!("client {at} receives from {node:?}: {reply:?}"));
         let Some(command) = &self.clients[at].command else { return Ok(()) };
         let reply = match command.task.request() {
             Some(_) => many::first(reply)?,
             None => reply,
         };
-        self.client_heard(at, Some(reply))
+        self.client_received(at, Some(reply))
     }
 
     pub(super) fn client_broken(&mut self, at: usize, copy: u64) -> Result<(), Violation> {
-        if self.waits_for(at, copy) { self.client_heard(at, None) } else { Ok(()) }
+        if self.waits_for(at, copy) { self.client_received(at, None) } else { Ok(()) }
     }
 
-    /// The node has answered, or the connection broke.
-    fn client_heard(&mut self, at: usize, heard: Option<NodeReply>) -> Result<(), Violation> {
+    /// Handles a reply, or a broken connection if there is none.
+    fn client_received(&mut self, at: usize, heard: Option<NodeReply>) -> Result<(), Violation> {
         let ids = self.ids();
         let Some(command) = self.clients[at].command.as_mut() else { return Ok(()) };
         command.copy = None;
@@ -372,8 +379,8 @@ impl World {
         }
     }
 
-    /// The first connection was refused.
-    fn client_heard_nothing_ever(&mut self, at: usize) -> Result<(), Violation> {
+    /// Handles a refused first connection.
+    fn client_connection_refused(&mut self, at: usize) -> Result<(), Violation> {
         let ids = self.ids();
         self.clients[at].home = self.kernel.dice.pick(&ids);
         match self.clients[at].command.as_ref().map(|command| &command.task) {
@@ -405,7 +412,7 @@ impl World {
         self.write_ended(at, None)
     }
 
-    /// A writing command ends, with an answer or with none.
+    /// Ends a write command, with or without a reply.
     fn write_ended(&mut self, at: usize, reply: Option<NodeReply>) -> Result<(), Violation> {
         let Some(command) = self.clients[at].command.take() else { return Ok(()) };
         // After a lost response, nobody can tell the command's own copy from an earlier submission.
@@ -431,8 +438,8 @@ impl World {
             None => Fate::NotExecuted,
         };
         match command.task {
-            Task::Write(_) => self.fate_known(at, fate),
-            Task::Repeat(request, first) => same_again(&request, &first, &fate),
+            Task::Write(_) => self.record_fate(at, fate),
+            Task::Repeat(request, first) => check_repeat(&request, &first, &fate),
             Task::Reuse(request) => match fate {
                 Fate::Surprise(text) if text.contains("id_reused") => {
                     self.counts.id_reused += 1;
@@ -445,27 +452,30 @@ impl World {
         }
     }
 
-    fn fate_known(&mut self, at: usize, fate: Fate) -> Result<(), Violation> {
+    fn record_fate(&mut self, at: usize, fate: Fate) -> Result<(), Violation> {
         let known = self.kernel.now_us;
         let client = &mut self.clients[at];
         let Some(open) = client.open.as_mut() else { return Ok(()) };
         open.tries += 1;
         let fate = match fate {
             Fate::Unknown => {
-                open.exposed = true;
+                open.may_be_in_flight = true;
                 self.counts.unknown += 1;
                 return Ok(());
             }
-            // It tells about this command; an earlier one may still be under way.
-            Fate::NotExecuted if open.exposed => return Ok(()),
+            // It covers only this command; an earlier one may still be in flight.
+            Fate::NotExecuted if open.may_be_in_flight => return Ok(()),
             fate => fate,
         };
         let Some(open) = client.open.take() else { return Ok(()) };
         if let Fate::Acknowledged { duplicate: true, .. } = fate
-            && !open.exposed
+            && !open.may_be_in_flight
             && !client.is_in_doubt
         {
-            violated!("client {at} asked for {} for the first time and hears of a repeat: {fate:?}", open.request.id);
+            violated!(
+                "client {at} sent {} for the first time, and it is reported as a duplicate: {fate:?}",
+                open.request.id
+            );
         }
         match &fate {
             Fate::Acknowledged { outcome, duplicate, .. } => {
@@ -485,7 +495,7 @@ impl World {
         Ok(())
     }
 
-    /// Requests whose outcome nobody knows in the end: each is in the chain at most once.
+    /// Records the writes whose outcome stayed unknown. Each may be in the chain at most once.
     pub(super) fn close_open(&mut self) {
         for client in &mut self.clients {
             if let Some(open) = client.open.take() {
@@ -521,15 +531,15 @@ impl World {
             }
             other => violated!("a read is answered with {other:?}"),
         };
-        let sight = sight.map_err(|error| Violation(format!("{node:?} tells what nobody can read: {error}")))?;
+        let sight = sight.map_err(|error| Violation(format!("{node:?} sends an undecodable reply: {error}")))?;
         self.clients[at].served.1 += 1;
-        self.sees(node, sent_us, linearizable, Some(height), sight);
+        self.record_view(node, sent_us, linearizable, Some(height), sight);
         Ok(())
     }
 
-    /// Notes what somebody was shown, unless a balance was flipped somewhere meanwhile: then anything may be shown until
-    /// it is found.
-    fn sees(&mut self, node: NodeId, sent_us: u64, linearizable: bool, height: Option<u64>, sight: Sight) {
+    /// Records a view, unless a balance was corrupted in memory meanwhile: until that is detected, any value may be
+    /// read.
+    fn record_view(&mut self, node: NodeId, sent_us: u64, linearizable: bool, height: Option<u64>, sight: Sight) {
         let is_flipped = self.machines.iter().any(|machine| machine.process.as_ref().is_some_and(|p| p.flipped));
         if is_flipped || self.flipped_us.is_some_and(|until| sent_us <= until) {
             return;
@@ -545,7 +555,7 @@ fn is_committed(fate: &Fate) -> bool {
 }
 
 /// A retry of an acknowledged request gets the same outcome and is a duplicate, at any node and whatever has failed.
-fn same_again(request: &Request, first: &Fate, now: &Fate) -> Result<(), Violation> {
+fn check_repeat(request: &Request, first: &Fate, now: &Fate) -> Result<(), Violation> {
     let place = |fate: &Fate| match fate {
         Fate::Acknowledged { height, index, outcome, .. } => Some((*height, *index, outcome.clone())),
         _ => None,
@@ -553,6 +563,6 @@ fn same_again(request: &Request, first: &Fate, now: &Fate) -> Result<(), Violati
     match now {
         Fate::Acknowledged { duplicate: true, .. } if place(now) == place(first) => Ok(()),
         Fate::NotExecuted | Fate::Unknown => Ok(()),
-        other => violated!("{request:?} was {first:?}, and asked again it is {other:?}"),
+        other => violated!("{request:?} was {first:?}, and its repeat is {other:?}"),
     }
 }

@@ -1,4 +1,4 @@
-//! What can happen in a simulated bank.
+//! The events of the cluster simulator.
 
 use std::rc::Rc;
 
@@ -8,19 +8,19 @@ use raftbank_ledger::Fetched;
 use raftbank_node::LinkChange;
 use raftbank_node::driver::Load;
 
-/// Something that will happen.
+/// A scheduled event.
 #[derive(Debug)]
 pub enum Event {
     Tick {
         node: NodeId,
         epoch: u64,
     },
-    /// The process has time for what is queued.
+    /// The process handles its queued input.
     Turn {
         node: NodeId,
         epoch: u64,
     },
-    /// The liar says something.
+    /// The Byzantine member forges a message.
     Lie,
     Frame {
         to: NodeId,
@@ -45,7 +45,7 @@ pub enum Event {
         node: NodeId,
         epoch: u64,
     },
-    /// The node learns of that.
+    /// The node learns of a flush.
     Archived {
         node: NodeId,
         epoch: u64,
@@ -73,7 +73,7 @@ pub enum Event {
         job: u64,
         nonce: Option<u64>,
     },
-    /// A node's short wait is over.
+    /// A node's group-commit window closes.
     Gathered {
         node: NodeId,
         epoch: u64,
@@ -112,18 +112,18 @@ pub enum Event {
     },
     Start(NodeId),
     RelayUp(usize),
-    /// Somebody looks after the members.
+    /// The operator acts.
     Operator,
-    /// A machine is switched off for good.
+    /// A machine is decommissioned.
     Retire(NodeId),
-    /// A client does its next thing.
+    /// A client acts.
     Client(usize),
-    /// A client tries to reach its node again.
+    /// A client retries its connection.
     Reconnect {
         client: usize,
         command: u64,
     },
-    /// A client is answered.
+    /// A reply reaches a client.
     Answer {
         client: usize,
         copy: u64,
@@ -135,7 +135,7 @@ pub enum Event {
         client: usize,
         copy: u64,
     },
-    /// A client gives up.
+    /// A client's command times out.
     Deadline {
         client: usize,
         command: u64,

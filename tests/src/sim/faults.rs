@@ -1,5 +1,5 @@
-//! What goes wrong, and how often. The weights are drawn anew for each seed, because a fixed mix finds less: a bug may
-//! need ten power cuts in a row, or none at all. Half of the faults are aimed at the leader.
+//! Fault injection. Each seed draws its own weights, because a fixed mix finds less: a bug may need ten power cuts in a
+//! row, or none at all. Half of the faults target the leader.
 
 use std::rc::Rc;
 
@@ -17,11 +17,11 @@ use crate::rules::Violation;
 #[derive(Debug)]
 pub struct Faults {
     weights: Vec<u64>,
-    /// Between two faults, on average.
+    /// The mean interval between faults.
     every_us: u64,
-    /// How long a machine stays down or stopped, and a cut lasts, at most.
+    /// The longest outage, pause or cut.
     lasts_us: u64,
-    /// Messages in which a bit flips, of 1000.
+    /// Corrupted or misrouted messages, per mille.
     damage_per_mille: u64,
 }
 
@@ -82,7 +82,7 @@ impl Faults {
     /// Draws weights and frequencies.
     pub fn draw(dice: &mut Dice) -> Self {
         let mut weights: Vec<u64> = FAULTS.iter().map(|_| dice.pick(&[0, 0, 0, 1, 3, 10])).collect();
-        weights[10] = weights[10].max(1); // cuts heal some time, else most seeds would end as two halves
+        weights[10] = weights[10].max(1); // without healing, most seeds would stay partitioned
         Self {
             weights,
             every_us: dice.pick(&[20_000, 60_000, 150_000, 400_000]),
@@ -92,7 +92,7 @@ impl Faults {
     }
 }
 
-/// What a wall clock is ahead of true time, in milliseconds: right, a little off, or off by up to years.
+/// Draws a wall clock's offset in milliseconds: none, small, or up to years.
 pub(super) fn any_clock(dice: &mut Dice) -> i64 {
     const DAY_MS: i64 = 86_400_000;
     let off = dice.pick(&[0, 0, 500, 3_000, 8_000, 12_000, 25_000, 60_000, 3_600_000, 30 * DAY_MS, 5 * 365 * DAY_MS]);
@@ -100,19 +100,19 @@ pub(super) fn any_clock(dice: &mut Dice) -> i64 {
 }
 
 impl World {
-    /// Lets faults begin.
+    /// Starts injecting faults.
     pub fn begin_faults(&mut self) {
         self.kernel.weather = Weather::draw(&mut self.kernel.dice);
         let faults = Faults::draw(&mut self.kernel.dice);
         let weather = &self.kernel.weather;
-        let told = format!("{faults:?} {weather:?}");
-        self.kernel.line(format_args!("{told}"));
+        let description = format!("{faults:?} {weather:?}");
+        self.kernel.line(format_args!("{description}"));
         self.later(faults.every_us, Event::Fault);
         self.faults = Some(faults);
         self.begin_lies();
     }
 
-    /// A message as it arrives: now and then one bit of it has flipped, or it comes to somebody else, or from them.
+    /// The delivery of a message, which now and then has a flipped bit, or the wrong sender or recipient.
     pub(super) fn on_its_way(&mut self, mut from: NodeId, mut to: NodeId, payload: &Rc<Vec<u8>>) -> Event {
         let mut payload = Rc::clone(payload);
         let damage_per_mille = self.faults.as_ref().map_or(0, |faults| faults.damage_per_mille);
@@ -131,7 +131,8 @@ impl World {
         Event::Frame { to, from, payload }
     }
 
-    /// Ends all faults: links are whole, disks quick, and everyone is up. Clocks may stay wrong: the bank serves nevertheless.
+    /// Ends all faults: heals links, restores disks and restarts every node. Clocks may stay wrong, and the cluster
+    /// must serve anyway.
     pub fn heal_all(&mut self) {
         self.kernel.line(format_args!("everything heals"));
         self.faults = None;
@@ -150,7 +151,7 @@ impl World {
             }
             machine.disk.mend();
             if machine.process.as_ref().is_some_and(|process| process.flipped) {
-                // Half of the members against the other half would wait for an operator. Its disk is right.
+                // An even split over the state would wait for an operator. Its disk is intact, so restart it.
                 self.power_cut(node);
             }
             if self.machine(node).process.is_none() {
@@ -257,7 +258,7 @@ impl World {
         }
     }
 
-    /// What was not synced is gone, but for the beginning of it that the disk had got to.
+    /// Cuts a machine's power. Unsynced writes are lost, except for a random prefix.
     pub(super) fn power_cut(&mut self, node: NodeId) {
         if self.machine(node).process.is_none() {
             return;
@@ -297,27 +298,27 @@ impl World {
         self.later(back_us, Event::Connect { node, epoch, relay });
     }
 
-    /// One disk at a time, and only if the others make a majority: nobody could help otherwise.
+    /// One disk at a time, and only if the others form a quorum, or no replacement could be added.
     fn can_lose_one(&self) -> bool {
         self.observer.members.voters().count() >= 3 && self.is_settled() && !self.is_impaired()
     }
 
-    /// Somebody may be lost soon: has another disk than before, or a damaged memory. One that lies is as bad.
+    /// Whether a member may soon be lost: its disk was rolled back, its memory is corrupt, or it is Byzantine.
     pub(super) fn is_impaired(&self) -> bool {
         let impaired = |machine: &Machine| {
             let process = machine.process.as_ref();
-            // Its log may hold a block that will make it stop with 6.
+            // Its log may hold a block that will make it exit with 6.
             !machine.gone && (machine.rolled_back || machine.tainted || process.is_some_and(|process| process.flipped))
         };
         self.liar.is_some() || self.machines.iter().any(impaired)
     }
 
-    /// It ended with 6, and will not start again: its operator puts another machine in its place.
+    /// The node exited with 6 and will not restart. The operator replaces it.
     pub(super) fn refuse(&mut self, node: NodeId) {
         self.machine_mut(node).gone = true;
     }
 
-    /// An older backup, or a page of it, is put in the place of a disk that has promised more since.
+    /// Restores an older copy, or one page of it, over a disk that has acknowledged more since.
     fn roll_back(&mut self, node: NodeId, lasts_us: u64) {
         if !self.can_lose_one() || self.machine(node).gone {
             return;
@@ -335,7 +336,7 @@ impl World {
             self.observer.loses(&self.machines[node.place()]);
             let machine = self.machine_mut(node);
             if knew_less {
-                // Just the one page of it.
+                // Only the page with the peers' incarnations.
                 machine.disk.roll_back_members(&image);
             } else {
                 machine.disk.roll_back(image);
@@ -345,7 +346,7 @@ impl World {
         }
     }
 
-    /// A bit of a balance flips in memory.
+    /// Flips a bit of a balance in memory.
     fn flip(&mut self, node: NodeId) {
         if !self.can_lose_one() {
             return;

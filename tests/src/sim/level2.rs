@@ -1,4 +1,4 @@
-//! What simulated clients ask for from feature level 2 on: transactions, freezes, period closes, attestations and
+//! The requests of simulated clients from feature level 2 on: transactions, freezes, period closes, attestations and
 //! metadata.
 
 use raftbank_ledger::{
@@ -9,7 +9,7 @@ use raftbank_ledger::{
 use super::requests::{self, affordable, any_account, any_day, author, id, payment};
 use crate::kernel::Dice;
 
-/// A write under the id of a client's request of that number. It may refer to `old` requests that are recorded.
+/// A client's write with this number. It may refer to the recorded `old` requests.
 pub(super) fn write(dice: &mut Dice, prefix: &str, number: u64, old: &[&Request]) -> Request {
     let id = id(prefix, number);
     let operation = match dice.below(40) {
@@ -62,7 +62,7 @@ fn transaction(dice: &mut Dice, own: &RequestId, old: &[&Request]) -> Transactio
         let memo = String::new();
         let step = match (dice.below(12), hold) {
             (0..2, _) => {
-                // Only ids that are taken for certain: a later request must keep its own.
+                // Only ids that are certainly taken, because a later request must keep its own.
                 let taken = pick(dice, old).filter(|_| dice.chance(100)).map(|old| old.id.clone());
                 let id = taken.unwrap_or_else(|| id(&format!("{own}."), number));
                 let (leg, timeout_ms) = (leg(dice), dice.pick(&[1, 1_000, 60_000, 60_000]));
@@ -105,7 +105,7 @@ fn holds_of(request: &Request) -> Vec<(RequestId, Money)> {
     }
 }
 
-/// Refunds all that is left of a payment, or some of one of its parts. `None` if it is no payment.
+/// Refunds the remainder of a payment, or some of one of its parts. `None` if it is not a payment.
 fn refund(dice: &mut Dice, old: &Request) -> Option<(Step, Original)> {
     let original = Original::of(old);
     let (number, part) = pick(dice, &Vec::from_iter(&original.refundable(None))).cloned()?;

@@ -1,12 +1,12 @@
-//! Writes that travel as batches: what a client asks for, once more behind it, and an old request of the same client now
-//! and then. The first counts as if it had been sent alone; the others must be told as repeats.
+//! Writes sent as batches: a client's request, a second copy of it, and sometimes an old request of the same client.
+//! The first counts as if it had been sent alone; the others must be reported as duplicates.
 
 use raftbank_api::{Many, NodeReply, NodeRequest, WriteResult, Written};
 use raftbank_ledger::{Privilege, Request};
 
 use crate::rules::{Violation, violated};
 
-/// The batch with this request at its front.
+/// The batch that starts with this request.
 pub(super) fn pack(request: &Request, old: Option<&Request>, timeout_ms: u32) -> NodeRequest {
     let mut many = Many::default();
     for request in [Some(request), Some(request), old].into_iter().flatten() {
@@ -20,7 +20,7 @@ pub(super) fn may_have(request: &Request) -> bool {
     request.operation.kind().privilege() == Privilege::User && request.result_bytes_max() == 0
 }
 
-/// Who asks for it.
+/// The request's author.
 pub(super) fn by(request: &Request) -> String {
     request.by.as_ref().map(ToString::to_string).unwrap_or_default()
 }
@@ -31,7 +31,7 @@ pub(super) fn first(reply: NodeReply) -> Result<NodeReply, Violation> {
     let [first, second, rest @ ..] = &results[..] else {
         violated!("a batch of at least two is answered by {results:?}");
     };
-    let is_repeat = match (first, second) {
+    let is_duplicate = match (first, second) {
         (
             Ok(Written { outcome, height, index, .. }),
             Ok(Written { outcome: again, height: at, index: place, duplicate: true }),
@@ -39,12 +39,12 @@ pub(super) fn first(reply: NodeReply) -> Result<NodeReply, Violation> {
         (Err(_), _) => first == second,
         _ => false,
     };
-    if !is_repeat {
-        violated!("the second of two equal requests of a batch is no repeat of the first: {results:?}");
+    if !is_duplicate {
+        violated!("the second of two equal requests of a batch is not a duplicate of the first: {results:?}");
     }
-    let is_told = |old: &&WriteResult| matches!(old, Ok(Written { duplicate: true, .. }));
-    if let Some(old) = rest.iter().find(|old| !is_told(old)) {
-        violated!("an old request at the end of a batch is told as {old:?}");
+    let is_valid = |old: &&WriteResult| matches!(old, Ok(Written { duplicate: true, .. }));
+    if let Some(old) = rest.iter().find(|old| !is_valid(old)) {
+        violated!("an old request at the end of a batch is reported as {old:?}");
     }
     Ok(first.clone().into())
 }

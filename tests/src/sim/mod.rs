@@ -1,28 +1,27 @@
-//! The simulator: whole banks in one thread. Each machine runs the shipping node (ledger, consensus, batcher, request
-//! routing), the shipping driver and the shipping client's rule for asking again; clocks, links, disks and processes are
-//! simulated, and fail as one seed decides.
+//! The cluster simulator: whole clusters on one thread. Each machine runs the shipped node (ledger, consensus, block
+//! production, request routing) and its driver, and clients use the shipped retry policy. Clocks, links, disks and
+//! processes are simulated, and fail as the seed decides.
 //!
-//! A run has two phases. In the first, faults: messages are lost, delayed, reordered and repeated; links are cut, also
-//! one way; sessions with relays break; machines lose power with what was not synced, or the beginning of it
-//! survives; processes are killed, stopped for a while and told to end; syncs are slow or fail; clocks step; disks are
-//! lost or rolled back; a balance flips in memory; members come, go, and get new keys. How likely each kind is differs from seed to seed, and half of all
-//! faults are aimed at the leader. Clients write and read meanwhile. In the second phase everything heals, and the bank
-//! must serve every client, bring every machine up to date and resolve every unknown outcome, within a bound.
+//! A run has two phases. In the first, clients write and read under faults. Messages are lost, delayed, reordered and
+//! duplicated; links are cut, also one way; relay sessions break; machines lose power and their unsynced writes, except
+//! for a prefix; processes are killed, paused and terminated; syncs are slow or fail; clocks jump; disks are lost or
+//! rolled back; a balance flips in memory; members join, leave and rotate their keys. In the second phase all faults
+//! heal, and within a bound the cluster must serve every client, bring every machine up to date and resolve every
+//! unknown outcome.
 //!
-//! In four banks of five the nodes evict their past, start from snapshots and depend on lookups that are slow or fail
-//! (`archive`), and clients also read by id (`queries`).
+//! In four runs of five the nodes evict their history, restart from snapshots and depend on lookups that are slow or
+//! fail (`archive`), and clients also read by id (`queries`). In every third run 1% of the frames are corrupted, and in
+//! some runs one member is Byzantine (`liar`).
 //!
-//! In every third bank one bit in a hundred frames flips, and in some of them one member lies (`liar`).
-//!
-//! `observe.rs` says what must hold at every step, [`crate::history`] what must hold in the end. The same seed gives the
-//! same run, byte for byte. A finer simulator of consensus alone is [`crate::consensus_sim`].
+//! `observe` has the invariants of every step, and [`crate::history`] those of the end. A seed replays a run exactly.
+//! [`crate::consensus_sim`] simulates consensus alone, with finer faults.
 
 mod archive;
+mod checkpoints;
 mod client;
 mod counts;
 mod event;
 mod faults;
-mod heads;
 mod level2;
 mod liar;
 pub(crate) mod machine;

@@ -1,16 +1,15 @@
-//! What must hold at every step of every run, seen from outside of the nodes. What must hold in the end is
-//! [`crate::history`]'s.
+//! The invariants of every step, checked from outside the nodes. [`crate::history`] has those of the end of a run.
 //!
 //! - **One leader per term** (Raft thesis §3.2), also across restarts.
-//! - **Committed once and for all**: whoever applies a record applies the same one; the first to do so finds it durable
-//!   on a majority of the disks.
-//! - **Promises are durable**: a term or vote before it leaves the machine, a record before it is acknowledged.
-//! - **No clock moves the bank's time alone**: a new block has the time of the one before it, or a later one that is at most
-//!   10 s past what a majority's clocks have shown.
-//! - **A leader that hears no majority makes way**, and **a node that hears nobody does not raise its term** (check-quorum
-//!   and pre-vote, thesis §6.2 and §9.6).
-//! - **Signed heads** are those of the chain, see [`super::heads`].
-//! - **Nobody stops without a reason**: exit code 6 only where something was damaged, 7 only where a sync or a lookup failed.
+//! - **State machine safety**: all nodes apply the same record at each index, and it is durable on a quorum before the
+//!   first does.
+//! - **Durability**: a term or vote is on disk before it is sent, and a record before it is acknowledged.
+//! - **No single clock moves the block time**: a new block has its predecessor's time, or a later one at most 10 s
+//!   ahead of a quorum's clocks.
+//! - **A leader without a quorum steps down**, and **an isolated node does not raise its term** (check-quorum and
+//!   pre-vote, thesis §6.2 and §9.6).
+//! - **Checkpoints** match the chain; see [`super::checkpoints`].
+//! - **No exit without a cause**: 6 only after corruption, and 7 only after a failed sync or lookup.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,73 +19,73 @@ use raftbank_node::Node;
 use raftbank_node::message::{Body, Envelope};
 use raftbank_store::StateWrite;
 
-use super::heads::Heads;
+use super::checkpoints::Checkpoints;
 use super::machine::{Machine, TICK_MS, TIMERS};
 use crate::consensus_sim::Promises;
 use crate::rules::{Violation, violated};
 
-/// After that long without a majority nobody leads any more; after that long without anyone no term grows. An election
-/// timeout is 300 ms at most; what is left covers slow ticks and what was under way.
+/// After this long without a quorum a leader must have stepped down, and after this long in isolation a term must not
+/// grow. An election timeout is at most 300 ms; the rest covers slow ticks and messages in flight.
 const ALONE_US: u64 = 4 * TIMERS.election_ticks_max as u64 * TICK_MS * 1_000;
 
-/// A block may be ahead of a majority's clocks by this.
+/// How far a block's time may be ahead of a quorum's clocks.
 const AHEAD_MS: u64 = 10_000;
-/// What a clock has shown within this time counts. A member is taken to be there for 2 s after it was heard, its word may
-/// have taken 1.5 s, and a block may wait for its nonce, or in a stopped process.
+/// Clock readings within this window count. A peer counts as present for 2 s after its last message, which may have
+/// taken 1.5 s, and a block may wait for its nonce or in a paused process.
 const SHOWN_US: u64 = 5_000_000;
 
-/// What one machine heard of the others.
+/// When one machine last received frames from its peers.
 #[derive(Clone, Debug, Default)]
-struct Ear {
-    /// When it last heard each other member.
+struct Contacts {
+    /// The time of the last frame from each peer.
     heard_us: BTreeMap<NodeId, u64>,
-    /// When it began.
+    /// When its process started or resumed.
     begun_us: u64,
-    /// Its term when it had heard nobody for [`ALONE_US`].
+    /// Its term after [`ALONE_US`] in isolation.
     alone_term: Option<Term>,
 }
 
 /// The observer of one run.
 #[derive(Debug)]
 pub struct Observer {
-    /// The members after the last record that anyone has applied.
+    /// The members after the last record that any node has applied.
     pub members: Members,
-    /// Each record that anyone has applied, from index 1: its term and the hash of its block.
+    /// The term and block hash of each applied record, from index 1.
     applied: Vec<(Term, Option<Hash>)>,
     leaders: BTreeMap<Term, NodeId>,
     promises: Promises,
-    ears: BTreeMap<NodeId, Ear>,
-    /// Records that were durable on a disk that is gone: they may have been acknowledged before.
+    contacts_by_node: BTreeMap<NodeId, Contacts>,
+    /// Records that were durable on a disk that has been lost. They may have been acknowledged before.
     gone: BTreeSet<(u64, Term, NodeId)>,
-    /// Signed heads.
-    pub heads: Heads,
+    /// The observer of checkpoints.
+    pub heads: Checkpoints,
 }
 
 impl Observer {
-    /// Of a bank with these founders.
+    /// Starts with a cluster's initial members.
     pub fn new(cluster_id: Hash, members: Members) -> Self {
         Self {
             members,
             applied: Vec::new(),
             leaders: BTreeMap::new(),
             promises: Promises::default(),
-            ears: BTreeMap::new(),
+            contacts_by_node: BTreeMap::new(),
             gone: BTreeSet::new(),
-            heads: Heads::new(cluster_id),
+            heads: Checkpoints::new(cluster_id),
         }
     }
 
-    /// How many blocks anyone has applied.
+    /// The number of blocks that any node has applied.
     pub fn blocks(&self) -> u64 {
         self.applied.iter().filter(|(_, block)| block.is_some()).count() as u64
     }
 
-    /// Index of the last record that anyone has applied.
+    /// The index of the last record that any node has applied.
     pub fn last_applied(&self) -> u64 {
         self.applied.len() as u64
     }
 
-    /// A node whose state has these members now has applied a record.
+    /// Checks a record that a node has applied. `members` are those of its state afterwards.
     pub fn applied(
         &mut self,
         node: NodeId,
@@ -108,12 +107,12 @@ impl Observer {
                         || self.gone.contains(&(write.index, write.term, machine.id))
                 };
                 let holders: Vec<NodeId> = machines.iter().filter(holds).map(|machine| machine.id).collect();
-                let is_majority = |members: &Members| {
+                let is_quorum = |members: &Members| {
                     let hold = members.voters().filter(|(number, _)| holders.contains(&NodeId(*number))).count();
                     2 * hold > members.voters().count()
                 };
-                // A change of the members counts from the moment at which it is written.
-                if !is_majority(members) && !is_majority(&self.members) {
+                // A membership change takes effect when it is written.
+                if !is_quorum(members) && !is_quorum(&self.members) {
                     let (index, term) = (write.index, write.term);
                     violated!("{node:?} commits record {index} of term {term}, which only {holders:?} hold");
                 }
@@ -127,7 +126,7 @@ impl Observer {
         }
     }
 
-    /// A node wants this written. If it leads, it may have made a new block.
+    /// Checks the time of any new block among a leader's writes.
     pub fn writes<'a>(
         &self,
         node: &Node,
@@ -142,7 +141,7 @@ impl Observer {
                 let Some(entry) = &record.entry else { continue };
                 let header = Header::of_block(entry).map_err(|error| Violation(error.to_string()))?;
                 let since_us = now_us.saturating_sub(SHOWN_US);
-                // With those who may be getting a vote at this moment.
+                // Including learners, which may be being promoted.
                 let members = node.state().members();
                 let machine = |(number, _)| machines.get(NodeId(number).place());
                 let clock = |machine: &Machine| machine.latest_clock_ms(since_us, now_us);
@@ -152,7 +151,7 @@ impl Observer {
                 let (before, reached) = (node.state().tip().time_ms, shown[half]);
                 if header.time_ms != before && !(before..=reached + AHEAD_MS).contains(&header.time_ms) {
                     violated!(
-                        "{} makes a block of time {}, after one of {before}, and a majority's clocks have shown {reached}",
+                        "{} makes a block of time {}, after one of {before}, and a quorum's clocks have shown {reached}",
                         header.proposer,
                         header.time_ms
                     );
@@ -162,7 +161,7 @@ impl Observer {
         Ok(())
     }
 
-    /// A disk is about to be lost or rolled back.
+    /// Remembers the durable records of a disk that is about to be lost or rolled back.
     pub fn loses(&mut self, machine: &Machine) {
         let (_, last_index) = machine.disk.synced_promises();
         for index in self.last_applied() + 1..=last_index {
@@ -170,7 +169,7 @@ impl Observer {
         }
     }
 
-    /// A node says what it is.
+    /// Checks a node's role change.
     pub fn role(&mut self, node: NodeId, role: Role, term: Term) -> Result<(), Violation> {
         if role == Role::Leader
             && let Some(other) = self.leaders.insert(term, node)
@@ -181,11 +180,11 @@ impl Observer {
         Ok(())
     }
 
-    /// A node says something.
+    /// Checks a message that a node sends.
     pub fn leaves(&mut self, machine: &Machine, to: NodeId, payload: &[u8]) -> Result<(), Violation> {
         let envelope = match Envelope::decode(payload) {
             Ok(envelope) => envelope,
-            Err(error) => violated!("{:?} sends what nobody can read: {error}", machine.id),
+            Err(error) => violated!("{:?} sends an undecodable message: {error}", machine.id),
         };
         let message = match envelope.body {
             Body::Consensus(message) | Body::ConsensusAt { message, .. } => message,
@@ -196,37 +195,37 @@ impl Observer {
         self.promises.check_message(machine.id, to, &message, hard, last_index)
     }
 
-    /// A process begins, or goes on after a pause: it has had no chance to hear anyone.
+    /// Notes that a process has started or resumed, and so could not receive anything before.
     pub fn begins(&mut self, node: NodeId, now_us: u64) {
-        self.ears.insert(node, Ear { begun_us: now_us, ..Ear::default() });
+        self.contacts_by_node.insert(node, Contacts { begun_us: now_us, ..Contacts::default() });
     }
 
-    /// A frame arrives at a node.
+    /// Notes that a frame has arrived.
     pub fn hears(&mut self, node: NodeId, from: NodeId, now_us: u64) {
-        let ear = self.ears.entry(node).or_default();
-        ear.heard_us.insert(from, now_us);
-        ear.alone_term = None;
+        let contacts = self.contacts_by_node.entry(node).or_default();
+        contacts.heard_us.insert(from, now_us);
+        contacts.alone_term = None;
     }
 
-    /// A clock ticks at a node that has these members.
+    /// Checks check-quorum and pre-vote at a node's tick.
     pub fn ticks(&mut self, node: &Node, id: NodeId, now_us: u64) -> Result<(), Violation> {
         let (role, _, term) = node.role();
         let members = node.state().members();
-        let ear = self.ears.entry(id).or_default();
+        let contacts = self.contacts_by_node.entry(id).or_default();
         let recent = |(number, _): &(u16, &Member)| {
-            let heard_us = ear.heard_us.get(&NodeId(*number)).copied().unwrap_or(0).max(ear.begun_us);
+            let heard_us = contacts.heard_us.get(&NodeId(*number)).copied().unwrap_or(0).max(contacts.begun_us);
             NodeId(*number) == id || now_us - heard_us <= ALONE_US
         };
-        // Learners, too: one of them may be getting a vote at this moment, or a voter may be leaving.
+        // Including learners, because one may be being promoted, or a voter removed.
         let heard = members.iter().filter(recent).count();
         let voters = members.voters().count();
         if role == Role::Leader && heard * 2 < voters {
-            violated!("{id:?} leads in term {term} and has heard no majority for {ALONE_US} µs");
+            violated!("{id:?} leads in term {term} and has had no contact with a quorum for {ALONE_US} µs");
         }
         if heard == 1 && voters > 1 {
-            let since = *ear.alone_term.get_or_insert(term);
+            let since = *contacts.alone_term.get_or_insert(term);
             if term != since {
-                violated!("{id:?} hears nobody and raised its term from {since} to {term}");
+                violated!("{id:?} is isolated and raised its term from {since} to {term}");
             }
         }
         Ok(())

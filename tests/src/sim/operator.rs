@@ -1,5 +1,5 @@
-//! Whoever looks after the members: puts a new machine in the place of one that was lost, and in some banks lets members
-//! come and go, and gives them new keys. As with the command line, a change is asked for until its outcome is known.
+//! The simulated operator. It replaces lost machines, and in some runs adds and removes members and rotates their keys.
+//! Like `bankctl`, it retries a change until its outcome is known.
 
 use raftbank_api::{ApiError, FailKind, NodeReply, NodeRequest, WriteOutcome, Written};
 use raftbank_consensus::NodeId;
@@ -11,32 +11,32 @@ use super::world::World;
 use crate::kernel::Simulation;
 use crate::members::{name, public};
 
-/// Most machines of a run, with all that are gone.
+/// The limit on machines in a run, including removed ones.
 const MACHINES_MAX: usize = 12;
-/// No bank grows beyond so many voters.
+/// The limit on voters.
 const VOTERS_MAX: usize = 5;
-/// How often it also wants another leader, of 1000 times.
-const WISHES_PER_MILLE: u64 = 100;
-/// In the place of a client's number: this, and the number of the task.
+/// Per mille of its turns in which it also requests a leadership transfer.
+const TRANSFERS_PER_MILLE: u64 = 100;
+/// The client number of the operator. The number of its task is added.
 pub const OPERATOR: usize = usize::MAX / 2;
 
 /// The operator of one run.
 #[derive(Debug, Default)]
 pub struct Operator {
-    /// Members come and go, also if nothing is lost.
+    /// Whether it changes members even when none is lost.
     pub is_restless: bool,
     next_id: u64,
     task: Option<Task>,
 }
 
-/// A change under way.
+/// A change in flight.
 #[derive(Debug)]
 struct Task {
     request: Request,
     /// The number of the new key.
     key: u64,
-    /// Attempts of which nobody knows what became.
-    exposed: u64,
+    /// Attempts with an unknown outcome.
+    unknown_attempts: u64,
     is_committed: bool,
 }
 
@@ -48,18 +48,18 @@ impl World {
             return;
         }
         self.finish_task();
-        self.join_anew();
+        self.rescue_stranded_member();
         if self.operator.task.is_none() {
             self.operator.task = self.next_change();
         }
         let running: Vec<NodeId> = self.ids().into_iter().filter(|id| self.machine(*id).runs()).collect();
-        if !running.is_empty() && self.kernel.dice.chance(WISHES_PER_MILLE) {
-            self.wish_for_a_leader(&running);
+        if !running.is_empty() && self.kernel.dice.chance(TRANSFERS_PER_MILLE) {
+            self.request_leadership_transfer(&running);
         }
         let Some(task) = self.operator.task.as_mut().filter(|task| !task.is_committed && !running.is_empty()) else {
             return;
         };
-        task.exposed += 1;
+        task.unknown_attempts += 1;
         let (request, by) = (task.request.encode(), String::new());
         let request = NodeRequest::ChangeMembers { request, by, force: false, timeout_ms: 1_000 };
         let client = OPERATOR + self.operator.next_id as usize;
@@ -68,48 +68,47 @@ impl World {
         self.later(20, Event::Api { node, epoch, client, copy: 0, request });
     }
 
-    /// Asks some node that some member leads, whatever that one can do at the moment. Whether it comes true is no rule of the
-    /// bank; what happens to requests meanwhile is.
-    fn wish_for_a_leader(&mut self, running: &[NodeId]) {
-        let (node, wish) = (self.kernel.dice.pick(running), self.kernel.dice.pick(&self.ids()));
-        let request = NodeRequest::Lead { node: self.machine(wish).name.to_string(), timeout_ms: 1_000 };
+    /// Asks a random node to make a random member the leader. The transfer may fail, but requests must be unaffected.
+    fn request_leadership_transfer(&mut self, running: &[NodeId]) {
+        let (node, target) = (self.kernel.dice.pick(running), self.kernel.dice.pick(&self.ids()));
+        let request = NodeRequest::Lead { node: self.machine(target).name.to_string(), timeout_ms: 1_000 };
         let epoch = self.machine(node).epoch;
-        // Tasks count from 1: none hears the answer.
+        // Tasks count from 1, so the reply is ignored.
         self.later(20, Event::Api { node, epoch, client: OPERATOR, copy: 0, request });
     }
 
-    /// A node has answered, perhaps about a task that is over.
+    /// Handles a reply, which may belong to an earlier task.
     pub(super) fn operator_heard(&mut self, number: usize, reply: &NodeReply) {
         let Some(task) = self.operator.task.as_mut().filter(|_| number as u64 == self.operator.next_id) else { return };
-        self.kernel.line(format_args!("the operator hears {reply:?}"));
+        self.kernel.line(format_args!("the operator receives {reply:?}"));
         match reply {
             NodeReply::Written(Written { outcome: WriteOutcome::Committed, .. }) => task.is_committed = true,
             NodeReply::Written(_) => self.operator.task = None,
-            NodeReply::Failed(ApiError { kind: FailKind::NotExecuted, .. }) => task.exposed -= 1,
-            // The leader does not want it now. It may have taken it before.
+            NodeReply::Failed(ApiError { kind: FailKind::NotExecuted, .. }) => task.unknown_attempts -= 1,
+            // The leader refuses it now, but may have accepted an earlier attempt.
             NodeReply::Failed(ApiError { kind: FailKind::Refused, .. }) => {
-                task.exposed -= 1;
-                self.operator.task.take_if(|task| task.exposed == 0);
+                task.unknown_attempts -= 1;
+                self.operator.task.take_if(|task| task.unknown_attempts == 0);
             }
             _ => {}
         }
     }
 
-    /// All whom a member knows may have left while it was away. If it is new, it gets a new join file. If it has books
-    /// already, it is given up like a lost disk, and comes again with an empty one.
-    fn join_anew(&mut self) {
+    /// Rescues a member all of whose known peers were removed while it was away. A new one gets a fresh join file. One
+    /// with blocks is treated as a lost disk, and rejoins with an empty one.
+    fn rescue_stranded_member(&mut self) {
         let members = &self.observer.members;
-        // Whoever is only about to come has no machine yet.
+        // A member that is being added has no machine yet.
         let has_left = |id: NodeId| members.get(id.0).is_none() && id.place() < self.machines.len();
         let is_alone = |machine: &&Machine| {
             let mut others = machine.process.iter().flat_map(|process| process.node.others()).peekable();
-            // Whoever is the only member knows nobody either, and is well.
+            // A sole member has no peers either, and is healthy.
             others.peek().is_some() && others.all(|(id, _)| has_left(id)) && members.get(machine.id.0).is_some()
         };
         let Some(machine) = self.machines.iter().find(is_alone) else { return };
         let id = machine.id;
         if machine.process.as_ref().is_some_and(|process| process.node.state().tip().height > 0) {
-            self.kernel.line(format_args!("{id:?} knows nobody any more"));
+            self.kernel.line(format_args!("{id:?} has no known peer left"));
             self.power_cut(id);
             self.machine_mut(id).gone = true;
             return;
@@ -121,9 +120,9 @@ impl World {
         self.later(1_000, Event::Start(id));
     }
 
-    /// Nothing is to be done, and nothing under way.
+    /// Whether no change is needed or in flight.
     pub(super) fn is_settled(&self) -> bool {
-        let is_well = |members: &Members| {
+        let is_healthy = |members: &Members| {
             let mut all = members.iter();
             members.unsigned().is_none()
                 && all.all(|(number, member)| {
@@ -131,10 +130,10 @@ impl World {
                     machine.is_some_and(|machine| !machine.gone) && member.role != MemberRole::Joining
                 })
         };
-        self.operator.task.is_none() && is_well(&self.observer.members)
+        self.operator.task.is_none() && is_healthy(&self.observer.members)
     }
 
-    /// What follows from a change that is committed.
+    /// Starts or retires the machine of a committed change.
     fn finish_task(&mut self) {
         let Some(task) = self.operator.task.take_if(|task| task.is_committed) else { return };
         let Operation::Member(change) = &task.request.operation else { return };
@@ -157,7 +156,7 @@ impl World {
             MemberChange::Remove { name } => {
                 self.counts.removed += 1;
                 let left = self.machines.iter().rev().find(|machine| machine.name == *name).map(|machine| machine.id);
-                // Until somebody switches it off, it runs on.
+                // It keeps running until it is decommissioned.
                 let delay_us = self.kernel.dice.range(1_000, 1_000_000);
                 left.into_iter().for_each(|id| self.later(delay_us, Event::Retire(id)));
             }
@@ -171,7 +170,7 @@ impl World {
         let lost = members.iter().find(|(number, _)| is_gone(*number));
         let new_key = self.operator.next_id + 1_000;
         let (change, key) = if let Some((number, member)) = lost {
-            // The key may have outlived the disk.
+            // The key may have survived the loss of the disk.
             let old = self.machine(NodeId(number)).keys.iter().copied().find(|key| public(*key) == member.key);
             let key = old.filter(|_| self.kernel.dice.chance(500)).unwrap_or(new_key);
             let votes = member.role != MemberRole::Learner;
@@ -189,7 +188,7 @@ impl World {
                 2 => {
                     let (number, _) = members.named(&chosen)?;
                     let machine = self.machine_mut(NodeId(number));
-                    // The old ones stay: they are needed to sign the change.
+                    // Keep the old keys, which are needed to sign the change.
                     machine.keys.insert(0, new_key);
                     self.process_gone(NodeId(number));
                     self.later(1_000, Event::Start(NodeId(number)));
@@ -204,6 +203,6 @@ impl World {
         self.kernel.line(format_args!("the operator wants {change:?}"));
         let id = RequestId::parse(&format!("operator-{}", self.operator.next_id)).expect("a valid id");
         let request = Request::new(id, Operation::Member(change)).expect("within the bounds");
-        Some(Task { request, key, exposed: 0, is_committed: false })
+        Some(Task { request, key, unknown_attempts: 0, is_committed: false })
     }
 }

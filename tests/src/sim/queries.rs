@@ -1,5 +1,5 @@
-//! Reads by id: of a request's position, of holds and of refunds. In the end each answer is compared with a replay of the
-//! chain that evicts nothing.
+//! Reads by id: of a request's position, of holds and of refunds. At the end each reply is compared with a replay of
+//! the chain that evicts nothing.
 
 use std::ops::RangeInclusive;
 
@@ -12,18 +12,18 @@ use super::world::World;
 use crate::kernel::Simulation;
 use crate::rules::{Violation, violated};
 
-/// An answer that is still to be judged.
+/// A reply that is still to be checked.
 #[derive(Debug)]
 pub struct Answered {
     pub node: NodeId,
     pub request: NodeRequest,
     pub reply: NodeReply,
-    /// The node's heights from the question to the answer.
+    /// The node's heights between the request and the reply.
     pub heights: RangeInclusive<u64>,
 }
 
 impl World {
-    /// A client that has used so many ids asks about some of them, beside its commands.
+    /// Sends a read of some of the `used` ids of a client, beside its commands.
     pub(super) fn query(&mut self, client: usize, node: NodeId, used: u64) {
         let dice = &mut self.kernel.dice;
         let first = dice.below(used + 1);
@@ -38,7 +38,7 @@ impl World {
         self.later(20, Event::Query { node, epoch, request });
     }
 
-    /// Every read was answered, and with what the chain held at one of the node's heights meanwhile.
+    /// Checks that every read got a reply, which matches the chain at one of the node's heights in that interval.
     pub(super) fn judge_queries(&mut self, chain: &[Block]) -> Result<(), Violation> {
         for machine in self.present() {
             if let Some((request, _)) = machine.process.as_ref().and_then(|process| process.queries.values().next()) {

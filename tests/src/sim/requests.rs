@@ -1,4 +1,4 @@
-//! What simulated clients ask for: every verb, on few names, so that refusals and conflicts are common.
+//! The requests of simulated clients: every verb, on few names, so that refusals and conflicts are common.
 
 use raftbank_api::NodeRequest;
 use raftbank_ledger::{
@@ -9,22 +9,22 @@ use raftbank_ledger::{
 use crate::kernel::Dice;
 use crate::members::founders;
 
-/// Accounts `a0` to `a7`, those with an even number in euros and the others in gold; the first ones stand in the genesis file.
+/// Accounts `a0` to `a7`. The even ones hold euros and the odd ones gold.
 const ACCOUNTS: u64 = 8;
 /// How many of them the genesis file opens.
 const OPENED: u64 = 6;
-/// How many of those begin with money.
+/// How many of those start with money.
 const FUNDED: u64 = 4;
-/// How much, in the smallest unit.
+/// Their balance, in the smallest unit.
 const BALANCE: i128 = 1_000;
 /// Keys `k0`, `k1`, …
 const KEYS: u64 = 3;
-/// What the bank begins to count, with the decimals.
+/// The initial assets, with their decimals.
 const ASSETS: [(&str, u8); 2] = [("EUR", 2), ("GOLD", 0)];
-/// What may come later, and what never can.
+/// Assets that may be added later, and one that never can.
 const OTHER_ASSETS: [(&str, u8); 3] = [("CHF", 2), ("CHF", 3), ("EUR", 3)];
 
-/// The genesis file of a bank with so many members.
+/// The genesis file of a cluster of this size.
 pub fn genesis(members: usize, difficulty: u8) -> Genesis {
     let open = |number| {
         let (asset, balance) = (asset_of(number), if number < FUNDED { BALANCE } else { 0 });
@@ -54,13 +54,13 @@ fn asset((code, decimals): (&str, u8)) -> Asset {
     Asset::new(code, decimals).expect("a valid code")
 }
 
-/// What an account counts, as a rule.
+/// An account's usual asset.
 fn asset_of(number: u64) -> Asset {
     asset(ASSETS[number as usize % ASSETS.len()])
 }
 
-/// An asset; most often this one.
-fn nearly(dice: &mut Dice, usual: Asset) -> Asset {
+/// Mostly `usual`, and sometimes another asset.
+fn mostly(dice: &mut Dice, usual: Asset) -> Asset {
     match dice.below(40) {
         0 => asset(dice.pick(&OTHER_ASSETS)),
         1 => asset(dice.pick(&ASSETS)),
@@ -72,7 +72,7 @@ pub(super) fn any_account(dice: &mut Dice) -> Account {
     account(dice.below(ACCOUNTS))
 }
 
-/// Two accounts, most often of one asset, and an amount of that.
+/// Two accounts, mostly of one asset, and an amount of it.
 pub(super) fn payment(dice: &mut Dice) -> (Account, Account, Money) {
     let from = dice.below(ACCOUNTS);
     let further = if dice.chance(900) { 2 * dice.range(1, ACCOUNTS / 2 - 1) } else { dice.below(ACCOUNTS) };
@@ -93,16 +93,16 @@ fn money(dice: &mut Dice, number: u64) -> Money {
         1..4 => dice.range(500, 3_000),
         _ => dice.range(1, 200),
     };
-    Money { amount: Amount::new(amount).expect("above zero"), asset: nearly(dice, asset_of(number)) }
+    Money { amount: Amount::new(amount).expect("above zero"), asset: mostly(dice, asset_of(number)) }
 }
 
-/// An account, what it counts, and how much it may owe.
+/// An account, its asset and its overdraft limit.
 fn terms(dice: &mut Dice) -> (Account, Asset, u64) {
     let number = dice.below(ACCOUNTS);
-    (account(number), nearly(dice, asset_of(number)), dice.pick(&[0, 0, 0, 100, 1_000, OVERDRAFT_UNLIMITED]))
+    (account(number), mostly(dice, asset_of(number)), dice.pick(&[0, 0, 0, 100, 1_000, OVERDRAFT_UNLIMITED]))
 }
 
-/// Nobody, somebody without a name, or one of two.
+/// No author, a numeric uid, or one of two names.
 pub fn author(dice: &mut Dice) -> Option<Author> {
     Author::parse(dice.pick(&["", "uid:7", "ann", "ann", "ben", "ben"])).ok()
 }
@@ -112,15 +112,15 @@ pub(super) fn any_day(dice: &mut Dice) -> Option<Day> {
     Day::new(dice.pick(&[2023, 2023, 2024]), 11, dice.range(1, 30) as u32)
 }
 
-/// Every so many requests of a client one is pending, as a rule: those that post and void find them by their numbers.
-const PENDING_EACH: u64 = 5;
+/// Every n-th request of a client is usually a hold, so that captures and voids can find holds by number.
+const HOLD_EVERY: u64 = 5;
 
-/// A write under the id of a client's request of that number. The `prefix` is what all ids of that client begin with. If
-/// `old` was a payment, it may be reversed.
+/// A client's write with this number. `prefix` starts all ids of that client. If `old` is a payment, the write may
+/// refund it.
 pub fn write(dice: &mut Dice, prefix: &str, number: u64, old: Option<&Request>) -> Request {
     let memo = String::new();
     let operation = match dice.below(36) {
-        _ if number % PENDING_EACH == 2 && dice.chance(800) => {
+        _ if number % HOLD_EVERY == 2 && dice.chance(800) => {
             let (from, to, amount) = payment(dice);
             let (timeout_ms, four_eyes) = (dice.pick(&[1, 100, 1_000, 5_000, 60_000]), dice.chance(300));
             Operation::Pending { from, to, amount, timeout_ms, memo, four_eyes }
@@ -159,7 +159,7 @@ pub fn write(dice: &mut Dice, prefix: &str, number: u64, old: Option<&Request>) 
             Operation::Linked { legs: (0..legs).map(|_| leg(dice)).collect() }
         }
         13..20 => {
-            let nearby = (number / PENDING_EACH).saturating_sub(dice.below(3)) * PENDING_EACH + 2;
+            let nearby = (number / HOLD_EVERY).saturating_sub(dice.below(3)) * HOLD_EVERY + 2;
             let pending = id(prefix, nearby);
             if dice.chance(500) {
                 Operation::Void { pending }
@@ -168,8 +168,8 @@ pub fn write(dice: &mut Dice, prefix: &str, number: u64, old: Option<&Request>) 
                 Operation::Post { pending, amount, memo }
             }
         }
-        verb => match old.filter(|_| verb < 24).and_then(|old| reversal(dice, old)) {
-            Some(reversal) => reversal,
+        verb => match old.filter(|_| verb < 24).and_then(|old| refund(dice, old)) {
+            Some(refund) => refund,
             None => {
                 let (from, to, amount) = payment(dice);
                 Operation::Transfer { from, to, amount, memo }
@@ -181,8 +181,8 @@ pub fn write(dice: &mut Dice, prefix: &str, number: u64, old: Option<&Request>) 
     request.expect("within the bounds").by(author(dice))
 }
 
-/// All of a payment back, or a part of it. `None` if it was none.
-fn reversal(dice: &mut Dice, old: &Request) -> Option<Operation> {
+/// A full or partial refund. `None` if `old` is not a payment.
+fn refund(dice: &mut Dice, old: &Request) -> Option<Operation> {
     let amount = match &old.operation {
         Operation::Transfer { amount, .. }
         | Operation::Credit { amount, .. }
@@ -195,7 +195,7 @@ fn reversal(dice: &mut Dice, old: &Request) -> Option<Operation> {
         Operation::Linked { .. } => None,
         _ => return None,
     };
-    // Now and then it is another payment than that in the chain.
+    // Sometimes misquote the original, which must be refused.
     let date = if old.operation.moves_money() && dice.chance(50) { any_day(dice) } else { old.date };
     let original = Original { date, ..Original::of(old) };
     Some(Operation::Reverse { original: Box::new(original), amount, memo: String::new() })

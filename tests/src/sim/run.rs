@@ -1,4 +1,4 @@
-//! One seed, from the first fault to agreement and judgement.
+//! One run, from the first fault to convergence and the final checks.
 
 use raftbank_ledger::{AccountState, Block, Engine, Operation, Outcome, Refusal, Step};
 use raftbank_store::Reader;
@@ -11,9 +11,8 @@ use crate::history::judge;
 use crate::kernel::{Dice, Kernel, Simulation};
 use crate::rules::{Violation, violated};
 
-/// After everything has healed, a bank serves everyone and agrees within this time. Elections take 0.3 s at most each,
-/// clients wait up to 3 s for an answer that was lost; what is left covers elections that collide, machines that rejoin,
-/// and delayed messages from the worse time.
+/// The bound on recovery once all faults have healed. An election takes at most 0.3 s, and clients wait up to 3 s for a
+/// lost reply. The rest covers split votes, rejoining machines and messages that were delayed earlier.
 const RECOVERY_US_MAX: u64 = 20_000_000;
 
 impl Simulation for World {
@@ -31,7 +30,7 @@ impl Simulation for World {
         self.operator.is_restless = setup.chance(500);
         self.later(100_000, Event::Operator);
         if setup.chance(500) {
-            self.run_for(600_000)?; // some banks are up and well before the first fault
+            self.run_for(600_000)?; // some clusters are healthy before the first fault
         }
         self.begin_faults();
         self.run_for(setup.range(500_000, 4_000_000))?;
@@ -44,11 +43,11 @@ impl Simulation for World {
             return self.survived();
         }
         recovered?;
-        // What is under way ends, and everything reaches the disks.
+        // Let requests in flight finish, and everything reach the disks.
         self.resting = true;
         self.run_for(3_000_000)?;
-        comes_to_rest(self)?;
-        judged(self)
+        quiesce(self)?;
+        check_final_state(self)
     }
 
     fn happen(&mut self, event: Event) -> Result<(), Violation> {
@@ -64,7 +63,7 @@ impl Simulation for World {
     }
 }
 
-/// Everything works: the bank must serve every client again, resolve what was unknown, and all machines must catch up.
+/// The liveness check: every client must be served again, every unknown outcome resolved, and every machine caught up.
 fn recover(world: &mut World) -> Result<(), Violation> {
     let began = world.kernel.now_us;
     let before: Vec<(u64, u64)> = world.clients.iter().map(|client| client.served).collect();
@@ -89,7 +88,7 @@ fn recover(world: &mut World) -> Result<(), Violation> {
         if world.kernel.now_us - began > RECOVERY_US_MAX {
             violated!(
                 "no recovery: leader {:?}, all clients served: {served}, {} of them with an open request, the members \
-                 are settled: {settled} ({:?}, {:?}), all have a new head: {signed}, the slowest machine applied {slowest} of {}",
+                 are settled: {settled} ({:?}, {:?}), all have a new checkpoint: {signed}, the slowest machine applied {slowest} of {}",
                 world.leader(),
                 world.clients.iter().filter(|client| !client.is_settled()).count(),
                 world.operator,
@@ -100,8 +99,8 @@ fn recover(world: &mut World) -> Result<(), Violation> {
     }
 }
 
-/// Held money whose time is over brings one more block each time, and that has to reach everybody.
-fn comes_to_rest(world: &mut World) -> Result<(), Violation> {
+/// Waits until no more blocks appear. Each expiring hold adds one, which must reach every node.
+fn quiesce(world: &mut World) -> Result<(), Violation> {
     for _ in 0..100 {
         let applied = world.observer.last_applied();
         world.run_for(1_000_000)?;
@@ -109,11 +108,11 @@ fn comes_to_rest(world: &mut World) -> Result<(), Violation> {
             return Ok(());
         }
     }
-    violated!("a bank of which nobody wants anything makes blocks for ever")
+    violated!("an idle cluster keeps producing blocks")
 }
 
-/// The chains of all machines, their books, and all that clients were told.
-fn judged(world: &mut World) -> Result<(), Violation> {
+/// Checks the machines' chains and states, and the clients' history.
+fn check_final_state(world: &mut World) -> Result<(), Violation> {
     world.close_open();
     let mut longest: Vec<Vec<u8>> = Vec::new();
     let last_applied = world.observer.last_applied();
@@ -122,12 +121,12 @@ fn judged(world: &mut World) -> Result<(), Violation> {
         let (node, top) = (machine.id, process.node.state().tip().height);
         if process.node.applied() != last_applied {
             violated!(
-                "{node:?} applied {} of {last_applied} records, and nothing is under way",
+                "{node:?} applied {} of {last_applied} records, and nothing is in flight",
                 process.node.applied()
             );
         }
         if !world.all_have_head(top + 1) {
-            violated!("the newest head of {node:?} is {:?}, of a chain of {} blocks", process.head, top + 1);
+            violated!("the newest checkpoint of {node:?} is {:?}, of a chain of {} blocks", process.head, top + 1);
         }
         let mut chain = Vec::new();
         for height in 0..=top {
@@ -147,7 +146,7 @@ fn judged(world: &mut World) -> Result<(), Violation> {
         match verify::books(&process.reader, None, &mut |_, _| true) {
             Ok(Some(report)) => {
                 if let Some(problem) = report.problem {
-                    violated!("the books of {node:?} are wrong: {problem}");
+                    violated!("the ledger of {node:?} is wrong: {problem}");
                 }
             }
             other => violated!("{node:?} cannot be verified: {other:?}"),
@@ -168,7 +167,7 @@ fn judged(world: &mut World) -> Result<(), Violation> {
 }
 
 impl World {
-    /// What a block has of clients is what they asked for, each in the name of one who did.
+    /// Checks that each client request in a block was sent by a client, with that author.
     pub(super) fn only_what_was_asked(&self, block: &Block) -> Result<(), Violation> {
         let of_clients = block.entries.iter().filter(|entry| entry.request.id.as_str().starts_with('c'));
         for entry in of_clients {

@@ -1,4 +1,4 @@
-//! The simulator of banks in the normal test run. Many more seeds: `cargo run --release -p raftbank-tests -- sim`.
+//! The cluster simulator in the default test run. For more seeds: `cargo run --release -p raftbank-tests -- sim`.
 
 use std::process::Command;
 
@@ -12,9 +12,9 @@ use crate::binaries::workspace;
 use crate::history::{History, judge};
 use crate::kernel::{Dice, assert_repeats, assert_seeds_hold, run_seed};
 
-/// What a few hundred seeds may miss by chance.
+/// Events that a few hundred seeds may miss.
 const RARE: [&str; 3] =
-    ["disks rolled back and refused", "flipped balances found (exit 6)", "blocks not taken for their time"];
+    ["disks rolled back and refused", "flipped balances found (exit 6)", "blocks rejected for their time"];
 
 #[test]
 fn seeds_hold_every_rule_and_see_every_fault() {
@@ -22,12 +22,12 @@ fn seeds_hold_every_rule_and_see_every_fault() {
 }
 
 #[test]
-fn the_same_seed_is_the_same_run() {
+fn runs_are_deterministic() {
     assert_repeats::<World>();
 }
 
 #[test]
-fn the_same_seed_is_the_same_run_with_archives() {
+fn runs_with_archives_are_deterministic() {
     let run = || run_seed::<World>(Engine::Raft, 4, true).unwrap_or_else(|failure| panic!("{failure}"));
     let first = run();
     assert!(first.counts.flushes > 0 && first.counts.snapshot_starts > 0, "{:?}", first.counts);
@@ -36,13 +36,13 @@ fn the_same_seed_is_the_same_run_with_archives() {
 
 /// Few seeds finalize, and none of the default ones.
 #[test]
-fn a_run_that_finalizes_holds_every_rule() {
+fn run_that_finalizes_passes() {
     let run = run_seed::<World>(Engine::Raft, 7_010, false).unwrap_or_else(|failure| panic!("{failure}"));
     assert!(run.counts.finalized > 0, "{:?}", run.counts);
 }
 
 #[test]
-fn those_that_once_found_something_hold() {
+fn regression_seeds_pass() {
     for seed in SEEDS_WITHOUT_ARCHIVE {
         run_seed::<World>(Engine::Raft, seed, false).unwrap_or_else(|failure| panic!("{failure}"));
     }

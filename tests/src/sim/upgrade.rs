@@ -17,14 +17,14 @@ use crate::rules::{Violation, violated};
 /// The upgrade of one run.
 #[derive(Debug, Default)]
 pub struct Upgrade {
-    /// How often the operator has asked to finalize.
+    /// The number of finalize requests so far.
     attempts: u64,
     /// A machine was rolled back, perhaps after it had agreed to a finalize.
     rolled_back: bool,
 }
 
 impl World {
-    /// The binary of a machine that is added now. Nobody installs an old one after asking to finalize.
+    /// The binary of a machine that is added now. No operator installs an old one after requesting a finalize.
     pub(super) fn level_of_new_machine(&mut self) -> u32 {
         let may_be_old = self.charter.level == LEVEL_MIN && self.upgrade.attempts == 0;
         if may_be_old && self.kernel.dice.chance(300) { LEVEL_MIN } else { LEVEL_MAX }
@@ -38,7 +38,7 @@ impl World {
         }
     }
 
-    /// The old binary comes back, if it would open the data directory.
+    /// Reinstalls the old binary, if it would open the data directory.
     pub(super) fn downgrade(&mut self, node: NodeId, down_us: u64) {
         let machine = self.machine(node);
         if self.charter.level == LEVEL_MIN && machine.level_max > LEVEL_MIN && !machine.has_level_record {
@@ -57,7 +57,7 @@ impl World {
         self.later(down_us, Event::Start(node));
     }
 
-    /// Asks a node to finalize, whatever the others run. Nobody waits for the answer.
+    /// Asks a node to finalize, whatever the others run. The reply is ignored.
     pub(super) fn finalize(&mut self, node: NodeId) {
         self.upgrade.attempts += 1;
         let id = format!("finalize-{}", self.upgrade.attempts);
@@ -66,15 +66,15 @@ impl World {
         self.later(20, Event::Api { node, epoch, client: OPERATOR, copy: 0, request });
     }
 
-    /// A finalize may have overtaken a rollback: then only the new binary can go on. Otherwise the cluster has to recover
-    /// with the mix that it has.
+    /// If a finalize may have raced with a rollback, only the new binary can continue. Otherwise the cluster must
+    /// recover with its mix.
     pub(super) fn settle_binaries(&mut self) {
         if self.upgrade.attempts > 0 && self.upgrade.rolled_back {
             self.ids().iter().for_each(|_| self.upgrade_one(1));
         }
     }
 
-    /// A node is about to store a level record.
+    /// Checks a level record that a node is about to store.
     pub(super) fn stores_level(&mut self, node: NodeId, level: u32) -> Result<(), Violation> {
         self.machine_mut(node).has_level_record = true;
         if level > self.machine(node).level_max {

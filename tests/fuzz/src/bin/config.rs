@@ -1,5 +1,4 @@
-//! The files that operators write: the configuration of a node, that of a relay, and the genesis file. What is accepted
-//! can be run.
+//! Node and relay configurations, and the genesis file. Whatever is accepted must be usable.
 #![no_main]
 
 use std::path::Path;

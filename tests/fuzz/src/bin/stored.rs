@@ -1,5 +1,5 @@
-//! What a node reads back from its disk: it is refused, or has one spelling. Checksums are made right, or nothing behind
-//! them would ever be reached.
+//! Stored files and rows: input is refused or round-trips. Checksums are fixed up, or the parsers would never be
+//! reached.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

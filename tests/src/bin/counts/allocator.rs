@@ -1,4 +1,4 @@
-//! The system's allocator, counted.
+//! The system allocator, with counters.
 #![allow(
     unsafe_code,
     reason = "an allocator can only be replaced by implementing an unsafe trait; each call is passed on as it is"
@@ -8,31 +8,31 @@ use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 
 thread_local! {
-    /// Calls and bytes of this thread. A constant that needs no destructor, so that it can be used at any time.
-    static ASKED: Cell<(u64, u64)> = const { Cell::new((0, 0)) };
+    /// This thread's calls and bytes. A constant without a destructor, so it is usable during thread teardown.
+    static ALLOCATED: Cell<(u64, u64)> = const { Cell::new((0, 0)) };
 }
 
-/// Counts what is asked for; what is given back is not.
+/// Counts allocations, and ignores frees.
 struct Counting;
 
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
 
-/// Allocations of this thread so far, and their bytes. One that grows counts as one of what it grew by.
+/// This thread's allocations and bytes so far. A reallocation counts as one allocation of its growth.
 pub fn so_far() -> (u64, u64) {
-    ASKED.get()
+    ALLOCATED.get()
 }
 
 fn count(bytes: usize) {
-    let (calls, all) = ASKED.get();
-    ASKED.set((calls + 1, all.wrapping_add(bytes as u64)));
+    let (calls, all) = ALLOCATED.get();
+    ALLOCATED.set((calls + 1, all.wrapping_add(bytes as u64)));
 }
 
-// SAFETY: every call goes to the system's allocator with the arguments it came with, and its answer comes back.
+// SAFETY: every call is forwarded unchanged to the system allocator.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count(layout.size());
-        // SAFETY: the caller's promise is the one that is asked for here.
+        // SAFETY: the caller upholds the same contract.
         unsafe { System.alloc(layout) }
     }
 

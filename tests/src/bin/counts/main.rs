@@ -1,4 +1,4 @@
-//! Counts what a transfer costs, and compares it with what was recorded. `tests/src/counts` says how.
+//! Counts the cost of a transfer, and compares it with the recorded counts. `tests/src/counts` has the method.
 
 mod allocator;
 
@@ -11,11 +11,11 @@ use raftbank_tests::counts::{
     Counts, Execution, Load, Meter, Verdict, available, compare, instructions, measure, table,
 };
 
-/// What stands in the recorded file.
+/// The note in the recorded file.
 const NOTE: &str = "Per transfer. Made by tests/counts/run --record";
 
-/// Count what a transfer costs, and compare it with what was recorded. Exit code 0: nothing grew; 1: something grew, or
-/// is missing. Build with --release.
+/// Count the cost of a transfer, and compare it with the recorded counts. Exits with 1 if a count grew or is missing.
+/// Build with --release.
 #[derive(Parser)]
 struct Args {
     /// Compare with this file.
@@ -24,10 +24,10 @@ struct Args {
     /// Record in this file instead.
     #[arg(long, value_name = "FILE", num_args = 0..=1, default_missing_value = "tests/counts.json", conflicts_with = "check")]
     record: Option<PathBuf>,
-    /// Leave valgrind out.
+    /// Skip the instruction counts.
     #[arg(long)]
     no_valgrind: bool,
-    /// Only run this load of the ledger, and print nothing: what valgrind is told to run.
+    /// Only run this ledger workload, silently. This is what runs under valgrind.
     #[arg(long, value_enum)]
     only: Option<Execution>,
 }
@@ -38,7 +38,7 @@ fn main() -> Result<ExitCode> {
         return execution.run().map(|()| ExitCode::SUCCESS);
     }
     if cfg!(debug_assertions) {
-        bail!("this is a debug build, which allocates otherwise: use tests/counts/run");
+        bail!("this is a debug build, which allocates differently: use tests/counts/run");
     }
     let valgrind = !args.no_valgrind && available();
     let now = count(valgrind)?;
@@ -59,7 +59,7 @@ fn main() -> Result<ExitCode> {
         println!("{fell} fell far below their record: tighten it with tests/counts/run --record");
     }
     if failed > 0 {
-        println!("{failed} failed. If that is meant, record anew with tests/counts/run --record, and say why");
+        println!("{failed} failed. If that is intended, record again with tests/counts/run --record, and say why");
     }
     Ok(if failed > 0 { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }

@@ -1,10 +1,10 @@
-//! What must hold of signed heads, seen from outside of the nodes.
+//! The invariants of checkpoints, checked from outside the nodes.
 //!
-//! - **Nobody signs another chain**: whatever signature leaves a machine is its own, of the root of the chain that was
-//!   witnessed.
-//! - **A majority has signed**: each head that a node takes for one has exactly that many signatures, each of another of
-//!   those who voted before its last block.
-//! - **One root for each size**: it is that of the chain that was witnessed.
+//! - **No node signs another chain**: each signature that a machine sends is by its own key, over the root of the
+//!   observed chain.
+//! - **A quorum has signed**: each checkpoint that a node adopts has exactly a quorum of signatures, by distinct
+//!   members that were voters before its last block.
+//! - **One root for each size**: that of the observed chain.
 
 use std::collections::BTreeSet;
 
@@ -16,26 +16,27 @@ use super::machine::Machine;
 use crate::members::signer;
 use crate::rules::{Violation, violated};
 
-/// Watches heads.
+/// Observes signatures and checkpoints.
 #[derive(Debug)]
-pub struct Heads {
+pub struct Checkpoints {
     cluster_id: Hash,
     tree: LogTree,
-    /// Root of the tree of each size, from size 1 on.
+    /// The root of the log tree at each size, from size 1.
     roots: Vec<Hash>,
-    /// Heads that were looked at.
+    /// The checkpoints that have been checked.
     adopted: BTreeSet<String>,
 }
 
-impl Heads {
-    /// Of a bank.
+impl Checkpoints {
+    /// Starts at a cluster's block 0.
     pub fn new(cluster_id: Hash) -> Self {
-        let mut heads = Self { cluster_id, tree: LogTree::default(), roots: Vec::new(), adopted: BTreeSet::new() };
-        heads.block(cluster_id);
-        heads
+        let mut checkpoints =
+            Self { cluster_id, tree: LogTree::default(), roots: Vec::new(), adopted: BTreeSet::new() };
+        checkpoints.block(cluster_id);
+        checkpoints
     }
 
-    /// Someone was the first to apply a block.
+    /// Appends a block that a node has applied for the first time.
     pub fn block(&mut self, hash: Hash) {
         self.tree.push(hash);
         self.roots.push(self.tree.root());
@@ -45,11 +46,11 @@ impl Heads {
         self.roots.get(usize::try_from(size.checked_sub(1)?).ok()?).copied()
     }
 
-    /// A signature leaves a machine.
+    /// Checks a signature that a machine sends.
     pub fn leaves(&self, machine: &Machine, size: u64, key: [u8; 32], signature: &[u8]) -> Result<(), Violation> {
         let node = machine.id;
         let Some(root) = self.root(size) else {
-            violated!("{node:?} signs a head of {size} blocks, and there are {}", self.roots.len())
+            violated!("{node:?} signs a checkpoint of {size} blocks, and there are {}", self.roots.len())
         };
         let signer = machine.keys.iter().map(|number| signer(*number)).find(|signer| signer.verifier().public() == key);
         let Some(signer) = signer else { violated!("{node:?} signs with a key that it does not have") };
@@ -60,14 +61,14 @@ impl Heads {
         Ok(())
     }
 
-    /// A node that knows these members has adopted a head. True if that is the first to do so.
+    /// Checks a checkpoint that a node with these members has adopted. Returns whether it is new.
     pub fn adopted(&mut self, node: NodeId, members: &Members, checkpoint: &Checkpoint) -> Result<bool, Violation> {
         if !self.adopted.insert(checkpoint.to_string()) {
             return Ok(false);
         }
         let Head { cluster_id, size, root } = checkpoint.head;
         if cluster_id != self.cluster_id {
-            violated!("{node:?} adopts a head of another bank");
+            violated!("{node:?} adopts a checkpoint of another cluster");
         }
         if self.root(size) != Some(root) {
             violated!(
@@ -87,11 +88,13 @@ impl Heads {
             };
             match voters.iter().find(counts) {
                 Some((number, _)) if signers.insert(number) => {}
-                _ => violated!("{node:?} adopts a head of {size} blocks with a signature that does not count: {line}"),
+                _ => violated!(
+                    "{node:?} adopts a checkpoint of {size} blocks with a signature that does not count: {line}"
+                ),
             }
         }
         if signers.len() != voters.len() / 2 + 1 {
-            violated!("{node:?} adopts a head of {size} blocks with the signatures of {signers:?} of {voters:?}");
+            violated!("{node:?} adopts a checkpoint of {size} blocks with the signatures of {signers:?} of {voters:?}");
         }
         Ok(true)
     }
