@@ -242,6 +242,7 @@ async fn ctrl_c_prints_what_was_measured_so_far() {
 }
 
 #[tokio::test]
+#[ignore = "opens and funds 10,000 accounts; `.ci/extended long` runs it"]
 async fn next_run_completes_an_interrupted_setup() {
     let cluster = start_cluster(1).await;
     let mut command = bankctl(&cluster, &[0], "bench --accounts 10000000 --timeout 30s");

@@ -9,21 +9,21 @@ use raftbank_tests::damage::kinds::{Corruption, Damage, damage};
 use raftbank_tests::damage::pool;
 use raftbank_tests::damage::run::{DamageOptions, run};
 use raftbank_tests::damage::templates::Templates;
-use raftbank_tests::long;
 
 #[tokio::test]
+#[ignore = "copies and opens a data directory hundreds of times; `.ci/extended long` runs it"]
 async fn every_corruption_is_detected_or_harmless() {
     let seed = raftbank_tests::seed(1);
     let scratch = scratch_dir().unwrap();
     let report = run(&DamageOptions {
-        count: if long() { 150 } else { 24 },
+        count: 150,
         seed,
         first: 0,
         templates: Some(scratch.path().to_owned()),
         program: env!("CARGO_BIN_EXE_raftbank-tests").into(),
-        real_every: if long() { 30 } else { 12 },
-        clusters: if long() { 5 } else { 1 },
-        rows_every: if long() { 25 } else { 100 },
+        real_every: 30,
+        clusters: 5,
+        rows_every: 25,
     })
     .await
     .unwrap();
@@ -36,9 +36,6 @@ async fn every_corruption_is_detected_or_harmless() {
     // The test would prove little if most corruptions were harmless.
     let all: u64 = Verdict::ALL.map(|verdict| report.sum(verdict)).iter().sum();
     assert!(2 * report.sum(Verdict::Refused) > all, "{}", report.render());
-    if !long() {
-        return;
-    }
     assert!(report.sum(Verdict::NoEffect) > 0 && report.sum(Verdict::TailCut) > 0, "{}", report.render());
     assert!(report.rejoined >= 2 && report.started >= 1, "{}", report.render());
     for file in ["mark", "meta", "sled/db", "sled/conf", "sled/snap.*"] {

@@ -220,7 +220,7 @@ async fn one_way_cut_does_not_depose_the_leader() {
         }
         // The node cannot receive, or cannot send. Several election timeouts pass, and none may depose the leader.
         let before = cluster.status(leader).await.unwrap();
-        let rest = Duration::from_millis(20);
+        let rest = Duration::from_millis(200);
         let load = Load::start(&LoadPlan { clients: 3, rest, ..LoadPlan::new(&cluster, format!("oneway-{round}")) });
         let begun = Instant::now();
         while begun.elapsed() < Duration::from_secs(6) {

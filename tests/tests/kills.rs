@@ -25,7 +25,7 @@ enum Victim {
 
 #[tokio::test]
 async fn acknowledged_transfers_survive_kills_with_raft() {
-    survives_kills(Engine::Raft, if long() { 6 } else { 2 }).await;
+    survives_kills(Engine::Raft, if long() { 6 } else { 1 }).await;
 }
 
 #[tokio::test]
@@ -36,7 +36,7 @@ async fn acknowledged_transfers_survive_kills_with_paxos() {
 async fn survives_kills(engine: Engine, rounds: usize) {
     let seed = raftbank_tests::seed(SEED);
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    // Every kind several times, in an order that the seed chooses.
+    // Every kind once per round, in an order that the seed chooses.
     let mut victims = [Victim::Leader, Victim::Follower, Victim::Relay, Victim::All].repeat(rounds);
     victims.shuffle(&mut rng);
 

@@ -18,8 +18,8 @@ async fn cut(engine: Engine, cuts: u32, seed: u64, without_sync: bool) -> Option
 
 #[tokio::test]
 async fn nothing_acknowledged_is_lost_in_power_cuts() {
-    let cuts = if long() { 10 } else { 2 };
-    for engine in [Engine::Raft, Engine::Paxos] {
+    let (cuts, engines) = if long() { (10, &[Engine::Raft, Engine::Paxos][..]) } else { (2, &[Engine::Raft][..]) };
+    for &engine in engines {
         let Some(report) = cut(engine, cuts, 20, false).await else { return };
         assert_eq!(report.lost, None, "{engine}");
         let (each, enough) = (cuts / 2, 50 * u64::from(cuts));

@@ -15,7 +15,8 @@ async fn holds_and_refund_totals_of_transactions_survive_evictions_and_kills() -
     let mut cluster = Cluster::start(Plan { difficulty: 0, ..Plan::stable(3).aging() }).await?;
     cluster.leader().await?;
     let load = Load::start(&LoadPlan { transactions: true, reads: 0.1, ..LoadPlan::new(&cluster, "shop") });
-    for _ in 0..2 {
+    let kills = if raftbank_tests::long() { 4 } else { 1 };
+    for _ in 0..kills {
         ensure!(load.progress(300, PATIENCE).await, "no progress\n{}", cluster.logs());
         let leader = cluster.leader().await?;
         cluster.kill_node(leader)?;
@@ -32,6 +33,7 @@ async fn holds_and_refund_totals_of_transactions_survive_evictions_and_kills() -
             excessive += usize::from(entry.outcome.code() == "exceeds_original");
         }
     }
+    println!("{refunds} refunds, {excessive} refused as excessive");
     ensure!(refunds > 50 && excessive > 5, "{refunds} refunds, {excessive} refused as excessive");
     Ok(())
 }

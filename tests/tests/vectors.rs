@@ -196,7 +196,7 @@ fn any_flipped_bit_of_an_export_is_found() -> Result<()> {
     export(&good, None)?;
     for (number, line) in lines.iter().enumerate() {
         let text = format!("{line}\n");
-        for bit in bits(&text) {
+        for bit in bits(&text).step_by(if raftbank_tests::long() { 1 } else { 3 }) {
             let Some(bad) = flipped(&text, bit) else { continue };
             // A line that does not parse is refused in any position, so it needs no replay.
             if !bad.ends_with('\n') || bad.matches('\n').count() > 1 || parse_block(bad.trim_end_matches('\n')).is_ok()

@@ -17,6 +17,7 @@ fn released_raft_cluster_resumes() -> Result<()> {
 }
 
 #[test]
+#[ignore = "repeats the Raft test; `.ci/extended long` runs it"]
 fn released_paxos_cluster_resumes() -> Result<()> {
     each_release(|release| resumes(&release.join("paxos"), holds_are_open))
 }

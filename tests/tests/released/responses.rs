@@ -18,6 +18,7 @@ fn raft_cluster_responds_as_released() -> Result<()> {
 }
 
 #[test]
+#[ignore = "repeats the Raft test; `.ci/extended long` runs it"]
 fn paxos_cluster_responds_as_released() -> Result<()> {
     each_release(|release| replay(&release.join("paxos")))
 }

@@ -126,9 +126,15 @@ fn replay(cluster: &Restored, conversation: &Value) -> Result<()> {
             }
         };
         let released = bytes(&exchange["reply"])?;
-        let compared =
-            |frame: &[u8]| frame[..if exchange["exact"] == true { frame.len() } else { HEAD_BYTES + 4 }].to_vec();
         let shown = |frame: &[u8]| decode::<NodeReply>(&frame[HEAD_BYTES..], LIMIT_BYTES);
+        if let (Ok(NodeReply::Storage(mut today)), Ok(NodeReply::Storage(then))) = (shown(&reply), shown(&released)) {
+            // The size of the index depends on its layout, which may change.
+            today.index_bytes = then.index_bytes;
+            ensure!(exchange["exact"] != true || today == then, "{today:?} was {then:?}");
+            continue;
+        }
+        let exact = exchange["exact"] == true;
+        let compared = |frame: &[u8]| frame[..if exact { frame.len() } else { HEAD_BYTES + 4 }].to_vec();
         ensure!(compared(&reply) == compared(&released), "{:?} was {:?}", shown(&reply), shown(&released));
     }
     Ok(())

@@ -68,7 +68,9 @@ fn verifiers_agree_on_the_published_vectors() -> Result<()> {
     // The browser decodes files; the script that stands in for it reads only UTF-8.
     cases.retain(|case| case.args.iter().all(|argument| !argument.contains("mailed")));
     ensure!(cases.len() > 60, "{}", cases.len());
-    all_agree(&workspace().join("tests/vectors"), &Vec::from_iter(cases.into_iter().map(|case| case.args)))
+    // Each case starts a JavaScript runtime, and the next test covers every verb.
+    let sample = cases.into_iter().step_by(if raftbank_tests::long() { 1 } else { 4 });
+    all_agree(&workspace().join("tests/vectors"), &Vec::from_iter(sample.map(|case| case.args)))
 }
 
 #[test]
