@@ -34,19 +34,19 @@ impl World {
 
     pub(super) fn client(&mut self, at: usize) -> Result<(), Violation> {
         let Client { operation, waiting_on, pauses_us } = self.clients[at];
-        let pause_us = self.kernel.dice.range(pauses_us / 2, pauses_us * 2);
+        let pause_us = self.kernel.rng.range(pauses_us / 2, pauses_us * 2);
         self.later(pause_us, Event::Client(at));
         // Mostly the newest leader, sometimes a stale one, and sometimes any node.
         let leading: Vec<NodeId> = self.ids().into_iter().filter(|id| self.server(*id).role == Role::Leader).collect();
-        let node = match (self.leader(), self.kernel.dice.below(10)) {
+        let node = match (self.leader(), self.kernel.rng.below(10)) {
             (Some(leader), 0..6) => leader,
-            (Some(_), 6..9) => self.kernel.dice.pick(&leading),
+            (Some(_), 6..9) => self.kernel.rng.pick(&leading),
             _ => {
                 let ids = self.ids();
-                self.kernel.dice.pick(&ids)
+                self.kernel.rng.pick(&ids)
             }
         };
-        if self.kernel.dice.chance(300) {
+        if self.kernel.rng.chance(300) {
             return self.read(node);
         }
         match waiting_on {
@@ -64,9 +64,9 @@ impl World {
         let mut bytes = operation.to_be_bytes().to_vec();
         bytes.extend(server.chain[status.last_index as usize].to_be_bytes());
         let epoch = server.epoch;
-        bytes.resize(ENTRY_BYTES_MIN + self.kernel.dice.pick(&[0, 0, 10, 100, 700]), 0);
+        bytes.resize(ENTRY_BYTES_MIN + self.kernel.rng.pick(&[0, 0, 10, 100, 700]), 0);
         // Building and mining the block takes time, during which leadership may change.
-        let delay_us = self.kernel.dice.pick(&[0, 100, 2_000, 20_000]);
+        let delay_us = self.kernel.rng.pick(&[0, 100, 2_000, 20_000]);
         let (term, last_index, entry) = (status.term, status.last_index, Entry::from(bytes));
         self.clients[at].waiting_on = Some((node, self.kernel.now_us));
         self.later(delay_us, Event::Propose { node, epoch, term, last_index, entry });
@@ -90,7 +90,7 @@ impl World {
         let former = |server: &&Server| server.id != newest && server.is_running() && server.role == Role::Leader;
         let former: Vec<NodeId> = self.servers.iter().filter(former).map(|server| server.id).collect();
         for node in former {
-            if self.kernel.dice.chance(300) {
+            if self.kernel.rng.chance(300) {
                 self.later(0, Event::Read(node));
             }
         }

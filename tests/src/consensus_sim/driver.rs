@@ -11,7 +11,7 @@ impl World {
         let server = self.server_mut(node);
         let (epoch, (min, max)) = (server.epoch, server.sync_us);
         if server.disk.begin_sync() {
-            let delay_us = self.kernel.dice.range(min, max);
+            let delay_us = self.kernel.rng.range(min, max);
             self.later(delay_us, Event::SyncDone { node, epoch });
         }
     }
@@ -42,7 +42,7 @@ impl World {
     pub(super) fn load(&mut self, node: NodeId, peer: NodeId, from: Index, bytes_max: usize) -> Result<(), Violation> {
         let mut records = Vec::new();
         let mut bytes = 0;
-        if !self.kernel.dice.chance(if self.faults.is_some() { 100 } else { 0 }) {
+        if !self.kernel.rng.chance(if self.faults.is_some() { 100 } else { 0 }) {
             let server = self.server(node);
             for record in server.disk.visible.records.iter().skip(from as usize - 1) {
                 bytes += record.entry.as_ref().map_or(0, |entry| entry.len());

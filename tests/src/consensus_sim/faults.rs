@@ -4,7 +4,7 @@
 use raftbank_consensus::{Input, NodeId};
 
 use super::world::{Event, World};
-use crate::kernel::{Cut, Dice, Simulation, Strike, Weather};
+use crate::kernel::{Cut, LinkQuality, Rng, ScheduledFault, Simulation};
 use crate::rules::Violation;
 
 /// The faults of one seed.
@@ -56,14 +56,14 @@ const FAULTS: [Fault; 14] = [
 
 impl Faults {
     /// Draws weights and frequencies.
-    pub fn draw(dice: &mut Dice) -> Self {
-        let mut weights: Vec<u64> = FAULTS.iter().map(|_| dice.pick(&[0, 0, 1, 3, 10])).collect();
+    pub fn draw(rng: &mut Rng) -> Self {
+        let mut weights: Vec<u64> = FAULTS.iter().map(|_| rng.pick(&[0, 0, 1, 3, 10])).collect();
         weights[8] = weights[8].max(1); // without healing, most seeds would stay partitioned
         Self {
             weights,
-            every_us: dice.pick(&[20_000, 60_000, 150_000, 400_000]),
-            lasts_us: dice.pick(&[30_000, 300_000, 1_000_000]),
-            disputes_per_mille: dice.pick(&[0, 0, 0, 2, 20]),
+            every_us: rng.pick(&[20_000, 60_000, 150_000, 400_000]),
+            lasts_us: rng.pick(&[30_000, 300_000, 1_000_000]),
+            disputes_per_mille: rng.pick(&[0, 0, 0, 2, 20]),
         }
     }
 }
@@ -71,10 +71,10 @@ impl Faults {
 impl World {
     /// Starts injecting faults.
     pub fn begin_faults(&mut self) {
-        self.kernel.weather = Weather::draw(&mut self.kernel.dice);
-        let faults = Faults::draw(&mut self.kernel.dice);
-        let weather = &self.kernel.weather;
-        let description = format!("{faults:?} {weather:?}");
+        self.kernel.link_quality = LinkQuality::draw(&mut self.kernel.rng);
+        let faults = Faults::draw(&mut self.kernel.rng);
+        let link_quality = &self.kernel.link_quality;
+        let description = format!("{faults:?} {link_quality:?}");
         self.kernel.line(format_args!("{description}"));
         self.later(faults.every_us, Event::Fault);
         self.faults = Some(faults);
@@ -84,7 +84,7 @@ impl World {
     pub fn heal_all(&mut self) -> Result<(), Violation> {
         self.kernel.line(format_args!("everything heals"));
         self.faults = None;
-        self.kernel.weather = Weather::calm();
+        self.kernel.link_quality = LinkQuality::reliable();
         self.kernel.links.heal();
         for node in self.ids() {
             self.resume(node);
@@ -104,7 +104,8 @@ impl World {
     pub(super) fn fault(&mut self) -> Result<(), Violation> {
         let Some(Faults { weights, every_us, lasts_us, .. }) = &self.faults else { return Ok(()) };
         let leader = self.leader();
-        let Strike { fault, next_us, lasts_us, node } = self.kernel.strike(weights, *every_us, *lasts_us, leader);
+        let ScheduledFault { fault, next_us, lasts_us, node } =
+            self.kernel.schedule_fault(weights, *every_us, *lasts_us, leader);
         let (fault, ids) = (FAULTS[fault], self.ids());
         self.later(next_us, Event::Fault);
         self.kernel.line(format_args!("FAULT {fault:?} {node:?}"));
@@ -113,7 +114,7 @@ impl World {
             Fault::CrashAll => ids.iter().for_each(|node| self.crash(*node, lasts_us)),
             Fault::CrashSome => {
                 for node in ids {
-                    if self.kernel.dice.chance(500) {
+                    if self.kernel.rng.chance(500) {
                         self.crash(node, lasts_us);
                     }
                 }
@@ -125,7 +126,7 @@ impl World {
             Fault::Hub => self.kernel.cut(Cut::Hub, node),
             Fault::Heal => self.kernel.links.heal(),
             Fault::LinkReset => {
-                let peer = self.kernel.dice.pick(&ids);
+                let peer = self.kernel.rng.pick(&ids);
                 self.later(0, Event::LinkReset { node, peer });
                 self.later(1, Event::LinkReset { node: peer, peer: node });
             }
@@ -145,7 +146,7 @@ impl World {
             Fault::Transfer => {
                 if self.server(node).is_running() {
                     // Any target, including the leader itself, a learner or a stopped node.
-                    let target = self.kernel.dice.chance(500).then(|| self.kernel.dice.pick(&ids));
+                    let target = self.kernel.rng.chance(500).then(|| self.kernel.rng.pick(&ids));
                     self.step(node, Input::TransferLeadership(target))?;
                 }
             }
@@ -156,7 +157,7 @@ impl World {
     /// Draws whether a follower computes another result than its leader.
     pub(super) fn disputes(&mut self) -> bool {
         let per_mille = self.faults.as_ref().map_or(0, |faults| faults.disputes_per_mille);
-        per_mille > 0 && self.kernel.dice.chance(per_mille)
+        per_mille > 0 && self.kernel.rng.chance(per_mille)
     }
 
     pub(super) fn crash(&mut self, node: NodeId, down_us: u64) {
@@ -164,7 +165,7 @@ impl World {
             return;
         }
         let unsynced = self.server(node).disk.unsynced() as u64;
-        let survive = if self.kernel.dice.chance(300) { self.kernel.dice.range(0, unsynced) } else { 0 };
+        let survive = if self.kernel.rng.chance(300) { self.kernel.rng.range(0, unsynced) } else { 0 };
         let lost = self.server_mut(node).crash(survive as usize);
         self.counts.crashes += 1;
         self.counts.crashes_that_lost_unsynced += u64::from(lost);

@@ -18,7 +18,7 @@ impl World {
     }
 
     pub(super) fn operate(&mut self) -> Result<(), Violation> {
-        let pause_us = self.kernel.dice.range(20_000, 400_000);
+        let pause_us = self.kernel.rng.range(20_000, 400_000);
         self.later(pause_us, Event::Operator);
         let Some(leader) = self.serving().filter(|leader| self.server(*leader).is_running()) else { return Ok(()) };
         let before = self.server(leader).members().clone();
@@ -45,7 +45,7 @@ impl World {
         }
         let caught_up = |id: &NodeId| self.server(*id).is_up() && self.applied(*id) + 2 >= self.applied(leader);
         let ready = before.learners.iter().copied().find(caught_up);
-        match (ready, self.kernel.dice.below(4)) {
+        match (ready, self.kernel.rng.below(4)) {
             (Some(learner), 1..) if members.voters.len() < VOTERS_MAX => {
                 remove(&mut members, learner);
                 members.voters.push(learner);
@@ -55,7 +55,7 @@ impl World {
             (None, 0) if self.servers.len() < SERVERS_MAX => members.learners.push(self.add_server()),
             (_, 1) if members.voters.len() > 1 => {
                 // Possibly the leader itself.
-                let removed = self.kernel.dice.pick(&before.voters);
+                let removed = self.kernel.rng.pick(&before.voters);
                 remove(&mut members, removed);
                 self.counts.removed += 1;
             }

@@ -5,7 +5,7 @@ use raftbank_ledger::Engine;
 
 use super::counts::Counts;
 use super::world::{Event, World};
-use crate::kernel::{Dice, Kernel, Simulation};
+use crate::kernel::{Kernel, Rng, Simulation};
 use crate::rules::{Violation, violated};
 
 /// The bound on recovery once all faults have healed. An election takes at most 0.3 s; the rest covers split votes and
@@ -18,11 +18,11 @@ impl Simulation for World {
     const NAME: &'static str = "sim --consensus";
     const SETUP: u64 = 0x7365_7475_7000_0000;
 
-    fn begin(engine: Engine, seed: u64, setup: &mut Dice, readable: bool) -> Result<Self, Violation> {
+    fn begin(engine: Engine, seed: u64, setup: &mut Rng, readable: bool) -> Result<Self, Violation> {
         Self::new(engine, seed, setup.pick(&[1, 2, 3, 3, 3, 3, 4, 5, 5, 5, 6, 7]), readable)
     }
 
-    fn story(&mut self, setup: &mut Dice) -> Result<(), Violation> {
+    fn run_scenario(&mut self, setup: &mut Rng) -> Result<(), Violation> {
         self.add_clients(setup.range(1, 4) as usize, setup.pick(&[5_000, 20_000, 60_000]));
         if setup.chance(700) {
             self.add_operator();
@@ -36,7 +36,7 @@ impl Simulation for World {
         recover(self)
     }
 
-    fn happen(&mut self, event: Event) -> Result<(), Violation> {
+    fn handle(&mut self, event: Event) -> Result<(), Violation> {
         self.dispatch(event)
     }
 

@@ -15,7 +15,7 @@ use super::counts::Counts;
 use super::disk::Item;
 use super::faults::Faults;
 use super::server::Server;
-use crate::kernel::{Dice, Kernel, Simulation};
+use crate::kernel::{Kernel, Rng, Simulation};
 use crate::rules::{Violation, violated};
 
 /// The length of a tick on an exact clock, in microseconds.
@@ -62,15 +62,15 @@ pub struct World {
 impl World {
     /// A freshly started cluster on a fault-free network.
     pub fn new(engine: raftbank_ledger::Engine, seed: u64, members: usize, readable: bool) -> Result<Self, Violation> {
-        let mut dice = Dice::new(seed);
-        let sync_us = dice.pick(&[(200, 3_000), (200, 3_000), (5_000, 60_000)]);
+        let mut rng = Rng::new(seed);
+        let sync_us = rng.pick(&[(200, 3_000), (200, 3_000), (5_000, 60_000)]);
         let founders = Members { voters: (0..members).map(NodeId::at).collect(), learners: Vec::new() };
-        let server = |id: &NodeId| Server::new(*id, founders.clone(), tick_us(&mut dice), sync_us);
+        let server = |id: &NodeId| Server::new(*id, founders.clone(), tick_us(&mut rng), sync_us);
         let servers = founders.voters.iter().map(server).collect();
-        let chunk_bytes_max = dice.pick(&[100, 1_000, 1 << 20]);
-        let cache_bytes_max = dice.pick(&[0, 300, 3_000, 1 << 20]);
+        let chunk_bytes_max = rng.pick(&[100, 1_000, 1 << 20]);
+        let cache_bytes_max = rng.pick(&[0, 300, 3_000, 1 << 20]);
         let mut world = Self {
-            kernel: Kernel::new(dice, members, readable),
+            kernel: Kernel::new(rng, members, readable),
             servers,
             checker: Checker::default(),
             clients: Vec::new(),
@@ -136,7 +136,7 @@ impl World {
     pub(super) fn add_server(&mut self) -> NodeId {
         let id = self.kernel.links.add();
         let (founders, sync_us) = (self.servers[0].disk.durable.founders.clone(), self.servers[0].healthy_sync_us);
-        let tick_us = tick_us(&mut self.kernel.dice);
+        let tick_us = tick_us(&mut self.kernel.rng);
         self.servers.push(Server::new(id, founders, tick_us, sync_us));
         self.later(1_000, Event::Start(id));
         id
@@ -214,14 +214,14 @@ impl World {
         let config = Config {
             protocol: self.protocol,
             id: node,
-            seed: self.kernel.dice.any(),
+            seed: self.kernel.rng.any(),
             timers: TIMERS,
             chunk_bytes_max: self.chunk_bytes_max,
             cache_bytes_max: self.cache_bytes_max,
             // Members need not agree on this, so mix both settings.
             tells_commits_late: node.0.is_multiple_of(2),
         };
-        let phase = self.kernel.dice.below(TICK_US);
+        let phase = self.kernel.rng.below(TICK_US);
         let server = self.server_mut(node);
         let output = server.start(config);
         let epoch = server.epoch;
@@ -321,7 +321,7 @@ impl World {
         }
         for load in loads {
             let epoch = self.server(node).epoch;
-            let delay_us = self.kernel.dice.range(100, 5_000);
+            let delay_us = self.kernel.rng.range(100, 5_000);
             let (peer, from, bytes_max) = (load.peer, load.from, load.bytes_max);
             self.later(delay_us, Event::Load { node, epoch, peer, from, bytes_max });
         }
@@ -425,6 +425,6 @@ impl World {
 }
 
 /// Draws the tick length of a drifting clock.
-fn tick_us(dice: &mut Dice) -> u64 {
-    dice.range(TICK_US * 95 / 100, TICK_US * 105 / 100)
+fn tick_us(rng: &mut Rng) -> u64 {
+    rng.range(TICK_US * 95 / 100, TICK_US * 105 / 100)
 }

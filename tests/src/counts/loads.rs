@@ -9,7 +9,7 @@ use raftbank_ledger::{Account, Amount, Asset, Engine, Genesis, GenesisAccount, O
 use super::record::Counts;
 use super::tally::{KINDS, Meter, written};
 use super::world::World;
-use crate::kernel::Dice;
+use crate::kernel::Rng;
 
 /// Accounts of every load.
 pub(super) const ACCOUNTS: u64 = 10_000;
@@ -154,20 +154,20 @@ fn open_others(world: &mut World) -> Result<()> {
 
 /// Generates a deterministic sequence of transfers.
 pub(super) struct Transfers {
-    dice: Dice,
+    rng: Rng,
     count: u64,
 }
 
 impl Transfers {
     pub(super) fn new(seed: u64) -> Self {
-        Self { dice: Dice::new(seed), count: 0 }
+        Self { rng: Rng::new(seed), count: 0 }
     }
 
     pub(super) fn transfer(&mut self) -> Result<Request> {
         self.count += 1;
-        let from = self.dice.below(ACCOUNTS);
-        let to = (from + 1 + self.dice.below(ACCOUNTS - 1)) % ACCOUNTS;
-        let amount = Amount::new(1 + self.dice.below(AMOUNT_MAX))?.into();
+        let from = self.rng.below(ACCOUNTS);
+        let to = (from + 1 + self.rng.below(ACCOUNTS - 1)) % ACCOUNTS;
+        let amount = Amount::new(1 + self.rng.below(AMOUNT_MAX))?.into();
         let operation = Operation::Transfer { from: account(from)?, to: account(to)?, amount, memo: String::new() };
         // Ids have a constant length.
         Ok(Request::new(RequestId::parse(&format!("t-{:07}", self.count))?, operation)?)

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 /// A count that falls by more than this fraction, and more than its tolerance, should be recorded again, or it could
 /// grow back unnoticed.
-const FELL: f64 = 0.02;
+const DECREASE_TOLERANCE: f64 = 0.02;
 
 /// Counts per transfer, named `WORKLOAD/ROLE/COUNTER`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -145,7 +145,7 @@ pub fn compare(recorded: &Counts, now: &Counts, skipped: impl Fn(&str) -> bool) 
 fn judge(before: f64, after: f64, tolerance: f64) -> Verdict {
     if after > before * (1.0 + tolerance) {
         Verdict::Grew
-    } else if after * (1.0 + tolerance.max(FELL)) < before {
+    } else if after * (1.0 + tolerance.max(DECREASE_TOLERANCE)) < before {
         Verdict::Fell
     } else {
         Verdict::Same

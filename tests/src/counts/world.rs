@@ -13,9 +13,9 @@ use raftbank_node::{AHEAD_REQUESTS_MIN, Event as NodeEvent, LinkChange, NONCES_I
 use raftbank_store::{Expected, Meta, SledReader, SledStore, Store};
 
 use super::tally::{Meter, Part, Tally};
-use crate::kernel::{Dice, Kernel, Weather};
+use crate::kernel::{Kernel, LinkQuality, Rng};
 use crate::members;
-use crate::sim::machine::{BIRTH_MS, ClusterSpec, TICK_MS};
+use crate::sim::machine::{ClusterSpec, START_MS, TICK_MS};
 
 /// The latency of a frame. It is constant, so frames stay in order.
 const DELAY_US: u64 = 200;
@@ -56,9 +56,6 @@ pub struct World {
 
 impl World {
     /// Starts a cluster with new data directories in `dir`, and elects a leader.
-    ///
-    /// # Errors
-    /// A store or a node fails.
     pub fn new(dir: &Path, genesis: &Genesis, meter: Meter) -> Result<Self> {
         let spec = ClusterSpec {
             level: 1,
@@ -70,8 +67,8 @@ impl World {
             gather_calls_min: usize::MAX,
             checkpoint_ms: 100,
         };
-        let mut kernel = Kernel::new(Dice::new(1), genesis.members.len(), false);
-        kernel.weather = Weather { delay_us: (DELAY_US, DELAY_US), ..Weather::calm() };
+        let mut kernel = Kernel::new(Rng::new(1), genesis.members.len(), false);
+        kernel.link_quality = LinkQuality { delay_us: (DELAY_US, DELAY_US), ..LinkQuality::reliable() };
         let mut world = Self { meter, kernel, members: Vec::new(), next_token: 1, answered: 0 };
         for at in 0..genesis.members.len() {
             let member = member(dir, &spec, at, world.now())?;
@@ -99,9 +96,6 @@ impl World {
     }
 
     /// Returns the leader's position and its term.
-    ///
-    /// # Errors
-    /// There is no leader.
     pub fn leader(&self) -> Result<(usize, u64)> {
         let leads = |member: &Member| member.host.node.role().0 == Role::Leader;
         let at = self.members.iter().position(leads).context("no leader")?;
@@ -114,17 +108,11 @@ impl World {
     }
 
     /// Returns the leader's height.
-    ///
-    /// # Errors
-    /// There is no leader.
     pub fn height(&self) -> Result<u64> {
         Ok(self.members[self.leader()?.0].host.node.state().tip().height)
     }
 
     /// Submits requests to the leader, all in one turn.
-    ///
-    /// # Errors
-    /// There is no leader, or a node fails.
     pub fn ask(&mut self, requests: Vec<NodeRequest>) -> Result<()> {
         let (leader, _) = self.leader()?;
         for request in requests {
@@ -136,17 +124,11 @@ impl World {
     }
 
     /// Runs until `count` requests have committed in total.
-    ///
-    /// # Errors
-    /// That takes too long, or a node fails.
     pub fn until_answered(&mut self, count: usize) -> Result<()> {
         self.run_until("responses", |world| world.answered >= count)
     }
 
     /// Runs for a period of simulated time.
-    ///
-    /// # Errors
-    /// A node fails.
     pub fn rest(&mut self, time_us: u64) -> Result<()> {
         let until = self.kernel.now_us + time_us;
         self.run_until("the end of the period", |world| world.kernel.now_us >= until)
@@ -163,7 +145,7 @@ impl World {
 
     fn now(&self) -> Now {
         let mono_ms = self.kernel.now_us / 1_000;
-        Now { mono_ms, wall_ms: BIRTH_MS + mono_ms }
+        Now { mono_ms, wall_ms: START_MS + mono_ms }
     }
 
     fn later(&mut self, delay_us: u64, at: usize, event: Event) {

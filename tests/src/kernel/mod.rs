@@ -2,8 +2,8 @@
 //! seed replays a run exactly.
 
 mod counts;
-mod dice;
 mod network;
+mod rng;
 mod run;
 mod trace;
 
@@ -14,8 +14,8 @@ use raftbank_consensus::NodeId;
 
 pub use self::counts::Counts;
 pub(crate) use self::counts::counts;
-pub use self::dice::Dice;
-pub use self::network::{Cut, Links, Weather};
+pub use self::network::{Cut, LinkQuality, Links};
+pub use self::rng::Rng;
 #[cfg(test)]
 pub(crate) use self::run::{ENGINES, assert_repeats, assert_seeds_hold};
 pub use self::run::{Failure, Run, Simulation, run_seed, run_seeds};
@@ -25,13 +25,13 @@ pub use self::trace::Trace;
 #[derive(Debug)]
 pub struct Kernel<E> {
     /// The source of all randomness.
-    pub dice: Dice,
+    pub rng: Rng,
     /// Microseconds since the beginning.
     pub now_us: u64,
     /// Which links are cut.
     pub links: Links,
     /// The loss and delay on open links.
-    pub weather: Weather,
+    pub link_quality: LinkQuality,
     /// The record of the run.
     pub trace: Trace,
     /// The number of events so far.
@@ -43,12 +43,12 @@ pub struct Kernel<E> {
 
 impl<E> Kernel<E> {
     /// An empty queue at time 0, and a fault-free network of `members` nodes.
-    pub fn new(dice: Dice, members: usize, readable: bool) -> Self {
+    pub fn new(rng: Rng, members: usize, readable: bool) -> Self {
         Self {
-            dice,
+            rng,
             now_us: 0,
             links: Links::new(members),
-            weather: Weather::calm(),
+            link_quality: LinkQuality::reliable(),
             trace: Trace::new(readable),
             events: 0,
             sequence: 0,
@@ -85,20 +85,26 @@ impl<E> Kernel<E> {
 
     /// The delay of each copy of a message; empty if it is lost.
     pub fn copies(&mut self, from: NodeId, to: NodeId) -> Vec<u64> {
-        if self.links.open(from, to) { self.weather.copies(&mut self.dice) } else { Vec::new() }
+        if self.links.open(from, to) { self.link_quality.copies(&mut self.rng) } else { Vec::new() }
     }
 
     /// Draws a fault by its weight, with its duration, its target and the time until the next. Half of the faults
     /// target the leader.
-    pub fn strike(&mut self, weights: &[u64], every_us: u64, lasts_us: u64, leader: Option<NodeId>) -> Strike {
-        let fault = self.dice.weighted(weights);
-        let next_us = self.dice.range(1, 2 * every_us);
-        let lasts_us = self.dice.range(1, lasts_us);
+    pub fn schedule_fault(
+        &mut self,
+        weights: &[u64],
+        every_us: u64,
+        lasts_us: u64,
+        leader: Option<NodeId>,
+    ) -> ScheduledFault {
+        let fault = self.rng.weighted(weights);
+        let next_us = self.rng.range(1, 2 * every_us);
+        let lasts_us = self.rng.range(1, lasts_us);
         let node = match leader {
-            Some(leader) if self.dice.chance(500) => leader,
-            _ => self.dice.pick(&self.links.members()),
+            Some(leader) if self.rng.chance(500) => leader,
+            _ => self.rng.pick(&self.links.members()),
         };
-        Strike { fault, next_us, lasts_us, node }
+        ScheduledFault { fault, next_us, lasts_us, node }
     }
 
     /// Cuts links around a node.
@@ -106,13 +112,13 @@ impl<E> Kernel<E> {
         match cut {
             Cut::Isolate => self.links.split(|id| u64::from(id == node)),
             Cut::Split => {
-                let sides = self.dice.any();
+                let sides = self.rng.any();
                 self.links.split(|id| sides >> id.0 & 1);
             }
             Cut::OneWay => {
                 let members = self.links.members();
-                let other = self.dice.pick(&members);
-                let (all, hears) = (self.dice.chance(500), self.dice.chance(500));
+                let other = self.rng.pick(&members);
+                let (all, hears) = (self.rng.chance(500), self.rng.chance(500));
                 for peer in members.into_iter().filter(|peer| all || *peer == other) {
                     let (from, to) = if hears { (node, peer) } else { (peer, node) };
                     self.links.set(from, to, false);
@@ -125,7 +131,7 @@ impl<E> Kernel<E> {
 
 /// A drawn fault.
 #[derive(Clone, Copy, Debug)]
-pub struct Strike {
+pub struct ScheduledFault {
     /// Its index among the weights.
     pub fault: usize,
     /// The time until the next fault.

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use raftbank_consensus::NodeId;
 
-use super::dice::Dice;
+use super::rng::Rng;
 
 /// The loss, duplication and delay of all links.
 #[derive(Clone, Debug)]
-pub struct Weather {
+pub struct LinkQuality {
     /// Lost messages, per mille.
     pub drop_per_mille: u64,
     /// Duplicated messages, per mille.
@@ -21,37 +21,37 @@ pub struct Weather {
     pub straggle_us: u64,
 }
 
-impl Weather {
+impl LinkQuality {
     /// Fast and reliable.
-    pub fn calm() -> Self {
+    pub fn reliable() -> Self {
         Self { drop_per_mille: 0, repeat_per_mille: 0, delay_us: (100, 2_000), straggler_per_mille: 0, straggle_us: 1 }
     }
 
     /// Draws a seed's conditions. A third of the seeds lose no messages.
-    pub fn draw(dice: &mut Dice) -> Self {
-        let slow = dice.pick(&[1_000, 3_000, 10_000, 60_000]);
+    pub fn draw(rng: &mut Rng) -> Self {
+        let slow = rng.pick(&[1_000, 3_000, 10_000, 60_000]);
         Self {
-            drop_per_mille: dice.pick(&[0, 0, 5, 30, 100, 300]),
-            repeat_per_mille: dice.pick(&[0, 0, 10, 100, 300]),
+            drop_per_mille: rng.pick(&[0, 0, 5, 30, 100, 300]),
+            repeat_per_mille: rng.pick(&[0, 0, 10, 100, 300]),
             delay_us: (100, slow),
-            straggler_per_mille: dice.pick(&[0, 5, 20, 100]),
-            straggle_us: dice.pick(&[50_000, 300_000, 1_500_000]),
+            straggler_per_mille: rng.pick(&[0, 5, 20, 100]),
+            straggle_us: rng.pick(&[50_000, 300_000, 1_500_000]),
         }
     }
 
     /// The delay of each copy that arrives; empty if the message is lost.
-    pub fn copies(&self, dice: &mut Dice) -> Vec<u64> {
-        if dice.chance(self.drop_per_mille) {
+    pub fn copies(&self, rng: &mut Rng) -> Vec<u64> {
+        if rng.chance(self.drop_per_mille) {
             return Vec::new();
         }
-        let copies = if dice.chance(self.repeat_per_mille) { 2 } else { 1 };
+        let copies = if rng.chance(self.repeat_per_mille) { 2 } else { 1 };
         (0..copies)
             .map(|_| {
                 let (min, max) = self.delay_us;
-                if dice.chance(self.straggler_per_mille) {
-                    dice.range(min, self.straggle_us.max(min))
+                if rng.chance(self.straggler_per_mille) {
+                    rng.range(min, self.straggle_us.max(min))
                 } else {
-                    dice.range(min, max)
+                    rng.range(min, max)
                 }
             })
             .collect()

@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 
 use raftbank_ledger::Engine;
 
-use super::{Counts, Dice, Kernel};
+use super::{Counts, Kernel, Rng};
 use crate::rules::Violation;
 
 /// A deterministic simulation.
@@ -21,13 +21,13 @@ pub trait Simulation: Sized {
     const SETUP: u64;
 
     /// A freshly started cluster on a fault-free network.
-    fn begin(engine: Engine, seed: u64, setup: &mut Dice, readable: bool) -> Result<Self, Violation>;
+    fn begin(engine: Engine, seed: u64, setup: &mut Rng, readable: bool) -> Result<Self, Violation>;
 
     /// Injects faults, heals them, and checks recovery. Fails at the first violation.
-    fn story(&mut self, setup: &mut Dice) -> Result<(), Violation>;
+    fn run_scenario(&mut self, setup: &mut Rng) -> Result<(), Violation>;
 
     /// Handles an event.
-    fn happen(&mut self, event: Self::Event) -> Result<(), Violation>;
+    fn handle(&mut self, event: Self::Event) -> Result<(), Violation>;
 
     /// The counters so far.
     fn counts(&self) -> Self::Counts;
@@ -44,7 +44,7 @@ pub trait Simulation: Sized {
     fn run_for(&mut self, duration_us: u64) -> Result<(), Violation> {
         let end_us = self.kernel().now_us + duration_us;
         while let Some(event) = self.kernel().next(end_us) {
-            self.happen(event)?;
+            self.handle(event)?;
         }
         Ok(())
     }
@@ -83,9 +83,9 @@ pub struct Failure {
 /// Runs one seed; `readable` keeps the trace. A panic in the shipped code counts as a violation.
 pub fn run_seed<S: Simulation>(engine: Engine, seed: u64, readable: bool) -> Result<Run<S::Counts>, Failure> {
     let fail = |violation, trace| Failure { name: S::NAME, engine, seed, violation, trace };
-    let mut setup = Dice::new(seed ^ S::SETUP);
+    let mut setup = Rng::new(seed ^ S::SETUP);
     let mut world = S::begin(engine, seed, &mut setup, readable).map_err(|violation| fail(violation, Vec::new()))?;
-    let result = catch_unwind(AssertUnwindSafe(|| world.story(&mut setup))).unwrap_or_else(|panic| {
+    let result = catch_unwind(AssertUnwindSafe(|| world.run_scenario(&mut setup))).unwrap_or_else(|panic| {
         let text = panic.downcast_ref::<String>().map(String::as_str);
         let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("?");
         Err(Violation(format!("panicked: {text}")))

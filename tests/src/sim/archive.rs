@@ -9,7 +9,7 @@ use raftbank_store::Reader;
 
 use super::event::Event;
 use super::world::World;
-use crate::kernel::{Dice, Simulation};
+use crate::kernel::{Rng, Simulation};
 use crate::rules::{Violation, violated};
 
 /// Regression seeds from before archives existed. They run without one, which keeps their schedule.
@@ -35,12 +35,12 @@ pub struct Archiving {
 impl Archiving {
     /// Four seeds in five have archives. The others draw nothing for them.
     pub fn draw(seed: u64) -> Option<Self> {
-        let mut dice = Dice::new(seed ^ SETUP);
-        (dice.chance(800) && !SEEDS_WITHOUT_ARCHIVE.contains(&seed)).then(|| Self {
-            every_us: dice.pick(&[3_000, 30_000, 30_000, 300_000]),
-            inline_per_mille: dice.pick(&[0, 500, 950]),
-            slow_per_mille: dice.pick(&[0, 5, 30]),
-            failing_per_mille: dice.pick(&[0, 3, 20]),
+        let mut rng = Rng::new(seed ^ SETUP);
+        (rng.chance(800) && !SEEDS_WITHOUT_ARCHIVE.contains(&seed)).then(|| Self {
+            every_us: rng.pick(&[3_000, 30_000, 30_000, 300_000]),
+            inline_per_mille: rng.pick(&[0, 500, 950]),
+            slow_per_mille: rng.pick(&[0, 5, 30]),
+            failing_per_mille: rng.pick(&[0, 3, 20]),
         })
     }
 }
@@ -49,7 +49,7 @@ impl World {
     /// Schedules the next flush of a running process.
     pub(super) fn flush_later(&mut self, node: NodeId) {
         let Some(Archiving { every_us, .. }) = self.archiving else { return };
-        let (epoch, delay_us) = (self.machine(node).epoch, self.kernel.dice.range(1, 2 * every_us));
+        let (epoch, delay_us) = (self.machine(node).epoch, self.kernel.rng.range(1, 2 * every_us));
         self.later(delay_us, Event::Flush { node, epoch });
     }
 
@@ -63,13 +63,13 @@ impl World {
         if next >= blocks {
             return Ok(());
         }
-        let height = if self.kernel.dice.chance(500) { blocks - 1 } else { self.kernel.dice.range(next, blocks - 1) };
-        let archive = machine.archive.take().map_or_else(|| Archive::new(&self.charter.genesis), Ok);
+        let height = if self.kernel.rng.chance(500) { blocks - 1 } else { self.kernel.rng.range(next, blocks - 1) };
+        let archive = machine.archive.take().map_or_else(|| Archive::new(&self.spec.genesis), Ok);
         match archive.and_then(|mut archive| archive.advance(&process.reader, height).map(|()| archive)) {
             Ok(archive) => machine.archive = Some(archive),
             Err(violation) => violated!("{node:?} cannot archive its blocks up to {height}: {violation}"),
         }
-        let (epoch, delay_us) = (machine.epoch, self.kernel.dice.pick(&[0, 0, 500, 20_000]));
+        let (epoch, delay_us) = (machine.epoch, self.kernel.rng.pick(&[0, 0, 500, 20_000]));
         self.kernel.line(format_args!("{node:?} archives up to block {height}"));
         self.counts.flushes += 1;
         self.later(delay_us, Event::Archived { node, epoch, height });
@@ -85,16 +85,16 @@ impl World {
         let (epoch, fetched) = (machine.epoch, archive.fetch(ids));
         self.kernel.line(format_args!("{node:?} looks up {:?} as of block {}", fetched.asked, fetched.as_of));
         self.count_found(node, &fetched, is_urgent);
-        let (dice, has_faults) = (&mut self.kernel.dice, self.faults.is_some());
-        if has_faults && dice.chance(archiving.failing_per_mille) {
-            let delay_us = dice.pick(&[0, 1_000, 100_000]);
+        let (rng, has_faults) = (&mut self.kernel.rng, self.faults.is_some());
+        if has_faults && rng.chance(archiving.failing_per_mille) {
+            let delay_us = rng.pick(&[0, 1_000, 100_000]);
             self.later(delay_us, Event::LookupFailed { node, epoch });
-        } else if has_faults && dice.chance(archiving.slow_per_mille) {
-            let delay_us = dice.range(100_000, 1_500_000);
+        } else if has_faults && rng.chance(archiving.slow_per_mille) {
+            let delay_us = rng.range(100_000, 1_500_000);
             self.counts.slow_lookups += 1;
             self.later(delay_us, Event::Fetched { node, epoch, job, fetched });
-        } else if !dice.chance(archiving.inline_per_mille) {
-            let delay_us = dice.range(20, if is_urgent { 3_000 } else { 10_000 });
+        } else if !rng.chance(archiving.inline_per_mille) {
+            let delay_us = rng.range(20, if is_urgent { 3_000 } else { 10_000 });
             self.later(delay_us, Event::Fetched { node, epoch, job, fetched });
         } else if let Some(process) = self.machine_mut(node).process.as_mut() {
             process.driver.push(node::Event::Fetched { job, fetched });
@@ -107,7 +107,7 @@ impl World {
         self.kernel.line(format_args!("{node:?} exits with 7: a lookup failed"));
         self.counts.failed_lookups += 1;
         self.process_gone(node);
-        let delay_us = self.kernel.dice.range(1_000, 500_000);
+        let delay_us = self.kernel.rng.range(1_000, 500_000);
         self.later(delay_us, Event::Start(node));
     }
 

@@ -47,7 +47,7 @@ impl Checkpoints {
     }
 
     /// Checks a signature that a machine sends.
-    pub fn leaves(&self, machine: &Machine, size: u64, key: [u8; 32], signature: &[u8]) -> Result<(), Violation> {
+    pub fn check_sent(&self, machine: &Machine, size: u64, key: [u8; 32], signature: &[u8]) -> Result<(), Violation> {
         let node = machine.id;
         let Some(root) = self.root(size) else {
             violated!("{node:?} signs a checkpoint of {size} blocks, and there are {}", self.roots.len())

@@ -106,7 +106,7 @@ impl World {
         for _ in 0..count {
             let at = self.clients.len();
             let ids = self.ids();
-            let home = self.kernel.dice.pick(&ids);
+            let home = self.kernel.rng.pick(&ids);
             self.clients.push(Client {
                 pauses_us,
                 home,
@@ -125,20 +125,20 @@ impl World {
 
     pub(super) fn client_acts(&mut self, at: usize) -> Result<(), Violation> {
         let pauses_us = self.clients[at].pauses_us;
-        let pause_us = self.kernel.dice.range(pauses_us / 2, pauses_us * 2);
+        let pause_us = self.kernel.rng.range(pauses_us / 2, pauses_us * 2);
         self.later(pause_us, Event::Client(at));
         if self.clients[at].command.is_some() || self.resting {
             return Ok(());
         }
-        if self.kernel.dice.chance(100) {
+        if self.kernel.rng.chance(100) {
             let ids = self.ids();
-            self.clients[at].home = self.kernel.dice.pick(&ids);
+            self.clients[at].home = self.kernel.rng.pick(&ids);
         }
-        if self.archiving.is_some() && self.kernel.dice.chance(200) {
+        if self.archiving.is_some() && self.kernel.rng.chance(200) {
             self.query(at, self.clients[at].home, self.clients[at].next_id);
         }
         let task = self.next_task(at);
-        let timeout_us = self.kernel.dice.pick(&[200_000, 1_000_000, 3_000_000]);
+        let timeout_us = self.kernel.rng.pick(&[200_000, 1_000_000, 3_000_000]);
         let client = &mut self.clients[at];
         client.next_number += 1;
         client.is_in_doubt = false;
@@ -160,24 +160,24 @@ impl World {
     }
 
     fn next_task(&mut self, at: usize) -> Task {
-        if self.kernel.dice.chance(300) {
-            let local = self.kernel.dice.chance(300);
-            return Task::Read { request: requests::read(&mut self.kernel.dice, local, 1_000), linearizable: !local };
+        if self.kernel.rng.chance(300) {
+            let local = self.kernel.rng.chance(300);
+            return Task::Read { request: requests::read(&mut self.kernel.rng, local, 1_000), linearizable: !local };
         }
         let uses_level_2 = self.uses_level_2(at);
         let client = &mut self.clients[at];
         if let Some(open) = &client.open {
             return Task::Write(open.request.clone());
         }
-        if !client.old.is_empty() && self.kernel.dice.chance(if self.archiving.is_some() { 150 } else { 60 }) {
-            let number = self.kernel.dice.below(client.old.len() as u64) as usize;
+        if !client.old.is_empty() && self.kernel.rng.chance(if self.archiving.is_some() { 150 } else { 60 }) {
+            let number = self.kernel.rng.below(client.old.len() as u64) as usize;
             let (request, fate) = client.old[number].clone();
-            if self.kernel.dice.chance(500) {
+            if self.kernel.rng.chance(500) {
                 // With any author, it is the same request.
-                return Task::Repeat(request.by(requests::author(&mut self.kernel.dice)), fate);
+                return Task::Repeat(request.by(requests::author(&mut self.kernel.rng)), fate);
             }
             let (prefix, old) = request.id.as_str().split_at(format!("c{at}-").len());
-            let other = requests::write(&mut self.kernel.dice, prefix, old.parse().unwrap_or(0), None);
+            let other = requests::write(&mut self.kernel.rng, prefix, old.parse().unwrap_or(0), None);
             if let Some(id) =
                 request.transaction().filter(|_| is_committed(&fate)).and_then(|all| all.hold_ids().next())
             {
@@ -189,15 +189,15 @@ impl World {
         }
         let number = client.next_id;
         client.next_id += 1;
-        let old = self.kernel.dice.below(client.old.len().max(1) as u64) as usize;
+        let old = self.kernel.rng.below(client.old.len().max(1) as u64) as usize;
         let old = client.old.get(old).map(|(old, _)| old);
-        let (dice, prefix) = (&mut self.kernel.dice, format!("c{at}-"));
+        let (rng, prefix) = (&mut self.kernel.rng, format!("c{at}-"));
         let request = if uses_level_2 {
-            let with_refused = dice.chance(100);
+            let with_refused = rng.chance(100);
             let old = client.old.iter().filter(|(_, fate)| with_refused || is_committed(fate)).map(|(old, _)| old);
-            level2::write(dice, &prefix, number, &Vec::from_iter(old))
+            level2::write(rng, &prefix, number, &Vec::from_iter(old))
         } else {
-            requests::write(dice, &prefix, number, old)
+            requests::write(rng, &prefix, number, old)
         };
         self.clients[at].open = Some(Unresolved {
             request: request.clone(),
@@ -213,7 +213,7 @@ impl World {
     fn uses_level_2(&mut self, at: usize) -> bool {
         let process = self.machine(self.clients[at].home).process.as_ref();
         let is_finalized = process.is_some_and(|process| process.node.state().level() > LEVEL_MIN);
-        self.archiving.is_some() && self.kernel.dice.chance(if is_finalized { 500 } else { 20 })
+        self.archiving.is_some() && self.kernel.rng.chance(if is_finalized { 500 } else { 20 })
     }
 
     /// A node below level 2 has refused the command. The client gives up, since the level may never rise.
@@ -236,7 +236,7 @@ impl World {
         let (node, copy) = (command.node, self.next_token);
         let left_ms = command.deadline_us.saturating_sub(self.kernel.now_us) / 1_000;
         let timeout_ms = Retry::timeout_ms(left_ms / (1 + command.others));
-        let together = self.kernel.dice.chance(300);
+        let together = self.kernel.rng.chance(300);
         if let Task::Write(request) | Task::Repeat(request, _) | Task::Reuse(request) = &command.task {
             self.asked.insert(request.encode());
         }
@@ -268,7 +268,7 @@ impl World {
             command.copy = Some(copy);
         }
         let epoch = self.machine(node).epoch;
-        let delay_us = self.kernel.dice.range(20, 300);
+        let delay_us = self.kernel.rng.range(20, 300);
         self.later(delay_us, Event::Api { node, epoch, client: at, copy, request });
         Ok(())
     }
@@ -317,7 +317,7 @@ impl World {
             violated!("{node:?} says {reply:?} of {}, and its log has a copy that may commit", request.id);
         }
         self.clients[client].token = None;
-        let delay_us = self.kernel.dice.range(20, 300);
+        let delay_us = self.kernel.rng.range(20, 300);
         self.later(delay_us, Event::Answer { client, copy, node, reply });
         Ok(())
     }
@@ -382,7 +382,7 @@ impl World {
     /// Handles a refused first connection.
     fn client_connection_refused(&mut self, at: usize) -> Result<(), Violation> {
         let ids = self.ids();
-        self.clients[at].home = self.kernel.dice.pick(&ids);
+        self.clients[at].home = self.kernel.rng.pick(&ids);
         match self.clients[at].command.as_ref().map(|command| &command.task) {
             Some(Task::Read { .. }) | None => {
                 self.clients[at].command = None;
@@ -400,11 +400,11 @@ impl World {
         }
         let is_read = matches!(command.task, Task::Read { .. });
         if let Some((_, node, epoch, token)) = client.token.take() {
-            let delay_us = self.kernel.dice.range(100, 1_000_000);
+            let delay_us = self.kernel.rng.range(100, 1_000_000);
             self.later(delay_us, Event::ApiGone { node, epoch, token });
         }
         let ids = self.ids();
-        self.clients[at].home = self.kernel.dice.pick(&ids);
+        self.clients[at].home = self.kernel.rng.pick(&ids);
         if is_read {
             self.clients[at].command = None;
             return Ok(());

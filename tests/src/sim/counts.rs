@@ -66,6 +66,6 @@ crate::kernel::counts! {
     stale_lookups: "lookups overtaken by an eviction",
     slow_lookups: "slow lookups",
     failed_lookups: "failed lookups (exit 7)",
-    heads: "checkpoints",
+    checkpoints: "checkpoints",
     mined: "nonces mined in the background",
 }

@@ -10,7 +10,7 @@ use super::event::Event;
 use super::machine::Machine;
 use super::requests;
 use super::world::World;
-use crate::kernel::{Cut, Dice, Simulation, Strike, Weather};
+use crate::kernel::{Cut, LinkQuality, Rng, ScheduledFault, Simulation};
 use crate::rules::Violation;
 
 /// The faults of one seed.
@@ -80,32 +80,32 @@ const FAULTS: [Fault; 23] = [
 
 impl Faults {
     /// Draws weights and frequencies.
-    pub fn draw(dice: &mut Dice) -> Self {
-        let mut weights: Vec<u64> = FAULTS.iter().map(|_| dice.pick(&[0, 0, 0, 1, 3, 10])).collect();
+    pub fn draw(rng: &mut Rng) -> Self {
+        let mut weights: Vec<u64> = FAULTS.iter().map(|_| rng.pick(&[0, 0, 0, 1, 3, 10])).collect();
         weights[10] = weights[10].max(1); // without healing, most seeds would stay partitioned
         Self {
             weights,
-            every_us: dice.pick(&[20_000, 60_000, 150_000, 400_000]),
-            lasts_us: dice.pick(&[30_000, 300_000, 1_000_000]),
-            damage_per_mille: dice.pick(&[0, 0, 10]),
+            every_us: rng.pick(&[20_000, 60_000, 150_000, 400_000]),
+            lasts_us: rng.pick(&[30_000, 300_000, 1_000_000]),
+            damage_per_mille: rng.pick(&[0, 0, 10]),
         }
     }
 }
 
 /// Draws a wall clock's offset in milliseconds: none, small, or up to years.
-pub(super) fn any_clock(dice: &mut Dice) -> i64 {
+pub(super) fn any_clock(rng: &mut Rng) -> i64 {
     const DAY_MS: i64 = 86_400_000;
-    let off = dice.pick(&[0, 0, 500, 3_000, 8_000, 12_000, 25_000, 60_000, 3_600_000, 30 * DAY_MS, 5 * 365 * DAY_MS]);
-    if dice.chance(500) { off } else { -off }
+    let off = rng.pick(&[0, 0, 500, 3_000, 8_000, 12_000, 25_000, 60_000, 3_600_000, 30 * DAY_MS, 5 * 365 * DAY_MS]);
+    if rng.chance(500) { off } else { -off }
 }
 
 impl World {
     /// Starts injecting faults.
     pub fn begin_faults(&mut self) {
-        self.kernel.weather = Weather::draw(&mut self.kernel.dice);
-        let faults = Faults::draw(&mut self.kernel.dice);
-        let weather = &self.kernel.weather;
-        let description = format!("{faults:?} {weather:?}");
+        self.kernel.link_quality = LinkQuality::draw(&mut self.kernel.rng);
+        let faults = Faults::draw(&mut self.kernel.rng);
+        let link_quality = &self.kernel.link_quality;
+        let description = format!("{faults:?} {link_quality:?}");
         self.kernel.line(format_args!("{description}"));
         self.later(faults.every_us, Event::Fault);
         self.faults = Some(faults);
@@ -113,17 +113,17 @@ impl World {
     }
 
     /// The delivery of a message, which now and then has a flipped bit, or the wrong sender or recipient.
-    pub(super) fn on_its_way(&mut self, mut from: NodeId, mut to: NodeId, payload: &Rc<Vec<u8>>) -> Event {
+    pub(super) fn delivery(&mut self, mut from: NodeId, mut to: NodeId, payload: &Rc<Vec<u8>>) -> Event {
         let mut payload = Rc::clone(payload);
         let damage_per_mille = self.faults.as_ref().map_or(0, |faults| faults.damage_per_mille);
-        if damage_per_mille > 0 && self.kernel.dice.chance(damage_per_mille) {
+        if damage_per_mille > 0 && self.kernel.rng.chance(damage_per_mille) {
             self.counts.messages_damaged += 1;
             let ids = self.ids();
-            match self.kernel.dice.below(10) {
-                0 => from = self.kernel.dice.pick(&ids),
-                1 => to = self.kernel.dice.pick(&ids),
+            match self.kernel.rng.below(10) {
+                0 => from = self.kernel.rng.pick(&ids),
+                1 => to = self.kernel.rng.pick(&ids),
                 _ => {
-                    let bit = self.kernel.dice.below(payload.len() as u64 * 8) as usize;
+                    let bit = self.kernel.rng.below(payload.len() as u64 * 8) as usize;
                     Rc::make_mut(&mut payload)[bit / 8] ^= 1 << (bit % 8);
                 }
             }
@@ -137,11 +137,11 @@ impl World {
         self.kernel.line(format_args!("everything heals"));
         self.faults = None;
         self.liar = None;
-        self.kernel.weather = Weather::calm();
+        self.kernel.link_quality = LinkQuality::reliable();
         self.kernel.links.heal();
         self.relays.fill(true);
         self.settle_binaries();
-        let (now_us, right) = (self.kernel.now_us, self.kernel.dice.chance(500));
+        let (now_us, right) = (self.kernel.now_us, self.kernel.rng.chance(500));
         for node in self.ids() {
             self.resume(node);
             let machine = self.machine_mut(node);
@@ -163,7 +163,8 @@ impl World {
     pub(super) fn fault(&mut self) -> Result<(), Violation> {
         let Some(Faults { weights, every_us, lasts_us, .. }) = &self.faults else { return Ok(()) };
         let leader = self.leader();
-        let Strike { fault, next_us, lasts_us, node } = self.kernel.strike(weights, *every_us, *lasts_us, leader);
+        let ScheduledFault { fault, next_us, lasts_us, node } =
+            self.kernel.schedule_fault(weights, *every_us, *lasts_us, leader);
         let (fault, ids) = (FAULTS[fault], self.ids());
         self.later(next_us, Event::Fault);
         let now_us = self.kernel.now_us;
@@ -174,7 +175,7 @@ impl World {
             Fault::PowerCutAll => ids.iter().for_each(|node| self.power_cut_for(*node, lasts_us)),
             Fault::PowerCutSome => {
                 for node in ids {
-                    if self.kernel.dice.chance(500) {
+                    if self.kernel.rng.chance(500) {
                         self.power_cut_for(node, lasts_us);
                     }
                 }
@@ -197,11 +198,11 @@ impl World {
             Fault::Hub => self.cut(Cut::Hub, node),
             Fault::Heal => self.kernel.links.heal(),
             Fault::Session => {
-                let relay = self.kernel.dice.below(self.relays.len() as u64) as usize;
+                let relay = self.kernel.rng.below(self.relays.len() as u64) as usize;
                 self.lose_session(node, relay, lasts_us);
             }
             Fault::Relay => {
-                let relay = self.kernel.dice.below(self.relays.len() as u64) as usize;
+                let relay = self.kernel.rng.below(self.relays.len() as u64) as usize;
                 if std::mem::replace(&mut self.relays[relay], false) {
                     self.counts.relays_lost += 1;
                     ids.iter().for_each(|node| self.lose_session(*node, relay, lasts_us));
@@ -221,7 +222,7 @@ impl World {
             }
             Fault::ClockStep => {
                 self.counts.clock_steps += 1;
-                let (clock_ms, all) = (any_clock(&mut self.kernel.dice), self.kernel.dice.chance(150));
+                let (clock_ms, all) = (any_clock(&mut self.kernel.rng), self.kernel.rng.chance(150));
                 for node in ids.into_iter().filter(|id| all || *id == node) {
                     self.machine_mut(node).set_clock(now_us, clock_ms);
                 }
@@ -265,8 +266,7 @@ impl World {
         }
         self.process_gone(node);
         let unsynced = self.machine(node).disk.unsynced();
-        let survive =
-            if self.kernel.dice.chance(300) { self.kernel.dice.range(0, unsynced as u64) as usize } else { 0 };
+        let survive = if self.kernel.rng.chance(300) { self.kernel.rng.range(0, unsynced as u64) as usize } else { 0 };
         let lost = self.machine(node).disk.crash(|_| survive);
         self.counts.power_cuts += 1;
         self.counts.losses += u64::from(lost > 0);
@@ -351,8 +351,8 @@ impl World {
         if !self.can_lose_one() {
             return;
         }
-        let account = requests::account(self.kernel.dice.below(3));
-        let bit = self.kernel.dice.below(62);
+        let account = requests::account(self.kernel.rng.below(3));
+        let bit = self.kernel.rng.below(62);
         let Some(process) = self.machine_mut(node).process.as_mut().filter(|process| process.paused.is_none()) else {
             return;
         };

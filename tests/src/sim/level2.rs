@@ -7,88 +7,91 @@ use raftbank_ledger::{
 };
 
 use super::requests::{self, affordable, any_account, any_day, author, id, payment};
-use crate::kernel::Dice;
+use crate::kernel::Rng;
 
 /// A client's write with this number. It may refer to the recorded `old` requests.
-pub(super) fn write(dice: &mut Dice, prefix: &str, number: u64, old: &[&Request]) -> Request {
+pub(super) fn write(rng: &mut Rng, prefix: &str, number: u64, old: &[&Request]) -> Request {
     let id = id(prefix, number);
-    let operation = match dice.below(40) {
-        0..2 => Operation::Freeze { account: any_account(dice) },
-        2..6 => Operation::Unfreeze { account: any_account(dice) },
-        6..8 => Operation::ClosePeriod { through: any_day(dice).expect("a day of November") },
-        8 => Operation::ReopenPeriod { from: any_day(dice).expect("a day of November") },
+    let operation = match rng.below(40) {
+        0..2 => Operation::Freeze { account: any_account(rng) },
+        2..6 => Operation::Unfreeze { account: any_account(rng) },
+        6..8 => Operation::ClosePeriod { through: any_day(rng).expect("a day of November") },
+        8 => Operation::ReopenPeriod { from: any_day(rng).expect("a day of November") },
         9..14 => {
-            let old = pick(dice, old);
-            let plain = requests::write(dice, prefix, number, old);
-            return plain.clone().with_metadata(metadata(dice)).unwrap_or(plain);
+            let old = pick(rng, old);
+            let plain = requests::write(rng, prefix, number, old);
+            return plain.clone().with_metadata(metadata(rng)).unwrap_or(plain);
         }
         14..17 => {
-            let name = any_account(dice);
-            let length = dice.below(name.as_str().len() as u64 + 1) as usize;
+            let name = any_account(rng);
+            let length = rng.below(name.as_str().len() as u64 + 1) as usize;
             let prefix = Prefix::parse(&name.as_str()[..length]).expect("the start of a name");
             Operation::Attest(Box::new(Attestation::new(prefix)))
         }
-        _ => Operation::Transaction(Box::new(transaction(dice, &id, old))),
+        _ => Operation::Transaction(Box::new(transaction(rng, &id, old))),
     };
-    let date = if operation.moves_money() && dice.chance(200) { any_day(dice) } else { None };
-    let request = Request::new(id, operation).and_then(|request| request.dated(date)?.with_metadata(metadata(dice)));
-    request.expect("within the bounds").by(author(dice))
+    let date = if operation.moves_money() && rng.chance(200) { any_day(rng) } else { None };
+    let request = Request::new(id, operation).and_then(|request| request.dated(date)?.with_metadata(metadata(rng)));
+    request.expect("within the bounds").by(author(rng))
 }
 
-fn metadata(dice: &mut Dice) -> Metadata {
-    let pairs = (0..dice.below(3)).map(|key| (format!("k{key}"), dice.below(4).to_string()));
+fn metadata(rng: &mut Rng) -> Metadata {
+    let pairs = (0..rng.below(3)).map(|key| (format!("k{key}"), rng.below(4).to_string()));
     Metadata::new(pairs).expect("within the bounds")
 }
 
-fn pick<T: Copy>(dice: &mut Dice, from: &[T]) -> Option<T> {
-    (!from.is_empty()).then(|| dice.pick(from))
+fn pick<T: Copy>(rng: &mut Rng, from: &[T]) -> Option<T> {
+    (!from.is_empty()).then(|| rng.pick(from))
 }
 
-fn leg(dice: &mut Dice) -> Leg {
-    let (from, to, amount) = if dice.chance(850) { affordable(dice) } else { payment(dice) };
+fn leg(rng: &mut Rng) -> Leg {
+    let (from, to, amount) = if rng.chance(850) { affordable(rng) } else { payment(rng) };
     Leg { from, to, amount, memo: String::new() }
 }
 
 /// A small amount of the same asset.
-fn little(dice: &mut Dice, of: Money) -> Money {
-    Money { amount: Amount::new(dice.range(1, 40)).expect("above zero"), ..of }
+fn small_amount(rng: &mut Rng, of: Money) -> Money {
+    Money { amount: Amount::new(rng.range(1, 40)).expect("above zero"), ..of }
 }
 
-fn transaction(dice: &mut Dice, own: &RequestId, old: &[&Request]) -> Transaction {
+fn transaction(rng: &mut Rng, own: &RequestId, old: &[&Request]) -> Transaction {
     let mut holds: Vec<(RequestId, Money)> = old.iter().flat_map(|old| holds_of(old)).collect();
     let (mut steps, mut originals) = (Vec::new(), Vec::new());
-    for number in 0..dice.pick(&[1, 1, 2, 2, 3, 5]) {
-        let hold = pick(dice, &Vec::from_iter(&holds)).cloned();
+    for number in 0..rng.pick(&[1, 1, 2, 2, 3, 5]) {
+        let hold = pick(rng, &Vec::from_iter(&holds)).cloned();
         let memo = String::new();
-        let step = match (dice.below(12), hold) {
+        let step = match (rng.below(12), hold) {
             (0..2, _) => {
                 // Only ids that are certainly taken, because a later request must keep its own.
-                let taken = pick(dice, old).filter(|_| dice.chance(100)).map(|old| old.id.clone());
+                let taken = pick(rng, old).filter(|_| rng.chance(100)).map(|old| old.id.clone());
                 let id = taken.unwrap_or_else(|| id(&format!("{own}."), number));
-                let (leg, timeout_ms) = (leg(dice), dice.pick(&[1, 1_000, 60_000, 60_000]));
+                let (leg, timeout_ms) = (leg(rng), rng.pick(&[1, 1_000, 60_000, 60_000]));
                 holds.push((id.clone(), leg.amount));
-                Some(Step::Hold { id, leg, timeout_ms, four_eyes: dice.chance(150) })
+                Some(Step::Hold { id, leg, timeout_ms, four_eyes: rng.chance(150) })
             }
             (2..4, Some((hold, all))) => {
-                Some(Step::Post { hold, amount: dice.chance(400).then(|| little(dice, all)), memo })
+                Some(Step::Post { hold, amount: rng.chance(400).then(|| small_amount(rng, all)), memo })
             }
             (4, Some((hold, _))) => Some(Step::Void { hold }),
-            (5, Some((request, all))) => {
-                Some(Step::Refund { request, step: None, amount: dice.chance(500).then(|| little(dice, all)), memo })
-            }
-            (5..9, _) => pick(dice, old).and_then(|old| refund(dice, old)).map(|(step, original)| {
+            (5, Some((request, all))) => Some(Step::Refund {
+                request,
+                step: None,
+                amount: rng.chance(500).then(|| small_amount(rng, all)),
+                memo,
+            }),
+            (5..9, _) => pick(rng, old).and_then(|old| refund(rng, old)).map(|(step, original)| {
                 originals.push(original);
                 step
             }),
             _ => None,
         };
-        steps.push(step.unwrap_or_else(|| Step::Transfer(leg(dice))));
+        steps.push(step.unwrap_or_else(|| Step::Transfer(leg(rng))));
     }
     // A hold's id may be that of a payment, whose original would change what the other step means.
     let transaction = Transaction::new(steps, originals);
     match Request::new(own.clone(), Operation::Transaction(Box::new(transaction.clone()))) {
         Ok(_) => transaction,
-        Err(_) => Transaction::new(vec![Step::Transfer(leg(dice))], Vec::new()),
+        Err(_) => Transaction::new(vec![Step::Transfer(leg(rng))], Vec::new()),
     }
 }
 
@@ -106,14 +109,14 @@ fn holds_of(request: &Request) -> Vec<(RequestId, Money)> {
 }
 
 /// Refunds the remainder of a payment, or some of one of its parts. `None` if it is not a payment.
-fn refund(dice: &mut Dice, old: &Request) -> Option<(Step, Original)> {
+fn refund(rng: &mut Rng, old: &Request) -> Option<(Step, Original)> {
     let original = Original::of(old);
-    let (number, part) = pick(dice, &Vec::from_iter(&original.refundable(None))).cloned()?;
+    let (number, part) = pick(rng, &Vec::from_iter(&original.refundable(None))).cloned()?;
     let usual = match part {
         Refundable::Moved { amount, .. } => amount,
-        Refundable::Hold(_) => payment(dice).2,
+        Refundable::Hold(_) => payment(rng).2,
     };
-    let step = dice.chance(600).then_some(number);
-    let amount = step.filter(|_| dice.chance(600)).map(|_| little(dice, usual));
+    let step = rng.chance(600).then_some(number);
+    let amount = step.filter(|_| rng.chance(600)).map(|_| small_amount(rng, usual));
     Some((Step::Refund { request: old.id.clone(), step, amount, memo: String::new() }, original))
 }

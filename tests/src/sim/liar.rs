@@ -1,14 +1,13 @@
-//! One member that lies: beside what its honest process sends, frames leave under its name that say anything. They are
-//! well-formed and have a right checksum ([`raftbank_node::fuzzing`] makes them up).
+//! A Byzantine member: besides the frames of its honest process, arbitrary well-formed frames are sent under its name.
+//! [`raftbank_node::fuzzing`] forges them.
 //!
-//! Consensus does not protect a bank from a member that breaks its promises: one that votes twice, acknowledges what it
-//! does not hold, or tells each follower another story as their leader, can part the members' chains. So there are two
-//! kinds of liars:
-//! - A **boaster** claims whatever it likes, but breaks no promise. Every rule of the simulator must hold, as if it were
-//!   silent, and the bank must serve everyone once it is.
-//! - A **traitor** says anything at all. What must hold is in [`World::survived`]: no healthy process ends, no term runs
-//!   away, every chain is one that executes, and no client's request was changed. Whether the bank goes on is left open:
-//!   members may have committed different records by then, and never agree again.
+//! Consensus does not tolerate a member that breaks its promises. One that votes twice, acknowledges records that it
+//! lacks, or equivocates as leader can fork the chain. So there are two kinds:
+//! - A **boaster** makes false claims but breaks no promise. Every invariant must hold as if it were silent, and the
+//!   cluster must serve everyone once it stops.
+//! - A **traitor** sends anything. [`World::survived`] has what must still hold: no healthy process exits, terms stay
+//!   bounded, every chain executes, and no client's request was altered. Liveness is not required, because members may
+//!   have committed different records.
 
 use std::rc::Rc;
 
@@ -26,46 +25,46 @@ use super::world::World;
 use crate::kernel::Simulation;
 use crate::rules::{Violation, violated};
 
-/// No term comes near this, however often a liar raises it.
+/// No term may come near this, however often a forged message raises it.
 const TERM_MAX: Term = 1 << 40;
-/// What a made-up frame is made of, in bytes.
+/// The number of random bytes that determine a forged frame.
 const PROGRAM_BYTES: usize = 96;
 
-/// A member that lies, beside its honest process.
+/// A Byzantine member, which forges frames beside its honest process.
 #[derive(Clone, Copy, Debug)]
 pub struct Liar {
     id: NodeId,
     every_us: u64,
-    /// It breaks its promises, too.
+    /// Whether it also breaks its promises.
     pub is_traitor: bool,
 }
 
 impl World {
-    /// In some banks one member begins to lie.
+    /// Makes one member Byzantine in some runs.
     pub(super) fn begin_lies(&mut self) {
-        if self.ids().len() < 3 || !self.kernel.dice.chance(300) {
+        if self.ids().len() < 3 || !self.kernel.rng.chance(300) {
             return;
         }
         let ids = self.ids();
-        let id = self.kernel.dice.pick(&ids);
-        let (every_us, is_traitor) = (self.kernel.dice.pick(&[1_000, 10_000, 100_000]), self.kernel.dice.chance(500));
+        let id = self.kernel.rng.pick(&ids);
+        let (every_us, is_traitor) = (self.kernel.rng.pick(&[1_000, 10_000, 100_000]), self.kernel.rng.chance(500));
         self.liar = Some(Liar { id, every_us, is_traitor });
         let liar = &self.liar;
         self.kernel.line(format_args!("{liar:?}"));
         self.later(every_us, Event::Lie);
     }
 
-    /// The liar says something to somebody.
+    /// Sends a forged frame to a random peer.
     pub(super) fn tell_lie(&mut self) {
         let Some(Liar { id: from, every_us, is_traitor }) = self.liar else { return };
-        let pause_us = self.kernel.dice.range(1, 2 * every_us);
+        let pause_us = self.kernel.rng.range(1, 2 * every_us);
         self.later(pause_us, Event::Lie);
-        let program: Vec<u8> = (0..PROGRAM_BYTES / 8).flat_map(|_| self.kernel.dice.any().to_le_bytes()).collect();
+        let program: Vec<u8> = (0..PROGRAM_BYTES / 8).flat_map(|_| self.kernel.rng.any().to_le_bytes()).collect();
         let others: Vec<NodeId> = self.ids().into_iter().filter(|id| *id != from).collect();
         if !self.ids().contains(&from) {
             return;
         }
-        let to = self.kernel.dice.pick(&others);
+        let to = self.kernel.rng.pick(&others);
         let Some(process) = &self.machine(to).process else { return };
         let victim = Victim {
             node: &process.node,
@@ -74,11 +73,11 @@ impl World {
             process: 0,
         };
         let liar = self.machine(from);
-        // What it says of its clock is what its honest process says: a majority's clocks have rules of their own.
+        // It reports the same clock as its honest process, because a quorum's clocks have their own invariant.
         let wall_ms = liar.now(self.kernel.now_us).wall_ms;
         let content = lie(&victim, from, liar.incarnation, wall_ms, &program);
         let Ok(envelope) = Envelope::decode(&content) else { return };
-        if !is_traitor && !is_boast(&envelope.body, liar, &victim) {
+        if !is_traitor && !is_harmless(&envelope.body, liar, &victim) {
             return;
         }
         self.betrayed |= is_traitor;
@@ -91,7 +90,7 @@ impl World {
         }
     }
 
-    /// What a traitor cannot do.
+    /// Checks the invariants that hold even with a traitor.
     pub(super) fn survived(&mut self) -> Result<(), Violation> {
         for machine in self.machines.iter().filter(|machine| !machine.gone) {
             let Some(process) = machine.process.as_ref() else { violated!("{:?} is down in the end", machine.id) };
@@ -101,7 +100,7 @@ impl World {
             }
             match verify::books(&process.reader, None, &mut |_, _| true) {
                 Ok(Some(report)) if report.problem.is_none() => {}
-                other => violated!("the books of {:?} are wrong: {other:?}", machine.id),
+                other => violated!("the ledger of {:?} is wrong: {other:?}", machine.id),
             }
             for height in 0..=process.node.state().tip().height {
                 let Ok(Some(bytes)) = process.reader.block(height) else {
@@ -115,19 +114,19 @@ impl World {
     }
 }
 
-/// A lie that breaks no promise.
-fn is_boast(body: &Body, liar: &Machine, victim: &Victim<'_>) -> bool {
+/// Whether a forged message breaks no promise.
+fn is_harmless(body: &Body, liar: &Machine, victim: &Victim<'_>) -> bool {
     match body {
-        Body::Consensus(message) | Body::ConsensusAt { message, .. } => is_raft_boast(message, liar, victim),
-        // Who may ask for a change of the members does not lie: it has the bank in its hands.
+        Body::Consensus(message) | Body::ConsensusAt { message, .. } => is_harmless_in_raft(message, liar, victim),
+        // A member may legitimately request these, and would control the cluster with them.
         Body::Forward { request: NodeRequest::ChangeMembers { .. } | NodeRequest::Finalize { .. }, .. } => false,
         Body::Answer { .. } | Body::Proposed { .. } | Body::HeadSigned { .. } | Body::Surveyed { .. } => false,
         _ => true,
     }
 }
 
-/// Whatever a member says as a leader of a term that it may still lead is a promise: what its followers answer would count.
-fn is_raft_boast(message: &Message, liar: &Machine, victim: &Victim<'_>) -> bool {
+/// Any message as leader of a term that it may still lead is a promise, because the followers' responses would count.
+fn is_harmless_in_raft(message: &Message, liar: &Machine, victim: &Victim<'_>) -> bool {
     let Some(process) = &liar.process else { return false };
     let (role, _, term) = process.node.role();
     match message.kind() {
@@ -137,7 +136,7 @@ fn is_raft_boast(message: &Message, liar: &Machine, victim: &Victim<'_>) -> bool
             will_not_lead && message.committed() <= Some(victim.node.applied())
         }
         "append" => {
-            // Garbage, and none that the victim holds: that would not be looked at.
+            // Only undecodable entries that are new to the victim, which skips those that it already has.
             let is_new = message.records().last().is_some_and(|record| record.term > victim.node.role().2);
             let unreadable = |entry: &Entry| victim.node.state().read_block(entry).is_err();
             is_new && message.records().iter().all(|record| record.entry.as_ref().is_some_and(unreadable))

@@ -15,7 +15,7 @@ use raftbank_store::{Expected, MemoryDisk, MemoryImage, Reader, StoreError};
 use crate::members::signer;
 
 /// The wall time at the start of a run, in Unix milliseconds.
-pub const BIRTH_MS: u64 = 1_700_000_000_000;
+pub const START_MS: u64 = 1_700_000_000_000;
 
 /// The settings that all machines of a cluster share.
 #[derive(Debug)]
@@ -215,7 +215,7 @@ impl Machine {
     /// Reads its clocks.
     pub fn now(&self, now_us: u64) -> Now {
         let mono_ms = now_us / 1_000;
-        Now { mono_ms, wall_ms: (BIRTH_MS + mono_ms).saturating_add_signed(self.clock_ms) }
+        Now { mono_ms, wall_ms: (START_MS + mono_ms).saturating_add_signed(self.clock_ms) }
     }
 
     /// Sets its wall clock's offset.
@@ -227,7 +227,7 @@ impl Machine {
     pub fn latest_clock_ms(&self, since_us: u64, now_us: u64) -> u64 {
         let past = self.past_clocks.iter().rev().take_while(|(until_us, _)| *until_us >= since_us);
         let latest = past.map(|(_, clock_ms)| *clock_ms).fold(self.clock_ms, i64::max);
-        (BIRTH_MS + now_us / 1_000).saturating_add_signed(latest)
+        (START_MS + now_us / 1_000).saturating_add_signed(latest)
     }
 
     /// Opens the data directory and starts a process.

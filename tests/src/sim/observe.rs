@@ -58,7 +58,7 @@ pub struct Observer {
     /// Records that were durable on a disk that has been lost. They may have been acknowledged before.
     gone: BTreeSet<(u64, Term, NodeId)>,
     /// The observer of checkpoints.
-    pub heads: Checkpoints,
+    pub checkpoints: Checkpoints,
 }
 
 impl Observer {
@@ -71,7 +71,7 @@ impl Observer {
             promises: Promises::default(),
             contacts_by_node: BTreeMap::new(),
             gone: BTreeSet::new(),
-            heads: Checkpoints::new(cluster_id),
+            checkpoints: Checkpoints::new(cluster_id),
         }
     }
 
@@ -119,7 +119,7 @@ impl Observer {
                 if self.members != *members {
                     self.members = members.clone();
                 }
-                found.1.into_iter().for_each(|hash| self.heads.block(hash));
+                found.1.into_iter().for_each(|hash| self.checkpoints.block(hash));
                 self.applied.push(found);
                 Ok(())
             }
@@ -181,14 +181,16 @@ impl Observer {
     }
 
     /// Checks a message that a node sends.
-    pub fn leaves(&mut self, machine: &Machine, to: NodeId, payload: &[u8]) -> Result<(), Violation> {
+    pub fn check_sent(&mut self, machine: &Machine, to: NodeId, payload: &[u8]) -> Result<(), Violation> {
         let envelope = match Envelope::decode(payload) {
             Ok(envelope) => envelope,
             Err(error) => violated!("{:?} sends an undecodable message: {error}", machine.id),
         };
         let message = match envelope.body {
             Body::Consensus(message) | Body::ConsensusAt { message, .. } => message,
-            Body::HeadSigned { size, key, signature } => return self.heads.leaves(machine, size, key, &signature),
+            Body::HeadSigned { size, key, signature } => {
+                return self.checkpoints.check_sent(machine, size, key, &signature);
+            }
             _ => return Ok(()),
         };
         let (hard, last_index) = machine.disk.synced_promises();
@@ -196,12 +198,12 @@ impl Observer {
     }
 
     /// Notes that a process has started or resumed, and so could not receive anything before.
-    pub fn begins(&mut self, node: NodeId, now_us: u64) {
+    pub fn record_start(&mut self, node: NodeId, now_us: u64) {
         self.contacts_by_node.insert(node, Contacts { begun_us: now_us, ..Contacts::default() });
     }
 
     /// Notes that a frame has arrived.
-    pub fn hears(&mut self, node: NodeId, from: NodeId, now_us: u64) {
+    pub fn record_received(&mut self, node: NodeId, from: NodeId, now_us: u64) {
         let contacts = self.contacts_by_node.entry(node).or_default();
         contacts.heard_us.insert(from, now_us);
         contacts.alone_term = None;

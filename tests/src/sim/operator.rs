@@ -42,7 +42,7 @@ struct Task {
 
 impl World {
     pub(super) fn operate(&mut self) {
-        let pause_us = self.kernel.dice.range(50_000, 400_000);
+        let pause_us = self.kernel.rng.range(50_000, 400_000);
         self.later(pause_us, Event::Operator);
         if self.resting {
             return;
@@ -53,7 +53,7 @@ impl World {
             self.operator.task = self.next_change();
         }
         let running: Vec<NodeId> = self.ids().into_iter().filter(|id| self.machine(*id).runs()).collect();
-        if !running.is_empty() && self.kernel.dice.chance(TRANSFERS_PER_MILLE) {
+        if !running.is_empty() && self.kernel.rng.chance(TRANSFERS_PER_MILLE) {
             self.request_leadership_transfer(&running);
         }
         let Some(task) = self.operator.task.as_mut().filter(|task| !task.is_committed && !running.is_empty()) else {
@@ -63,14 +63,14 @@ impl World {
         let (request, by) = (task.request.encode(), String::new());
         let request = NodeRequest::ChangeMembers { request, by, force: false, timeout_ms: 1_000 };
         let client = OPERATOR + self.operator.next_id as usize;
-        let node = self.kernel.dice.pick(&running);
+        let node = self.kernel.rng.pick(&running);
         let epoch = self.machine(node).epoch;
         self.later(20, Event::Api { node, epoch, client, copy: 0, request });
     }
 
     /// Asks a random node to make a random member the leader. The transfer may fail, but requests must be unaffected.
     fn request_leadership_transfer(&mut self, running: &[NodeId]) {
-        let (node, target) = (self.kernel.dice.pick(running), self.kernel.dice.pick(&self.ids()));
+        let (node, target) = (self.kernel.rng.pick(running), self.kernel.rng.pick(&self.ids()));
         let request = NodeRequest::Lead { node: self.machine(target).name.to_string(), timeout_ms: 1_000 };
         let epoch = self.machine(node).epoch;
         // Tasks count from 1, so the reply is ignored.
@@ -144,20 +144,20 @@ impl World {
                 assert!(members.get(id.0).is_some_and(|new| new.key == *key), "numbers without a gap: {members:?}");
                 self.kernel.line(format_args!("{name} begins as {id:?}"));
                 assert_eq!(self.kernel.links.add(), id);
-                let tick_us = self.kernel.dice.range(TICK_MS * 950, TICK_MS * 1_050);
+                let tick_us = self.kernel.rng.range(TICK_MS * 950, TICK_MS * 1_050);
                 let sync_us = self.machines[0].healthy_sync_us;
-                let machine = Machine::new(id, name.clone(), task.key, &self.charter, tick_us, sync_us);
+                let machine = Machine::new(id, name.clone(), task.key, &self.spec, tick_us, sync_us);
                 let machine = machine.with_binary(self.level_of_new_machine());
                 self.machines.push(Machine { joined: Some(members), ..machine });
                 self.counts.added += 1;
-                let delay_us = self.kernel.dice.range(1_000, 300_000);
+                let delay_us = self.kernel.rng.range(1_000, 300_000);
                 self.later(delay_us, Event::Start(id));
             }
             MemberChange::Remove { name } => {
                 self.counts.removed += 1;
                 let left = self.machines.iter().rev().find(|machine| machine.name == *name).map(|machine| machine.id);
                 // It keeps running until it is decommissioned.
-                let delay_us = self.kernel.dice.range(1_000, 1_000_000);
+                let delay_us = self.kernel.rng.range(1_000, 1_000_000);
                 left.into_iter().for_each(|id| self.later(delay_us, Event::Retire(id)));
             }
             _ => self.counts.rekeyed += 1,
@@ -172,16 +172,16 @@ impl World {
         let (change, key) = if let Some((number, member)) = lost {
             // The key may have survived the loss of the disk.
             let old = self.machine(NodeId(number)).keys.iter().copied().find(|key| public(*key) == member.key);
-            let key = old.filter(|_| self.kernel.dice.chance(500)).unwrap_or(new_key);
+            let key = old.filter(|_| self.kernel.rng.chance(500)).unwrap_or(new_key);
             let votes = member.role != MemberRole::Learner;
             (MemberChange::Add { name: member.name.clone(), key: public(key), votes }, key)
         } else if self.faults.is_some() && self.operator.is_restless && !self.is_impaired() {
             let names: Vec<&NodeName> = members.iter().map(|(_, member)| &member.name).collect();
-            let place = self.kernel.dice.below(names.len() as u64) as usize;
+            let place = self.kernel.rng.below(names.len() as u64) as usize;
             let chosen = names[place].clone();
-            match self.kernel.dice.below(6) {
+            match self.kernel.rng.below(6) {
                 0 if names.len() < VOTERS_MAX && self.machines.len() < MACHINES_MAX => {
-                    let (name, votes) = (name(self.machines.len() as u64 + 1), self.kernel.dice.chance(800));
+                    let (name, votes) = (name(self.machines.len() as u64 + 1), self.kernel.rng.chance(800));
                     (MemberChange::Add { name, key: public(new_key), votes }, new_key)
                 }
                 1 if names.len() > 2 => (MemberChange::Remove { name: chosen }, 0),

@@ -1,4 +1,4 @@
-//! Processes on their machines: how they begin and end, and what becomes of their writes.
+//! Starting and ending simulated processes, and their disk writes.
 
 use raftbank_api::{Interest, NodeRequest};
 use raftbank_consensus::NodeId;
@@ -18,7 +18,7 @@ impl World {
         let Some(process) = machine.process.as_mut() else { return Ok(()) };
         match process.begin_sync() {
             Ok(true) => {
-                let delay_us = self.kernel.dice.range(sync_us.0, sync_us.1);
+                let delay_us = self.kernel.rng.range(sync_us.0, sync_us.1);
                 self.later(delay_us, Event::SyncDone { node, epoch });
                 Ok(())
             }
@@ -38,19 +38,19 @@ impl World {
     }
 
     pub(super) fn disk_failed(&mut self, node: NodeId, error: &StoreError) -> Result<(), Violation> {
-        self.kernel.line(format_args!("{node:?} ends: {error}"));
+        self.kernel.line(format_args!("{node:?} exits: {error}"));
         if error.exit_code() != 7 {
-            violated!("{node:?} ends with {}: {error}", error.exit_code());
+            violated!("{node:?} exits with {}: {error}", error.exit_code());
         }
         self.counts.sync_errors += 1;
-        // What the kernel had not written is gone, or part of it is not.
+        // Any prefix of the unsynced writes may survive.
         self.power_cut(node);
-        let delay_us = self.kernel.dice.range(1_000, 500_000);
+        let delay_us = self.kernel.rng.range(1_000, 500_000);
         self.later(delay_us, Event::Start(node));
         Ok(())
     }
 
-    /// A node has ended its process.
+    /// Handles a node's own exit.
     pub(super) fn ended(&mut self, node: NodeId, exit_code: u8, reason: &str) -> Result<(), Violation> {
         let machine = self.machine_mut(node);
         let Some(process) = machine.process.as_mut() else { return Ok(()) };
@@ -64,7 +64,7 @@ impl World {
                 }
                 self.counts.terminated += 1;
                 self.process_gone(node);
-                let delay_us = self.kernel.dice.range(1_000, 500_000);
+                let delay_us = self.kernel.rng.range(1_000, 500_000);
                 self.later(delay_us, Event::Start(node));
             }
             6 if flipped => {
@@ -72,12 +72,12 @@ impl World {
                 self.process_gone(node);
                 self.refuse(node);
             }
-            _ => violated!("{node:?} ends with {exit_code}: {reason}"),
+            _ => violated!("{node:?} exits with {exit_code}: {reason}"),
         }
         Ok(())
     }
 
-    /// The process does not exist any more; its disk is as the kernel has it.
+    /// Removes a process. Its disk keeps the unsynced writes, as the page cache would.
     pub(super) fn process_gone(&mut self, node: NodeId) {
         let machine = self.machine_mut(node);
         let Some(process) = machine.process.take() else { return };
@@ -103,12 +103,12 @@ impl World {
     }
 
     pub(super) fn start(&mut self, node: NodeId) -> Result<(), Violation> {
-        let (seed, now_us) = (self.kernel.dice.any(), self.kernel.now_us);
+        let (seed, now_us) = (self.kernel.rng.any(), self.kernel.now_us);
         let machine = &mut self.machines[node.place()];
         if machine.process.is_some() || machine.gone {
             return Ok(());
         }
-        match machine.start(&self.charter, self.relays.len(), seed, now_us) {
+        match machine.start(&self.spec, self.relays.len(), seed, now_us) {
             Ok(()) => {}
             Err(error) if error.exit_code() == 6 && machine.rolled_back => {
                 self.counts.rolled_back += 1;
@@ -125,15 +125,15 @@ impl World {
         self.counts.snapshot_starts += u64::from(machine.archive.is_some());
         self.kernel.line(format_args!("{node:?} starts"));
         self.flush_later(node);
-        self.observer.begins(node, now_us);
-        let phase_us = self.kernel.dice.below(TICK_MS * 1_000);
+        self.observer.record_start(node, now_us);
+        let phase_us = self.kernel.rng.below(TICK_MS * 1_000);
         self.later(phase_us, Event::Tick { node, epoch });
         self.later(1_000_000, Event::MarkDue { node, epoch });
         for relay in 0..self.relays.len() {
-            let connect_us = self.kernel.dice.range(500, 30_000);
+            let connect_us = self.kernel.rng.range(500, 30_000);
             self.later(connect_us, Event::Connect { node, epoch, relay });
         }
-        if self.kernel.dice.chance(200) {
+        if self.kernel.rng.chance(200) {
             self.later(
                 1_000,
                 Event::Api {
@@ -148,13 +148,13 @@ impl World {
         self.turn(node)
     }
 
-    /// A stopped process goes on with what has waited for it; ticks that passed do not come back.
+    /// Delivers a paused process's queued events. Missed ticks are not made up.
     pub(super) fn resume(&mut self, node: NodeId) {
         let now_us = self.kernel.now_us;
         let Some(process) = self.machine_mut(node).process.as_mut() else { return };
         let Some(waiting) = process.paused.take() else { return };
         self.kernel.line(format_args!("{node:?} resumes"));
-        self.observer.begins(node, now_us);
+        self.observer.record_start(node, now_us);
         for (delay_us, event) in waiting.into_iter().enumerate() {
             self.later(delay_us as u64, event);
         }

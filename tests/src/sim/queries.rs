@@ -25,11 +25,11 @@ pub struct Answered {
 impl World {
     /// Sends a read of some of the `used` ids of a client, beside its commands.
     pub(super) fn query(&mut self, client: usize, node: NodeId, used: u64) {
-        let dice = &mut self.kernel.dice;
-        let first = dice.below(used + 1);
+        let rng = &mut self.kernel.rng;
+        let first = rng.below(used + 1);
         let id = |number| format!("c{client}-{number}");
         let ids = (first..first + 8).map(id).collect();
-        let request = match dice.below(3) {
+        let request = match rng.below(3) {
             0 => NodeRequest::Find { id: id(first) },
             1 => NodeRequest::HeldById { ids },
             _ => NodeRequest::Returned { ids },
@@ -39,8 +39,8 @@ impl World {
     }
 
     /// Checks that every read got a reply, which matches the chain at one of the node's heights in that interval.
-    pub(super) fn judge_queries(&mut self, chain: &[Block]) -> Result<(), Violation> {
-        for machine in self.present() {
+    pub(super) fn check_queries(&mut self, chain: &[Block]) -> Result<(), Violation> {
+        for machine in self.member_machines() {
             if let Some((request, _)) = machine.process.as_ref().and_then(|process| process.queries.values().next()) {
                 violated!("{:?} never answers {request:?}", machine.id);
             }
@@ -52,7 +52,7 @@ impl World {
         }
         self.counts.reads_by_id += open.len() as u64;
         let wrong = |violation: raftbank_ledger::Violation| Violation(violation.to_string());
-        let (mut replay, _) = Replay::new(&self.charter.genesis, 0).map_err(wrong)?;
+        let (mut replay, _) = Replay::new(&self.spec.genesis, 0).map_err(wrong)?;
         for block in chain {
             if block.header.height > 0 {
                 replay.push(block).map_err(wrong)?;

@@ -8,7 +8,7 @@ use super::counts::Counts;
 use super::event::Event;
 use super::world::World;
 use crate::history::judge;
-use crate::kernel::{Dice, Kernel, Simulation};
+use crate::kernel::{Kernel, Rng, Simulation};
 use crate::rules::{Violation, violated};
 
 /// The bound on recovery once all faults have healed. An election takes at most 0.3 s, and clients wait up to 3 s for a
@@ -21,11 +21,11 @@ impl Simulation for World {
     const NAME: &'static str = "sim";
     const SETUP: u64 = 0x6261_6e6b_0000_0000;
 
-    fn begin(engine: Engine, seed: u64, setup: &mut Dice, readable: bool) -> Result<Self, Violation> {
+    fn begin(engine: Engine, seed: u64, setup: &mut Rng, readable: bool) -> Result<Self, Violation> {
         Self::new(engine, seed, setup.pick(&[1, 2, 3, 3, 3, 3, 3, 4, 5, 5]), readable)
     }
 
-    fn story(&mut self, setup: &mut Dice) -> Result<(), Violation> {
+    fn run_scenario(&mut self, setup: &mut Rng) -> Result<(), Violation> {
         self.add_clients(setup.range(1, 5) as usize, setup.pick(&[5_000, 20_000, 60_000]));
         self.operator.is_restless = setup.chance(500);
         self.later(100_000, Event::Operator);
@@ -50,8 +50,8 @@ impl Simulation for World {
         check_final_state(self)
     }
 
-    fn happen(&mut self, event: Event) -> Result<(), Violation> {
-        self.happens(event)
+    fn handle(&mut self, event: Event) -> Result<(), Violation> {
+        self.dispatch(event)
     }
 
     fn counts(&self) -> Counts {
@@ -75,10 +75,10 @@ fn recover(world: &mut World) -> Result<(), Violation> {
         if target.is_none() && served {
             target = Some((world.observer.last_applied(), world.observer.blocks() + 1));
         }
-        let applied = world.present().map(|machine| machine.process.as_ref().map_or(0, |p| p.node.applied()));
+        let applied = world.member_machines().map(|machine| machine.process.as_ref().map_or(0, |p| p.node.applied()));
         let slowest = applied.min().unwrap_or(0);
-        let settled = world.is_settled() && world.present().all(|machine| machine.process.is_some());
-        let signed = target.is_some_and(|(_, size)| world.all_have_head(size));
+        let settled = world.is_settled() && world.member_machines().all(|machine| machine.process.is_some());
+        let signed = target.is_some_and(|(_, size)| world.all_have_checkpoint(size));
         if target.is_some_and(|(target, _)| slowest >= target) && settled && signed {
             if !world.betrayed {
                 world.counts.recovery_ms_max = (world.kernel.now_us - began) / 1_000;
@@ -116,7 +116,7 @@ fn check_final_state(world: &mut World) -> Result<(), Violation> {
     world.close_open();
     let mut longest: Vec<Vec<u8>> = Vec::new();
     let last_applied = world.observer.last_applied();
-    for machine in world.present() {
+    for machine in world.member_machines() {
         let Some(process) = machine.process.as_ref() else { violated!("{:?} is down in the end", machine.id) };
         let (node, top) = (machine.id, process.node.state().tip().height);
         if process.node.applied() != last_applied {
@@ -125,7 +125,7 @@ fn check_final_state(world: &mut World) -> Result<(), Violation> {
                 process.node.applied()
             );
         }
-        if !world.all_have_head(top + 1) {
+        if !world.all_have_checkpoint(top + 1) {
             violated!("the newest checkpoint of {node:?} is {:?}, of a chain of {} blocks", process.head, top + 1);
         }
         let mut chain = Vec::new();
@@ -161,7 +161,7 @@ fn check_final_state(world: &mut World) -> Result<(), Violation> {
         world.only_what_was_asked(block)?;
         world.count_outcomes(block);
     }
-    world.judge_queries(&blocks)?;
+    world.check_queries(&blocks)?;
     world.kernel.trace.mix(&[summary.blocks, summary.requests, summary.committed, summary.unknown_found]);
     Ok(())
 }

@@ -6,11 +6,11 @@ use raftbank_ledger::{Block, Engine, Genesis, LEVEL_MAX, NodeName, Request, Stat
 use raftbank_proofs::block_json;
 
 use super::archive::SEEDS_WITHOUT_ARCHIVE;
-use super::machine::BIRTH_MS;
+use super::machine::START_MS;
 use super::{World, level2, requests};
 use crate::binaries::workspace;
 use crate::history::{History, judge};
-use crate::kernel::{Dice, assert_repeats, assert_seeds_hold, run_seed};
+use crate::kernel::{Rng, assert_repeats, assert_seeds_hold, run_seed};
 
 /// Events that a few hundred seeds may miss.
 const RARE: [&str; 3] =
@@ -52,21 +52,21 @@ fn regression_seeds_pass() {
 #[test]
 fn three_implementations_agree_on_random_requests_of_the_newest_level() -> anyhow::Result<()> {
     for seed in 0..if crate::long() { 20 } else { 3 } {
-        let (mut dice, mut sent) = (Dice::new(seed), Vec::<Request>::new());
+        let (mut rng, mut sent) = (Rng::new(seed), Vec::<Request>::new());
         let mut blocks = vec![Genesis { level: LEVEL_MAX, ..requests::genesis(1, 0) }.block()?];
         let (mut state, _) = State::new(&blocks[0])?;
         state.set_secret(raftbank_ledger::Seed([1; 16]));
         for round in 0..100 {
             let first = sent.len();
-            for _ in 0..dice.range(1, 8) {
+            for _ in 0..rng.range(1, 8) {
                 let recent = Vec::from_iter(sent.iter().rev().take(8));
-                let request = level2::write(&mut dice, "c", sent.len() as u64, &recent);
+                let request = level2::write(&mut rng, "c", sent.len() as u64, &recent);
                 let attests = |request: &Request| request.attestation().is_some();
                 if !(attests(&request) && sent[first..].iter().any(attests)) {
                     sent.push(request);
                 }
             }
-            let executed = state.execute(&sent[first..], BIRTH_MS + 300 * round);
+            let executed = state.execute(&sent[first..], START_MS + 300 * round);
             let block = executed.block(executed.seal(&state, 1, NodeName::parse("n1")?));
             state.commit(executed, &block.header)?;
             blocks.push(block);

@@ -26,8 +26,8 @@ pub struct Upgrade {
 impl World {
     /// The binary of a machine that is added now. No operator installs an old one after requesting a finalize.
     pub(super) fn level_of_new_machine(&mut self) -> u32 {
-        let may_be_old = self.charter.level == LEVEL_MIN && self.upgrade.attempts == 0;
-        if may_be_old && self.kernel.dice.chance(300) { LEVEL_MIN } else { LEVEL_MAX }
+        let may_be_old = self.spec.level == LEVEL_MIN && self.upgrade.attempts == 0;
+        if may_be_old && self.kernel.rng.chance(300) { LEVEL_MIN } else { LEVEL_MAX }
     }
 
     /// Upgrades the next machine that still runs the old binary.
@@ -41,7 +41,7 @@ impl World {
     /// Reinstalls the old binary, if it would open the data directory.
     pub(super) fn downgrade(&mut self, node: NodeId, down_us: u64) {
         let machine = self.machine(node);
-        if self.charter.level == LEVEL_MIN && machine.level_max > LEVEL_MIN && !machine.has_level_record {
+        if self.spec.level == LEVEL_MIN && machine.level_max > LEVEL_MIN && !machine.has_level_record {
             self.counts.downgraded += 1;
             self.upgrade.rolled_back = true;
             self.install(node, LEVEL_MIN, down_us);
@@ -80,7 +80,7 @@ impl World {
         if level > self.machine(node).level_max {
             violated!("{node:?} stores a record of level {level}, which its binary does not support");
         }
-        if let Some(old) = self.present().find(|machine| !machine.was_upgraded) {
+        if let Some(old) = self.member_machines().find(|machine| !machine.was_upgraded) {
             violated!("{node:?} stores a record of level {level}, and {:?} was never upgraded", old.id);
         }
         Ok(())

@@ -1,4 +1,4 @@
-//! The world of one run: true time, the queue of what will happen, and what becomes of what nodes ask for.
+//! The state of one run, and the translation between events and the nodes' inputs and outputs.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -23,17 +23,17 @@ use super::queries::Answered;
 use super::requests::genesis;
 use super::upgrade::{Upgrade, level_written};
 use crate::history::History;
-use crate::kernel::{Dice, Kernel, Simulation};
+use crate::kernel::{Kernel, Rng, Simulation};
 use crate::members::name;
 use crate::rules::{Violation, violated};
 
-/// Frames up to here take all ways, in bytes.
+/// Frames up to this size go through every relay.
 const SMALL_BYTES: usize = 512;
 
-/// A bank and everything around it.
+/// A cluster with its clients, operator and network.
 pub struct World {
     pub(super) kernel: Kernel<Event>,
-    pub(super) charter: ClusterSpec,
+    pub(super) spec: ClusterSpec,
     pub(super) machines: Vec<Machine>,
     /// Which relays are up.
     pub(super) relays: Vec<bool>,
@@ -45,18 +45,18 @@ pub struct World {
     pub(super) clients: Vec<Client>,
     /// The reads by id so far.
     pub(super) answered: Vec<Answered>,
-    /// A member that lies.
+    /// The Byzantine member, if any.
     pub(super) liar: Option<Liar>,
-    /// It has broken a promise.
+    /// Whether it has broken a promise.
     pub(super) betrayed: bool,
-    /// Every request that a client has made.
+    /// Every request that a client has sent.
     pub(super) asked: BTreeSet<Vec<u8>>,
-    /// Clients give no new commands.
+    /// Whether clients have stopped issuing commands.
     pub(super) resting: bool,
     pub(super) history: History,
     pub(super) observer: Observer,
     pub(super) counts: Counts,
-    /// Who was told to take over, and in which term.
+    /// The targets of leadership transfers, with their terms.
     successors: BTreeSet<(NodeId, Term)>,
     /// When a balance was last flipped in a running process.
     pub(super) flipped_us: Option<u64>,
@@ -64,40 +64,37 @@ pub struct World {
 }
 
 impl World {
-    /// A bank that was just started, on a calm network.
-    ///
-    /// # Errors
-    /// A rule that its first steps break.
+    /// A freshly started cluster on a fault-free network.
     pub fn new(engine: Engine, seed: u64, members: usize, readable: bool) -> Result<Self, Violation> {
-        let mut dice = Dice::new(seed);
-        let difficulty = dice.pick(&[0, 0, 1, 4]);
+        let mut rng = Rng::new(seed);
+        let difficulty = rng.pick(&[0, 0, 1, 4]);
         let genesis =
-            Genesis { engine, level: dice.pick(&[LEVEL_MIN, LEVEL_MIN, LEVEL_MAX]), ..genesis(members, difficulty) };
-        let charter = ClusterSpec {
+            Genesis { engine, level: rng.pick(&[LEVEL_MIN, LEVEL_MIN, LEVEL_MAX]), ..genesis(members, difficulty) };
+        let spec = ClusterSpec {
             genesis: genesis.block().map_err(|error| Violation(error.to_string()))?,
             level: genesis.level,
-            batch_requests_max: dice.pick(&[1, 2, 100]),
-            nonces_inline: dice.pick(&[0, 1, 4_096, 4_096]),
-            ahead_requests_min: dice.pick(&[1, 3, usize::MAX]),
-            gather_calls_min: dice.pick(&[1, 2, usize::MAX]),
-            checkpoint_ms: dice.pick(&[0, 50, 100, 100, 1_000]),
+            batch_requests_max: rng.pick(&[1, 2, 100]),
+            nonces_inline: rng.pick(&[0, 1, 4_096, 4_096]),
+            ahead_requests_min: rng.pick(&[1, 3, usize::MAX]),
+            gather_calls_min: rng.pick(&[1, 2, usize::MAX]),
+            checkpoint_ms: rng.pick(&[0, 50, 100, 100, 1_000]),
         };
-        let sync_us = dice.pick(&[(200, 3_000), (200, 3_000), (5_000, 60_000)]);
-        let apart = dice.chance(300); // clocks that differ from the start
-        let old_per_mille = if genesis.level == LEVEL_MIN { dice.pick(&[0, 300, 1_000]) } else { 0 };
+        let sync_us = rng.pick(&[(200, 3_000), (200, 3_000), (5_000, 60_000)]);
+        let apart = rng.chance(300); // clocks that differ from the start
+        let old_per_mille = if genesis.level == LEVEL_MIN { rng.pick(&[0, 300, 1_000]) } else { 0 };
         let mut machines = Vec::new();
         for id in (0..members).map(NodeId::at) {
-            let (number, tick_us) = (u64::from(id.0), dice.range(TICK_MS * 950, TICK_MS * 1_050));
-            let clock_ms = if apart { any_clock(&mut dice) } else { 0 };
-            let machine = Machine::new(id, name(number), number, &charter, tick_us, sync_us);
-            let level_max = if dice.chance(old_per_mille) { LEVEL_MIN } else { LEVEL_MAX };
+            let (number, tick_us) = (u64::from(id.0), rng.range(TICK_MS * 950, TICK_MS * 1_050));
+            let clock_ms = if apart { any_clock(&mut rng) } else { 0 };
+            let machine = Machine::new(id, name(number), number, &spec, tick_us, sync_us);
+            let level_max = if rng.chance(old_per_mille) { LEVEL_MIN } else { LEVEL_MAX };
             machines.push(Machine { clock_ms, ..machine.with_binary(level_max) });
         }
-        let relays = vec![true; dice.pick(&[1, 2, 2, 3])];
+        let relays = vec![true; rng.pick(&[1, 2, 2, 3])];
         let mut world = Self {
-            kernel: Kernel::new(dice, members, readable),
-            observer: Observer::new(charter.genesis.hash(), Members::founders(&genesis.members)),
-            charter,
+            kernel: Kernel::new(rng, members, readable),
+            observer: Observer::new(spec.genesis.hash(), Members::founders(&genesis.members)),
+            spec,
             machines,
             relays,
             operator: Operator::default(),
@@ -128,7 +125,7 @@ impl World {
     }
 
     /// The machines of all members.
-    pub fn present(&self) -> impl Iterator<Item = &Machine> {
+    pub fn member_machines(&self) -> impl Iterator<Item = &Machine> {
         let is_member = |machine: &&Machine| self.observer.members.get(machine.id.0).is_some();
         self.machines.iter().filter(|machine| !machine.gone).filter(is_member)
     }
@@ -142,13 +139,13 @@ impl World {
         leading.max().map(|(_, id)| id)
     }
 
-    /// Every node has a signed head of at least so many blocks, if heads are signed at all.
-    pub fn all_have_head(&self, size: u64) -> bool {
+    /// Whether every node has a checkpoint of at least `size` blocks, or checkpoints are disabled.
+    pub fn all_have_checkpoint(&self, size: u64) -> bool {
         let has = |machine: &Machine| {
             let head = machine.process.as_ref().and_then(|process| process.node.head());
             head.is_some_and(|head| head.head.size >= size)
         };
-        self.charter.checkpoint_ms == 0 || self.present().all(has)
+        self.spec.checkpoint_ms == 0 || self.member_machines().all(has)
     }
 
     pub(super) fn machine(&self, node: NodeId) -> &Machine {
@@ -159,7 +156,7 @@ impl World {
         &mut self.machines[node.place()]
     }
 
-    pub(super) fn happens(&mut self, event: Event) -> Result<(), Violation> {
+    pub(super) fn dispatch(&mut self, event: Event) -> Result<(), Violation> {
         let (node, epoch) = match &event {
             Event::Tick { node, epoch }
             | Event::Turn { node, epoch }
@@ -208,16 +205,16 @@ impl World {
             Event::Reconnect { client, command } => return self.client_reconnects(*client, *command),
             Event::Answer { .. } => {
                 let Event::Answer { client, copy, node, reply } = event else { return Ok(()) };
-                let heard = self.client_answered(client, copy, node, reply);
-                return self.judged(heard);
+                let checked = self.client_answered(client, copy, node, reply);
+                return self.unless_byzantine(checked);
             }
             Event::Broken { client, copy } => {
-                let heard = self.client_broken(*client, *copy);
-                return self.judged(heard);
+                let checked = self.client_broken(*client, *copy);
+                return self.unless_byzantine(checked);
             }
             Event::Deadline { client, command } => {
                 let ended = self.client_gives_up(*client, *command);
-                return self.judged(ended);
+                return self.unless_byzantine(ended);
             }
             Event::Fault => return self.fault(),
             Event::Lie => {
@@ -229,26 +226,26 @@ impl World {
         let current = epoch.is_none_or(|epoch| epoch == machine.epoch);
         let process = machine.process.as_mut().filter(|_| current);
         let Some(process) = process else {
-            // What was handed to a process that is gone: its client notices.
+            // A request to a dead process breaks its client's connection.
             if let Event::Api { client, copy, .. } = event {
                 self.later(10, Event::Broken { client, copy });
             }
             return Ok(());
         };
-        // What is meant for a stopped process waits for it; its clock does not tick meanwhile.
+        // Events for a paused process are queued, so its clock does not tick.
         if let Some(waiting) = &mut process.paused {
             waiting.push(event);
             return Ok(());
         }
-        self.happen_at(node, event)
+        self.dispatch_to_node(node, event)
     }
 
-    fn happen_at(&mut self, node: NodeId, event: Event) -> Result<(), Violation> {
+    fn dispatch_to_node(&mut self, node: NodeId, event: Event) -> Result<(), Violation> {
         let now_us = self.kernel.now_us;
         let machine = &mut self.machines[node.place()];
         let (epoch, now) = (machine.epoch, machine.now(now_us));
         let Some(process) = machine.process.as_mut() else { return Ok(()) };
-        // As the daemon does: what wakes a node that is at rest comes after the ticks that it has slept through.
+        // As in the daemon, an idle node first gets the ticks that it slept through.
         if !matches!(event, Event::Tick { .. } | Event::MarkDue { .. } | Event::Flush { .. }) {
             (0..std::mem::take(&mut process.held_ticks)).for_each(|_| process.driver.tick(now));
         }
@@ -256,8 +253,8 @@ impl World {
             Event::Turn { .. } => return self.turn(node),
             Event::Tick { .. } => {
                 if process.node.is_paused() {
-                    // It handles nothing meanwhile, like a stopped process.
-                    self.observer.begins(node, now_us);
+                    // It handles nothing meanwhile, like a paused process.
+                    self.observer.record_start(node, now_us);
                 }
                 let ticked = self.observer.ticks(&process.node, node, now_us);
                 process.held_ticks += 1;
@@ -267,7 +264,7 @@ impl World {
                 }
                 let tick_us = machine.tick_us;
                 self.later(tick_us, Event::Tick { node, epoch });
-                self.judged(ticked)?;
+                self.unless_byzantine(ticked)?;
                 if sleeps {
                     self.counts.ticks_slept_through += 1;
                     return Ok(());
@@ -278,7 +275,7 @@ impl World {
                     self.counts.messages_lost += 1;
                     return Ok(());
                 }
-                self.observer.hears(node, from, now_us);
+                self.observer.record_received(node, from, now_us);
                 process.driver.frame(from, &payload, now);
             }
             Event::SyncDone { .. } => return self.sync_done(node),
@@ -311,7 +308,7 @@ impl World {
             }
             Event::Mined { job, nonce, .. } => {
                 self.counts.mined += 1;
-                // Found, and perhaps cancelled in the same moment: the node has to cope.
+                // The result may race with its cancellation, which the node must tolerate.
                 process.mining = process.mining.filter(|mining| *mining != job);
                 process.driver.push(node::Event::Mined { job, nonce });
             }
@@ -350,10 +347,10 @@ impl World {
         Ok(())
     }
 
-    /// Mostly at once; sometimes the process is busy, and more arrives meanwhile.
+    /// Schedules a turn: mostly at once, but sometimes late, so that more input accumulates.
     pub(super) fn turn_soon(&mut self, node: NodeId) {
         let epoch = self.machine(node).epoch;
-        let delay_us = self.kernel.dice.pick(&[0, 0, 0, 50, 300, 2_000]);
+        let delay_us = self.kernel.rng.pick(&[0, 0, 0, 50, 300, 2_000]);
         self.later(delay_us, Event::Turn { node, epoch });
     }
 
@@ -370,7 +367,7 @@ impl World {
             self.kernel.trace.mix(&[now_us, u64::from(node.0), term, applied]);
             self.perform_effects(node, earlier_writes)?;
             if let Some(ended) = ended {
-                self.kernel.line(format_args!("{node:?} ends with {}: {}", ended.exit_code, ended.reason));
+                self.kernel.line(format_args!("{node:?} exits with {}: {}", ended.exit_code, ended.reason));
                 return self.ended(node, ended.exit_code, &ended.reason);
             }
             if self.machine(node).process.as_ref().is_none_or(|process| process.driver.is_idle()) {
@@ -391,41 +388,41 @@ impl World {
         let queued = process.queued_writes().skip(earlier_writes).rev().flat_map(|batch| &batch.writes);
         if let Some(level) = level_written(queued) {
             let stored = self.stores_level(node, level);
-            self.judged(stored)?;
+            self.unless_byzantine(stored)?;
         }
         if let Some(process) = &self.machines[at].process {
             let written = process.queued_writes().skip(earlier_writes).rev().flat_map(|batch| &batch.writes);
             let writes = self.observer.writes(&process.node, written, &self.machines, self.kernel.now_us);
             let members = process.node.state().members();
-            self.judged(writes)?;
+            self.unless_byzantine(writes)?;
             for write in &fresh {
                 self.kernel.trace.mix(&[write.index, write.term]);
                 let applied = self.observer.applied(node, members, write, &self.machines);
-                self.judged(applied)?;
+                self.unless_byzantine(applied)?;
             }
         }
         for effect in effects {
             match effect {
                 Effect::Message(to, content) => {
-                    let leaves = self.observer.leaves(&self.machines[at], to, &content);
-                    self.judged(leaves)?;
+                    let checked = self.observer.check_sent(&self.machines[at], to, &content);
+                    self.unless_byzantine(checked)?;
                 }
                 Effect::Frame(to, payload) => self.send(node, to, payload),
                 Effect::Load(load) => {
-                    let delay_us = self.kernel.dice.range(100, 5_000);
+                    let delay_us = self.kernel.rng.range(100, 5_000);
                     self.later(delay_us, Event::Loaded { node, epoch, load });
                 }
                 Effect::Lookup(lookup) => self.look_up(node, lookup)?,
                 Effect::Reply { token, reply, last, writes } => {
                     let replied = self.replied(node, token, reply, last, writes);
-                    self.judged(replied)?;
+                    self.unless_byzantine(replied)?;
                 }
                 Effect::Mine(job, header) => {
                     if let Some(process) = self.machines[at].process.as_mut() {
                         process.mining = Some(job);
                     }
                     let nonce = raftbank_ledger::pow::mine(&header, header.nonce, 1 << 20);
-                    let delay_us = self.kernel.dice.pick(&[10, 500, 5_000, 50_000]);
+                    let delay_us = self.kernel.rng.pick(&[10, 500, 5_000, 50_000]);
                     self.later(delay_us, Event::Mined { node, epoch, job, nonce });
                 }
                 Effect::CancelMine(job) => {
@@ -434,7 +431,7 @@ impl World {
                     }
                 }
                 Effect::OpenWindow(turn) => {
-                    let delay_us = self.kernel.dice.pick(&[100, 700, 5_000]);
+                    let delay_us = self.kernel.rng.pick(&[100, 700, 5_000]);
                     self.later(delay_us, Event::Gathered { node, epoch, turn });
                 }
                 Effect::Notice(notice) => self.noticed(node, &notice)?,
@@ -443,7 +440,7 @@ impl World {
         self.head(node)
     }
 
-    /// Looks at the node's newest signed head.
+    /// Checks the node's newest checkpoint.
     fn head(&mut self, node: NodeId) -> Result<(), Violation> {
         let Some(process) = self.machines[node.place()].process.as_mut() else { return Ok(()) };
         let head = process.host.node.head();
@@ -453,15 +450,15 @@ impl World {
         process.head = head.cloned();
         if let Some(head) = head {
             self.kernel.trace.mix(&[head.head.size]);
-            let adopted = self.observer.heads.adopted(node, process.host.node.state().members(), head);
-            self.counts.heads += u64::from(*adopted.as_ref().unwrap_or(&false));
-            self.judged(adopted.map(|_| ()))?;
+            let adopted = self.observer.checkpoints.adopted(node, process.host.node.state().members(), head);
+            self.counts.checkpoints += u64::from(*adopted.as_ref().unwrap_or(&false));
+            self.unless_byzantine(adopted.map(|_| ()))?;
         }
         Ok(())
     }
 
-    /// What breaks a rule, unless a member has betrayed the others: most rules are about banks without a traitor.
-    pub(super) fn judged(&self, result: Result<(), Violation>) -> Result<(), Violation> {
+    /// Ignores a violation once a traitor has acted, because most invariants assume that there is none.
+    pub(super) fn unless_byzantine(&self, result: Result<(), Violation>) -> Result<(), Violation> {
         if self.betrayed { Ok(()) } else { result }
     }
 
@@ -472,7 +469,7 @@ impl World {
             self.counts.elections += u64::from(elected);
             self.counts.transfers += u64::from(elected && self.successors.remove(&(node, *term)));
             let role = self.observer.role(node, *role, *term);
-            self.judged(role)?;
+            self.unless_byzantine(role)?;
         }
         if let Notice::PossibleDuplicate { token } = notice {
             let is_asking = |client: &&mut Client| client.token.is_some_and(|(.., open)| open == *token);
@@ -493,19 +490,19 @@ impl World {
         Ok(())
     }
 
-    /// As the daemon does: what is small takes all ways, and what is large one of them.
+    /// As in the daemon, small frames go through every relay, and large ones through one.
     fn send(&mut self, from: NodeId, to: NodeId, payload: Vec<u8>) {
         let common = |relay: &usize| self.relays[*relay] && self.is_linked(from, *relay) && self.is_linked(to, *relay);
         let mut ways: Vec<usize> = (0..self.relays.len()).filter(common).collect();
         if payload.len() > SMALL_BYTES && !ways.is_empty() {
-            ways = vec![self.kernel.dice.pick(&ways)];
+            ways = vec![self.kernel.rng.pick(&ways)];
         }
         let copies: Vec<u64> = ways.iter().flat_map(|_| self.kernel.copies(from, to)).collect();
         self.counts.messages_lost += u64::from(copies.is_empty());
         self.counts.messages_repeated += u64::from(copies.len() > 1);
         let payload = Rc::new(payload);
         for delay_us in copies {
-            let frame = self.on_its_way(from, to, &payload);
+            let frame = self.delivery(from, to, &payload);
             self.later(delay_us, frame);
         }
     }
@@ -515,7 +512,7 @@ impl World {
         machine.is_some_and(|process| process.linked[relay])
     }
 
-    /// A process hears how its connections are now.
+    /// Tells a process the state of its relay connections.
     pub(super) fn relays_change(&mut self, node: NodeId) {
         let machine = self.machine(node);
         let (epoch, Some(process)) = (machine.epoch, &machine.process) else { return };
@@ -524,12 +521,12 @@ impl World {
         self.later(10, Event::Link { node, epoch, change });
     }
 
-    /// A member has come to a relay: it and the others there learn of each other.
+    /// A member has connected to a relay: it and the others there learn of each other.
     fn peers_found(&mut self, node: NodeId, relay: usize) {
         let there: Vec<NodeId> =
             self.ids().into_iter().filter(|id| *id != node && self.is_linked(*id, relay)).collect();
         for other in there {
-            let delay_us = self.kernel.dice.range(50, 2_000);
+            let delay_us = self.kernel.rng.range(50, 2_000);
             for (one, found) in [(node, other), (other, node)] {
                 let epoch = self.machine(one).epoch;
                 self.later(delay_us, Event::Link { node: one, epoch, change: LinkChange::Up(found) });
@@ -537,14 +534,14 @@ impl World {
         }
     }
 
-    /// A member has left a relay: those who don't meet it at another one learn of that.
+    /// A member has left a relay: the peers that share no other relay with it are notified.
     pub(super) fn peers_lost(&mut self, node: NodeId) {
         let meets = |other: NodeId| {
             (0..self.relays.len()).any(|relay| self.is_linked(node, relay) && self.is_linked(other, relay))
         };
         let others: Vec<NodeId> = self.ids().into_iter().filter(|id| *id != node && !meets(*id)).collect();
         for other in others {
-            let (epoch, delay_us) = (self.machine(other).epoch, self.kernel.dice.range(50, 2_000));
+            let (epoch, delay_us) = (self.machine(other).epoch, self.kernel.rng.range(50, 2_000));
             self.later(delay_us, Event::Link { node: other, epoch, change: LinkChange::Down(node) });
         }
     }
