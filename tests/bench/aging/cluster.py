@@ -15,7 +15,7 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from bank import figure
+from bank import DevCluster, figure
 
 from .results import Json
 
@@ -23,42 +23,30 @@ START_TIMEOUT_S = 900
 POLL_S = 0.01
 
 
-class Cluster:
-    """`bankctl dev up` on a directory, as a context manager."""
+class Cluster(DevCluster):
+    """One node and one relay at first, as a context manager."""
 
     def __init__(self, programs: Path, directory: Path, level: int | None = None) -> None:
-        self.programs, self.directory = programs, directory
-        self.flags = ["--relays", "1", *([] if level is None else ["--level", str(level)])]
-        self.log = directory.with_suffix(".log")
+        flags = ["--no-restart", "-n", "1", "--relays", "1", *([] if level is None else ["--level", str(level)])]
+        super().__init__(programs, directory, *flags)
         self.first_start_s = 0.0
 
-    def __enter__(self) -> Cluster:
-        up = [self.programs / "bankctl", "dev", "up", "--no-restart", "-n", "1", "--dir", self.directory]
+    def wait_until_ready(self, timeout_s: float = START_TIMEOUT_S) -> None:
         begun = time.monotonic()
-        with self.log.open("wb") as log:
-            self.process = subprocess.Popen([*up, *self.flags], stdout=log, stderr=log)
-        try:
-            self.wait_until_serving()
-            self.first_start_s = time.monotonic() - begun
-            # Only then does cluster.json name the gateway.
-            while "ready" not in self.log.read_text(encoding="utf-8").splitlines():
-                self.check_alive(begun)
-                time.sleep(POLL_S)
-        except BaseException:
-            self.__exit__()
-            raise
-        return self
+        self.wait_until_serving()
+        self.first_start_s = time.monotonic() - begun
+        super().wait_until_ready(timeout_s)
 
-    def __exit__(self, *_: object) -> None:
-        self.process.terminate()
-        self.process.wait()
+    def stop(self) -> None:
+        # A large ledger may take long to flush.
+        self.process.stop(START_TIMEOUT_S)
 
     def check_alive(self, begun: float) -> None:
         if self.process.poll() is not None or time.monotonic() > begun + START_TIMEOUT_S:
-            raise RuntimeError(f"the cluster does not start: {self.last_words()}")
+            raise RuntimeError(f"the cluster does not start: {self.log_tails()}")
 
-    def last_words(self) -> str:
-        logs = [self.log, *sorted(self.directory.glob("logs/n*.log"))]
+    def log_tails(self) -> str:
+        logs = [self.process.log, *sorted(self.dir.glob("logs/n*.log"))]
         return "".join(f"\n{log.name}: {log.read_text(errors='replace')[-600:]}" for log in logs)
 
     def wait_until_serving(self, must_run: bool = False) -> None:
@@ -67,7 +55,7 @@ class Cluster:
         while True:
             # Connecting costs far less than starting bankctl, which would compete with the node for CPU.
             with socket.socket(socket.AF_UNIX) as probe:
-                is_listening = probe.connect_ex(str(self.directory / "n1.sock")) == 0
+                is_listening = probe.connect_ex(str(self.dir / "n1.sock")) == 0
             if is_listening:
                 read = subprocess.run(self.command("balance", "world", timeout_s=1), capture_output=True, check=False)
                 if read.returncode == 0:
@@ -89,28 +77,28 @@ class Cluster:
         return time.monotonic() - begun
 
     def dev(self, *words: str) -> None:
-        self.output("dev", *words, "--dir", self.directory, timeout_s=START_TIMEOUT_S)
+        self.output("dev", *words, "--dir", self.dir, timeout_s=START_TIMEOUT_S)
 
     def add(self, node: str) -> None:
         """Returns once the new member votes. `dev add` alone would wait forever for one that has crashed."""
-        begun, logged = time.monotonic(), self.log.stat().st_size
+        begun, logged = time.monotonic(), self.process.log.stat().st_size
         child = subprocess.Popen(
-            self.command("dev", "add", node, "--dir", self.directory), stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+            self.command("dev", "add", node, "--dir", self.dir), stdout=subprocess.PIPE, stderr=subprocess.STDOUT
         )
         try:
             while child.poll() is None:
-                if b" exited " in self.log.read_bytes()[logged:] or time.monotonic() > begun + START_TIMEOUT_S:
+                if b" exited " in self.process.log.read_bytes()[logged:] or time.monotonic() > begun + START_TIMEOUT_S:
                     break
                 time.sleep(5 * POLL_S)
         finally:
             child.kill()
             output = child.communicate()[0]
         if child.returncode:
-            raise RuntimeError(f"{node} did not join: {output[-300:]!r}{self.last_words()}")
+            raise RuntimeError(f"{node} did not join: {output[-300:]!r}{self.log_tails()}")
 
     def command(self, *words: object, timeout_s: int = 60, output: str = "json") -> list[str]:
-        sockets = [f"--socket={path}" for path in sorted(self.directory.glob("n*.sock"))]
-        sockets = sockets or [f"--socket={self.directory / 'n1.sock'}"]
+        sockets = [f"--socket={path}" for path in sorted(self.dir.glob("n*.sock"))]
+        sockets = sockets or [f"--socket={self.dir / 'n1.sock'}"]
         return [str(self.programs / "bankctl"), *sockets, "-o", output, f"--timeout={timeout_s}s", *map(str, words)]
 
     def output(self, *words: object, timeout_s: int = 60) -> bytes:
@@ -185,9 +173,6 @@ class Cluster:
     def height(self) -> int:
         return self.ctl("balance", "world")["height"]
 
-    def description(self) -> Json:
-        return json.loads((self.directory / "cluster.json").read_text(encoding="utf-8"))
-
     def pid(self, node: str = "n1") -> int:
         # The supervisor writes the file shortly after it has started a process.
         for _ in range(100):
@@ -195,7 +180,7 @@ class Cluster:
             if pid and Path(f"/proc/{pid}").exists():
                 return pid
             time.sleep(POLL_S)
-        raise RuntimeError(f"{node} is not running: {self.last_words()}")
+        raise RuntimeError(f"{node} is not running: {self.log_tails()}")
 
     def resident(self, node: str = "n1") -> int:
         return memory(self.pid(node), "VmRSS")
@@ -210,7 +195,7 @@ class Cluster:
     def disk(self, subdirectory: str = "") -> int:
         """Bytes allocated in n1's data directory."""
         total = 0
-        for parent, _, names in os.walk(self.directory / "n1" / subdirectory):
+        for parent, _, names in os.walk(self.dir / "n1" / subdirectory):
             for name in names:
                 try:
                     total += Path(parent, name).stat().st_blocks * 512

@@ -25,7 +25,7 @@ class Loader:
 
     def __init__(self, cluster: Cluster, options: argparse.Namespace, skew: str = "uniform") -> None:
         self.cluster, self.options, self.skew = cluster, options, skew
-        self.file = cluster.directory / "rounds.json"
+        self.file = cluster.dir / "rounds.json"
         self.rounds: list[Json] = json.loads(self.file.read_text()) if self.file.exists() else []
 
     @property
@@ -46,7 +46,7 @@ class Loader:
                 # The warm-up second loads too. Rounds grow with the ledger, so that the plot has evenly spaced points.
                 wanted = min(size - self.transfers, self.transfers / 2)
                 seconds = max(1, min(ROUND_S_MAX, math.ceil(wanted / rate) - 1))
-                free = shutil.disk_usage(self.cluster.directory).free
+                free = shutil.disk_usage(self.cluster.dir).free
                 if free - rate * (seconds + 1) * DISK_BYTES_PER_TRANSFER < self.options.reserve_gb * 1e9:
                     say(f"the disk is short ({free / 1e9:.1f} GB free): stopping at {self.transfers:,} of {size:,}")
                     return False

@@ -151,14 +151,14 @@ def long_reports(bench: Bench) -> None:
 
 def singles(bench: Bench) -> None:
     options, cluster = bench.options, bench.cluster()
-    done = cluster.directory / "transfers"
+    done = cluster.dir / "transfers"
     if not done.exists():
         cluster = bench.cluster(fresh=True)
         room = shutil.disk_usage(bench.directory).free - options.reserve_gb * 1e9
         transfers = max(0, min(options.singles, int(room / DISK_BYTES_PER_BLOCK)))
         if transfers < options.singles:
             say(f"the disk is short: generating {transfers:,} of {options.singles:,} blocks")
-        bench.tool("fill", cluster.directory, "--transfers", transfers, "--accounts", options.accounts, "--hot")
+        bench.tool("fill", cluster.dir, "--transfers", transfers, "--accounts", options.accounts, "--hot")
         done.write_text(str(transfers))
     transfers = int(done.read_text())
     bench.begin()
@@ -235,7 +235,7 @@ def holds(bench: Bench) -> None:
         done = 0
         for stage, count in (("warm", total // 4), ("posted", total)):
             begun = time.monotonic()
-            bench.tool("holds", cluster.directory / "n1.sock", "--count", count - done, "--accounts", accounts)
+            bench.tool("holds", cluster.dir / "n1.sock", "--count", count - done, "--accounts", accounts)
             figures = {"holds": count, "rate": (count - done) / (time.monotonic() - begun)}
             figures |= {"resident_bytes": cluster.resident(), "peak_bytes": cluster.peak()}
             bench.note(stage, figures | {"disk_bytes": cluster.disk()} | starts(bench, cluster))
@@ -248,7 +248,7 @@ def metadata(bench: Bench) -> None:
     with bench.cluster(fresh=True) as cluster:
         open_accounts(cluster, bench.options.accounts)
         begun = time.monotonic()
-        bench.tool("orders", cluster.directory / "n1.sock", "--count", count, "--accounts", bench.options.accounts)
+        bench.tool("orders", cluster.dir / "n1.sock", "--count", count, "--accounts", bench.options.accounts)
         figures = {"transfers": count, "rate": count / (time.monotonic() - begun), "disk_bytes": cluster.disk()}
         cluster.restart()
         for offset, (name, more) in enumerate((("unique_s", []), ("with_common_s", ["--meta", "channel=web"]))):

@@ -1,9 +1,9 @@
-//! The HTTP API drops nothing that a caller says, explains refusals, is safe to retry, and streams events without gaps.
-#![allow(clippy::unwrap_used)]
+//! The HTTP API ignores no input, explains refusals, is safe to retry, and streams events without gaps.
 
 mod blinding;
 mod controls;
 mod description;
+mod disclosure;
 mod events;
 mod input;
 mod mistakes;
@@ -11,7 +11,6 @@ mod refusals;
 mod reports;
 mod retries;
 mod spend;
-mod strangers;
 mod streaming;
 mod tokens_file;
 mod totals;
@@ -65,9 +64,9 @@ impl Api {
 
     #[track_caller]
     fn commit(&self, path: &str, id: &str, body: &Value) -> Value {
-        let answer = self.post(path, id, body);
-        assert_eq!(answer.status, 201, "{path} {id}: {}", answer.text);
-        answer.json
+        let response = self.post(path, id, body);
+        assert_eq!(response.status, 201, "{path} {id}: {}", response.text);
+        response.json
     }
 
     fn height(&self) -> u64 {
