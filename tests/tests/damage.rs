@@ -4,11 +4,11 @@
 use std::path::Path;
 
 use raftbank_tests::damage::files::scratch_dir;
-use raftbank_tests::damage::judge::{Verdict, judge};
 use raftbank_tests::damage::kinds::{Corruption, Damage, damage};
 use raftbank_tests::damage::pool;
 use raftbank_tests::damage::run::{DamageOptions, run};
 use raftbank_tests::damage::templates::Templates;
+use raftbank_tests::damage::verdict::{Verdict, classify};
 
 #[tokio::test]
 #[ignore = "copies and opens a data directory hundreds of times; `.ci/extended long` runs it"]
@@ -60,18 +60,18 @@ fn self_tests(templates: &Templates, dir: &Path, seed: u64) {
         detail: String::new(),
         files: templates.get("old/n1").files.clone(),
     };
-    let (verdict, reason) = judge(templates, &older, work.path()).unwrap();
+    let (verdict, reason) = classify(templates, &older, work.path()).unwrap();
     assert!(verdict == Verdict::Failure && reason.contains("WRONG ANSWER"), "{verdict:?} {reason}");
     older.kind = Corruption::OlderDirectory;
-    assert_eq!(judge(templates, &older, work.path()).unwrap().0, Verdict::Older);
+    assert_eq!(classify(templates, &older, work.path()).unwrap().0, Verdict::Older);
     // So is a refusal with the wrong exit code.
     older.files.files.clear();
     older.files.directories.clear();
-    let (verdict, reason) = judge(templates, &older, work.path()).unwrap();
+    let (verdict, reason) = classify(templates, &older, work.path()).unwrap();
     assert!(verdict == Verdict::Failure && reason.contains("exit code 2"), "{verdict:?} {reason}");
 
     // So is a worker that exits without a verdict.
     let (_work, pool_config) = pool::pool_config(Path::new("/bin/false"), dir, seed).unwrap();
-    let judged = pool::judge_all(&pool_config, templates, &[7], u64::MAX, &|_| ()).unwrap();
-    assert!(judged[&7].0 == Verdict::Failure && judged[&7].1.contains("exit status: 1"), "{judged:?}");
+    let classified = pool::classify_all(&pool_config, templates, &[7], u64::MAX, &|_| ()).unwrap();
+    assert!(classified[&7].0 == Verdict::Failure && classified[&7].1.contains("exit status: 1"), "{classified:?}");
 }

@@ -1,5 +1,5 @@
-//! No decoder allocates on the word of a length: every field of every kind of message is made to lie, and the memory that
-//! was held at the worst moment is measured.
+//! No decoder allocates according to a declared length. Each field of each kind of message is replaced by a huge value,
+//! and peak memory is measured.
 #![allow(clippy::unwrap_used, unsafe_code)]
 
 use std::alloc::{GlobalAlloc, Layout, System};
@@ -21,11 +21,11 @@ use raftbank_wire::admission::{Answer, Hello, Place, Roster};
 use raftbank_wire::faults::Faults;
 use raftbank_wire::frame::{ReadTimeouts, read_frame, read_tagged};
 
-/// serde reserves up to 1 MiB for a list on its word, and no more; a list of lists may lie twice.
+/// serde preallocates up to 1 MiB for a declared list length, and a nested list can do so twice.
 const SPARE_BYTES: usize = 9 << 18;
 /// Bytes in memory for each byte on the wire.
 const FACTOR: usize = 16;
-/// The limit that decoders are given here: far above what they may take.
+/// The decoders' size limit in these tests, far above what they may allocate.
 const LIMIT_BYTES: u64 = 64 << 20;
 
 struct Counting;
@@ -38,7 +38,7 @@ thread_local! {
     static PEAK: Cell<usize> = const { Cell::new(0) };
 }
 
-/// Both fail only while a thread ends; then nobody counts.
+/// `try_with` fails only during thread teardown, when nothing is measured.
 fn grown(bytes: usize) {
     let _ = LIVE.try_with(|live| {
         live.set(live.get().wrapping_add(bytes));
@@ -47,11 +47,11 @@ fn grown(bytes: usize) {
 }
 
 fn shrunk(bytes: usize) {
-    // What another thread allocated may be freed here: below zero is zero.
+    // Memory from another thread may be freed here, so saturate at zero.
     let _ = LIVE.try_with(|live| live.set(live.get().saturating_sub(bytes)));
 }
 
-// Safety: all of it is the system's own allocator; the counting touches no memory but its own.
+// SAFETY: every call is forwarded to the system allocator; the counters touch no other memory.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         grown(layout.size());
@@ -70,7 +70,7 @@ unsafe impl GlobalAlloc for Counting {
     }
 }
 
-/// The most memory that was held while this ran.
+/// The peak heap use of `work`.
 fn peak(work: impl FnOnce()) -> usize {
     let before = LIVE.with(Cell::get);
     PEAK.with(|peak| peak.set(before));
@@ -78,26 +78,26 @@ fn peak(work: impl FnOnce()) -> usize {
     PEAK.with(Cell::get) - before
 }
 
-/// Every eight (or four) bytes of a good message say one after the other that something is huge.
-fn lies(good: &[u8]) -> impl Iterator<Item = Vec<u8>> + '_ {
+/// Copies of a valid message, with a huge integer at each offset in turn.
+fn with_false_lengths(good: &[u8]) -> impl Iterator<Item = Vec<u8>> + '_ {
     let numbers = [1_u64 << 16, 1 << 20, 1 << 26, 1 << 32, u64::MAX >> 1, u64::MAX];
     let little = numbers.map(|number| number.to_le_bytes().to_vec());
     let big = [1_u32 << 16, 1 << 23, 1 << 26, u32::MAX].map(|number| number.to_be_bytes().to_vec());
-    let spelled: Vec<Vec<u8>> = little.into_iter().chain(big).chain([vec![0xff; 2]]).collect();
+    let encoded: Vec<Vec<u8>> = little.into_iter().chain(big).chain([vec![0xff; 2]]).collect();
     (0..good.len()).flat_map(move |at| {
-        spelled.clone().into_iter().filter(move |lie| at + lie.len() <= good.len()).map(move |lie| {
+        encoded.clone().into_iter().filter(move |length| at + length.len() <= good.len()).map(move |length| {
             let mut bytes = good.to_vec();
-            bytes[at..at + lie.len()].copy_from_slice(&lie);
+            bytes[at..at + length.len()].copy_from_slice(&length);
             bytes
         })
     })
 }
 
 fn assert_bounded(what: &str, good: &[u8], decode: impl Fn(&[u8])) {
-    for bytes in [good.to_vec()].into_iter().chain(lies(good)) {
+    for bytes in [good.to_vec()].into_iter().chain(with_false_lengths(good)) {
         let taken = peak(|| decode(&bytes));
-        let most = SPARE_BYTES + FACTOR * bytes.len();
-        assert!(taken <= most, "{what}: {taken} bytes of memory for {} bytes: {bytes:02x?}", bytes.len());
+        let limit_bytes = SPARE_BYTES + FACTOR * bytes.len();
+        assert!(taken <= limit_bytes, "{what}: {taken} bytes of memory for {} bytes: {bytes:02x?}", bytes.len());
     }
 }
 
@@ -108,7 +108,7 @@ fn request() -> Request {
     Request::new(RequestId::parse("some-id").unwrap(), operation).unwrap()
 }
 
-/// Of an account.
+/// An encoded account state.
 fn state() -> Vec<u8> {
     AccountState::new(Asset::NONE, 5).encode()
 }
@@ -132,7 +132,7 @@ fn block() -> Block {
 }
 
 #[test]
-fn the_measure_can_fail() {
+fn measurement_detects_a_greedy_decoder() {
     assert!(peak(|| drop(std::hint::black_box(vec![0_u8; 8 << 20]))) >= 8 << 20);
     let greedy = |bytes: &[u8]| drop(std::hint::black_box(vec![0_u8; usize::from(bytes[0]) << 16]));
     assert!(std::panic::catch_unwind(|| assert_bounded("greedy", &[0; 4], greedy)).is_err());
@@ -141,14 +141,14 @@ fn the_measure_can_fail() {
 #[test]
 fn requests_and_replies() {
     let set = PartitionCommand::Set { groups: "n1,n2/n3".into(), for_ms: Some(7) };
-    for ask in [
+    for message in [
         NodeRequest::Write { request: request().encode(), by: "ann".into(), timeout_ms: 5 },
         NodeRequest::Balance { account: "alice".into(), local: false, timeout_ms: 5 },
     ] {
-        assert_bounded("request", &encode(&ask), |bytes| drop(decode::<NodeRequest>(bytes, LIMIT_BYTES)));
+        assert_bounded("request", &encode(&message), |bytes| drop(decode::<NodeRequest>(bytes, LIMIT_BYTES)));
     }
-    let ask = encode(&RelayRequest::Partition(set));
-    assert_bounded("request of an operator", &ask, |bytes| drop(decode::<RelayRequest>(bytes, LIMIT_BYTES)));
+    let message = encode(&RelayRequest::Partition(set));
+    assert_bounded("request of an operator", &message, |bytes| drop(decode::<RelayRequest>(bytes, LIMIT_BYTES)));
     let names = || vec!["n1".to_owned(), String::new(), "n3".to_owned()];
     for reply in [
         NodeReply::Accounts(AccountsReply {
@@ -221,7 +221,7 @@ fn frames_on_a_socket_and_handshakes() {
             drop(runtime.block_on(read_tagged(&mut bytes, 8 << 20, timeouts)))
         });
     });
-    // What a relay and a node say to each other before anything else.
+    // The handshake between a node and a relay.
     let place = |number: u16| Place { number, name: format!("n{number}"), key: [7; 32], votes: true };
     let hello = encode(&Hello {
         cluster_id: [1; 32],
@@ -234,9 +234,9 @@ fn frames_on_a_socket_and_handshakes() {
     });
     assert!(decode::<Hello>(&hello, LIMIT_BYTES).is_ok());
     assert_bounded("hello", &hello, |bytes| drop(decode::<Hello>(bytes, LIMIT_BYTES)));
-    for answer in
+    for response in
         [Answer::Welcome { connected: vec![1, 2] }, Answer::Refuse { code: "code".into(), message: "message".into() }]
     {
-        assert_bounded("answer", &encode(&answer), |bytes| drop(decode::<Answer>(bytes, LIMIT_BYTES)));
+        assert_bounded("answer", &encode(&response), |bytes| drop(decode::<Answer>(bytes, LIMIT_BYTES)));
     }
 }

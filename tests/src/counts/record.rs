@@ -132,7 +132,7 @@ pub fn compare(recorded: &Counts, now: &Counts, skipped: impl Fn(&str) -> bool) 
     let row = |name: &String| {
         let (before, after) = (recorded.counts.get(name).copied(), now.counts.get(name).copied());
         let verdict = match (before, after) {
-            (Some(before), Some(after)) => judge(before, after, tolerance(name)),
+            (Some(before), Some(after)) => verdict_of(before, after, tolerance(name)),
             (Some(_), None) if skipped(name) => Verdict::Skipped,
             (Some(_), None) => Verdict::Missing,
             (None, _) => Verdict::New,
@@ -142,7 +142,7 @@ pub fn compare(recorded: &Counts, now: &Counts, skipped: impl Fn(&str) -> bool) 
     names.into_iter().map(row).collect()
 }
 
-fn judge(before: f64, after: f64, tolerance: f64) -> Verdict {
+fn verdict_of(before: f64, after: f64, tolerance: f64) -> Verdict {
     if after > before * (1.0 + tolerance) {
         Verdict::Grew
     } else if after * (1.0 + tolerance.max(DECREASE_TOLERANCE)) < before {

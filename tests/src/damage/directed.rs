@@ -12,9 +12,9 @@ use raftbank_ledger::{Block, Hash, Outcome, RequestId};
 use raftbank_store::{Batch, Expected, SledStore, Store};
 
 use super::files::{Files, scratch_dir};
-use super::judge::verify_copy;
 use super::real;
 use super::templates::{Template, Templates};
+use super::verdict::verify_copy;
 
 /// The report's label for each kind of alteration.
 const ID: &str = "ids and outcomes of entries altered, one at a time: each found by verify";

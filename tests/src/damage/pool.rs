@@ -12,9 +12,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 
-use super::judge::{Judged, Verdict, judge};
 use super::kinds::damage;
 use super::templates::Templates;
+use super::verdict::{Classified, Verdict, classify};
 use super::{files, real};
 use crate::process::Process;
 
@@ -42,9 +42,9 @@ pub fn serve(dir: &Path, seed: u64, work: &Path) -> Result<()> {
     std::fs::create_dir_all(work)?;
     for line in std::io::stdin().lines() {
         let damage = damage(&templates, seed, line?.trim().parse()?);
-        let judged = judge(&templates, &damage, work)?;
+        let classified = classify(&templates, &damage, work)?;
         let mut out = std::io::stdout();
-        writeln!(out, "{}", serde_json::to_string(&judged)?)?;
+        writeln!(out, "{}", serde_json::to_string(&classified)?)?;
         out.flush()?;
     }
     Ok(())
@@ -52,26 +52,26 @@ pub fn serve(dir: &Path, seed: u64, work: &Path) -> Result<()> {
 
 /// Classifies all `numbers`, with one worker per core. Every `real_every`-th also goes through the real programs.
 /// `done` receives the running count.
-pub fn judge_all(
+pub fn classify_all(
     pool_config: &PoolConfig,
     templates: &Templates,
     numbers: &[u64],
     real_every: u64,
     done: &(dyn Fn(u64) + Sync),
-) -> Result<BTreeMap<u64, Judged>> {
+) -> Result<BTreeMap<u64, Classified>> {
     let next = AtomicU64::new(0);
-    let judged = Mutex::new(BTreeMap::new());
+    let classified = Mutex::new(BTreeMap::new());
     let jobs = std::thread::available_parallelism().map_or(1, usize::from);
     std::thread::scope(|scope| {
         let threads: Vec<_> = (0..jobs)
             .map(|job| {
-                let (next, judged) = (&next, &judged);
+                let (next, classified) = (&next, &classified);
                 scope.spawn(move || -> Result<()> {
                     let mut slot = Slot { pool_config, job, worker: None };
                     loop {
                         let at = next.fetch_add(1, Ordering::Relaxed);
                         let Some(number) = numbers.get(at as usize) else { return Ok(()) };
-                        let mut verdict = slot.judge(*number)?;
+                        let mut verdict = slot.classify(*number)?;
                         if at.is_multiple_of(real_every) {
                             let damage = damage(templates, pool_config.seed, *number);
                             let work = pool_config.work.join(format!("real-{job}"));
@@ -79,16 +79,16 @@ pub fn judge_all(
                                 verdict = (Verdict::Failure, format!("the real programs: {wrong}; {}", verdict.1));
                             }
                         }
-                        let mut judged = judged.lock().unwrap_or_else(PoisonError::into_inner);
-                        judged.insert(*number, verdict);
-                        done(judged.len() as u64);
+                        let mut classified = classified.lock().unwrap_or_else(PoisonError::into_inner);
+                        classified.insert(*number, verdict);
+                        done(classified.len() as u64);
                     }
                 })
             })
             .collect();
         threads.into_iter().try_for_each(|thread| thread.join().unwrap_or_else(|_| anyhow::bail!("a panic of a test")))
     })?;
-    Ok(judged.into_inner().unwrap_or_else(PoisonError::into_inner))
+    Ok(classified.into_inner().unwrap_or_else(PoisonError::into_inner))
 }
 
 /// A slot of the pool, which restarts its worker when needed.
@@ -102,25 +102,25 @@ struct Worker {
     process: Process,
     numbers: ChildStdin,
     lines: Receiver<String>,
-    judged: u32,
+    classified: u32,
 }
 
 impl Slot<'_> {
-    fn judge(&mut self, number: u64) -> Result<Judged> {
-        if self.worker.as_ref().is_none_or(|worker| worker.judged == PER_PROCESS) {
+    fn classify(&mut self, number: u64) -> Result<Classified> {
+        if self.worker.as_ref().is_none_or(|worker| worker.classified == PER_PROCESS) {
             self.worker = None;
             self.worker = Some(self.spawn()?);
         }
         let worker = self.worker.as_mut().context("a worker")?;
-        worker.judged += 1;
+        worker.classified += 1;
         // If the worker has exited, the missing response reports that.
         let _ = writeln!(worker.numbers, "{number}");
         let ending = match worker.lines.recv_timeout(DEADLINE) {
             Ok(line) => {
-                let judged: Judged = serde_json::from_str(&line).context(line)?;
+                let classified: Classified = serde_json::from_str(&line).context(line)?;
                 return Ok(match self.panics()? {
-                    Some(panic) => (Verdict::Failure, format!("a panic was printed: {panic}; {}", judged.1)),
-                    None => judged,
+                    Some(panic) => (Verdict::Failure, format!("a panic was printed: {panic}; {}", classified.1)),
+                    None => classified,
                 });
             }
             Err(RecvTimeoutError::Timeout) => "ENDLESS START".to_owned(),
@@ -177,7 +177,7 @@ impl Slot<'_> {
                 }
             }
         });
-        Ok(Worker { process, numbers, lines, judged: 0 })
+        Ok(Worker { process, numbers, lines, classified: 0 })
     }
 }
 

@@ -13,9 +13,9 @@ use raftbank_ledger::Hash;
 use raftbank_store::Meta;
 use raftbank_wire::admission::Secret;
 
-use super::judge::{ADVICE, Judged, Verdict};
 use super::kinds::Damage;
 use super::templates::{Template, Templates, plan};
+use super::verdict::{ADVICE, Classified, Verdict};
 use crate::binaries::{daemon, program};
 use crate::cluster::{Cluster, PATIENCE, name};
 use crate::history;
@@ -26,7 +26,7 @@ use crate::wait::poll_blocking;
 
 /// Runs `bankctl verify --data-dir` and then `raftbankd`. Returns how they disagree with the in-process verdict, if
 /// they do.
-pub fn start(templates: &Templates, damage: &Damage, judged: &Judged, work: &Path) -> Result<Option<String>> {
+pub fn start(templates: &Templates, damage: &Damage, classified: &Classified, work: &Path) -> Result<Option<String>> {
     if work.exists() {
         fs::remove_dir_all(work)?;
     }
@@ -37,7 +37,7 @@ pub fn start(templates: &Templates, damage: &Damage, judged: &Judged, work: &Pat
         return Ok(Some(format!("bankctl verify --data-dir changed {path}")));
     }
     let stderr = String::from_utf8_lossy(&verified.stderr).into_owned();
-    let fits = match (judged.0, verified.status.code()) {
+    let fits = match (classified.0, verified.status.code()) {
         (Verdict::NoEffect | Verdict::TailCut | Verdict::Behind | Verdict::Older, Some(0)) => true,
         (Verdict::Refused, Some(6)) => stderr.contains(ADVICE),
         // `verify` has no configuration to compare the directory's owner with.
@@ -51,7 +51,7 @@ pub fn start(templates: &Templates, damage: &Damage, judged: &Judged, work: &Pat
     let config = configure(template, work)?;
     let ran = run(template, &config, work);
     let log = fs::read_to_string(work.join("log")).unwrap_or_default();
-    let wrong = match (judged.0, ran) {
+    let wrong = match (classified.0, ran) {
         (_, Err(error)) => Some(format!("{error:#}")),
         _ if log.contains("panicked") => Some("a panic was printed".to_owned()),
         (
@@ -60,7 +60,8 @@ pub fn start(templates: &Templates, damage: &Damage, judged: &Judged, work: &Pat
         ) => {
             let tip = template.contents.state.tip();
             let whole = status.height == tip.height && Hash(status.head) == tip.hash;
-            (!matches!(judged.0, Verdict::TailCut | Verdict::Behind) && !whole).then(|| format!("it serves {status:?}"))
+            (!matches!(classified.0, Verdict::TailCut | Verdict::Behind) && !whole)
+                .then(|| format!("it serves {status:?}"))
         }
         (Verdict::Older, Ok(StartResult::Served(_))) | (Verdict::Failure, _) => None,
         (Verdict::Refused | Verdict::FoundInUse, Ok(StartResult::Code(6))) if log.contains(ADVICE) => {
@@ -141,7 +142,7 @@ fn run(template: &Template, config: &Path, work: &Path) -> Result<StartResult> {
 /// Starts the corrupted node in a cluster whose other two nodes come from the same template stage. If it refuses to
 /// start, its directory is moved aside and it rejoins. In the end all nodes must agree, have every committed block, and
 /// serve. Returns whether the node had to rejoin, or `None` if this corruption has no predictable outcome.
-pub async fn in_a_cluster(templates: &Templates, damage: &Damage, judged: &Judged) -> Result<Option<bool>> {
+pub async fn in_a_cluster(templates: &Templates, damage: &Damage, classified: &Classified) -> Result<Option<bool>> {
     let mut cluster = Cluster::create(plan())?;
     let template = templates.get(&damage.template);
     let (stage, victim) = damage.template.split_once('/').context("a template's name")?;
@@ -163,7 +164,7 @@ pub async fn in_a_cluster(templates: &Templates, damage: &Damage, judged: &Judge
     let others: Vec<usize> = (0..cluster.size()).filter(|&node| node != victim).collect();
     cluster.leader_among(&others).await?;
     cluster.start_node(victim)?;
-    let refuses = match judged.0 {
+    let refuses = match classified.0 {
         Verdict::Refused => Some(6),
         Verdict::NotOurs => Some(2),
         Verdict::NoEffect | Verdict::TailCut | Verdict::Behind | Verdict::Older => None,

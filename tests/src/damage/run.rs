@@ -11,11 +11,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 
 use super::directed;
-use super::judge::{Judged, Verdict};
 use super::kinds::{Corruption, damage};
-use super::pool::{judge_all, pool_config};
+use super::pool::{classify_all, pool_config};
 use super::real;
 use super::templates::Templates;
+use super::verdict::{Classified, Verdict};
 
 /// The interval of progress lines without a terminal.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
@@ -119,22 +119,22 @@ pub async fn run(options: &DamageOptions) -> Result<DamageReport> {
     let (_work, pool_config) = pool_config(&options.program, &dir, options.seed)?;
     let numbers: Vec<u64> = (options.first..options.first.saturating_add(options.count)).collect();
     let done = |done: u64| progress(&format!("{done} of {} damages", options.count));
-    let judged = {
+    let classified = {
         let (pool_config, templates, numbers) = (&pool_config, &templates, &numbers);
         let real_every = options.real_every.max(1);
-        judge_all(pool_config, templates, numbers, real_every, &done)?
+        classify_all(pool_config, templates, numbers, real_every, &done)?
     };
     let mut report =
         DamageReport { real: options.count.div_ceil(options.real_every.max(1)), ..DamageReport::default() };
     let mut failed: BTreeMap<u64, String> = BTreeMap::new();
-    for (number, (verdict, reason)) in &judged {
+    for (number, (verdict, reason)) in &classified {
         let damage = damage(&templates, options.seed, *number);
         *report.table.entry((damage.kind, damage.file.clone())).or_default().entry(*verdict).or_default() += 1;
         if *verdict == Verdict::Failure {
             failed.insert(*number, format!("{damage}\n    {reason}"));
         }
     }
-    clusters(options, &templates, &judged, &mut report, &mut failed, &progress).await;
+    clusters(options, &templates, &classified, &mut report, &mut failed, &progress).await;
     for (number, failure) in failed {
         report.failures.push(format!("{failure}\n    replay: {}", replay(options, &dir, number)));
     }
@@ -155,7 +155,7 @@ pub async fn run(options: &DamageOptions) -> Result<DamageReport> {
 async fn clusters(
     options: &DamageOptions,
     templates: &Templates,
-    judged: &BTreeMap<u64, Judged>,
+    classified: &BTreeMap<u64, Classified>,
     report: &mut DamageReport,
     failed: &mut BTreeMap<u64, String>,
     progress: &impl Fn(&str),
@@ -163,16 +163,16 @@ async fn clusters(
     let clusters = options.clusters.max(1);
     let every = options.count.div_ceil(clusters).max(1);
     let first_of = |wanted: Corruption| {
-        judged.keys().copied().find(|number| damage(templates, options.seed, *number).kind == wanted)
+        classified.keys().copied().find(|number| damage(templates, options.seed, *number).kind == wanted)
     };
-    let mut chosen: BTreeSet<u64> = judged.keys().copied().step_by(every as usize).collect();
+    let mut chosen: BTreeSet<u64> = classified.keys().copied().step_by(every as usize).collect();
     // Rare kinds that only the peers can repair.
     chosen.extend(first_of(Corruption::OlderDirectory));
     chosen.extend(first_of(Corruption::PowerCut));
     for (at, number) in chosen.iter().enumerate() {
         progress(&format!("{at} of {} damaged nodes recovered", chosen.len()));
         let damage = damage(templates, options.seed, *number);
-        let Some(verdict) = judged.get(number) else { continue };
+        let Some(verdict) = classified.get(number) else { continue };
         match real::in_a_cluster(templates, &damage, verdict).await {
             Ok(Some(true)) => report.rejoined += 1,
             Ok(Some(false)) => report.started += 1,

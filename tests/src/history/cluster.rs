@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use raftbank_client::NodeClient;
 
-use super::{History, Summary, judge};
+use super::{History, Summary, check_chain};
 use crate::cluster::{Cluster, name};
 
 /// The timeout of each request.
@@ -41,7 +41,7 @@ pub async fn check(cluster: &mut Cluster, history: &History) -> Result<Summary> 
         let found = cluster.node(node).within(LIMIT).verify(None, |_, _| {}).await.with_context(|| name(node))?;
         ensure!(found.ok, "verification of {}: {found:?}", name(node));
     }
-    let (summary, model) = judge(&chain, history)?;
+    let (summary, model) = check_chain(&chain, history)?;
     for (node, all) in accounts {
         let rows: Vec<_> = all.rows.into_iter().map(|(account, state)| (account.as_str().to_owned(), state)).collect();
         ensure!(rows == model.accounts_at(all.height), "the accounts of {} are not those of its chain", name(node));

@@ -186,7 +186,7 @@ impl AddAssign for Summary {
 }
 
 /// Checks a history against the encoded chain, which starts with block 0. Also returns the model's final state.
-pub fn judge(chain: &[Vec<u8>], history: &History) -> Result<(Summary, Model), Violation> {
+pub fn check_chain(chain: &[Vec<u8>], history: &History) -> Result<(Summary, Model), Violation> {
     let replay = replay(chain)?;
     let mut summary = check_writes(&history.attempts, &replay.positions)?;
     summary.blocks = chain.len() as u64;

@@ -90,7 +90,7 @@ fn valid_history() -> History {
 
 #[test]
 fn valid_history_passes() {
-    let (summary, model) = judge(&chain(), &valid_history()).unwrap();
+    let (summary, model) = check_chain(&chain(), &valid_history()).unwrap();
     assert_eq!((summary.committed, summary.refused, summary.reads, summary.local_reads), (2, 1, 2, 1));
     let expected =
         [("a", 80), ("b", 120), ("world", -200)].map(|(name, balance)| (name.to_owned(), with_balance(balance)));
@@ -128,7 +128,7 @@ fn every_false_history_is_rejected() {
     for (what, mutate) in mutations {
         let mut history = valid_history();
         mutate(&mut history);
-        assert!(judge(&chain(), &history).is_err(), "{what} was accepted");
+        assert!(check_chain(&chain(), &history).is_err(), "{what} was accepted");
     }
 }
 
@@ -137,7 +137,7 @@ fn unknown_request_may_be_present_or_absent() {
     let mut history = valid_history();
     history.attempts[2].fate = Fate::Unknown;
     history.attempts.push(Attempt { id: "w".to_owned(), sent: 1, known: 2, tries: 3, fate: Fate::Unknown });
-    let (summary, _) = judge(&chain(), &history).unwrap();
+    let (summary, _) = check_chain(&chain(), &history).unwrap();
     assert_eq!((summary.unknown, summary.unknown_found), (2, 1));
 }
 
@@ -148,11 +148,11 @@ fn invalid_chain_is_rejected() {
         let mut bad = good.clone();
         let middle = bad[at].len() / 2;
         bad[at][middle] ^= 1;
-        assert!(judge(&bad, &History::default()).is_err(), "block {at}");
+        assert!(check_chain(&bad, &History::default()).is_err(), "block {at}");
     }
     let mut shuffled = good;
     shuffled.swap(1, 2);
-    assert!(judge(&shuffled, &History::default()).is_err());
+    assert!(check_chain(&shuffled, &History::default()).is_err());
 }
 
 #[test]
@@ -166,7 +166,7 @@ fn held_amounts_are_checked() {
     let check = |view| {
         let attempts = [("p", 0, "committed"), ("x", 1, "insufficient_funds"), ("y", 2, "committed")];
         let attempts = attempts.map(|(id, index, outcome)| acknowledged(id, (10, 20), (1, index), outcome)).to_vec();
-        judge(&chain, &History { attempts, views: vec![view] })
+        check_chain(&chain, &History { attempts, views: vec![view] })
     };
     assert!(check(funds(25, 25)).is_ok(), "{:?}", check(funds(25, 25)).err());
     assert!(check(funds(25, 0)).is_err() && check(funds(50, 25)).is_err());

@@ -7,7 +7,7 @@ use raftbankd::verify;
 use super::counts::Counts;
 use super::event::Event;
 use super::world::World;
-use crate::history::judge;
+use crate::history::check_chain;
 use crate::kernel::{Kernel, Rng, Simulation};
 use crate::rules::{Violation, violated};
 
@@ -152,7 +152,7 @@ fn check_final_state(world: &mut World) -> Result<(), Violation> {
             other => violated!("{node:?} cannot be verified: {other:?}"),
         }
     }
-    let (summary, model) = judge(&longest, &world.history)?;
+    let (summary, model) = check_chain(&longest, &world.history)?;
     let owes = |(name, state): &(String, AccountState)| state.balance < 0 && !name.starts_with("world");
     world.counts.owing += model.accounts_at(u64::MAX).into_iter().filter(owes).count() as u64;
     let blocks: Result<Vec<Block>, _> = longest.iter().map(|bytes| Block::decode(bytes)).collect();

@@ -9,7 +9,7 @@ use super::archive::SEEDS_WITHOUT_ARCHIVE;
 use super::machine::START_MS;
 use super::{World, level2, requests};
 use crate::binaries::workspace;
-use crate::history::{History, judge};
+use crate::history::{History, check_chain};
 use crate::kernel::{Rng, assert_repeats, assert_seeds_hold, run_seed};
 
 /// Events that a few hundred seeds may miss.
@@ -71,7 +71,7 @@ fn three_implementations_agree_on_random_requests_of_the_newest_level() -> anyho
             state.commit(executed, &block.header)?;
             blocks.push(block);
         }
-        judge(&Vec::from_iter(blocks.iter().map(Block::encode)), &History::default())?;
+        check_chain(&Vec::from_iter(blocks.iter().map(Block::encode)), &History::default())?;
 
         let export = tempfile::NamedTempFile::new()?;
         std::fs::write(&export, String::from_iter(blocks.iter().map(|block| format!("{}\n", block_json(block)))))?;

@@ -71,18 +71,18 @@ const MARK: &str = "mark";
 pub(super) const ADVICE: &str = "bankctl member add";
 
 /// A verdict and its reason.
-pub type Judged = (Verdict, String);
+pub type Classified = (Verdict, String);
 
 /// Writes the corrupted directory below `work`, and classifies it in this process. A panic is a failure.
-pub fn judge(templates: &Templates, damage: &Damage, work: &Path) -> Result<Judged> {
+pub fn classify(templates: &Templates, damage: &Damage, work: &Path) -> Result<Classified> {
     let dir = work.join("data");
     damage.files.write(&dir)?;
-    let judged = catch_unwind(AssertUnwindSafe(|| verified_then_opened(templates, damage, &dir)));
+    let classified = catch_unwind(AssertUnwindSafe(|| verified_then_opened(templates, damage, &dir)));
     fs::remove_dir_all(&dir)?;
-    judged.unwrap_or_else(|_| Ok((Verdict::Failure, "a panic reached the daemon".to_owned())))
+    classified.unwrap_or_else(|_| Ok((Verdict::Failure, "a panic reached the daemon".to_owned())))
 }
 
-fn verified_then_opened(templates: &Templates, damage: &Damage, dir: &Path) -> Result<Judged> {
+fn verified_then_opened(templates: &Templates, damage: &Damage, dir: &Path) -> Result<Classified> {
     let template = templates.get(&damage.template);
     let verified = verify_copy(dir);
     if let Some(path) = damage.files.difference(dir)? {
@@ -107,7 +107,7 @@ pub(super) fn verify_copy(dir: &Path) -> Result<(), String> {
     report.and_then(|report| report.problem).map_or(Ok(()), Err)
 }
 
-fn opened(templates: &Templates, template: &Template, damage: &Damage, dir: &Path) -> Judged {
+fn opened(templates: &Templates, template: &Template, damage: &Damage, dir: &Path) -> Classified {
     let meta = &template.contents.meta;
     let expected = Expected { cluster_id: meta.cluster_id, node: meta.node.clone() };
     let (store, reader, opened) = match SledStore::open(dir, &expected) {
@@ -129,7 +129,7 @@ fn opened(templates: &Templates, template: &Template, damage: &Damage, dir: &Pat
 }
 
 /// Classifies an error that would make the daemon exit.
-fn refused(damage: &Damage, error: &StoreError) -> Judged {
+fn refused(damage: &Damage, error: &StoreError) -> Classified {
     let text = error.to_string();
     let verdict = match error {
         StoreError::Corrupt { .. } if text.contains(ADVICE) => Verdict::Refused,
@@ -141,7 +141,7 @@ fn refused(damage: &Damage, error: &StoreError) -> Judged {
     (verdict, text)
 }
 
-fn read_failed(error: ReadError) -> Judged {
+fn read_failed(error: ReadError) -> Classified {
     match error {
         ReadError::Found(error) if error.exit_code() == 6 => (Verdict::FoundInUse, error.to_string()),
         ReadError::Found(error) => (Verdict::Failure, format!("in use: exit code {}: {error}", error.exit_code())),
@@ -156,7 +156,7 @@ fn compare(
     damage: &Damage,
     opened: &Opened,
     contents: &Contents,
-) -> Judged {
+) -> Classified {
     let notes = opened.notes.join("; ");
     let Some(difference) = template.contents.difference(contents) else {
         return (Verdict::NoEffect, notes);
